@@ -39,9 +39,8 @@ class NodeKubelet : public Kubelet {
         runtime_(runtime),
         events_(client, clock, options_.node_name),
         objects_(loop, client, clock, random),
-        mounter_(make_mounter()),
         services_(client, clock, random, api::resources::kServices, "", client::ListOptions()),
-        context_{{{loop, clock, random, pool, client, runtime, options_, events_, objects_, *mounter_,
+        context_{{{loop, clock, random, pool, client, runtime, options_, events_, objects_, kernel_mounter(),
                    services_}}},
         local_paths_(context_),
         plugins_(context_, options_.data_dir + "/plugins_registry"),
@@ -170,7 +169,6 @@ class NodeKubelet : public Kubelet {
   NodeRuntime& runtime_;
   EventRecorder events_;
   ObjectWatcher objects_;
-  std::unique_ptr<Mounter> mounter_;
   client::Informer services_;
   rt::BlockingPool mounts_{4};
   PodContext context_;

@@ -79,8 +79,9 @@ class KernelMounter : public Mounter {
 
 }  // namespace
 
-std::unique_ptr<Mounter> make_mounter() {
-  return std::make_unique<KernelMounter>();
+Mounter& kernel_mounter() {
+  static KernelMounter mounter;
+  return mounter;
 }
 
 Result<std::vector<std::string>> mounted_below(const std::string& path) {

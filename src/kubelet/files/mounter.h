@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstdint>
-#include <memory>
 #include <string>
 #include <vector>
 
@@ -23,7 +22,8 @@ class Mounter {
   virtual Result<void> unmount_below(const std::string& path) = 0;
 };
 
-std::unique_ptr<Mounter> make_mounter();
+// The kernel's. It lasts as long as the process, as work on a thread may outlive the kubelet that began it.
+Mounter& kernel_mounter();
 
 // What is mounted at or below `path`, the latest last.
 Result<std::vector<std::string>> mounted_below(const std::string& path);

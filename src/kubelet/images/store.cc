@@ -50,8 +50,8 @@ Result<void> LocalImages::open() {
   return index_.load();
 }
 
-std::shared_ptr<LocalImages::Hold> LocalImages::hold_shared() const {
-  auto hold = std::make_shared<Hold>(lock_path_);
+std::shared_ptr<LocalImages::Hold> LocalImages::hold_shared(const std::string& lock) {
+  auto hold = std::make_shared<Hold>(lock);
   while (::flock(hold->fd.get(), LOCK_SH) != 0 && errno == EINTR) {
   }
   return hold;
@@ -172,9 +172,9 @@ rt::Task<Result<ImageInfo>> LocalImages::fetch(Reference reference, std::vector<
   std::vector<ImagePeer> others;
   if (peers) others = peers(names_of(reference));
   auto hold = std::make_shared<std::shared_ptr<Hold>>();  // until the index knows the image
-  auto work = [this, hold, parts = parts_, reference, credentials = std::move(credentials),
+  auto work = [lock = lock_path_, hold, parts = parts_, reference, credentials = std::move(credentials),
                others = std::move(others), counter] {
-    *hold = hold_shared();
+    *hold = hold_shared(lock);
     return pull_image(*parts, reference, credentials, others, *counter);
   };
   auto image = co_await pool_.run(std::move(work));
@@ -232,8 +232,8 @@ rt::Task<Result<std::vector<ImageInfo>>> LocalImages::import(std::string path, s
   co_await until_swept();
   const Active active(*this);
   auto hold = std::make_shared<std::shared_ptr<Hold>>();
-  auto work = [this, hold, parts = parts_, path, name] {
-    *hold = hold_shared();
+  auto work = [lock = lock_path_, hold, parts = parts_, path, name] {
+    *hold = hold_shared(lock);
     return import_images(*parts, path, name);
   };
   auto images = co_await pool_.run(std::move(work));

@@ -58,8 +58,8 @@ class LocalImages final : public ImageStore, public ImageLayers {
 
   // While one is held, no process sweeps; `mk images` may add to the store beside the node that uses it.
   struct Hold;
-  std::shared_ptr<Hold> hold_shared() const;     // waits; for threads of the pool
-  std::shared_ptr<Hold> hold_exclusive() const;  // nullptr: somebody is adding
+  static std::shared_ptr<Hold> hold_shared(const std::string& lock);  // waits; for threads of the pool
+  std::shared_ptr<Hold> hold_exclusive() const;                       // nullptr: somebody is adding
 
   const StoredImage* lookup(const std::string& reference) const;
   rt::Task<> run_pull(std::string key, Reference reference, std::vector<RegistryAuth> credentials);

@@ -47,7 +47,7 @@ std::int64_t begin_of(const net::Request& request, std::int64_t size) {
 rt::Task<Result<void>> serve_image(rt::BlockingPool& pool, std::shared_ptr<net::Exchange> exchange,
                                    const ImageStore& images, std::vector<std::string> parts) {
   MK_CO_ASSIGN(const PackedFile found, find_file(images, parts));
-  auto open = [&found] { return open_blob(found.path); };
+  auto open = [path = found.path] { return open_blob(path); };
   MK_CO_ASSIGN(const OpenedBlob file, co_await pool.run(std::move(open)));
   const std::int64_t begin = begin_of(exchange->request(), file.size);
   net::Headers headers;

@@ -125,7 +125,7 @@ rt::Task<Result<std::string>> PodVolumes::bind_sub_path(std::string root, std::s
 }
 
 rt::Task<Result<void>> PodVolumes::write_etc(api::Object pod, std::vector<std::string> pod_ips) {
-  auto work = [pod_json = pod.json(), &options = site_.context.options, pod_ips,
+  auto work = [pod_json = pod.json(), options = site_.context.options, pod_ips,
                etc = paths().etc]() -> Result<void> {
     MK_TRY(make_dirs(etc));
     const auto node_hosts = read_file("/etc/hosts");
