@@ -8,7 +8,7 @@ import sys
 import unittest
 
 from clock import Clock
-from lab import fixture
+from lab import fixture, old_kernel
 from lab.cluster import Cluster, is_ready
 from lab.fixture import CONTROLLERS, for_machines, pod
 from lab.wait import eventually
@@ -78,6 +78,23 @@ class TestMachine(OnOneMachine):
         self.host.run("mount", "-t", "tmpfs", "-o", "noexec,nosuid,nodev", "run", run)
         self.start()
         self.run_pod("web")
+
+    def test_kernel_without_the_system_calls_of_linux_5(self):
+        words = self.cluster.server_words()
+        self.cluster.server_words = lambda: [sys.executable, old_kernel.__file__, *words]
+        self.start()
+        folder = os.path.join(self.host.folder, "volume")
+        os.makedirs(folder)
+        os.symlink("/etc", os.path.join(folder, "out"))
+        spec = {"shareProcessNamespace": True, "volumes": [{"name": "data", "hostPath": {"path": folder}}]}
+        self.run_pod("writer", spec=spec, volumeMounts=[{"name": "data", "mountPath": "/mine", "subPath": "of/anna"}],
+                     securityContext={"capabilities": {"add": ["SYS_PTRACE"]}})
+        said = self.cluster.exec(self.namespace, "writer", "sh", "-c", "touch /mine/file; cat /proc/1/comm; ls /proc/1/fd")
+        self.assertEqual(said.stdout, "pause\n")  # which holds nothing of the node open
+        self.assertEqual(os.listdir(os.path.join(folder, "of/anna")), ["file"])
+        self.cluster.api.create(self.path + "/pods", pod("thief", spec=spec, volumeMounts=[
+            {"name": "data", "mountPath": "/etc-of-the-node", "subPath": "out"}]))
+        eventually(lambda: "leads out of the volume" in str(self.cluster.pod(self.namespace, "thief")["status"]), 20, "the refusal")
 
     def test_data_directory_behind_a_link(self):
         disk = os.path.join(self.host.folder, "disk")

@@ -1,15 +1,14 @@
 #include "images/unpack.h"
 
 #include <fcntl.h>
-#include <linux/openat2.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <sys/xattr.h>
 
 #include <string_view>
 
 #include "files/fs.h"
+#include "files/open_below.h"
 #include "images/tar_reader.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
@@ -79,11 +78,8 @@ Result<std::vector<std::string>> parts_of(std::string_view path) {
 
 // A symlink met on the way is followed only within the layer, with the layer's root as "/".
 Result<UniqueFd> Unpacker::open_folder(const std::string& path) {
-  open_how how{};
-  how.flags = O_RDONLY | O_DIRECTORY | O_CLOEXEC;
-  how.resolve = RESOLVE_IN_ROOT | RESOLVE_NO_MAGICLINKS;
-  const std::string relative = path.empty() ? "." : path;
-  UniqueFd fd(static_cast<int>(::syscall(SYS_openat2, root_.get(), relative.c_str(), &how, sizeof how)));
+  UniqueFd fd =
+      open_below(root_.get(), path.empty() ? "." : path, O_RDONLY | O_DIRECTORY, WayOut::kTurnsBack);
   if (fd) return fd;
   if (errno == ENOTDIR || errno == ELOOP) return invalid(path, "is below something that is no folder");
   return sys_error("open in layer", path);

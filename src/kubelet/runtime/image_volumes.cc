@@ -1,13 +1,12 @@
 #include "runtime/image_volumes.h"
 
 #include <fcntl.h>
-#include <linux/openat2.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 
 #include <algorithm>
 
 #include "files/fs.h"
+#include "files/open_below.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "mk/rt/process.h"
@@ -25,11 +24,7 @@ Result<void> fill(const std::string& root, const std::string& path, const std::s
                   std::int64_t first_user) {
   MK_TRY(make_dirs(target));
   const UniqueFd folder(::open(root.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
-  open_how how{};
-  how.flags = O_PATH | O_DIRECTORY | O_CLOEXEC;
-  how.resolve = RESOLVE_IN_ROOT | RESOLVE_NO_MAGICLINKS;
-  const UniqueFd source(
-      static_cast<int>(::syscall(SYS_openat2, folder.get(), path.c_str(), &how, sizeof how)));
+  const UniqueFd source = open_below(folder.get(), path, O_PATH | O_DIRECTORY, WayOut::kTurnsBack);
   struct stat info {};
   info.st_mode = 0755;
   info.st_uid = info.st_gid = static_cast<uid_t>(first_user);

@@ -1,12 +1,11 @@
 #include "runtime/users.h"
 
 #include <fcntl.h>
-#include <linux/openat2.h>
-#include <sys/syscall.h>
 
 #include <algorithm>
 
 #include "files/fs.h"
+#include "files/open_below.h"
 #include "mk/base/strings.h"
 
 namespace mk::kubelet {
@@ -81,10 +80,8 @@ Result<ContainerUser> resolve_user(const SecurityContext& security, std::string_
 
 std::string read_in_root(const std::string& root, const std::string& path) {
   const UniqueFd folder(::open(root.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
-  open_how how{};
-  how.flags = O_RDONLY | O_CLOEXEC | O_NONBLOCK;  // a pipe in its place must not stop us
-  how.resolve = RESOLVE_IN_ROOT | RESOLVE_NO_MAGICLINKS;
-  const UniqueFd fd(static_cast<int>(::syscall(SYS_openat2, folder.get(), path.c_str(), &how, sizeof how)));
+  // O_NONBLOCK: a pipe in its place must not stop us.
+  const UniqueFd fd = open_below(folder.get(), path, O_RDONLY | O_NONBLOCK, WayOut::kTurnsBack);
   std::string out;
   char buffer[8192];
   while (fd && out.size() < kFileMax) {

@@ -2,13 +2,12 @@
 
 #include <dirent.h>
 #include <fcntl.h>
-#include <linux/openat2.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 
 #include <algorithm>
 
 #include "files/fs.h"
+#include "files/open_below.h"
 #include "mk/base/strings.h"
 #include "server/file_body.h"
 
@@ -21,15 +20,12 @@ struct Opened {
   std::int64_t size = 0;  // what the file had when it was asked for: a log that grows has an end too
 };
 
-Result<Opened> open_below(const std::string& root, const std::string& path) {
+Result<Opened> open_system_log(const std::string& root, const std::string& path) {
   const UniqueFd folder(::open(root.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
   if (!folder) return sys_error("open", root);
-  open_how how{};
-  how.flags = O_RDONLY | O_CLOEXEC | O_NONBLOCK;  // a pipe in there would hold this thread
-  how.resolve = RESOLVE_IN_ROOT | RESOLVE_NO_MAGICLINKS;
   Opened out;
-  out.fd = UniqueFd(static_cast<int>(
-      ::syscall(SYS_openat2, folder.get(), path.empty() ? "." : path.c_str(), &how, sizeof how)));
+  // O_NONBLOCK: a pipe in there would hold this thread.
+  out.fd = open_below(folder.get(), path.empty() ? "." : path, O_RDONLY | O_NONBLOCK, WayOut::kTurnsBack);
   struct stat info {};
   if (!out.fd || ::fstat(out.fd.get(), &info) != 0) return sys_error("open", path);
   out.folder = S_ISDIR(info.st_mode);
@@ -85,10 +81,12 @@ rt::Task<Result<void>> send_file(rt::BlockingPool& pool, std::shared_ptr<net::Ex
 
 rt::Task<Result<void>> serve_system_logs(rt::BlockingPool& pool, std::shared_ptr<net::Exchange> exchange,
                                          std::string root, std::string path) {
-  auto open = [&] { return open_below(root, path); };
+  auto open = [root, path] { return open_system_log(root, path); };
   MK_CO_ASSIGN(Opened found, co_await pool.run(std::move(open)));
   if (!found.folder) co_return co_await send_file(pool, std::move(exchange), std::move(found));
-  auto list = [&] { return page_of(std::move(found.fd)); };
+  auto list = [folder = std::make_shared<UniqueFd>(std::move(found.fd))] {
+    return page_of(std::move(*folder));
+  };
   net::Response response(200, "text/html; charset=utf-8", co_await pool.run(std::move(list)));
   (void)co_await exchange->respond(std::move(response));
   co_return ok();

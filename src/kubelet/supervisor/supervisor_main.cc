@@ -574,7 +574,7 @@ int main(int argc, char** argv) {
     return read(ready[0], &good, 1) == 1 ? 0 : 1;
   }
   dup2(ready[1], 3);
-  syscall(SYS_close_range, 4u, ~0u, 0u);
+  close_from(4);
   fcntl(3, F_SETFD, FD_CLOEXEC);
   if (const char* failed = become_supervisor()) {
     fprintf(stderr, "%s: %s\n", failed, strerror(errno));

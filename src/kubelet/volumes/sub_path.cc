@@ -2,25 +2,21 @@
 
 #include <fcntl.h>
 #include <fmt/core.h>
-#include <linux/openat2.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <cstring>
 
+#include "files/open_below.h"
 #include "mk/base/strings.h"
 
 namespace mk::kubelet {
 
 namespace {
 
-int open_beneath(int root, const std::string& path, std::uint64_t flags) {
-  open_how how{};
-  how.flags = flags | O_CLOEXEC;
-  how.resolve = RESOLVE_BENEATH | RESOLVE_NO_MAGICLINKS;
-  return static_cast<int>(::syscall(SYS_openat2, root, path.c_str(), &how, sizeof how));
+int open_beneath(int root, const std::string& path, int flags) {
+  return open_below(root, path, flags, WayOut::kRefused).release();
 }
 
 // Creates the missing directories of `path` below `root`, each inside the parent that was safely opened and

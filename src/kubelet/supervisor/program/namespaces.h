@@ -86,7 +86,7 @@ inline const char* make_namespaces(const Options& options) {
   action.sa_handler = SIG_IGN;
   action.sa_flags = SA_NOCLDWAIT;
   sigaction(SIGCHLD, &action, nullptr);
-  syscall(SYS_close_range, 0u, ~0u, 0u);
+  close_from(0);
   for (;;) pause();
 }
 

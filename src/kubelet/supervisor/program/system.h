@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -65,6 +66,13 @@ inline pid_t read_pid(const char* path) {
 inline void close_fd(int& fd) {
   if (fd >= 0) close(fd);
   fd = -1;
+}
+
+// Linux before 5.9 closes them one by one only. A supervisor inherits three, and has few before it has
+// containers.
+inline void close_from(int first) {
+  if (syscall(SYS_close_range, unsigned(first), ~0u, 0u) == 0) return;
+  for (int fd = first; fd < 1024; ++fd) close(fd);
 }
 
 }  // namespace mk::supervisor
