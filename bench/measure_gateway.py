@@ -18,6 +18,7 @@ processes: Any = importlib.import_module("processes")
 
 CASES = {"small": ("http", "/"), "small, TLS": ("https", "/"), "64 KiB": ("http", "/large")}
 CONNECTIONS = 64
+TURN = 2  # seconds of load; in longer ones the speed of a shared machine changes more than the proxies differ
 REST = 15  # seconds after the load until memory is looked at
 ROUTES = (1, 100)  # each a host with a certificate of its own
 INGRESSES = "/apis/networking.k8s.io/v1/namespaces/default/ingresses"
@@ -145,7 +146,7 @@ def load(bench: Any, cluster: Any, proxy: Proxy, name: str, asked: tuple[str, st
     """wrk on the host; every request has to succeed."""
     scheme, host, path = asked
     used = processes.cpu_seconds(proxy.pids[-1])
-    out = cluster.host.run("wrk", "-t1", f"-c{CONNECTIONS}", f"-d{2 if bench.quick else 5}s",
+    out = cluster.host.run("wrk", "-t1", f"-c{CONNECTIONS}", f"-d{TURN}s",
                            f"{scheme}://{host}:{proxy.ports[scheme]}{path}", check=False)
     used = processes.cpu_seconds(proxy.pids[-1]) - used
     found = re.search(r"(\d+) requests in ([\d.]+)s", out.stdout)

@@ -65,9 +65,10 @@ void set_common(net::Headers& headers, const Json& cors, const std::string& orig
 
 std::optional<net::Response> preflight(const net::Request& request, const Json& filters) {
   const Json* cors = find_cors(filters);
+  if (cors == nullptr || request.method != "OPTIONS") return std::nullopt;
   const std::string origin(request.headers.get("Origin"));
   const std::string_view method = request.headers.get("Access-Control-Request-Method");
-  if (cors == nullptr || request.method != "OPTIONS" || origin.empty() || method.empty()) return std::nullopt;
+  if (origin.empty() || method.empty()) return std::nullopt;
   net::Response out;
   out.status = 204;
   out.headers.set("Vary", "Origin, Access-Control-Request-Method, Access-Control-Request-Headers");

@@ -18,21 +18,27 @@ bool stays_here(std::string_view name) {
   static constexpr std::string_view kSaidAnew[] = {
       "x-forwarded-for",    "x-forwarded-host", "x-forwarded-port", "x-forwarded-proto",
       "x-forwarded-server", "x-real-ip",        "forwarded"};
-  if (std::string_view("ckptufxCKPTUFX").find(name[0]) == std::string_view::npos)
+  if (std::string_view("ckptufxCKPTUFX").find(name[0]) == std::string_view::npos ||
+      name.starts_with("Content-") || name == "User-Agent")
     return false;  // most are none
   const std::string lower = to_lower(name);
   return net::is_hop_by_hop(lower) ||
          std::find(std::begin(kSaidAnew), std::end(kSaidAnew), lower) != std::end(kSaidAnew);
 }
 
-// Those that go on.
-net::Headers passed_on(const net::Headers& headers) {
-  net::Headers out;
-  for (const auto& [name, value] : headers.all())
-    if (!name.empty() && !stays_here(name)) out.add(name, value);
+void leave_out_own(net::Headers& headers) {
   // What the neighbour has named is meant for us alone.
-  for (const auto word : split(headers.get("Connection"), ',')) out.remove(trim(word));
-  return out;
+  const std::string named(headers.get("Connection"));
+  for (std::size_t at = 0; at < headers.all().size();) {
+    const std::string& name = headers.all()[at].first;
+    if (name.empty() || stays_here(name)) {
+      headers.remove(std::string(name));
+    } else {
+      ++at;
+    }
+  }
+  if (named.empty() || named == "keep-alive") return;
+  for (const auto word : split(named, ',')) headers.remove(trim(word));
 }
 
 std::string host_of(const net::Request& request) {
@@ -42,17 +48,20 @@ std::string host_of(const net::Request& request) {
 }
 
 bool expects_continue(const net::Request& request) {
-  return to_lower(request.headers.get("Expect")) == "100-continue";
+  const std::string_view expected = request.headers.get("Expect");
+  return !expected.empty() && to_lower(expected) == "100-continue";
 }
 
 // What the pod sees. Who asks is told in headers that clients cannot set.
 net::Request forwarded(const net::Exchange& exchange, const Way& way) {
   const net::Request& from = exchange.request();
   net::Request out(from.method, from.target);
-  out.headers = passed_on(from.headers);
+  for (const auto& [name, value] : from.headers.all()) out.headers.add(name, value);  // with room for more
+  leave_out_own(out.headers);
   if (!exchange.body_follows() && expects_continue(from)) out.headers.remove("Expect");  // it did not wait
-  out.headers.add("X-Forwarded-For", exchange.remote_address());
-  out.headers.add("X-Real-Ip", exchange.remote_address());
+  std::string client = exchange.remote_address();
+  out.headers.add("X-Forwarded-For", client);
+  out.headers.add("X-Real-Ip", std::move(client));
   out.headers.add("X-Forwarded-Host", std::string(from.headers.get("Host")));
   out.headers.add("X-Forwarded-Proto", way.door.encrypted ? "https" : "http");
   out.headers.add("X-Forwarded-Port", std::to_string(way.door.port));
@@ -84,8 +93,8 @@ rt::Task<> refuse(std::shared_ptr<net::Exchange> exchange, int status, std::stri
                  net::Response(status, "text/plain; charset=utf-8", std::move(text) + "\n"));
 }
 
-rt::Task<> refuse(std::shared_ptr<net::Exchange> exchange, Error why) {
-  const bool late = why.is(Reason::kTimeout);
+rt::Task<> refuse(std::shared_ptr<net::Exchange> exchange, Reason why) {
+  const bool late = why == Reason::kTimeout;
   return refuse(std::move(exchange), late ? 504 : 502,
                 late ? "the service did not answer in time" : "the service did not answer");
 }
@@ -96,41 +105,71 @@ std::vector<SharedBytes> one_chunk(std::string data) {
   return out;
 }
 
-// The answer, whose head is there. What breaks off does so for the client too.
-rt::Task<> deliver(std::shared_ptr<net::Exchange> exchange, std::shared_ptr<net::Call> call, Way way) {
+// After a 101.
+rt::Task<Result<void>> switch_protocols(std::shared_ptr<net::Exchange> exchange,
+                                        std::shared_ptr<net::Call> call, std::string protocol) {
+  if (!exchange->wants_websocket()) {
+    co_await refuse(std::move(exchange), Reason::kServiceUnavailable);
+    co_return ok();
+  }
+  auto stream = call->take_stream();
+  MK_CO_ASSIGN(auto client,
+               co_await exchange->upgrade(std::move(protocol), std::move(call->answer().headers)));
+  co_await net::join_streams(std::move(stream), std::move(client));
+  co_return ok();
+}
+
+// What breaks off does so for the client too.
+rt::Task<Result<void>> deliver_as_it_comes(std::shared_ptr<net::Exchange> exchange,
+                                           std::shared_ptr<net::Call> call) {
   net::Response& answer = call->answer();
-  const std::string protocol(answer.headers.get("Upgrade"));
-  net::Headers headers = passed_on(answer.headers);
+  MK_CO_ASSIGN(const auto body, co_await exchange->start(answer.status, std::move(answer.headers)));
+  for (std::string data = std::move(answer.body);;) {
+    if (!data.empty()) MK_CO_TRY(co_await body->write(one_chunk(std::move(data))));
+    MK_CO_ASSIGN(data, co_await call->read_some());
+    if (data.empty()) break;
+  }
+  body->set_trailers(call->take_trailers());
+  co_return co_await body->finish();
+}
+
+// The answer, whose head is there. The caller keeps the exchange until the task has ended.
+rt::Task<Result<void>> deliver(const std::shared_ptr<net::Exchange>& exchange,
+                               const std::shared_ptr<net::Call>& call, const Way& way) {
+  net::Response& answer = call->answer();
+  net::Headers& headers = answer.headers;
+  std::string protocol(answer.status == 101 ? headers.get("Upgrade") : "");
+  leave_out_own(headers);
   name_server(headers);
   change_answer(headers, way.backend->filters);
   change_answer(headers, way.route->filters);
   say_who_may_read(headers, exchange->request(), way.route->filters);
-  if (answer.status == 101 && !exchange->wants_websocket()) {
-    co_await refuse(std::move(exchange), Error(Reason::kServiceUnavailable, "nobody asked for an upgrade"));
-    co_return;
+  if (answer.status == 101) return switch_protocols(exchange, call, std::move(protocol));
+  if (!call->is_whole() || exchange->request().method == "HEAD") return deliver_as_it_comes(exchange, call);
+  headers.remove("Content-Length");  // it is told anew
+  return exchange->respond(answer.status, std::move(headers), one_chunk(std::move(answer.body)));
+}
+
+// An answer may come, and even end, before the request does.
+rt::Task<> answer_beside_body(std::shared_ptr<net::Exchange> exchange, std::shared_ptr<net::Call> call,
+                              Way way) {
+  const auto answered = co_await call->answered();
+  if (answered.ok()) {
+    (void)co_await deliver(exchange, call, way);
+  } else {
+    co_await refuse(std::move(exchange), answered.error().reason());
   }
-  if (answer.status == 101) {
-    auto stream = call->take_stream();
-    auto client = co_await exchange->upgrade(protocol, std::move(headers));
-    if (client.ok()) co_await net::join_streams(std::move(stream), std::move(*client));
-    co_return;
-  }
-  if (call->is_whole() && exchange->request().method != "HEAD") {
-    headers.remove("Content-Length");  // it is told anew
-    (void)co_await exchange->respond(answer.status, std::move(headers), one_chunk(std::move(answer.body)));
-    co_return;
-  }
-  const auto body = co_await exchange->start(answer.status, std::move(headers));
-  if (!body.ok()) co_return;
-  for (std::string data = std::move(answer.body);;) {
-    if (!data.empty() && !(co_await (*body)->write(one_chunk(std::move(data)))).ok()) co_return;
-    auto more = co_await call->read_some();
-    if (!more.ok()) co_return;
-    if (more->empty()) break;
-    data = std::move(*more);
-  }
-  (*body)->set_trailers(call->take_trailers());
-  (void)co_await (*body)->finish();
+}
+
+// The pod of a turn.
+net::Server server_for(const net::Exchange& exchange, const Backend& backend, std::size_t turn) {
+  const net::Protocol protocol = exchange.wants_websocket() ? net::Protocol::kHttp1 : backend.protocol;
+  return {backend.endpoints[turn % backend.endpoints.size()], protocol, backend.proof};
+}
+
+bool is_repeatable(const net::Exchange& exchange) {
+  const net::Request& asked = exchange.request();
+  return net::is_safe(asked.method) && asked.body.empty() && !exchange.wants_websocket();
 }
 
 // One of `count` places. Turns that are far apart on a circle (by the golden ratio) spread evenly from the
@@ -225,7 +264,7 @@ rt::Task<> Front::pass_in_time(ExchangePtr exchange, Way way) {
   const auto limit = std::chrono::milliseconds(way.route->limit_ms);
   // What has begun is cut, and the refusal goes nowhere.
   if (co_await rt::race(pass(exchange, std::move(way)), clock_.sleep_for(limit)) == 1)
-    co_await refuse(std::move(exchange), Error(Reason::kTimeout, ""));
+    co_await refuse(std::move(exchange), Reason::kTimeout);
 }
 
 // What is sent to others too, beside the pod that answers.
@@ -248,50 +287,55 @@ Copies Front::copy(const net::Exchange& exchange, const Way& way) {
   return out;
 }
 
-// Another pod is asked where one cannot be reached, or did not answer what may be asked twice.
+// Over a connection that is there; nullptr: open() has to.
+Front::CallPtr Front::open_now(const net::Exchange& exchange, const Way& way, std::size_t turn) {
+  if (exchange.body_follows() || way.backend->protocol != net::Protocol::kHttp1) return nullptr;
+  net::Request request = forwarded(exchange, way);
+  return forwarder_.open_now(server_for(exchange, *way.backend, turn), request, way.route->limit_ms != 0);
+}
+
+rt::Task<Result<Front::CallPtr>> Front::open(const net::Exchange& exchange, const Way& way,
+                                             std::size_t turn) {
+  return forwarder_.open(server_for(exchange, *way.backend, turn), forwarded(exchange, way),
+                         exchange.body_follows(), way.route->limit_ms != 0);
+}
+
+// Another pod is asked where one cannot be reached, or did not answer what may be asked twice. Whatever takes
+// room is left to others: malloc has a quick way for frames of up to 1 KiB only.
 rt::Task<> Front::pass(ExchangePtr exchange, Way way) {
-  const net::Request& asked = exchange->request();
-  const bool upgrades = exchange->wants_websocket();
-  const bool repeatable = net::is_safe(asked.method) && asked.body.empty() && !upgrades;
-  net::Protocol protocol = way.backend->protocol;
-  if (upgrades && protocol == net::Protocol::kHttp2) protocol = net::Protocol::kHttp1;
-  const auto& endpoints = way.backend->endpoints;
-  const std::size_t first = turn_ % endpoints.size(), tries = std::min(endpoints.size(), kTries);
-  Error failure(Reason::kServiceUnavailable, "");
-  Copies copies = upgrades ? Copies() : copy(*exchange, way);
-  for (std::size_t i = 0; i < tries;) {
-    net::Server server{endpoints[(first + i) % endpoints.size()], protocol, way.backend->proof};
-    net::Request request = forwarded(*exchange, way);
-    const bool follows = exchange->body_follows(), patient = way.route->limit_ms != 0;
-    CallPtr call = follows ? nullptr : forwarder_.open_now(server, request, patient);
+  const std::size_t first = turn_ % way.backend->endpoints.size();
+  const std::size_t end = first + std::min(way.backend->endpoints.size(), kTries);
+  Reason failure = Reason::kServiceUnavailable;
+  Copies copies = exchange->wants_websocket() ? Copies() : copy(*exchange, way);
+  for (std::size_t turn = first; turn < end;) {
+    CallPtr call = open_now(*exchange, way, turn);
     if (!call) {
-      auto opened = co_await forwarder_.open(std::move(server), std::move(request), follows, patient);
+      auto opened = co_await open(*exchange, way, turn);
       if (!opened.ok()) {
-        failure = std::move(opened).error();
-        ++i;
+        failure = opened.error().reason();
+        ++turn;
         continue;
       }
       call = std::move(*opened);
     }
-    if (follows) {
-      co_await rt::race(pass_with_body(exchange, call, std::move(way)),
-                        send_body(exchange, call, std::move(copies)));
+    if (exchange->body_follows()) {
+      co_await pass_with_body(exchange, call, way, std::move(copies));
       co_return;
     }
-    auto heard = co_await hear(exchange, call);
-    if (heard.ok()) {
-      co_await deliver(std::move(exchange), std::move(call), std::move(way));
-      co_return;
+    if (const auto heard = co_await hear(exchange, call); !heard.ok()) {
+      failure = heard.error().reason();
+      if (!is_repeatable(*exchange) || failure == Reason::kGone) break;
+      if (!call->is_stale()) ++turn;  // else the same one, over a new connection
+      continue;
     }
-    failure = std::move(heard).error();
-    if (!repeatable || failure.is(Reason::kGone)) break;
-    if (!call->is_stale()) ++i;  // else the same one, over a new connection
+    (void)co_await deliver(exchange, call, way);
+    co_return;
   }
-  co_await refuse(std::move(exchange), std::move(failure));
+  co_await refuse(std::move(exchange), failure);
 }
 
 // A client that goes away ends the request to the pod, unless that is about to end anyway.
-rt::Task<Result<void>> Front::hear(ExchangePtr exchange, CallPtr call) {
+rt::Task<Result<void>> Front::hear(const ExchangePtr& exchange, const CallPtr& call) {
   std::function<void()> watch = [exchange, weak = std::weak_ptr<net::Call>(call)] {
     std::function<void()> give_up = [weak] {
       if (const auto alive = weak.lock()) alive->abort();
@@ -302,14 +346,9 @@ rt::Task<Result<void>> Front::hear(ExchangePtr exchange, CallPtr call) {
   return call->answered();
 }
 
-// An answer may come, and even end, before the request does.
-rt::Task<> Front::pass_with_body(ExchangePtr exchange, CallPtr call, Way way) {
-  auto answered = co_await call->answered();
-  if (answered.ok()) {
-    co_await deliver(std::move(exchange), std::move(call), std::move(way));
-  } else {
-    co_await refuse(std::move(exchange), std::move(answered).error());
-  }
+rt::Task<std::size_t> Front::pass_with_body(const ExchangePtr& exchange, const CallPtr& call, const Way& way,
+                                            Copies copies) {
+  return rt::race(answer_beside_body(exchange, call, way), send_body(exchange, call, std::move(copies)));
 }
 
 // Ends with the client alone.

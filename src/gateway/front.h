@@ -36,8 +36,12 @@ class Front {
 
   rt::Task<> pass(ExchangePtr exchange, Way way);
   rt::Task<> pass_in_time(ExchangePtr exchange, Way way);
-  rt::Task<Result<void>> hear(ExchangePtr exchange, CallPtr call);
-  rt::Task<> pass_with_body(ExchangePtr exchange, CallPtr call, Way way);
+  // These four are no coroutines, and are done with their arguments when they return.
+  CallPtr open_now(const net::Exchange& exchange, const Way& way, std::size_t turn);
+  rt::Task<Result<CallPtr>> open(const net::Exchange& exchange, const Way& way, std::size_t turn);
+  static rt::Task<Result<void>> hear(const ExchangePtr& exchange, const CallPtr& call);
+  rt::Task<std::size_t> pass_with_body(const ExchangePtr& exchange, const CallPtr& call, const Way& way,
+                                       Copies copies);
   rt::Task<> send_body(ExchangePtr exchange, CallPtr call, Copies copies);
   rt::Task<> pass_whole(std::unique_ptr<net::RawStream> client, Way way);
   Copies copy(const net::Exchange& exchange, const Way& way);

@@ -33,6 +33,10 @@ std::pair<int, std::ptrdiff_t> rank_of_host(std::string_view host) {
   return {host.empty() ? 2 : wild ? 1 : 0, wild ? -static_cast<std::ptrdiff_t>(host.size()) : 0};
 }
 
+bool names_one(const Route& route) {
+  return rank_of_host(route.host).first == 0;
+}
+
 bool fits_path(const Route& route, std::string_view path) {
   if (route.type == Route::Path::kExact) return path == route.path;
   if (route.type == Route::Path::kPattern) return fits_pattern(route.pattern, path);
@@ -71,9 +75,13 @@ bool Route::fits(const Asked& asked) const {
 }
 
 const Route* Table::find(const Asked& asked) const {
-  const auto found =
-      std::find_if(routes.begin(), routes.end(), [&](const Route& route) { return route.fits(asked); });
-  return found == routes.end() ? nullptr : &*found;
+  const auto before = [&](const Route& route) { return names_one(route) && route.host < asked.host; };
+  auto at = std::partition_point(routes.begin(), routes.end(), before);
+  for (; at != routes.end() && names_one(*at) && at->host == asked.host; ++at)
+    if (at->fits(asked)) return &*at;
+  for (at = std::partition_point(at, routes.end(), names_one); at != routes.end(); ++at)
+    if (at->fits(asked)) return &*at;
+  return nullptr;
 }
 
 const Route* Table::find_tunnel(const std::string& host, int port) const {
@@ -116,8 +124,8 @@ void sort_routes(std::vector<Route>& routes) {
     const auto in_query = std::count_if(route.values.begin(), route.values.end(),
                                         [](const Value& each) { return each.in_query; });
     const auto more_first = [](auto size) { return -static_cast<std::ptrdiff_t>(size); };
-    return std::tuple(rank_of_host(route.host), route.type, more_first(without_slash(route.path).size()),
-                      route.method.empty(),
+    return std::tuple(rank_of_host(route.host), names_one(route) ? std::string_view(route.host) : "",
+                      route.type, more_first(without_slash(route.path).size()), route.method.empty(),
                       more_first(route.values.size() - static_cast<std::size_t>(in_query)), -in_query);
   };
   std::stable_sort(routes.begin(), routes.end(),

@@ -158,3 +158,20 @@ TEST_CASE("a connection goes to who names its host most exactly, or speaks HTTP"
   CHECK(leads_to("other.test") == "nobody");
   CHECK(leads_to("a.example", 8443) == "nobody");
 }
+
+TEST_CASE("each of many hosts finds its own routes, and those for all where none of them fits") {
+  Table table;
+  table.routes = {route("", "/"), route("*.example", "/wild")};
+  for (int number = 99; number >= 0; --number)
+    for (const char* path : {"/a", "/a/b"})
+      table.routes.push_back(route(std::to_string(number) + ".example", path));
+  sort_routes(table.routes);
+  for (int number = 0; number < 100; ++number) {
+    const std::string host = std::to_string(number) + ".example";
+    CHECK(found(table, host.c_str(), "/a/b/c") == host + "/a/b");
+    CHECK(found(table, host.c_str(), "/a/c") == host + "/a");
+    CHECK(found(table, host.c_str(), "/wild") == "*.example/wild");
+    CHECK(found(table, host.c_str(), "/other") == "/");
+  }
+  for (const char* host : {"", "0", "50.exampl", "z"}) CHECK(found(table, host, "/a") == "/");
+}

@@ -15,6 +15,7 @@ namespace asio = boost::asio;
 namespace {
 
 constexpr std::size_t kReadSize = 32 << 10;
+constexpr std::size_t kUsualHead = 512;  // of a request, without its target
 
 rt::Task<Result<std::vector<asio::ip::tcp::endpoint>>> resolve(std::string host, int port) {
   boost::system::error_code code;
@@ -66,7 +67,7 @@ rt::Task<Result<Socket>> connect_socket(std::string host, int port) {
 
 std::string request_head(const Request& request, const std::string& host, const std::string& token) {
   std::string out;
-  out.reserve(256 + request.target.size());
+  out.reserve(kUsualHead + request.target.size());
   out.append(request.method).append(" ");
   const auto target = out.insert(out.end(), request.target.begin(), request.target.end());
   std::replace_if(
@@ -95,8 +96,7 @@ rt::Task<Result<void>> ClientConnection::send(const Request& request, std::strin
 std::string ClientConnection::send_now(std::string text) {
   answer_begun_ = false;
   just_sent_ = true;
-  if (const auto count = stream_->try_write(text); count > 0) text.erase(0, static_cast<std::size_t>(count));
-  return text;
+  return text.substr(static_cast<std::size_t>(std::max<std::ptrdiff_t>(0, stream_->try_write(text))));
 }
 
 Result<std::ptrdiff_t> ClientConnection::read_now() {

@@ -29,8 +29,22 @@ bool is_hop_by_hop(std::string_view name) {
   return std::find(std::begin(kNames), std::end(kNames), name) != std::end(kNames);
 }
 
+namespace {
+
+// Every request is asked for a dozen names that it mostly lacks, and their lengths tell that.
+template <class Iterator>
+Iterator find_field(Iterator at, Iterator end, std::string_view name) {
+  while (at != end && (at->first.size() != name.size() || !same_name(at->first, name))) ++at;
+  return at;
+}
+
+}  // namespace
+
 void Headers::remove(std::string_view name) {
-  std::erase_if(fields_, [&](const auto& field) { return same_name(field.first, name); });
+  const auto first = find_field(fields_.begin(), fields_.end(), name);
+  if (first == fields_.end()) return;
+  const auto named = [name](const auto& field) { return same_name(field.first, name); };
+  fields_.erase(std::remove_if(first, fields_.end(), named), fields_.end());
 }
 
 void Headers::set(std::string name, std::string value) {
@@ -44,14 +58,12 @@ void Headers::add(std::string name, std::string value) {
 }
 
 std::string_view Headers::get(std::string_view name) const {
-  for (const auto& [key, value] : fields_)
-    if (same_name(key, name)) return value;
-  return {};
+  const auto found = find_field(fields_.begin(), fields_.end(), name);
+  return found == fields_.end() ? std::string_view() : found->second;
 }
 
 bool Headers::has(std::string_view name) const {
-  return std::any_of(fields_.begin(), fields_.end(),
-                     [&](auto& field) { return same_name(field.first, name); });
+  return find_field(fields_.begin(), fields_.end(), name) != fields_.end();
 }
 
 Query::Query(std::string_view text) {
@@ -176,8 +188,11 @@ void append_fields(std::string& out, const Headers& headers) {
     to = std::copy(name.begin(), name.end(), to);
     *to++ = ':';
     *to++ = ' ';
+    const char* const from = value.data();
+    const std::size_t count = value.size();  // which the compiler would read again after each byte
     // A line break in a value would let whoever chose it write headers of their own.
-    for (const char c : value) *to++ = c == '\r' || c == '\n' ? ' ' : c;
+    for (std::size_t i = 0; i < count; ++i) to[i] = from[i] == '\r' || from[i] == '\n' ? ' ' : from[i];
+    to += count;
     *to++ = '\r';
     *to++ = '\n';
   }

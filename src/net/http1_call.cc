@@ -34,7 +34,7 @@ class Http1Call final : public ForwardedCall {
     is_head_ = request.method == "HEAD";
     chunked_ = wanted_ = answered_ = false;
     await_server();
-    rest_ = connection_->send_now(request_head(request, "", "").append(request.body));
+    rest_ = connection_->send_now(request_head(request, "", "") + request.body);
     sent_ = rest_.empty();
     return true;
   }
