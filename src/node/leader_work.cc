@@ -28,7 +28,11 @@ void LeaderWork::begin_anew() {
 rt::Task<> LeaderWork::follow() {
   for (;;) {
     const bool outdated = std::exchange(outdated_, false);
-    if (controllers_ && (outdated || !leading_)) co_await end();
+    if (controllers_ && (outdated || !leading_)) {
+      kLog.info(leading_ ? "starting controllers and scheduler anew"
+                         : "this server is no longer the leader: stopping controllers and scheduler");
+      co_await end();
+    }
     if (leading_ && !controllers_) co_await begin();
     while (!outdated_ && leading_ == (controllers_ != nullptr)) co_await changed_.wait();
   }
@@ -43,8 +47,6 @@ rt::Task<> LeaderWork::begin() {
 }
 
 rt::Task<> LeaderWork::end() {
-  kLog.info(leading_ ? "starting controllers and scheduler anew"
-                     : "this server is no longer the leader: stopping controllers and scheduler");
   if (scheduler_) co_await scheduler_->stop();
   scheduler_.reset();
   if (controllers_) co_await controllers_->stop();
