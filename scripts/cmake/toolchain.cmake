@@ -37,6 +37,8 @@ set(MK_SANITIZE "" CACHE STRING "sanitizers, as -fsanitize= takes them")
 if(MK_SANITIZE)
   add_compile_options(-fsanitize=${MK_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${MK_SANITIZE})
+  # Asio would keep the frames of ended coroutines for the next ones, and nobody could see that they are used too late.
+  add_compile_definitions(BOOST_ASIO_DISABLE_AWAITABLE_FRAME_RECYCLING BOOST_ASIO_DISABLE_SMALL_BLOCK_RECYCLING)
   if(CMAKE_CXX_COMPILER_ID MATCHES Clang AND MK_SANITIZE MATCHES undefined)
     # clang 14 cannot emit the function sanitizer's prologue for coroutines.
     add_compile_options(-fno-sanitize=function)
