@@ -31,6 +31,7 @@ UNIT=/etc/systemd/system/mk.service
 INIT=/etc/init.d/mk
 WORDS=/etc/mk/service.args
 VARIABLES=/etc/mk/service.env
+LOG=/var/log/mk.log  # with OpenRC
 SECRETS="token agent-token s3-access-key s3-secret-key"
 changed=
 
@@ -225,10 +226,11 @@ supervisor=supervise-daemon
 command=/bin/sh
 command_args="-c '$(start_command | sed 's/["`]/\\&/g')'"
 respawn_delay=2
-output_log=/var/log/mk.log
-error_log=/var/log/mk.log
-depend() { after net; }
-stop_post() { if [ "\$RC_RUNLEVEL" = shutdown ]; then eval "set -- \$(cat $WORDS)"; shift; $BIN stop-pods "\$@"; fi; }
+respawn_max=0
+output_log=$LOG
+error_log=$LOG
+depend() { after net; want cgroups; }
+stop_post() { case "\$RC_RUNLEVEL" in shutdown | off) eval "set -- \$(cat $WORDS)"; shift; $BIN stop-pods "\$@" ;; esac; }
 END
 }
 
@@ -250,7 +252,7 @@ rm -f $UNIT $INIT $WORDS $VARIABLES
 [ "\$(readlink ${BIN%/*}/kubectl)" != mk ] || rm -f ${BIN%/*}/kubectl
 rm -rf $BIN $PROGRAMS
 if [ "\$what" = --purge ]; then
-  rm -rf /var/lib/mk /etc/mk /run/mk /var/log/mk.log /var/log/pods /var/log/containers
+  rm -rf /var/lib/mk /etc/mk /run/mk $LOG /var/log/pods /var/log/containers
   rm -f $UNINSTALL
 else
   echo "the cluster's state stays in /var/lib/mk and /etc/mk; $UNINSTALL --purge removes it too"
@@ -258,15 +260,19 @@ fi
 END
 }
 
-# The service's state, and in what way it has failed if it has.
+# The service's state, and in what way it has failed if it has. OpenRC is not told when mk has started, so its log says it.
 service_state() {
-  if [ -d /run/systemd/system ]; then systemctl is-active mk || true; else rc-service -q mk status && echo active; fi
+  if [ -d /run/systemd/system ]; then
+    systemctl is-active mk || true
+  elif rc-service -q mk status && tail -c "+$((logged + 1))" "$LOG" | grep -qE ': (mk|node) started'; then
+    echo active
+  fi
 }
 
 # What the cluster says of this machine's node: "True" when it is Ready, otherwise why not.
 node_state() {
   if grep -q -e '--disable-agent' "$WORDS"; then "$BIN" kubectl get --raw /readyz > /dev/null 2>&1 && echo True; return; fi
-  "$BIN" kubectl get nodes "$(uname -n | tr 'A-Z_' 'a-z-')" \
+  "$BIN" kubectl get nodes "$(cat /var/lib/mk/agent/node-name 2> /dev/null || uname -n | tr 'A-Z_' 'a-z-')" \
     -o 'jsonpath={.status.conditions[?(@.type=="Ready")].status} {.status.conditions[?(@.type=="Ready")].message}' 2> /dev/null
 }
 
@@ -293,7 +299,9 @@ wait_until_ready() {
 }
 
 restart_service() {
-  if [ -d /run/systemd/system ]; then systemctl restart --no-block mk; else rc-service mk restart; fi
+  if [ -d /run/systemd/system ]; then systemctl restart --no-block mk; return; fi
+  logged=$(stat -c %s "$LOG" 2> /dev/null || echo 0)
+  rc-service mk restart
 }
 
 # After wait_until_ready, and within the same time.
@@ -326,7 +334,7 @@ start_service() {
   restart_service
   wait_until_ready "${INSTALL_MK_WAIT:-120}"
   if [ -n "${INSTALL_MK_GO_BACK:-}" ]; then go_back_or_stay; fi
-  say "its kubeconfig is /etc/mk/mk.yaml (on servers), its log: journalctl -u mk (or /var/log/mk.log)"
+  say "its kubeconfig is /etc/mk/mk.yaml (on servers), its log: journalctl -u mk (or $LOG)"
 }
 
 [ -n "$ROOT" ] || [ "$(id -u)" -eq 0 ] || fail "run this as root"
