@@ -1,43 +1,51 @@
 #!/usr/bin/env python3
-"""What a user meets on a freshly installed Debian 12 machine, from the install line to a reboot and the removal.
+"""What a user meets on a freshly installed machine, from the install line to a reboot and the removal.
 
-  sudo test/machines/first_hour.py [--clone] [--release FOLDER]
+  sudo test/machines/first_hour.py [--clone | --package] [--release FOLDER] [--system debian-11|debian-12|debian-13|openrc]
 
-With --clone it is scripts/quickstart.sh of a clone instead, with the program of the release. FOLDER (build/dist) is
-what `packaging/build.sh http://10.0.2.100/release` made. Prints a line a step with its time; the last line is "N passed,
-N failed". Without KVM a run takes ten minutes, so it is run by hand and before a release. Everything happens in
+With --package it is the release's .deb instead, with --clone scripts/quickstart.sh and the program of the release. FOLDER
+(build/dist) is what `packaging/build.sh http://10.0.2.100/release` made. Prints a line a step with its time; the last line is
+"N passed, N failed". Without KVM a run takes minutes, so it is run by hand and before a release. Everything happens in
 namespaces of its own; the disk and the logs stay in build/machines.
 """
 
 import argparse
 import subprocess
 import sys
-from pathlib import Path
 
-from lab import GUESTBOOK, IMAGES, ROOT, Story, enter_namespaces, install, make_machine, wait_for
+from lab import GUESTBOOK, INSTALL, ROOT, Story, enter_namespaces, install, make_machine, read_arguments, wait_for
 from machine import Machine
 
 LEFT = r"""
-left=$(ls -d /var/lib/mk /etc/mk /run/mk /var/log/pods /var/log/containers /var/lib/kubelet /usr/local/bin/mk* 2> /dev/null
+left=$(ls -d /var/lib/mk /etc/mk /run/mk /var/log/pods /var/log/containers /var/lib/kubelet 2> /dev/null
+  ls -d /usr/local/bin/mk* /usr/local/lib/mk /usr/bin/mk /usr/lib/mk 2> /dev/null; find /etc -name mk -o -name mk.service
   ip -o link | grep -o ' mk[^:@]*'; /root/iptables-save | grep -i 'mk-'; grep -E '/(var/lib|run)/mk' /proc/mounts
   find /sys/fs/cgroup -name 'kubepods*'; pgrep -a mk)
 [ -z "$left" ] || { echo "left: $left"; exit 1; }"""
 
 
-def tell(machine: Machine, story: Story) -> None:
+# It brings no kubectl, and apt does not wait for the node.
+INSTALL_PACKAGE = (
+    "curl -sfo /tmp/mk.deb http://10.0.2.100/release/$(curl -sf http://10.0.2.100/release/sha256sums | grep -o 'mk_.*_amd64.deb')"
+    " && apt-get install -y -q /tmp/mk.deb && ln -s /usr/bin/mk /usr/local/bin/kubectl && "
+    + wait_for("kubectl get nodes 2>&1 | grep -w Ready", 120))
+
+
+def tell(machine: Machine, story: Story, line: str = INSTALL, removal: str = "mk-uninstall.sh --purge") -> None:
     def reboot() -> str:
         took = machine.shut_down()
         machine.start()
         return f"off after {took:.0f} s"
 
-    install(machine, story)
+    install(machine, story, line)
     story.step("what it takes", lambda: machine.run(
-        "ps -o rss=,args= -C mk | cut -c1-100; journalctl -u mk -p warning --no-pager | tail -n 20; free -m | sed -n 2p"))
+        "ps -o rss=,args= -C mk | cut -c1-100; free -m | sed -n 2p; "
+        "(cat /var/log/mk.log || journalctl -u mk -o cat --no-pager) 2> /dev/null | grep -E 'Z [WE] ' | tail -n 20"))
     story.step("a reboot", reboot)
     story.step("the guestbook answers again", lambda: machine.run(
         wait_for(GUESTBOOK, 300) + "; kubectl get nodes,pods; cat /proc/uptime"))
     story.step("the removal leaves nothing", lambda: machine.run(
-        "cp /usr/local/lib/mk/xtables/iptables /root/iptables-save; mk-uninstall.sh --purge\n" + LEFT))
+        f"cp $(find /usr/lib/mk /usr/local/lib/mk -name iptables 2> /dev/null) /root/iptables-save && {removal} || exit{LEFT}"))
     story.step("the machine shuts down", lambda: f"off after {machine.shut_down():.0f} s")
 
 
@@ -57,16 +65,22 @@ def tell_of_clone(machine: Machine, story: Story) -> None:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--release", type=Path, default=ROOT / "build" / "dist")
-    parser.add_argument("--clone", action="store_true", help="scripts/quickstart.sh instead of the install line")
-    arguments = parser.parse_args()
-    enter_namespaces()
-    machine = make_machine("first_hour", arguments.release)
-    archive = ["git", "archive", "--prefix=clone/", "--output", str(IMAGES / "web/clone.tar"), "HEAD", "scripts", "examples"]
+    way = parser.add_mutually_exclusive_group()
+    way.add_argument("--clone", action="store_true", help="scripts/quickstart.sh instead of the install line")
+    way.add_argument("--package", action="store_true", help="apt instead of the install line")
+    arguments = read_arguments(parser)
+    enter_namespaces(arguments.system)
+    machine = make_machine("first_hour", arguments.release, arguments.system)
+    archive = ["git", "archive", "--prefix=clone/", "--output", f"{machine.folder}/web/clone.tar", "HEAD", "scripts", "examples"]
     subprocess.run(archive, cwd=ROOT, check=True)
     story = Story()
     try:
-        (tell_of_clone if arguments.clone else tell)(machine, story)
+        if arguments.clone:
+            tell_of_clone(machine, story)
+        elif arguments.package:
+            tell(machine, story, INSTALL_PACKAGE, "apt-get purge -y -q mk")
+        else:
+            tell(machine, story)
     finally:
         machine.pull_the_plug()
     print(f"{story.passed} passed, {story.failed} failed")

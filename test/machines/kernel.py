@@ -16,7 +16,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from lab import IMAGES, ROOT, WEB, WEB_PORT, Story, enter_namespaces, serve
+from lab import IMAGES, ROOT, USUAL, WEB, WEB_PORT, Story, enter_namespaces, serve
 from machine import CommandFailed, Machine
 
 PREPARED = "prepared"  # what QEMU calls the saved machine
@@ -66,13 +66,12 @@ def main() -> int:
     parser.add_argument("words", nargs="+", metavar="WORD")
     arguments = parser.parse_args()
     enter_namespaces()
-    subprocess.run([str(ROOT / "test/machines/make_image.sh"), str(IMAGES)], check=True)
     pack(arguments.unit or arguments.mk)
     packages = IMAGES / "web/packages"
     packages.unlink(missing_ok=True)
-    packages.symlink_to(IMAGES / "packages")
+    packages.symlink_to(IMAGES / USUAL / "packages")
     serve(IMAGES / "web")
-    machine = Machine(IMAGES, IMAGES / "kernel", {WEB: WEB_PORT})
+    machine = Machine(IMAGES / USUAL, IMAGES / USUAL / "kernel", {WEB: WEB_PORT})
     story = Story()
     command = f"./{arguments.unit.name}" if arguments.unit else f"python3 test/system/run.py --jobs 1 --mk ./{arguments.mk.name}"
     words = " ".join(map(shlex.quote, arguments.words))

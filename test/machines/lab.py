@@ -1,5 +1,6 @@
 """What first_hour.py and stories.py share: the machine's network with a release and a registry, and steps on the machine."""
 
+import argparse
 import functools
 import http.server
 import os
@@ -17,18 +18,32 @@ IMAGES = ROOT / "build" / "machines"
 WEB, WEB_PORT = "10.0.2.100:80", 8080
 REGISTRY, REGISTRY_PORT = "10.0.2.101:5000", 5000
 INSIDE = "MK_MACHINES_INSIDE"
+# Debian's name of the release, and the service manager.
+SYSTEMS = {"debian-11": ("bullseye", "systemd"), "debian-12": ("bookworm", "systemd"), "debian-13": ("trixie", "systemd"),
+           "openrc": ("bookworm", "openrc")}
+USUAL = "debian-12"
 
-INSTALL = "set -o pipefail; curl -sfL http://10.0.2.100/release/install.sh | sh -"
+# The node has another name than its machine, and the script has to find it all the same.
+INSTALL = ("set -o pipefail; curl -sfL http://10.0.2.100/release/install.sh | MK_NODE_NAME=shop sh - | "
+           "awk '{ print } /node is Ready/ { ready = 1 } END { exit !ready }'")
 NAME_REGISTRY = ("mkdir -p /etc/mk; "
                  "echo 'mirrors: {registry.example: {endpoint: [http://10.0.2.101:5000]}}' > /etc/mk/registries.yaml")
 GUESTBOOK = "curl -sf -m 10 http://10.0.2.15:30080/cgi-bin/entries"
 
 
-def enter_namespaces() -> None:
-    """Starts this program again where its ports and processes are its own."""
+def read_arguments(parser: argparse.ArgumentParser) -> argparse.Namespace:
+    parser.add_argument("--release", type=Path, default=ROOT / "build" / "dist")
+    parser.add_argument("--system", choices=SYSTEMS, default=USUAL)
+    return parser.parse_args()
+
+
+def enter_namespaces(system: str = USUAL) -> None:
+    """Starts this program again where its ports and processes are its own. The disk needs a mirror, so it comes first."""
     if os.environ.get(INSIDE):
         subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
         return
+    subprocess.run([ROOT / "scripts/install_packages.sh", "machines", "guestbook"], check=True)
+    subprocess.run([ROOT / "test/machines/make_image.sh", IMAGES / system, *SYSTEMS[system]], check=True)
     os.environ[INSIDE] = "1"
     words = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", sys.executable, *sys.argv]
     os.execvp(words[0], words)
@@ -53,18 +68,18 @@ def start_registry(folder: Path) -> None:
     subprocess.run(push, cwd=ROOT, check=True, stdout=subprocess.DEVNULL)
 
 
-def make_machine(name: str, release: Path) -> Machine:
-    """With the servers that it reaches. Its disk and its console's log are in build/machines/NAME."""
-    subprocess.run([str(ROOT / "test/machines/make_image.sh"), str(IMAGES)], check=True)
-    web = IMAGES / "web"
-    web.mkdir(exist_ok=True)
-    served = {"release": release, "packages": IMAGES / "packages", "guestbook": ROOT / "examples/guestbook"}
+def make_machine(name: str, release: Path, system: str) -> Machine:
+    """With the servers that it reaches. Its disk, its console's log and what is served are in build/machines/SYSTEM/NAME."""
+    images = IMAGES / system
+    web = images / name / "web"
+    web.mkdir(parents=True, exist_ok=True)
+    served = {"release": release, "packages": images / "packages", "guestbook": ROOT / "examples/guestbook"}
     for link, target in served.items():
         (web / link).unlink(missing_ok=True)
         (web / link).symlink_to(target.resolve())
     serve(web)
-    start_registry(IMAGES / "registry")
-    return Machine(IMAGES, IMAGES / name, {WEB: WEB_PORT, REGISTRY: REGISTRY_PORT})
+    start_registry(images / name / "registry")
+    return Machine(images, images / name, {WEB: WEB_PORT, REGISTRY: REGISTRY_PORT})
 
 
 class Story:
@@ -102,7 +117,7 @@ def apply_guestbook() -> str:
     return f"kubectl apply {files}"
 
 
-def install(machine: Machine, story: Story) -> None:
+def install(machine: Machine, story: Story, line: str = INSTALL) -> None:
     """From a fresh disk to a guestbook with an entry, "hello"."""
     def boot() -> str:
         machine.make_disk()
@@ -111,7 +126,7 @@ def install(machine: Machine, story: Story) -> None:
 
     story.step("the machine boots", boot)
     story.step("the user names his registry", lambda: machine.run(NAME_REGISTRY))
-    story.step("the install line", lambda: machine.run(INSTALL))
+    story.step("the install line", lambda: machine.run(line))
     story.step("kubectl get nodes, at once", lambda: machine.run("kubectl get nodes -o wide"))
     story.step("kubectl apply of the guestbook", lambda: machine.run(apply_guestbook()))
     story.step("the guestbook runs", lambda: machine.run("kubectl rollout status deployment redis --timeout=300s && "

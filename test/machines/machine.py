@@ -15,6 +15,11 @@ class CommandFailed(Exception):
     """A command in the machine ended with another code than 0."""
 
 
+def has_kvm() -> bool:
+    """Some virtual machines have the device without the processor's part of it, and an ordinary kernel never starts there."""
+    return os.access("/dev/kvm", os.W_OK) and bool(re.search(r"\b(vmx|svm)\b", Path("/proc/cpuinfo").read_text()))
+
+
 class Machine:
     """One machine; its disk is a layer over the base image.
 
@@ -45,10 +50,9 @@ class Machine:
         net = "user,id=net"
         for address, port in self.services.items():
             net += f",guestfwd=tcp:{address}-cmd:socat - TCP:127.0.0.1:{port}"
-        kvm = os.access("/dev/kvm", os.W_OK)
         self.shell, end = socket.socketpair()
         command = ["qemu-system-x86_64", "-machine", "q35", "-smp", "1", "-m", str(memory_mb)]
-        command += ["-accel", "kvm", "-cpu", "host"] if kvm else ["-accel", "tcg,thread=multi", "-cpu", "Westmere"]
+        command += ["-accel", "kvm", "-cpu", "host"] if has_kvm() else ["-accel", "tcg,thread=multi", "-cpu", "Westmere"]
         command += ["-kernel", str(self.images / "vmlinuz"), "-initrd", str(self.images / "initrd")]
         command += ["-append", "root=/dev/vda rw console=ttyS0 net.ifnames=0 mitigations=off nopti"]
         command += ["-drive", f"file={self.disk},if=virtio", "-device", "virtio-rng-pci"]
@@ -110,7 +114,7 @@ class Machine:
         """Asks its system to power off; how long that took."""
         assert self.process is not None
         began = time.monotonic()
-        self.run("systemctl --no-block poweroff")
+        self.run("(sleep 1; poweroff) > /dev/null 2>&1 &")
         self.process.wait(seconds)
         return time.monotonic() - began
 

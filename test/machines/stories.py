@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """What machines at the edge live through with mk installed: power cuts, wrong clocks, pulled cables, a year of uptime.
 
-  sudo test/machines/stories.py [--release FOLDER] [NAME...]
+  sudo test/machines/stories.py [--release FOLDER] [--system debian-11|debian-12|debian-13] [NAME...]
 
 Without names all of them, in the order below. FOLDER (build/dist) is what `packaging/build.sh http://10.0.2.100/release`
 made. It is installed once, with the guestbook running, and each story goes on from there, in a whole virtual machine
@@ -17,7 +17,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from lab import (
-    GUESTBOOK, IMAGES, INSTALL, NAME_REGISTRY, ROOT, Story, apply_guestbook, enter_namespaces, install, make_machine, wait_for,
+    GUESTBOOK, INSTALL, NAME_REGISTRY, Story, apply_guestbook, enter_namespaces, install, make_machine, read_arguments, wait_for,
 )
 from machine import CommandFailed, Machine
 
@@ -169,8 +169,8 @@ def newer_release(machine: Machine, story: Story) -> None:
     before: list[str] = []
 
     def release() -> str:
-        link = IMAGES / "web/release"
-        folder = IMAGES / "newer"
+        link = machine.folder / "web/release"
+        folder = machine.folder / "newer"
         shutil.rmtree(folder, ignore_errors=True)
         shutil.copytree(link, folder)
         with (folder / "mk-linux-amd64").open("ab") as program:
@@ -226,11 +226,10 @@ def prepare(machine: Machine, release: Path) -> Story:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--release", type=Path, default=ROOT / "build" / "dist")
     parser.add_argument("names", nargs="*", metavar="NAME", choices=[[], *STORIES], help=", ".join(STORIES))
-    arguments = parser.parse_args()
-    enter_namespaces()
-    machine = make_machine("stories", arguments.release)
+    arguments = read_arguments(parser)
+    enter_namespaces(arguments.system)
+    machine = make_machine("stories", arguments.release, arguments.system)
     told = [prepare(machine, arguments.release)]
     try:
         for name in arguments.names or STORIES if not told[0].failed else ():
