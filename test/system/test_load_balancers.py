@@ -138,7 +138,7 @@ class Pool(unittest.TestCase):
 
     def watch(self, address):
         """A function that tells for how long at most nobody answered since."""
-        log = os.path.join(self.visitor.folder, f"{self.id()}.times")
+        log = os.path.join(self.visitor.folder, f"{self.id()}-{address}.times")
         watcher = self.visitor.start(log, sys.executable, "-c", WATCH, address)
         self.addCleanup(watcher.kill)
 
