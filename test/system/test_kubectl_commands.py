@@ -150,6 +150,7 @@ class Changing(Kubectl):
     def test_replace_by_a_file_and_by_force(self):
         body = json.loads(self.kubectl("get", "deployment", "d", "-o", "json").stdout)
         body["spec"]["minReadySeconds"] = 5
+        del body["metadata"]["resourceVersion"]  # its controller may write the status meanwhile
         self.says("replaced", "replace", "-f", self.file("d.json", json.dumps(body)))
         self.assertEqual(self.of("deployment", "d", ".spec.minReadySeconds"), "5")
         for key in ("resourceVersion", "uid"):
