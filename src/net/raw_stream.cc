@@ -24,6 +24,11 @@ class RawStreamImpl : public RawStream {
     co_return co_await stream->write(data);
   }
 
+  rt::Task<> flush() override {
+    auto stream = stream_;
+    co_await stream->flush();
+  }
+
   void close_write() override { stream_->close_write(); }
   void close() override { stream_->close(); }
 
@@ -31,12 +36,17 @@ class RawStreamImpl : public RawStream {
   std::shared_ptr<Stream> stream_;
 };
 
+// When `to` has gone, its last words may still be on their way to `from`, who may not take them before it has
+// been rid of its own. So it is listened to for a while.
 rt::Task<> pass_on(std::shared_ptr<RawStream> from, std::shared_ptr<RawStream> to) {
-  for (;;) {
+  constexpr std::size_t kUnheardMax = 1 << 20;
+  for (std::size_t unheard = 0; unheard < kUnheardMax;) {
     auto data = co_await from->read_some(64 << 10);
-    if (!data.ok() || data->empty()) co_return;
-    if (!(co_await to->write_all(std::move(data).value())).ok()) co_return;
+    if (!data.ok() || data->empty()) break;
+    const std::size_t size = data->size();
+    if (unheard > 0 || !(co_await to->write_all(std::move(data).value())).ok()) unheard += size;
   }
+  co_await to->flush();
 }
 
 }  // namespace

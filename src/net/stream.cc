@@ -70,6 +70,13 @@ Stream::Try Stream::socket_failure(int code) {
   return {Io::kFailed, 0};
 }
 
+// A peer that takes no more may have sent something before, which can still be read.
+Stream::Try Stream::write_failure(int code) {
+  write_failed_ = true;
+  error_ = std::strerror(code);
+  return {Io::kFailed, 0};
+}
+
 Stream::Try Stream::classify(int result) {
   switch (SSL_get_error(ssl_.get(), result)) {
     case SSL_ERROR_WANT_READ:
@@ -124,6 +131,7 @@ Stream::Try Stream::write_once(std::string_view data) {
     ERR_clear_error();
     std::size_t count = 0;
     const int result = SSL_write_ex(ssl_.get(), data.data(), data.size(), &count);
+    if (result != 1 && end_.error != 0) return write_failure(std::exchange(end_.error, 0));
     const Try outcome = result == 1 ? Try{Io::kDone, count} : classify(result);
     write_pending_ = outcome.io == Io::kWantWrite;
     return outcome.io == Io::kEnd ? Try{Io::kFailed, 0} : outcome;
@@ -131,10 +139,7 @@ Stream::Try Stream::write_once(std::string_view data) {
   const ssize_t put = ::send(end_.fd, data.data(), data.size(), MSG_NOSIGNAL);
   if (put >= 0) return {Io::kDone, static_cast<std::size_t>(put)};
   if (errno == EAGAIN || errno == EINTR) return {Io::kWantWrite, 0};
-  // A peer that takes no more may have answered before.
-  write_failed_ = true;
-  error_ = std::strerror(errno);
-  return {Io::kFailed, 0};
+  return write_failure(errno);
 }
 
 rt::Task<Result<void>> Stream::wait(Io what) {
@@ -290,6 +295,12 @@ rt::Task<Result<void>> Stream::write_pieces(std::vector<std::string_view> pieces
   co_return co_await write(batch);
 }
 
+rt::Task<> Stream::flush() {
+  if (closed_) co_return;
+  set_option(end_.fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, 1);  // "writable" means from now on that all is sent
+  (void)co_await wait(Io::kWantWrite);
+}
+
 // Reads past what is kept already, which is for the next read.
 Stream::Try Stream::read_ahead() {
   std::string kept = std::move(buffered_);
@@ -322,7 +333,7 @@ void Stream::when_ended(std::weak_ptr<void> owner, std::function<void()> told) {
 
 void Stream::close_write() {
   if (closed_) return;
-  if (ssl_ && established_ && !failed_ && !write_pending_) {
+  if (ssl_ && established_ && !failed_ && !write_failed_ && !write_pending_) {
     ERR_clear_error();
     SSL_shutdown(ssl_.get());
     ERR_clear_error();

@@ -49,6 +49,7 @@ class Stream {
   // What goes without waiting: -1 when nothing does (yet), 0 after an error. What was not taken must come
   // again first.
   std::ptrdiff_t try_write(std::string_view data);
+  rt::Task<> flush();  // as RawStream's; the last thing before closing
   std::uint64_t bytes_written() const { return bytes_written_; }
 
   // Calls `told`, maybe at once, when the peer has closed its side or the connection is broken or closed,
@@ -80,6 +81,7 @@ class Stream {
   Try read_ahead();
   Try classify(int result);
   Try socket_failure(int code);
+  Try write_failure(int code);
   rt::Task<Result<void>> handshake();
   rt::Task<Result<void>> wait(Io what);
   Error failure() const;

@@ -91,10 +91,11 @@ class WebSocketImpl : public WebSocket {
     ~Writing() {
       state->writing = false;
       state->written.notify_one();
-      if (!whole) state->stream->close();  // half a frame is out: nothing after it would make sense
+      if (!ended)
+        state->stream->close();  // cancelled with half a frame out: nothing after it would make sense
     }
     std::shared_ptr<State> state;
-    bool whole = false;
+    bool ended = false;
   };
 
   static rt::Task<Result<Message>> read_message(std::shared_ptr<State> state);
@@ -216,7 +217,7 @@ rt::Task<Result<void>> WebSocketImpl::send(std::shared_ptr<State> state, unsigne
   Writing writing(state);
   const std::string frame = encode_frame(opcode, payload, state->side == WebSocketSide::kClient);
   auto sent = co_await state->stream->write(frame);
-  writing.whole = sent.ok();
+  writing.ended = true;  // after an error nothing more is written, but what the peer has sent is still read
   co_return sent;
 }
 

@@ -72,6 +72,8 @@ class ClientsThatGo(PodsOnSharedCluster):
         for _ in range(100):
             content = b"\0" + b"x" * 1000  # channel 0: standard input
             connection.sock.sendall(b"\x82\xfe" + struct.pack(">H", len(content)) + bytes(4) + content)
+        # What has not left the client when it closes with an answer unread, its own kernel throws away.
+        eventually(lambda: fcntl.ioctl(connection.sock, termios.TIOCOUTQ, bytes(4)) == bytes(4), 20, "all to have left")
         connection.close()
         eventually(lambda: self.shell("p", "cat /tmp/size", check=False) == "100000", 20, "all that was sent")
 

@@ -33,12 +33,15 @@ class RawStream {
   virtual ~RawStream() = default;
   virtual rt::Task<Result<std::string>> read_some(std::size_t count_max) = 0;  // "" at the end
   virtual rt::Task<Result<void>> write_all(std::string data) = 0;
+  // Until what was written has left this machine, or never will. A closed connection loses the rest as soon
+  // as the peer says another word.
+  virtual rt::Task<> flush() { co_return; }
   // Ends our direction: the peer reads the end of the stream, and we may read on.
   virtual void close_write() {}
   virtual void close() = 0;
 };
 
-// Passes on what comes from either until one of them ends; then both are closed.
+// Passes on what comes from either until one of them ends, with all that it has sent; then both are closed.
 rt::Task<> join_streams(std::shared_ptr<RawStream> one, std::shared_ptr<RawStream> other);
 
 // One request being answered. Exactly one of respond(), start(), accept_websocket() or upgrade() is called.
