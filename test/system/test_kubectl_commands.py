@@ -153,8 +153,7 @@ class Changing(Kubectl):
         del body["metadata"]["resourceVersion"]  # its controller may write the status meanwhile
         self.says("replaced", "replace", "-f", self.file("d.json", json.dumps(body)))
         self.assertEqual(self.of("deployment", "d", ".spec.minReadySeconds"), "5")
-        for key in ("resourceVersion", "uid"):
-            del body["metadata"][key]
+        del body["metadata"]["uid"]
         self.says("replaced", "replace", "--force", "-f", self.file("d.json", json.dumps(body)))
 
 
