@@ -14,7 +14,8 @@ namespace asio = boost::asio;
 
 namespace {
 
-constexpr std::size_t kReadSize = 32 << 10;
+// Every piece of an answer costs a call of the kernel on each side. From 128 KiB on malloc maps each anew.
+constexpr std::size_t kReadSize = 96 << 10;
 constexpr std::size_t kUsualHead = 512;  // of a request, without its target
 
 rt::Task<Result<std::vector<asio::ip::tcp::endpoint>>> resolve(std::string host, int port) {

@@ -279,7 +279,7 @@ rt::Task<Result<void>> Stream::write_pieces(std::vector<std::string_view> pieces
   for (auto piece : pieces) {
     while (!piece.empty()) {
       if (batch.empty() && piece.size() >= kRecord) {
-        const auto whole = piece.substr(0, piece.size() / kRecord * kRecord);
+        const auto whole = ssl_ ? piece.substr(0, piece.size() / kRecord * kRecord) : piece;
         MK_CO_TRY(co_await write(whole));
         piece.remove_prefix(whole.size());
         continue;
