@@ -25,6 +25,12 @@ void set_option(int fd, int level, int name, int value) {
   ::setsockopt(fd, level, name, &value, sizeof value);
 }
 
+// Before each read and write, whose failure is told by what is queued then. Clearing frees every place of the
+// queue, used or not.
+void forget_tls_errors() {
+  if (ERR_peek_error() != 0) ERR_clear_error();
+}
+
 std::string plain_address(const asio::ip::address& address) {
   if (address.is_v6() && address.to_v6().is_v4_mapped())
     return asio::ip::make_address_v4(asio::ip::v4_mapped, address.to_v6()).to_string();
@@ -113,7 +119,7 @@ Stream::Try Stream::read_once(char* data, std::size_t size) {
   if (end_seen_) return {Io::kEnd, 0};
   if (closed_ || failed_) return {Io::kFailed, 0};
   if (ssl_) {
-    ERR_clear_error();
+    forget_tls_errors();
     std::size_t count = 0;
     const int result = SSL_read_ex(ssl_.get(), data, size, &count);
     return result == 1 ? Try{Io::kDone, count} : classify(result);
@@ -128,7 +134,7 @@ Stream::Try Stream::read_once(char* data, std::size_t size) {
 Stream::Try Stream::write_once(std::string_view data) {
   if (closed_ || failed_ || write_failed_) return {Io::kFailed, 0};
   if (ssl_) {
-    ERR_clear_error();
+    forget_tls_errors();
     std::size_t count = 0;
     const int result = SSL_write_ex(ssl_.get(), data.data(), data.size(), &count);
     if (result != 1 && end_.error != 0) return write_failure(std::exchange(end_.error, 0));
