@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """stack_in_frames.py FILE...: names the coroutines in code for ARM64 that keep an address of the stack in their frame.
 
-After the next await the stack may be elsewhere. clang 14 writes such code (src/rt/README.md, rule 8), and it fails
-only now and then. Needs the package llvm. Exit code 1: there are some, or no coroutines at all.
+After the next await the stack may be elsewhere. clang 14 writes such code without cmake/coroutine_frames.cc, and it
+fails only now and then. Needs the package llvm. Exit code 1: there are some, or no coroutines at all.
 """
 
 import re

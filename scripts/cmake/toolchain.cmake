@@ -22,6 +22,9 @@ set(CMAKE_EXE_LINKER_FLAGS_RELEASE "${MK_RELEASE_LINK}" CACHE STRING "" FORCE)
 
 if(NOT CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|i.86")
   add_compile_options(-fsigned-char)  # as on x86; ARM's own has no sign
+  if(CMAKE_BUILD_TYPE STREQUAL Release AND CMAKE_CXX_COMPILER_ID MATCHES Clang AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
+    include(${CMAKE_CURRENT_LIST_DIR}/coroutine_frames.cmake)
+  endif()
 endif()
 
 option(MK_FUZZ "build the libFuzzer targets (*_fuzz.cc), everything instrumented; clang only" OFF)

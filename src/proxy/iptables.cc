@@ -76,19 +76,14 @@ rt::Task<Result<rt::ProcessResult>> Iptables::run(std::vector<std::string> argv,
   co_return co_await rt::run_process(pool_, std::move(command));
 }
 
-rt::Task<Result<void>> Iptables::read_table(Table table, Present& found) {
-  std::vector<std::string> argv{save_, "-t", std::string(table_name(table))};
-  MK_CO_ASSIGN(rt::ProcessResult result, co_await run(std::move(argv), ""));
-  if (!result.success()) co_return failed(net::firewall_program(family_, "save"), result);
-  read_save(table, result.out, found);
-  co_return ok();
-}
-
-// No loop around the braced list above: src/rt/README.md, rule 8.
 rt::Task<Result<Present>> Iptables::present() {
   Present found;
-  MK_CO_TRY(co_await read_table(Table::kNat, found));
-  MK_CO_TRY(co_await read_table(Table::kFilter, found));
+  for (Table table : {Table::kNat, Table::kFilter}) {
+    std::vector<std::string> argv{save_, "-t", std::string(table_name(table))};
+    MK_CO_ASSIGN(rt::ProcessResult result, co_await run(std::move(argv), ""));
+    if (!result.success()) co_return failed(net::firewall_program(family_, "save"), result);
+    read_save(table, result.out, found);
+  }
   co_return found;
 }
 

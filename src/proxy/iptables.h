@@ -23,7 +23,6 @@ class Iptables {
   rt::Task<Result<bool>> intact();
 
  private:
-  rt::Task<Result<void>> read_table(Table table, Present& found);
   rt::Task<Result<rt::ProcessResult>> run(std::vector<std::string> argv, std::string input);
 
   IpFamily family_;
