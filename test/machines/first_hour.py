@@ -24,6 +24,22 @@ left=$(ls -d /var/lib/mk /etc/mk /run/mk /var/log/pods /var/log/containers /var/
 [ -z "$left" ] || { echo "left: $left"; exit 1; }"""
 
 
+# It takes five seconds to end, and notes that it was given them.
+SLOW_POD = """kubectl apply -f - << END
+apiVersion: v1
+kind: Pod
+metadata: {name: slow}
+spec:
+  volumes: [{name: notes, hostPath: {path: /root/notes, type: DirectoryOrCreate}}]
+  containers:
+  - name: slow
+    image: registry.example/guestbook/front:v1
+    command: [sh, -c, "trap 'sleep 5; echo ended >> /notes/log; exit' TERM; echo runs >> /notes/log; while sleep 1; do :; done"]
+    securityContext: {runAsUser: 0}
+    volumeMounts: [{name: notes, mountPath: /notes}]
+END
+"""
+
 # It brings no kubectl, and apt does not wait for the node.
 INSTALL_PACKAGE = (
     "curl -sfo /tmp/mk.deb http://10.0.2.100/release/$(curl -sf http://10.0.2.100/release/sha256sums | grep -o 'mk_.*_amd64.deb')"
@@ -41,7 +57,9 @@ def tell(machine: Machine, story: Story, line: str = INSTALL, removal: str = "mk
     story.step("what it takes", lambda: machine.run(
         "ps -o rss=,args= -C mk | cut -c1-100; free -m | sed -n 2p; "
         "(cat /var/log/mk.log || journalctl -u mk -o cat --no-pager) 2> /dev/null | grep -E 'Z [WE] ' | tail -n 20"))
+    story.step("a pod that is slow to end", lambda: machine.run(SLOW_POD + wait_for("grep -s runs /root/notes/log", 300)))
     story.step("a reboot", reboot)
+    story.step("the pod was given its time", lambda: machine.run("grep ended /root/notes/log"))
     story.step("the guestbook answers again", lambda: machine.run(
         wait_for(GUESTBOOK, 300) + "; kubectl get nodes,pods; cat /proc/uptime"))
     story.step("the removal leaves nothing", lambda: machine.run(
