@@ -47,6 +47,17 @@ Result<void> download(const std::string& url, const std::string& path) {
   return Error(Reason::kInternalError, "cannot write " + path);
 }
 
+// Of a release's files for this processor.
+std::string machine_suffix() {
+  const std::string platform(api::str(api::Json(api::build_info()), "platform"));
+  return "-linux-" + platform.substr(platform.find('/') + 1);
+}
+
+// `said`: by `mk version`.
+bool names_version(const std::string& said, const std::string& version) {
+  return said.starts_with("mk " + version + " ");
+}
+
 struct Release {
   std::string url, version, public_key, folder;
 };
@@ -55,8 +66,7 @@ struct Release {
 Result<void> get_release(const Release& release) {
   MK_TRY(remove_tree(release.folder));
   MK_TRY(make_dirs(release.folder, 0700));
-  const std::string platform(api::str(api::Json(api::build_info()), "platform"));
-  const std::string machine = "-linux-" + platform.substr(platform.find('/') + 1);
+  const std::string machine = machine_suffix();
   std::vector<std::string> names = {kSums, kScript, "/mk" + machine, "/crun" + machine,
                                     "/iptables" + machine};
   if (!release.public_key.empty()) names.push_back(std::string(kSums) + ".sig");
@@ -73,7 +83,7 @@ Result<void> get_release(const Release& release) {
   const std::string program = release.folder + "/mk" + machine;
   std::filesystem::permissions(program, std::filesystem::perms::owner_all);
   MK_ASSIGN(const auto said, rt::run_process_blocking(rt::Command({program, "version"})));
-  if (said.out.starts_with("mk " + release.version + " ")) return ok();
+  if (names_version(said.out, release.version)) return ok();
   return hopeless(release.url + " has no " + release.version +
                   " that runs here: " + std::string(trim(said.out + said.err)));
 }
@@ -102,18 +112,46 @@ NodeUpgrade::NodeUpgrade(rt::Executor executor, rt::Clock& clock, rt::BlockingPo
     : clock_(clock), pool_(pool), client_(client), folder_(std::move(folder)), tasks_(std::move(executor)) {}
 
 void NodeUpgrade::see(const api::Object& node) {
-  if (busy_) return;
-  const bool has_turn = !node.annotation(api::kUpgradePlan).empty();
-  if (has_turn) {
-    busy_ = true;
-    clean_ = false;
-    tasks_.spawn("upgrade this node", follow(node));
-  } else if (!std::exchange(clean_, true)) {
-    (void)remove_tree(folder_);
+  node_ = node;
+  news_ = true;
+  if (clean_ && node.annotation(api::kUpgradePlan).empty()) return;
+  if (!std::exchange(busy_, true)) tasks_.spawn("upgrade this node", follow());
+}
+
+// What happens to the node meanwhile is looked at afterwards: its next change may be minutes away.
+rt::Task<> NodeUpgrade::follow() {
+  if (!std::exchange(confirmed_, true)) co_await confirm();
+  while (std::exchange(news_, false)) {
+    clean_ = node_.annotation(api::kUpgradePlan).empty();
+    if (clean_) {
+      (void)remove_tree(folder_);
+    } else {
+      co_await take_turn(node_);
+    }
+  }
+  busy_ = false;
+}
+
+// A script that has started this release waits to hear that the node is Ready with it. The turn may be over
+// before it has looked, so its files stay until it has ended.
+rt::Task<> NodeUpgrade::confirm() {
+  if (!file_exists(folder_ + kAttempt) || file_exists(folder_ + kResult)) co_return;
+  auto ask = [program = folder_ + "/mk" + machine_suffix()] {
+    return rt::run_process_blocking(rt::Command({program, "version"}));
+  };
+  const auto said = co_await pool_.run(std::move(ask));
+  if (!said.ok() || !names_version(said->out, std::string(kVersion))) co_return;
+  const auto until = clock_.mono() + 2 * kScriptEnd;
+  while (!file_exists(folder_ + kResult) && clock_.mono() < until) {
+    if (api::condition_holds(node_.json(), "Ready") &&
+        node_.text_at("status.nodeInfo.kubeletVersion") == kVersion)
+      if (const auto told = write_file(folder_ + kReady, "", 0600); !told.ok())
+        kLog.warn("cannot confirm the upgrade of this node, will retry", "why", told.error().message());
+    co_await clock_.sleep_for(std::chrono::seconds(1));
   }
 }
 
-rt::Task<> NodeUpgrade::follow(api::Object node) {
+rt::Task<> NodeUpgrade::take_turn(api::Object node) {
   for (;; co_await clock_.sleep_for(kTryUpgradeAgain)) {
     const api::Key key("", std::string(node.annotation(api::kUpgradePlan)));
     const auto plan = co_await client_.get(api::kUpgradePlans, key);
@@ -123,17 +161,12 @@ rt::Task<> NodeUpgrade::follow(api::Object node) {
     if (done.ok() || done.error().is(Reason::kNotFound)) break;
     kLog.warn("cannot upgrade this node yet, will retry", "plan", key.name, "why", done.error().message());
   }
-  busy_ = false;
 }
 
 rt::Task<Result<void>> NodeUpgrade::upgrade(const api::Object& node, const api::Object& plan) {
   const std::string id = api::upgrade_plan_id(plan);
   const Release release{std::string(plan.text_at("spec.url")), std::string(plan.text_at("spec.version")),
                         std::string(plan.text_at("spec.publicKey")), folder_};
-  // Of this node as the new release has reported it: the script waits for the file.
-  if (release.version == kVersion && api::condition_holds(node.json(), "Ready") &&
-      node.text_at("status.nodeInfo.kubeletVersion") == kVersion)
-    co_return write_file(folder_ + kReady, "", 0600);
   const bool was_told = node.annotation(api::kUpgradeFailed).starts_with(id + ": ");
   if (release.version == kVersion || was_told) co_return ok();
   const bool came_back = read_file(folder_ + kAttempt).value_or("") == id;

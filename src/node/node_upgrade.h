@@ -22,7 +22,9 @@ class NodeUpgrade {
   rt::Task<> stop() { return tasks_.stop(); }
 
  private:
-  rt::Task<> follow(api::Object node);
+  rt::Task<> follow();
+  rt::Task<> confirm();
+  rt::Task<> take_turn(api::Object node);
   rt::Task<Result<void>> upgrade(const api::Object& node, const api::Object& plan);
   rt::Task<std::string> result(rt::Duration patience);
   rt::Task<Result<void>> report(const api::Object& node, const std::string& plan_id, const std::string& why);
@@ -31,7 +33,8 @@ class NodeUpgrade {
   rt::BlockingPool& pool_;
   client::Client& client_;
   const std::string folder_;
-  bool busy_ = false, clean_ = false;
+  api::Object node_;  // as last seen
+  bool busy_ = false, news_ = false, clean_ = false, confirmed_ = false;
   rt::Group tasks_;
 };
 

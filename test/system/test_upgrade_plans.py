@@ -24,7 +24,7 @@ case "$*" in
     if runs; then kill "$(cat /run/mk.pid)"; while runs; do sleep 0.1; done; fi
     sh -c "echo \\$\\$ > /run/mk.pid; exec $(sed -n 's/^ExecStart=//p' /etc/systemd/system/mk.service)" \
       >> LOG 2>&1 < /dev/null &
-    sleep 0.3 ;;
+    if [ -e /run/slow ]; then sleep 3; else sleep 0.3; fi ;;
   "is-active "*) if runs; then echo active; else echo failed; exit 3; fi ;;
 esac
 """
@@ -119,6 +119,7 @@ class UpgradePlans(unittest.TestCase):
         subprocess.run(["openssl", "dgst", "-sha256", "-sign", key, "-out", sums + ".sig", sums], check=True)
         cluster.api.patch("merge", PLANS + "/all", {"spec": {**spec, "publicKey": other}})
         eventually(lambda: "not signed with the plan's publicKey" in said()["message"], 60, "the refusal")
+        host.run("touch", "/run/slow")
         cluster.api.patch("merge", PLANS + "/all", {"spec": {**spec, "publicKey": public}})
         eventually(lambda: said()["status"] == "True", 60, "the upgrade")
         self.assertEqual(said()["message"], f"1 of 1 nodes run {good}")
@@ -126,3 +127,6 @@ class UpgradePlans(unittest.TestCase):
         eventually(lambda: "upgrade.mk.io/plan" not in cluster.api.get(node)["metadata"]["annotations"], 20,
                    "the end of its turn")
         eventually(lambda: not os.path.exists(os.path.join(host.folder, "data/agent/upgrade")), 20, "no files are left")
+        # The script that looks for the node's word only after the turn has ended still finds it, and keeps the release.
+        self.assertEqual(host.run("find", "/usr/local", "-name", "*.before").stdout, "")
+        self.assertIn(good, host.run("/usr/local/bin/mk", "version").stdout)
