@@ -348,8 +348,8 @@ Result<void> Worker::set_identity(net::TlsIdentity identity, pki::KeyPair client
 
 rt::Task<> Worker::stop() {
   co_await tasks_.stop();
-  co_await upgrade_.stop();
   co_await stop_parts();
+  co_await upgrade_.stop();  // after the kubelet, whose news of the node start its tasks
 }
 
 rt::Task<> Worker::stop_parts() {
