@@ -15,19 +15,6 @@
 #include "table.h"
 
 namespace mk::gateway {
-namespace {
-
-// malloc has a quick way for seven blocks of a size, and many requests that begin and end together need more:
-// a twentieth of their time. It is told otherwise only by the environment; who has set that knows better.
-std::vector<std::string> front_environment() {
-  std::vector<std::string> out;
-  for (char** each = environ; *each != nullptr; ++each) out.emplace_back(*each);
-  if (std::getenv("GLIBC_TUNABLES") == nullptr)
-    out.emplace_back("GLIBC_TUNABLES=glibc.malloc.tcache_count=256");
-  return out;
-}
-
-}  // namespace
 
 rt::Task<Result<std::unique_ptr<FrontProcess>>> FrontProcess::start(std::string bind_address) {
   std::array<int, 2> ends{};
@@ -37,7 +24,11 @@ rt::Task<Result<std::unique_ptr<FrontProcess>>> FrontProcess::start(std::string 
   rt::Command command(
       {"mk", "gateway", std::move(bind_address), std::to_string(kHttpPort), std::to_string(kHttpsPort)});
   command.program = "/proc/self/exe";  // this very program, also when its file has been replaced
-  command.env = front_environment();
+  // malloc has a quick way for seven blocks of a size, and many requests that begin and end together need
+  // more: a twentieth of their time. It is told otherwise only by the environment; who has set that knows
+  // better.
+  if (std::getenv("GLIBC_TUNABLES") == nullptr)
+    command.env = rt::environment_with({"GLIBC_TUNABLES=glibc.malloc.tcache_count=256"});
   const auto pid = rt::start_process(command, ends[1]);
   ::close(ends[1]);
   if (!pid.ok()) co_return Error(pid.error());

@@ -7,6 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstdlib>
@@ -132,6 +133,17 @@ int wait_for(pid_t pid) {
 std::string first_folders, last_folders;
 
 }  // namespace
+
+std::vector<std::string> environment_with(const std::vector<std::string>& variables) {
+  std::vector<std::string> out = variables;
+  for (char** each = environ; *each != nullptr; ++each) {
+    const std::string_view inherited = *each;
+    const auto name = inherited.substr(0, inherited.find('=') + 1);
+    const auto same = [&](const std::string& own) { return own.starts_with(name); };
+    if (std::none_of(variables.begin(), variables.end(), same)) out.emplace_back(inherited);
+  }
+  return out;
+}
 
 void set_program_folders(std::string first, std::string last) {
   first_folders = std::move(first);

@@ -36,6 +36,9 @@ struct ProcessResult {
 // user may lack. A name with a slash is a path. "": nowhere.
 std::string find_program(const std::string& name);
 
+// For Command::env: these ("NAME=value"), and those of this process that have other names.
+std::vector<std::string> environment_with(const std::vector<std::string>& variables);
+
 // Folders of programs that come with this one: `first` are used instead of the machine's, `last` where it has
 // none. Separated by colons; for the start of a process, before it has threads.
 void set_program_folders(std::string first, std::string last);

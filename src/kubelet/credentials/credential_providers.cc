@@ -18,19 +18,6 @@ std::string key_of(const std::string& caller, std::string_view scope) {
   return caller + "\n" + std::string(scope);
 }
 
-// mk's own, and what the provider sets anew.
-std::vector<std::string> environment_of(const CredentialProvider& provider) {
-  std::vector<std::string> out = provider.environment;
-  for (char** each = environ; *each != nullptr; ++each) {
-    const std::string_view inherited = *each;
-    const auto name = inherited.substr(0, inherited.find('=') + 1);
-    const auto same = [&](const std::string& own) { return own.starts_with(name); };
-    if (std::none_of(provider.environment.begin(), provider.environment.end(), same))
-      out.emplace_back(inherited);
-  }
-  return out;
-}
-
 }  // namespace
 
 CredentialProviders::CredentialProviders(rt::Clock& clock, rt::BlockingPool& pool, PodAccounts& accounts,
@@ -96,7 +83,7 @@ rt::Task<Result<ProvidedCredentials>> CredentialProviders::ask(const CredentialP
   std::vector<std::string> words{provider.program};
   words.insert(words.end(), provider.arguments.begin(), provider.arguments.end());
   rt::Command command(std::move(words));
-  command.env = environment_of(provider);
+  command.env = rt::environment_with(provider.environment);
   command.input = api::to_json(request);
   command.timeout = kLimit;
   MK_CO_ASSIGN(const rt::ProcessResult done, co_await rt::run_process(pool_, std::move(command)));
