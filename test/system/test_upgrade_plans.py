@@ -81,7 +81,9 @@ class UpgradePlans(unittest.TestCase):
             os.makedirs(upper)
             os.makedirs(work)
             host.run("mount", "-t", "overlay", "own", "-o", f"lowerdir=/{name},upperdir={upper},workdir={work}", f"/{name}")
-        host.run("mount", "-t", "tmpfs", "own", "/run")
+        host.run("mkdir", "-p", "/etc/mk")
+        for folder in ("/run", "/etc/mk"):  # the script would take the kubeconfig of this machine's mk for its own
+            host.run("mount", "-t", "tmpfs", "own", folder)
         host.run("mkdir", "-p", "/run/systemd/system", "/usr/local/bin")
         host.run("sh", "-c", f"cat > /usr/local/bin/systemctl << 'END'\n{SYSTEMCTL.replace('LOG', log)}\nEND\n"
                              "chmod 755 /usr/local/bin/systemctl")
