@@ -1,5 +1,3 @@
-#include <unistd.h>
-
 #include <algorithm>
 #include <cstdlib>
 
@@ -160,11 +158,11 @@ Result<void> ask_credential_plugin(const Json& plugin, pki::Kubeconfig& config) 
   const Json question(api::JsonObject{{"apiVersion", api::text(api::str(plugin, "apiVersion"))},
                                       {"kind", "ExecCredential"},
                                       {"spec", api::JsonObject{{"interactive", false}}}});
-  command.env = {"KUBERNETES_EXEC_INFO=" + api::to_json(question)};
+  std::vector<std::string> variables = {"KUBERNETES_EXEC_INFO=" + api::to_json(question)};
   for (const auto& variable : api::list(plugin, "env"))
-    command.env->push_back(std::string(api::str(variable, "name")) + "=" +
-                           std::string(api::str(variable, "value")));
-  for (char** inherited = environ; *inherited != nullptr; ++inherited) command.env->emplace_back(*inherited);
+    variables.push_back(std::string(api::str(variable, "name")) + "=" +
+                        std::string(api::str(variable, "value")));
+  command.env = rt::environment_with(variables);
   MK_ASSIGN(const rt::ProcessResult done, rt::run_process_blocking(command));
   if (!done.success())
     return Error(Reason::kUnauthorized, "getting credentials: exec: executable " + command.argv[0] +

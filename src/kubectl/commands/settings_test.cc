@@ -101,6 +101,11 @@ TEST_CASE("a program that a kubeconfig names tells the credentials") {
           .ok());
   server.run({"get", "pods", "--kubeconfig=" + file});
   CHECK(server.authorization == "Bearer from-env");
+  server.authorization.clear();
+  REQUIRE(::setenv("MINE", "inherited", 1) == 0);  // such as AWS_PROFILE: the kubeconfig's counts
+  server.run({"get", "pods", "--kubeconfig=" + file});
+  ::unsetenv("MINE");
+  CHECK(server.authorization == "Bearer from-env");
   CHECK(server.run({"get", "pods", "--kubeconfig=" + file, "--user=none"}) == 1);
   CHECK(server.run({"config", "set-credentials", "u", "--token=own", "--kubeconfig=" + file}) == 0);
   server.run({"get", "pods", "--kubeconfig=" + file});
