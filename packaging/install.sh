@@ -283,8 +283,8 @@ wait_until_ready() {
   state=
   while [ "$waited" -lt "$1" ]; do
     if [ "$(service_state)" = active ]; then
-      # A worker's kubeconfig is on its server.
-      [ -e /etc/mk/mk.yaml ] || { say "mk runs"; return; }
+      # A worker's kubeconfig is on its server; one that it has is left from a time as a server.
+      if [ ! -e /etc/mk/mk.yaml ] || grep -q -E '^agent( |$)' "$WORDS"; then say "mk runs"; return; fi
       state=$(node_state || true)
       case "$state" in True*) say "mk runs, its node is Ready"; return ;; esac
     fi

@@ -82,8 +82,9 @@ class UpgradePlans(unittest.TestCase):
             os.makedirs(work)
             host.run("mount", "-t", "overlay", "own", "-o", f"lowerdir=/{name},upperdir={upper},workdir={work}", f"/{name}")
         host.run("mkdir", "-p", "/etc/mk")
-        for folder in ("/run", "/etc/mk"):  # the script would take the kubeconfig of this machine's mk for its own
+        for folder in ("/run", "/etc/mk"):  # without the settings of this machine's mk
             host.run("mount", "-t", "tmpfs", "own", folder)
+        host.run("touch", "/etc/mk/mk.yaml")  # it was a server once, which an agent's installation must not wait for
         host.run("mkdir", "-p", "/run/systemd/system", "/usr/local/bin")
         host.run("sh", "-c", f"cat > /usr/local/bin/systemctl << 'END'\n{SYSTEMCTL.replace('LOG', log)}\nEND\n"
                              "chmod 755 /usr/local/bin/systemctl")
