@@ -44,7 +44,7 @@ TestRegistry::Handler serve(const TestImage& image,
 
 struct Store {
   explicit Store(const std::string& yaml = "", net::CurlLimits limits = {2, 1})
-      : images(loop, dir.path, *Registries::parse(yaml), limits) {
+      : images(loop, dir.path(), *Registries::parse(yaml), limits) {
     REQUIRE(images.open().ok());
   }
   Result<ImageInfo> pull(std::string reference, std::vector<RegistryAuth> credentials = {}) {
@@ -98,18 +98,18 @@ TEST_CASE("pull, find, remove", "[root]") {
   const auto folders = store.images.layer_folders(pulled->id);
   REQUIRE(folders);
   REQUIRE(folders->size() == 2);
-  CHECK(file_exists(store.dir.path + "/layers/" + (*folders)[0] + "/etc/conf"));
+  CHECK(file_exists(store.dir.path() + "/layers/" + (*folders)[0] + "/etc/conf"));
   REQUIRE(store.pull(name).ok());
   CHECK(registry.count("GET /v2/a/b/blobs/" + image.layers[0]) == 1);  // layers are here already
   {
     Store again;
-    LocalImages reopened(store.loop, store.dir.path, Registries());
+    LocalImages reopened(store.loop, store.dir.path(), Registries());
     REQUIRE(reopened.open().ok());
     CHECK(reopened.find(name)->env == std::vector<std::string>{"PATH=/bin"});
   }
   store.remove(pulled->id);
   CHECK_FALSE(store.images.find(name));
-  CHECK_FALSE(file_exists(store.dir.path + "/layers/" + (*folders)[0]));
+  CHECK_FALSE(file_exists(store.dir.path() + "/layers/" + (*folders)[0]));
   CHECK_FALSE(store.pull(registry.host() + "/a/b:nope").ok());
   CHECK(store.pull(registry.host() + "/a/b:nope").error().is(Reason::kNotFound));
 }
@@ -134,9 +134,9 @@ TEST_CASE("a lying registry leaves nothing behind") {
   const auto pulled = store.pull(registry.host() + "/a:v1");
   REQUIRE_FALSE(pulled.ok());
   CHECK(pulled.error().is(Reason::kInvalid));
-  CHECK_FALSE(file_exists(store.dir.path + "/images/partial/" + std::string(digest_hex(image.layers[0]))));
+  CHECK_FALSE(file_exists(store.dir.path() + "/images/partial/" + std::string(digest_hex(image.layers[0]))));
   CHECK_FALSE(
-      file_exists(store.dir.path + "/images/blobs/sha256/" + std::string(digest_hex(image.layers[0]))));
+      file_exists(store.dir.path() + "/images/blobs/sha256/" + std::string(digest_hex(image.layers[0]))));
   CHECK(store.images.list().empty());
 }
 
@@ -264,7 +264,7 @@ TEST_CASE("tarballs are imported", "[root]") {
   if (skip_without_root()) return;
   const auto image = small_image();
   Store store;
-  const std::string tar = store.dir.path + "/image.tar";
+  const std::string tar = store.dir.path() + "/image.tar";
   for (const auto packing : {Packing::kPlain, Packing::kGzip, Packing::kZstd}) {
     write_oci_archive(tar, image, "example.com/x/y:1", packing);
     const auto imported = store.import(tar);

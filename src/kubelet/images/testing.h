@@ -12,22 +12,13 @@
 
 #include "files/digest.h"
 #include "mk/base/files.h"
+#include "mk/base/temp_dir.h"
 #include "mk/rt/clock.h"
 #include "mk/rt/group.h"
 #include "mk/rt/loop.h"
 
 // What the tests of the lower half share; nothing of it is in the program.
 namespace mk::kubelet::testing {
-
-struct TempDir {
-  TempDir() {
-    char name[] = "/tmp/mk-test-XXXXXX";
-    path = ::mkdtemp(name);
-  }
-  ~TempDir() { (void)remove_tree(path); }
-  TempDir(const TempDir&) = delete;
-  std::string path;
-};
 
 // The task's value; may be called again and again on one loop (a loop that has run dry stays stopped for
 // run()).
@@ -108,11 +99,11 @@ inline TestImage make_image(const std::vector<std::vector<TarEntry>>& layers, co
   TestImage out;
   std::string diff_ids, descriptors;
   for (const auto& layer : layers) {
-    write_tar(dir.path + "/plain", layer);
-    write_tar(dir.path + "/packed", layer, packing);
-    const std::string packed = *read_file(dir.path + "/packed");
+    write_tar(dir.path() + "/plain", layer);
+    write_tar(dir.path() + "/packed", layer, packing);
+    const std::string packed = *read_file(dir.path() + "/packed");
     out.layers.push_back(out.add(packed));
-    diff_ids += (diff_ids.empty() ? "\"" : ",\"") + sha256_digest(*read_file(dir.path + "/plain")) + "\"";
+    diff_ids += (diff_ids.empty() ? "\"" : ",\"") + sha256_digest(*read_file(dir.path() + "/plain")) + "\"";
     descriptors +=
         (descriptors.empty() ? "" : ",") +
         std::string("{\"mediaType\":\"application/vnd.oci.image.layer.v1.tar+gzip\",\"digest\":\"") +

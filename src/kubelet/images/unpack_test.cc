@@ -29,12 +29,12 @@ struct stat stat_of(const std::string& path) {
 
 struct Layer {
   TempDir dir;
-  std::string target = dir.path + "/out";
+  std::string target = dir.path() + "/out";
   Layer() { (void)make_dirs(target); }
   Result<UnpackedLayer> unpack(const std::vector<TarEntry>& entries, Packing packing = Packing::kPlain,
                                std::vector<std::string> parents = {}) {
-    write_tar(dir.path + "/layer", entries, packing);
-    return unpack_layer(dir.path + "/layer", target, parents);
+    write_tar(dir.path() + "/layer", entries, packing);
+    return unpack_layer(dir.path() + "/layer", target, parents);
   }
 };
 
@@ -97,10 +97,10 @@ TEST_CASE("whiteouts become overlayfs'", "[root]") {
 TEST_CASE("a folder the layer only implies looks as it does below", "[root]") {
   if (skip_without_root("chown")) return;
   TempDir below;
-  REQUIRE(make_dirs(below.path + "/tmp/x").ok());
-  REQUIRE(::chmod((below.path + "/tmp").c_str(), 01777) == 0);
+  REQUIRE(make_dirs(below.path() + "/tmp/x").ok());
+  REQUIRE(::chmod((below.path() + "/tmp").c_str(), 01777) == 0);
   Layer layer;
-  REQUIRE(layer.unpack({{"tmp/x/file", AE_IFREG, "1"}}, Packing::kPlain, {below.path}).ok());
+  REQUIRE(layer.unpack({{"tmp/x/file", AE_IFREG, "1"}}, Packing::kPlain, {below.path()}).ok());
   CHECK((stat_of(layer.target + "/tmp").st_mode & 07777) == 01777);
 }
 
@@ -123,7 +123,7 @@ TEST_CASE("no layer writes outside its folder") {
     INFO(attack.back().name);
     const auto result = layer.unpack(attack);
     // Some end inside the layer, which is harmless; none may end outside.
-    CHECK_FALSE(file_exists(layer.dir.path + "/escaped"));
+    CHECK_FALSE(file_exists(layer.dir.path() + "/escaped"));
     CHECK_FALSE(file_exists("/escaped"));
     CHECK_FALSE(file_exists("/tmp/escaped"));
     CHECK(file_exists("/etc/passwd"));
@@ -134,14 +134,14 @@ TEST_CASE("no layer writes outside its folder") {
 TEST_CASE("the layer store unpacks once, verifies, and sweeps", "[root]") {
   if (skip_without_root("chown")) return;
   TempDir dir;
-  LayerStore store(dir.path + "/layers");
+  LayerStore store(dir.path() + "/layers");
   REQUIRE(store.prepare().ok());
-  write_tar(dir.path + "/tar", {{"x", AE_IFREG, "12345"}});
-  const std::string id = sha256_digest(*read_file(dir.path + "/tar"));
+  write_tar(dir.path() + "/tar", {{"x", AE_IFREG, "12345"}});
+  const std::string id = sha256_digest(*read_file(dir.path() + "/tar"));
   const std::string other = sha256_digest("other");
-  CHECK(store.unpack({other}, other, dir.path + "/tar").error().is(Reason::kInvalid));
+  CHECK(store.unpack({other}, other, dir.path() + "/tar").error().is(Reason::kInvalid));
   CHECK_FALSE(store.has(other));
-  REQUIRE(store.unpack({id}, id, dir.path + "/tar").ok());
+  REQUIRE(store.unpack({id}, id, dir.path() + "/tar").ok());
   CHECK(store.has(id));
   CHECK(store.size(id) == 5);
   REQUIRE(make_dirs(store.dir() + "/tmp-half/diff").ok());
@@ -155,7 +155,7 @@ TEST_CASE("the layer store unpacks once, verifies, and sweeps", "[root]") {
 TEST_CASE("a symbolic link to nothing is refused") {
   constexpr std::size_t kChecksum = 148, kType = 156, kTarget = 157, kHead = 512;
   Layer layer;
-  const std::string path = layer.dir.path + "/tar";
+  const std::string path = layer.dir.path() + "/tar";
   write_tar(path, {{"l", AE_IFLNK, "x"}});
   std::string tar = read_file(path).value();
   REQUIRE(tar.substr(kType, 2) == "2x");
@@ -170,8 +170,8 @@ TEST_CASE("a symbolic link to nothing is refused") {
 
 TEST_CASE("a damaged archive is refused") {
   Layer layer;
-  REQUIRE(write_file(layer.dir.path + "/bad", std::string(4096, 'x')).ok());
-  const auto result = unpack_layer(layer.dir.path + "/bad", layer.target, {});
+  REQUIRE(write_file(layer.dir.path() + "/bad", std::string(4096, 'x')).ok());
+  const auto result = unpack_layer(layer.dir.path() + "/bad", layer.target, {});
   REQUIRE_FALSE(result.ok());
   CHECK(result.error().is(Reason::kInvalid));
 }

@@ -40,15 +40,16 @@ SandboxConfig web_pod() {
 // A folder of plugins that note what they were asked, and answer what the test says.
 struct Programs {
   void add(const std::string& name, const std::string& script) {
-    REQUIRE(write_file(dir.path + "/" + name,
-                       "#!/bin/sh\necho \"$CNI_COMMAND " + name + " $CNI_IFNAME $CNI_ARGS\" >> " + dir.path +
-                           "/calls\ncat > " + dir.path + "/" + name + ".$CNI_COMMAND\n" + script,
+    REQUIRE(write_file(dir.path() + "/" + name,
+                       "#!/bin/sh\necho \"$CNI_COMMAND " + name + " $CNI_IFNAME $CNI_ARGS\" >> " +
+                           dir.path() + "/calls\ncat > " + dir.path() + "/" + name + ".$CNI_COMMAND\n" +
+                           script,
                        0755)
                 .ok());
   }
-  std::string calls() const { return read_file(dir.path + "/calls").value_or(""); }
+  std::string calls() const { return read_file(dir.path() + "/calls").value_or(""); }
   api::Json asked(const std::string& name) const {
-    return *api::parse_json(*read_file(dir.path + "/" + name));
+    return *api::parse_json(*read_file(dir.path() + "/" + name));
   }
   TempDir dir;
 };
@@ -82,19 +83,19 @@ TEST_CASE("the highest version counts that both sides know") {
 TEST_CASE("the first file of the folder counts, with the plugins that its own folder adds") {
   const TempDir dir;
   const auto put = [&dir](const std::string& name, const std::string& text) {
-    REQUIRE(write_file(dir.path + "/" + name, text).ok());
+    REQUIRE(write_file(dir.path() + "/" + name, text).ok());
   };
-  CHECK(cni::read_network(dir.path + "/none")->is_null());
+  CHECK(cni::read_network(dir.path() + "/none")->is_null());
   put("00-notes.txt", "{");
-  CHECK(cni::read_network(dir.path)->is_null());
+  CHECK(cni::read_network(dir.path())->is_null());
   put("20-other.conf", R"({"name": "other", "type": "bridge"})");
   put("10-pods.conflist", kChain);
-  CHECK(api::str(*cni::read_network(dir.path), "name") == "pods");
-  REQUIRE(make_dirs(dir.path + "/pods").ok());
+  CHECK(api::str(*cni::read_network(dir.path()), "name") == "pods");
+  REQUIRE(make_dirs(dir.path() + "/pods").ok());
   put("pods/50-more.conf", R"({"type": "third"})");
-  CHECK(api::list(*cni::read_network(dir.path), "plugins").size() == 3);
+  CHECK(api::list(*cni::read_network(dir.path()), "plugins").size() == 3);
   put("05-half.conflist", R"({"name": "ha)");
-  CHECK(cni::read_network(dir.path).error().message().starts_with(dir.path + "/05-half.conflist: "));
+  CHECK(cni::read_network(dir.path()).error().message().starts_with(dir.path() + "/05-half.conflist: "));
 }
 
 TEST_CASE("plugins hear of a pod what they ask for") {
@@ -115,7 +116,7 @@ TEST_CASE("plugins hear of a pod what they ask for") {
   CHECK(api::find(second, "prevResult") != nullptr);
   auto pod = web_pod();
   const TempDir dir;
-  pod.resolv_conf = dir.path + "/resolv.conf";
+  pod.resolv_conf = dir.path() + "/resolv.conf";
   REQUIRE(write_file(pod.resolv_conf, "nameserver 10.43.0.10\nsearch a.example b.example\n").ok());
   CHECK(api::to_json(*api::find(*cni::make_capabilities(pod), "dns")) ==
         R"({"servers":["10.43.0.10"],"searches":["a.example","b.example"]})");
@@ -151,17 +152,17 @@ TEST_CASE("a chain is added in its order and taken back the other way, after a r
   attachment.network = network_of(kChain);
   attachment.capabilities = *cni::make_capabilities(web_pod());
   attachment.arguments = *cni::make_arguments(web_pod(), "c");
-  const auto connected = cni::connect(programs.dir.path, attachment);
+  const auto connected = cni::connect(programs.dir.path(), attachment);
   if (!connected.ok()) FAIL(connected.error().message());
   CHECK(cni::read_addresses(attachment.result)->front() == "10.1.0.6");
   const TempDir records;
-  REQUIRE(cni::save(records.path + "/cni", attachment).ok());
+  REQUIRE(cni::save(records.path() + "/cni", attachment).ok());
   struct stat info;
-  REQUIRE(::stat((records.path + "/cni/" + attachment.container).c_str(), &info) == 0);
+  REQUIRE(::stat((records.path() + "/cni/" + attachment.container).c_str(), &info) == 0);
   CHECK((info.st_mode & 0777) == 0600);
-  const auto later = cni::load(records.path + "/cni", attachment.container);
+  const auto later = cni::load(records.path() + "/cni", attachment.container);
   REQUIRE(later.ok());
-  REQUIRE(cni::disconnect(programs.dir.path, *later).ok());
+  REQUIRE(cni::disconnect(programs.dir.path(), *later).ok());
   const std::string rest =
       " eth0 IgnoreUnknown=1;K8S_POD_NAMESPACE=shop;K8S_POD_NAME=web;K8S_POD_INFRA_CONTAINER_ID=c;"
       "K8S_POD_UID=u-1\n";
@@ -178,35 +179,35 @@ TEST_CASE("plugins say in their own words why they fail") {
   programs.add("loud", "echo oh no >&2; exit 3");
   cni::Attachment attachment;
   attachment.network = network_of(kChain);
-  CHECK(cni::connect(programs.dir.path, attachment).error().message() ==
+  CHECK(cni::connect(programs.dir.path(), attachment).error().message() ==
         "plugin type=\"first\" failed (add): no room; in 10.1.0.0/30");
   attachment.network = network_of(R"({"name": "a", "type": "loud"})");
-  CHECK(cni::connect(programs.dir.path, attachment).error().message() ==
+  CHECK(cni::connect(programs.dir.path(), attachment).error().message() ==
         "plugin type=\"loud\" failed (add): oh no");
   attachment.network = network_of(R"({"name": "a", "type": "gone"})");
-  const auto gone = cni::disconnect(programs.dir.path, attachment);
+  const auto gone = cni::disconnect(programs.dir.path(), attachment);
   CHECK(gone.error().is(Reason::kNotFound));
-  CHECK(gone.error().message() == "failed to find plugin \"gone\" in path [" + programs.dir.path + "]");
+  CHECK(gone.error().message() == "failed to find plugin \"gone\" in path [" + programs.dir.path() + "]");
 }
 
 TEST_CASE("only plugins of version 1.1.0 are asked whether they are ready") {
   Programs programs;
   programs.add("first", R"(echo '{"code": 50, "msg": "the agent is not there yet"}'; exit 1)");
-  CHECK(cni::ask_status(programs.dir.path, network_of(R"({"name": "a", "type": "first"})")).ok());
+  CHECK(cni::ask_status(programs.dir.path(), network_of(R"({"name": "a", "type": "first"})")).ok());
   CHECK(programs.calls().empty());
   const auto network = network_of(R"({"cniVersion": "1.1.0", "name": "a", "type": "first"})");
-  CHECK(cni::ask_status(programs.dir.path, network).error().message() ==
+  CHECK(cni::ask_status(programs.dir.path(), network).error().message() ==
         "plugin type=\"first\" failed (status): the agent is not there yet");
 }
 
 TEST_CASE("a node is ready with its first configuration, and keeps that while the file is broken") {
   Programs programs;
-  programs.add("first", R"(test ! -e )" + programs.dir.path + "/away");
+  programs.add("first", R"(test ! -e )" + programs.dir.path() + "/away");
   const TempDir configuration, records;
-  const std::string path = configuration.path + "/10-pods.conf";
+  const std::string path = configuration.path() + "/10-pods.conf";
   rt::Loop loop;
   rt::ManualClock clock;
-  CniNetwork network(loop, clock, {configuration.path, programs.dir.path, records.path});
+  CniNetwork network(loop, clock, {configuration.path(), programs.dir.path(), records.path()});
   rt::Group group(loop.executor());
   int changes = 0;
   network.start(group, [&changes] { ++changes; });
@@ -220,11 +221,11 @@ TEST_CASE("a node is ready with its first configuration, and keeps that while th
   REQUIRE(write_file(path, R"({"cniVersion": "1.1.0", "name": "pods", "type": "first"})").ok());
   until([&] { return network.ready() && changes == 1; });
   REQUIRE(write_file(path, R"({"cniVersion": "1.1.0", "na)").ok());
-  REQUIRE(write_file(programs.dir.path + "/away", "").ok());
+  REQUIRE(write_file(programs.dir.path() + "/away", "").ok());
   clock.advance(std::chrono::minutes(2));
   until([&] { return !network.ready(); });
   CHECK(network.missing().ends_with("plugin type=\"first\" failed (status): exit code 1"));
-  REQUIRE(remove_tree(programs.dir.path + "/away").ok());
+  REQUIRE(remove_tree(programs.dir.path() + "/away").ok());
   clock.advance(std::chrono::seconds(10));
   until([&] { return network.ready(); });
   run(loop, group.stop());
@@ -236,19 +237,19 @@ TEST_CASE("what pods had before the machine started is taken back") {
   const TempDir records;
   rt::Loop loop;
   rt::ManualClock clock;
-  CniNetwork network(loop, clock, {"/nonexistent", programs.dir.path, records.path});
+  CniNetwork network(loop, clock, {"/nonexistent", programs.dir.path(), records.path()});
   for (const char* sandbox : {"here-0", "lost-0"}) {
     cni::Attachment attachment;
     attachment.container = cni::container_id(sandbox);
     attachment.network = network_of(R"({"name": "a", "type": "first"})");
-    REQUIRE(cni::save(records.path, attachment).ok());
+    REQUIRE(cni::save(records.path(), attachment).ok());
     CHECK(network.connects(sandbox));
   }
   run(loop, network.keep_only({"here-0"}));
   CHECK_FALSE(network.connects("lost-0"));
   rt::Group group(loop.executor());
   network.finish(group);
-  while (names_in(records.path).size() != 1)
+  while (names_in(records.path()).size() != 1)
     if (loop.poll() == 0) ::usleep(1000);
   run(loop, group.stop());
   CHECK(network.connects("here-0"));

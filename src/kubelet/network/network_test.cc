@@ -9,7 +9,7 @@ using namespace std::chrono_literals;
 TEST_CASE("addresses go round and survive a restart") {
   TempDir dir;
   const auto network = ip_ranges("10.42.7.0/29,fd42::/64");
-  Ipam ipam(dir.path + "/ipam.json");
+  Ipam ipam(dir.path() + "/ipam.json");
   REQUIRE(ipam.load(network, "boot").ok());
   const auto taken = [](Ipam& from, const char* owner) { return from.acquire(owner)->front().str(); };
   CHECK(taken(ipam, "a") == "10.42.7.2");
@@ -18,14 +18,14 @@ TEST_CASE("addresses go round and survive a restart") {
   CHECK(taken(ipam, "a") == "10.42.7.2");
   CHECK(ipam.release("a").ok());
   CHECK(taken(ipam, "c") == "10.42.7.4");  // not the one just freed
-  Ipam again(dir.path + "/ipam.json");
+  Ipam again(dir.path() + "/ipam.json");
   REQUIRE(again.load(ip_ranges("10.42.7.0/29"), "boot").ok());
   CHECK(taken(again, "b") == "10.42.7.3");
   CHECK(taken(again, "d") == "10.42.7.5");
   CHECK(taken(again, "e") == "10.42.7.6");
   CHECK(taken(again, "f") == "10.42.7.2");
   CHECK(again.acquire("g").error().is(Reason::kServiceUnavailable));
-  Ipam rebooted(dir.path + "/ipam.json");
+  Ipam rebooted(dir.path() + "/ipam.json");
   REQUIRE(rebooted.load(network, "boot2").ok());
   CHECK(taken(rebooted, "x") == "10.42.7.3");
   CHECK_FALSE(ipam.load(ip_ranges("10.0.0.0/30"), "b").ok());

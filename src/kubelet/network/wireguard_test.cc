@@ -126,7 +126,7 @@ TEST_CASE("nodes encrypt where both can, and never speak in the clear where one 
 
 TEST_CASE("a node's key is its own, for root alone, and stays") {
   TempDir dir;
-  const std::string path = dir.path + "/wireguard.key";
+  const std::string path = dir.path() + "/wireguard.key";
   const auto key = private_key_in(path);
   REQUIRE(key.ok());
   CHECK(base64_decode(*key)->size() == 32);
@@ -219,7 +219,7 @@ TEST_CASE("encryption outlives what happens to a node", "[root]") {
   two.configure(0, Encryption::kRequired);  // as after a restart
   CHECK(two.nodes[0]->network.public_key() == before);
   CHECK(reaches());
-  two.shell(0, "rm " + two.nodes[0]->dir.path + "/network/wireguard.key");
+  two.shell(0, "rm " + two.nodes[0]->dir.path() + "/network/wireguard.key");
   two.configure(0, Encryption::kRequired);
   CHECK(two.nodes[0]->network.public_key() != before);
   two.introduce();
@@ -231,7 +231,7 @@ TEST_CASE("encryption outlives what happens to a node", "[root]") {
   CHECK(reaches());
   REQUIRE(run(two.nodes[0]->loop, two.nodes[0]->network.tear_down()).ok());
   CHECK(two.shell(0, "ip link; ip route").find("mk") == std::string::npos);
-  CHECK_FALSE(file_exists(two.nodes[0]->dir.path + "/network/wireguard.key"));
+  CHECK_FALSE(file_exists(two.nodes[0]->dir.path() + "/network/wireguard.key"));
 }
 
 // A node in a van, whose address means nothing elsewhere, and a server whose public one is its router's.

@@ -422,7 +422,7 @@ TEST_CASE("a trial container runs to its end and leaves nothing", "[root]") {
 TEST_CASE("the supervisor runs from the first folder that lets programs run", "[root]") {
   if (skip_without_runtime()) return;
   TempDir dir;
-  const std::string barred = dir.path + "/barred", open = dir.path + "/open";
+  const std::string barred = dir.path() + "/barred", open = dir.path() + "/open";
   REQUIRE(make_dirs(barred).ok());
   REQUIRE(::mount("none", barred.c_str(), "tmpfs", MS_NOEXEC, nullptr) == 0);
   REQUIRE(write_file(barred + "/mk-supervisor-old", "x").ok());

@@ -66,7 +66,7 @@ inline PodNetworkConfig config_of(const std::string& pods, const std::string& no
 inline PeerNode peer(const std::string& name, const std::string& nodes, const std::string& pods,
                      const std::string& mac, bool direct = false) {
   const auto config = config_of(pods, nodes);
-  return {name, config.nodes, config.pods, mac, direct};
+  return {name, config.nodes, config.pods, mac, direct, "", false, {}};
 }
 
 // A node in its namespace, with its end of the wire to the others.
@@ -107,7 +107,7 @@ struct NetNode {
   rt::Loop loop;
   rt::BlockingPool pool{2};
   TempDir dir;
-  BridgeNetwork network{pool, dir.path};
+  BridgeNetwork network{pool, dir.path()};
   std::optional<TestNode> node;
 };
 

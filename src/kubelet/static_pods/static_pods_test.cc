@@ -112,9 +112,9 @@ TEST_CASE("a folder is followed where the kernel has no inotify instance left", 
     WARN("SKIPPED: needs root to take the instances away");
     return;
   }
-  const kubelet::testing::TempDir dir;
+  const TempDir dir;
   const pid_t child = ::fork();
-  if (child == 0) ::_exit(follow_without_inotify(dir.path));
+  if (child == 0) ::_exit(follow_without_inotify(dir.path()));
   int status = -1;
   REQUIRE(::waitpid(child, &status, 0) == child);
   CHECK(status == 0);
