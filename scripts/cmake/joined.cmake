@@ -8,6 +8,7 @@
 
 option(MK_JOIN "compile the sources of a folder together" ON)
 set(MK_JOINED_BYTES 170000)  # of source a compilation: how long a change takes, and work for every processor
+set(MK_JOINED_TEST_BYTES 70000)  # assertions make more code
 
 set(MK_JOINED_INCLUDE ${CMAKE_CURRENT_LIST_DIR})
 
@@ -62,4 +63,49 @@ function(mk_join_sources result target)
   target_link_libraries(${target}_alone PRIVATE ${target} mk_warnings)
   target_include_directories(${target}_alone PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
   target_precompile_headers(${target}_alone REUSE_FROM mk_pch)
+endfunction()
+
+# mk_join_tests(<result> <tests...>): the same for tests, whose names need not differ (joined_tests.cmake). Their joined
+# files are written by the build, as they change with the tests' includes.
+function(mk_join_tests result)
+  set(${result} ${ARGN} PARENT_SCOPE)
+  if(NOT MK_JOIN)
+    return()
+  endif()
+  set(all "")
+  set(together "")
+  set(bytes 0)
+  foreach(source ${ARGN} end)
+    set(size 0)
+    if(NOT source STREQUAL end)
+      file(SIZE ${source} size)
+    endif()
+    math(EXPR bytes "${bytes} + ${size}")
+    if(together AND (source STREQUAL end OR bytes GREATER MK_JOINED_TEST_BYTES))
+      list(GET together 0 first)
+      file(RELATIVE_PATH name ${CMAKE_SOURCE_DIR} ${first})
+      string(REPLACE "/" "+" name ${name})
+      set(name ${CMAKE_BINARY_DIR}/joined_tests/${name})
+      set(script ${MK_JOINED_INCLUDE}/joined_tests.cmake)
+      add_custom_command(OUTPUT ${name} DEPENDS ${together} ${script} COMMENT "Joining tests" VERBATIM
+        COMMAND ${CMAKE_COMMAND} -DOUT=${name} "-DSOURCES=${together}" -P ${script})
+      list(APPEND all ${name})
+      set(together "")
+      set(bytes ${size})
+    endif()
+    list(APPEND together ${source})
+  endforeach()
+  set(${result} ${all} PARENT_SCOPE)
+endfunction()
+
+# <target>_alone for tests, with whatever <target> is compiled with.
+function(mk_tests_alone target)
+  if(NOT MK_JOIN)
+    return()
+  endif()
+  add_library(${target}_alone OBJECT EXCLUDE_FROM_ALL ${ARGN})
+  foreach(property INCLUDE_DIRECTORIES COMPILE_DEFINITIONS COMPILE_OPTIONS)
+    set_property(TARGET ${target}_alone PROPERTY ${property} "$<TARGET_PROPERTY:${target},${property}>")
+  endforeach()
+  target_precompile_headers(${target}_alone REUSE_FROM mk_test_pch)
 endfunction()

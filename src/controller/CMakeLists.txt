@@ -1,5 +1,5 @@
 mk_room(controller FLOOR 4 SMALL USES base rt api cel pki client)
 
 # Tests hold what controllers do against the roles that clusters start with.
-set_source_files_properties(kit/roles_test.cc PROPERTIES
-  COMPILE_DEFINITIONS "MK_DEFAULT_POLICY=\"${CMAKE_SOURCE_DIR}/src/apiserver/bootstrap/policy.yaml\"")
+target_compile_definitions(controller_test PRIVATE
+  "MK_DEFAULT_POLICY=\"${CMAKE_SOURCE_DIR}/src/apiserver/bootstrap/policy.yaml\"")

@@ -10,12 +10,12 @@ namespace {
 
 constexpr const char *kOld = "v1.36.0+mk.2", *kNew = "v1.36.1+mk.3";
 
-api::Object object(const std::string& yaml) {
+api::Object parsed(const std::string& yaml) {
   return api::Object(api::parse_yaml(yaml).value());
 }
 
 api::Object plan(const std::string& more = "", int generation = 1) {
-  return object(fmt::format(
+  return parsed(fmt::format(
       "{{metadata: {{name: all, uid: u, generation: {}}}, spec: {{url: http://r, version: {}, {}}}}}",
       generation, kNew, more));
 }
@@ -26,7 +26,7 @@ struct Node {
   std::string annotations = {};
 
   api::Object object() const {
-    return ::object(
+    return parsed(
         fmt::format("{{metadata: {{name: {}, labels: {{{}}}, annotations: {{{}}}}}, status: {{nodeInfo: "
                     "{{kubeletVersion: {}}}, "
                     "conditions: [{{type: Ready, status: '{}'}}]}}}}",
