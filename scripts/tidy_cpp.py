@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
 """Runs clang-tidy on the files named as arguments, with the flags of a configured build/dev. Exit code 1: offences.
 
-Most of its time goes into headers, so neighbours are read together, as they are compiled (cmake/joined.cmake).
+Most of its time goes into headers, so many files are read together, in the way that they are compiled (cmake/joined.cmake).
 """
 
 import json
 import os
-import re
+import shlex
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -15,34 +15,27 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent
 BUILD = ROOT / "build" / "dev"
 OUT = ROOT / "build" / "lint"
-INCLUDE = re.compile(r'^#include "(.*\.cc)"$', re.MULTILINE)
+TOGETHER = 50  # files; the headers alone take as long as a dozen or more
 # What the compiler tells too, without looking for it in every header of the system.
 WARNINGS = ("reserved-identifier", "suggest-override")
 CHECKS = ",".join(["--checks=-bugprone-suspicious-include,-bugprone-reserved-identifier",
                    *(f"clang-diagnostic-{warning}" for warning in WARNINGS)])
 
-Command = dict[str, str]
+Commands = dict[Path, list[str]]
 
 
-def compiled_together() -> dict[Path, str]:
-    """Which joined file includes a source."""
-    found = {}
-    for joined in (BUILD / "joined").iterdir():
-        module = ROOT / "src" / joined.name.split("+")[1]
-        for name in INCLUDE.findall(joined.read_text(encoding="utf-8")):
-            found[module / name] = joined.name
-    return found
+def is_test(file: Path) -> bool:
+    return file.name.endswith(("_test.cc", "_fuzz.cc"))
 
 
 def neighbours(files: list[Path]) -> list[list[Path]]:
-    """Tests are compiled one by one; those of a folder are likely to go together."""
-    joined = compiled_together()
-    groups: dict[str, list[Path]] = {}
-    for file in files:
-        alone = "+".join(file.relative_to(ROOT).parts)
-        tests = "+".join((file.parent / "tests").relative_to(ROOT).parts)
-        groups.setdefault(joined.get(file, tests if file.name.endswith("_test.cc") else alone), []).append(file)
-    return list(groups.values())
+    """Large groups first, so that the processors end together. A program is alone with its main()."""
+    programs = [file for file in files if file.name.endswith("main.cc") or file.is_relative_to(ROOT / "test" / "system")]
+    groups = [[file] for file in programs]
+    for tests in (False, True):
+        rest = sorted(file for file in files if is_test(file) == tests and file not in programs)
+        groups += [rest[first:first + TOGETHER] for first in range(0, len(rest), TOGETHER)]
+    return sorted(groups, key=len, reverse=True)
 
 
 def joined_path(files: list[Path]) -> Path:
@@ -50,6 +43,10 @@ def joined_path(files: list[Path]) -> Path:
 
 
 def write_joined(files: list[Path]) -> Path:
+    if is_test(files[0]):
+        subprocess.run(["cmake", f"-DOUT={joined_path(files)}", "-DSOURCES=" + ";".join(map(str, files)),
+                        "-P", ROOT / "scripts/cmake/joined_tests.cmake"], check=True)
+        return joined_path(files)
     lines = [f'#include "{ROOT}/scripts/cmake/joined.h"']
     for number, file in enumerate(files):
         lines += ["#undef MK_FILE", f"#define MK_FILE {number}", f'#include "{file}"']
@@ -57,43 +54,43 @@ def write_joined(files: list[Path]) -> Path:
     return joined_path(files)
 
 
-def write_commands(groups: list[list[Path]]) -> None:
-    """Whichever file is the first of those that are read together has the flags of one that is compiled."""
-    commands: list[Command] = json.loads((BUILD / "compile_commands.json").read_text(encoding="utf-8"))
-    of_file = {Path(command["file"]): command for command in commands}
-    for files in groups:
-        like = next((of_file[file] for file in files if file in of_file), None)
-        if like is None:
-            continue
-        for joined in (str(joined_path([file])) for file in files):
-            commands.append({**like, "file": joined, "command": like["command"].replace(like["file"], joined)})
-    (OUT / "compile_commands.json").write_text(json.dumps(commands), encoding="utf-8")
+def flags_of(files: list[Path], commands: Commands) -> list[str]:
+    """Those of the first file that is compiled, with the others' folders and definitions."""
+    known = [commands[file] for file in files if file in commands]
+    more = (word for words in known[1:] for word in words if word.startswith(("-I", "-D")) and word not in known[0])
+    return [*known[0], *dict.fromkeys(more)] if known else ["-std=c++20"]
 
 
-def tidy(file: Path) -> tuple[bool, str]:
+def read_commands() -> Commands:
+    """Without the compiler before them, and without "-o OBJECT -c SOURCE" behind."""
+    commands = json.loads((BUILD / "compile_commands.json").read_text(encoding="utf-8"))
+    return {Path(each["file"]): shlex.split(each["command"])[1:-4] for each in commands}
+
+
+def tidy(file: Path, flags: list[str]) -> tuple[bool, str]:
     done = subprocess.run(
-        ["clang-tidy", "--quiet", "-p", str(OUT), "--header-filter=\\.cc$", CHECKS,
-         *(f"--extra-arg=-W{warning}" for warning in WARNINGS), str(file)],
+        ["clang-tidy", "--quiet", "--header-filter=\\.cc$", CHECKS,
+         *(f"--extra-arg=-W{warning}" for warning in WARNINGS), str(file), "--", *flags],
         stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, check=False)
     return done.returncode == 0, done.stdout
 
 
-def tidy_all(files: list[Path]) -> tuple[bool, str]:
+def tidy_all(files: list[Path], commands: Commands) -> tuple[bool, str]:
     """Those that have something of the same name are read apart."""
-    well, said = tidy(write_joined(files))
+    well, said = tidy(write_joined(files), flags_of(files, commands))
     if len(files) == 1 or "clang-diagnostic-error" not in said:
         return well, said
     half = len(files) // 2
-    parts = [tidy_all(files[:half]), tidy_all(files[half:])]
+    parts = [tidy_all(files[:half], commands), tidy_all(files[half:], commands)]
     return all(each[0] for each in parts), "".join(each[1] for each in parts)
 
 
 def main() -> int:
     OUT.mkdir(parents=True, exist_ok=True)
     groups = neighbours([Path(name).resolve() for name in sys.argv[1:]])
-    write_commands(groups)
+    commands = read_commands()
     with ThreadPoolExecutor(os.cpu_count()) as pool:
-        results = list(pool.map(tidy_all, groups))
+        results = list(pool.map(lambda files: tidy_all(files, commands), groups))
     sys.stdout.write("".join(said for _, said in results))
     return 0 if all(well for well, _ in results) else 1
 

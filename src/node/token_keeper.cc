@@ -14,9 +14,9 @@ using api::JsonObject;
 namespace {
 
 constexpr Log kLog("node");
-constexpr const char* kSystem = "kube-system";
+constexpr const char* kTokenNamespace = "kube-system";
 constexpr SharedSecret::Name kName{"join-tokens", "mk join tokens"};
-constexpr rt::Duration kSoon = std::chrono::milliseconds(200), kLater = std::chrono::seconds(30);
+constexpr rt::Duration kFirstPause = std::chrono::milliseconds(200), kLongestPause = std::chrono::seconds(30);
 constexpr std::size_t kTokenLength = 32;
 
 }  // namespace
@@ -44,7 +44,7 @@ rt::Task<bool> TokenKeeper::try_to_agree() {
 }
 
 rt::Task<> TokenKeeper::keep_trying() {
-  for (rt::Duration pause = kSoon;; pause = std::min<rt::Duration>(pause * 2, kLater)) {
+  for (rt::Duration pause = kFirstPause;; pause = std::min<rt::Duration>(pause * 2, kLongestPause)) {
     co_await process_.clock->sleep_for(pause);
     const bool agreed = co_await try_to_agree();
     if (agreed) co_return;
@@ -97,7 +97,8 @@ rt::Task<> TokenKeeper::clean() {
 rt::Task<Result<void>> TokenKeeper::remove_ended() {
   client::ListOptions tokens;
   tokens.field_selector = "type=bootstrap.kubernetes.io/token";
-  MK_CO_ASSIGN(const auto found, co_await admin_->list(api::resources::kSecrets, kSystem, std::move(tokens)));
+  MK_CO_ASSIGN(const auto found,
+               co_await admin_->list(api::resources::kSecrets, kTokenNamespace, std::move(tokens)));
   for (const auto& token : found.items) {
     const auto ends = rt::parse_time(base64_decode(api::str(token.json(), "data.expiration")).value_or(""));
     if (!ends || *ends > process_.clock->now()) continue;

@@ -19,7 +19,7 @@ namespace {
 constexpr std::size_t kLongestUid = 128, kLargestRequest = 10UL * 1024, kLargestChain = 100UL * 1024;
 constexpr std::int64_t kLeastUse = 600, kUsualLife = 86400;
 
-std::int64_t seconds_of(const Json& object, std::string_view field) {
+std::int64_t seconds_at(const Json& object, std::string_view field) {
   const auto time = rt::parse_time(api::str(object, field));
   return time ? std::chrono::duration_cast<std::chrono::seconds>(time->time_since_epoch()).count() : 0;
 }
@@ -118,12 +118,12 @@ class IssuedCertificate {
         report_.required(*path, "must be present and consistent with the issued certificate");
     }
     if (report_.count() != before) return;
-    const auto refresh = seconds_of(request_, "status.beginRefreshAt"),
+    const auto refresh = seconds_at(request_, "status.beginRefreshAt"),
                longest = api::num(request_, "spec.maxExpirationSeconds"),
                life = leaf.not_after - leaf.not_before;
-    if (seconds_of(request_, "status.notBefore") != leaf.not_before)
+    if (seconds_at(request_, "status.notBefore") != leaf.not_before)
       return refuse(not_before_, "must be set to the NotBefore time encoded in the leaf certificate");
-    if (seconds_of(request_, "status.notAfter") != leaf.not_after)
+    if (seconds_at(request_, "status.notAfter") != leaf.not_after)
       return refuse(not_after_, "must be set to the NotAfter time encoded in the leaf certificate");
     if (life < kShortestPodCertificate) return refuse(chain_, "leaf certificate lifetime must be >= 1 hour");
     if (life > longest)

@@ -8,7 +8,7 @@ using api::Object;
 
 namespace {
 
-const std::string kOfClass = "capacities-of-class", kOnNode = "attachments-on-node";
+const std::string kCapacitiesOf = "capacities-of-class", kOnNode = "attachments-on-node";
 
 api::Gvr storage(const char* resource) {
   return {"storage.k8s.io", "v1", resource};
@@ -36,7 +36,7 @@ DriverBook::DriverBook(client::Client& client, rt::Clock& clock, rt::Random& ran
       drivers_(client, clock, random, storage("csidrivers"), "", client::ListOptions()),
       capacities_(client, clock, random, storage("csistoragecapacities"), "", client::ListOptions()),
       attachments_(client, clock, random, storage("volumeattachments"), "", client::ListOptions()) {
-  capacities_.add_index(kOfClass, [](const Object& capacity) {
+  capacities_.add_index(kCapacitiesOf, [](const Object& capacity) {
     return std::vector{std::string(api::str(capacity.json(), "storageClassName"))};
   });
   attachments_.add_index(kOnNode, [](const Object& attachment) {
@@ -94,7 +94,7 @@ std::optional<std::vector<api::LabelSelector>> DriverBook::room(const Object& st
   const auto driver = drivers_.get(api::Key("", name));
   if (!driver || !api::flag(driver.json(), "spec.storageCapacity")) return std::nullopt;
   std::vector<api::LabelSelector> out;
-  for (const auto& capacity : capacities_.by_index(kOfClass, std::string(storage_class.name()))) {
+  for (const auto& capacity : capacities_.by_index(kCapacitiesOf, std::string(storage_class.name()))) {
     const auto* nodes = api::find(capacity.json(), "nodeTopology");
     if (nodes == nullptr || !offers(capacity, size)) continue;
     if (auto selector = api::LabelSelector::from_json(nodes); selector.ok())
