@@ -55,10 +55,8 @@ rt::Task<Result<Socket>> connect_socket(std::string host, int port) {
     co_await socket.async_connect(endpoint, asio::redirect_error(asio::use_awaitable, code));
     if (code == asio::error::operation_aborted) rt::throw_cancelled();
     if (code) continue;
-    // Registered anew: Asio would hear for ever that it can be written, with each wait for something to read.
-    Socket fresh(executor, endpoint.protocol(), socket.release());
-    tune(fresh);
-    co_return fresh;
+    tune(socket);
+    co_return socket;
   }
   std::string text = code.message();
   text[0] = static_cast<char>(std::tolower(static_cast<unsigned char>(text[0])));

@@ -16,6 +16,8 @@ namespace asio = boost::asio;
 
 namespace {
 
+using Until = WatchedSocket::Until;
+
 // Bytes, about half a millisecond of work. Somebody who reads quickly never makes us wait.
 constexpr std::size_t kTurn = 512 << 10;
 constexpr std::size_t kRecord = 16384;       // most a TLS record carries
@@ -50,14 +52,15 @@ void tune(Socket& socket) {
   set_option(fd, IPPROTO_TCP, TCP_KEEPCNT, 3);
 }
 
-Stream::Stream(Socket socket, TlsContext context) : socket_(std::move(socket)) {
-  end_.fd = socket_.native_handle();
+Stream::Stream(Socket socket, TlsContext context) : socket_(socket.get_executor(), socket.native_handle()) {
   boost::system::error_code code;
-  const auto remote = socket_.remote_endpoint(code);
+  const auto remote = socket.remote_endpoint(code);
   if (!code) {
     remote_address_ = plain_address(remote.address());
     remote_port_ = remote.port();
   }
+  if (!socket.native_non_blocking()) socket.native_non_blocking(true, code);
+  socket.release(code);
   if (context) ssl_ = make_ssl(context, end_);
 }
 
@@ -124,7 +127,7 @@ Stream::Try Stream::read_once(char* data, std::size_t size) {
     const int result = SSL_read_ex(ssl_.get(), data, size, &count);
     return result == 1 ? Try{Io::kDone, count} : classify(result);
   }
-  const ssize_t got = ::recv(end_.fd, data, size, 0);
+  const ssize_t got = socket_.receive(data, size);
   if (got > 0) return {Io::kDone, static_cast<std::size_t>(got)};
   if (got == 0) return {Io::kEnd, 0};
   if (errno == EAGAIN || errno == EINTR) return {Io::kWantRead, 0};
@@ -142,7 +145,7 @@ Stream::Try Stream::write_once(std::string_view data) {
     write_pending_ = outcome.io == Io::kWantWrite;
     return outcome.io == Io::kEnd ? Try{Io::kFailed, 0} : outcome;
   }
-  const ssize_t put = ::send(end_.fd, data.data(), data.size(), MSG_NOSIGNAL);
+  const ssize_t put = ::send(socket_.fd(), data.data(), data.size(), MSG_NOSIGNAL);
   if (put >= 0) return {Io::kDone, static_cast<std::size_t>(put)};
   if (errno == EAGAIN || errno == EINTR) return {Io::kWantWrite, 0};
   return write_failure(errno);
@@ -151,7 +154,7 @@ Stream::Try Stream::write_once(std::string_view data) {
 rt::Task<Result<void>> Stream::wait(Io what) {
   if (closed_) co_return failure();
   boost::system::error_code code;
-  const auto kind = what == Io::kWantWrite ? Socket::wait_write : Socket::wait_read;
+  const auto kind = what == Io::kWantWrite ? Until::kWritable : Until::kReadable;
   co_await socket_.async_wait(kind, asio::redirect_error(asio::use_awaitable, code));
   if (closed_) co_return failure();
   if (code == asio::error::operation_aborted) rt::throw_cancelled();
@@ -193,7 +196,7 @@ rt::Task<Result<std::string>> Stream::read_asked_host() {
   for (;;) {
     if (auto host = asked_host(end_.ahead)) co_return std::move(*host);
     char data[2048];
-    const ssize_t got = ::recv(end_.fd, data, sizeof data, 0);
+    const ssize_t got = socket_.receive(data, sizeof data);
     if (got > 0) {
       end_.ahead.append(data, static_cast<std::size_t>(got));
     } else if (got == 0 || (errno != EAGAIN && errno != EINTR)) {
@@ -216,7 +219,7 @@ rt::Task<Result<void>> Stream::accept_tls() {
     constexpr std::string_view kHint =
         "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\n\r\n"
         "Client sent an HTTP request to an HTTPS server; use https://\n";
-    [[maybe_unused]] const auto sent = ::send(end_.fd, kHint.data(), kHint.size(), MSG_NOSIGNAL);
+    [[maybe_unused]] const auto sent = ::send(socket_.fd(), kHint.data(), kHint.size(), MSG_NOSIGNAL);
   }
   co_return done;
 }
@@ -303,7 +306,8 @@ rt::Task<Result<void>> Stream::write_pieces(std::vector<std::string_view> pieces
 
 rt::Task<> Stream::flush() {
   if (closed_) co_return;
-  set_option(end_.fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, 1);  // "writable" means from now on that all is sent
+  set_option(socket_.fd(), IPPROTO_TCP, TCP_NOTSENT_LOWAT,
+             1);  // "writable" means from now on that all is sent
   (void)co_await wait(Io::kWantWrite);
 }
 
@@ -331,7 +335,7 @@ void Stream::when_ended(std::weak_ptr<void> owner, std::function<void()> told) {
       if (flooded) return told();
       when_ended(std::move(owner), std::move(told));
     };
-    socket_.async_wait(flooded ? Socket::wait_error : Socket::wait_read, std::move(ready));
+    socket_.async_wait(flooded ? Until::kBroken : Until::kReadable, std::move(ready));
     return;
   }
   told();
@@ -344,24 +348,22 @@ void Stream::close_write() {
     SSL_shutdown(ssl_.get());
     ERR_clear_error();
   }
-  boost::system::error_code ignored;
-  socket_.shutdown(Socket::shutdown_send, ignored);
+  ::shutdown(socket_.fd(), SHUT_WR);
 }
 
 void Stream::close() {
   if (closed_) return;
   close_write();
   closed_ = true;
-  boost::system::error_code ignored;
-  socket_.close(ignored);
+  socket_.close();
 }
 
 void Stream::abort() {
   if (closed_) return;
-  boost::system::error_code ignored;
-  socket_.set_option(asio::socket_base::linger(true, 0), ignored);
+  const ::linger at_once{1, 0};
+  ::setsockopt(socket_.fd(), SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
   closed_ = true;
-  socket_.close(ignored);
+  socket_.close();
 }
 
 }  // namespace mk::net

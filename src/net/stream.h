@@ -10,6 +10,7 @@
 #include "mk/base/result.h"
 #include "mk/rt/task.h"
 #include "tls.h"
+#include "watched_socket.h"
 
 namespace mk::net {
 
@@ -66,7 +67,7 @@ class Stream {
 
   std::string remote_address() const { return remote_address_; }
   int remote_port() const { return remote_port_; }
-  rt::Executor executor() { return socket_.get_executor(); }
+  rt::Executor executor() { return socket_.executor(); }
   SSL* ssl() const { return ssl_.get(); }
 
  private:
@@ -86,8 +87,8 @@ class Stream {
   rt::Task<Result<void>> wait(Io what);
   Error failure() const;
 
-  Socket socket_;
-  SocketEnd end_;
+  WatchedSocket socket_;
+  SocketEnd end_{socket_};
   Ssl ssl_;
   std::string buffered_;  // given back or read ahead
   std::string error_;

@@ -57,7 +57,7 @@ int socket_read(BIO* bio, char* data, int size) {
     end->ahead.erase(0, count);
     return static_cast<int>(count);
   }
-  const ssize_t got = ::recv(end->fd, data, static_cast<std::size_t>(size), 0);
+  const ssize_t got = end->socket.receive(data, static_cast<std::size_t>(size));
   if (got == 0) end->at_end = true;
   if (got >= 0) return static_cast<int>(got);
   if (errno == EAGAIN || errno == EINTR) {
@@ -71,7 +71,7 @@ int socket_read(BIO* bio, char* data, int size) {
 int socket_write(BIO* bio, const char* data, int size) {
   auto* end = static_cast<SocketEnd*>(BIO_get_data(bio));
   BIO_clear_retry_flags(bio);
-  const ssize_t put = ::send(end->fd, data, static_cast<std::size_t>(size), MSG_NOSIGNAL);
+  const ssize_t put = ::send(end->socket.fd(), data, static_cast<std::size_t>(size), MSG_NOSIGNAL);
   if (put >= 0) return static_cast<int>(put);
   if (errno == EAGAIN || errno == EINTR) {
     BIO_set_retry_write(bio);

@@ -9,6 +9,7 @@
 
 #include "mk/base/result.h"
 #include "mk/net/server.h"
+#include "watched_socket.h"
 
 // TLS contexts and the socket end that OpenSSL reads and writes. Inside of net only.
 namespace mk::net {
@@ -43,8 +44,8 @@ std::string peer_certificates(SSL* ssl);
 
 // What OpenSSL needs to know of a socket, and what it left behind when an operation failed.
 struct SocketEnd {
-  int fd = -1;
-  std::string ahead;  // was read before OpenSSL asked for it
+  WatchedSocket& socket;
+  std::string ahead = {};  // was read before OpenSSL asked for it
   bool at_end = false;
   int error = 0;  // errno
 };
