@@ -1,19 +1,20 @@
 #!/usr/bin/env bash
 # From a clone to a running application, on Debian 12, as root:
 #
-#   ./scripts/quickstart.sh          installs what is missing, builds, starts mk, runs examples/guestbook
-#   ./scripts/quickstart.sh --down   stops it all: no process, mount, network namespace, interface or rule remains
+#   ./scripts/quickstart.sh              installs what is missing, builds, starts mk, runs examples/guestbook
+#   ./scripts/quickstart.sh --optimized  the same with an optimized build, which takes longer to make
+#   ./scripts/quickstart.sh --down       stops it all: no process, mount, network namespace, interface or rule remains
 #
-# Either may be run again without harm. What it keeps: build/, the cluster's state in /var/lib/mk, the kubeconfig
-# and registries.yaml in /etc/mk. With MK=/path/to/mk nothing is built: that program runs.
+# Each may be run again without harm. What it keeps: build/, the cluster's state in /var/lib/mk, the kubeconfig
+# and registries.yaml in /etc/mk. Nothing is built with MK=/path/to/mk, nor with INSTALL_MK_URL=URL of a release.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/install_packages.sh
 source scripts/registry.sh
 
-BUILT=$PWD/build/release/mk
-MK=${MK:-$BUILT}
+MK=${MK:-}
 STATE=$PWD/build/quickstart
+LAST=$(cat "$STATE/program" 2> /dev/null || echo "$PWD/build/release/mk")  # that was started here
 REGISTRY_PORT=${REGISTRY_PORT:-5000}
 KUBECONFIG=/etc/mk/mk.yaml
 REGISTRIES=/etc/mk/registries.yaml
@@ -78,10 +79,11 @@ start_mk() {
     step "mk is running already (pid $(cat "$STATE/mk.pid"))"
     return
   fi
-  if [ "$running" = "$MK (deleted)" ]; then
-    step "mk was built anew: restarting it; the pods run on"
+  if [ "$running" = "$MK (deleted)" ] || is_running "$STATE/mk.pid" "$LAST"; then
+    step "this is another mk than the one that runs: restarting it; the pods run on"
     stop_process "$STATE/mk.pid"
   fi
+  echo "$MK" > "$STATE/program"
   step "starting mk server; its log is $STATE/mk.log"
   setsid "$MK" server > "$STATE/mk.log" 2>&1 < /dev/null &
   echo $! > "$STATE/mk.pid"
@@ -118,11 +120,25 @@ Stop it all: ./scripts/quickstart.sh --down
 END
 }
 
+# get_program PRESET: sets MK.
+get_program() {
+  if [ -n "${INSTALL_MK_URL:-}" ]; then
+    step "getting the release (build/quickstart/release)"
+    INSTALL_MK_ROOT=$STATE/release sh packaging/install.sh > /dev/null
+    MK=$STATE/release/usr/local/bin/mk
+    return
+  fi
+  step "building mk; if somebody serves a release, INSTALL_MK_URL=URL $0 takes that instead"
+  scripts/build.sh "$1" mk
+  MK=$PWD/build/$1/mk
+}
+
+# up PRESET
 up() {
   install_missing run guestbook
-  if [ "$MK" = "$BUILT" ]; then scripts/build.sh release mk; fi
-  [ -x "$MK" ] || fail "there is no program at $MK"
   mkdir -p "$STATE"
+  [ -n "$MK" ] || get_program "$1"
+  [ -x "$MK" ] || fail "there is no program at $MK"
   make_images
   write_registries
   start_mk
@@ -136,6 +152,9 @@ up() {
   wait_until 30 "the application to answer" application_answers
   kubectl_command get deployments,pods,services -o wide
   print_next_steps "$(node_address)"
+  [ "$MK" != "$PWD/build/dev/mk" ] ||
+    printf '\nThis mk is built without optimization: it is slower and larger than a release. To keep or measure it: %s\n' \
+      "./scripts/quickstart.sh --optimized"
 }
 
 no_pods() { [ -z "$(kubectl_command get pods -l app=guestbook -o name)" ]; }
@@ -160,6 +179,7 @@ leftovers() {
 }
 
 down() {
+  MK=${MK:-$LAST}
   if [ -x "$MK" ] && is_running "$STATE/mk.pid" "$MK"; then
     step "deleting the application"
     kubectl_command delete --ignore-not-found -f examples/guestbook > /dev/null 2>&1 || true
@@ -184,7 +204,8 @@ down() {
 
 [ "$(id -u)" -eq 0 ] || fail "run this as root: it makes containers and network rules"
 case "${1:-}" in
-  "") up ;;
+  "") up dev ;;
+  --optimized) up release ;;
   --down) down ;;
-  *) echo "usage: $0 [--down]" >&2; exit 2 ;;
+  *) echo "usage: $0 [--optimized | --down]" >&2; exit 2 ;;
 esac
