@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs what is missing, builds, and runs all tests: system tests with the real binary, unit tests, and the linters.
+# Installs what is missing, builds, and runs all tests: unit tests, system tests with the real binary, and the linters.
 #
 #   scripts/test.sh [--long]      more storms in the unit tests, and the system tests that take long
 #
@@ -15,31 +15,23 @@ source scripts/install_packages.sh
 source scripts/unit_tests.sh
 
 install_missing build run guestbook test lint
-scripts/build.sh dev mk
+scripts/build.sh dev mk unit_tests linktests
 
-# The system tests leave a quarter of the processors' time. In it the unit tests are built, and then the linters run.
-nice -n 19 cmake --build build/dev --target unit_tests linktests > build/unit-tests-build.log 2>&1 &
-building=$!
-{ tail --pid "$building" -f /dev/null; nice -n 19 scripts/lint.sh; } > build/lint.log 2>&1 &
+# Beside the tests, which mostly wait.
+nice -n 19 scripts/lint.sh > build/lint.log 2>&1 &
 linting=$!
+
+echo "==> unit tests"
 [ "$*" != --long ] || export MK_SEEDS=200
+run_unit_tests dev
 
 echo "==> system tests"
+mkdir -p build
+set -o pipefail
 /usr/bin/python3 test/system/run.py --mk build/dev/mk "$@" 2>&1 | tee build/system-tests.log || true
 last=$(tail -n 1 build/system-tests.log)
 system_passed=$(sed -n 's/^\([0-9]*\) passed.*/\1/p' <<< "$last")
 system_failed=$(sed -n 's/^.* passed, \([0-9]*\) failed.*/\1/p' <<< "$last")
-
-echo "==> unit tests"
-if wait "$building"; then
-  grep -av '^\[[0-9]*/[0-9]*\] ' build/unit-tests-build.log || true  # warnings
-  run_unit_tests dev
-else
-  tail -n 60 build/unit-tests-build.log
-  echo "the unit tests cannot be built; all of it is in build/unit-tests-build.log"
-  UNIT_FAILED=1
-fi
-
 echo "==> linters, on files newer than them"
 lint_failed=0
 wait "$linting" || lint_failed=1
