@@ -47,6 +47,7 @@ class AgentRole : public Role {
 
  private:
   rt::Task<Result<api::Object>> see_node(Membership& membership);
+  rt::Task<std::size_t> service_families();
   rt::Task<bool> has_network_plugins();
   rt::Task<> keep_certificates(Membership membership);
   void show(const Membership& membership);
@@ -141,13 +142,27 @@ rt::Task<Result<api::Object>> AgentRole::see_node(Membership& membership) {
     known = co_await client_->get(api::resources::kNodes, key);
   }
   if (!known.ok()) co_return api::Object();
-  // The cluster has got a second range since this machine joined.
-  if (api::pod_ranges(known->json()).size() > membership.cluster.cluster_cidr.size()) {
+  // The cluster has got a second range since this machine joined. That of Services is there as soon as a
+  // server answers, the Node's own may come later.
+  const std::size_t families = membership.cluster.cluster_cidr.size();
+  bool grown = api::pod_ranges(known->json()).size() > families;
+  if (!grown && applicant_.addresses.size() > families) grown = co_await service_families() > families;
+  if (grown) {
     auto renewed = co_await renew_membership(process_, options_, servers_->http(), membership, applicant_);
     if (renewed.ok()) membership = std::move(*renewed);
     show(membership);
   }
   co_return known;
+}
+
+// 0: no server says it.
+rt::Task<std::size_t> AgentRole::service_families() {
+  const api::Gvr resource{"networking.k8s.io", "v1", "servicecidrs"};
+  client::ListOptions first;
+  first.field_selector = "metadata.name=kubernetes";
+  const auto found = co_await client_->list(resource, "", std::move(first));
+  if (!found.ok() || found->items.empty()) co_return 0;
+  co_return api::list(found->items.front().json(), "spec.cidrs").size();
 }
 
 // As in k3s, the servers decide that for all nodes. While none answers, it stays as it was.

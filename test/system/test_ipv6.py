@@ -366,6 +366,14 @@ class SecondRange(unittest.TestCase):
 
         old = start("old", agent.host)
         self.assertEqual(len(old), 1)
+        # The agent starts before its Node has the second range, as it may on a busy server.
+        admission = "/apis/admissionregistration.k8s.io/v1/"
+        rule = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["UPDATE"], "resources": ["nodes"]}
+        late = f"object.metadata.name != '{agent.host.name}' || size(object.spec.podCIDRs) < 2"
+        cluster.api.create(admission + "validatingadmissionpolicies", {"metadata": {"name": "late"}, "spec": {
+            "matchConstraints": {"resourceRules": [rule]}, "validations": [{"expression": late}]}})
+        cluster.api.create(admission + "validatingadmissionpolicybindings", {"metadata": {"name": "late"}, "spec": {
+            "policyName": "late", "validationActions": ["Deny"]}})
         cluster.stop()
         cluster.families, cluster.flags = "46", list(ranges(PODS, SERVICES))
         for host in (cluster.host, agent.host):
@@ -377,6 +385,10 @@ class SecondRange(unittest.TestCase):
         def node_ranges(host):
             return cluster.api.get(f"/api/v1/nodes/{host.name}")["spec"]["podCIDRs"]
 
+        eventually(lambda: tail(agent.log, 1000).count("node started") == 2, 30, "the agent's second start")
+        self.assertIn(agent.host.address6, tail(agent.log, 1000).rpartition("node started")[2])
+        self.assertEqual(len(node_ranges(agent.host)), 1)
+        cluster.api.delete(admission + "validatingadmissionpolicybindings/late")
         for host in (cluster.host, agent.host):
             eventually(lambda: len(node_ranges(host)) == 2, 30, "the second range")  # noqa: B023
             cluster.wait_ready(host.name)
