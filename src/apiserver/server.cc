@@ -369,10 +369,9 @@ rt::Task<> Server::keep_bootstrapped() {
       if (event.removed && event.after.key() == own) own_changed_.notify_all();
     });
   }
-  cacher_.resource(api::Gvr{"networking.k8s.io", "v1", "ipaddresses"})
-      .on_change([this](const CacheEvent& event) {
-        if (event.removed && address_in_use(cacher_, event.after.json())) own_changed_.notify_all();
-      });
+  cacher_.resource(api::resources::kIpAddresses).on_change([this](const CacheEvent& event) {
+    if (event.removed && address_in_use(cacher_, event.after.json())) own_changed_.notify_all();
+  });
   if (options_.servers != nullptr) options_.servers->set_changed([this] { own_changed_.notify_all(); });
   for (;;) {
     while (!(co_await publish_front_proxy(*registry_, options_.identity.client_ca_pem)).ok())

@@ -306,8 +306,8 @@ rt::Task<Result<void>> Stream::write_pieces(std::vector<std::string_view> pieces
 
 rt::Task<> Stream::flush() {
   if (closed_) co_return;
-  set_option(socket_.fd(), IPPROTO_TCP, TCP_NOTSENT_LOWAT,
-             1);  // "writable" means from now on that all is sent
+  // "Writable" means from now on that all is sent.
+  set_option(socket_.fd(), IPPROTO_TCP, TCP_NOTSENT_LOWAT, 1);
   (void)co_await wait(Io::kWantWrite);
 }
 

@@ -149,18 +149,22 @@ rt::Task<Result<api::Object>> AgentRole::see_node(Membership& membership) {
   if (!grown && applicant_.addresses.size() > families) grown = co_await service_families() > families;
   if (grown) {
     auto renewed = co_await renew_membership(process_, options_, servers_->http(), membership, applicant_);
-    if (renewed.ok()) membership = std::move(*renewed);
-    show(membership);
+    if (renewed.ok()) {
+      membership = std::move(*renewed);
+      show(membership);
+    } else {
+      kLog.warn("the cluster has a second address family, which this node could not get; restart the agent",
+                "error", renewed.error().message());
+    }
   }
   co_return known;
 }
 
 // 0: no server says it.
 rt::Task<std::size_t> AgentRole::service_families() {
-  const api::Gvr resource{"networking.k8s.io", "v1", "servicecidrs"};
   client::ListOptions first;
   first.field_selector = "metadata.name=kubernetes";
-  const auto found = co_await client_->list(resource, "", std::move(first));
+  const auto found = co_await client_->list(api::resources::kServiceCidrs, "", std::move(first));
   if (!found.ok() || found->items.empty()) co_return 0;
   co_return api::list(found->items.front().json(), "spec.cidrs").size();
 }

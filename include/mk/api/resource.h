@@ -78,6 +78,8 @@ inline const Gvr kStatefulSets{"apps", "v1", "statefulsets"};
 inline const Gvr kJobs{"batch", "v1", "jobs"};
 inline const Gvr kLeases{"coordination.k8s.io", "v1", "leases"};
 inline const Gvr kEndpointSlices{"discovery.k8s.io", "v1", "endpointslices"};
+inline const Gvr kServiceCidrs{"networking.k8s.io", "v1", "servicecidrs"};
+inline const Gvr kIpAddresses{"networking.k8s.io", "v1", "ipaddresses"};
 inline const Gvr kClusterRoles{"rbac.authorization.k8s.io", "v1", "clusterroles"};
 inline const Gvr kClusterRoleBindings{"rbac.authorization.k8s.io", "v1", "clusterrolebindings"};
 inline const Gvr kRoles{"rbac.authorization.k8s.io", "v1", "roles"};

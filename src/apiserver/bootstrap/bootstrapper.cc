@@ -17,7 +17,6 @@ using api::Object;
 namespace {
 
 constexpr Log kLog("apiserver");
-const api::Gvr kServiceCidrs{"networking.k8s.io", "v1", "servicecidrs"};
 
 WriteContext context_for(Registry& registry, const api::ResourceInfo& resource, const Json& object) {
   const api::Key key(std::string(api::str(object, "metadata.namespace")),
@@ -129,7 +128,7 @@ Json kubernetes_service_cidr(const BootstrapOptions& options) {
 // A cluster that gets its second range goes on with both. Which is first cannot change: the API has its
 // address there, and certificates name it.
 rt::Task<Result<void>> put_service_cidr(Registry& registry, Json wanted) {
-  const Object found = registry.cacher().get(kServiceCidrs, api::Key("", "kubernetes"));
+  const Object found = registry.cacher().get(api::resources::kServiceCidrs, api::Key("", "kubernetes"));
   if (!found) co_return co_await ensure(registry, std::move(wanted));
   const auto now = api::strings(found.json(), "spec.cidrs"), ranges = api::strings(wanted, "spec.cidrs");
   if (!now.empty() && family_of(now.front()) != family_of(ranges.front()))

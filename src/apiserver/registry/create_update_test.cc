@@ -288,7 +288,7 @@ TEST_CASE("an update makes what is missing only for kinds that say so, and only 
 TEST_CASE("a Service and its IPAddress come and go together") {
   TestApi api;
   const auto address_of = [&api](const Object& service) {
-    return api.cacher().get(api::Gvr{"networking.k8s.io", "v1", "ipaddresses"},
+    return api.cacher().get(api::resources::kIpAddresses,
                             api::Key("", std::string(api::str(service.json(), "spec.clusterIP"))));
   };
   const auto service = api.create(

@@ -26,7 +26,7 @@ bool has(const std::vector<std::string>& addresses, std::string_view address) {
 }
 
 api::Object address_object(Cacher& cacher, const std::string& address) {
-  return cacher.get(kIpAddresses, api::Key("", address));
+  return cacher.get(api::resources::kIpAddresses, api::Key("", address));
 }
 
 bool belongs_to(const Json& ip_address, const Json& service) {
@@ -54,13 +54,14 @@ store::Operation make_address(const std::string& address, const Json& service, c
   object["metadata"] = std::move(metadata);
   object["spec"] = std::move(spec);
   return store::Operation(store::Operation::Kind::kPut,
-                          Cacher::store_key(kIpAddresses, api::Key("", address)), encode_stored(object),
-                          store::Operation::kAbsent);
+                          Cacher::store_key(api::resources::kIpAddresses, api::Key("", address)),
+                          encode_stored(object), store::Operation::kAbsent);
 }
 
 store::Operation remove_address(const api::Object& object) {
-  return store::Operation(store::Operation::Kind::kRemove, Cacher::store_key(kIpAddresses, object.key()),
-                          SharedBytes(), revision_of(object));
+  return store::Operation(store::Operation::Kind::kRemove,
+                          Cacher::store_key(api::resources::kIpAddresses, object.key()), SharedBytes(),
+                          revision_of(object));
 }
 
 }  // namespace
@@ -98,7 +99,7 @@ std::vector<store::Operation> address_repairs(Cacher& cacher, const std::string&
     }
     return true;
   });
-  cacher.resource(kIpAddresses).for_each("", [&](const api::Object& object) {
+  cacher.resource(api::resources::kIpAddresses).for_each("", [&](const api::Object& object) {
     if (object.label(kManagedBy) == kManager && !address_in_use(cacher, object.json()))
       out.push_back(remove_address(object));
     return true;

@@ -24,8 +24,6 @@ struct Band {
 };
 constexpr Band kAddressBand{16, 256, 16}, kPortBand{16, 128, 32};
 
-const api::Gvr kServiceCidrs{"networking.k8s.io", "v1", "servicecidrs"};
-
 // Of a range, as far as addresses are given out: more than a cluster has Services.
 std::uint32_t size_of(const IpRange& range) {
   return static_cast<std::uint32_t>(std::min<std::uint64_t>(range.size(), 1U << 31));
@@ -117,7 +115,7 @@ bool ServiceAllocator::address_taken(const std::string& address, const std::stri
       }))
     return true;
   // Reserved by an object of its own, that is not this Service's.
-  return !addresses_.contains(address) && cacher_.get(kIpAddresses, api::Key("", address));
+  return !addresses_.contains(address) && cacher_.get(api::resources::kIpAddresses, api::Key("", address));
 }
 
 bool ServiceAllocator::port_taken(int port, const std::string& uid) const {
@@ -135,7 +133,7 @@ std::vector<IpRange> ServiceAllocator::ranges_of(std::string_view family) {
       out.push_back(range.network());
   };
   for (const auto& range : ranges_) add(range);
-  cacher_.resource(kServiceCidrs).for_each("", [&](const api::Object& object) {
+  cacher_.resource(api::resources::kServiceCidrs).for_each("", [&](const api::Object& object) {
     if (object.deleting() || !api::condition_holds(object.json(), "Ready")) return true;
     for (const auto& text : api::strings(object.json(), "spec.cidrs"))
       if (const auto range = IpRange::parse(text)) add(*range);

@@ -14,8 +14,6 @@
 
 namespace mk::apiserver {
 
-inline const api::Gvr kIpAddresses{"networking.k8s.io", "v1", "ipaddresses"};
-
 // Which cluster addresses and node ports Services have. Nothing of it is stored: the truth is the Services
 // themselves, followed through the cache, plus the claims of writes that are on their way there. Addresses
 // and ports that nobody named are taken from the upper part of their range, so that the lower part stays free

@@ -12,8 +12,6 @@ using api::Object;
 
 namespace {
 
-const api::Gvr kServiceCidrs{"networking.k8s.io", "v1", "servicecidrs"},
-    kIpAddresses{"networking.k8s.io", "v1", "ipaddresses"};
 constexpr std::string_view kFinalizer = "networking.k8s.io/service-cidr-finalizer";
 
 bool contains(const Object& service_cidr, const IpAddress& address) {
@@ -41,7 +39,7 @@ Object orphaned_address(const Object& going, const std::vector<Object>& others,
 
 ServiceCidrsController::ServiceCidrsController(Context& context_)
     : Controller(context_, "service-cidrs-controller", 1),
-      service_cidrs_(watch(kServiceCidrs, [this](const Object& before, const Object& after) {
+      service_cidrs_(watch(api::resources::kServiceCidrs, [this](const Object& before, const Object& after) {
         Keys keys = self(before, after);
         // A new range may set free one that is going.
         for (const auto& other : service_cidrs_.all()) {
@@ -49,7 +47,7 @@ ServiceCidrsController::ServiceCidrsController(Context& context_)
         }
         return keys;
       })) {
-  watch(kIpAddresses, [this](const Object&, const Object& after) {
+  watch(api::resources::kIpAddresses, [this](const Object&, const Object& after) {
     Keys keys;
     if (after) return keys;
     for (const auto& going : service_cidrs_.all()) {
@@ -64,7 +62,7 @@ rt::Task<Result<void>> ServiceCidrsController::reconcile(api::Key key) {
   if (!found) co_return ok();
   if (found.deleting()) co_return co_await finish(found);
   if (!has_finalizer(found, kFinalizer))
-    co_return co_await write_finalizer(client(), kServiceCidrs, found, kFinalizer, true);
+    co_return co_await write_finalizer(client(), api::resources::kServiceCidrs, found, kFinalizer, true);
   co_return co_await set_ready(found, true);
 }
 
@@ -74,10 +72,12 @@ rt::Task<Result<void>> ServiceCidrsController::finish(Object service_cidr) {
   const auto* ready = find_condition(service_cidr.json(), "Ready");
   if (ready != nullptr && api::str(*ready, "status") == "True")
     co_return co_await set_ready(service_cidr, false);  // its own change brings it back
-  MK_CO_ASSIGN(const auto addresses, co_await client().list(kIpAddresses, "", client::ListOptions()));
+  MK_CO_ASSIGN(const auto addresses,
+               co_await client().list(api::resources::kIpAddresses, "", client::ListOptions()));
   if (orphaned_address(service_cidr, service_cidrs_.all(), addresses.items))
     co_return co_await set_ready(service_cidr, false);
-  co_return co_await write_finalizer(client(), kServiceCidrs, service_cidr, kFinalizer, false);
+  co_return co_await write_finalizer(client(), api::resources::kServiceCidrs, service_cidr, kFinalizer,
+                                     false);
 }
 
 rt::Task<Result<void>> ServiceCidrsController::set_ready(Object service_cidr, bool ready) {
@@ -94,7 +94,7 @@ rt::Task<Result<void>> ServiceCidrsController::set_ready(Object service_cidr, bo
     if (api::find(one, "reason") == nullptr) api::set(one, "reason", "");
   }
   api::set(changed, "status.conditions", std::move(conditions));
-  co_return co_await write_status(kServiceCidrs, service_cidr, std::move(changed));
+  co_return co_await write_status(api::resources::kServiceCidrs, service_cidr, std::move(changed));
 }
 
 }  // namespace mk::controller

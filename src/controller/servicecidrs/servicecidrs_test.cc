@@ -7,9 +7,6 @@ using namespace mk::controller::testing;
 
 namespace {
 
-const api::Gvr kServiceCidrs{"networking.k8s.io", "v1", "servicecidrs"},
-    kIpAddresses{"networking.k8s.io", "v1", "ipaddresses"};
-
 api::Object object(const std::string& text) {
   return api::Object(api::parse_yaml(text).value());
 }
@@ -36,20 +33,20 @@ TEST_CASE("addresses that a range alone contains hold it") {
 
 TEST_CASE("a ServiceCIDR is ready, and goes with the last address of it") {
   World world;
-  world.server.put(kServiceCidrs, range("a", "10.0.0.0/24").json());
+  world.server.put(api::resources::kServiceCidrs, range("a", "10.0.0.0/24").json());
   world.settle();
   const api::Key key("", "a");
-  CHECK(condition(world.server.find(kServiceCidrs, key), "Ready", "status") == "True");
-  world.server.put(kIpAddresses, address("10.0.0.1").json());
+  CHECK(condition(world.server.find(api::resources::kServiceCidrs, key), "Ready", "status") == "True");
+  world.server.put(api::resources::kIpAddresses, address("10.0.0.1").json());
   const auto remove = [](client::Client& client, api::Gvr gvr, api::Key key) -> rt::Task<> {
     auto done = co_await client.remove(gvr, key, client::DeleteOptions());
     CHECK(done.ok());
   };
-  world.group.spawn("remove", remove(world.server, kServiceCidrs, key));
+  world.group.spawn("remove", remove(world.server, api::resources::kServiceCidrs, key));
   world.settle();
-  CHECK(condition(world.server.find(kServiceCidrs, key), "Ready", "status") == "False");
-  CHECK(condition(world.server.find(kServiceCidrs, key), "Ready") == "Terminating");
-  world.server.erase(kIpAddresses, api::Key("", "10.0.0.1"));
+  CHECK(condition(world.server.find(api::resources::kServiceCidrs, key), "Ready", "status") == "False");
+  CHECK(condition(world.server.find(api::resources::kServiceCidrs, key), "Ready") == "Terminating");
+  world.server.erase(api::resources::kIpAddresses, api::Key("", "10.0.0.1"));
   world.settle();
-  CHECK_FALSE(world.server.find(kServiceCidrs, key));
+  CHECK_FALSE(world.server.find(api::resources::kServiceCidrs, key));
 }
