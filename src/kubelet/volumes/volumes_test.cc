@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "mk/base/files.h"
+#include "mk/base/temp_dir.h"
 #include "testing/node_parts.h"
 #include "volumes/atomic_writer.h"
 #include "volumes/empty_dir.h"
@@ -17,15 +18,6 @@ using namespace mk;
 using namespace mk::kubelet;
 
 namespace {
-
-struct TempDir {
-  TempDir() {
-    char name[] = "/tmp/mk-volumes-test-XXXXXX";
-    path = ::mkdtemp(name);
-  }
-  ~TempDir() { (void)remove_tree(path); }
-  std::string path;
-};
 
 PayloadFile file(std::string content, unsigned mode = 0644) {
   PayloadFile out;
@@ -48,37 +40,37 @@ Json parse(const std::string& json) {
 
 TEST_CASE("a payload is swapped in one step, and removed names go") {
   TempDir dir;
-  REQUIRE(write_payload(dir.path, {{"a", file("1")}, {"d/e", file("2", 0400)}}, {}, "t1").ok());
-  CHECK(read_file(dir.path + "/a").value_or("") == "1");
-  CHECK(read_file(dir.path + "/d/e").value_or("") == "2");
-  CHECK(link_of(dir.path + "/a") == "..data/a");
+  REQUIRE(write_payload(dir.path(), {{"a", file("1")}, {"d/e", file("2", 0400)}}, {}, "t1").ok());
+  CHECK(read_file(dir.path() + "/a").value_or("") == "1");
+  CHECK(read_file(dir.path() + "/d/e").value_or("") == "2");
+  CHECK(link_of(dir.path() + "/a") == "..data/a");
   struct stat info;
-  REQUIRE(::stat((dir.path + "/d/e").c_str(), &info) == 0);
+  REQUIRE(::stat((dir.path() + "/d/e").c_str(), &info) == 0);
   CHECK((info.st_mode & 0777) == 0400);
-  const std::string first = link_of(dir.path + "/..data");
-  REQUIRE(write_payload(dir.path, {{"a", file("1")}, {"d/e", file("2", 0400)}}, {}, "t2").ok());
-  CHECK(link_of(dir.path + "/..data") == first);
-  REQUIRE(write_payload(dir.path, {{"b", file("3")}}, {}, "t3").ok());
-  CHECK(link_of(dir.path + "/..data") != first);
-  CHECK(!file_exists(dir.path + "/a"));
-  CHECK(!file_exists(dir.path + "/" + first));
-  CHECK(read_file(dir.path + "/b").value_or("") == "3");
+  const std::string first = link_of(dir.path() + "/..data");
+  REQUIRE(write_payload(dir.path(), {{"a", file("1")}, {"d/e", file("2", 0400)}}, {}, "t2").ok());
+  CHECK(link_of(dir.path() + "/..data") == first);
+  REQUIRE(write_payload(dir.path(), {{"b", file("3")}}, {}, "t3").ok());
+  CHECK(link_of(dir.path() + "/..data") != first);
+  CHECK(!file_exists(dir.path() + "/a"));
+  CHECK(!file_exists(dir.path() + "/" + first));
+  CHECK(read_file(dir.path() + "/b").value_or("") == "3");
 }
 
 TEST_CASE("a volume whose links a container has replaced is written all the same") {
   TempDir dir;
-  REQUIRE(write_payload(dir.path, {{"a", file("1")}}, {}, "t1").ok());
+  REQUIRE(write_payload(dir.path(), {{"a", file("1")}}, {}, "t1").ok());
   for (const char* link : {"/..data", "/a", "/..data_tmp"}) {
-    ::unlink((dir.path + link).c_str());
-    REQUIRE(make_dirs(dir.path + link + "/below").ok());
+    ::unlink((dir.path() + link).c_str());
+    REQUIRE(make_dirs(dir.path() + link + "/below").ok());
   }
-  REQUIRE(write_payload(dir.path, {{"a", file("2")}}, {}, "t2").ok());
-  CHECK(read_file(dir.path + "/a").value_or("") == "2");
+  REQUIRE(write_payload(dir.path(), {{"a", file("2")}}, {}, "t2").ok());
+  CHECK(read_file(dir.path() + "/a").value_or("") == "2");
 }
 
 TEST_CASE("a subPath never leads out of its volume") {
   TempDir dir;
-  const std::string root = dir.path + "/volume";
+  const std::string root = dir.path() + "/volume";
   REQUIRE(make_dirs(root).ok());
   REQUIRE(::symlink("/etc", (root + "/out").c_str()) == 0);
   REQUIRE(::symlink("../..", (root + "/up").c_str()) == 0);
@@ -103,11 +95,11 @@ TEST_CASE("a subPath never leads out of its volume") {
 
 TEST_CASE("hostPath types") {
   TempDir dir;
-  CHECK(prepare_host_path(dir.path + "/new", "DirectoryOrCreate").ok());
-  CHECK(prepare_host_path(dir.path + "/new", "Directory").ok());
-  CHECK(!prepare_host_path(dir.path + "/new", "File").ok());
-  CHECK(!prepare_host_path(dir.path + "/none", "Directory").ok());
-  CHECK(prepare_host_path(dir.path + "/file", "FileOrCreate").ok());
+  CHECK(prepare_host_path(dir.path() + "/new", "DirectoryOrCreate").ok());
+  CHECK(prepare_host_path(dir.path() + "/new", "Directory").ok());
+  CHECK(!prepare_host_path(dir.path() + "/new", "File").ok());
+  CHECK(!prepare_host_path(dir.path() + "/none", "Directory").ok());
+  CHECK(prepare_host_path(dir.path() + "/file", "FileOrCreate").ok());
   CHECK(prepare_host_path("/dev/null", "CharDevice").ok());
 }
 
