@@ -314,8 +314,9 @@ class FromK3s(unittest.TestCase):
         self.assertRegex(machine.take("--dry-run").stdout, f"node {self.nodes['worker']} goes on with mk as a worker of https://")
         self.assertRegex(machine.take().stdout, "now start mk: `mk agent`")
         agent = Agent(self.cluster, machine.host, [])
-        agent.process = machine.host.start(agent.log, fixture.lab.mk, "agent",
-                                           *self.cluster.node_flags(machine.host, machine.data))
+        downloaded = machine.host.folder + "/mk-linux-amd64"
+        os.symlink(fixture.lab.mk, downloaded)
+        agent.process = machine.host.start(agent.log, downloaded, "agent", *self.cluster.node_flags(machine.host, machine.data))
         self.cluster.wait_ready(self.nodes["worker"])
         self.assertRegex(machine.migrate("--undo", check=False).stderr, "mk runs: mk agent")
         agent.process.stop()

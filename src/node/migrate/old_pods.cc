@@ -153,7 +153,8 @@ std::string running_k3s() {
 std::string running_mk() {
   for (const auto& process : processes()) {
     const auto words = split(process.command, '\0');
-    if (process.name == "mk" && words.size() > 1 && (words[1] == "server" || words[1] == "agent"))
+    const bool is_mk = process.name == "mk" || process.name.starts_with("mk-");  // "mk-linux-arm64"
+    if (is_mk && words.size() > 1 && (words[1] == "server" || words[1] == "agent"))
       return "mk " + std::string(words[1]) + " (process " + std::to_string(process.pid) + ")";
   }
   return "";
