@@ -1,5 +1,6 @@
 """IPv6 beside IPv4, and alone: two nodes, and real packets of each family."""
 
+import itertools
 import json
 import os
 import re
@@ -393,8 +394,9 @@ class SecondRange(unittest.TestCase):
             eventually(lambda: len(node_ranges(host)) == 2, 30, "the second range")  # noqa: B023
             cluster.wait_ready(host.name)
         self.assertEqual([each["ip"] for each in cluster.pod(space, "old")["status"]["podIPs"]], old)
-        eventually(lambda: len(start(f"new{os.urandom(3).hex()}", agent.host)) == 2, 60, "a new pod with both")
-        eventually(lambda: len(start(f"near{os.urandom(3).hex()}", cluster.host)) == 2, 60, "one on the server with both")
+        tries = itertools.count()
+        eventually(lambda: len(start(f"new{next(tries)}", agent.host)) == 2, 60, "a new pod with both")
+        eventually(lambda: len(start(f"near{next(tries)}", cluster.host)) == 2, 60, "one on the server with both")
         new = cluster.pods(space)
         both = next(each for each in new if each["metadata"]["name"].startswith("near"))
         address = both["status"]["podIPs"][1]["ip"]

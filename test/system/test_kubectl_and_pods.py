@@ -1,6 +1,7 @@
 """What people do to running pods with mk's own kubectl: forward ports, copy files, try a program."""
 
 import os
+import random
 import re
 import subprocess
 import urllib.request
@@ -59,7 +60,7 @@ class KubectlAndPods(PodsOnSharedCluster):
         self.start(pod("files"))
         folder = os.path.join(self.cluster.host.folder, self.namespace)
         os.makedirs(folder + "/there/below")
-        for name, content in (("there/small", b"hello"), ("there/below/large", os.urandom(2_000_000))):
+        for name, content in (("there/small", b"hello"), ("there/below/large", random.Random(1).randbytes(2_000_000))):
             with open(f"{folder}/{name}", "wb") as out:
                 out.write(content)
         self.kubectl("cp", folder + "/there", "files:/tmp/all")

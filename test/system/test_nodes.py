@@ -83,7 +83,7 @@ class TwoNodes(unittest.TestCase):
         pods = self.web()
         for asker, target in (pods, pods[::-1]):
             self.cluster.exec(self.space, target["metadata"]["name"], "sh", "-c",
-                              "dd if=/dev/urandom of=/tmp/www/big bs=1M count=8 2>/dev/null")
+                              "seq 131072 | sed 's/.*/&&&&&&&&&&&&/' > /tmp/www/big; test $(wc -c < /tmp/www/big) -gt 8000000")
             want = self.cluster.exec(self.space, target["metadata"]["name"], "md5sum", "/tmp/www/big").stdout.split()[0]
             text = f"printf 'GET /big HTTP/1.0\\r\\n\\r\\n' | nc -w 10 {target['status']['podIP']} 80 | sed '1,/^\\r$/d' | md5sum"
             got = self.cluster.exec(self.space, asker["metadata"]["name"], "sh", "-c", text).stdout.split()[0]

@@ -4,6 +4,7 @@ import fcntl
 import glob
 import os
 import pty
+import random
 import re
 import select
 import struct
@@ -118,7 +119,7 @@ class Streams(PodsOnSharedCluster):
         self.start(pod("p"))
         there, back = (os.path.join(self.cluster.host.folder, f"{self.namespace}-{name}") for name in ("there", "back"))
         os.makedirs(there)
-        content = os.urandom(3 << 20)
+        content = random.Random(1).randbytes(3 << 20)
         with open(there + "/file", "wb") as out:
             out.write(content)
         self.kubectl("cp", there, "p:/tmp/folder")

@@ -6,6 +6,7 @@ import hashlib
 import http.server
 import json
 import os
+import random
 import threading
 import unittest
 
@@ -38,7 +39,7 @@ class Misbehaviour:
     def image(self, name):
         """Of its own for each name: a layer the node has already would not be asked for."""
         if name not in self.images:
-            self.images[name] = tools_image(name, name.encode() + os.urandom(200000))
+            self.images[name] = tools_image(name, name.encode() + random.Random(name).randbytes(200000))
         return self.images[name]
 
     def blob(self, name, digest):

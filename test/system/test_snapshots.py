@@ -1,6 +1,7 @@
 """Snapshots: saved while the cluster works, restored on a machine that has lost everything, in a folder and in S3."""
 
 import os
+import random
 import shutil
 import sys
 import unittest
@@ -153,7 +154,8 @@ class InABucket(unittest.TestCase):
         cluster.api.create(SECRETS, {"metadata": {"name": "s"}, "data": {"k": "djE="}})
         # More than one part of an upload.
         for number in range(30):
-            cluster.api.create(MAPS, {"metadata": {"name": f"m{number}"}, "data": {"k": os.urandom(400_000).hex()}})
+            noise = random.Random(number).randbytes(400_000)
+            cluster.api.create(MAPS, {"metadata": {"name": f"m{number}"}, "data": {"k": noise.hex()}})
         refused = run(cluster, "snapshot", "save", *self.flags("wrong"), check=False)
         self.assertIn("SignatureDoesNotMatch", refused.stderr)
         kept = [saved_name(run(cluster, "snapshot", "save", "--name", "big", *self.flags())) for _ in range(3)]
