@@ -5,10 +5,11 @@ set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_POSITION_INDEPENDENT_CODE OFF)
 
-# "Dev" is fast to build, with lines in back traces; asserts stay on in every type (MK_ASSERT). FORCE: project()
-# has put empty ones into the cache already.
-set(CMAKE_CXX_FLAGS_DEV "-O0 -g1" CACHE STRING "" FORCE)
-set(CMAKE_C_FLAGS_DEV "-O0 -g1" CACHE STRING "" FORCE)
+# "Dev" is fast to build. Its back traces name functions; their lines would cost a tenth of the time, so only sanitizers
+# have them (for a debugger: -DCMAKE_CXX_FLAGS=-g). Asserts stay on in every type (MK_ASSERT). FORCE: project() has put
+# empty ones into the cache already.
+set(CMAKE_CXX_FLAGS_DEV "-O0" CACHE STRING "" FORCE)
+set(CMAKE_C_FLAGS_DEV "-O0" CACHE STRING "" FORCE)
 set(CMAKE_CXX_FLAGS_RELEASE "-O2 -ffunction-sections -fdata-sections" CACHE STRING "" FORCE)
 set(CMAKE_C_FLAGS_RELEASE "-O2 -ffunction-sections -fdata-sections" CACHE STRING "" FORCE)
 set(MK_RELEASE_LINK "-Wl,--gc-sections -Wl,-O2")  # O2: strings that end alike are stored once
@@ -38,7 +39,7 @@ endif()
 
 set(MK_SANITIZE "" CACHE STRING "sanitizers, as -fsanitize= takes them")
 if(MK_SANITIZE)
-  add_compile_options(-fsanitize=${MK_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)
+  add_compile_options(-fsanitize=${MK_SANITIZE} -g1 -fno-omit-frame-pointer -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${MK_SANITIZE})
   # Asio would keep the frames of ended coroutines for the next ones, and nobody could see that they are used too late.
   add_compile_definitions(BOOST_ASIO_DISABLE_AWAITABLE_FRAME_RECYCLING BOOST_ASIO_DISABLE_SMALL_BLOCK_RECYCLING)
