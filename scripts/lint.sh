@@ -1,8 +1,12 @@
 #!/usr/bin/env bash
 # The usual linters on files that are newer than these checks: clang-tidy (.clang-tidy), flake8 and shellcheck, tests
 # included; mypy on Python outside tests. Needs a configured build/dev, for clang-tidy's flags. Exit code 1: offences.
+#
+# clang-tidy takes minutes for all of them, so it reads only what this clone has changed since origin's main branch. With
+# MK_LINT=all, as in .ci/run, or without an origin, it reads all.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source scripts/huge_pages.sh
 
 FIRST=68344e721987f112f8721fb3d6ad9a1ec6c2a6fc  # files of this commit are left as they are
 
@@ -15,15 +19,25 @@ new_files() {
     sort -u | while read -r file; do [ ! -f "$file" ] || echo "$file"; done
 }
 
+# Of the files on standard input, those that origin has otherwise, or not at all.
+changed_files() {
+  local base
+  if [ "${MK_LINT:-}" = all ] || ! base=$(git merge-base HEAD origin/HEAD 2> /dev/null); then
+    cat
+  else
+    grep -xFf <(git diff --name-only "$base"; git ls-files --others --exclude-standard) || true
+  fi
+}
+
 failed=0
 check() {
   local name=$1 count=$2
   shift 2
-  if [ "$count" -eq 0 ]; then return; fi
+  if [ "$count" -eq 0 ]; then echo "lint: $name: no file to read"; return; fi
   if "$@"; then echo "lint: $name: $count files"; else echo "lint: $name: offences, see above"; failed=1; fi
 }
 
-mapfile -t cpp < <(new_files 'src/*.cc' 'test/*.cc')
+mapfile -t cpp < <(new_files 'src/*.cc' 'test/*.cc' | changed_files)
 mapfile -t python < <(new_files '*.py')
 mapfile -t typed < <(new_files '*.py' ':!test/' ':!*_test.py')
 mapfile -t shell < <(new_files '*.sh' .ci/run)

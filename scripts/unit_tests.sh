@@ -35,15 +35,15 @@ run_unit_test_program() {
   cat "$log.told"  # at once, so that rooms do not mix
 }
 
-# Two rooms at a time, those that take longest first.
+# Three rooms at a time, as some wait for the kernel; those that take longest first.
 run_unit_tests() {
   local build=build/$1 program log skipped programs=() running=() others
   others=$(jobs -rp)  # of whoever calls
-  for program in "$build"/{src,test}/*/{quorum,sim,apiserver}_test "$build"/{src,test}/*/*_test; do
+  for program in "$build"/{src,test}/*/{apiserver,quorum,kubelet,networkpolicy,sim,proxy}_test "$build"/{src,test}/*/*_test; do
     [[ ! -x $program || " ${programs[*]} " == *" $program "* ]] || programs+=("$program")
   done
   for program in "${programs[@]}"; do
-    if [ "${#running[@]}" -ge 2 ]; then
+    if [ "${#running[@]}" -ge 3 ]; then
       wait -n "${running[@]}" || true
       mapfile -t running < <(jobs -rp | grep -vxF "${others:-none}")
     fi

@@ -28,7 +28,7 @@ from lab.crew import follow, laboratories, work  # noqa: E402
 from lab.laboratory import Laboratory, missing_features  # noqa: E402
 
 STRICT = os.environ.get("CI") == "true"
-JOBS = (os.cpu_count() or 1) + 1  # as they wait half of their time
+JOBS = (os.cpu_count() or 1) + 2  # as they wait half of their time
 # Whoever takes one of these last keeps the others waiting.
 FIRST = ("test_metrics.Metrics", "test_operations.EncryptedSecrets", "test_recovery.JobsOutliveMk")
 
