@@ -7,6 +7,7 @@
 # there. -DMK_JOIN=OFF builds mk from it.
 
 option(MK_JOIN "compile the sources of a folder together" ON)
+set(MK_ALONE "" CACHE STRING "a folder or file that is being worked on, such as src/kubelet/node: compiled file by file")
 set(MK_JOINED_BYTES 170000)  # of source a compilation: how long a change takes, and work for every processor
 set(MK_JOINED_TEST_BYTES 70000)  # assertions make more code
 
@@ -31,6 +32,10 @@ function(mk_group_files result most)
   foreach(source ${ARGN})
     file(SIZE ${source} size)
     get_filename_component(its_folder ${source} DIRECTORY)
+    string(FIND ${source} "${CMAKE_SOURCE_DIR}/${MK_ALONE}" place)
+    if(MK_ALONE AND place EQUAL 0)
+      math(EXPR size "${most} + 1")  # so nothing fits before or after it
+    endif()
     math(EXPR sum "${bytes} + ${size}")
     # Small folders share a compilation. Others end theirs, so that a new file moves only what is beside it.
     if(NOT names OR sum GREATER most OR (NOT its_folder STREQUAL folder AND bytes GREATER 100000))
