@@ -1,8 +1,8 @@
 """Machines as people have them: mount options, links, firewalls, cables, missing programs. A node says what is wrong
 with its machine, goes on when that is mended, and puts back what other programs take away."""
 
-import contextlib
 import os
+import pathlib
 import shutil
 import sys
 import unittest
@@ -140,19 +140,16 @@ class TestMachine(OnOneMachine):
         self.assertEqual(int(capacity["memory"][:-2]) - int(allocatable["memory"][:-2]), 100 * 1024)
         with open(self.cluster.log, encoding="utf-8") as log:
             self.assertIn("kubelet-arg registry-qps has no effect", log.read())
-        self.run_pod("talker", ["sh", "-c", "yes mk | head -c 2000000; sleep 1000"])
+        self.run_pod("talker", ["sh", "-c", "yes mk | head -c 60000; echo the end; sleep 1000"])
         logs = os.path.join(self.cluster.data, "agent", "log", "pods")
 
-        def sizes():
-            out = []
-            for folder, _, names in os.walk(logs):
-                for name in names:
-                    with contextlib.suppress(FileNotFoundError):  # turned just now
-                        out.append(os.path.getsize(os.path.join(folder, name)))
-            return out
+        def written():
+            """Files are renamed and deleted until the last line is there; a look that misses one is taken again."""
+            files = [path.read_bytes() for path in pathlib.Path(logs).glob("*/*/*")]
+            return len(files) == 2 and any(b"the end" in each for each in files) and files
 
-        eventually(lambda: len(sizes()) == 2, 20, "a second file of the log")
-        self.assertLess(max(sizes()), 80 * 1024)
+        files = eventually(written, 20, "two files of the log, and its last line")
+        self.assertLess(max(map(len, files)), 80 * 1024)
 
     @for_machines(os.path.isdir("/sys/fs/cgroup/memory"), CONTROLLERS)
     def test_limits_without_the_memory_controller(self):
