@@ -48,8 +48,9 @@ class Csi(unittest.TestCase):
 
     @classmethod
     def loops(cls):
-        listed = cls.cluster.host.run("losetup", "--noheadings", "--output", "NAME,BACK-FILE").stdout.splitlines()
-        return [line.split()[0] for line in listed if cls.store in line]
+        """The loop devices of the store's files, and for each whether it was told to detach."""
+        listed = cls.cluster.host.run("losetup", "--noheadings", "--output", "NAME,AUTOCLEAR,BACK-FILE").stdout
+        return {line.split()[0]: line.split()[1] != "0" for line in listed.splitlines() if cls.store in line}
 
     @classmethod
     def end_loops(cls):
@@ -90,13 +91,19 @@ class Csi(unittest.TestCase):
         gone = lambda: self.api.request("GET", f"{self.core}/pods/{name}").status == 404  # noqa: E731
         eventually(gone, 60, f"pod {name} gone")
 
+    def assert_taken_back(self):
+        """The kernel detaches a device when its last user has gone, and any runc that is just starting a container
+        (mk's trial, after a restart) has a copy of the host's mounts. So only the order to detach is there at once."""
+        self.assertEqual([device for device, detaching in self.loops().items() if not detaching], [])
+        eventually(lambda: not self.loops(), 10, "the loop device gone")
+
     def test_a_file_system_keeps_what_pods_write_and_leaves_nothing_mounted(self):
         volume = self.volume()
         self.run_pod("one", volume, securityContext={"fsGroup": 4711, "runAsUser": 1000})
         self.assertEqual(self.shell("one", "echo kept > /data/file; stat -c %g /data/file; grep -c ' /data ext4' /proc/mounts"),
                          "4711\n1")
         self.remove("one")
-        self.assertEqual(self.loops(), [])
+        self.assert_taken_back()
         self.run_pod("two", volume)
         self.assertEqual(self.shell("two", "cat /data/file"), "kept")
         self.cluster.kill()
@@ -105,14 +112,14 @@ class Csi(unittest.TestCase):
         self.api = self.cluster.api
         eventually(self.registered, 20, "the driver in the CSINode")
         self.remove("two")  # by a kubelet that has not mounted it
-        self.assertEqual(self.loops(), [])
+        self.assert_taken_back()
 
     def test_a_block_volume_is_a_device_in_the_container(self):
         volume = self.volume(mode="Block")
         self.run_pod("one", volume, devices=True)
         self.assertEqual(self.shell("one", "test -b /dev/data && echo block > /dev/data && head -c 5 /dev/data"), "block")
         self.remove("one")
-        self.assertEqual(self.loops(), [])
+        self.assert_taken_back()
         with open(os.path.join(self.store, self.space + ".img"), "rb") as image:
             self.assertEqual(image.read(5), b"block")
 
@@ -126,7 +133,7 @@ class Csi(unittest.TestCase):
         self.assertEqual(self.shell("one", "echo local > /dev/data && wc -c < /dev/data"), str(1 << 20))
         self.assertEqual(len(self.loops()), 1)
         self.remove("one")
-        eventually(lambda: self.loops() == [], 10, "the loop device gone")
+        self.assert_taken_back()
         with open(path, "rb") as image:
             self.assertEqual(image.read(5), b"local")
 
