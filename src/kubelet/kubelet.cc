@@ -85,7 +85,7 @@ class NodeKubelet : public Kubelet {
     context_.mounts = &mounts_;
     context_.csi = &csi_;
     csi_.on_driver([this] { pods_.wake_all(); });
-    if (auto made = co_await csi_.start(); !made.ok())
+    if (auto made = co_await csi_.start(group_); !made.ok())
       kLog.warn("cannot create the CSINode", "error", made.error().message());
     context_.devices = &devices_;
     node_.offered_devices = [this] { return devices_.counts(); };

@@ -11,7 +11,8 @@ const api::Gvr kCsiNodes{"storage.k8s.io", "v1", "csinodes"};
 constexpr const char* kNodeId = "csi.volume.kubernetes.io/nodeid";
 }  // namespace
 
-rt::Task<Result<void>> CsiVolumes::start() {
+rt::Task<Result<void>> CsiVolumes::start(rt::Group& group) {
+  group_ = &group;
   co_return co_await write_csi_node("", std::nullopt);
 }
 

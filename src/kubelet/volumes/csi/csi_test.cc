@@ -48,6 +48,8 @@ class Driver {
 
   std::vector<std::pair<std::string, std::string>> calls;  // method and request
   std::string refuse;                                      // a method that fails
+  std::string slow;                                        // a method whose next call waits for go_on()
+  void go_on() { going_on_.notify_all(); }
   std::string last(const std::string& method) const {
     for (auto it = calls.rbegin(); it != calls.rend(); ++it)
       if (it->first == method) return it->second;
@@ -62,6 +64,10 @@ class Driver {
   rt::Task<net::GrpcAnswer> reply(std::string path, std::string message) {
     const auto method = path.substr(path.rfind('/') + 1);
     calls.emplace_back(method, message);
+    if (method == slow) {
+      slow.clear();
+      co_await going_on_.wait();
+    }
     net::GrpcAnswer out;
     Message answer;
     if (method == refuse) {
@@ -89,6 +95,7 @@ class Driver {
   }
 
   std::string endpoint_;
+  rt::Event going_on_;
   std::unique_ptr<net::GrpcServer> service_, registrar_;
 };
 
@@ -138,8 +145,10 @@ struct Node {
     registry = std::make_unique<PluginRegistry>(context, dir.path() + "/plugins_registry");
     csi = std::make_unique<CsiVolumes>(context, *registry, shown_dir);
     csi->on_driver([this] { ++heard_of; });
-    const auto begin = [](CsiVolumes& of) -> rt::Task<> { CHECK((co_await of.start()).ok()); };
-    rt::run_until_done(loop, begin(*csi));
+    const auto begin = [](CsiVolumes& of, rt::Group& in) -> rt::Task<> {
+      CHECK((co_await of.start(in)).ok());
+    };
+    rt::run_until_done(loop, begin(*csi, *group));
     REQUIRE(registry->start(*group).ok());
   }
   void restart() {
@@ -321,6 +330,46 @@ TEST_CASE("a volume for one pod is mounted for one pod") {
         "volume uses the ReadWriteOncePod access mode and is already in use by another pod");
   REQUIRE(node.tear_down("u1").ok());
   CHECK(node.set_up(pod("u2"), kUse, api::Object(volume)).ok());
+}
+
+TEST_CASE("a volume is taken back only when the driver has answered a call whose caller was cancelled") {
+  const std::string method = GENERATE("NodeStageVolume", "NodePublishVolume", "NodeExpandVolume");
+  CAPTURE(method);
+  Node node;
+  node.api.put(kDrivers, object(kUnattached).json());
+  const auto mount_and_grow = [](CsiVolumes& of, CsiVolume wanted) -> rt::Task<> {
+    (void)co_await of.set_up(pod("u1"), wanted);
+    (void)co_await of.expand("u1", wanted, 1 << 30);
+  };
+  rt::Group tasks(node.loop.executor());
+  node.driver->slow = method;
+  tasks.spawn("updates", mount_and_grow(*node.csi, csi_volume(pod("u1"), kUse, object(kVolume)).value()));
+  node.until([&] { return node.driver->count(method) == 1; });
+  rt::run_until_done(node.loop, tasks.stop());
+
+  const auto take_back = [](CsiVolumes& of) -> rt::Task<> { CHECK((co_await of.tear_down("u1")).ok()); };
+  tasks.spawn("end", take_back(*node.csi));
+  // Another volume comes and goes meanwhile.
+  auto other = object(kVolume).json();
+  api::set(other, "spec.csi.volumeHandle", "h2");
+  CHECK(node.set_up(pod("u2"), kUse, api::Object(other)).ok());
+  CHECK(node.tear_down("u2").ok());
+  CHECK(node.driver->count("NodeUnpublishVolume") == 1);
+
+  node.driver->go_on();
+  node.until([&] { return tasks.size() == 0; });
+  CHECK(node.driver->count("NodeUnpublishVolume") == 2);
+  CHECK(node.driver->count("NodeUnstageVolume") == 2);
+}
+
+TEST_CASE("a volume whose unstaging has failed is staged anew for the next pod") {
+  Node node;
+  node.api.put(kDrivers, object(kUnattached).json());
+  REQUIRE(node.set_up(pod("u1"), kUse, object(kVolume)).ok());
+  node.driver->refuse = "NodeUnstageVolume";
+  REQUIRE_FALSE(node.tear_down("u1").ok());
+  REQUIRE(node.set_up(pod("u2"), kUse, object(kVolume)).ok());
+  CHECK(node.driver->count("NodeStageVolume") == 2);
 }
 
 TEST_CASE("a claim tells how its volume grows on the node") {

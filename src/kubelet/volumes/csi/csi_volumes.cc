@@ -54,19 +54,21 @@ Result<void> check_mode(const Json& driver, const CsiVolume& volume) {
 
 // One volume, one mount or unmount at a time.
 struct CsiVolumes::Lock {
-  static rt::Task<Lock> take(CsiVolumes& owner, std::string key) {
+  static rt::Task<Held> take(CsiVolumes& owner, std::string key) {
     while (!owner.busy_.insert(key).second) co_await owner.freed_.wait();
-    co_return Lock(owner, std::move(key));
+    co_return std::make_shared<Lock>(owner, std::move(key));
   }
   Lock(CsiVolumes& owner, std::string key) : owner_(&owner), key_(std::move(key)) {}
-  Lock(Lock&& other) noexcept : owner_(std::exchange(other.owner_, nullptr)), key_(std::move(other.key_)) {}
+  Lock(const Lock&) = delete;
+  Lock& operator=(const Lock&) = delete;
   ~Lock() {
-    if (owner_ == nullptr) return;
     owner_->busy_.erase(key_);
     owner_->freed_.notify_all();
   }
   CsiVolumes* owner_;
   std::string key_;
+  std::optional<Result<std::string>> answer;  // to the holder's call
+  rt::Event answered;
 };
 
 CsiVolumes::CsiVolumes(Context& context, PluginRegistry& registry, std::string shown_dir)
@@ -95,6 +97,24 @@ std::string CsiVolumes::staging_folder(const std::string& driver, const std::str
 rt::Task<Result<std::string>> CsiVolumes::call(std::string socket, std::string method, Message request) {
   co_return co_await call_plugin(context_.clock, std::move(socket), "/csi.v1." + method, std::move(request),
                                  kLimit);
+}
+
+// A driver goes on with a call that its caller has given up, and may then mount what it was told to unmount
+// meanwhile. So the call and the volume's lock outlast a caller that is cancelled, as the pod's updates are
+// when it ends.
+rt::Task<Result<void>> CsiVolumes::change(Held lock, std::string socket, std::string method,
+                                          Message request) {
+  MK_ASSERT(group_ != nullptr);
+  lock->answer.reset();
+  group_->spawn("CSI call", finish(lock, call(std::move(socket), std::move(method), std::move(request))));
+  while (!lock->answer) co_await lock->answered.wait();
+  if (!lock->answer->ok()) co_return lock->answer->error();
+  co_return ok();
+}
+
+rt::Task<> CsiVolumes::finish(Held lock, rt::Task<Result<std::string>> asking) {
+  lock->answer = co_await std::move(asking);
+  lock->answered.notify_all();
 }
 
 // --- drivers --------------------------------------------------------------------------------------------
@@ -182,7 +202,7 @@ rt::Task<Result<std::string>> CsiVolumes::tokens(api::Object pod, const Json& dr
   co_return out.empty() ? std::string() : api::to_json(out);
 }
 
-rt::Task<Result<void>> CsiVolumes::stage(CsiVolume volume, Driver driver,
+rt::Task<Result<void>> CsiVolumes::stage(Held lock, CsiVolume volume, Driver driver,
                                          std::map<std::string, std::string> context, std::string group) {
   const std::string key = volume.driver + "/" + volume.handle;
   if (!driver.stages || volume.inline_volume || staged_.count(key) != 0) co_return ok();
@@ -197,7 +217,7 @@ rt::Task<Result<void>> CsiVolumes::stage(CsiVolume volume, Driver driver,
       .message(4, volume_capability(volume, driver.single_node_multi_writer, group))
       .map(5, secrets)
       .map(6, volume.attributes);
-  MK_CO_TRY(co_await call(driver.socket, "Node/NodeStageVolume", std::move(request)));
+  MK_CO_TRY(co_await change(lock, driver.socket, "Node/NodeStageVolume", std::move(request)));
   staged_.insert(key);
   co_return ok();
 }
@@ -240,7 +260,7 @@ rt::Task<Result<CsiVolumes::Mounted>> CsiVolumes::set_up(api::Object pod, CsiVol
     return folder.write(volume.driver, volume.handle, stages && !volume.inline_volume);
   };
   MK_CO_TRY(co_await context_.pool.run(std::move(note)));
-  MK_CO_TRY(co_await stage(volume, driver, context, group));
+  MK_CO_TRY(co_await stage(lock, volume, driver, context, group));
   MK_CO_ASSIGN(auto secrets, co_await secret(volume.publish_secret));
   if (api::flag(about, "spec.podInfoOnMount")) add_pod_info(volume.attributes, pod, volume.inline_volume);
   MK_CO_ASSIGN(const std::string pod_tokens, co_await tokens(pod, about));
@@ -256,7 +276,7 @@ rt::Task<Result<CsiVolumes::Mounted>> CsiVolumes::set_up(api::Object pod, CsiVol
       .flag(6, volume.read_only)
       .map(7, secrets)
       .map(8, volume.attributes);
-  MK_CO_TRY(co_await call(driver.socket, "Node/NodePublishVolume", std::move(request)));
+  MK_CO_TRY(co_await change(lock, driver.socket, "Node/NodePublishVolume", std::move(request)));
   if (gid && !by_driver && owns_by_group(about, volume)) {
     const bool lazily = api::str(pod.json(), "spec.securityContext.fsGroupChangePolicy") == "OnRootMismatch";
     auto own = [path = folder.target(), gid = *gid, lazily] {
@@ -286,7 +306,7 @@ rt::Task<Result<void>> CsiVolumes::expand(std::string pod_uid, CsiVolume volume,
   request.message(5, volume_capability(volume, driver.single_node_multi_writer, ""));
   MK_CO_ASSIGN(const auto secrets, co_await secret(volume.expand_secret));
   request.map(6, secrets);
-  MK_CO_TRY(co_await call(driver.socket, "Node/NodeExpandVolume", std::move(request)));
+  MK_CO_TRY(co_await change(lock, driver.socket, "Node/NodeExpandVolume", std::move(request)));
   co_return ok();
 }
 
@@ -341,17 +361,17 @@ rt::Task<Result<void>> CsiVolumes::take_back(std::string path) {
   const auto lock = co_await Lock::take(*this, key);
   Message unpublish;
   unpublish.text(1, note.handle).text(2, shown(driver, path + "/mount"));
-  MK_CO_TRY(co_await call(driver.socket, "Node/NodeUnpublishVolume", std::move(unpublish)));
+  MK_CO_TRY(co_await change(lock, driver.socket, "Node/NodeUnpublishVolume", std::move(unpublish)));
   auto users = [dir = context_.options.data_dir, path, note] {
     return CsiFolder::used_elsewhere(dir, path, note);
   };
   const bool last = note.staged && !co_await context_.pool.run(std::move(users));
   if (last) {
     const std::string folder = staging_folder(note.driver, note.handle);
+    staged_.erase(key);  // a call that fails may have done half of its work
     Message unstage;
     unstage.text(1, note.handle).text(2, shown(driver, folder + "/globalmount"));
-    MK_CO_TRY(co_await call(driver.socket, "Node/NodeUnstageVolume", std::move(unstage)));
-    staged_.erase(key);
+    MK_CO_TRY(co_await change(lock, driver.socket, "Node/NodeUnstageVolume", std::move(unstage)));
     auto clear = [folder] { return remove_tree(folder); };
     MK_CO_TRY(co_await context_.pool.run(std::move(clear)));
   }

@@ -10,6 +10,7 @@
 
 #include "context/context.h"
 #include "mk/rt/event.h"
+#include "mk/rt/group.h"
 #include "plugins/message.h"
 #include "plugins/registry.h"
 #include "stats/volume_use.h"
@@ -43,8 +44,9 @@ class CsiVolumes {
 
   // `ready` runs when a driver has registered: pods may wait for it.
   void on_driver(std::function<void()> ready) { ready_ = std::move(ready); }
-  // Makes the CSINode, so that everybody knows that this node has no drivers yet.
-  rt::Task<Result<void>> start();
+  // Makes the CSINode, so that everybody knows that this node has no drivers yet. Calls that change a
+  // volume run in `group`.
+  rt::Task<Result<void>> start(rt::Group& group);
 
   struct Mounted {
     std::string path;        // of the file system, or of the block device
@@ -67,6 +69,7 @@ class CsiVolumes {
          has_usage = false, sees_own = false;
   };
   struct Lock;
+  using Held = std::shared_ptr<Lock>;
 
   rt::Task<Result<void>> add(PluginInfo info);
   rt::Task<> remove(PluginInfo info);
@@ -76,17 +79,20 @@ class CsiVolumes {
   rt::Task<Result<std::map<std::string, std::string>>> publish_context(CsiVolume volume);
   rt::Task<Result<std::map<std::string, std::string>>> secret(std::string name);
   rt::Task<Result<std::string>> tokens(api::Object pod, const Json& driver);
-  rt::Task<Result<void>> stage(CsiVolume volume, Driver driver, std::map<std::string, std::string> context,
-                               std::string group);
+  rt::Task<Result<void>> stage(Held lock, CsiVolume volume, Driver driver,
+                               std::map<std::string, std::string> context, std::string group);
   rt::Task<Result<void>> check_alone(CsiVolume volume, std::string folder);
   rt::Task<Result<void>> take_back(std::string folder);
   rt::Task<Result<std::string>> call(std::string socket, std::string method, Message request);
+  rt::Task<Result<void>> change(Held lock, std::string socket, std::string method, Message request);
+  rt::Task<> finish(Held lock, rt::Task<Result<std::string>> asking);
   bool is_below_own(const std::string& socket) const;
   std::string shown(const Driver& driver, const std::string& path) const;
   std::string staging_folder(const std::string& driver, const std::string& handle) const;
 
   Context& context_;
   std::string shown_dir_;
+  rt::Group* group_ = nullptr;
   std::function<void()> ready_;
   std::map<std::string, Driver> drivers_;
   std::set<std::string> staged_;  // volumes, in this life of the kubelet
