@@ -4,6 +4,7 @@ project(mk VERSION 0.1.0 LANGUAGES C CXX ASM)
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_SOURCE_DIR}/scripts/cmake")
 include(toolchain)
 include(rooms)
+include(gzipped)
 
 enable_testing()
 add_subdirectory(third_party)

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# scripts/build.sh PRESET [TARGET...]: configures when needed and builds; default target is mk, at build/PRESET/mk.
+# scripts/build.sh PRESET [TARGET...]: configures and builds; default target is mk, at build/PRESET/mk.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/install_packages.sh

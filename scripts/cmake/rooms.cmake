@@ -75,7 +75,7 @@ function(mk_room name)
 endfunction()
 
 function(mk_link_test name)
-  file(WRITE "${CMAKE_BINARY_DIR}/linktest/${name}.cc" "int main() { return 0; }\n")
+  file(CONFIGURE OUTPUT "${CMAKE_BINARY_DIR}/linktest/${name}.cc" CONTENT "int main() { return 0; }\n")
   add_executable(${name}_linktest EXCLUDE_FROM_ALL "${CMAKE_BINARY_DIR}/linktest/${name}.cc")
   target_link_libraries(${name}_linktest PRIVATE
     -Wl,--whole-archive mk_${name} -Wl,--no-whole-archive)
