@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "auth/impersonation.h"
+#include "front/routes.h"
 #include "mk/api/protobuf.h"
 #include "mk/base/ids.h"
 #include "mk/base/strings.h"
@@ -229,16 +230,8 @@ rt::Task<> Front::answer_in_turn(Call& call, Result<Accepted> accepted) {
     co_return;
   }
   call.resource = parts_.table.find(api::Gvr{call.info.group, call.info.version, call.info.resource});
-  // Namespaced objects live below a namespace and others do not; only reading across all of them is the
-  // exception.
-  const bool across =
-      call.info.verb == "list" || call.info.verb == "watch" || call.info.verb == "deletecollection";
-  const bool cluster_path =
-      call.info.ns.empty() || (call.info.group.empty() && call.info.resource == "namespaces");
-  const bool wrong_scope =
-      call.resource != nullptr && (call.resource->namespaced ? cluster_path && !across : !cluster_path);
-  if (call.resource == nullptr || wrong_scope) {
-    co_await answer_error(call, Error(Reason::kNotFound, "the server could not find the requested resource"));
+  if (auto routed = check_route(call.resource, call.info, call.exchange->request().method); !routed.ok()) {
+    co_await answer_error(call, std::move(routed).error());
     co_return;
   }
   // A namespace is its own namespace for authorization only.

@@ -97,11 +97,16 @@ std::string_view type_name(WatchItem::Type type) {
 client::WatchOptions watch_options(const Call& call) {
   client::WatchOptions options;
   options.label_selector = call.query.get("labelSelector");
-  options.field_selector = call.query.get("fieldSelector");
+  // The authorized name comes first and escaped: a backslash in the client's selector must not absorb it.
   if (!call.info.name.empty()) {
-    if (!options.field_selector.empty()) options.field_selector.push_back(',');
-    options.field_selector.append("metadata.name=").append(call.info.name);
+    options.field_selector = "metadata.name=";
+    for (const char c : call.info.name) {
+      if (c == '\\' || c == ',' || c == '=') options.field_selector.push_back('\\');
+      options.field_selector.push_back(c);
+    }
+    options.field_selector.push_back(',');
   }
+  options.field_selector.append(call.query.get("fieldSelector"));
   options.resource_version = call.query.get("resourceVersion");
   options.allow_bookmarks = call.query.flag("allowWatchBookmarks");
   options.send_initial_events = call.query.flag("sendInitialEvents");

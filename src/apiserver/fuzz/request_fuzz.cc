@@ -16,6 +16,9 @@ MK_FUZZ_TARGET(request, input) {
     const auto info = parse_request("GET", path, watch);
     MK_ASSERT(!info.verb.empty() && (info.resource_request || info.resource.empty()));
   }
+  // Whatever the method is, a request with a name never gets a verb that ignores the name.
+  const auto asked = parse_request(types, path, false);
+  MK_ASSERT(asked.name.empty() || (asked.verb != "list" && asked.verb != "deletecollection"));
   (void)negotiate(types).ok();
   (void)patch_type(types).ok();
   mk::api::FieldProblems repeated;

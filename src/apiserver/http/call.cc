@@ -1,9 +1,12 @@
 #include "http/call.h"
 
+#include <algorithm>
+
 #include "errors/status.h"
 #include "http/presentation.h"
 #include "mk/api/cbor.h"
 #include "mk/api/protobuf.h"
+#include "mk/api/selector.h"
 #include "mk/net/gzip.h"
 
 namespace mk::apiserver {
@@ -21,12 +24,21 @@ std::string quote_warning(const std::string& text) {
   return out + "\"";
 }
 
-// A list or watch of one name is about that name.
+// A list or watch of one name is about that name. No other verb is narrowed to a name by its selector.
 std::string name_asked(const Call& call) {
-  constexpr std::string_view kByName = "metadata.name=";
-  const auto selector = call.query.get("fieldSelector");
-  const bool one = selector.starts_with(kByName) && selector.find(',') == std::string_view::npos;
-  return call.info.name.empty() && one ? std::string(selector.substr(kByName.size())) : call.info.name;
+  const RequestInfo& info = call.info;
+  if (!info.name.empty() || (info.verb != "list" && info.verb != "watch")) return info.name;
+  const auto terms = api::parse_field_selector(call.query.get("fieldSelector"));
+  if (!terms.ok()) return "";
+  const auto named = std::find_if(terms->begin(), terms->end(), [](const api::FieldTerm& term) {
+    return term.path == "metadata.name" && term.equal;
+  });
+  return named == terms->end() ? "" : named->value;
+}
+
+// The verbs whose handlers apply selectors. For any other verb a selector must not influence authorization.
+bool applies_selectors(std::string_view verb) {
+  return verb == "list" || verb == "watch" || verb == "deletecollection";
 }
 
 }  // namespace
@@ -43,8 +55,10 @@ Attributes attributes_of(const Call& call) {
   out.ns = call.info.ns;
   out.name = name_asked(call);
   out.path = call.info.path;
-  out.field_selector = call.query.get("fieldSelector");
-  out.label_selector = call.query.get("labelSelector");
+  if (applies_selectors(out.verb)) {
+    out.field_selector = call.query.get("fieldSelector");
+    out.label_selector = call.query.get("labelSelector");
+  }
   return out;
 }
 

@@ -7,23 +7,14 @@
 namespace mk::apiserver {
 namespace {
 
+// A method that the API does not have gets no verb, so it can never spell one.
 std::string verb_of(std::string_view method, bool item, bool watch) {
-  if (method == "GET" || method == "HEAD") {
-    if (item) return watch ? "watch" : "get";
-    return watch ? "watch" : "list";
-  }
+  if (method == "GET" || method == "HEAD") return item ? "get" : watch ? "watch" : "list";
   if (method == "POST") return "create";
   if (method == "PUT") return "update";
   if (method == "PATCH") return "patch";
   if (method == "DELETE") return item ? "delete" : "deletecollection";
-  return to_lower(method);
-}
-
-// Subresources through which a stream or a proxied request runs.
-bool connects(std::string_view resource, std::string_view subresource) {
-  if (subresource == "proxy") return true;
-  return resource == "pods" &&
-         (subresource == "exec" || subresource == "attach" || subresource == "portforward");
+  return "";
 }
 
 std::string join_from(const std::vector<std::string_view>& parts, std::size_t first) {
@@ -43,6 +34,7 @@ void parse_resource(RequestInfo& info, const std::vector<std::string_view>& part
   if (part(at) == "namespaces" && parts.size() > at + 2 && !parts[at + 2].empty() &&
       parts[at + 2] != "status" && parts[at + 2] != "finalize") {
     info.ns = part(at + 1);
+    info.below_namespace = true;
     at += 2;
   }
   info.resource = part(at);
@@ -50,7 +42,7 @@ void parse_resource(RequestInfo& info, const std::vector<std::string_view>& part
   info.subresource = part(at + 2);
   info.rest = join_from(parts, at + 3);
   // A namespace is its own namespace for authorization.
-  if (info.group.empty() && info.resource == "namespaces" && !info.name.empty()) info.ns = info.name;
+  if (info.group.empty() && info.resource == "namespaces" && !info.below_namespace) info.ns = info.name;
 }
 
 }  // namespace
@@ -72,16 +64,11 @@ RequestInfo parse_request(std::string_view method, std::string_view path, bool w
     return info;
   }
   if (parts[at].empty()) return info;
-  // The deprecated /watch/ prefix says the same as ?watch=true.
-  if (parts[at] == "watch" && parts.size() > at + 1) {
-    watch = true;
-    ++at;
-  }
+  // The deprecated /watch/ prefix names the verb, for single objects too.
+  const bool watch_prefix = parts[at] == "watch" && parts.size() > at + 1;
   info.resource_request = true;
-  parse_resource(info, parts, at);
-  info.verb = verb_of(method, !info.name.empty(), watch);
-  if (connects(info.resource, info.subresource))
-    info.verb = method == "GET" || method == "HEAD" ? "get" : info.verb;
+  parse_resource(info, parts, watch_prefix ? at + 1 : at);
+  info.verb = watch_prefix ? "watch" : verb_of(method, !info.name.empty(), watch);
   return info;
 }
 

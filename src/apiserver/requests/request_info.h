@@ -11,10 +11,13 @@ namespace mk::apiserver {
 // What a URL and method ask for.
 struct RequestInfo {
   bool resource_request = false;
-  std::string verb;  // get list watch create update patch delete deletecollection connect; else the method
+  // Of a resource: get, list, watch, create, update, patch, delete or deletecollection; empty for any other
+  // method. Of a path: the method in lower case.
+  std::string verb;
   std::string path;  // decoded, without query
   std::string group, version, resource, ns, name, subresource;
-  std::string rest;  // what follows the subresource ("proxy/a/b" -> "a/b")
+  std::string rest;              // what follows the subresource ("proxy/a/b" -> "a/b")
+  bool below_namespace = false;  // the path has "namespaces/NS/" before the resource
   bool collection() const { return resource_request && name.empty(); }
 };
 

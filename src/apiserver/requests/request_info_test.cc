@@ -30,7 +30,9 @@ TEST_CASE("what a URL and method ask for") {
   CHECK(parsed("GET", "/api/v1/watch/namespaces/a/pods") == "watch -/v1 pods a - -");
   CHECK(parsed("GET", "/api/v1/namespaces/a/pods/p") == "get -/v1 pods a p -");
   CHECK(parsed("HEAD", "/api/v1/namespaces/a/pods/p") == "get -/v1 pods a p -");
-  CHECK(parsed("GET", "/api/v1/namespaces/a/pods/p", true) == "watch -/v1 pods a p -");
+  CHECK(parsed("GET", "/api/v1/namespaces/a/pods/p", true) == "get -/v1 pods a p -");
+  CHECK(parsed("GET", "/api/v1/watch/namespaces/a/pods/p") == "watch -/v1 pods a p -");
+  CHECK(parsed("GET", "/api/v1/namespaces/a/namespaces/b") == "get -/v1 namespaces a b -");
   CHECK(parsed("POST", "/apis/apps/v1/namespaces/a/deployments") == "create apps/v1 deployments a - -");
   CHECK(parsed("PUT", "/apis/apps/v1/namespaces/a/deployments/d/status") ==
         "update apps/v1 deployments/status a d -");
@@ -46,5 +48,6 @@ TEST_CASE("what a URL and method ask for") {
   CHECK(parsed("GET", "/api/v1/namespaces/a/pods/p/exec") == "get -/v1 pods/exec a p -");
   CHECK(parsed("GET", "/api/v1/namespaces/a/services/s/proxy/x/y") == "get -/v1 services/proxy a s x/y");
   CHECK(parsed("GET", "/api/v1/nodes/n/proxy/metrics") == "get -/v1 nodes/proxy - n metrics");
-  CHECK(parsed("BREW", "/api/v1/pods") == "brew -/v1 pods - - -");
+  CHECK(parsed("BREW", "/api/v1/pods") == " -/v1 pods - - -");
+  CHECK(parsed("LIST", "/api/v1/namespaces/a/pods/p") == " -/v1 pods a p -");
 }

@@ -32,9 +32,9 @@ Result<void> Verbs::check(const api::ResourceInfo& resource, const std::string& 
                           const std::string& subresource) {
   const api::Subresource* sub = subresource.empty() ? nullptr : resource.subresource(subresource);
   if (!subresource.empty() && sub == nullptr) return not_found(resource.gvr, name + "/" + subresource);
-  // Nothing is updated or patched without a name, and only what has none yet is created.
-  const bool misnamed =
-      name.empty() ? verb == "update" || verb == "patch" : verb == "create" && sub == nullptr;
+  // Authorization has judged the name, so a verb that would ignore it, or that lacks it, is refused.
+  const bool of_collection = verb == "list" || verb == "deletecollection" || (verb == "create" && !sub);
+  const bool misnamed = name.empty() ? verb == "update" || verb == "patch" : of_collection;
   const bool served = sub == nullptr
                           ? resource.has_verb(verb)
                           : std::find(sub->verbs.begin(), sub->verbs.end(), verb) != sub->verbs.end();
