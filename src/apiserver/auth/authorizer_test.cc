@@ -116,6 +116,25 @@ TEST_CASE("RBAC: rules, names, subresources and paths") {
         "RBAC: allowed by RoleBinding \"readers/here\" of ClusterRole \"reader\" to User \"ann\"");
 }
 
+TEST_CASE("RBAC: a ServiceAccount subject without a namespace is in the namespace of its RoleBinding") {
+  PolicyCluster cluster;
+  auto authorizer = make_authorizer(cluster.cacher);
+  cluster.put(kReader);
+  cluster.put(R"(
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: local, namespace: here}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: reader}
+subjects: [{kind: ServiceAccount, name: robot}]
+)");
+  const auto may_list = [&](const char* name) {
+    return authorizer->authorize(ask(user(name), "list", "pods", "here")).allowed;
+  };
+  CHECK(may_list("system:serviceaccount:here:robot"));
+  CHECK(!may_list("system:serviceaccount:there:robot"));
+  CHECK(!may_list("system:serviceaccount::robot"));
+}
+
 TEST_CASE("RBAC follows changes of roles and bindings") {
   PolicyCluster cluster;
   cluster.put(kReader);

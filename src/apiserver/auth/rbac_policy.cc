@@ -12,19 +12,26 @@ std::string quoted_place(std::string_view kind, std::string_view ns, std::string
   return ns.empty() ? fmt::format("{} \"{}\"", kind, name) : fmt::format("{} \"{}/{}\"", kind, name, ns);
 }
 
+// A ServiceAccount without a namespace is in the namespace of its binding.
+std::string_view account_namespace(const api::Json& subject, std::string_view binding_namespace) {
+  const auto own = api::str(subject, "namespace");
+  return own.empty() ? binding_namespace : own;
+}
+
 // "" for subjects that name nobody.
-std::string subject_key(const api::Json& subject) {
+std::string subject_key(const api::Json& subject, std::string_view binding_namespace) {
   const auto kind = api::str(subject, "kind"), name = api::str(subject, "name");
   if (kind == "User") return fmt::format("u:{}", name);
   if (kind == "Group") return fmt::format("g:{}", name);
-  if (kind == "ServiceAccount")
-    return fmt::format("u:system:serviceaccount:{}:{}", api::str(subject, "namespace"), name);
+  const auto ns = account_namespace(subject, binding_namespace);
+  if (kind == "ServiceAccount" && !ns.empty()) return fmt::format("u:system:serviceaccount:{}:{}", ns, name);
   return "";
 }
 
-std::string subject_text(const api::Json& subject) {
+std::string subject_text(const api::Json& subject, std::string_view binding_namespace) {
   const auto kind = api::str(subject, "kind"), name = api::str(subject, "name");
-  return quoted_place(kind, kind == "ServiceAccount" ? api::str(subject, "namespace") : "", name);
+  return quoted_place(kind, kind == "ServiceAccount" ? account_namespace(subject, binding_namespace) : "",
+                      name);
 }
 
 void write_question(const Attributes& attributes, std::string& out) {
@@ -96,12 +103,12 @@ void RbacPolicy::bind(const api::Object& binding, std::string_view kind, bool ad
   if (role_kind != "ClusterRole" && (role_kind != "Role" || ns.empty())) return;
   const std::string role = role_key(role_kind, ns, api::str(json, "roleRef.name"));
   for (const auto& subject : api::list(json, "subjects")) {
-    const std::string key = subject_key(subject);
+    const std::string key = subject_key(subject, ns);
     if (key.empty()) continue;
     auto& grants = subjects_[key];
     auto& here = grants[ns];
     if (add) {
-      here.push_back({identity, role, subject_text(subject)});
+      here.push_back({identity, role, subject_text(subject, ns)});
       continue;
     }
     std::erase_if(here, [&](const Grant& grant) { return grant.binding == identity; });
