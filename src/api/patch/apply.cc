@@ -95,23 +95,18 @@ Owners owners_below(const Owners& owners, std::string_view element) {
   return below;
 }
 
-bool hollow(const Json& value) {
-  const auto* fields = value.if_object();
-  const auto* elements = value.if_array();
-  return (fields && fields->empty()) || (elements && elements->empty());
-}
-
 void prune(const Type* type, Json& value, const JsonObject& last, const Owners& owners);
 
-// Whether the part `element` of a value goes away. `last`: what its applier owned of it before.
-bool prune_part(const Type* type, Json& part, const JsonObject& last, const Owners& owners) {
-  const bool was_owned_whole = last.empty() || last.contains(".");
-  if (owners.empty() && was_owned_whole) return true;
-  if (last.empty()) return false;
-  const bool was_hollow = hollow(part);
+// Whether a part of a value is removed. `last`: what its applier owned of it before. A manager owns a named
+// field of a struct if it owns anything below it, so a probe goes with its defaults; it owns a list element
+// or a map key only if its set says so.
+bool prune_part(const Type* type, Json& part, bool named, const JsonObject& last, const Owners& owners) {
+  const auto owns = [named](const JsonObject* fields) {
+    return named || fields->empty() || fields->contains(".");
+  };
+  if (owns(&last) && std::none_of(owners.begin(), owners.end(), owns)) return true;
   prune(type, part, last, owners);
-  // A struct that only its pruned fields brought into being goes with them.
-  return owners.empty() && !was_hollow && hollow(part);
+  return false;
 }
 
 void prune(const Type* type, Json& value, const JsonObject& last, const Owners& owners) {
@@ -123,7 +118,8 @@ void prune(const Type* type, Json& value, const JsonObject& last, const Owners& 
       if (!element.starts_with("f:") || !entry.value().is_object()) continue;
       const auto at = fields.find(element.substr(2));
       if (at == fields.end()) continue;
-      if (prune_part(child_type(type, at->key()), at->value(), entry.value().get_object(),
+      const bool named = type->field(at->key()) != nullptr;
+      if (prune_part(child_type(type, at->key()), at->value(), named, entry.value().get_object(),
                      owners_below(owners, element))) {
         fields.stable_erase(at);
       }
@@ -133,8 +129,9 @@ void prune(const Type* type, Json& value, const JsonObject& last, const Owners& 
     for (auto& element : value.get_array()) {
       const auto name = element_name(*type, element);
       const auto* entry = last.if_contains(name);
-      const bool gone = entry && entry->is_object() &&
-                        prune_part(type->element, element, entry->get_object(), owners_below(owners, name));
+      const bool gone =
+          entry && entry->is_object() &&
+          prune_part(type->element, element, false, entry->get_object(), owners_below(owners, name));
       if (!gone) kept.push_back(std::move(element));
     }
     value = std::move(kept);
@@ -350,7 +347,9 @@ Result<Json> server_side_apply(const Type& type, const Json* live, const Json& a
   if (!self) self = &managed.add(true, options);
   JsonObject last = std::exchange(ManagedFields::fields(*self), new_fields);
   if (live) {
-    Owners owners;
+    JsonObject identity;  // is in no manager's set, and must stay
+    fields_unite(identity, ignored_fields({}));
+    Owners owners{&identity};
     for (auto& entry : managed.entries()) owners.push_back(&ManagedFields::fields(entry));
     prune(&type, result, last, owners);
     MK_TRY(settle(managed, self, changes_of(type, live, result, options),

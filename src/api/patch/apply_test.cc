@@ -36,6 +36,9 @@ std::string fields_of(const Json& object, std::string_view manager, std::string_
   const auto* entry = entry_of(object, manager, operation);
   return entry ? to_json(*find(*entry, "fieldsV1")) : "none";
 }
+JsonArray& containers_in(Json& deployment) {
+  return deployment.at("spec").at("template").at("spec").at("containers").get_array();
+}
 
 const char* kWeb = R"(
 apiVersion: apps/v1
@@ -260,4 +263,38 @@ TEST_CASE("many one-off updaters are merged") {
   }
   CHECK(list(object, "metadata.managedFields").size() <= 11);
   CHECK(fields_of(object, "ancient-changes", "Update").find("f:containers") != std::string::npos);
+}
+
+TEST_CASE("apply removes a struct that it omits, with the defaults in it") {
+  const auto with_probe = [](std::string_view probe) {
+    Json out = yaml(kWeb);
+    Json& container = containers_in(out)[0];
+    set(container, "livenessProbe", yaml(probe));
+    return out;
+  };
+  const auto probe_of = [](const Json& object) {
+    const Json* probe = find(list(object, "spec.template.spec.containers")[0], "livenessProbe");
+    return probe ? *probe : Json();
+  };
+  Json live =
+      must(server_side_apply(deployment_type(), nullptr, with_probe("httpGet: {port: 80}"), by("me")));
+  Json& container = containers_in(live)[0];
+  set(container, "livenessProbe", yaml("{httpGet: {port: 80, path: /, scheme: HTTP}, periodSeconds: 10}"));
+
+  CHECK(probe_of(must(server_side_apply(deployment_type(), &live, yaml(kWeb), by("me")))).is_null());
+  CHECK(probe_of(must(server_side_apply(deployment_type(), &live, with_probe("tcpSocket: {port: 80}"),
+                                        by("me")))) == yaml("{periodSeconds: 10, tcpSocket: {port: 80}}"));
+}
+
+TEST_CASE("apply removes a list element that it omits, although an updater has changed a field of it") {
+  Json two = yaml(kWeb);
+  containers_in(two).push_back(yaml("{name: side, image: 'a:1'}"));
+  const Json live = must(server_side_apply(deployment_type(), nullptr, two, by("me")));
+  Json updated = live;
+  set(containers_in(updated)[1], "image", "a:2");
+  track_update(deployment_type(), &live, updated, by("you"));
+
+  const Json result = must(server_side_apply(deployment_type(), &updated, yaml(kWeb), by("me")));
+  CHECK(list(result, "spec.template.spec.containers").size() == 1);
+  CHECK(fields_of(result, "you", "Update") == "none");
 }
