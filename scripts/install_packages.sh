@@ -17,7 +17,8 @@ packages_of() {
     guestbook) echo python3 busybox-static redis-server docker-registry curl ;;
     # Who has npm from elsewhere keeps it.
     test) echo python3 python3-cbor2 python3-grpcio python3-kubernetes python3-websocket prometheus ansible chromium util-linux iproute2 \
-               openssl e2fsprogs crun containernetworking-plugins "$(command -v npm > /dev/null || echo nodejs npm)" ;;
+               openssl e2fsprogs crun containernetworking-plugins etcd-server python3-yaml \
+               "$(command -v npm > /dev/null || echo nodejs npm)" ;;
     format) echo clang-format python3 python3-pyflakes ;;
     lint) echo clang-tidy llvm-dev flake8 mypy shellcheck ;;
     machines) echo qemu-system-x86 qemu-system-arm qemu-utils debootstrap dpkg-dev e2fsprogs socat cpio kmod ;;

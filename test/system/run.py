@@ -23,7 +23,7 @@ LOGS = os.path.join(ROOT, "build", "system-test-logs")
 sys.path.insert(0, HERE)
 sys.dont_write_bytecode = True
 
-from lab import fixture, npm  # noqa: E402
+from lab import fixture, npm, programs  # noqa: E402
 from lab.crew import follow, laboratories, work  # noqa: E402
 from lab.laboratory import Laboratory, missing_features  # noqa: E402
 
@@ -162,6 +162,7 @@ def main():
         return 2
     elif classes:
         npm.fetch(again=not arguments.words)
+        programs.install(retry=not arguments.words)
         run_outside(arguments, classes, score)
     for why, count in left_out.items():
         print(f"tests that were left out: {count} that {why}")

@@ -5,7 +5,7 @@ import os
 import subprocess
 import unittest
 
-from lab import fixture, npm
+from lab import fixture, programs
 from lab.fixture import OnSharedCluster
 from lab.laboratory import TOOLS
 
@@ -60,8 +60,7 @@ spec:
 class Helm(OnSharedCluster):
     @classmethod
     def setUpClass(cls):
-        if fixture.lab.helm is None:
-            raise unittest.SkipTest(npm.program("helm")[1])
+        programs.need("helm")
         super().setUpClass()
 
     def helm(self, *words, check=True):

@@ -5,7 +5,7 @@ import os
 import subprocess
 import unittest
 
-from lab import fixture, npm
+from lab import fixture, programs
 from lab.fixture import OnSharedCluster
 from lab.laboratory import tools_layer
 from lab.wait import eventually
@@ -34,8 +34,7 @@ data: {title: "{{ .Values.title }}", size: "{{ .Values.size }}"}
 class HelmCharts(OnSharedCluster):
     @classmethod
     def setUpClass(cls):
-        if fixture.lab.helm is None:
-            raise unittest.SkipTest(npm.program("helm")[1])
+        programs.need("helm")
         super().setUpClass()
         layer = tools_layer()
         layer.program("/bin/helm", fixture.lab.helm)

@@ -4,7 +4,7 @@ import os
 import re
 import unittest
 
-from lab import npm
+from lab import programs
 from lab.cluster import Cluster, must_be_ready
 from lab.wait import eventually
 
@@ -101,8 +101,7 @@ def for_machines(has, what):
 
 
 def need_kubectl():
-    if lab.kubectl is None:
-        raise unittest.SkipTest(npm.program("kubectl")[1])
+    programs.need("kubectl")
 
 
 def container(command=None, **more):

@@ -4,7 +4,7 @@ import os
 import subprocess
 import sys
 
-from lab import npm
+from lab import programs
 from lab.host import Host, run
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "..", "..", "scripts"))
@@ -20,7 +20,7 @@ class Laboratory:
 
     def __init__(self, mk, folder, cgroup):
         self.mk, self.folder, self.cgroup = mk, folder, cgroup
-        self.kubectl, self.helm = (npm.program(name)[0] for name in ("kubectl", "helm"))
+        self.kubectl, self.helm = (programs.find(name) for name in ("kubectl", "helm"))
         self._hosts = []
         self._numbers = 0
         self._images = None

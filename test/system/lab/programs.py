@@ -1,0 +1,84 @@
+"""The outside programs that the tests run, by package name and version.
+
+Debian's packages are installed by scripts/install_packages.sh (group "test"); the release of Debian fixes their versions.
+conda-forge's are installed here, into build/programs, if micromamba is on PATH. Otherwise the tests use what PATH has.
+"""
+
+import fcntl
+import os
+import shutil
+import subprocess
+import unittest
+
+FOLDER = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", "..", "..", "build", "programs"))
+INSTALL_SECONDS = 900
+
+# Program: package.
+DEBIAN = {
+    "etcd": "etcd-server",
+}
+CONDA_FORGE = {
+    "helm": "kubernetes-helm=4.2.0",
+    "kube-apiserver": "kubernetes-server=1.34.3",
+    "kubectl": "kubernetes-client=1.34.3",
+    "kustomize": "kustomize=5.8.1",
+}
+
+_installed = os.path.join(FOLDER, "packages")  # what the folder holds; written last
+_failure = FOLDER + ".failure"
+
+
+def install(retry=True):
+    """Call this outside the laboratory, which has no network. A failure is kept as the reason of skipped tests."""
+    wanted = " ".join(sorted(set(CONDA_FORGE.values())))
+    os.makedirs(os.path.dirname(FOLDER), exist_ok=True)
+    with open(FOLDER + ".lock", "w", encoding="utf-8") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if _read(_installed) == wanted or (_read(_failure) and not retry):
+            return
+        failure = _create(wanted) and _create(wanted)  # twice, because downloads fail now and then
+        _write(_failure, failure)
+        if not failure:
+            _write(_installed, wanted)
+
+
+def find(name):
+    """The path of a program, or None."""
+    pinned = os.path.join(FOLDER, "bin", name)
+    return pinned if name in CONDA_FORGE and os.access(pinned, os.X_OK) else shutil.which(name)
+
+
+def need(name):
+    """The path of a program. Without it the test is skipped, which is a failure with CI=true."""
+    if path := find(name):
+        return path
+    if name in DEBIAN:
+        raise unittest.SkipTest(f"the test needs {name}: apt-get install {DEBIAN[name]}")
+    raise unittest.SkipTest(f"the test needs {name}: put it on PATH, or install micromamba, with which the tests install "
+                            f"conda-forge's {CONDA_FORGE[name]} ({_read(_failure)})")
+
+
+def _create(packages):
+    """Returns why the installation failed, or an empty string."""
+    if shutil.which("micromamba") is None:
+        return "micromamba is not on PATH"
+    shutil.rmtree(FOLDER, ignore_errors=True)
+    command = ["micromamba", "create", "--quiet", "--yes", "--prefix", FOLDER, "--override-channels", "--channel",
+               "conda-forge", *packages.split()]
+    try:
+        done = subprocess.run(command, capture_output=True, text=True, timeout=INSTALL_SECONDS, check=False)
+    except subprocess.TimeoutExpired:
+        return f"micromamba did not finish within {INSTALL_SECONDS} s"
+    return "" if done.returncode == 0 else "micromamba failed: " + " ".join(done.stderr.split())[-300:]
+
+
+def _read(path):
+    if not os.path.exists(path):
+        return ""
+    with open(path, encoding="utf-8") as opened:
+        return opened.read()
+
+
+def _write(path, text):
+    with open(path, "w", encoding="utf-8") as out:
+        out.write(text)
