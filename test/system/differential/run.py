@@ -1,0 +1,64 @@
+#!/usr/bin/python3
+"""Compares mk with kube-apiserver in a new network namespace, and prints the differences grouped by their likely cause."""
+
+import argparse
+import dataclasses
+import json
+import os
+import re
+import subprocess
+import sys
+
+SYSTEM = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+sys.path[0] = SYSTEM
+sys.dont_write_bytecode = True
+
+from differential import applies, authorization, kinds, scenarios, servers  # noqa: E402
+from differential.comparison import Comparison  # noqa: E402
+from lab import programs  # noqa: E402
+
+SUITES = {"kinds": kinds, "scenarios": scenarios, "applies": applies, "authorization": authorization}
+
+
+def parse():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--mk", default=os.path.join(SYSTEM, "..", "..", "build", "dev", "mk"))
+    parser.add_argument("--share", type=float, default=1.0, help="the part of the generated cases to send; all by default")
+    parser.add_argument("--out", metavar="FILE", help="write one line of JSON for each difference")
+    parser.add_argument("--again", metavar="FILE", help="of the kinds' cases, send only those in a file that --out wrote")
+    parser.add_argument("--groups", type=int, default=40, help="the number of groups to print for each verdict")
+    parser.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)
+    parser.add_argument("suite", nargs="?", choices=SUITES, help="all by default")
+    parser.add_argument("names", nargs="*", help="only these kinds, seed files or scenarios")
+    return parser.parse_args()
+
+
+def main():
+    arguments = parse()
+    if not arguments.inside:
+        programs.install()
+        os.execvp("unshare", ["unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", sys.executable,
+                              *sys.argv, "--inside"])
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    only = None
+    if arguments.again:
+        with open(arguments.again, encoding="utf-8") as opened:
+            only = {re.sub(r" \[\w+\]$", "", json.loads(line)["case"]) for line in opened}
+    with servers.start(arguments.mk) as pair:
+        comparison = Comparison(pair, arguments.share, only)
+        try:
+            for name, suite in SUITES.items():
+                if arguments.suite in (None, name):
+                    suite.run(comparison, arguments.names)
+        finally:  # an interrupted run still reports what it has seen
+            if comparison.counts:
+                print(comparison.report(arguments.groups))
+            if arguments.out:
+                with open(arguments.out, "w", encoding="utf-8") as out:
+                    for difference in comparison.differences:
+                        print(json.dumps(dataclasses.asdict(difference), default=str), file=out)
+    return 0 if comparison.meets_goals() else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,180 @@
+"""Starts kube-apiserver with etcd, and mk, on loopback. The caller provides a network namespace, so the ports are fixed."""
+
+import contextlib
+import dataclasses
+import http.client
+import json
+import os
+import ssl
+import subprocess
+import tempfile
+import urllib.parse
+
+from lab import programs
+from lab.client import PATCHES, Credentials
+from lab.cluster import tail
+from lab.wait import eventually
+
+NAMESPACE = "n"
+UPSTREAM_PORT, MK_PORT, ETCD_PORT, ETCD_PEER_PORT = 27443, 27444, 27379, 27380
+
+# These gates are on in the release that mk serves, and known but off in the pinned kube-apiserver.
+FEATURE_GATES = """
+    ClusterTrustBundle ClusterTrustBundleProjection ContainerRestartRules DRAConsumableCapacity DRADeviceBindingConditions
+    DRADeviceTaints DRAExtendedResource DRAPartitionableDevices DeploymentReplicaSetTerminatingReplicas EnvFiles
+    HPAConfigurableTolerance HostnameOverride ImageVolume MaxUnavailableStatefulSet MutableCSINodeAllocatableCount
+    PodCertificateRequest RelaxedServiceNameValidation ResourceHealthStatus StrictIPCIDRValidation
+""".split()
+
+
+@dataclasses.dataclass
+class Request:
+    method: str
+    path: str
+    body: object = None  # a JSON value; bytes are sent as they are
+    patch: str = ""  # a key of PATCHES
+    headers: dict = dataclasses.field(default_factory=dict)
+
+
+@dataclasses.dataclass
+class Response:
+    code: int
+    warnings: list
+    body: object  # a JSON value; the list of events for a watch; text if the response is no JSON
+
+    @property
+    def refused(self):
+        return self.code >= 400
+
+
+class Server:
+    """One kept connection. Sending and receiving are separate steps, so that both servers work at the same time."""
+
+    def __init__(self, port, context):
+        self._connection = http.client.HTTPSConnection("127.0.0.1", port, context=context, timeout=120)
+        self._request = None
+
+    def send(self, request):
+        self._request = request
+        headers = {"User-Agent": "differential", "Accept": "application/json"}
+        body = request.body
+        if body is not None:
+            headers["Content-Type"] = PATCHES.get(request.patch, "application/json")
+            body = body if isinstance(body, bytes) else json.dumps(body).encode()
+        target = urllib.parse.quote(request.path, safe="/?&=%+")
+        try:
+            self._connection.request(request.method, target, body, headers | request.headers)
+        except OSError:
+            self.close()
+            raise
+
+    def receive(self):
+        try:
+            reply = self._connection.getresponse()
+            text = reply.read().decode(errors="replace")
+        except (OSError, http.client.HTTPException) as error:  # kube-apiserver drops the connection when it panics
+            self.close()
+            return Response(599, [], repr(error))
+        watch = reply.status == 200 and reply.headers.get("Content-Length") is None and "watch" in self._request.path
+        try:
+            body = [json.loads(line) for line in text.splitlines()] if watch else json.loads(text)
+        except ValueError:
+            body = text
+        return Response(reply.status, reply.headers.get_all("Warning", []), body)
+
+    def ask(self, request):
+        self.send(request)
+        return self.receive()
+
+    def get(self, path):
+        response = self.ask(Request("GET", path))
+        assert response.code == 200, f"GET {path}: {response}"
+        return response.body
+
+    def close(self):
+        self._connection.close()
+
+
+@dataclasses.dataclass
+class Pair:
+    upstream: Server
+    mk: Server
+    certificate_request: bytes  # a PEM request, for seeds
+
+    def __iter__(self):
+        return iter((self.upstream, self.mk))
+
+    def ask(self, requests):
+        """`requests` is one request for both servers, or one for each."""
+        for server, request in zip(self, [requests] * 2 if isinstance(requests, Request) else requests):
+            server.send(request)
+        return [server.receive() for server in self]
+
+    def must(self, request):
+        responses = self.ask(request)
+        assert not any(response.refused for response in responses), f"{request}: {responses}"
+        return responses
+
+
+@contextlib.contextmanager
+def start(mk):
+    """Yields a Pair. Both servers trust the administrator's certificate that mk issues."""
+    etcd, apiserver = programs.need("etcd"), programs.need("kube-apiserver")
+    with tempfile.TemporaryDirectory(prefix="differential-") as folder, contextlib.ExitStack() as stack:
+        def spawn(name, *command):
+            with open(os.path.join(folder, name + ".log"), "wb") as log:
+                process = stack.enter_context(subprocess.Popen(command, stdout=log, stderr=log, cwd=folder))
+            stack.callback(process.kill)
+
+        def wait(name, condition):
+            try:
+                return eventually(condition, 60, f"the start of {name}")
+            except AssertionError as error:
+                raise AssertionError(f"{error}\n{tail(os.path.join(folder, name + '.log'))}") from None
+
+        kubeconfig = os.path.join(folder, "kubeconfig")
+        spawn("mk", os.path.abspath(mk), "server", "--config=/dev/null", f"--data-dir={folder}/mk",
+              f"--write-kubeconfig={kubeconfig}", "--bind-address=127.0.0.1", f"--https-listen-port={MK_PORT}",
+              "--disable-agent", "--disable-scheduler", "--disable-helm-controller", "--disable=gateway,local-storage,servicelb")
+        spawn("etcd", etcd, "--data-dir=etcd", f"--listen-client-urls=http://127.0.0.1:{ETCD_PORT}",
+              f"--advertise-client-urls=http://127.0.0.1:{ETCD_PORT}", f"--listen-peer-urls=http://127.0.0.1:{ETCD_PEER_PORT}")
+        admin = wait("mk", lambda: Credentials.of_kubeconfig(kubeconfig))
+        pem = os.path.join(folder, "admin.pem")  # the folder is private
+        with open(pem, "w", encoding="ascii") as out:
+            out.write(admin.certificate + "\n" + admin.key)
+        spawn("kube-apiserver", apiserver, *_apiserver_flags(pem))
+
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        context.load_cert_chain(pem)
+        request = subprocess.check_output(["openssl", "req", "-new", "-subj", "/CN=a", "-key", pem])
+        pair = Pair(Server(UPSTREAM_PORT, context), Server(MK_PORT, context), request)
+        for name, server in (("mk", pair.mk), ("kube-apiserver", pair.upstream)):
+            stack.callback(server.close)
+            wait(name, lambda server=server: server.ask(Request("GET", "/readyz")).code == 200)
+        _stop_controllers(pair)
+        pair.must(Request("POST", "/api/v1/namespaces", {"metadata": {"name": NAMESPACE}}))
+        pair.must(Request("POST", f"/api/v1/namespaces/{NAMESPACE}/serviceaccounts", {"metadata": {"name": "default"}}))
+        yield pair
+
+
+def _apiserver_flags(pem):
+    # The cost estimate needs progress notifications, which Debian's etcd lacks.
+    gates = [f"{gate}=true" for gate in FEATURE_GATES] + ["SizeBasedListCostEstimate=false"]
+    return [f"--etcd-servers=http://127.0.0.1:{ETCD_PORT}", "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1",
+            f"--secure-port={UPSTREAM_PORT}", "--endpoint-reconciler-type=none", "--cert-dir=certificates",
+            f"--client-ca-file={pem}", "--service-account-issuer=https://kubernetes.default.svc.cluster.local",
+            f"--service-account-key-file={pem}", f"--service-account-signing-key-file={pem}", "--allow-privileged",
+            "--authorization-mode=Node,RBAC", "--enable-admission-plugins=NodeRestriction",
+            "--service-cluster-ip-range=10.43.0.0/16", "--feature-gates=" + ",".join(gates),
+            "--runtime-config=certificates.k8s.io/v1alpha1=true,certificates.k8s.io/v1beta1=true"]  # the gates need these
+
+
+def _stop_controllers(pair):
+    """kube-apiserver runs without controllers here. mk's controllers are subject to RBAC, so they lose their roles."""
+    rbac = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings"
+    for binding in pair.mk.get(rbac)["items"]:
+        name = binding["metadata"]["name"]
+        subjects = binding.get("subjects", [])
+        if name == "system:kube-controller-manager" or any(each.get("namespace") == "kube-system" for each in subjects):
+            assert not pair.mk.ask(Request("DELETE", f"{rbac}/{name}")).refused
