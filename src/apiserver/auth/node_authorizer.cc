@@ -258,14 +258,9 @@ Decision NodeAuthorizer::use_node(const Attributes& attributes, const std::strin
 
 Decision NodeAuthorizer::use_pod(const Attributes& attributes, const std::string& node) const {
   const std::string& verb = attributes.verb;
-  if (attributes.subresource == "status") {
-    if (any_of(verb, {"update", "patch"})) return allow();
-    if (verb != "get") return refuse("");
-  } else if (attributes.subresource == "eviction") {
-    return verb == "create" ? allow() : refuse("");
-  } else if (!attributes.subresource.empty()) {
-    return refuse("");
-  }
+  if (attributes.subresource == "status") return any_of(verb, {"update", "patch"}) ? allow() : refuse("");
+  if (attributes.subresource == "eviction") return verb == "create" ? allow() : refuse("");
+  if (!attributes.subresource.empty()) return refuse("");
   if (any_of(verb, {"create", "delete"})) return allow();
   if (!reads(verb)) return refuse("");
   if (verb != "get" && selects_field(attributes.field_selector, "spec.nodeName", node)) return allow();
