@@ -141,9 +141,9 @@ TEST_CASE("an update that changes nothing changes no ownership, and what is trac
     FieldProblems unknown;
     REQUIRE(decode(type, live, unknown).ok());
     const auto applied = live;
-    track_update(type, nullptr, live, by("a"));
+    REQUIRE(track_update(type, nullptr, live, by("a")).ok());
     auto same = live;
-    track_update(type, &live, same, by("b"));
+    REQUIRE(track_update(type, &live, same, by("b")).ok());
     CHECK(same == live);
     const auto first = server_side_apply(type, nullptr, applied, by("c"));
     if (!first.ok()) return;  // random lists may repeat a key: refused, as it should be
@@ -164,7 +164,7 @@ TEST_CASE("nonsense is refused or survived, never fatal") {
       (void)apply_json_patch(good, bad).ok();
       (void)server_side_apply(type, &good, bad, by("m")).ok();
       auto written = bad;
-      track_update(type, &good, written, by("m"));
+      REQUIRE(track_update(type, &good, written, by("m")).ok());
       FieldProblems unknown;
       if (decode(type, bad, unknown).ok()) apply_defaults(type, bad);
     }

@@ -200,12 +200,12 @@ namespace {
 // Most names are DNS subdomains. These are not, or not only.
 Mistakes check_name(const Gvr& gvr, std::string_view name) {
   static const std::set<std::string, std::less<>> labels{"namespaces", "services", "statefulsets.apps"};
-  static const std::set<std::string, std::less<>> segments{"apiservices.apiregistration.k8s.io",
+  static const std::set<std::string, std::less<>> segments{"apiservices.apiregistration.k8s.io", "events",
                                                            "poddisruptionbudgets.policy"};
   const auto resource = gvr.qualified();
-  if (resource == "events" || gvr.group == "certificates.k8s.io") return {};
   if (resource == "ipaddresses.networking.k8s.io") return check_ip(name);
-  if (gvr.group == "rbac.authorization.k8s.io" || segments.contains(resource))
+  if (gvr.group == "rbac.authorization.k8s.io" || gvr.group == "certificates.k8s.io" ||
+      segments.contains(resource))
     return check_path_segment_name(name);
   return labels.contains(resource) ? check_dns1123_label(name) : check_dns1123_subdomain(name);
 }
@@ -257,8 +257,9 @@ void validate_owners(const Json& metadata, std::vector<Cause>& causes) {
   std::string controller;
   for (const auto& owner : list(metadata, "ownerReferences")) {
     const auto version = str(owner, "apiVersion");
-    if (version.empty())
-      causes.push_back(invalid("metadata.ownerReferences.apiVersion", "\"\"", "version must not be empty"));
+    if (version.empty() || version.ends_with('/') || split(version, '/').size() > 2)
+      causes.push_back(
+          invalid("metadata.ownerReferences.apiVersion", quoted(version), "version must not be empty"));
     for (const std::string field : {"kind", "name", "uid"}) {
       if (str(owner, field).empty())
         causes.push_back(invalid("metadata.ownerReferences." + field, "\"\"", "must not be empty"));

@@ -25,5 +25,5 @@ MK_FUZZ_TARGET(apply, input) {
     MK_ASSERT(again.ok() || !again.error().is(mk::Reason::kConflict));
   }
   (void)server_side_apply(type, nullptr, lines[1], options).ok();
-  if (lines[1].is_object()) track_update(type, &lines[0], lines[1], options);
+  if (lines[1].is_object()) (void)track_update(type, &lines[0], lines[1], options).ok();
 }

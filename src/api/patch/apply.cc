@@ -1,10 +1,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <unordered_set>
+#include <map>
 
+#include "mk/api/sort_keys.h"
 #include "mk/base/strings.h"
 #include "patch/managed_fields.h"
+#include "patch/merge_applied.h"
+#include "patch/prune.h"
 
 namespace mk::api {
 namespace {
@@ -19,11 +22,7 @@ FieldSet ignored_fields(const ApplyOptions& options) {
                                       "generation", "managedFields", "resourceVersion"}) {
     metadata.children["f:" + std::string(name)].member = true;
   }
-  for (const auto& path : options.reset_fields) {
-    std::vector<std::string> elements;
-    for (const auto part : split(path, '.')) elements.push_back("f:" + std::string(part));
-    out.insert(elements);
-  }
+  for (const auto& path : options.reset_fields) out.insert(field_path(path));
   return out;
 }
 
@@ -37,137 +36,7 @@ void strip(FieldSet& set, const FieldSet& ignored) {
   }
 }
 
-// ---- merging ----
-
-Json merge_values(const Type* type, const Json& live, const Json& applied);
-
-Json merge_elements(const Type& type, const JsonArray& live, const JsonArray& applied) {
-  std::map<std::string, const Json*> ours, theirs;
-  for (const auto& element : live) ours.emplace(element_name(type, element), &element);
-  for (const auto& element : applied) theirs.emplace(element_name(type, element), &element);
-  JsonArray out;
-  // The applied order, with the live elements it does not mention kept where they stand between them.
-  std::size_t l = 0;
-  const auto flush_unmentioned = [&] {
-    for (; l < live.size() && !theirs.contains(element_name(type, live[l])); ++l) out.push_back(live[l]);
-  };
-  for (const auto& element : applied) {
-    flush_unmentioned();
-    const auto match = ours.find(element_name(type, element));
-    if (match == ours.end()) {
-      out.push_back(element);
-      continue;
-    }
-    out.push_back(merge_values(type.element, *match->second, element));
-    if (l < live.size()) ++l;  // a mentioned one: it comes in the applied order
-  }
-  for (; l < live.size(); ++l) {
-    if (!theirs.contains(element_name(type, live[l]))) out.push_back(live[l]);
-  }
-  return out;
-}
-
-Json merge_values(const Type* type, const Json& live, const Json& applied) {
-  const auto shape = shape_of(type, applied);
-  if (shape == Shape::kLeaf || shape_of(type, live) != shape) return applied;
-  if (shape == Shape::kElements) return merge_elements(*type, live.get_array(), applied.get_array());
-  JsonObject out = live.get_object();
-  for (const auto& field : applied.get_object()) {
-    auto* current = out.if_contains(field.key());
-    if (current)
-      *current = merge_values(child_type(type, field.key()), *current, field.value());
-    else
-      out.emplace(field.key(), field.value());
-  }
-  return out;
-}
-
-// ---- pruning ----
-
-using Owners = std::vector<const JsonObject*>;
-
-Owners owners_below(const Owners& owners, std::string_view element) {
-  Owners below;
-  for (const auto* fields : owners) {
-    const auto* child = fields->if_contains(element);
-    if (child && child->is_object()) below.push_back(&child->get_object());
-  }
-  return below;
-}
-
-void prune(const Type* type, Json& value, const JsonObject& last, const Owners& owners);
-
-// Whether a part of a value is removed. `last`: what its applier owned of it before. A manager owns a named
-// field of a struct if it owns anything below it, so a probe goes with its defaults; it owns a list element
-// or a map key only if its set says so.
-bool prune_part(const Type* type, Json& part, bool named, const JsonObject& last, const Owners& owners) {
-  const auto owns = [named](const JsonObject* fields) {
-    return named || fields->empty() || fields->contains(".");
-  };
-  if (owns(&last) && std::none_of(owners.begin(), owners.end(), owns)) return true;
-  prune(type, part, last, owners);
-  return false;
-}
-
-void prune(const Type* type, Json& value, const JsonObject& last, const Owners& owners) {
-  const auto shape = shape_of(type, value);
-  if (shape == Shape::kFields) {
-    auto& fields = value.get_object();
-    for (const auto& entry : last) {
-      const std::string_view element = entry.key();
-      if (!element.starts_with("f:") || !entry.value().is_object()) continue;
-      const auto at = fields.find(element.substr(2));
-      if (at == fields.end()) continue;
-      const bool named = type->field(at->key()) != nullptr;
-      if (prune_part(child_type(type, at->key()), at->value(), named, entry.value().get_object(),
-                     owners_below(owners, element))) {
-        fields.stable_erase(at);
-      }
-    }
-  } else if (shape == Shape::kElements) {
-    JsonArray kept;
-    for (auto& element : value.get_array()) {
-      const auto name = element_name(*type, element);
-      const auto* entry = last.if_contains(name);
-      const bool gone =
-          entry && entry->is_object() &&
-          prune_part(type->element, element, false, entry->get_object(), owners_below(owners, name));
-      if (!gone) kept.push_back(std::move(element));
-    }
-    value = std::move(kept);
-  }
-}
-
-// ---- checks and conflicts ----
-
-// An applied list must name each of its elements once.
-Result<void> check_lists(const Type* type, const Json& value, const std::string& path) {
-  const auto shape = shape_of(type, value);
-  if (shape == Shape::kFields) {
-    for (const auto& field : value.get_object()) {
-      MK_TRY(
-          check_lists(child_type(type, field.key()), field.value(), path + "." + std::string(field.key())));
-    }
-  } else if (shape == Shape::kElements) {
-    std::unordered_set<std::string> seen;
-    for (const auto& element : value.get_array()) {
-      const auto name = element_name(*type, element);
-      if (name.empty()) {
-        return Error(Reason::kBadRequest,
-                     fmt::format("failed to create typed patch object: {}: element {}: associative list "
-                                 "with keys has an element that omits key field {}",
-                                 path, to_json(element), join(type->list_map_keys, ", ")));
-      }
-      if (!seen.insert(name).second) {
-        return Error(Reason::kBadRequest,
-                     fmt::format("failed to create typed patch object: {}: duplicate entries for key {}",
-                                 path, name.substr(2)));
-      }
-      MK_TRY(check_lists(type->element, element, path + "[" + name.substr(2) + "]"));
-    }
-  }
-  return ok();
-}
+// ---- conflicts ----
 
 std::string describe(const Json& entry) {
   auto text = fmt::format("\"{}\"", str(entry, "manager"));
@@ -242,47 +111,84 @@ JsonArray entries_to_start_from(const Json* live, const Json& updated, const App
   return live ? list(*live, "metadata.managedFields") : JsonArray();
 }
 
-void take_from_others(ManagedFields& managed, const Json* self, const FieldSet& taken) {
-  for (auto& entry : managed.entries()) {
-    if (&entry != self) fields_subtract(ManagedFields::fields(entry), taken);
+// What a write changes, in each version that a manager of the object has used.
+class VersionedChanges {
+ public:
+  static Result<VersionedChanges> of(const Type& type, const Json* live, const Json& updated,
+                                     ManagedFields& managed, const ApplyOptions& options) {
+    VersionedChanges out;
+    out.own_ = changes_of(type, live, updated, options);
+    if (!live || !options.versions) return out;
+    for (auto& entry : managed.entries()) {
+      const std::string version(str(entry, "apiVersion"));
+      if (version == options.api_version || out.others_.contains(version)) continue;
+      const Type* its_type = type_in_version(type, version, options);
+      if (!its_type) {
+        ManagedFields::fields(entry).clear();  // the entry goes with its version
+        continue;
+      }
+      MK_ASSIGN(const Json before, object_in_version(*live, version, options));
+      MK_ASSIGN(const Json after, object_in_version(updated, version, options));
+      out.others_.emplace(version, changes_of(*its_type, &before, after, options));
+    }
+    return out;
   }
+
+  const Changes& own() const { return own_; }
+  const Changes& seen_by(const Json& entry) const {
+    const auto found = others_.find(str(entry, "apiVersion"));
+    return found == others_.end() ? own_ : found->second;
+  }
+
+ private:
+  Changes own_;
+  std::map<std::string, Changes, std::less<>> others_;
+};
+
+void take_changed(Json& entry, const Changes& changes) {
+  for (const auto* taken : {&changes.added, &changes.modified, &changes.removed})
+    fields_subtract(ManagedFields::fields(entry), *taken);
+}
+
+// Gives the fields that an update has added or modified to its manager.
+void record_update(ManagedFields& managed, const VersionedChanges& changes, const ApplyOptions& options) {
+  for (auto& entry : managed.entries()) take_changed(entry, changes.seen_by(entry));
+  const Changes& own = changes.own();
+  if (!own.added.empty() || !own.modified.empty()) {
+    Json* self = managed.find(false, options);
+    if (!self) self = &managed.add(false, options);
+    for (const auto* written : {&own.added, &own.modified})
+      fields_unite(ManagedFields::fields(*self), *written);
+    self->get_object()["time"] = options.now;
+  }
+  managed.drop_empty();
+  managed.cap_updaters(options);
 }
 
 }  // namespace
 
-void track_update(const Type& type, const Json* live, Json& updated, const ApplyOptions& options) {
+Result<void> track_update(const Type& type, const Json* live, Json& updated, const ApplyOptions& options) {
   ManagedFields managed(entries_to_start_from(live, updated, options));
-  const auto changes = changes_of(type, live, updated, options);
-  FieldSet written = changes.added;
-  written.unite(changes.modified);
-  if (!written.empty() || !changes.removed.empty()) {
-    FieldSet touched = written;
-    touched.unite(changes.removed);
-    auto* self = managed.find(false, options);
-    if (!self && !written.empty()) self = &managed.add(false, options);
-    take_from_others(managed, self, touched);
-    if (self) {
-      auto& fields = ManagedFields::fields(*self);
-      const JsonObject before = fields;
-      fields_subtract(fields, changes.removed);
-      fields_unite(fields, written);
-      if (fields != before) self->get_object()["time"] = options.now;
-    }
-    managed.drop_empty();
-    managed.cap_updaters(options);
+  // An existing object without managers is not tracked until its next apply.
+  if (!live || !managed.empty()) {
+    MK_ASSIGN(const auto changes, VersionedChanges::of(type, live, updated, managed, options));
+    record_update(managed, changes, options);
   }
   std::move(managed).store(updated);
+  return ok();
 }
 
 namespace {
+
+constexpr std::string_view kLastApplied = "kubectl.kubernetes.io/last-applied-configuration";
+constexpr std::size_t kLastAppliedMax = 200 << 10;  // leaves room in the 256 KiB that annotations may have
 
 // What `kubectl apply` without --server-side wrote last and nobody has changed since. It is the wish of the
 // same people, so kubectl may go over to server-side apply without a conflict about it.
 FieldSet applied_by_client(const Type& type, const Json& live, const ApplyOptions& options) {
   if (options.manager != "kubectl") return {};
   const auto* annotations = find(live, "metadata.annotations");
-  const auto* text =
-      annotations ? member(*annotations, "kubectl.kubernetes.io/last-applied-configuration") : nullptr;
+  const auto* text = annotations ? member(*annotations, kLastApplied) : nullptr;
   if (!text || !text->is_string()) return {};
   const auto last = parse_json(text->get_string());
   if (!last.ok() || !last->is_object() || str(*last, "apiVersion") != options.api_version) return {};
@@ -294,72 +200,86 @@ FieldSet applied_by_client(const Type& type, const Json& live, const ApplyOption
   return field_set_from(fields);
 }
 
+// Keeps the annotation of client-side apply current, so that kubectl can return to that mode.
+void update_last_applied(Json& result, Json applied) {
+  if (!object(result, "metadata.annotations").contains(kLastApplied)) return;
+  if (object(applied, "metadata.annotations").contains(kLastApplied))
+    applied.at("metadata").at("annotations").get_object().erase(kLastApplied);
+  const std::string configuration = to_json(sort_keys(applied)) + "\n";
+  auto& annotations = result.at("metadata").at("annotations").get_object();
+  if (configuration.size() > kLastAppliedMax) {
+    annotations.erase(kLastApplied);
+  } else {
+    annotations[kLastApplied] = text(configuration);
+  }
+}
+
 // Subtracts what this apply takes over; without force that is a conflict for each owner who loses something
 // but what is `free`.
-Result<void> settle(ManagedFields& managed, const Json* self, const Changes& changes, const FieldSet& free,
-                    bool force) {
-  FieldSet written = changes.added;
-  written.unite(changes.modified);
+Result<void> settle(ManagedFields& managed, const Json* self, const VersionedChanges& changes,
+                    const FieldSet& free, bool force) {
   std::vector<std::pair<std::string, std::vector<std::string>>> conflicts;
   for (auto& entry : managed.entries()) {
     if (&entry == self) continue;
-    JsonObject held = ManagedFields::fields(entry);
-    fields_subtract(held, free);
-    auto paths = fields_intersect(held, written);
+    const Changes& seen = changes.seen_by(entry);
+    FieldSet written = seen.added;
+    written.unite(seen.modified);
+    auto paths = fields_intersect(ManagedFields::fields(entry), written.minus(free));
     if (!paths.empty()) conflicts.emplace_back(describe(entry), std::move(paths));
+    take_changed(entry, seen);
   }
-  if (!conflicts.empty() && !force) return conflict_error(conflicts);
-  written.unite(changes.removed);
-  take_from_others(managed, self, written);
-  return ok();
+  return conflicts.empty() || force ? ok() : conflict_error(conflicts);
 }
 
 // An object that nobody's fields were tracked of: its present state belongs to whoever was there before.
-void adopt_untracked(const Type& type, const Json& live, ManagedFields& managed,
-                     const ApplyOptions& options) {
+Result<void> adopt_untracked(const Type& type, const Json& live, ManagedFields& managed,
+                             const ApplyOptions& options) {
   ApplyOptions before = options;
   before.manager = "before-first-apply";
-  before.subresource.clear();
-  auto set = field_set_of(type, live);
-  strip(set, ignored_fields(options));
-  if (!set.empty()) fields_unite(ManagedFields::fields(managed.add(false, before)), set);
+  MK_ASSIGN(const auto changes, VersionedChanges::of(type, nullptr, live, managed, before));
+  record_update(managed, changes, before);
+  return ok();
 }
 
 }  // namespace
 
 Result<Json> server_side_apply(const Type& type, const Json* live, const Json& applied,
                                const ApplyOptions& options) {
-  if (!list(applied, "metadata.managedFields").empty()) {
+  if (find(applied, "metadata.managedFields"))
     return Error(Reason::kBadRequest, "metadata.managedFields must be nil");
-  }
-  MK_TRY(check_lists(&type, applied, ""));
+  if (auto lists = check_applied_lists(type, applied); !lists.ok())
+    return std::move(lists).error().wrap("failed to create typed patch object");
   FieldSet set = field_set_of(type, applied);
+  if (const auto metadata = set.children.find("f:metadata"); metadata != set.children.end())
+    metadata->second.member = false;
   strip(set, ignored_fields(options));
-  JsonObject new_fields;
-  fields_unite(new_fields, set);
 
   ManagedFields managed(live ? list(*live, "metadata.managedFields") : JsonArray());
-  if (live && managed.empty()) adopt_untracked(type, *live, managed, options);
-  Json result = live ? merge_values(&type, *live, applied) : applied;
-  erase(result, "metadata.managedFields");
+  if (live && managed.empty()) MK_TRY(adopt_untracked(type, *live, managed, options));
+  Json result = live ? merge_applied(&type, *live, applied) : applied;
 
   auto* self = managed.find(true, options);
-  if (!self) self = &managed.add(true, options);
-  JsonObject last = std::exchange(ManagedFields::fields(*self), new_fields);
+  if (!self) {
+    self = &managed.add(true, options);
+    self->get_object()["time"] = nullptr;  // keeps its place among the keys
+  }
+  const FieldSet last = field_set_from(std::exchange(ManagedFields::fields(*self), {}));
+  const std::string last_version(str(*self, "apiVersion"));
+  fields_unite(ManagedFields::fields(*self), set);
+  self->get_object()["apiVersion"] = options.api_version;
   if (live) {
-    JsonObject identity;  // is in no manager's set, and must stay
-    fields_unite(identity, ignored_fields({}));
-    Owners owners{&identity};
-    for (auto& entry : managed.entries()) owners.push_back(&ManagedFields::fields(entry));
-    prune(&type, result, last, owners);
-    MK_TRY(settle(managed, self, changes_of(type, live, result, options),
+    if (last_version != options.api_version || !last.minus(set).empty()) {
+      MK_ASSIGN(result,
+                prune_unapplied(type, result, last, last_version, managed, ignored_fields({}), options));
+    }
+    MK_ASSIGN(const auto changes, VersionedChanges::of(type, live, result, managed, options));
+    MK_TRY(settle(managed, self, changes,
                   options.force ? FieldSet() : applied_by_client(type, *live, options), options.force));
   }
-  auto& entry = self->get_object();
-  if (last != new_fields || str(*self, "apiVersion") != options.api_version) {
-    entry["time"] = options.now;
-    entry["apiVersion"] = options.api_version;
-  }
+  // The time is that of the manager's last change to the object; sharing a field is no change.
+  if (!live || result != *live) self->get_object()["time"] = options.now;
+  if (!find(*self, "time")) erase(*self, "time");
+  if (options.manager == "kubectl") update_last_applied(result, applied);
   managed.drop_empty();
   std::move(managed).store(result);
   return result;

@@ -145,7 +145,7 @@ TEST_CASE("apply: refused configurations") {
 
 TEST_CASE("an update owns what it changes") {
   auto made = yaml(kWeb);
-  track_update(deployment_type(), nullptr, made, by("kubectl-create"));
+  REQUIRE(track_update(deployment_type(), nullptr, made, by("kubectl-create")).ok());
   CHECK(
       fields_of(made, "kubectl-create", "Update") ==
       R"({"f:metadata":{"f:labels":{".":{},"f:app":{}}},"f:spec":{"f:replicas":{},"f:selector":{},"f:template":{"f:metadata":{"f:labels":{".":{},"f:app":{}}},)"
@@ -153,7 +153,7 @@ TEST_CASE("an update owns what it changes") {
       R"("f:ports":{".":{},"k:{\"containerPort\":80,\"protocol\":\"TCP\"}":{".":{},"f:containerPort":{}}}}}}}}})");
   auto scaled = made;
   set(scaled, "spec.replicas", 7);
-  track_update(deployment_type(), &made, scaled, by("hpa", "2026-01-01T00:00:01Z"));
+  REQUIRE(track_update(deployment_type(), &made, scaled, by("hpa", "2026-01-01T00:00:01Z")).ok());
   CHECK(fields_of(scaled, "hpa", "Update") == R"({"f:spec":{"f:replicas":{}}})");
   CHECK(fields_of(scaled, "kubectl-create", "Update").find("replicas") == std::string::npos);
 
@@ -162,46 +162,46 @@ TEST_CASE("an update owns what it changes") {
   auto options = by("controller", "2026-01-01T00:00:02Z");
   options.subresource = "status";
   options.reset_fields = {"spec"};
-  track_update(deployment_type(), &scaled, status, options);
+  REQUIRE(track_update(deployment_type(), &scaled, status, options).ok());
   CHECK(fields_of(status, "controller", "Update") == R"({"f:status":{".":{},"f:replicas":{}}})");
   CHECK(str(*entry_of(status, "controller", "Update"), "subresource") == "status");
 
   auto same = status;
-  track_update(deployment_type(), &status, same, by("other", "2026-01-01T00:00:03Z"));
+  REQUIRE(track_update(deployment_type(), &status, same, by("other", "2026-01-01T00:00:03Z")).ok());
   CHECK(same == status);
   auto labelled = status;
   erase(labelled, "metadata.labels.app");
-  track_update(deployment_type(), &status, labelled, by("other"));
+  REQUIRE(track_update(deployment_type(), &status, labelled, by("other")).ok());
   CHECK(entry_of(labelled, "other", "Update") == nullptr);
   CHECK(fields_of(labelled, "kubectl-create", "Update").find(R"("f:metadata":{"f:labels":{}})") == 1);
 }
 
 TEST_CASE("managedFields can be reset and are kept for clients that drop them") {
   auto made = yaml(kWeb);
-  track_update(deployment_type(), nullptr, made, by("a"));
+  REQUIRE(track_update(deployment_type(), nullptr, made, by("a")).ok());
   auto dropped = made;
   erase(dropped, "metadata.managedFields");
-  track_update(deployment_type(), &made, dropped, by("b"));
+  REQUIRE(track_update(deployment_type(), &made, dropped, by("b")).ok());
   CHECK(entry_of(dropped, "a", "Update") != nullptr);
   for (const Json& fresh : {Json(JsonArray()), Json(JsonArray{JsonObject()})}) {
     auto reset = made;
     set(reset, "metadata.managedFields", fresh);
-    track_update(deployment_type(), &made, reset, by("b"));
+    REQUIRE(track_update(deployment_type(), &made, reset, by("b")).ok());
     CHECK(find(reset, "metadata.managedFields") == nullptr);
   }
 }
 
 TEST_CASE("fields stand in the order of their names whatever came and went") {
   auto made = yaml(kWeb);
-  track_update(deployment_type(), nullptr, made, by("a"));
+  REQUIRE(track_update(deployment_type(), nullptr, made, by("a")).ok());
   auto less = made;
   erase(less, "spec.replicas");
   set(less, "metadata.labels.also", Json("x"));
   erase(less, "metadata.labels.app");
-  track_update(deployment_type(), &made, less, by("a"));
+  REQUIRE(track_update(deployment_type(), &made, less, by("a")).ok());
   set(less, "spec.paused", Json(true));
   set(less, "spec.minReadySeconds", Json(3));
-  track_update(deployment_type(), &made, less, by("a"));
+  REQUIRE(track_update(deployment_type(), &made, less, by("a")).ok());
   const auto sorted = [](const auto& self, const JsonObject& node) -> bool {
     std::string last;
     for (const auto& field : node) {
@@ -221,7 +221,7 @@ TEST_CASE("kubectl goes from client-side to server-side apply without a conflict
   auto live = wish;
   set(live, "metadata.annotations",
       JsonObject{{"kubectl.kubernetes.io/last-applied-configuration", to_json(wish)}});
-  track_update(deployment_type(), nullptr, live, by("kubectl-client-side-apply"));
+  REQUIRE(track_update(deployment_type(), nullptr, live, by("kubectl-client-side-apply")).ok());
   const auto more = yaml("apiVersion: apps/v1\nmetadata: {name: web}\nspec: {replicas: 3}\n");
   const auto next = must(server_side_apply(deployment_type(), &live, more, by("kubectl")));
   CHECK(num(next, "spec.replicas") == 3);
@@ -230,7 +230,7 @@ TEST_CASE("kubectl goes from client-side to server-side apply without a conflict
   // What somebody changed since is theirs.
   auto scaled = live;
   set(scaled, "spec.replicas", 7);
-  track_update(deployment_type(), &live, scaled, by("scaler"));
+  REQUIRE(track_update(deployment_type(), &live, scaled, by("scaler")).ok());
   const auto refused = server_side_apply(deployment_type(), &scaled, more, by("kubectl"));
   REQUIRE(!refused.ok());
   CHECK(refused.error().message() ==
@@ -239,7 +239,7 @@ TEST_CASE("kubectl goes from client-side to server-side apply without a conflict
 
 TEST_CASE("apply after updates: conflicts name the version; untracked objects get an owner") {
   auto live = yaml(kWeb);
-  track_update(deployment_type(), nullptr, live, by("editor"));
+  REQUIRE(track_update(deployment_type(), nullptr, live, by("editor")).ok());
   const auto refused = server_side_apply(deployment_type(), &live,
                                          yaml("metadata: {name: web}\nspec: {replicas: 3}\n"), by("me"));
   REQUIRE(!refused.ok());
@@ -253,12 +253,13 @@ TEST_CASE("apply after updates: conflicts name the version; untracked objects ge
 
 TEST_CASE("many one-off updaters are merged") {
   auto object = yaml(kWeb);
-  track_update(deployment_type(), nullptr, object, by("first"));
+  REQUIRE(track_update(deployment_type(), nullptr, object, by("first")).ok());
   for (int i = 0; i < 30; ++i) {
     auto next = object;
     set(next, "metadata.annotations.k" + std::to_string(i), "v");
-    track_update(deployment_type(), &object, next,
-                 by("m" + std::to_string(i), "2026-01-01T00:00:" + std::to_string(10 + i) + "Z"));
+    REQUIRE(track_update(deployment_type(), &object, next,
+                         by("m" + std::to_string(i), "2026-01-01T00:00:" + std::to_string(10 + i) + "Z"))
+                .ok());
     object = next;
   }
   CHECK(list(object, "metadata.managedFields").size() <= 11);
@@ -292,7 +293,7 @@ TEST_CASE("apply removes a list element that it omits, although an updater has c
   const Json live = must(server_side_apply(deployment_type(), nullptr, two, by("me")));
   Json updated = live;
   set(containers_in(updated)[1], "image", "a:2");
-  track_update(deployment_type(), &live, updated, by("you"));
+  REQUIRE(track_update(deployment_type(), &live, updated, by("you")).ok());
 
   const Json result = must(server_side_apply(deployment_type(), &updated, yaml(kWeb), by("me")));
   CHECK(list(result, "spec.template.spec.containers").size() == 1);

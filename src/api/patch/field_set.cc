@@ -115,6 +115,23 @@ void FieldSet::unite(const FieldSet& other) {
   for (const auto& [name, theirs] : other.children) children[name].unite(theirs);
 }
 
+FieldSet FieldSet::minus(const FieldSet& other) const {
+  FieldSet out;
+  out.member = member && !other.member;
+  for (const auto& [name, mine] : children) {
+    const FieldSet* theirs = other.child(name);
+    FieldSet left = theirs ? mine.minus(*theirs) : mine;
+    if (!left.empty()) out.children.emplace(name, std::move(left));
+  }
+  return out;
+}
+
+std::vector<std::string> field_path(std::string_view dotted) {
+  std::vector<std::string> out;
+  for (const auto part : split(dotted, '.')) out.push_back("f:" + std::string(part));
+  return out;
+}
+
 const FieldSet* FieldSet::child(std::string_view element) const {
   const auto found = children.find(element);
   return found == children.end() ? nullptr : &found->second;
@@ -186,17 +203,26 @@ const Type* child_type(const Type* type, std::string_view field) {
   return type->preserve_unknown ? &deduced : nullptr;
 }
 
-namespace {
-
 bool has_no_parts(const Json& value) {
   const auto* fields = value.if_object();
   const auto* elements = value.if_array();
   return value.is_null() || (fields && fields->empty()) || (elements && elements->empty());
 }
 
+namespace {
+
+// Kubernetes' Go types hold these times by value, so an unset one is compared as null and has an owner.
+bool is_always_written_time(const Type::Field& field) {
+  static constexpr std::string_view kNames[] = {"lastHeartbeatTime",  "lastObservedTime", "lastProbeTime",
+                                                "lastTransitionTime", "lastUpdateTime",   "startedAt",
+                                                "finishedAt"};
+  return field.type->kind == Type::Kind::kString && !field.type->name.empty() &&
+         std::find(std::begin(kNames), std::end(kNames), field.name) != std::end(kNames);
+}
+
 void collect(const Type* type, const Json& value, FieldSet& out) {
   const auto shape = shape_of(type, value);
-  if (shape == Shape::kLeaf || has_no_parts(value)) {
+  if (shape == Shape::kLeaf || (shape == Shape::kFields && has_no_parts(value))) {
     out.member = true;
     return;
   }
@@ -211,10 +237,11 @@ void collect(const Type* type, const Json& value, FieldSet& out) {
     return;
   }
   for (const auto& field : value.get_object()) {
-    auto& child = out.insert_child("f:" + std::string(field.key()));
+    FieldSet child;
     collect(child_type(type, field.key()), field.value(), child);
     // A field of a struct is a member only as a leaf; a key of a map always is.
     if (type->kind != Type::Kind::kObject || !type->field(field.key())) child.member = true;
+    if (!child.empty()) out.children.emplace("f:" + std::string(field.key()), std::move(child));
   }
 }
 
@@ -224,16 +251,22 @@ class Comparer {
 
   // Either side may be missing (nullptr), not both.
   void compare(const Type* type, const Json* before, const Json* after, const FieldSet* ignored) {
+    if (before && after && *before == *after) return;
     const auto left = before ? shape_of(type, *before) : Shape::kLeaf;
     const auto right = after ? shape_of(type, *after) : Shape::kLeaf;
-    const auto shape = !before ? right : !after ? left : left == right ? left : Shape::kLeaf;
-    if (shape == Shape::kFields) compare_fields(type, before, after, ignored);
-    if (shape == Shape::kElements) compare_elements(*type, before, after);
+    if (left == Shape::kFields || right == Shape::kFields) compare_fields(type, before, after, ignored);
+    if (left == Shape::kElements || right == Shape::kElements)
+      compare_elements(*type, left == Shape::kElements ? before : nullptr,
+                       right == Shape::kElements ? after : nullptr);
+    // Beside null, only the parts of a struct, map or keyed list differ, unless it has none.
+    const auto by_parts = [&](Shape shape, const Json& value, const Json& other) {
+      return shape != Shape::kLeaf && (left == right || (other.is_null() && !has_no_parts(value)));
+    };
     if (!before)
       out_.added.insert(path_);
     else if (!after)
       out_.removed.insert(path_);
-    else if (shape == Shape::kLeaf && *before != *after)
+    else if (!by_parts(left, *before, *after) && !by_parts(right, *after, *before))
       out_.modified.insert(path_);
   }
 
@@ -242,18 +275,32 @@ class Comparer {
     const auto* right = after ? after->if_object() : nullptr;
     if (left) {
       for (const auto& field : *left) {
-        compare_field(type, field.key(), &field.value(), right ? right->if_contains(field.key()) : nullptr,
-                      ignored);
+        compare_field(type, field.key(), &field.value(), value_in(type, right, field.key()), ignored);
       }
     }
-    if (!right) return;
-    for (const auto& field : *right) {
-      if (!left || !left->contains(field.key()))
-        compare_field(type, field.key(), nullptr, &field.value(), ignored);
+    if (right) {
+      for (const auto& field : *right) {
+        if (!left || !left->contains(field.key()))
+          compare_field(type, field.key(), value_in(type, left, field.key()), &field.value(), ignored);
+      }
+    }
+    if (left && right) return;
+    for (const auto& field : type->fields) {
+      if (is_always_written_time(field) && !(left ? left : right)->contains(field.name))
+        compare_field(type, field.name, left ? &kNull : nullptr, right ? &kNull : nullptr, ignored);
     }
   }
 
  private:
+  inline static const Json kNull;
+
+  static const Json* value_in(const Type* type, const JsonObject* object, std::string_view key) {
+    if (!object) return nullptr;
+    if (const Json* value = object->if_contains(key)) return value;
+    const auto* field = type->field(key);
+    return field && is_always_written_time(*field) ? &kNull : nullptr;
+  }
+
   void compare_field(const Type* type, std::string_view key, const Json* before, const Json* after,
                      const FieldSet* ignored) {
     path_.push_back("f:" + std::string(key));
@@ -275,7 +322,6 @@ class Comparer {
   }
 
   void compare_elements(const Type& type, const Json* before, const Json* after) {
-    if (before && after && *before == *after) return;
     const auto left = by_name(type, before), right = by_name(type, after);
     for (const auto& [name, elements] : left) {
       const auto other = right.find(name);
@@ -320,7 +366,8 @@ FieldSet field_set_of(const Type& type, const Json& value) {
 
 Changes compare_objects(const Type& type, const Json& before, const Json& after, const FieldSet& ignored) {
   Changes changes;
-  Comparer(changes).compare_fields(&type, &before, &after, &ignored);
+  if (before.is_object() || after.is_object())
+    Comparer(changes).compare_fields(&type, &before, &after, &ignored);
   return changes;
 }
 

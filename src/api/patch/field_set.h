@@ -19,8 +19,12 @@ struct FieldSet {
   void insert(const std::vector<std::string>& path);
   FieldSet& insert_child(std::string element) { return children[std::move(element)]; }
   void unite(const FieldSet& other);
+  FieldSet minus(const FieldSet& other) const;
   const FieldSet* child(std::string_view element) const;
 };
+
+// The path elements of a dotted path of field names.
+std::vector<std::string> field_path(std::string_view dotted);
 
 // FieldsV1 <-> set operations. The root of a FieldsV1 object is never a member itself.
 void fields_unite(JsonObject& fields, const FieldSet& set);
@@ -36,6 +40,8 @@ std::string element_name(const Type& list_type, const Json& element);
 // How a value merges: whole, by field, or by element.
 enum class Shape { kLeaf, kFields, kElements };
 Shape shape_of(const Type* type, const Json& value);
+// Null, or an empty object or list.
+bool has_no_parts(const Json& value);
 // Of a field of a kFields value; nullptr: unknown, a leaf.
 const Type* child_type(const Type* type, std::string_view field);
 

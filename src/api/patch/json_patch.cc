@@ -30,11 +30,12 @@ Result<std::vector<std::string>> parse_pointer(std::string_view text) {
   return keys;
 }
 
+// A negative index counts from the end, as in Kubernetes' library.
 std::optional<std::size_t> element_index(std::string_view key, std::size_t size) {
   const auto number = parse_int(key);
-  if (!number || *number < 0 || (key.size() > 1 && key[0] == '0')) return std::nullopt;
-  if (static_cast<std::uint64_t>(*number) >= size) return std::nullopt;
-  return static_cast<std::size_t>(*number);
+  const auto count = static_cast<std::int64_t>(size);
+  if (!number || *number < -count || *number >= count) return std::nullopt;
+  return static_cast<std::size_t>(*number < 0 ? *number + count : *number);
 }
 
 std::size_t depth_of(const Json& value) {
@@ -74,10 +75,8 @@ class JsonPatch {
       return invalid_patch(fmt::format("JSON patch operation \"{}\" has no \"path\"", op));
     }
     const auto path = str(operation, "path");
-    const auto* value = fields->if_contains("value");
-    if ((op == "add" || op == "replace" || op == "test") && !value) {
-      return invalid_patch(fmt::format("{} operation for path \"{}\" has no \"value\"", op, path));
-    }
+    static const Json null;  // Kubernetes' library takes a missing value for null
+    const auto* value = fields->contains("value") ? &fields->at("value") : &null;
     if (op == "add") return add(path, *value);
     if (op == "replace") return replace(path, *value);
     if (op == "test") return test(path, *value);
@@ -172,6 +171,8 @@ class JsonPatch {
   Result<void> copy(std::string_view from, std::string_view path) {
     MK_ASSIGN(const auto keys, parse_pointer(from));
     const auto* source = walk(document_, keys, keys.size());
+    const auto* parent = source ? nullptr : walk(document_, keys, keys.size() - 1);
+    if (parent && parent->is_object()) return add(path, nullptr);  // a missing key is copied as null
     if (!source) return missing("copy", from);
     copied_bytes_ += to_json(*source).size();
     if (copied_bytes_ > kCopiedBytesMax) {

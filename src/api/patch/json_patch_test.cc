@@ -25,6 +25,8 @@ TEST_CASE("RFC 6902") {
       {R"({"a":[1,3]})", R"([{"op":"add","path":"/a/1","value":2}])", R"({"a":[1,2,3]})"},
       {R"({"a":[1]})", R"([{"op":"add","path":"/a/-","value":2}])", R"({"a":[1,2]})"},
       {R"({"a":1,"b":2})", R"([{"op":"remove","path":"/a"}])", R"({"b":2})"},
+      {R"({"l":[1,2]})", R"([{"op":"remove","path":"/l/-1"}])", R"({"l":[1]})"},
+      {R"({"a":1})", R"([{"op":"add","path":"/a"}])", R"({"a":null})"},
       {R"({"a":[1,2]})", R"([{"op":"remove","path":"/a/0"}])", R"({"a":[2]})"},
       {R"({"a":1})", R"([{"op":"replace","path":"/a","value":{"x":1}}])", R"({"a":{"x":1}})"},
       {R"({"a":{}})", R"([{"op":"replace","path":"/a/b","value":1}])", R"({"a":{"b":1}})"},
@@ -42,10 +44,9 @@ TEST_CASE("RFC 6902") {
   for (const char* patch :
        {R"([{"op":"test","path":"/a","value":2}])", R"([{"op":"remove","path":"/x"}])",
         R"([{"op":"replace","path":"/l/1","value":1}])", R"([{"op":"add","path":"/x/y","value":1}])",
-        R"([{"op":"add","path":"/l/5","value":1}])", R"([{"op":"add","path":"/l/01","value":1}])",
-        R"([{"op":"move","from":"/o","path":"/o/p"}])", R"([{"op":"spin","path":"/a"}])",
-        R"([{"op":"add","path":"/a"}])", R"([1])", R"({})", R"([{"op":"remove","path":"a"}])",
-        R"([{"op":"remove","path":""}])", R"([{"op":"remove"}])"}) {
+        R"([{"op":"add","path":"/l/5","value":1}])", R"([{"op":"add","path":"/l/-3","value":1}])",
+        R"([{"op":"move","from":"/o","path":"/o/p"}])", R"([{"op":"spin","path":"/a"}])", R"([1])", R"({})",
+        R"([{"op":"remove","path":"a"}])", R"([{"op":"remove","path":""}])", R"([{"op":"remove"}])"}) {
     INFO(patch);
     CHECK(json_patch(R"({"a":1,"l":[1],"o":{}})", patch).find("error: ") == 0);
   }

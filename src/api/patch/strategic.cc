@@ -16,6 +16,11 @@ Error bad(std::string text) {
   return Error(Reason::kBadRequest, std::move(text));
 }
 
+// Kubernetes answers these mistakes of a patch with 500.
+Error malformed(std::string text) {
+  return Error(Reason::kUnknown, std::move(text));
+}
+
 bool directive(std::string_view key) {
   return key == kPatch || key == kRetainKeys || key.starts_with(kDeletePrimitives) ||
          key.starts_with(kSetOrder);
@@ -56,7 +61,8 @@ Result<void> merge_element(const Plan& plan, JsonArray& original, const Json& el
   const auto key_name = plan.merge_key();
   const auto* key = merge_key_of(element, key_name);
   if (!key)
-    return bad(fmt::format("map: {} does not contain declared merge key: {}", to_json(element), key_name));
+    return malformed(
+        fmt::format("map: {} does not contain declared merge key: {}", to_json(element), key_name));
   const auto at = std::find_if(original.begin(), original.end(), [&](const Json& candidate) {
     const auto* other = merge_key_of(candidate, key_name);
     return other && *other == *key;
@@ -166,11 +172,8 @@ Result<Json> fresh(const Plan& plan, const Json& patch) {
   const auto* elements = patch.if_array();
   if (!elements) return patch;
   JsonArray made;
-  if (plan.merges_list()) {
-    MK_TRY(merge_list(plan, made, *elements));
-    return Json(std::move(made));
-  }
   for (const auto& element : *elements) {
+    if (member(element, kPatch)) continue;
     MK_ASSIGN(auto value, fresh(Plan{plan.element(), nullptr}, element));
     made.push_back(std::move(value));
   }
@@ -183,6 +186,26 @@ void retain_keys(JsonObject& original, const JsonArray& keep) {
   }
 }
 
+// The elements of a patch must stand in its $setElementOrder list, in the same order.
+Result<void> check_order(const Plan& plan, const Json* patch, const JsonArray& order) {
+  if (!patch || !patch->is_array() || order.empty()) return ok();
+  const auto identity = [&plan](const Json& element) {
+    const auto* key = plan.merge_key().empty() ? nullptr : merge_key_of(element, plan.merge_key());
+    return key ? key : &element;
+  };
+  const auto* at = order.begin();
+  for (const auto& element : patch->get_array()) {
+    if (member(element, kPatch)) continue;
+    at = std::find_if(at, order.end(),
+                      [&](const Json& other) { return *identity(other) == *identity(element); });
+    if (at == order.end())
+      return malformed(fmt::format("The order in patch list {} doesn't match $setElementOrder list {}",
+                                   to_json(*patch), to_json(order)));
+    ++at;
+  }
+  return ok();
+}
+
 Result<void> apply_list_directives(const Type* type, JsonObject& original, const JsonObject& before,
                                    const JsonObject& patch) {
   for (const auto& entry : patch) {
@@ -191,6 +214,7 @@ Result<void> apply_list_directives(const Type* type, JsonObject& original, const
     const auto key = name.substr(kSetOrder.size());
     const auto* order = entry.value().if_array();
     if (!order) return bad(fmt::format("{} must be a list", name));
+    MK_TRY(check_order(plan_of(type, key), patch.if_contains(key), *order));
     auto* list = original.if_contains(key);
     const auto* old = before.if_contains(key);
     static const JsonArray none;
@@ -225,7 +249,7 @@ Result<void> merge_map(const Type* type, JsonObject& original, const JsonObject&
     if (text == "replace" || text == "delete") original.clear();
     if (text == "delete") return ok();
     if (text != "replace" && text != "merge")
-      return bad(fmt::format("unknown patch type: {}", to_json(*what)));
+      return malformed(fmt::format("unknown patch type: {}", to_json(*what)));
   }
   const bool ordered = std::any_of(patch.begin(), patch.end(), [](const auto& e) {
     return std::string_view(e.key()).starts_with(kSetOrder);

@@ -90,6 +90,8 @@ Result<Filter> make_filter(const api::ResourceInfo& resource, std::string ns, st
   filter.labels = std::move(labels).value();
   MK_ASSIGN(auto terms, api::parse_field_selector(field_selector));
   for (auto& term : terms) {
+    if (term.path == "spec.host" && resource.gvr == api::resources::kPods)
+      term.path = "spec.nodeName";  // its old name
     if (!supported(resource, term.path))
       return Error(Reason::kBadRequest, "field label not supported: " + term.path);
     if (term.path == "metadata.name" && term.equal && filter.name.empty()) {

@@ -101,6 +101,11 @@ rt::Task<Result<std::vector<Json>>> Converter::convert(std::vector<Json> objects
   co_return objects;
 }
 
+const api::Type* Converter::type_of(std::string_view api_version) const {
+  const auto schema = schemas_.find(std::string(api_version));
+  return schema == schemas_.end() ? nullptr : &schema->second->type();
+}
+
 rt::Task<Result<void>> Converter::ask(std::vector<Json*> objects, const std::string& api_version) const {
   const std::string what =
       fmt::format("conversion webhook for {}, Kind={}", api::str(*objects.front(), "apiVersion"), kind_);

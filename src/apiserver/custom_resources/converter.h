@@ -21,6 +21,8 @@ class Converter {
   // webhook. kInternalError: it cannot be reached, or answers nonsense.
   rt::Task<Result<std::vector<api::Json>>> convert(std::vector<api::Json> objects,
                                                    std::string api_version) const;
+  // nullptr: the definition has no such version.
+  const api::Type* type_of(std::string_view api_version) const;
 
  private:
   rt::Task<Result<void>> ask(std::vector<api::Json*> objects, const std::string& api_version) const;

@@ -6,6 +6,7 @@ namespace mk::apiserver {
 namespace {
 
 bool path_has_route(const api::ResourceInfo& resource, const RequestInfo& info) {
+  if (!info.subresource.empty() && resource.subresource(info.subresource) == nullptr) return false;
   if (!info.rest.empty() && info.subresource != "proxy") return false;
   if (!info.subresource.empty() && (info.name.empty() || info.verb == "watch")) return false;
   if (info.below_namespace) return resource.namespaced && !info.ns.empty();

@@ -190,10 +190,10 @@ TEST_CASE("writing: YAML, warnings, managers, dry runs, deletion") {
         "299 - \"duplicate field \\\"data.a\\\"\"");
   CHECK(server.post(kMaps + "?dryRun=All", kMap).status == 201);
   CHECK(server.get(kMaps + "/a").status == 404);
-  CHECK(server.post(kMaps + "?dryRun=Some", kMap).status == 400);
+  CHECK(server.post(kMaps + "?dryRun=Some", kMap).status == 422);
   const auto patch =
       TestServer::request("PATCH", kMaps + "/y", "data: {k: v}", "application/apply-patch+yaml");
-  CHECK(server.send(server.admin(), patch).status == 400);  // no fieldManager
+  CHECK(server.send(server.admin(), patch).status == 422);  // no fieldManager
   CHECK(server.send(server.admin(), TestServer::request("PATCH", kMaps + "/y", "{}", "text/plain")).status ==
         415);
   const auto gone = server.send(server.admin(), TestServer::request("DELETE", kMaps + "/y"));
@@ -201,6 +201,17 @@ TEST_CASE("writing: YAML, warnings, managers, dry runs, deletion") {
   CHECK(api::str(gone.json(), "kind") == "Status");
   CHECK(api::str(gone.json(), "status") == "Success");
   CHECK(api::str(gone.json(), "details.uid") == api::str(made.json(), "metadata.uid"));
+}
+
+TEST_CASE("a dry run in the body of a DELETE deletes nothing") {
+  TestServer server;
+  REQUIRE(server.post(kMaps, kMap).status == 201);
+  for (const std::string& target : {kMaps + "/a", kMaps}) {
+    CHECK(
+        server.send(server.admin(), TestServer::request("DELETE", target, R"({"dryRun":["All"]})")).status ==
+        200);
+    CHECK(server.get(kMaps + "/a").status == 200);
+  }
 }
 
 TEST_CASE("apply makes objects only for those who may create them") {

@@ -117,7 +117,8 @@ Json present_object(const Shape& shape, const api::Object& object) {
   if (shape.transform == Transform::kPartial) return partial(object);
   if (shape.transform != Transform::kTable) return object.json();
   JsonObject metadata;
-  metadata["resourceVersion"] = api::text(object.resource_version());
+  if (const auto version = object.resource_version(); !version.empty())
+    metadata["resourceVersion"] = api::text(version);
   JsonArray rows;
   rows.push_back(table_row(*shape.resource, object, shape.include_object, std::time(nullptr)));
   return table(*shape.resource, std::move(rows), std::move(metadata), shape.with_columns);

@@ -1,6 +1,10 @@
 #include "http/resource_request.h"
 
+#include <algorithm>
+#include <cctype>
+
 #include "errors/errors.h"
+#include "mk/api/validation.h"
 #include "mk/base/strings.h"
 
 namespace mk::apiserver {
@@ -11,12 +15,31 @@ namespace {
 
 constexpr std::size_t kManagerNameMax = 128;
 
-Result<FieldValidation> field_validation(std::string_view text) {
-  if (text.empty() || text == "Warn") return FieldValidation::kWarn;
+Error invalid_options(std::string_view verb, std::vector<Cause> causes) {
+  std::string kind(verb == "deletecollection" ? "delete" : verb);
+  if (!kind.empty()) kind[0] = static_cast<char>(std::toupper(kind[0]));
+  return api::invalid_object({"meta.k8s.io", "v1", kind + "Options"}, "", std::move(causes));
+}
+
+FieldValidation field_validation(std::string_view text, std::vector<Cause>& causes) {
   if (text == "Strict") return FieldValidation::kStrict;
   if (text == "Ignore") return FieldValidation::kIgnore;
-  return Error(Reason::kBadRequest, "fieldValidation: Unsupported value: \"" + std::string(text) +
-                                        "\": supported values: \"Ignore\", \"Strict\", \"Warn\"");
+  if (!text.empty() && text != "Warn")
+    causes.push_back(api::not_supported("fieldValidation", api::to_json(api::text(text)),
+                                        {"", "Ignore", "Strict", "Warn"}));
+  return FieldValidation::kWarn;
+}
+
+void check_manager(const std::string& manager, std::vector<Cause>& causes) {
+  if (manager.size() > kManagerNameMax) causes.push_back(api::too_long("fieldManager", kManagerNameMax));
+  if (std::any_of(manager.begin(), manager.end(), [](unsigned char c) { return std::iscntrl(c) != 0; }))
+    causes.push_back(api::invalid("fieldManager", api::to_json(api::text(manager)), "invalid character"));
+}
+
+bool is_dry_run(const std::vector<std::string>& values, std::vector<Cause>& causes) {
+  if (std::any_of(values.begin(), values.end(), [](const std::string& value) { return value != "All"; }))
+    causes.push_back(api::not_supported("dryRun", api::to_json(api::texts(values)), {"All"}));
+  return !values.empty();
 }
 
 // "kubectl/v1.32 (linux/amd64) ..." writes as "kubectl".
@@ -26,7 +49,15 @@ std::string default_manager(std::string_view user_agent) {
   return name.empty() ? "unknown" : std::string(name.substr(0, kManagerNameMax));
 }
 
-client::ListOptions list_options(const Call& call) {
+Result<client::ListOptions> list_options(const Call& call) {
+  for (const char* number : {"limit", "timeoutSeconds"}) {
+    if (const auto text = call.query.get(number); !text.empty() && !parse_int(text))
+      return Error(Reason::kBadRequest,
+                   std::string(number) + ": \"" + std::string(text) + "\" is not a number");
+  }
+  if (call.query.has("sendInitialEvents"))
+    return invalid_options("list",
+                           {api::forbidden("sendInitialEvents", "sendInitialEvents is forbidden for list")});
   client::ListOptions options;
   options.label_selector = call.query.get("labelSelector");
   options.field_selector = call.query.get("fieldSelector");
@@ -37,8 +68,9 @@ client::ListOptions list_options(const Call& call) {
   return options;
 }
 
-Result<client::DeleteOptions> delete_options(const Call& call) {
-  client::DeleteOptions options;
+// The options stand in the body or in the query; client-go sends them in the body, dryRun too.
+Result<void> read_deletion(const Call& call, ResourceRequest& out) {
+  client::DeleteOptions& options = out.deletion;
   const net::Request& request = call.exchange->request();
   Json body = api::JsonObject();
   if (!request.body.empty()) {
@@ -48,16 +80,22 @@ Result<client::DeleteOptions> delete_options(const Call& call) {
   options.uid = api::str(body, "preconditions.uid");
   options.resource_version = api::str(body, "preconditions.resourceVersion");
   options.propagation = api::str(body, "propagationPolicy", call.query.get("propagationPolicy"));
-  if (api::flag(body, "orphanDependents", call.query.flag("orphanDependents")))
-    options.propagation = "Orphan";
   options.grace_period_seconds =
       api::num(body, "gracePeriodSeconds", parse_int(call.query.get("gracePeriodSeconds")).value_or(-1));
-  const auto& policy = options.propagation;
+  std::vector<Cause> causes;
+  if (is_dry_run(api::strings(body, "dryRun"), causes)) out.context.dry_run = true;
+  auto& policy = options.propagation;
+  const std::string quoted = api::to_json(api::text(policy));
   if (!policy.empty() && policy != "Orphan" && policy != "Foreground" && policy != "Background")
-    return Error(Reason::kInvalid,
-                 "DeleteOptions.meta.k8s.io \"\" is invalid: propagationPolicy: Unsupported value: \"" +
-                     policy + "\": supported values: \"Background\", \"Foreground\", \"Orphan\"");
-  return options;
+    causes.push_back(api::not_supported("propagationPolicy", quoted, {"Background", "Foreground", "Orphan"}));
+  if (api::find(body, "orphanDependents") != nullptr || call.query.has("orphanDependents")) {
+    if (!policy.empty())
+      causes.push_back(api::invalid("propagationPolicy", quoted,
+                                    "orphanDependents and deletionPropagation cannot be both set"));
+    policy =
+        api::flag(body, "orphanDependents", call.query.flag("orphanDependents")) ? "Orphan" : "Background";
+  }
+  return causes.empty() ? ok() : invalid_options("delete", std::move(causes));
 }
 
 // What is created or updated, checked for repeated keys as the call's fieldValidation wants it.
@@ -75,10 +113,11 @@ Result<void> read_patch(const Call& call, ResourceRequest& out) {
   const net::Request& request = call.exchange->request();
   const auto content_type = request.headers.get("Content-Type");
   MK_ASSIGN(out.patch_type, patch_type(content_type));
-  if (out.patch_type == client::PatchType::kApply && call.query.get("fieldManager").empty())
-    return Error(Reason::kBadRequest,
-                 "PatchOptions.meta.k8s.io \"\" is invalid: fieldManager: Required value: is required for "
-                 "apply patch");
+  const bool applies = out.patch_type == client::PatchType::kApply;
+  if (applies && call.query.get("fieldManager").empty())
+    return invalid_options("patch", {api::required("fieldManager", "is required for apply patch")});
+  if (!applies && call.query.has("force"))
+    return invalid_options("patch", {api::forbidden("force", "may not be specified for non-apply patch")});
   MK_ASSIGN(out.body, parse_patch(content_type, request.body, out.context.repeated));
   return ok();
 }
@@ -94,19 +133,14 @@ Result<WriteContext> write_context_of(const Call& call) {
   context.ns = call.resource->namespaced ? call.info.ns : "";
   context.name = call.info.name;
   context.subresource = call.info.subresource;
-  MK_ASSIGN(context.validation, field_validation(call.query.get("fieldValidation")));
+  std::vector<Cause> causes;
+  context.validation = field_validation(call.query.get("fieldValidation"), causes);
   context.field_manager = call.query.get("fieldManager");
+  check_manager(context.field_manager, causes);
   if (context.field_manager.empty())
     context.field_manager = default_manager(call.exchange->request().headers.get("User-Agent"));
-  if (context.field_manager.size() > kManagerNameMax)
-    return Error(Reason::kBadRequest, "fieldManager: Too long: may not be more than 128 bytes");
-  const auto dry_run = call.query.all("dryRun");
-  for (const auto& value : dry_run) {
-    if (value != "All")
-      return Error(Reason::kBadRequest,
-                   "dryRun: Unsupported value: \"" + value + "\": supported values: \"All\"");
-  }
-  context.dry_run = !dry_run.empty();
+  context.dry_run = is_dry_run(call.query.all("dryRun"), causes);
+  if (!causes.empty()) return invalid_options(call.info.verb, std::move(causes));
   context.force = call.query.flag("force");
   return context;
 }
@@ -114,12 +148,19 @@ Result<WriteContext> write_context_of(const Call& call) {
 Result<ResourceRequest> resource_request_of(const Call& call) {
   ResourceRequest out;
   out.verb = call.info.verb;
+  if (const auto include = call.query.get("includeObject"); call.accepted.transform == Transform::kTable &&
+                                                            !include.empty() && include != "Metadata" &&
+                                                            include != "Object" && include != "None")
+    return Error(Reason::kBadRequest, "includeObject: must be 'Metadata', 'Object', 'None', or empty");
   if (out.verb == "get" || out.verb == "list") {
     out.context.resource = call.resource;
     out.context.ns = call.info.ns;
     out.context.name = call.info.name;
     out.context.subresource = call.info.subresource;
-    out.which = list_options(call);
+    out.which.resource_version = call.query.get("resourceVersion");
+    if (out.verb == "list") {
+      MK_ASSIGN(out.which, list_options(call));
+    }
     return out;
   }
   MK_ASSIGN(out.context, write_context_of(call));
@@ -128,8 +169,10 @@ Result<ResourceRequest> resource_request_of(const Call& call) {
   } else if (out.verb == "patch") {
     MK_TRY(read_patch(call, out));
   } else {
-    MK_ASSIGN(out.deletion, delete_options(call));
-    if (out.verb == "deletecollection") out.which = list_options(call);
+    MK_TRY(read_deletion(call, out));
+    if (out.verb == "deletecollection") {
+      MK_ASSIGN(out.which, list_options(call));
+    }
   }
   return out;
 }

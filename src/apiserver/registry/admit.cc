@@ -13,9 +13,4 @@ rt::Task<Result<void>> Registry::admit(WriteContext& context, std::string operat
   co_return ok();
 }
 
-rt::Task<Result<Written>> Registry::refuse_new(WriteContext& context, const Json& object, Error error) {
-  MK_CO_TRY(co_await admission_.validate(context, &object, nullptr));
-  co_return error;
-}
-
 }  // namespace mk::apiserver

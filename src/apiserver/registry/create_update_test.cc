@@ -212,12 +212,14 @@ TEST_CASE("update: revisions, identity and writes that change nothing") {
               "the name of the object (absent) does not match the name on the URL (a)");
 }
 
-TEST_CASE("update: creationTimestamp and deletion marks stay whatever the client sends") {
+TEST_CASE("update: creationTimestamp stays whatever the client sends, and a deletion mark is refused") {
   TestApi api;
   const Object made = api.create(config_map("a"));
   Json changed = made.json();
   api::set(changed, "metadata.creationTimestamp", "2001-01-01T00:00:00Z");
   api::set(changed, "metadata.deletionTimestamp", "2001-01-01T00:00:00Z");
+  CHECK(api.try_update(changed).error().is(Reason::kInvalid));
+  api::erase(changed, "metadata.deletionTimestamp");
   api::set(changed, "data", api::JsonObject{{"k", "v"}});
   const Object after = api.update(changed);
   CHECK(api::str(after.json(), "metadata.creationTimestamp") ==

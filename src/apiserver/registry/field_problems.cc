@@ -1,5 +1,6 @@
 #include "registry/field_problems.h"
 
+#include "mk/api/validation.h"
 #include "mk/base/strings.h"
 
 namespace mk::apiserver {
@@ -61,11 +62,17 @@ Result<void> report_applied_twice(WriteContext& context) {
 Error undeclared_fields(const WriteContext& context, const api::FieldProblems& unknown) {
   std::vector<std::string> texts;
   for (const auto& problem : unknown) texts.push_back(undeclared(problem));
-  const std::string listed = texts.size() == 1 ? texts[0] : "errors:\n  " + join(texts, "\n  ");
+  return untyped_patch(context, texts.size() == 1 ? texts[0] : "errors:\n  " + join(texts, "\n  "));
+}
+
+Error untyped_patch(const WriteContext& context, const std::string& problem) {
   const api::Gvk kind = context.resource->gvk();
-  return Error(Reason::kBadRequest, "failed to create typed patch object (" + context.ns + "/" +
-                                        context.name + "; " + kind.api_version() + ", Kind=" + kind.kind +
-                                        "): " + listed);
+  return Error(Reason::kUnknown, "failed to create typed patch object (" + context.ns + "/" + context.name +
+                                     "; " + kind.api_version() + ", Kind=" + kind.kind + "): " + problem);
+}
+
+Error invalid_patch(const Error& decoding) {
+  return api::invalid_object({}, "", {api::invalid("patch", "\"\"", decoding.message())});
 }
 
 }  // namespace mk::apiserver

@@ -1,3 +1,4 @@
+#include "registry/scale.h"
 #include "registry/subresources.h"
 #include "testing/test_api.h"
 

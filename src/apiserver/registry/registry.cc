@@ -7,11 +7,12 @@
 #include "cacher/cached_object.h"
 #include "custom_resources/custom_resource.h"
 #include "errors/errors.h"
-#include "mk/api/patch.h"
 #include "mk/api/validation.h"
 #include "mk/base/strings.h"
-#include "registry/field_problems.h"
+#include "registry/decoding.h"
+#include "registry/ownership.h"
 #include "registry/tries.h"
+#include "registry/validate_change.h"
 #include "strategies/metadata.h"
 #include "strategies/object_warnings.h"
 
@@ -25,26 +26,8 @@ namespace {
 // How often another name or address is tried because somebody else was faster, before the client hears of it.
 constexpr int kRetries = 10;
 
-api::ApplyOptions ownership(const WriteContext& context, const Strategy& strategy) {
-  api::ApplyOptions options;
-  options.reset_fields = strategy.reset_fields(context);
-  options.manager = context.field_manager;
-  options.api_version = context.resource->gvr.api_version();
-  options.subresource = context.subresource;
-  options.force = context.force;
-  options.now = context.now;
-  return options;
-}
-
 api::Key key_of(const WriteContext& context) {
   return api::Key(context.ns, context.name);
-}
-
-const api::Type& type_of(const api::ResourceInfo& resource) {
-  if (resource.extension) return resource.extension->type();
-  const api::Type* type = api::builtin_schema().type(resource.gvk());
-  MK_ASSERT(type != nullptr);
-  return *type;
 }
 
 void apply_defaults(const api::ResourceInfo& resource, const api::Type& type, Json& object) {
@@ -89,17 +72,23 @@ bool same_content(const Json& object, const Json& old) {
   return equal_except(object, old, "", "metadata", same_metadata);
 }
 
-// What the client expects to change, by what it sent in metadata.
-Result<void> check_expected(const WriteContext& context, const Json& sent, const Object& current) {
-  const std::string_view uid = api::str(sent, "metadata.uid"),
-                         version = api::str(sent, "metadata.resourceVersion");
-  if (!uid.empty() && uid != current.uid())
-    return write_conflict(context.resource->gvr, context.name,
-                          "Precondition failed: UID in precondition: " + std::string(uid) +
-                              ", UID in object meta: " + std::string(current.uid()));
-  if (!version.empty() && version != "0" && version != current.resource_version())
-    return write_conflict(context.resource->gvr, context.name);
-  return ok();
+// Kubernetes answers a patch with another UID with 422, but agents of earlier releases rely on this conflict.
+Result<void> check_uid(const WriteContext& context, const Json& sent, const Object& current) {
+  const std::string_view uid = api::str(sent, "metadata.uid");
+  if (uid.empty() || uid == current.uid()) return ok();
+  return write_conflict(context.resource->gvr, context.name,
+                        "Precondition failed: UID in precondition: " + std::string(uid) +
+                            ", UID in object meta: " + std::string(current.uid()));
+}
+
+// The resourceVersion that the client has sent, if any, must be the current one.
+Result<void> check_revision(const WriteContext& context, const Json& sent, const Object& current) {
+  const std::string_view version = api::str(sent, "metadata.resourceVersion");
+  if (version.empty() || version == "0" || version == current.resource_version()) return ok();
+  if (parse_int(version).value_or(-1) < 0)
+    return Error(Reason::kUnknown,
+                 "metadata.resourceVersion \"" + std::string(version) + "\" is not a number");
+  return write_conflict(context.resource->gvr, context.name);
 }
 
 // Updates of these must say what they were computed from; of all other kinds an update without a revision
@@ -132,22 +121,6 @@ Error revision_missing(const WriteContext& context) {
   return api::invalid_object(api::Gvk{gvr.group, gvr.version, gvr.resource}, context.name, std::move(causes));
 }
 
-// An object that is being deleted gets no new reasons to stay.
-void validate_finalizers(const Json& object, const Json& old, std::vector<Cause>& causes) {
-  if (api::find(old, "metadata.deletionTimestamp") == nullptr) return;
-  std::string added;
-  for (const Json& name : finalizers(object)) {
-    const auto& before = finalizers(old);
-    if (std::find(before.begin(), before.end(), name) != before.end()) continue;
-    added.append(added.empty() ? "" : ", ").append(api::to_json(name));
-  }
-  if (added.empty()) return;
-  causes.push_back(api::forbidden("metadata.finalizers",
-                                  "no new finalizers can be added if the object is being deleted, found new "
-                                  "finalizers []string{" +
-                                      added + "}"));
-}
-
 // Of a definition that is being deleted there are only the last objects.
 Result<void> check_open(const WriteContext& context) {
   const auto* custom = custom_of(*context.resource);
@@ -166,44 +139,6 @@ Error invalid(const WriteContext& context, const Json& object, std::vector<Cause
 
 }  // namespace
 
-Result<void> check_patch(const api::ResourceInfo& resource, client::PatchType type, Json& patch) {
-  if (type != client::PatchType::kStrategicMerge) return ok();
-  if (resource.extension)
-    return Error(Reason::kUnsupportedMediaType,
-                 "the body of the request was in an unknown format - accepted media types include: "
-                 "application/json-patch+json, application/merge-patch+json, application/apply-patch+yaml");
-  if (auto* fields = patch.if_object()) {
-    for (const std::string_view name : {"apiVersion", "kind"}) {
-      if (const auto at = fields->find(name); at != fields->end()) fields->stable_erase(at);
-    }
-  }
-  return ok();
-}
-
-namespace {
-
-// To a JSON patch every object of a kind with a status has one, if an empty one: clients add to it.
-Result<Json> patched_json(const Json& current, const Json& patch, bool has_status) {
-  if (!has_status || api::find(current, "status") != nullptr) return api::apply_json_patch(current, patch);
-  Json base = current;
-  api::set(base, "status", api::JsonObject());
-  MK_ASSIGN(Json patched, api::apply_json_patch(base, patch));
-  if (patched.is_object() && api::object(patched, "status").empty()) api::erase(patched, "status");
-  return patched;
-}
-
-// An object written in full may leave out what the URL says anyway.
-void fill_identity(const WriteContext& context, Json& object) {
-  if (!object.is_object()) return;
-  const api::Gvk gvk = context.resource->gvk();
-  for (const auto& [path, value] :
-       {std::pair("kind", gvk.kind), std::pair("apiVersion", gvk.api_version())}) {
-    if (api::find(object, path) == nullptr) api::set(object, path, api::text(value));
-  }
-}
-
-}  // namespace
-
 Registry::Registry(Cacher& cacher, StrategySet& strategies, AdmissionChain& admission, rt::Clock& clock)
     : cacher_(cacher),
       strategies_(strategies),
@@ -215,56 +150,6 @@ Result<Object> Registry::get(const api::ResourceInfo& resource, const api::Key& 
   Object object = cacher_.get(resource.gvr, key);
   if (!object) return not_found(resource.gvr, key.name);
   return object;
-}
-
-// Types and unknown fields. Values of wrong types in a custom resource are told by its validation.
-Result<api::FieldProblems> Registry::pruned(const WriteContext& context, const api::Type& type, Json& object,
-                                            api::Zeros zeros) const {
-  api::FieldProblems unknown;
-  const auto* custom = custom_of(*context.resource);
-  auto decoded = custom ? custom->schema().prune(object, unknown) : api::decode(type, object, unknown, zeros);
-  if (!decoded.ok()) return std::move(decoded).error().wrap(cannot_be_handled(context));
-  return unknown;
-}
-
-Result<void> Registry::decode(WriteContext& context, const api::Type& type, Json& object) const {
-  MK_ASSIGN(auto unknown, pruned(context, type, object, api::Zeros::kDropped));
-  return report_problems(context,
-                         api::in_document_order(context.document, std::move(unknown), context.repeated));
-}
-
-Result<Json> Registry::decode_applied(WriteContext& context, Json applied) const {
-  MK_TRY(report_applied_twice(context));
-  MK_ASSIGN(const auto unknown, pruned(context, type_of(*context.resource), applied, api::Zeros::kKept));
-  if (!unknown.empty()) return undeclared_fields(context, unknown);
-  return applied;
-}
-
-// The object must say what the URL says.
-Result<void> Registry::check_identity(const WriteContext& context, Json& object) const {
-  const api::Gvk want = context.resource->gvk();
-  const std::string_view version = api::str(object, "apiVersion"), kind = api::str(object, "kind");
-  if (kind.empty()) return Error(Reason::kBadRequest, "Object 'Kind' is missing in the request body");
-  if (version != want.api_version())
-    return Error(Reason::kBadRequest, "the API version in the data (" + std::string(version) +
-                                          ") does not match the expected API version (" + want.api_version() +
-                                          ")");
-  if (kind != want.kind)
-    return Error(Reason::kBadRequest, "the kind in the data (" + std::string(kind) +
-                                          ") does not match the expected kind (" + want.kind + ")");
-  const std::string_view ns = api::str(object, "metadata.namespace");
-  if (context.resource->namespaced && !ns.empty() && ns != context.ns)
-    return Error(Reason::kBadRequest,
-                 context.name.empty()
-                     ? "the namespace of the provided object does not match the namespace "
-                       "sent on the request"
-                     : "the namespace of the object (" + std::string(ns) +
-                           ") does not match the namespace on the request (" + context.ns + ")");
-  const std::string_view name = api::str(object, "metadata.name");
-  if (!context.name.empty() && !name.empty() && name != context.name)
-    return Error(Reason::kBadRequest, "the name of the object (" + std::string(name) +
-                                          ") does not match the name on the URL (" + context.name + ")");
-  return ok();
 }
 
 // What a write is computed from, and what it is refused for, is no older than its request.
@@ -283,31 +168,25 @@ rt::Task<Result<Written>> Registry::create(WriteContext& context, Json object) {
   MK_CO_TRY(co_await catch_up(context));
   const api::Type& type = type_of(*context.resource);
   MK_CO_TRY(check_open(context));
-  fill_identity(context, object);
-  MK_CO_TRY(check_identity(context, object));
-  MK_CO_TRY(decode(context, type, object));
-  if (parse_int(api::str(object, "metadata.resourceVersion")).value_or(0) != 0) {
+  MK_CO_TRY(decode_whole(context, object));
+  if (parse_int(api::str(object, "metadata.resourceVersion")).value_or(0) != 0 && !context.dry_run) {
     MK_CO_TRY(co_await prepare_new(context, type, object));
-    co_return co_await refuse_new(
-        context, object,
-        Error(Reason::kInternalError, "resourceVersion should not be set on objects to be created"));
+    MK_CO_TRY(co_await admission_.validate(context, &object, nullptr));
+    co_return Error(Reason::kInternalError, "resourceVersion should not be set on objects to be created");
   }
+  const auto& gvr = context.resource->gvr;
   const bool generated = api::str(object, "metadata.name").empty();
-  const bool allocates = strategies_.of(*context.resource).allocates();
-  if (!generated && !allocates) {
-    MK_CO_TRY(co_await prepare_new(context, type, object));
-    co_return co_await store_new(context, std::move(object));
-  }
   // A generated name may be taken, and what is allocated be given away by another server in the same instant:
   // then another is tried.
+  const int retries = generated || strategies_.of(*context.resource).allocates() ? kRetries : 0;
   for (int attempt = 0;; ++attempt) {
-    Json draft = object;
+    Json draft = attempt < retries ? Json(object) : std::exchange(object, {});
     MK_CO_TRY(co_await prepare_new(context, type, draft));
     auto written = co_await store_new(context, std::move(draft));
-    if (written.ok() || attempt == kRetries) co_return written;
-    const bool taken = (generated && written.error().is(Reason::kAlreadyExists)) ||
-                       (allocates && written.error().is(Reason::kConflict));
-    if (!taken) co_return written;
+    if (!written.ok() || !written->raced) co_return written;
+    const bool exists = static_cast<bool>(cacher_.get(gvr, key_of(context)));
+    if (exists && (!generated || attempt == retries)) co_return already_exists(gvr, context.name);
+    if (attempt == retries) co_return write_conflict(gvr, context.name);
     // Whoever was faster may be known here only later, and would be met again.
     MK_CO_TRY(co_await catch_up(context));
   }
@@ -317,10 +196,12 @@ rt::Task<Result<void>> Registry::prepare_new(WriteContext& context, const api::T
   Strategy& strategy = strategies_.of(*context.resource);
   context.operation = "CREATE";
   fill_new_metadata(context, object);
+  drop_repeated_owners(context, object);
   apply_defaults(*context.resource, type, object);
   strategy.set_defaults(object);
   // What admission adds belongs to nobody, so ownership is noted before it.
-  if (!context.field_manager.empty()) api::track_update(type, nullptr, object, ownership(context, strategy));
+  if (!context.field_manager.empty())
+    MK_CO_TRY(api::track_update(type, nullptr, object, ownership_options(context, strategy)));
   MK_CO_TRY(co_await admission_.mutate(context, &object, nullptr));
   strategy.prepare_for_create(context, object);
   apply_defaults(*context.resource, type, object);
@@ -331,8 +212,11 @@ rt::Task<Result<void>> Registry::prepare_new(WriteContext& context, const api::T
 rt::Task<Result<Written>> Registry::store_new(WriteContext& context, Json object) {
   Strategy& strategy = strategies_.of(*context.resource);
   context.name = api::str(object, "metadata.name");
-  if (cacher_.get(context.resource->gvr, key_of(context)))
-    co_return co_await refuse_new(context, object, already_exists(context.resource->gvr, context.name));
+  if (cacher_.get(context.resource->gvr, key_of(context))) {
+    // Admission refuses first: it may not let the author know that the name is taken.
+    MK_CO_TRY(co_await admission_.validate(context, &object, nullptr));
+    co_return Written{{}, false, true};
+  }
   MK_CO_TRY(strategy.allocate(context, object, nullptr));
   std::vector<Cause> causes;
   api::validate_metadata(*context.resource, object, causes);
@@ -362,9 +246,7 @@ rt::Task<Result<Written>> Registry::store_new(WriteContext& context, Json object
   if (!revision.ok()) {
     strategy.release(object);
     if (!revision.error().is(Reason::kConflict)) co_return std::move(revision).error();
-    if (cacher_.get(context.resource->gvr, key_of(context)))
-      co_return already_exists(context.resource->gvr, context.name);
-    co_return write_conflict(context.resource->gvr, context.name);  // one of its companions
+    co_return Written{{}, false, true};
   }
   Object stored = cacher_.get(context.resource->gvr, key_of(context));
   // Somebody may have changed or removed it since; then the answer is what we wrote.
@@ -373,13 +255,24 @@ rt::Task<Result<Written>> Registry::store_new(WriteContext& context, Json object
   co_return Written{std::move(stored), true};
 }
 
+rt::Task<Result<Written>> Registry::create_applied(WriteContext& context, Json merged) {
+  MK_CO_TRY(check_open(context));
+  if (const auto uid = api::str(merged, "metadata.uid"); !uid.empty())
+    co_return write_conflict(context.resource->gvr, context.name,
+                             "uid mismatch: the provided object specified uid " + std::string(uid) +
+                                 ", and no existing object was found");
+  MK_CO_TRY(check_may_create(context));
+  // The applied object's ownership is recorded already; the create path must not add another entry.
+  const std::string manager = std::exchange(context.field_manager, "");
+  auto prepared = co_await prepare_new(context, type_of(*context.resource), merged);
+  context.field_manager = manager;
+  MK_CO_TRY(std::move(prepared));
+  co_return co_await store_new(context, std::move(merged));
+}
+
 rt::Task<Result<Written>> Registry::update(WriteContext& context, Json object) {
   MK_CO_TRY(co_await catch_up(context));
-  fill_identity(context, object);
-  MK_CO_TRY(check_identity(context, object));
-  MK_CO_TRY(decode(context, type_of(*context.resource), object));
-  if (api::str(object, "metadata.name").empty()) api::set(object, "metadata.name", api::text(context.name));
-  if (context.resource->namespaced) api::set(object, "metadata.namespace", api::text(context.ns));
+  MK_CO_TRY(decode_whole(context, object));
   const auto& gvr = context.resource->gvr;
   const bool conditional = !api::str(object, "metadata.resourceVersion", "0").empty() &&
                            api::str(object, "metadata.resourceVersion", "0") != "0";
@@ -396,7 +289,6 @@ rt::Task<Result<Written>> Registry::update(WriteContext& context, Json object) {
   }
   for (Tries tries(clock_); tries.next();) {
     MK_CO_ASSIGN(const Object current, co_await this->current(context));
-    MK_CO_TRY(check_expected(context, object, current));
     if (conditional) {
       // There is one revision to change: no second try, so no copy for it.
       auto written = co_await store_changed(context, current, std::move(object), true);
@@ -410,83 +302,12 @@ rt::Task<Result<Written>> Registry::update(WriteContext& context, Json object) {
   co_return write_conflict(gvr, context.name);
 }
 
-rt::Task<Result<Written>> Registry::modify(WriteContext& context, Change change) {
+rt::Task<Result<Written>> Registry::modify(WriteContext& context, Change change, Owners owners) {
   const auto& gvr = context.resource->gvr;
   for (Tries tries(clock_); tries.next();) {
     MK_CO_ASSIGN(const Object current, co_await this->current(context));
     MK_CO_ASSIGN(Json changed, change(current));
-    auto written = co_await store_changed(context, current, std::move(changed), true);
-    if (!written.ok() || !written->raced) co_return written;
-  }
-  co_return write_conflict(gvr, context.name);
-}
-
-Result<Json> Registry::patched(WriteContext& context, client::PatchType type, const Json& patch,
-                               const Object& current) const {
-  const api::Type& schema = type_of(*context.resource);
-  auto apply_patch = [&]() -> Result<Json> {
-    switch (type) {
-      case client::PatchType::kJson:
-        return patched_json(current.json(), patch, strategies_.of(*context.resource).has_status());
-      case client::PatchType::kMerge:
-        return api::apply_merge_patch(current.json(), patch);
-      default:
-        return api::apply_strategic_merge_patch(schema, current.json(), patch);
-    }
-  };
-  MK_ASSIGN(Json object, apply_patch());
-  MK_TRY(check_identity(context, object));
-  MK_TRY(decode(context, schema, object));
-  return object;
-}
-
-rt::Task<Result<Written>> Registry::patch(WriteContext& context, client::PatchType type, Json patch) {
-  context.patches = true;
-  MK_CO_TRY(check_patch(*context.resource, type, patch));
-  if (type == client::PatchType::kApply) co_return co_await apply(context, std::move(patch));
-  const auto& gvr = context.resource->gvr;
-  const std::vector<std::string> warnings =
-      context.warnings;  // of the patch itself, whichever attempt succeeds
-  for (Tries tries(clock_); tries.next();) {
-    MK_CO_ASSIGN(const Object current, co_await this->current(context));
-    context.warnings = warnings;
-    MK_CO_ASSIGN(Json object, patched(context, type, patch, current));
-    MK_CO_TRY(check_expected(context, object, current));  // a patch may carry uid and resourceVersion
-    auto written = co_await store_changed(context, current, std::move(object), true);
-    if (!written.ok() || !written->raced) co_return written;
-  }
-  co_return write_conflict(gvr, context.name);
-}
-
-rt::Task<Result<Written>> Registry::apply(WriteContext& context, Json applied) {
-  const api::Type& type = type_of(*context.resource);
-  const auto& gvr = context.resource->gvr;
-  MK_CO_TRY(check_identity(context, applied));
-  MK_CO_ASSIGN(applied, decode_applied(context, std::move(applied)));
-  api::set(applied, "metadata.name", api::text(context.name));
-  if (context.resource->namespaced) api::set(applied, "metadata.namespace", api::text(context.ns));
-  for (Tries tries(clock_); tries.next();) {
-    MK_CO_TRY(co_await catch_up(context));
-    const Object current = cacher_.get(gvr, key_of(context));
-    if (!current && !context.subresource.empty()) co_return not_found(gvr, context.name);
-    if (!current) MK_CO_TRY(check_open(context));
-    if (!current) MK_CO_TRY(check_may_create(context));
-    MK_CO_ASSIGN(Json merged, api::server_side_apply(type, current ? &current.json() : nullptr, applied,
-                                                     ownership(context, strategies_.of(*context.resource))));
-    MK_CO_TRY(pruned(context, type, merged, api::Zeros::kDropped));
-    const std::string manager = context.field_manager;
-    if (!current) {
-      // The applied object's ownership is recorded already; the create path must not add another entry.
-      context.field_manager.clear();
-      auto draft_ready = co_await prepare_new(context, type, merged);
-      context.field_manager = manager;
-      MK_CO_TRY(std::move(draft_ready));
-      auto written = co_await store_new(context, std::move(merged));
-      if (written.ok() || !written.error().is(Reason::kAlreadyExists)) co_return written;
-      continue;
-    }
-    MK_CO_TRY(check_expected(context, applied, current));
-    auto written = co_await store_changed(context, current, std::move(merged), false);
+    auto written = co_await store_changed(context, current, std::move(changed), owners == Owners::kTracked);
     if (!written.ok() || !written->raced) co_return written;
   }
   co_return write_conflict(gvr, context.name);
@@ -497,10 +318,13 @@ rt::Task<Result<void>> Registry::prepare_changed(WriteContext& context, const ap
   Strategy& strategy = strategies_.of(*context.resource);
   context.operation = "UPDATE";
   const Json& old = current.json();
+  MK_CO_TRY(check_uid(context, object, current));
+  MK_CO_TRY(check_revision(context, object, current));
   keep_metadata(object, old);
+  drop_repeated_owners(context, object);
   apply_defaults(*context.resource, type, object);
   strategy.set_defaults(object);
-  if (track) api::track_update(type, &old, object, ownership(context, strategy));
+  if (track) co_await record_ownership(context, strategy, old, object);
   MK_CO_TRY(co_await admission_.mutate(context, &object, &old));
   strategy.prepare_for_update(context, object, old);
   strategy.set_defaults(object);
@@ -514,15 +338,7 @@ rt::Task<Result<void>> Registry::prepare_changed(WriteContext& context, const ap
 rt::Task<Result<void>> Registry::check_changed(WriteContext& context, const Object& current,
                                                const Json& object) {
   Strategy& strategy = strategies_.of(*context.resource);
-  std::vector<Cause> causes;
-  api::validate_metadata(*context.resource, object, causes);
-  validate_finalizers(object, current.json(), causes);
-  if (context.subresource == "status") {
-    strategy.validate_status_update(object, current.json(), causes);
-  } else {
-    strategy.validate(context, object, causes);
-    validate_transition(strategy, context, type_of(*context.resource), object, current.json(), causes);
-  }
+  auto causes = validate_change(strategy, context, object, current.json());
   if (!causes.empty()) co_return invalid(context, object, std::move(causes));
   add_warnings(strategy, context, object, &current.json());
   co_return co_await admission_.validate(context, &object, &current.json());

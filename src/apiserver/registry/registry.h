@@ -32,6 +32,9 @@ struct Deleted {
 // Before a patch is used. Custom resources have no strategic one (kUnsupportedMediaType); and such a patch
 // does not say what it is for: clients send along whatever type they had at hand.
 Result<void> check_patch(const api::ResourceInfo& resource, client::PatchType type, api::Json& patch);
+// Any patch but an apply.
+Result<api::Json> apply_patch(const api::Type& schema, client::PatchType type, const api::Json& current,
+                              const api::Json& patch, bool has_status);
 
 // Reads and writes objects of every kind: the one place where decoding, defaults, strategies, admission,
 // validation, field ownership and the store meet. Authorization has happened before. Each write takes the
@@ -51,7 +54,8 @@ class Registry {
   // Changes an object by a function of its current state, through the same checks (kind's own subresources:
   // binding, scale, finalize ...). `change` may run several times.
   using Change = std::function<Result<api::Json>(const api::Object& current)>;
-  rt::Task<Result<Written>> modify(WriteContext& context, Change change);
+  enum class Owners { kTracked, kSetByChange };
+  rt::Task<Result<Written>> modify(WriteContext& context, Change change, Owners owners = Owners::kTracked);
 
   // Admission for what is asked and not stored: a review, a token, a binding, an eviction ("CREATE"), a
   // connection to a pod ("CONNECT"). The writes that follow from it in the same context are not judged again.
@@ -66,14 +70,8 @@ class Registry {
   rt::Task<Result<void>> catch_up(const WriteContext& context) const;
   // kNotFound; else the object as it is now, in the version of the request.
   rt::Task<Result<api::Object>> current(const WriteContext& context) const;
-  Result<api::FieldProblems> pruned(const WriteContext& context, const api::Type& type, api::Json& object,
-                                    api::Zeros zeros) const;
-  Result<void> decode(WriteContext& context, const api::Type& type, api::Json& object) const;
-  Result<api::Json> decode_applied(WriteContext& context, api::Json applied) const;
-  Result<void> check_identity(const WriteContext& context, api::Json& object) const;
+  // Written::raced: the name, or something that was allocated for the object, is taken.
   rt::Task<Result<Written>> store_new(WriteContext& context, api::Json object);
-  // What cannot be stored is refused by admission first, which may not let its author know why.
-  rt::Task<Result<Written>> refuse_new(WriteContext& context, const api::Json& object, Error error);
   rt::Task<Result<void>> prepare_new(WriteContext& context, const api::Type& type, api::Json& object);
   rt::Task<Result<void>> prepare_changed(WriteContext& context, const api::Type& type,
                                          const api::Object& current, api::Json& object, bool track);
@@ -85,8 +83,7 @@ class Registry {
   rt::Task<Result<Written>> write_back(WriteContext& context, const api::Object& current,
                                        const api::Json& object);
   rt::Task<Result<Written>> apply(WriteContext& context, api::Json applied);
-  Result<api::Json> patched(WriteContext& context, client::PatchType type, const api::Json& patch,
-                            const api::Object& current) const;
+  rt::Task<Result<Written>> create_applied(WriteContext& context, api::Json merged);
   rt::Task<Result<Deleted>> remove_once(WriteContext& context, const api::Object& before,
                                         const client::DeleteOptions& options);
 

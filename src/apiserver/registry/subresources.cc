@@ -1,10 +1,7 @@
 #include "registry/subresources.h"
 
-#include "custom_resources/custom_resource.h"
 #include "errors/errors.h"
 #include "errors/status.h"
-#include "mk/api/patch.h"
-#include "mk/api/selector.h"
 #include "registry/tries.h"
 #include "strategies/pod_binding.h"
 #include "strategies/pod_eviction.h"
@@ -12,105 +9,7 @@
 namespace mk::apiserver {
 
 using api::Json;
-using api::JsonObject;
 using api::Object;
-
-namespace {
-
-// The selector as text, for status.selector.
-std::string selector_text(const Json& object) {
-  const Json* selector = api::find(object, "spec.selector");
-  if (selector == nullptr) return "";
-  if (api::str(object, "kind") == "ReplicationController" && selector->is_object())
-    return api::LabelSelector::from_map(selector->get_object()).str();
-  auto parsed = api::LabelSelector::from_json(selector);
-  return parsed.ok() ? parsed->str() : "";
-}
-
-Result<void> check_scale(const WriteContext& context, const Json& scale) {
-  if (api::str(scale, "kind") != "Scale")
-    return Error(Reason::kBadRequest,
-                 "expected a Scale, not \"" + std::string(api::str(scale, "kind")) + "\"");
-  const std::string_view name = api::str(scale, "metadata.name");
-  if (!name.empty() && name != context.name)
-    return Error(Reason::kBadRequest, "the name of the object (" + std::string(name) +
-                                          ") does not match the name on the URL (" + context.name + ")");
-  if (api::num(scale, "spec.replicas") < 0) {
-    std::vector<Cause> causes;
-    causes.push_back(api::invalid("spec.replicas", std::to_string(api::num(scale, "spec.replicas")),
-                                  "must be greater than or equal to 0"));
-    return api::invalid_object({"autoscaling", "v1", "Scale"}, context.name, std::move(causes));
-  }
-  return ok();
-}
-
-// Where the parts of a Scale lie in objects of this resource.
-ScalePaths scale_paths(const api::ResourceInfo& resource) {
-  const auto* custom = custom_of(resource);
-  if (custom && custom->scale()) return *custom->scale();
-  return {"spec.replicas", "status.replicas", ""};
-}
-
-Result<Json> with_replicas(const WriteContext& context, const Object& current, const Json& scale) {
-  const std::string_view version = api::str(scale, "metadata.resourceVersion");
-  if (!version.empty() && version != current.resource_version())
-    return write_conflict(context.resource->gvr, context.name);
-  Json changed = current.json();
-  api::set(changed, scale_paths(*context.resource).replicas, api::num(scale, "spec.replicas"));
-  return changed;
-}
-
-rt::Task<Result<Object>> scaled(Registry& registry, WriteContext& context, Registry::Change change) {
-  // The write itself is an ordinary one of the object; only ownership remembers that it came through scale.
-  MK_CO_ASSIGN(Written written, co_await registry.modify(context, std::move(change)));
-  MK_CO_ASSIGN(Json scale, scale_of(*context.resource, written.object));
-  co_return Object(std::move(scale));
-}
-
-}  // namespace
-
-Result<Json> scale_of(const api::ResourceInfo& resource, const Object& object) {
-  const Json& json = object.json();
-  JsonObject metadata;
-  for (const char* field : {"name", "namespace", "uid", "resourceVersion", "creationTimestamp"}) {
-    if (const Json* value = api::find(json, "metadata." + std::string(field))) metadata[field] = *value;
-  }
-  JsonObject spec, status;
-  const ScalePaths paths = scale_paths(resource);
-  if (resource.extension && api::find(json, paths.replicas) == nullptr)
-    return Error(Reason::kInternalError,
-                 "the spec replicas field \"." + paths.replicas + "\" does not exist");
-  spec["replicas"] = api::num(json, paths.replicas);
-  status["replicas"] = api::num(json, paths.status_replicas);
-  auto selector = resource.extension ? std::string(api::str(json, paths.selector)) : selector_text(json);
-  if (!selector.empty()) status["selector"] = api::text(selector);
-  JsonObject scale;
-  scale["kind"] = "Scale";
-  scale["apiVersion"] = "autoscaling/v1";
-  scale["metadata"] = std::move(metadata);
-  scale["spec"] = std::move(spec);
-  scale["status"] = std::move(status);
-  return Json(std::move(scale));
-}
-
-rt::Task<Result<Object>> update_scale(Registry& registry, WriteContext& context, Json scale) {
-  MK_CO_TRY(check_scale(context, scale));
-  auto change = [&context, scale](const Object& current) { return with_replicas(context, current, scale); };
-  co_return co_await scaled(registry, context, std::move(change));
-}
-
-rt::Task<Result<Object>> patch_scale(Registry& registry, WriteContext& context, client::PatchType type,
-                                     Json patch) {
-  MK_CO_TRY(check_patch(*context.resource, type, patch));
-  auto change = [&context, type, patch](const Object& current) -> Result<Json> {
-    MK_ASSIGN(const Json before, scale_of(*context.resource, current));
-    MK_ASSIGN(const Json after, type == client::PatchType::kJson ? api::apply_json_patch(before, patch)
-                                                                 : api::apply_merge_patch(before, patch));
-    MK_TRY(check_scale(context, after));
-    return with_replicas(context, current, after);
-  };
-  co_return co_await scaled(registry, context, std::move(change));
-}
 
 rt::Task<Result<Json>> bind_pod(Registry& registry, WriteContext& context, Json binding) {
   auto change = [&context, &binding](const Object& pod) -> Result<Json> {

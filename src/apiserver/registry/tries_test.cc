@@ -76,3 +76,30 @@ TEST_CASE("a write does not outlast its request, nor the revision that it names"
   CHECK(api.try_remove(map, options).error().is(Reason::kConflict));
   CHECK(left == 993);
 }
+
+TEST_CASE("a webhook's denial reaches the client after one call, whatever its reason") {
+  class Denier : public RemoteJudge {
+   public:
+    Denier(Reason reason, int& calls) : reason_(reason), calls_(calls) {}
+    rt::Task<Result<void>> validate(const WriteContext&, const Json*, const Json*) override {
+      ++calls_;
+      co_return Error(reason_, "denied");
+    }
+
+   private:
+    const Reason reason_;
+    int& calls_;
+  };
+  const Reason reason = GENERATE(Reason::kAlreadyExists, Reason::kConflict);
+  TestApi api;
+  int calls = 0;
+  api.admission().set_judge(std::make_unique<Denier>(reason, calls));
+  CHECK(api.try_create("{apiVersion: v1, kind: ConfigMap, metadata: {generateName: a}}").error().message() ==
+        "denied");
+  CHECK(api.try_create("{apiVersion: v1, kind: Service, metadata: {name: a}, spec: {ports: [{port: 1}]}}")
+            .error()
+            .message() == "denied");
+  REQUIRE(calls == 2);
+  CHECK(api.try_apply(kMap).error().message() == "denied");
+  CHECK(calls == 3);
+}

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <set>
 
+#include "mk/api/sort_keys.h"
 #include "mk/base/ids.h"
+#include "mk/base/strings.h"
 
 namespace mk::apiserver {
 
@@ -96,11 +98,33 @@ void keep_metadata(Json& object, const Json& old) {
       api::erase(object, path);
     }
   };
-  for (const auto field : kServerFields) keep(field);
-  keep("generation");
+  for (const char* field : {"uid", "creationTimestamp", "generation", "selfLink"}) keep(field);
+  // A client that sets these itself is refused by validation.
+  if (api::find(old, "metadata.deletionTimestamp") != nullptr) keep("deletionTimestamp");
+  if (api::find(object, "metadata.deletionGracePeriodSeconds") == nullptr) keep("deletionGracePeriodSeconds");
   if (api::find(old, "metadata.namespace") == nullptr) api::erase(object, "metadata.namespace");
-  if (const Json* prefix = api::find(old, "metadata.generateName"))
-    api::set(object, "metadata.generateName", *prefix);
+}
+
+void drop_repeated_owners(const WriteContext& context, Json& object) {
+  const auto& owners = api::list(object, "metadata.ownerReferences");
+  if (owners.size() < 2) return;
+  JsonArray distinct;
+  std::set<std::string> seen;
+  std::vector<std::string> repeated;
+  for (const auto& owner : owners) {
+    if (seen.insert(api::to_json(api::sort_keys(owner))).second) {
+      distinct.push_back(owner);
+    } else {
+      repeated.emplace_back(api::str(owner, "uid"));
+    }
+  }
+  if (repeated.empty()) return;
+  context.warnings.push_back(
+      ".metadata.ownerReferences contains duplicate entries; API server dedups owner "
+      "references in 1.20+, and may reject such requests as early as 1.24; please fix "
+      "your requests; duplicate UID(s) observed: " +
+      join(repeated, ", "));
+  api::set(object, "metadata.ownerReferences", std::move(distinct));
 }
 
 const JsonArray& finalizers(const Json& object) {

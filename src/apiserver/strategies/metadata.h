@@ -13,6 +13,8 @@ bool counts_changes(const api::ResourceInfo& resource);
 void fill_new_metadata(const WriteContext& context, api::Json& object);
 // Carries uid, creationTimestamp, deletion marks and generation over from the stored object.
 void keep_metadata(api::Json& object, const api::Json& old);
+// Removes owner references that repeat an earlier one exactly, with a warning.
+void drop_repeated_owners(const WriteContext& context, api::Json& object);
 
 const api::JsonArray& finalizers(const api::Json& object);
 bool has_finalizer(const api::Json& object, std::string_view name);

@@ -5,6 +5,7 @@
 #include "errors/errors.h"
 #include "registry/field_problems.h"
 #include "registry/remove_all.h"
+#include "registry/scale.h"
 #include "registry/subresources.h"
 
 namespace mk::apiserver {

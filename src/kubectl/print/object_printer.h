@@ -7,6 +7,7 @@
 #include "cli/flags.h"
 #include "mk/api/json.h"
 #include "mk/api/resource.h"
+#include "mk/api/sort_keys.h"
 #include "print/jsonpath.h"
 #include "print/tab_writer.h"
 
@@ -32,7 +33,7 @@ struct PrinterOptions {
 Result<std::unique_ptr<ObjectPrinter>> make_printer(const PrinterOptions& options);
 
 // Keys in order, as Go prints maps.
-api::Json sort_keys(const api::Json& value);
+using api::sort_keys;
 // The kind "List" that `-o json` prints for several objects.
 api::Json make_list(api::JsonArray items);
 // "deployment.apps/x" from an object's apiVersion and kind.
