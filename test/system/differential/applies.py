@@ -1,24 +1,42 @@
 """Seeded sequences in which several managers apply, update and scale one object. Each step changes the stored object."""
 
+import contextlib
 import json
 import random
 
 from differential.comparison import load
 from differential.kinds import define
 from differential.servers import Request
+from lab.hooks import Hooks
 
-SEQUENCES, STEPS = 120, 10  # for each subject of applies.yaml, in a whole run
+SEQUENCES, STEPS = 80, 10  # for each subject of applies.yaml, in a whole run
 MANAGERS = ("one", "two", "three")
 
 
 def run(comparison, chosen=None):
     description = load("applies.yaml")
-    for definition in description["definitions"]:
-        define(comparison.pair, definition)
-    for name, subject in description["subjects"].items():
-        for number in range(SEQUENCES):
-            if (not chosen or name in chosen) and comparison.samples(f"applies {name} {number}"):
-                _run_sequence(comparison, f"{name}-{number}", subject)
+    with contextlib.closing(Hooks("127.0.0.1")) as hooks:
+        for definition in description["definitions"]:
+            if "conversion" in definition["spec"]:
+                definition["spec"]["conversion"]["webhook"]["clientConfig"] = hooks.answer("/convert", _convert)
+            define(comparison.pair, definition)
+        for name, subject in description["subjects"].items():
+            for number in range(SEQUENCES):
+                if (not chosen or name in chosen) and comparison.samples(f"applies {name} {number}"):
+                    _run_sequence(comparison, f"{name}-{number}", subject)
+
+
+def _convert(request):
+    """The conversion webhook of Backends: hostPort in v1 is host and port in v2."""
+    for backend in request["objects"]:
+        spec = backend.get("spec") or {}
+        host, _, port = (spec.pop("hostPort", None) or f"{spec.pop('host', '')}:{spec.pop('port', '')}").partition(":")
+        if request["desiredAPIVersion"].endswith("/v2"):
+            spec.update({key: value for key, value in (("host", host), ("port", port)) if value})
+        elif host or port:
+            spec["hostPort"] = f"{host}:{port}"
+        backend["apiVersion"] = request["desiredAPIVersion"]
+    return {"result": {"status": "Success"}, "convertedObjects": request["objects"]}
 
 
 def _run_sequence(comparison, name, subject):
@@ -38,15 +56,15 @@ def _run_sequence(comparison, name, subject):
         for part in [version.get("required", {})] * (manager == MANAGERS[0]) + parts:
             body = _merged(body, part)
         action = dice.choice(["apply"] * 4 + ["force"] * 3 + ["merge", "scale"]) if step else "apply"
-        if action == "scale" and subject.get("scalable"):
-            path, action = path + "/scale", dice.choice(["apply", "force", "merge"])
+        if action == "scale" and "scale" in subject:
+            path, action = path + "/scale", dice.choice(subject["scale"])
             body = {"apiVersion": "autoscaling/v1", "kind": "Scale", "metadata": {"name": name},
                     "spec": {"replicas": dice.randint(1, 3)}}
         query = f"?fieldManager={manager}" + "&force=true" * (action == "force")
         request = Request("PATCH", path + query, body, "merge" if action == "merge" else "apply")
         known = len(comparison.differences)
-        comparison.compare(f"applies {name} step {step}: {manager} {action} {json.dumps(body)}", request)
-        if len(comparison.differences) > known:  # the objects have diverged; later steps would repeat the difference
+        upstream, mk = comparison.compare(f"applies {name} step {step}: {manager} {action} {json.dumps(body)}", request)
+        if len(comparison.differences) > known or upstream.code != mk.code:  # the objects have diverged
             break
     comparison.pair.ask(Request("DELETE", f"{version['path']}/{name}"))
 

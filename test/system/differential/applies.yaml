@@ -31,11 +31,61 @@ definitions:
                       x-kubernetes-list-map-keys: [name]
                       items: {type: object, required: [name], properties: {name: {type: string}, port: {type: integer, default: 80}}}
         - {<<: *version, name: v2, storage: false}
+  - metadata: {name: backends.c.test}
+    spec:
+      group: c.test
+      scope: Namespaced
+      names: {plural: backends, kind: Backend}
+      conversion: {strategy: Webhook, webhook: {conversionReviewVersions: [v1]}}  # applies.py is the webhook
+      versions:
+        - name: v1
+          served: true
+          storage: true
+          schema: {openAPIV3Schema: {type: object, properties: {spec: {type: object, properties: {hostPort: &text {type: string}, note: *text}}}}}
+        - name: v2
+          served: true
+          storage: false
+          schema: {openAPIV3Schema: {type: object, properties: {spec: {type: object, properties: {host: *text, port: *text, note: *text}}}}}
 
 subjects:
+  backend:
+    kind: Backend
+    versions:
+      c.test/v1:
+        path: /apis/c.test/v1/namespaces/n/backends
+        choices:
+          - [{spec: {hostPort: "a:1"}}, {spec: {hostPort: "b:1"}}, {spec: {hostPort: "b:2"}}]
+          - &notes [{spec: {note: a}}, {spec: {note: b}}]
+          - &labels [{metadata: {labels: {a: b}}}]
+      c.test/v2:
+        path: /apis/c.test/v2/namespaces/n/backends
+        choices:
+          - [{spec: {host: a, port: "1"}}, {spec: {host: b}}, {spec: {port: "2"}}]
+          - *notes
+          - *labels
+
+  autoscaler:
+    kind: HorizontalPodAutoscaler
+    versions:
+      autoscaling/v1:
+        path: /apis/autoscaling/v1/namespaces/n/horizontalpodautoscalers
+        required: &scaled {spec: {maxReplicas: 5, scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: a}}}
+        choices:
+          - [{spec: {targetCPUUtilizationPercentage: 50}}, {spec: {targetCPUUtilizationPercentage: 60}}]
+          - &minimums [{spec: {minReplicas: 1}}, {spec: {minReplicas: 2}}]
+          - *labels
+      autoscaling/v2:
+        path: /apis/autoscaling/v2/namespaces/n/horizontalpodautoscalers
+        required: *scaled
+        choices:
+          - - {spec: {metrics: [{type: Resource, resource: {name: cpu, target: {type: Utilization, averageUtilization: 50}}}]}}
+            - {spec: {metrics: [{type: Resource, resource: {name: cpu, target: {type: Utilization, averageUtilization: 70}}}]}}
+          - *minimums
+          - *labels
+
   deployment:
     kind: Deployment
-    scalable: true
+    scale: [apply, force, merge]
     versions:
       apps/v1:
         path: /apis/apps/v1/namespaces/n/deployments
@@ -63,7 +113,7 @@ subjects:
 
   widget:
     kind: Widget
-    scalable: true
+    scale: [merge]  # kube-apiserver fails to apply to the Scale of a custom resource
     versions:
       c.test/v1: &widget
         path: /apis/c.test/v1/namespaces/n/widgets

@@ -10,7 +10,8 @@ def edited(start, edits):
     for path, value in edits:
         parent = result
         for step in path[:-1]:
-            parent = parent.setdefault(step, {}) if isinstance(parent, dict) else value_at(parent, (step,))
+            by_key = isinstance(parent, dict) and isinstance(step, str)
+            parent = parent.setdefault(step, {}) if by_key else value_at(parent, (step,))
         if not isinstance(parent, dict):  # an earlier edit has replaced the parent
             continue
         if value == REMOVE:
