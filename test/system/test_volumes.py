@@ -87,6 +87,58 @@ class Volumes(PodsOnSharedCluster):
         self.assertEqual([self.shell("p", "ls /data/m", name) for name in ("sees", "blind")], ["file", ""])
         self.assertEqual(self.cluster.host.run("ls", self.folder + "/m").stdout, "file\n")
 
+    def share_folder(self):
+        """Makes the test's folder a shared mount, as systemd does with /."""
+        self.cluster.host.run("mount", "--bind", "--make-shared", self.folder, self.folder)
+        self.addCleanup(self.cluster.host.run, "umount", "-R", "-l", self.folder)
+
+    def mount_disk(self, path):
+        """Mounts a file system on the host, and returns a file that exists only while it is mounted."""
+        disk = os.path.join(self.folder, path)
+        self.cluster.host.run("sh", "-ec", f"mkdir -p {disk}; mount -t tmpfs disk {disk}; echo data > {disk}/file")
+        return disk + "/file"
+
+    def assert_mounted(self, *files):
+        self.assertEqual(self.cluster.host.run("cat", *files).stdout, "data\n" * len(files))
+
+    def test_deleting_a_pod_with_sub_paths_leaves_the_disks_of_the_host_mounted(self):
+        self.share_folder()
+        early = self.mount_disk("media/early")
+        mounts = [{"mountPath": "/" + name, "subPath": name} for name in ("media", "whole")]
+        self.start(with_volume("p", {"hostPath": {"path": self.folder}}, mounts))
+        late = [self.mount_disk("media/late"), self.mount_disk("whole")]
+        self.remove("p")
+        self.assert_mounted(early, *late)
+
+    def test_a_recursive_bind_of_an_earlier_release_is_removed_without_its_originals(self):
+        self.share_folder()
+        disks = [self.mount_disk("media/disk"), self.mount_disk("media/disk/inner")]
+        made = self.start(with_volume("p", {"hostPath": {"path": self.folder}}, [{"mountPath": "/media", "subPath": "media"}]))
+        target = f"{self.cluster.data}/agent/pods/{made['metadata']['uid']}/volume-subpaths/data/main/0"
+        self.cluster.host.run("sh", "-ec", f"umount {target}; mount --rbind {self.folder}/media {target}")
+        self.remove("p")
+        self.assert_mounted(*disks)
+        self.assertNotIn(target, self.cluster.host.run("cat", "/proc/self/mountinfo").stdout)
+
+    def test_a_disk_mounted_on_the_source_of_a_shared_sub_path_stays(self):
+        self.share_folder()
+        mount = {"mountPath": "/media", "subPath": "media", "mountPropagation": "Bidirectional"}
+        made = self.start(with_volume("p", {"hostPath": {"path": self.folder}}, [mount], securityContext={"privileged": True}))
+        disk = self.mount_disk("media")
+        self.remove("p")
+        self.assert_mounted(disk)
+        self.assertNotIn(made["metadata"]["uid"], self.cluster.host.run("cat", "/proc/self/mountinfo").stdout)
+
+    def test_a_pod_with_a_user_namespace_leaves_the_disks_of_the_host_mounted(self):
+        self.share_folder()
+        disk = self.mount_disk("disk")
+        body = with_volume("p", {"hostPath": {"path": self.folder}})
+        body["spec"]["hostUsers"] = False
+        self.start(body)
+        self.assertEqual(self.shell("p", "cat /data/disk/file"), "data")
+        self.remove("p")
+        self.assert_mounted(disk)
+
     def test_read_only_reaches_below_if_asked(self):
         below = os.path.join(self.folder, "below")
         os.makedirs(below)

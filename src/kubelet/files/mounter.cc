@@ -1,12 +1,17 @@
 #include "files/mounter.h"
 
 #include <fmt/core.h>
+#include <sched.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdio>
 #include <cstring>
+#include <set>
+#include <thread>
+#include <utility>
 #include <vector>
 
 #include "mk/base/files.h"
@@ -40,6 +45,26 @@ std::string unescape(std::string_view field) {
   return out;
 }
 
+bool is_below(const std::string& path, const std::string& directory) {
+  return path.size() > directory.size() && path.starts_with(directory) && path[directory.size()] == '/';
+}
+
+// The host may have mounted a disk on the source of a bind mount, which puts a copy on top of the bind. No
+// path reaches the covered bind to make it private, so unmounting the copy would unmount the disk. But when a
+// mount point is removed from another mount namespace, the kernel detaches what is on it without propagation.
+bool remove_stacked_mount_point(const std::string& point) {
+  bool removed = false;
+  std::thread([&] {  // the new namespace ends with this thread
+    if (::unshare(CLONE_NEWNS) != 0 || ::mount(nullptr, "/", nullptr, MS_PRIVATE | MS_REC, nullptr) != 0)
+      return;
+    while (::umount2(point.c_str(), MNT_DETACH | UMOUNT_NOFOLLOW) == 0) {
+    }
+    removed = std::remove(point.c_str()) == 0;
+  })
+      .join();
+  return removed;
+}
+
 class KernelMounter : public Mounter {
  public:
   Result<void> tmpfs(const std::string& path, std::int64_t size, unsigned mode) override {
@@ -59,20 +84,37 @@ class KernelMounter : public Mounter {
     return ok();
   }
 
-  Result<void> bind_fd(int fd, const std::string& target) override {
+  Result<void> bind_fd(int fd, const std::string& target, Propagation propagation) override {
     const std::string source = fmt::format("/proc/self/fd/{}", fd);
-    if (::mount(source.c_str(), target.c_str(), nullptr, MS_BIND | MS_REC, nullptr) != 0)
+    if (::mount(source.c_str(), target.c_str(), nullptr, MS_BIND, nullptr) != 0)
       return mount_error("bind mount on", target);
+    if (propagation == Propagation::kFromSource &&
+        ::mount(nullptr, target.c_str(), nullptr, MS_SLAVE, nullptr) != 0)
+      return mount_error("set the propagation of", target);
     return ok();
   }
 
+  // Each round detaches the outermost mounts with their subtrees, and may uncover mounts that they hid.
   Result<void> unmount_below(const std::string& path) override {
-    MK_ASSIGN(auto points, mounted_below(path));
-    // Later mounts lie on top of earlier ones.
-    std::reverse(points.begin(), points.end());
-    for (const auto& point : points)
-      if (::umount2(point.c_str(), MNT_DETACH | UMOUNT_NOFOLLOW) != 0 && errno != EINVAL)
-        return mount_error("unmount", point);
+    for (bool detached = true; std::exchange(detached, false);) {
+      MK_ASSIGN(const auto listed, mounted_below(path));
+      const std::set<std::string> points(listed.begin(), listed.end());
+      for (const auto& point : points) {
+        const auto encloses_point = [&](const std::string& other) { return is_below(point, other); };
+        if (std::any_of(points.begin(), points.end(), encloses_point)) continue;
+        const bool stacked = std::count(listed.begin(), listed.end(), point) > 1;
+        if (stacked && point.find("/volume-subpaths/") != std::string::npos &&
+            remove_stacked_mount_point(point))
+          continue;
+        // A mount without children is only unmounted: any other call may wait for a dead NFS server.
+        const auto next = points.lower_bound(point + "/");
+        if (next != points.end() && is_below(*next, point)) MK_TRY(make_private(point));
+        if (::umount2(point.c_str(), MNT_DETACH | UMOUNT_NOFOLLOW) == 0)
+          detached = true;
+        else if (errno != EINVAL && errno != ENOENT)
+          return mount_error("unmount", point);
+      }
+    }
     return ok();
   }
 };
@@ -82,6 +124,12 @@ class KernelMounter : public Mounter {
 Mounter& kernel_mounter() {
   static KernelMounter mounter;
   return mounter;
+}
+
+Result<void> make_private(const std::string& path) {
+  if (::mount(nullptr, path.c_str(), nullptr, MS_PRIVATE | MS_REC, nullptr) == 0) return ok();
+  const bool not_mounted = errno == EINVAL || errno == ENOENT;
+  return not_mounted ? ok() : Result<void>(mount_error("stop the propagation of", path));
 }
 
 Result<std::vector<std::string>> mounted_below(const std::string& path) {

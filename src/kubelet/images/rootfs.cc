@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "files/fs.h"
+#include "files/mounter.h"
 #include "images/id_mapping.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
@@ -157,7 +158,10 @@ Result<std::string> open_rootfs(const std::string& folder, std::int64_t first_us
 
 void release_mounts(const std::string& folder) {
   unmount(entry_of(folder) + "/rootfs");  // the folder stays: runc's exec begins in it
-  for (const auto& name : names_in(folder + "/mounts")) unmount(folder + "/mounts/" + name);
+  for (const auto& name : names_in(folder + "/mounts")) {
+    const std::string point = folder + "/mounts/" + name;  // a recursive bind of a volume
+    if (make_private(point).ok()) unmount(point);
+  }
 }
 
 Result<void> remove_rootfs(const std::string& folder) {

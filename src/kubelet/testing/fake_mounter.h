@@ -21,7 +21,7 @@ class FakeMounter : public Mounter {
     tmpfs_mounts.push_back(path + " pages=" + page);
     return ok();
   }
-  Result<void> bind_fd(int, const std::string& target) override {
+  Result<void> bind_fd(int, const std::string& target, Propagation) override {
     binds.push_back(target);
     return ok();
   }

@@ -108,15 +108,18 @@ std::optional<rt::WallTime> PodVolumes::next_refresh() const {
 }
 
 rt::Task<Result<std::string>> PodVolumes::bind_sub_path(std::string root, std::string sub_path,
-                                                        std::string target) {
-  auto work = [root, sub_path, target, &mounter = site_.context.mounter]() -> Result<std::string> {
+                                                        std::string target, bool bidirectional) {
+  const auto propagation =
+      bidirectional ? Mounter::Propagation::kBothWays : Mounter::Propagation::kFromSource;
+  auto work = [root, sub_path, target, propagation,
+               &mounter = site_.context.mounter]() -> Result<std::string> {
     MK_ASSIGN(const int fd, open_sub_path(root, sub_path));
     struct stat info;
     const bool directory = ::fstat(fd, &info) == 0 && S_ISDIR(info.st_mode);
-    Result<void> made = directory ? make_dirs(target) : make_dirs(target.substr(0, target.rfind('/')));
-    if (made.ok()) made = mounter.unmount_below(target);
+    Result<void> made = mounter.unmount_below(target);
+    if (made.ok()) made = make_dirs(directory ? target : target.substr(0, target.rfind('/')));
     if (made.ok() && !directory) made = write_plain_file(target, "", 0644);
-    if (made.ok()) made = mounter.bind_fd(fd, target);
+    if (made.ok()) made = mounter.bind_fd(fd, target, propagation);
     ::close(fd);
     if (!made.ok()) return std::move(made).error();
     return target;
@@ -188,7 +191,8 @@ rt::Task<Result<std::vector<Mount>>> PodVolumes::container_mounts(api::Object po
                         fmt::format("volume \"{}\": subPath \"{}\" {}", name, sub_path, wrong));
       const std::string target =
           fmt::format("{}/volume-subpaths/{}/{}/{}", paths().root, name, container, index);
-      MK_CO_ASSIGN(source, co_await bind_sub_path(source, sub_path, target));
+      const bool bidirectional = api::str(mount, "mountPropagation") == "Bidirectional";
+      MK_CO_ASSIGN(source, co_await bind_sub_path(source, sub_path, target, bidirectional));
     }
     MK_CO_TRY(check_place(api::str(mount, "mountPath"), source));
     // What the node writes, from an image or from the API, is not the container's to change.

@@ -47,7 +47,8 @@ class PodVolumes {
  private:
   rt::Task<Result<void>> sync_one(Volume& volume, VolumeSource source);
   const Volume* mounted(const std::string& name) const;  // nullptr: it is not set up
-  rt::Task<Result<std::string>> bind_sub_path(std::string root, std::string sub_path, std::string target);
+  rt::Task<Result<std::string>> bind_sub_path(std::string root, std::string sub_path, std::string target,
+                                              bool bidirectional);
   rt::Task<Result<void>> write_etc(api::Object pod, std::vector<std::string> pod_ips);
 
   PodSite site_;

@@ -103,6 +103,14 @@ void remove_mounts() {
             place, {"/run/k3s/", "/run/netns/cni-", "/var/lib/kubelet/pods/", "/var/lib/kubelet/plugins/"}))
       places.push_back(std::move(place));
   }
+  // A subPath is a peer of its source: unmounting what lies below it would also unmount the host's own disks.
+  for (const auto& place : places) {
+    const auto is_child = [prefix = place + "/"](const std::string& other) {
+      return other.starts_with(prefix);
+    };
+    if (std::any_of(places.begin(), places.end(), is_child))
+      (void)::mount(nullptr, place.c_str(), nullptr, MS_PRIVATE | MS_REC, nullptr);
+  }
   for (auto place = places.rbegin(); place != places.rend(); ++place)
     (void)::umount2(place->c_str(), MNT_DETACH);
   for (const auto& name : names_in("/run/netns"))
