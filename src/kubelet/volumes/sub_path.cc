@@ -28,21 +28,24 @@ bool make_beneath(int root, const std::string& path) {
   std::string done;
   for (const auto part : split(path, '/')) {
     if (part.empty() || part == ".") continue;
-    const int parent = done.empty() ? ::dup(root) : open_beneath(root, done, O_PATH | O_DIRECTORY);
-    if (parent < 0) return false;
+    const UniqueFd parent(done.empty() ? ::dup(root) : open_beneath(root, done, O_PATH | O_DIRECTORY));
+    if (!parent) return false;
     const std::string name(part);
-    const bool made = ::mkdirat(parent, name.c_str(), 0700) == 0;
-    const int code = errno;
-    if (made) ::fchmodat(parent, name.c_str(), mode, 0);
-    ::close(parent);
-    errno = code;
-    if (!made && code != EEXIST) return false;
+    const bool made = ::mkdirat(parent.get(), name.c_str(), 0700) == 0;
+    if (made ? !set_directory_mode(parent.get(), name, mode) : errno != EEXIST) return false;
     done += (done.empty() ? "" : "/") + name;
   }
   return true;
 }
 
 }  // namespace
+
+bool set_directory_mode(int parent, const std::string& name, unsigned mode) {
+  const UniqueFd directory(::openat(parent, name.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+  if (!directory) return false;
+  (void)::fchmod(directory.get(), mode);  // some file systems (vfat, CIFS) have no modes
+  return true;
+}
 
 std::string check_sub_path(const std::string& sub_path) {
   if (!sub_path.empty() && sub_path.front() == '/') return "must not be an absolute path";

@@ -6,6 +6,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/temp_dir.h"
+#include "mk/base/unique_fd.h"
 #include "testing/node_parts.h"
 #include "volumes/atomic_writer.h"
 #include "volumes/empty_dir.h"
@@ -91,6 +92,19 @@ TEST_CASE("a subPath never leads out of its volume") {
   CHECK(!check_sub_path("a/../b").empty());
   CHECK(!check_sub_path("`x`").empty());
   CHECK(check_sub_path("a/b..c").empty());
+}
+
+TEST_CASE("the mode of a new subPath is not set through a link that replaced it") {
+  TempDir dir;
+  const std::string outside = dir.path() + "/outside", root = dir.path() + "/volume";
+  REQUIRE(make_dirs(outside, 0700).ok());
+  REQUIRE(make_dirs(root).ok());
+  REQUIRE(::symlink(outside.c_str(), (root + "/new").c_str()) == 0);
+  const UniqueFd volume(::open(root.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+  CHECK_FALSE(set_directory_mode(volume.get(), "new", 0777));
+  struct stat info;
+  REQUIRE(::stat(outside.c_str(), &info) == 0);
+  CHECK((info.st_mode & 0777) == 0700);
 }
 
 TEST_CASE("hostPath types") {
