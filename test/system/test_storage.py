@@ -163,6 +163,37 @@ class Storage(unittest.TestCase):
         self.assertEqual(self.bound(), name)
         self.assertEqual(self.agent.host.run("cat", path + "/who").stdout.strip(), "0")
 
+    def local_volume(self, path):
+        """Creates a `local` volume on the server's node, and the claim "c" for it."""
+        term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [self.cluster.host.name]}]}
+        self.api.create(VOLUMES, {"metadata": {"name": self.space}, "spec": {
+            "capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"], "local": {"path": path},
+            "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}})
+        self.addCleanup(self.api.delete, f"{VOLUMES}/{self.space}")
+        self.api.create(self.core + "/persistentvolumeclaims", claim("c", "", volumeName=self.space))
+
+    def test_a_pod_waits_for_the_missing_path_of_a_local_volume(self):
+        path = os.path.join(self.cluster.data, "disk-" + self.space)
+        self.local_volume(path)
+        self.api.create(self.core + "/pods", pod("p", spec={"volumes": self.uses()},
+                                                 volumeMounts=[{"name": "data", "mountPath": "/data"}]))
+        eventually(lambda: any(each["reason"] == "FailedMount" and f'path "{path}" does not exist' in each["message"]
+                               for each in self.api.get(self.core + "/events")["items"]), 30, "the event")
+        self.assertFalse(os.path.exists(path))
+        os.mkdir(path)
+        eventually(lambda: must_be_ready(self.cluster.pod(self.space, "p")), 60, "the pod")
+
+    def test_a_local_path_claim_of_type_local_gets_its_directory(self):
+        body = claim("c")
+        body["metadata"]["annotations"] = {"volumeType": "local"}
+        self.api.create(self.core + "/persistentvolumeclaims", body)
+        self.run_pod("p", self.uses(), self.cluster.host.name)
+        path = self.api.get(f"{VOLUMES}/{self.bound()}")["spec"]["local"]["path"]
+        self.assertEqual(os.listdir(path), ["who"])
+        self.remove_pod("p")
+        self.api.delete(self.core + "/persistentvolumeclaims/c")
+        eventually(lambda: not os.path.exists(path), 30, "the directory removed")
+
     def test_zz_a_claim_survives_kill_9_at_any_moment(self):
         host, data = self.cluster.host, self.cluster.data
         self.api.create(self.core + "/persistentvolumeclaims", claim("c"))

@@ -1,4 +1,5 @@
 #include "mk/api/volume_matching.h"
+#include "mk/base/files.h"
 #include "volumes/file_systems.h"
 #include "volumes/host_path.h"
 #include "volumes/local_path.h"
@@ -14,11 +15,21 @@ using namespace api::volume;
 
 namespace {
 
+// A missing path usually means that its disk is not mounted. Creating it would put the data on another disk.
+Result<void> check_local_directory(const std::string& path) {
+  if (prepare_host_path(path, "Directory").ok()) return ok();
+  return Error(
+      Reason::kInvalid,
+      "path \"" + path +
+          (file_exists(path) ? "\" is neither a directory nor a block device"
+                             : "\" does not exist; mount its disk or create the directory on the node"));
+}
+
 // What a directory or file on the node needs before it can be mounted.
 Result<void> prepare_on_node(const Json& volume, bool local_path, std::optional<std::int64_t> gid) {
   if (api::find(volume, "spec.local") != nullptr) {
     const std::string path(api::str(volume, "spec.local.path"));
-    MK_TRY(local_path ? make_local_path(path) : prepare_host_path(path, "DirectoryOrCreate"));
+    MK_TRY(local_path ? make_local_path(path) : check_local_directory(path));
     return gid ? own_by_group(path, *gid) : ok();
   }
   const std::string path(api::str(volume, "spec.hostPath.path")),
