@@ -123,6 +123,14 @@ class Csi(unittest.TestCase):
         with open(os.path.join(self.store, self.space + ".img"), "rb") as image:
             self.assertEqual(image.read(5), b"block")
 
+    def test_a_read_only_block_volume_cannot_be_written(self):
+        volume = self.volume(mode="Block")
+        volume["persistentVolumeClaim"]["readOnly"] = True
+        self.run_pod("one", volume, devices=True)
+        self.assertEqual(self.shell("one", "head -c 4 /dev/data | wc -c; echo x 2>/dev/null > /dev/data || echo refused"),
+                         "4\nrefused")
+        self.remove("one")
+
     def test_a_file_of_the_node_serves_as_a_local_block_volume(self):
         path = os.path.join(self.store, self.space + "-local")
         with open(path, "wb") as made:

@@ -194,6 +194,19 @@ class Storage(unittest.TestCase):
         self.api.delete(self.core + "/persistentvolumeclaims/c")
         eventually(lambda: not os.path.exists(path), 30, "the directory removed")
 
+    def test_a_read_only_claim_cannot_be_written(self):
+        path = os.path.join(self.cluster.data, "disk-" + self.space)
+        os.makedirs(path + "/part")
+        self.local_volume(path)
+        volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "c", "readOnly": True}}]
+        mounts = [{"name": "data", "mountPath": "/data"}, {"name": "data", "mountPath": "/part", "subPath": "part"}]
+        spec = {"volumes": volumes, "securityContext": {"fsGroup": 2000}}
+        self.api.create(self.core + "/pods", pod("p", spec=spec, volumeMounts=mounts))
+        eventually(lambda: must_be_ready(self.cluster.pod(self.space, "p")), 60, "the pod")
+        refused = self.cluster.exec(self.space, "p", "touch", "/data/file", "/part/file", check=False).stderr
+        self.assertEqual(refused.count("Read-only file system"), 2)
+        self.assertEqual(os.stat(path).st_gid, 0)
+
     def test_zz_a_claim_survives_kill_9_at_any_moment(self):
         host, data = self.cluster.host, self.cluster.data
         self.api.create(self.core + "/persistentvolumeclaims", claim("c"))

@@ -27,6 +27,7 @@ rt::Task<Result<void>> sync_claim(PodSite& site, Volume& volume, VolumeSource so
   MK_CO_ASSIGN(source.persistent, co_await client.get(kVolumes, volume_key));
   volume.persistent = bound;
   volume.counted = true;
+  volume.read_only = api::flag(source.spec, "persistentVolumeClaim.readOnly");
   MK_CO_ASSIGN(const VolumeType* type, type_of_persistent(source.persistent));
   co_return co_await type->sync(site, volume, std::move(source));
 }

@@ -13,6 +13,7 @@ rt::Task<Result<void>> sync_csi(PodSite& site, Volume& volume, VolumeSource sour
   VolumeContext& context = site.context;
   if (context.csi == nullptr) co_return Error(Reason::kInvalid, "this node has no CSI drivers");
   MK_CO_ASSIGN(CsiVolume wanted, csi_volume(source.pod, source.spec, source.persistent));
+  volume.read_only = wanted.read_only;
   if (volume.path.empty() || volume.republished) {
     MK_CO_ASSIGN(const auto mounted, co_await context.csi->set_up(source.pod, wanted));
     volume.path = mounted.path;

@@ -13,6 +13,7 @@ rt::Task<Result<void>> sync_nfs(PodSite& site, Volume& volume, VolumeSource sour
   MK_CO_TRY(co_await mount_pool(site.context).run(std::move(work)));
   volume.path = dir;
   volume.remote = true;
+  volume.read_only = api::flag(nfs, "readOnly");
   co_return ok();
 }
 

@@ -40,13 +40,14 @@ Result<void> prepare_on_node(const Json& volume, bool local_path, std::optional<
 }
 
 // Each pod has a mount of its own, which goes with its folder; to the kernel they are one file system.
-rt::Task<Result<std::string>> mount_for_pod(PodSite& site, VolumeSource source, std::string device) {
+rt::Task<Result<std::string>> mount_for_pod(PodSite& site, VolumeSource source, std::string device,
+                                            std::optional<std::int64_t> gid) {
   const std::string dir = site.paths.volume("kubernetes.io~local-volume", api::str(source.spec, "name"));
   const Json& pod = source.pod.json();
   const bool lazily = api::str(pod, "spec.securityContext.fsGroupChangePolicy") == "OnRootMismatch";
   const FileSystem wanted{std::string(api::str(source.persistent.json(), "spec.local.fsType")),
                           mount_options(source.persistent)};
-  auto work = [device, wanted, dir, gid = fs_group(pod), lazily]() -> Result<void> {
+  auto work = [device, wanted, dir, gid, lazily]() -> Result<void> {
     MK_TRY(mount_device(device, wanted, dir));
     const bool owned = !gid || (lazily && owned_by_group(dir, *gid));
     return owned ? ok() : own_tree_by_group(dir, *gid);
@@ -71,12 +72,12 @@ rt::Task<Result<void>> sync_node_storage(PodSite& site, Volume& volume, VolumeSo
     volume.device = true;
     co_return ok();
   }
+  const auto gid = volume.read_only ? std::nullopt : fs_group(source.pod.json());
   if (api::find(persistent, "spec.local") != nullptr && prepare_host_path(path, "BlockDevice").ok()) {
-    MK_CO_ASSIGN(volume.path, co_await mount_for_pod(site, std::move(source), path));
+    MK_CO_ASSIGN(volume.path, co_await mount_for_pod(site, std::move(source), path, gid));
     co_return ok();
   }
-  auto work = [persistent, gid = fs_group(source.pod.json()),
-               local_path = !source.persistent.label(kLocalPathNode).empty()] {
+  auto work = [persistent, gid, local_path = !source.persistent.label(kLocalPathNode).empty()] {
     return prepare_on_node(persistent, local_path, gid);
   };
   MK_CO_TRY(co_await site.context.pool.run(std::move(work)));

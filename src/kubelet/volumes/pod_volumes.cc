@@ -197,7 +197,7 @@ rt::Task<Result<std::vector<Mount>>> PodVolumes::container_mounts(api::Object po
     MK_CO_TRY(check_place(api::str(mount, "mountPath"), source));
     // What the node writes, from an image or from the API, is not the container's to change.
     const bool is_image = !volume->image.empty(), node_writes = is_image || volume->written;
-    const bool read_only = api::flag(mount, "readOnly") || node_writes;
+    const bool read_only = api::flag(mount, "readOnly") || volume->read_only || node_writes;
     out.emplace_back(source, std::string(api::str(mount, "mountPath")), read_only);
     out.back().recursive_read_only = read_only && wants_recursive_read_only(mount);
     out.back().propagation = std::string(api::str(mount, "mountPropagation"));
@@ -228,7 +228,8 @@ Result<std::vector<Device>> PodVolumes::container_devices(const Json& container)
       return Error(
           Reason::kInvalid,
           fmt::format("volume {} has volumeMode Filesystem, but is specified in volumeDevices", name));
-    out.push_back({volume->path, std::string(api::str(device, "devicePath")), "rwm"});
+    out.push_back(
+        {volume->path, std::string(api::str(device, "devicePath")), volume->read_only ? "r" : "rwm"});
   }
   return out;
 }

@@ -57,6 +57,7 @@ struct Volume {
   std::string image;                                   // the id of the image that it shows
   bool counted = false;                                // what is in it counts as the pod's
   bool device = false;                                 // for containers' volumeDevices
+  bool read_only = false;                              // for every container, whatever its mount says
   bool remote = false;                                 // its server may stop answering
   bool republished = false;                            // its driver wants to be asked again and again
   std::optional<Payload> written;                      // by the node
