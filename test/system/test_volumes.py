@@ -44,6 +44,21 @@ class Volumes(PodsOnSharedCluster):
         self.assertEqual(self.shell("p", "cd /v; for at in *; do rm $at/..data 2>/dev/null; touch $at/new 2>/dev/null; "
                                          "test -r $at/one && ls $at | wc -l; done"), "1\n1\n1\n1")
 
+    def test_volumes_are_mounted_below_those_from_the_api_and_survive_updates(self):
+        self.api.create(self.core + "/configmaps", {"metadata": {"name": "words"}, "data": {"one": "1"}})
+        self.api.create(self.core + "/secrets", {"metadata": {"name": "hidden"}, "stringData": {"key": "s3cret"}})
+        volumes = [{"name": "config", "configMap": {"name": "words"}}, {"name": "scratch", "emptyDir": {}},
+                   {"name": "secret", "secret": {"secretName": "hidden"}}]
+        mounts = [{"name": "scratch", "mountPath": "/app/conf.d"}, {"name": "config", "mountPath": "/app/"},
+                  {"name": "secret", "mountPath": "/app/tls/key", "subPath": "key"},
+                  {"name": "secret", "mountPath": "/var/run/secrets"}]  # above the service account's token
+        self.start(pod("p", volumeMounts=mounts, spec={"volumes": volumes}))
+        self.shell("p", "echo kept > /app/conf.d/file")
+        self.api.patch("merge", self.core + "/configmaps/words", {"data": {"one": "2"}})
+        eventually(lambda: self.shell("p", "cat /app/one") == "2", 30, "the update")
+        files = "/app/conf.d/file /app/tls/key /var/run/secrets/kubernetes.io/serviceaccount/namespace"
+        self.assertEqual(self.shell("p", "cat " + files), "kept\ns3cret" + self.namespace)
+
     def test_a_source_that_cannot_be_mounted_is_refused(self):
         self.create(with_volume("p", {"iscsi": {"targetPortal": "192.0.2.1", "iqn": "iqn.2001-04.com.example:disk", "lun": 0}}))
         eventually(lambda: "not supported by mk" in self.events("p").get("FailedMount", ""), 20, "the refusal")

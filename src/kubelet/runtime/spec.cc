@@ -80,10 +80,12 @@ Result<JsonArray> all_mounts(const SpecInputs& in) {
   for (const auto& device : in.container.devices)
     if (must_be_bound(in, device)) mounts.emplace_back(device.host_path, device.container_path, false);
   // Parents before what lies below them, whatever order they were given in.
-  std::stable_sort(mounts.begin(), mounts.end(), [](const Mount& a, const Mount& b) {
-    return std::count(a.container_path.begin(), a.container_path.end(), '/') <
-           std::count(b.container_path.begin(), b.container_path.end(), '/');
-  });
+  const auto depth = [](const Mount& item) {
+    const auto parts = split(item.container_path, '/');
+    return std::count_if(parts.begin(), parts.end(), [](auto part) { return !part.empty() && part != "."; });
+  };
+  std::stable_sort(mounts.begin(), mounts.end(),
+                   [&](const Mount& a, const Mount& b) { return depth(a) < depth(b); });
   for (const auto& item : mounts) {
     const bool is_bind = item.type.empty();
     if (!item.container_path.starts_with('/') || (is_bind && !item.host_path.starts_with('/')))

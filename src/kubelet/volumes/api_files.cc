@@ -8,6 +8,7 @@
 #include "files/mounter.h"
 #include "mk/api/resource.h"
 #include "mk/base/files.h"
+#include "volumes/nested_mounts.h"
 #include "volumes/ownership.h"
 #include "volumes/payload.h"
 #include "volumes/trust_files.h"
@@ -125,13 +126,15 @@ rt::Task<Result<void>> sync_api_files(PodSite& site, Volume& volume, VolumeSourc
   if (volume.written == payload) co_return ok();
   const std::string dir = site.paths.volume(type->plugin, api::str(spec, "name"));
   const bool memory = api::find(spec, "configMap") == nullptr;  // may hold secrets: never to disk
-  auto work = [dir, memory, payload, gid = fs_group(source.pod.json()),
-               now = timestamp(site.context.clock.now()), &mounter = site.context.mounter]() -> Result<void> {
+  auto work = [dir, memory, payload,
+               mount_points = mount_points_in(source.pod.json(), api::str(spec, "name")),
+               gid = fs_group(source.pod.json()), now = timestamp(site.context.clock.now()),
+               &mounter = site.context.mounter]() -> Result<void> {
     MK_TRY(make_dirs(dir, 0750));
     if (memory) MK_TRY(mounter.tmpfs(dir, 0, 0777));
     ::chmod(dir.c_str(), 0777);
     if (gid) MK_TRY(own_by_group(dir, *gid));
-    return write_payload(dir, payload, gid, now);
+    return write_payload(dir, payload, gid, now, mount_points);
   };
   MK_CO_TRY(co_await site.context.pool.run(std::move(work)));
   volume.path = dir;

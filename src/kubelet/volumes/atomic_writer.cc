@@ -110,14 +110,58 @@ Result<void> replace_link(const std::string& target, const std::string& path) {
   return ok();
 }
 
-std::string top(const std::string& path) {
-  return path.substr(0, path.find('/'));
-}
+// The visible names of a volume: links into "..data", and what nested mounts need.
+struct VisibleNames {
+  const std::string& dir;
+  const Payload& payload;
+  const std::set<std::string>& mount_points;
+  const std::string& current;  // the timestamped directory
+
+  bool leads_to_mount_point(const std::string& path) const {
+    const auto next = mount_points.lower_bound(path + "/");
+    return next != mount_points.end() && next->starts_with(path + "/");
+  }
+
+  // `prefix` is "" or a directory with its slash; `up` leads from there to the volume's root.
+  Result<void> update(const std::string& prefix, const std::string& up) const {
+    const auto first_name = [&](const std::string& path) {
+      return path.substr(prefix.size(), path.find('/', prefix.size()) - prefix.size());
+    };
+    std::set<std::string> names;
+    for (const auto& [path, file] : payload)
+      if (path.starts_with(prefix)) names.insert(first_name(path));
+    for (const auto& path : mount_points)
+      if (path.starts_with(prefix)) names.insert(first_name(path));
+    for (const auto& name : names) MK_TRY(update_name(prefix + name, up));
+    // What no longer belongs: links of removed names, and the directories of earlier or broken writes.
+    for (const auto& name : names_in(dir + "/" + prefix)) {
+      if (prefix + name == kData || prefix + name == current || names.contains(name)) continue;
+      MK_TRY(remove_tree(dir + "/" + prefix + name));
+    }
+    return ok();
+  }
+
+  Result<void> update_name(const std::string& path, const std::string& up) const {
+    if (path.starts_with("..")) return ok();  // a mount over the writer's own names
+    const std::string full = dir + "/" + path, wanted = up + std::string(kData) + "/" + path;
+    const std::string link = read_link(full);
+    if (leads_to_mount_point(path) && !payload.contains(path)) {
+      if (!link.empty()) ::unlink(full.c_str());
+      MK_TRY(make_parents(dir, path + "/", std::nullopt));
+      return update(path + "/", up + "../");
+    }
+    if (mount_points.contains(path)) {
+      if (link.empty() && file_exists(full)) return ok();
+      if (!file_exists(dir + "/" + current + "/" + path)) return remove_tree(full);
+    }
+    return link == wanted ? ok() : replace_link(wanted, full);
+  }
+};
 
 }  // namespace
 
 Result<void> write_payload(const std::string& dir, const Payload& payload, std::optional<std::int64_t> gid,
-                           const std::string& timestamp) {
+                           const std::string& timestamp, const std::set<std::string>& mount_points) {
   const std::string data = dir + "/" + std::string(kData);
   const std::string old = read_link(data);
   if (!old.empty() && holds(data, payload, gid.has_value())) return ok();
@@ -130,18 +174,7 @@ Result<void> write_payload(const std::string& dir, const Payload& payload, std::
     MK_TRY(write_one(root + "/" + path, file, gid));
   }
   MK_TRY(replace_link(fresh, data));
-  std::set<std::string> names;
-  for (const auto& [path, file] : payload) names.insert(top(path));
-  for (const auto& name : names) {
-    const std::string wanted = std::string(kData) + "/" + name;
-    if (read_link(dir + "/" + name) != wanted) MK_TRY(replace_link(wanted, dir + "/" + name));
-  }
-  // What no longer belongs: links of removed names, and the directories of earlier or broken writes.
-  for (const auto& name : names_in(dir)) {
-    if (name == kData || name == fresh || names.count(name) != 0) continue;
-    MK_TRY(remove_tree(dir + "/" + name));
-  }
-  return ok();
+  return VisibleNames{dir, payload, mount_points, fresh}.update("", "");
 }
 
 }  // namespace mk::kubelet

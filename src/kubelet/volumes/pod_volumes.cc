@@ -18,6 +18,7 @@
 #include "volumes/etc_files.h"
 #include "volumes/loop_device.h"
 #include "volumes/mount_measures.h"
+#include "volumes/nested_mounts.h"
 #include "volumes/sub_path.h"
 #include "volumes/user_ids.h"
 
@@ -203,6 +204,14 @@ rt::Task<Result<std::vector<Mount>>> PodVolumes::container_mounts(api::Object po
     out.back().propagation = std::string(api::str(mount, "mountPropagation"));
     if (out.back().propagation == "None") out.back().propagation.clear();
     out.back().has_pod_ids = is_image;
+  }
+  for (const auto& nested : nested_mounts(*spec)) {
+    const Volume* outer = mounted(nested.outer_volume);
+    if (outer == nullptr || !outer->written) continue;
+    auto make = [root = outer->path, path = nested.path, source = out[nested.index].host_path] {
+      return make_mount_point(root, path, source);
+    };
+    MK_CO_TRY(co_await site_.context.pool.run(std::move(make)));
   }
   for (const char* file : {"hosts", "resolv.conf", "hostname"}) {
     const std::string path = std::string("/etc/") + file;

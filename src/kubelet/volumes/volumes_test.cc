@@ -12,6 +12,7 @@
 #include "volumes/empty_dir.h"
 #include "volumes/etc_files.h"
 #include "volumes/host_path.h"
+#include "volumes/nested_mounts.h"
 #include "volumes/pod_volumes.h"
 #include "volumes/sub_path.h"
 
@@ -67,6 +68,31 @@ TEST_CASE("a volume whose links a container has replaced is written all the same
   }
   REQUIRE(write_payload(dir.path(), {{"a", file("2")}}, {}, "t2").ok());
   CHECK(read_file(dir.path() + "/a").value_or("") == "2");
+}
+
+TEST_CASE("a nested mount needs a mount point in the nearest volume around it") {
+  const Json pod = *api::parse_yaml(R"(spec: {initContainers: [{volumeMounts: [
+      {name: a, mountPath: /init}, {name: b, mountPath: /init/x}]}], containers: [{volumeMounts: [
+      {name: b, mountPath: /etc/app//conf.d/}, {name: a, mountPath: /etc/app/}, {name: c, mountPath: /etc/app/conf.d/x/y},
+      {name: c, mountPath: /etc/application}, {name: c, mountPath: /sub, subPath: s}, {name: b, mountPath: /sub/z}]}]})");
+  CHECK(mount_points_in(pod, "a") == std::set<std::string>{"conf.d", "x"});
+  CHECK(mount_points_in(pod, "b") == std::set<std::string>{"x/y"});
+  CHECK(mount_points_in(pod, "c").empty());
+}
+
+TEST_CASE("an update keeps mount points and the files beside them") {
+  TempDir dir;
+  const std::set<std::string> points{"d/inner", "covered"};
+  REQUIRE(write_payload(dir.path(), {{"d/a", file("1")}, {"covered/b", file("2")}}, {}, "t1", points).ok());
+  for (const auto& point : points) {
+    REQUIRE(make_mount_point(dir.path(), point, dir.path()).ok());
+    REQUIRE(write_file(dir.path() + "/" + point + "/marker", "").ok());
+  }
+  CHECK(read_file(dir.path() + "/d/a").value_or("") == "1");
+  REQUIRE(write_payload(dir.path(), {{"d/c", file("3")}, {"covered/b", file("4")}}, {}, "t2", points).ok());
+  for (const auto& point : points) CHECK(file_exists(dir.path() + "/" + point + "/marker"));
+  CHECK(read_file(dir.path() + "/d/c").value_or("") == "3");
+  CHECK(link_of(dir.path() + "/d/a").empty());
 }
 
 TEST_CASE("a subPath never leads out of its volume") {
