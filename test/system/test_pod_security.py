@@ -43,7 +43,7 @@ class Security(PodsOnSharedCluster):
             self.until_waiting(name, "CreateContainerConfigError", "cannot be mounted because it is inside /proc")
 
     def test_capabilities_and_privileges(self):
-        none = {"capabilities": {"drop": ["ALL"]}, "allowPrivilegeEscalation": False}
+        none = {"capabilities": {"drop": ["all", "NO_SUCH"]}, "allowPrivilegeEscalation": False}
         one = {"capabilities": {"drop": ["ALL"], "add": ["NET_ADMIN"]}}
         body = secured("p", none)
         body["spec"]["containers"] += [{**container(), "name": "one", "securityContext": one},

@@ -60,19 +60,29 @@ constexpr std::uint64_t kAll = (1ull << kNames.size()) - 1;
 constexpr int kSysResource = 24;
 
 std::uint64_t bit_of(std::string_view name) {
+  const std::string lower = to_lower(name);
   for (std::size_t i = 0; i < kNames.size(); ++i)
-    if (kNames[i] == name) return 1ull << i;
+    if (to_lower(kNames[i]) == lower) return 1ull << i;
   return 0;
 }
 
-Result<std::uint64_t> bits_of(const std::vector<std::string>& names) {
-  std::uint64_t out = 0;
+struct NamedCapabilities {
+  bool all = false;
+  std::uint64_t bits = 0;  // those that are named one by one
+  std::vector<std::string> unknown;
+};
+
+NamedCapabilities read_capabilities(const std::vector<std::string>& names) {
+  NamedCapabilities out;
   for (const auto& name : names) {
-    std::string_view bare = name;
-    if (bare.starts_with("CAP_")) bare.remove_prefix(4);
-    const std::uint64_t bits = bare == "ALL" ? kAll : bit_of(bare);
-    if (bits == 0) return Error(Reason::kInvalid, "unknown capability \"" + name + "\"");
-    out |= bits;
+    std::string bare = to_lower(name);
+    if (bare.starts_with("cap_")) bare.erase(0, 4);
+    if (bare == "all")
+      out.all = true;
+    else if (const std::uint64_t bit = bit_of(bare); bit != 0)
+      out.bits |= bit;
+    else
+      out.unknown.push_back(name);
   }
   return out;
 }
@@ -89,19 +99,20 @@ HostLimits read_host_limits() {
   return out;
 }
 
-Result<std::vector<std::string>> container_capabilities(const SecurityContext& security,
-                                                        const HostLimits& host) {
-  MK_ASSIGN(const std::uint64_t add, bits_of(security.add_capabilities));
-  MK_ASSIGN(const std::uint64_t drop, bits_of(security.drop_capabilities));
+std::vector<std::string> unknown_capabilities(const SecurityContext& security) {
+  auto out = read_capabilities(security.add_capabilities).unknown;
+  for (auto& name : read_capabilities(security.drop_capabilities).unknown) out.push_back(std::move(name));
+  return out;
+}
+
+std::vector<std::string> container_capabilities(const SecurityContext& security, const HostLimits& host) {
+  const auto add = read_capabilities(security.add_capabilities),
+             drop = read_capabilities(security.drop_capabilities);
   std::uint64_t set = 0;
   for (const auto name : kDefault) set |= bit_of(name);
-  if (security.privileged) {
-    set = kAll;
-  } else if (add == kAll) {
-    set = kAll & ~drop;
-  } else {
-    set = (set & ~drop) | add;  // "drop ALL, add NET_BIND_SERVICE" leaves the one
-  }
+  if (add.all) set = kAll;
+  if (drop.all) set = 0;
+  set = security.privileged ? kAll : (set | add.bits) & ~drop.bits;
   set &= host.capabilities;
   std::vector<std::string> out;
   for (std::size_t i = 0; i < kNames.size(); ++i)

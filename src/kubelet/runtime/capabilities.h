@@ -19,8 +19,10 @@ struct HostLimits {
 HostLimits read_host_limits();
 
 // "CAP_NET_ADMIN", ... for a container: the default set, plus and minus what its security context says,
-// within what the host has. kInvalid for a name that is no capability.
-Result<std::vector<std::string>> container_capabilities(const SecurityContext& security,
-                                                        const HostLimits& host);
+// within what the host has. The order is containerd's: add ALL, drop ALL, named additions, named drops. Case
+// does not matter, and unknown names have no effect.
+std::vector<std::string> container_capabilities(const SecurityContext& security, const HostLimits& host);
+// The names in the security context that are no capabilities.
+std::vector<std::string> unknown_capabilities(const SecurityContext& security);
 
 }  // namespace mk::kubelet

@@ -138,8 +138,7 @@ Result<Json> seccomp_profile(const SecurityContext& security) {
   if (security.seccomp == "RuntimeDefault") {
     HostLimits host;
     host.capabilities = ~0ull;
-    MK_ASSIGN(const auto capabilities, container_capabilities(security, host));
-    return runtime_default(capabilities);
+    return runtime_default(container_capabilities(security, host));
   }
   constexpr std::string_view kLocal = "Localhost:";
   if (!security.seccomp.starts_with(kLocal))

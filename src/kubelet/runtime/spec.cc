@@ -8,6 +8,7 @@
 #include <algorithm>
 
 #include "mk/base/files.h"
+#include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "runtime/seccomp.h"
 #include "supervisor/protocol.h"
@@ -244,7 +245,11 @@ Result<JsonObject> process_part(const SpecInputs& in) {
   if (container.argv.empty())
     return Error(Reason::kInvalid, "container \"" + container.name +
                                        "\" has no command: neither its image nor the pod gives one");
-  MK_ASSIGN(const auto names, container_capabilities(container.security, in.host));
+  for (const auto& name : unknown_capabilities(container.security))
+    Log("kubelet").warn("ignoring an unknown capability; check its spelling", "pod",
+                        in.pod.pod_ns + "/" + in.pod.pod_name, "container", container.name, "capability",
+                        name);
+  const auto names = container_capabilities(container.security, in.host);
   JsonObject capabilities;
   for (const char* set : {"bounding", "effective", "permitted"}) capabilities[set] = api::texts(names);
   JsonObject user;
