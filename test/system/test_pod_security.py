@@ -62,6 +62,15 @@ class Security(PodsOnSharedCluster):
         self.assertEqual(self.shell("p", "touch /file 2>&1 | grep -c Read-only; cat /proc/keys /proc/timer_list 2>/dev/null | wc -c; "
                                          "echo 1 2>/dev/null > /proc/sys/kernel/hostname || echo refused"), "1\n0\nrefused")
 
+    def test_proc_is_unmasked_on_request_in_a_user_namespace(self):
+        body = secured("p", {"procMount": "Unmasked"})
+        body["spec"]["hostUsers"] = False
+        body["spec"]["containers"].append({**container(), "name": "masked"})
+        self.start(body)
+        masks = "cut -d' ' -f2 /proc/mounts | grep ^/proc/ || true"
+        self.assertEqual(self.shell("p", masks), "")
+        self.assertIn("/proc/sys", self.shell("p", masks, "masked").split())
+
     def test_an_app_armor_profile_counts_or_the_pod_is_refused(self):
         body = secured("p", {"appArmorProfile": {"type": "RuntimeDefault"}})
         if os.path.isdir("/sys/kernel/security/apparmor"):

@@ -199,13 +199,10 @@ Result<SecurityContext> make_security_context(const Json& pod, const Json& conta
   for (const Json& capability : api::list(container, "securityContext.capabilities.drop"))
     out.drop_capabilities.push_back(text_of(&capability));
   out.seccomp = out.privileged ? "" : seccomp_of(pod, container);
-  if (!out.privileged && api::str(container, "securityContext.procMount") != "Unmasked") {
-    out.masked_paths = {"/proc/asound",     "/proc/acpi",        "/proc/interrupts",
-                        "/proc/kcore",      "/proc/keys",        "/proc/latency_stats",
-                        "/proc/timer_list", "/proc/timer_stats", "/proc/sched_debug",
-                        "/proc/scsi",       "/sys/firmware",     "/sys/devices/virtual/powercap"};
-    out.readonly_paths = {"/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger"};
-  }
+  // Empty lists stand for the runtime's default masks, and "-" for none.
+  if (api::str(container, "securityContext.procMount") == "Unmasked" &&
+      !api::flag(pod, "spec.hostUsers", true))
+    out.masked_paths = out.readonly_paths = {"-"};
   return out;
 }
 
