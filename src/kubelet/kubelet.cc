@@ -80,6 +80,9 @@ class NodeKubelet : public Kubelet {
     if (!registered.ok()) co_return registered;
     auto listening = server_.start();
     if (!listening.ok()) co_return listening;
+    auto use_changed = [this] { node_.want_status(); };
+    co_await csi_.track_use(std::move(use_changed));
+    node_.volumes_in_use = [this] { return csi_.in_use(); };
     node_.start(group_);
     local_paths_.start(group_);
     context_.mounts = &mounts_;

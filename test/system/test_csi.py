@@ -183,8 +183,18 @@ class Csi(unittest.TestCase):
         self.api.patch("merge", f"{attachments}/{wanted['metadata']['name']}/status", {"status": {"attached": True}})
         eventually(lambda: must_be_ready(self.cluster.pod(self.space, "one")), 60, "the pod")
         self.assertEqual([each["name"] for each in listed()], [f"kubernetes.io/csi/{driver}^{self.space}"])
+        in_use = lambda: self.api.get(f"/api/v1/nodes/{self.cluster.host.name}")["status"].get("volumesInUse")  # noqa: E731
+        eventually(lambda: in_use() == [f"kubernetes.io/csi/{driver}^{self.space}"], 10, "the volume in use")
         self.remove("one")
         eventually(lambda: not listed() and not self.api.get(attachments)["items"], 30, "the volume detached")
+
+        once = {"volumes": [volume], "restartPolicy": "Never"}
+        self.api.create(self.core + "/pods", pod("job", ["/bin/sh", "-c", "true"], spec=once,
+                                                 volumeMounts=[{"name": "data", "mountPath": "/data"}]))
+        eventually(lambda: self.api.get(attachments)["items"], 30, "the job's attachment")
+        self.api.patch("merge", f"{attachments}/{wanted['metadata']['name']}/status", {"status": {"attached": True}})
+        eventually(lambda: self.cluster.pod(self.space, "job")["status"]["phase"] == "Succeeded", 60, "the end of the job")
+        eventually(lambda: not in_use() and not self.api.get(attachments)["items"], 30, "the finished pod's volume detached")
 
     def test_an_inline_volume_knows_its_pod_and_has_its_token(self):
         self.run_pod("inline", {"name": "data", "csi": {"driver": DRIVER}})

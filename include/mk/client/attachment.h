@@ -8,4 +8,9 @@ namespace mk::client {
 // kubelet that may only get it by name come to the same one (as Kubernetes makes it).
 std::string attachment_name(const std::string& handle, const std::string& driver, const std::string& node);
 
+// The name of a CSI volume in a Node's status.volumesAttached and status.volumesInUse.
+inline std::string unique_volume_name(const std::string& driver, const std::string& handle) {
+  return "kubernetes.io/csi/" + driver + "^" + handle;
+}
+
 }  // namespace mk::client

@@ -43,6 +43,22 @@ bool attached(const Object& attachment) {
   return api::flag(attachment.json(), "status.attached");
 }
 
+std::string unique_name_of(const Object& volume) {
+  return client::unique_volume_name(std::string(api::str(volume.json(), "spec.csi.driver")),
+                                    std::string(api::str(volume.json(), "spec.csi.volumeHandle")));
+}
+
+// A pod that is being deleted keeps its volumes until its kubelet has unmounted them and confirmed the
+// deletion.
+bool needs_volumes(const Object& pod) {
+  return !pod_finished(pod.json()) || api::num(pod.json(), "metadata.deletionGracePeriodSeconds") > 0;
+}
+
+const api::JsonArray& volumes_in_use(const Object& node) {
+  static const api::JsonArray kNoVolumes;
+  return node ? api::list(node.json(), "status.volumesInUse") : kNoVolumes;
+}
+
 Object attachment(const std::string& name, const std::string& node, const Object& volume) {
   Json out = api::JsonObject{{"apiVersion", "storage.k8s.io/v1"}, {"kind", "VolumeAttachment"}};
   api::set(out, "metadata.name", api::text(name));
@@ -61,7 +77,7 @@ AttachDetachController::AttachDetachController(Context& context_)
                     Keys keys;
                     const auto& pod = after ? after : before;
                     const bool moved = !before || !after || node_index(before) != node_index(after);
-                    if (moved && !claim_index(pod).empty())
+                    if ((moved || needs_volumes(before) != needs_volumes(after)) && !claim_index(pod).empty())
                       for (auto& node : node_index(pod)) keys.emplace_back("", std::move(node));
                     return keys;
                   })),
@@ -79,7 +95,9 @@ AttachDetachController::AttachDetachController(Context& context_)
                            const std::string node(api::str(one.json(), "spec.nodeName"));
                            return news ? Keys{api::Key("", node)} : Keys();
                          })),
-      nodes_(cache(api::resources::kNodes)) {
+      nodes_(watch(api::resources::kNodes, [](const Object& before, const Object& after) {
+        return volumes_in_use(before) != volumes_in_use(after) ? self(before, after) : Keys();
+      })) {
   context().informers.indexed(kPods, kPodsByNode, node_index);
   context().informers.indexed(kPods, kByClaim, claim_index);
   context().informers.indexed(kAttachments, kAttachedTo, attachment_index);
@@ -92,8 +110,10 @@ Controller::Keys AttachDetachController::nodes_of_claim(const Object& claim) {
   return keys;
 }
 
-std::map<std::string, Object> AttachDetachController::wanted(const std::string& node) {
-  std::map<std::string, Object> out;
+std::map<std::string, AttachDetachController::Use> AttachDetachController::wanted(const std::string& node) {
+  std::map<std::string, Use> out;
+  const auto node_object = nodes_.get(api::Key("", node));
+  const auto& mounted = volumes_in_use(node_object);
   for (const auto& pod : pods_.by_index(kPodsByNode, node)) {
     for (const auto& name : claim_index(pod)) {
       const auto slash = name.find('/');
@@ -105,7 +125,13 @@ std::map<std::string, Object> AttachDetachController::wanted(const std::string& 
       const auto about = drivers_.get(api::Key("", driver));
       if (about && !api::flag(about.json(), "spec.attachRequired", true)) continue;
       const std::string handle(api::str(volume.json(), "spec.csi.volumeHandle"));
-      out[client::attachment_name(handle, driver, node)] = volume;
+      // A pod's phase is final before its volumes are unmounted.
+      const bool is_mounted =
+          std::find(mounted.begin(), mounted.end(), api::text(unique_name_of(volume))) != mounted.end();
+      if (!needs_volumes(pod) && !is_mounted) continue;
+      Use& use = out[client::attachment_name(handle, driver, node)];
+      use.volume = volume;
+      if (!pod_finished(pod.json())) use.pods.push_back(pod);
     }
   }
   return out;
@@ -132,9 +158,10 @@ rt::Task<Result<void>> AttachDetachController::reconcile(api::Key key) {
     auto gone = co_await client().remove(kAttachments, present.key(), std::move(options));
     if (!gone.ok() && !gone.error().is(Reason::kNotFound)) co_return std::move(gone).error();
   }
-  for (const auto& [name, volume] : volumes) {
+  for (const auto& [name, use] : volumes) {
+    if (use.pods.empty()) continue;
     if (attachments_.get(api::Key("", name))) continue;  // also one that is leaving: its end brings us back
-    Object object = attachment(name, key.name, volume);
+    Object object = attachment(name, key.name, use.volume);
     auto made = co_await client().create(kAttachments, "", std::move(object), client::WriteOptions());
     if (!made.ok() && !made.error().is(Reason::kAlreadyExists)) co_return std::move(made).error();
   }
@@ -150,8 +177,7 @@ rt::Task<Result<void>> AttachDetachController::tell_node(api::Key key) {
     const std::string name(api::str(present.json(), "spec.source.persistentVolumeName"));
     const auto volume = volumes_.get(api::Key("", name));
     if (!attached(present) || !volume) continue;
-    names.insert("kubernetes.io/csi/" + std::string(api::str(present.json(), "spec.attacher")) + "^" +
-                 std::string(api::str(volume.json(), "spec.csi.volumeHandle")));
+    names.insert(unique_name_of(volume));
   }
   api::JsonArray list;
   for (const auto& name : names)

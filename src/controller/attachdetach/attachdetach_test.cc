@@ -1,5 +1,8 @@
+#include <set>
+
 #include "kit/test_world.h"
 #include "mk/api/volume_matching.h"
+#include "mk/base/strings.h"
 #include "mk/client/attachment.h"
 
 using namespace mk;
@@ -24,12 +27,18 @@ void put_storage(World& world, const char* driver) {
             "annotations: {pv.kubernetes.io/bind-completed: 'yes'}}, spec: {volumeName: pv}, status: {phase: "
             "Bound}}");
 }
-void put_pod(World& world, const std::string& name) {
+void put_pod(World& world, const std::string& name, const std::string& node = "n1") {
   const std::string text = "{apiVersion: v1, kind: Pod, metadata: {name: " + name +
-                           ", namespace: default, uid: " + name +
-                           "}, spec: {nodeName: n1, volumes: [{name: v, persistentVolumeClaim: {claimName: "
+                           ", namespace: default, uid: " + name + "}, spec: {nodeName: " + node +
+                           ", volumes: [{name: v, persistentVolumeClaim: {claimName: "
                            "c}}]}, status: {phase: Running}}";
   world.put(kPods, text.c_str());
+}
+std::string attached_nodes(World& world) {
+  std::set<std::string> nodes;
+  for (const auto& each : world.server.all(kAttachments))
+    nodes.emplace(api::str(each.json(), "spec.nodeName"));
+  return join({nodes.begin(), nodes.end()}, " ");
 }
 constexpr char kAttaches[] =
     "{apiVersion: storage.k8s.io/v1, kind: CSIDriver, metadata: {name: d}, spec: {}}";
@@ -98,4 +107,28 @@ TEST_CASE("a driver that needs no attaching gets none") {
       "{apiVersion: storage.k8s.io/v1, kind: CSIDriver, metadata: {name: d}, spec: {attachRequired: false}}");
   put_pod(world, "a");
   CHECK(world.server.all(kAttachments).empty());
+}
+
+TEST_CASE("a finished pod gives up its attachment when the node has unmounted the volume") {
+  World world;
+  world.put(kNodes, "{metadata: {name: n1}, status: {volumesInUse: ['kubernetes.io/csi/d^h']}}");
+  put_storage(world, kAttaches);
+  put_pod(world, "a");
+  edit(world, kPods, "a", [](api::Json& pod) { api::set(pod, "status.phase", "Succeeded"); });
+  CHECK(attached_nodes(world) == "n1");
+  world.put(kNodes, "{metadata: {name: n1}, status: {}}");
+  CHECK(attached_nodes(world).empty());
+}
+
+TEST_CASE("a pod that is being deleted keeps its attachment until its kubelet confirms the deletion") {
+  World world;
+  put_storage(world, kAttaches);
+  put_pod(world, "a");
+  edit(world, kPods, "a", [](api::Json& pod) {
+    api::set(pod, "metadata.deletionGracePeriodSeconds", 30);
+    api::set(pod, "status.phase", "Failed");
+  });
+  CHECK(attached_nodes(world) == "n1");
+  edit(world, kPods, "a", [](api::Json& pod) { api::set(pod, "metadata.deletionGracePeriodSeconds", 0); });
+  CHECK(attached_nodes(world).empty());
 }

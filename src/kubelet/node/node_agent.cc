@@ -196,6 +196,7 @@ rt::Task<Result<void>> NodeAgent::write_status() {
   if (context_.runtime.trial) inputs.ignored_limits = context_.runtime.trial->ignored_limits();
   inputs.images = context_.runtime.images->list();
   if (offered_devices) inputs.devices = offered_devices();
+  if (volumes_in_use) inputs.volumes_in_use = volumes_in_use();
   inputs.now = context_.clock.now();
   const Json wanted = make_node_status(context_.options, inputs, node_.json());
   const Json* current = api::find(node_.json(), "status");

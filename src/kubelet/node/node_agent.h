@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 
 #include "context/context.h"
@@ -31,6 +32,7 @@ class NodeAgent {
   const Json& node() const { return node_.json(); }
 
   std::function<std::map<std::string, DeviceCount>()> offered_devices;  // by resource, for the status
+  std::function<std::set<std::string>()> volumes_in_use;
 
  private:
   std::vector<ImagePeer> image_peers(const std::vector<std::string>& names) const;

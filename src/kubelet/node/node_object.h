@@ -1,6 +1,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -39,6 +40,7 @@ struct NodeStatusInputs {
   std::vector<ImageInfo> images;
   rt::WallTime now;
   std::map<std::string, DeviceCount> devices;  // by resource
+  std::set<std::string> volumes_in_use = {};
 };
 // `current`: the Node of the API. Resources others have added to capacity and allocatable are kept.
 Json make_node_status(const KubeletOptions& options, const NodeStatusInputs& inputs, const Json& current);

@@ -247,7 +247,8 @@ rt::Task<Result<CsiVolumes::Mounted>> CsiVolumes::set_up(api::Object pod, CsiVol
   MK_CO_TRY(check_mode(about, volume));
   const auto lock = co_await Lock::take(*this, volume.driver + "/" + volume.handle);
   std::map<std::string, std::string> context;
-  if (!volume.inline_volume && api::flag(about, "spec.attachRequired", true)) {
+  const bool attached = !volume.inline_volume && api::flag(about, "spec.attachRequired", true);
+  if (attached) {
     MK_CO_ASSIGN(context, co_await publish_context(volume));
   }
   const auto gid = volume.block ? std::nullopt : fs_group(pod.json());
@@ -256,10 +257,12 @@ rt::Task<Result<CsiVolumes::Mounted>> CsiVolumes::set_up(api::Object pod, CsiVol
 
   const CsiFolder folder(context_.options.data_dir, std::string(pod.uid()), volume.name);
   MK_CO_TRY(co_await check_alone(volume, folder.path()));
-  auto note = [folder, volume, stages = driver.stages] {
-    return folder.write(volume.driver, volume.handle, stages && !volume.inline_volume);
-  };
-  MK_CO_TRY(co_await context_.pool.run(std::move(note)));
+  const CsiFolder::Note note{volume.driver, volume.handle, driver.stages && !volume.inline_volume, attached};
+  auto write = [folder, note] { return folder.write(note); };
+  MK_CO_TRY(co_await context_.pool.run(std::move(write)));
+  if (attached &&
+      in_use_.emplace(folder.path(), client::unique_volume_name(volume.driver, volume.handle)).second)
+    use_changed_();
   MK_CO_TRY(co_await stage(lock, volume, driver, context, group));
   MK_CO_ASSIGN(auto secrets, co_await secret(volume.publish_secret));
   if (api::flag(about, "spec.podInfoOnMount")) add_pod_info(volume.attributes, pod, volume.inline_volume);
@@ -285,6 +288,21 @@ rt::Task<Result<CsiVolumes::Mounted>> CsiVolumes::set_up(api::Object pod, CsiVol
     MK_CO_TRY(co_await context_.pool.run(std::move(own)));
   }
   co_return Mounted{folder.target(), api::flag(about, "spec.requiresRepublish")};
+}
+
+rt::Task<> CsiVolumes::track_use(std::function<void()> changed) {
+  auto read = [dir = context_.options.data_dir] { return CsiFolder::read_all(dir); };
+  const auto notes = co_await context_.pool.run(std::move(read));
+  for (const auto& [path, note] : notes)
+    if (note.attached && !note.driver.empty())
+      in_use_[path] = client::unique_volume_name(note.driver, note.handle);
+  use_changed_ = std::move(changed);
+}
+
+std::set<std::string> CsiVolumes::in_use() const {
+  std::set<std::string> out;
+  for (const auto& [path, name] : in_use_) out.insert(name);
+  return out;
 }
 
 bool CsiVolumes::expands(const std::string& driver) const {
@@ -375,6 +393,7 @@ rt::Task<Result<void>> CsiVolumes::take_back(std::string path) {
     auto clear = [folder] { return remove_tree(folder); };
     MK_CO_TRY(co_await context_.pool.run(std::move(clear)));
   }
+  if (in_use_.erase(path) != 0) use_changed_();
   auto clear = [path] { return remove_tree(path); };
   co_return co_await context_.pool.run(std::move(clear));
 }

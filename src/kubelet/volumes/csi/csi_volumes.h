@@ -48,6 +48,11 @@ class CsiVolumes {
   // volume run in `group`.
   rt::Task<Result<void>> start(rt::Group& group);
 
+  // Finds the volumes that the kubelet mounted before its restart. `changed` runs when in_use() may differ.
+  rt::Task<> track_use(std::function<void()> changed);
+  // For status.volumesInUse: the attached volumes that are mounted or about to be.
+  std::set<std::string> in_use() const;
+
   struct Mounted {
     std::string path;        // of the file system, or of the block device
     bool republish = false;  // the driver wants to be asked again from time to time
@@ -93,7 +98,8 @@ class CsiVolumes {
   Context& context_;
   std::string shown_dir_;
   rt::Group* group_ = nullptr;
-  std::function<void()> ready_;
+  std::function<void()> ready_, use_changed_ = [] {};
+  std::map<std::string, std::string> in_use_;  // unique volume names, by the folder of the pod's mount
   std::map<std::string, Driver> drivers_;
   std::set<std::string> staged_;  // volumes, in this life of the kubelet
   std::set<std::string> busy_;    // volumes that somebody sets up or takes back

@@ -16,13 +16,14 @@ std::string plugin_folder(const std::string& data_dir, const std::string& pod_ui
 CsiFolder::CsiFolder(const std::string& data_dir, const std::string& pod_uid, const std::string& volume)
     : path_(plugin_folder(data_dir, pod_uid) + "/" + volume) {}
 
-Result<void> CsiFolder::write(const std::string& driver, const std::string& handle, bool staged) const {
+Result<void> CsiFolder::write(const Note& note) const {
   MK_TRY(make_dirs(path_, 0750));
-  api::JsonObject note;
-  note["driverName"] = driver;
-  note["volumeHandle"] = handle;
-  note["staged"] = staged;
-  return replace_file(path_ + kNote, api::to_json(note));
+  api::JsonObject json;
+  json["driverName"] = note.driver;
+  json["volumeHandle"] = note.handle;
+  json["staged"] = note.staged;
+  json["attached"] = note.attached;
+  return replace_file(path_ + kNote, api::to_json(json));
 }
 
 std::vector<std::string> CsiFolder::of_pod(const std::string& data_dir, const std::string& pod_uid) {
@@ -40,17 +41,20 @@ CsiFolder::Note CsiFolder::read(const std::string& path) {
   out.driver = api::str(*json, "driverName");
   out.handle = api::str(*json, "volumeHandle");
   out.staged = api::flag(*json, "staged");
+  out.attached = api::flag(*json, "attached", true);  // earlier releases did not record it
+  return out;
+}
+
+std::map<std::string, CsiFolder::Note> CsiFolder::read_all(const std::string& data_dir) {
+  std::map<std::string, Note> out;
+  for (const auto& uid : names_in(data_dir + "/pods"))
+    for (const auto& path : of_pod(data_dir, uid)) out[path] = read(path);
   return out;
 }
 
 bool CsiFolder::used_elsewhere(const std::string& data_dir, const std::string& path, const Note& note) {
-  for (const auto& uid : names_in(data_dir + "/pods")) {
-    for (const auto& other : of_pod(data_dir, uid)) {
-      if (other == path) continue;
-      const auto theirs = read(other);
-      if (theirs.driver == note.driver && theirs.handle == note.handle) return true;
-    }
-  }
+  for (const auto& [other, theirs] : read_all(data_dir))
+    if (other != path && theirs.driver == note.driver && theirs.handle == note.handle) return true;
   return false;
 }
 
