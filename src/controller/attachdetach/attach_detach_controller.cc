@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "attachdetach/multi_attach.h"
 #include "kit/objects.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_matching.h"
@@ -19,7 +20,9 @@ namespace {
 
 const api::Gvr kDrivers{"storage.k8s.io", "v1", "csidrivers"};
 const api::Gvr kAttachments{"storage.k8s.io", "v1", "volumeattachments"};
-const std::string kPodsByNode = "pods-by-node", kByClaim = "pods-by-claim", kAttachedTo = "attached-to";
+const std::string kPodsByNode = "pods-by-node", kByClaim = "pods-by-claim", kAttachedTo = "attached-to",
+                  kAttachmentsOfVolume = "attachments-by-volume", kByUniqueName = "volumes-by-unique-name";
+constexpr auto kMultiAttachRetry = std::chrono::minutes(1);
 
 std::vector<std::string> node_index(const Object& pod) {
   const auto node = api::str(pod.json(), "spec.nodeName");
@@ -48,6 +51,15 @@ std::string unique_name_of(const Object& volume) {
                                     std::string(api::str(volume.json(), "spec.csi.volumeHandle")));
 }
 
+std::vector<std::string> unique_name_index(const Object& volume) {
+  if (api::find(volume.json(), "spec.csi") == nullptr) return {};
+  return {unique_name_of(volume)};
+}
+
+std::vector<std::string> attached_volume_index(const Object& attachment) {
+  return {std::string(api::str(attachment.json(), "spec.source.persistentVolumeName"))};
+}
+
 // A pod that is being deleted keeps its volumes until its kubelet has unmounted them and confirmed the
 // deletion.
 bool needs_volumes(const Object& pod) {
@@ -71,7 +83,7 @@ Object attachment(const std::string& name, const std::string& node, const Object
 }  // namespace
 
 AttachDetachController::AttachDetachController(Context& context_)
-    : Controller(context_, "attachdetach-controller"),
+    : Controller(context_, "attachdetach-controller", 1),
       pods_(watch(kPods,
                   [](const Object& before, const Object& after) {
                     Keys keys;
@@ -88,19 +100,41 @@ AttachDetachController::AttachDetachController(Context& context_)
                     })),
       volumes_(cache(kVolumes)),
       drivers_(cache(kDrivers)),
-      attachments_(watch(kAttachments,
-                         [](const Object& before, const Object& after) {
-                           const auto& one = after ? after : before;
-                           const bool news = !before || !after || attached(before) != attached(after);
-                           const std::string node(api::str(one.json(), "spec.nodeName"));
-                           return news ? Keys{api::Key("", node)} : Keys();
-                         })),
+      attachments_(watch(
+          kAttachments,
+          [this](const Object& before, const Object& after) { return attachment_changed(before, after); })),
       nodes_(watch(api::resources::kNodes, [](const Object& before, const Object& after) {
         return volumes_in_use(before) != volumes_in_use(after) ? self(before, after) : Keys();
       })) {
   context().informers.indexed(kPods, kPodsByNode, node_index);
   context().informers.indexed(kPods, kByClaim, claim_index);
   context().informers.indexed(kAttachments, kAttachedTo, attachment_index);
+  context().informers.indexed(kAttachments, kAttachmentsOfVolume, attached_volume_index);
+  context().informers.indexed(kVolumes, kByUniqueName, unique_name_index);
+}
+
+Controller::Keys AttachDetachController::attachment_changed(const Object& before, const Object& after) {
+  const auto& one = after ? after : before;
+  std::erase_if(unseen_, [&](const auto& entry) { return entry.second == one.name(); });
+  if (before && after && attached(before) == attached(after)) return Keys();
+  Keys keys{api::Key("", attachment_index(one).front())};
+  const auto volume = volumes_.get(api::Key("", attached_volume_index(one).front()));
+  if (after || !volume) return keys;
+  for (const auto& pod : pods_of_volume(volume))  // they may wait for the volume on other nodes
+    for (auto& node : node_index(pod)) keys.emplace_back("", std::move(node));
+  return keys;
+}
+
+// Several PersistentVolumes may stand for one volume of a driver.
+std::vector<Object> AttachDetachController::pods_of_volume(const Object& volume) {
+  std::vector<Object> out;
+  for (const auto& same : volumes_.by_index(kByUniqueName, unique_name_of(volume))) {
+    const api::Key claim(std::string(api::str(same.json(), "spec.claimRef.namespace")),
+                         std::string(api::str(same.json(), "spec.claimRef.name")));
+    for (const auto& pod : pods_.by_index(kByClaim, claim.str()))
+      if (needs_volumes(pod)) out.push_back(pod);
+  }
+  return out;
 }
 
 Controller::Keys AttachDetachController::nodes_of_claim(const Object& claim) {
@@ -161,11 +195,53 @@ rt::Task<Result<void>> AttachDetachController::reconcile(api::Key key) {
   for (const auto& [name, use] : volumes) {
     if (use.pods.empty()) continue;
     if (attachments_.get(api::Key("", name))) continue;  // also one that is leaving: its end brings us back
-    Object object = attachment(name, key.name, use.volume);
-    auto made = co_await client().create(kAttachments, "", std::move(object), client::WriteOptions());
-    if (!made.ok() && !made.error().is(Reason::kAlreadyExists)) co_return std::move(made).error();
+    MK_CO_TRY(co_await attach(name, key.name, use));
   }
   co_return co_await tell_node(key);
+}
+
+// An attachment holds the volume until its object is gone, also while it is pending or being deleted.
+rt::Task<Result<bool>> AttachDetachController::attached_elsewhere(Object volume, std::string name,
+                                                                  std::string node) {
+  const std::string unique_name = unique_name_of(volume);
+  if (const auto found = unseen_.find(unique_name); found != unseen_.end() && found->second != name) {
+    const api::Key key("", found->second);
+    const auto live = co_await client().get(kAttachments, key);
+    if (live.ok()) co_return true;
+    if (!live.error().is(Reason::kNotFound)) co_return live.error();
+  }
+  for (const auto& same : volumes_.by_index(kByUniqueName, unique_name))
+    for (const auto& present : attachments_.by_index(kAttachmentsOfVolume, std::string(same.name())))
+      if (api::str(present.json(), "spec.nodeName") != node) co_return true;
+  co_return false;
+}
+
+void AttachDetachController::report_multi_attach(const Use& use, const std::string& node) {
+  auto holders = pods_of_volume(use.volume);
+  const std::string driver(use.volume.text_at("spec.csi.driver")),
+      handle(use.volume.text_at("spec.csi.volumeHandle"));
+  std::erase_if(holders, [&](const Object& pod) {
+    const std::string other(pod.text_at("spec.nodeName"));
+    return !attachments_.get(api::Key("", client::attachment_name(handle, driver, other)));
+  });
+  for (const auto& pod : use.pods)
+    event(pod, "Warning", "FailedAttachVolume", multi_attach_message(use.volume, pod, holders));
+  enqueue_after(api::Key("", node), kMultiAttachRetry);
+}
+
+rt::Task<Result<void>> AttachDetachController::attach(std::string name, std::string node, Use use) {
+  if (!allows_multi_attach(use.volume)) {
+    MK_CO_ASSIGN(const bool taken, co_await attached_elsewhere(use.volume, name, node));
+    if (taken) {
+      report_multi_attach(use, node);
+      co_return ok();
+    }
+    unseen_[unique_name_of(use.volume)] = name;
+  }
+  Object object = attachment(name, node, use.volume);
+  auto made = co_await client().create(kAttachments, "", std::move(object), client::WriteOptions());
+  if (!made.ok() && !made.error().is(Reason::kAlreadyExists)) co_return std::move(made).error();
+  co_return ok();
 }
 
 // The node's status lists what is attached. Its kubelet may not watch VolumeAttachments, but hears of this.

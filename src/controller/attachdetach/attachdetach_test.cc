@@ -16,12 +16,14 @@ namespace {
 const api::Gvr kDrivers{"storage.k8s.io", "v1", "csidrivers"};
 const api::Gvr kAttachments{"storage.k8s.io", "v1", "volumeattachments"};
 
-void put_storage(World& world, const char* driver) {
+void put_storage(World& world, const char* driver, const std::string& mode = "ReadWriteOnce") {
   world.put(kDrivers, driver);
-  world.put(
-      kVolumes,
-      "{apiVersion: v1, kind: PersistentVolume, metadata: {name: pv, uid: pvu}, spec: {claimRef: {namespace: "
-      "default, name: c, uid: cu}, csi: {driver: d, volumeHandle: h}}, status: {phase: Bound}}");
+  const std::string volume =
+      "{apiVersion: v1, kind: PersistentVolume, metadata: {name: pv, uid: pvu}, spec: {accessModes: [" +
+      mode +
+      "], claimRef: {namespace: default, name: c, uid: cu}, csi: {driver: d, volumeHandle: h}}, status: "
+      "{phase: Bound}}";
+  world.put(kVolumes, volume.c_str());
   world.put(kClaims,
             "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: c, namespace: default, uid: cu, "
             "annotations: {pv.kubernetes.io/bind-completed: 'yes'}}, spec: {volumeName: pv}, status: {phase: "
@@ -131,4 +133,38 @@ TEST_CASE("a pod that is being deleted keeps its attachment until its kubelet co
   CHECK(attached_nodes(world) == "n1");
   edit(world, kPods, "a", [](api::Json& pod) { api::set(pod, "metadata.deletionGracePeriodSeconds", 0); });
   CHECK(attached_nodes(world).empty());
+}
+
+TEST_CASE("a ReadWriteOnce volume reaches a second node only after the first has detached it") {
+  World world;
+  put_storage(world, kAttaches);
+  put_pod(world, "a", "n1");
+  put_pod(world, "b", "n2");
+  CHECK(attached_nodes(world) == "n1");
+  std::vector<std::string> messages;
+  for (const auto& event : world.server.all(kEvents))
+    if (event.text_at("reason") == "FailedAttachVolume" && event.text_at("involvedObject.name") == "b")
+      messages.emplace_back(event.text_at("message"));
+  CHECK(messages ==
+        std::vector<std::string>{"Multi-Attach error for volume \"pv\" Volume is already used by pod(s) a"});
+
+  const api::Key first("", client::attachment_name("h", "d", "n1"));
+  auto held = world.server.find(kAttachments, first).json();
+  api::set(held, "metadata.finalizers", api::JsonArray{"external-attacher/d"});
+  world.server.put(kAttachments, held);
+  edit(world, kPods, "a", [](api::Json& pod) { api::set(pod, "status.phase", "Succeeded"); });
+  REQUIRE(attached_nodes(world) == "n1");
+  CHECK(world.server.find(kAttachments, first).deleting());
+  world.server.erase(kAttachments, first);
+  world.settle();
+  CHECK(attached_nodes(world) == "n2");
+}
+
+TEST_CASE("nodes that ask for a volume at the same time share it only if its access mode allows that") {
+  const auto [mode, count] = GENERATE(table<std::string, std::size_t>(
+      {{"ReadWriteOnce", 1}, {"ReadWriteOncePod", 1}, {"ReadWriteMany", 3}, {"ReadOnlyMany", 3}}));
+  World world;
+  for (const char* name : {"n1", "n2", "n3"}) put_pod(world, name, name);
+  put_storage(world, kAttaches, mode);
+  CHECK(world.server.all(kAttachments).size() == count);
 }
