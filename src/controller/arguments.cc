@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <cmath>
 #include <limits>
 
 #include "mk/base/argument.h"
@@ -42,6 +43,16 @@ Result<void> read_part(std::string_view value, double& out) {
   return ok();
 }
 
+Result<void> read_rate(std::string_view value, double& out) {
+  char* end = nullptr;
+  const std::string text(value);
+  const double read = std::strtod(text.c_str(), &end);
+  if (text.empty() || *end != '\0' || !std::isfinite(read) || read < 0)
+    return unreadable(value, "number of 0 or more");
+  out = read;
+  return ok();
+}
+
 struct KnownArgument {
   std::string_view name;
   Result<void> (*read)(std::string_view value, ManagerOptions& out);
@@ -60,6 +71,15 @@ constexpr KnownArgument kKnown[] = {
      [](auto value, auto& out) { return read_duration(value, out.autoscaler.every); }},
     {"horizontal-pod-autoscaler-tolerance",
      [](auto value, auto& out) { return read_part(value, out.autoscaler.tolerance); }},
+    {"large-cluster-size-threshold",
+     [](auto value, auto& out) {
+       return read_number(value, out.node_eviction.large_zone_threshold, 0, std::numeric_limits<int>::max());
+     }},
+    {"node-eviction-rate", [](auto value, auto& out) { return read_rate(value, out.node_eviction.rate); }},
+    {"secondary-node-eviction-rate",
+     [](auto value, auto& out) { return read_rate(value, out.node_eviction.secondary_rate); }},
+    {"unhealthy-zone-threshold",
+     [](auto value, auto& out) { return read_rate(value, out.node_eviction.unhealthy_zone_threshold); }},
     {"node-cidr-mask-size",
      [](auto value, auto& out) {
        auto read = read_number(value, out.node_cidr_masks[0], 8, 126);

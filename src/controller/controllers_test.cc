@@ -313,12 +313,24 @@ TEST_CASE("nodes get pieces of the pod range, and silence has consequences") {
   world.put(kPods, R"({apiVersion: v1, kind: Pod, metadata: {name: a, namespace: default, uid: a},
                        spec: {nodeName: one, tolerations: [{key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 30}]},
                        status: {phase: Running, conditions: [{type: Ready, status: "True"}]}})");
-  world.settle(60s);
+  // The node "two" keeps reporting: the silence of all nodes would evict nothing.
+  const auto pass = [&world](int seconds) {
+    for (int i = 0; i < seconds; i += 10) {
+      auto node = world.server.find(kNodes, api::Key("", "two")).json();
+      api::set(node, "status.conditions",
+               api::JsonArray{api::JsonObject{{"type", "Ready"},
+                                              {"status", "True"},
+                                              {"lastHeartbeatTime", rt::format_time(world.clock.now())}}});
+      world.server.put(kNodes, node);
+      world.settle(10s);
+    }
+  };
+  pass(60);
   const auto silent = world.server.find(kNodes, api::Key("", "one"));
   CHECK(condition(silent, "Ready") == "NodeStatusUnknown");
   CHECK(api::list(silent.json(), "spec.taints").size() == 2);
   CHECK_FALSE(controller::pod_ready(world.server.find(kPods, api::Key("default", "a")).json()));
-  world.settle(40s);
+  pass(40);
   const auto pod = world.server.find(kPods, api::Key("default", "a"));
   CHECK((!pod || pod.deleting()));
 }

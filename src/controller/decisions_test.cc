@@ -319,7 +319,7 @@ TEST_CASE("taints follow conditions, and foreign taints stay") {
   const auto node = parse(
       R"({spec: {unschedulable: true, taints: [{key: mine, effect: NoSchedule}, {key: node.kubernetes.io/not-ready, effect: NoExecute, timeAdded: "2026-01-01T00:00:00Z"},
     {key: node.kubernetes.io/unreachable, effect: NoExecute}]}, status: {conditions: [{type: Ready, status: 'False'}, {type: DiskPressure, status: 'True'}]}})");
-  const auto taints = node_health::corrected_taints(node, kNow);
+  const auto taints = node_health::corrected_taints(node, node_health::Eviction::kAllowed, kNow);
   REQUIRE(taints);
   std::vector<std::string> keys;
   for (const auto& taint : *taints)
@@ -331,7 +331,7 @@ TEST_CASE("taints follow conditions, and foreign taints stay") {
   CHECK(api::str(taints->at(1), "timeAdded") == "2026-01-01T00:00:00Z");
   api::Json right = node;
   api::set(right, "spec.taints", *taints);
-  CHECK_FALSE(node_health::corrected_taints(right, kNow));
+  CHECK_FALSE(node_health::corrected_taints(right, node_health::Eviction::kAllowed, kNow));
 }
 
 TEST_CASE("tolerations decide how long a pod stays") {

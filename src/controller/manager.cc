@@ -21,6 +21,7 @@
 #include "localpath/provisioner.h"
 #include "namespace/namespace_controller.h"
 #include "nodeipam/nodeipam_controller.h"
+#include "nodelifecycle/node_eviction_controller.h"
 #include "nodelifecycle/node_lifecycle_controller.h"
 #include "nodelifecycle/taint_eviction_controller.h"
 #include "podautoscaler/podautoscaler_controller.h"
@@ -53,6 +54,7 @@ class ManagerImpl : public Manager {
     add<TokenSecrets>();
     add<NodeIpamController>();
     add<NodeLifecycleController>();
+    add<NodeEvictionController>();
     add<TaintEvictionController>();
     add<ReplicaSetController>(ReplicaSetController::replica_sets());
     add<ReplicaSetController>(ReplicaSetController::replication_controllers());

@@ -26,6 +26,14 @@ struct AutoscalerOptions {
   rt::Duration readiness_delay = std::chrono::seconds(30);  // within which a pod that is not ready never was
 };
 
+// How fast unhealthy nodes lose their pods; kube-controller-manager's defaults.
+struct NodeEvictionOptions {
+  double rate = 0.1;                       // nodes per second, in each zone
+  double secondary_rate = 0.01;            // in a large zone that is unhealthy
+  double unhealthy_zone_threshold = 0.55;  // the share of nodes that are not Ready
+  int large_zone_threshold = 50;           // nodes; an unhealthy zone that has no more evicts nothing
+};
+
 struct ManagerOptions {
   std::vector<IpRange> cluster_cidr = ip_ranges("10.42.0.0/16");  // one of each family that pods have
   std::array<int, 2> node_cidr_masks{24, 64};                     // of the pieces that nodes get, by family
@@ -43,6 +51,7 @@ struct ManagerOptions {
   rt::Duration certificates_last =
       std::chrono::hours(24 * 365);  // and no longer, whatever a request asks for
   AutoscalerOptions autoscaler;
+  NodeEvictionOptions node_eviction;
   MetricSet* metrics = nullptr;  // where the queues are counted; outlives the manager
 };
 

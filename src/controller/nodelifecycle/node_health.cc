@@ -50,7 +50,16 @@ bool mark_silent(api::Json& node, rt::WallTime now) {
   return changed;
 }
 
-std::vector<Taint> wanted_taints(const api::Json& node) {
+Eviction eviction_of(const api::Json& node) {
+  for (const auto& taint : api::list(node, "spec.taints")) {
+    const auto key = api::str(taint, "key");
+    if (api::str(taint, "effect") == "NoExecute" && (key == kUnreachable || key == kNotReady))
+      return Eviction::kAllowed;
+  }
+  return Eviction::kWithheld;
+}
+
+std::vector<Taint> wanted_taints(const api::Json& node, Eviction eviction) {
   std::vector<Taint> wanted;
   const auto ready = status_of(node, "Ready");
   const char* health = ready == "False"                      ? kNotReady
@@ -60,7 +69,7 @@ std::vector<Taint> wanted_taints(const api::Json& node) {
   if (ready.empty()) health = kNotReady;
   if (health) {
     wanted.push_back({health, "NoSchedule"});
-    wanted.push_back({health, "NoExecute"});
+    if (eviction == Eviction::kAllowed) wanted.push_back({health, "NoExecute"});
   }
   for (const auto& [type, key] : kPressures) {
     if (status_of(node, type) == "True") wanted.push_back({key, "NoSchedule"});
@@ -72,8 +81,8 @@ std::vector<Taint> wanted_taints(const api::Json& node) {
   return wanted;
 }
 
-std::optional<api::JsonArray> corrected_taints(const api::Json& node, rt::WallTime now) {
-  auto missing = wanted_taints(node);
+std::optional<api::JsonArray> corrected_taints(const api::Json& node, Eviction eviction, rt::WallTime now) {
+  auto missing = wanted_taints(node, eviction);
   api::JsonArray taints;
   bool changed = false;
   for (const auto& present : api::list(node, "spec.taints")) {
@@ -97,6 +106,18 @@ std::optional<api::JsonArray> corrected_taints(const api::Json& node, rt::WallTi
   }
   if (!changed) return std::nullopt;
   return taints;
+}
+
+api::Object with_corrected_taints(const api::Object& node, Eviction eviction, rt::WallTime now) {
+  auto taints = corrected_taints(node.json(), eviction, now);
+  if (!taints) return api::Object();
+  return node.with([&taints](api::Json& json) {
+    if (taints->empty()) {
+      api::erase(json, "spec.taints");
+    } else {
+      api::set(json, "spec.taints", std::move(*taints));
+    }
+  });
 }
 
 std::optional<api::Json> not_ready_status(const api::Json& pod, rt::WallTime now) {

@@ -22,11 +22,16 @@ struct Taint {
   std::string key, effect;
   bool operator==(const Taint&) const = default;
 };
+// Whether an unhealthy node has, or is to get, the NoExecute taint that evicts its pods.
+enum class Eviction { kWithheld, kAllowed };
+Eviction eviction_of(const api::Json& node);
 // The taints that follow from conditions and spec.unschedulable.
-std::vector<Taint> wanted_taints(const api::Json& node);
+std::vector<Taint> wanted_taints(const api::Json& node, Eviction eviction);
 // spec.taints with ours set right and everybody else's untouched; nullopt when they are right already.
 // Times of taints that stay are kept, because toleration seconds count from them.
-std::optional<api::JsonArray> corrected_taints(const api::Json& node, rt::WallTime now);
+std::optional<api::JsonArray> corrected_taints(const api::Json& node, Eviction eviction, rt::WallTime now);
+// The node with these taints; empty when it has them already.
+api::Object with_corrected_taints(const api::Object& node, Eviction eviction, rt::WallTime now);
 
 // Pods on a silent node are not ready: the pod's status with Ready False, or nullopt when it says so already.
 std::optional<api::Json> not_ready_status(const api::Json& pod, rt::WallTime now);

@@ -1,9 +1,6 @@
 #include "nodelifecycle/node_lifecycle_controller.h"
 
-#include <algorithm>
-
 #include "kit/objects.h"
-#include "mk/base/metrics.h"
 #include "nodelifecycle/node_health.h"
 
 namespace mk::controller {
@@ -12,22 +9,6 @@ using api::resources::kNodes;
 using api::resources::kPods;
 namespace {
 constexpr char kLeaseNamespace[] = "kube-node-lease";
-constexpr Metric kEvictions{"node_collector_evictions_total", "counter",
-                            "Number of Node evictions that happened since this server leads."};
-
-bool sends_pods_away(const api::JsonArray& taints) {
-  return std::any_of(taints.begin(), taints.end(), [](const api::Json& taint) {
-    const auto key = api::str(taint, "key");
-    return api::str(taint, "effect") == "NoExecute" &&
-           (key == "node.kubernetes.io/unreachable" || key == "node.kubernetes.io/not-ready");
-  });
-}
-
-std::string zone_of(const api::Object& node) {
-  const auto region = node.label("topology.kubernetes.io/region"),
-             zone = node.label("topology.kubernetes.io/zone");
-  return region.empty() && zone.empty() ? "" : std::string(region) + ":" + std::string(zone);
-}
 }  // namespace
 
 std::vector<std::string> node_index(const api::Object& pod) {
@@ -112,20 +93,10 @@ rt::Task<Result<void>> NodeLifecycleController::mark_pods(std::string node) {
 rt::Task<Result<void>> NodeLifecycleController::write_taints(api::Key key) {
   const auto node = nodes_.get(key);
   if (!node || node.deleting()) co_return ok();
-  auto taints = node_health::corrected_taints(node.json(), clock().now());
-  if (!taints) co_return ok();
-  auto updated = node.with([&taints](api::Json& json) {
-    if (taints->empty()) {
-      api::erase(json, "spec.taints");
-    } else {
-      api::set(json, "spec.taints", std::move(*taints));
-    }
-  });
-  const bool evicts = sends_pods_away(api::list(updated.json(), "spec.taints")) &&
-                      !sends_pods_away(api::list(node.json(), "spec.taints"));
+  auto updated =
+      node_health::with_corrected_taints(node, node_health::eviction_of(node.json()), clock().now());
+  if (!updated) co_return ok();
   auto done = co_await client().update(kNodes, std::move(updated), "", client::WriteOptions());
-  if (auto* metrics = context().options.metrics; done.ok() && evicts && metrics != nullptr)
-    metrics->add(kEvictions, metric_label("zone", zone_of(node)));
   if (done.ok() || done.error().is(Reason::kNotFound)) co_return ok();
   co_return std::move(done).error();
 }
