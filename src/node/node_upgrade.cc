@@ -13,7 +13,7 @@
 #include "mk/base/strings.h"
 #include "mk/base/version.h"
 #include "mk/net/curl.h"
-#include "mk/pki/certificate.h"
+#include "mk/pki/sha256.h"
 #include "mk/pki/signature.h"
 #include "mk/rt/process.h"
 
@@ -62,24 +62,38 @@ struct Release {
   std::string url, version, public_key, folder;
 };
 
-// The install script is checked here; the script checks the other files, by the same checksums.
+// `sums` is the output of sha256sum; `name` begins with a slash.
+Result<void> verify_download(const Release& release, std::string_view sums, const std::string& name) {
+  std::ifstream file(release.folder + name, std::ios::binary);
+  pki::Sha256 hash;
+  std::string buffer(64 << 10, '\0');
+  while (file.read(buffer.data(), static_cast<std::streamsize>(buffer.size())) || file.gcount() > 0)
+    hash.update(std::string_view(buffer).substr(0, static_cast<std::size_t>(file.gcount())));
+  if (!file.eof()) return Error(Reason::kInternalError, "cannot read " + release.folder + name);
+  const std::string wanted = hash.hex() + "  " + name.substr(1);
+  for (const auto line : split(sums, '\n'))
+    if (line == wanted) return ok();
+  return hopeless(name.substr(1) + " at " + release.url +
+                  " is damaged: its checksum is not the one in sha256sums");
+}
+
+// No file is made executable or run before all of them are verified.
 Result<void> get_release(const Release& release) {
   MK_TRY(remove_tree(release.folder));
   MK_TRY(make_dirs(release.folder, 0700));
   const std::string machine = machine_suffix();
-  std::vector<std::string> names = {kSums, kScript, "/mk" + machine, "/crun" + machine,
-                                    "/iptables" + machine};
-  if (!release.public_key.empty()) names.push_back(std::string(kSums) + ".sig");
-  for (const auto& name : names) MK_TRY(download(release.url + name, release.folder + name));
+  MK_TRY(download(release.url + kSums, release.folder + kSums));
   MK_ASSIGN(const std::string sums, read_file(release.folder + kSums));
   if (!release.public_key.empty()) {
+    MK_TRY(download(release.url + kSums + ".sig", release.folder + kSums + ".sig"));
     MK_ASSIGN(const std::string signature, read_file(release.folder + kSums + ".sig"));
     if (!pki::is_signed(sums, signature, release.public_key))
       return hopeless("the checksums at " + release.url + " are not signed with the plan's publicKey");
   }
-  MK_ASSIGN(const std::string script, read_file(release.folder + kScript));
-  if (sums.find(pki::sha256_hex(script) + "  install.sh\n") == std::string::npos)
-    return hopeless("install.sh at " + release.url + " is damaged: its checksum is another");
+  for (const auto& name : {std::string(kScript), "/mk" + machine, "/crun" + machine, "/iptables" + machine}) {
+    MK_TRY(download(release.url + name, release.folder + name));
+    MK_TRY(verify_download(release, sums, name));
+  }
   const std::string program = release.folder + "/mk" + machine;
   std::filesystem::permissions(program, std::filesystem::perms::owner_all);
   MK_ASSIGN(const auto said, rt::run_process_blocking(rt::Command({program, "version"})));

@@ -122,6 +122,14 @@ class UpgradePlans(unittest.TestCase):
         subprocess.run(["openssl", "dgst", "-sha256", "-sign", key, "-out", sums + ".sig", sums], check=True)
         cluster.api.patch("merge", PLANS + "/all", {"spec": {**spec, "publicKey": other}})
         eventually(lambda: "not signed with the plan's publicKey" in said()["message"], 60, "the refusal")
+        program, marker = os.path.join(self.releases, good, "mk-linux-" + ARCHITECTURE), os.path.join(host.folder, "marker")
+        os.rename(program, program + ".real")
+        with open(program, "w", encoding="ascii") as out:
+            out.write(f"#!/bin/sh\ntouch {marker}\n")
+        cluster.api.patch("merge", PLANS + "/all", {"spec": {**spec, "publicKey": public + "\n"}})  # a plan of its own
+        eventually(lambda: f"mk-linux-{ARCHITECTURE} at {spec['url']} is damaged" in said()["message"], 60, "the refusal")
+        self.assertFalse(os.path.exists(marker))
+        os.rename(program + ".real", program)
         host.run("touch", "/run/slow")
         cluster.api.patch("merge", PLANS + "/all", {"spec": {**spec, "publicKey": public}})
         eventually(lambda: said()["status"] == "True", 60, "the upgrade")
