@@ -127,3 +127,12 @@ requests: [{metadata: {name: r1, creationTimestamp: "2026-01-01T00:00:00Z"}, spe
 )") == "certificate request r1: it waits for somebody's approval for 60m; mia asked -> mk kubectl "
        "certificate approve r1");
 }
+
+TEST_CASE("A server with a damaged state is reported while it is a member", "[doctor]") {
+  const std::string damage = "damage: [{data: {'7': its hash differs}}]\n";
+  CHECK_THAT(only(damage + "servers: [{id: '7'}]"),
+             Catch::StartsWith("server 7: its state is damaged") &&
+                 Catch::Contains("its hash differs -> mk snapshot list"));
+  CHECK_THAT(only(damage + "servers: [{id: '7'}, {id: '8'}]"), Catch::Contains("-> mk members remove 7"));
+  CHECK(examine(damage + "servers: [{id: '8'}]").empty());
+}

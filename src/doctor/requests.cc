@@ -20,6 +20,25 @@ void examine_servers(const Cluster& cluster, Findings& out) {
   }
 }
 
+// The entries of servers that were removed are not reported.
+void examine_damage(const Cluster& cluster, Findings& out) {
+  const auto& servers = items(cluster, "servers");
+  for (const Json& report : items(cluster, "damage")) {
+    for (const Json& server : servers) {
+      const std::string id(api::str(server, "id"));
+      const auto damage = entry(report, "data", id);
+      if (damage.empty()) continue;
+      out.push_back(
+          {"server " + id,
+           "its state is damaged, so it saves no snapshots and may not start again: " + reason(damage),
+           servers.size() > 1
+               ? "mk members remove " + id + "    # then let it join with an empty data directory"
+               : "mk snapshot list    # save newer objects with kubectl, then stop mk and restore the "
+                 "newest"});
+    }
+  }
+}
+
 void examine_namespaces(const Cluster& cluster, Findings& out) {
   for (const Json& ns : items(cluster, "namespaces")) {
     const std::int64_t late = seconds_since(cluster, ns, "metadata.deletionTimestamp");
@@ -37,6 +56,7 @@ void examine_namespaces(const Cluster& cluster, Findings& out) {
 
 Findings examine_requests(const Cluster& cluster) {
   Findings out;
+  examine_damage(cluster, out);
   examine_servers(cluster, out);
   examine_namespaces(cluster, out);
   for (const Json& service : items(cluster, "apiservices")) {

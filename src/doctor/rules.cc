@@ -22,6 +22,7 @@ constexpr Collection kCollections[] = {
     {"apiservices", "/apis/apiregistration.k8s.io/v1/apiservices"},
     {"requests", "/apis/certificates.k8s.io/v1/certificatesigningrequests"},
     {"servers", "/mk/v1/servers"},
+    {"damage", "/api/v1/namespaces/kube-system/configmaps?fieldSelector=metadata.name%3Ddamaged-servers"},
 };
 
 }  // namespace

@@ -503,6 +503,7 @@ rt::Task<Result<void>> ServerRole::start() {
   co_await tokens_.start(admin);
   flags_ = std::make_unique<ServerFlags>(process_, options_, files_, *group_);
   flags_->start(admin);
+  snapshots_->report_to(admin);
   api_->add_metrics([this, store = store_dir(options_)] {
     return store_metrics(*store_, disk_, files_.server_id, state_size(store).value_or(0) + log_size(store));
   });

@@ -90,6 +90,36 @@ class Snapshots(unittest.TestCase):
         run(cluster, "snapshot", "delete", mine)
         self.assertNotIn(mine, names(cluster))
 
+    def test_a_damaged_state_replaces_no_snapshot_and_is_reported(self):
+        cluster = self.start("damaged", "--snapshot-retention", "1", "--snapshot-name", "kept", "--disable-snapshots")
+        noise = random.Random(1).randbytes
+        for number in range(20):  # much more than SQLite's cache holds
+            cluster.api.create(MAPS, {"metadata": {"name": f"c{number}"}, "data": {"k": noise(200_000).hex()}})
+        good = saved_name(run(cluster, "snapshot", "save", "--name", "kept"))
+        with open(os.path.join(cluster.data, "server", "db", "state.db"), "r+b") as state:
+            at = state.seek(0, os.SEEK_END) // 2 // 4096 * 4096 + 2000  # inside one of the values
+            byte = os.pread(state.fileno(), 1, at)[0]
+            os.pwrite(state.fileno(), bytes([byte ^ 4]), at)
+        doctor = lambda: cluster.host.run(fixture.lab.mk, "doctor", "--kubeconfig", cluster.kubeconfig, check=False)  # noqa: E731
+        refused = run(cluster, "snapshot", "save", "--name", "kept", check=False)
+        self.assertIn("failed verification", refused.stderr)
+        self.assertEqual(names(cluster), [good])
+        self.assertIn("state is damaged", tail(cluster.log))
+        self.assertIn("its state is damaged", doctor().stdout)
+        report = cluster.api.get("/api/v1/namespaces/kube-system/configmaps/damaged-servers")["data"]
+
+        cluster.stop()
+        run(cluster, "snapshot", "restore", good)
+        cluster.start()
+        self.assertEqual(len(maps(cluster.api)), 20)
+        [server] = cluster.api.get("/mk/v1/servers")["items"]
+        cluster.api.create("/api/v1/namespaces/kube-system/configmaps", {
+            "metadata": {"name": "damaged-servers"}, "data": {server["id"]: report.popitem()[1]}})
+        self.assertIn("its state is damaged", doctor().stdout)  # a report stays until the next good snapshot
+        newer = saved_name(run(cluster, "snapshot", "save", "--name", "kept"))
+        self.assertEqual(names(cluster), [newer])
+        self.assertNotIn("damaged", doctor().stdout)
+
     def test_a_bucket_that_is_away_costs_no_snapshot_and_no_disk(self):
         cluster = self.start("away", "--snapshot-schedule-cron", "@every 1s", "--snapshot-retention", "2", "--s3",
                              "--s3-endpoint", "127.0.0.1:1", "--s3-bucket", "b", "--s3-access-key", "a",

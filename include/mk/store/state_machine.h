@@ -103,4 +103,8 @@ Result<std::unique_ptr<StateMachine>> open_state_machine(rt::Loop& loop, Disk& d
                                                          std::unique_ptr<Worker> worker,
                                                          StateMachineOptions options, Applied& found);
 
+// Reads all of a file that StateMachine::snapshot() wrote, with the checks of an installation and those of a
+// start. An error says why a server could not run on it. Blocking; any thread.
+Result<void> verify_state_file(Disk& disk, const std::string& path);
+
 }  // namespace mk::store

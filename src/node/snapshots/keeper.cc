@@ -5,7 +5,9 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/version.h"
+#include "mk/store/state_machine.h"
 #include "secrets/cluster_secrets.h"
+#include "snapshots/damage_report.h"
 #include "snapshots/save_request.h"
 
 namespace mk::node {
@@ -103,6 +105,10 @@ rt::Task<Result<Snapshot>> SnapshotKeeper::save(std::string kind, Options option
   };
   MK_CO_TRY(co_await process_.pool.run(prepare));
   auto copied = co_await copy_state(copy);
+  if (copied.ok()) {
+    auto verified = co_await verify(places, copy);
+    if (!verified.ok()) copied = std::move(verified).error();
+  }
   if (!copied.ok()) {
     const auto clean = [places] { return clear(places.disk(), places.scratch()); };
     (void)co_await process_.pool.run(clean);
@@ -131,6 +137,28 @@ rt::Task<Result<store::SnapshotFile>> SnapshotKeeper::copy_state(std::string pat
     if (copied.ok() || !copied.error().is(Reason::kConflict) || left == 0) co_return copied;
     co_await process_.clock->sleep_for(kCopyAgain);
   }
+}
+
+// The copy is made page by page, so it has any damage that the server's own file has.
+rt::Task<Result<void>> SnapshotKeeper::verify(Places places, std::string copy) {
+  auto check = [places, copy] { return store::verify_state_file(places.disk(), copy); };
+  const auto verified = co_await process_.pool.run(std::move(check));
+  std::optional<std::string> damage;
+  if (!verified.ok()) {
+    damage = "the copy of " + store_dir(options_) + "/state.db on " + node_name_of(options_) +
+             " failed verification: " + verified.error().message();
+    kLog.error("this server's state is damaged, and it may not start again; older snapshots are kept", "why",
+               *damage);
+  }
+  if (admin_ != nullptr) {
+    const auto reported = co_await report_damage(*admin_, std::to_string(files_.server_id), damage);
+    if (!reported.ok())
+      kLog.warn("cannot publish the result of a snapshot's verification", "error",
+                reported.error().message());
+  }
+  if (!damage) co_return ok();
+  co_return Error(Reason::kInternalError,
+                  *damage + "; older snapshots are kept, see \"A damaged state\" in docs/backup.md");
 }
 
 Result<void> SnapshotKeeper::make_room(const Places& places, const std::string& store, bool compress) {

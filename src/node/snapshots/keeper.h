@@ -7,6 +7,7 @@
 
 #include "mk/api/cron.h"
 #include "mk/apiserver/operations.h"
+#include "mk/client/client.h"
 #include "mk/node/snapshots.h"
 #include "mk/quorum/replicated_store.h"
 #include "mk/rt/event.h"
@@ -25,12 +26,15 @@ class SnapshotKeeper {
                  quorum::ReplicatedStore& store);
 
   Result<void> start();  // kInvalid: a setting makes no sense
+  // From now on the result of each verification is published for `mk doctor`.
+  void report_to(client::Client& admin) { admin_ = &admin; }
   rt::Task<> stop();
 
   // POST /mk/v1/snapshots with a save_request().
   rt::Task<Result<api::Json>> operate(apiserver::OperationCall call);
 
-  // Waits while another is saved. A snapshot that could not reach the bucket is still in the folder.
+  // Waits while another is saved. A snapshot that could not reach the bucket is still in the folder. A copy
+  // that fails verification is not kept, and no older snapshot is pruned.
   rt::Task<Result<Snapshot>> save(std::string kind, Options options);
 
  private:
@@ -42,6 +46,7 @@ class SnapshotKeeper {
   };
   rt::Task<> follow_schedule(api::CronSchedule schedule);
   rt::Task<Result<store::SnapshotFile>> copy_state(std::string path);
+  rt::Task<Result<void>> verify(Places places, std::string copy);
   static Result<void> make_room(const Places& places, const std::string& store, bool compress);
   static Result<Snapshot> finish(Job job, const std::string& copy, std::int64_t now);
 
@@ -49,6 +54,7 @@ class SnapshotKeeper {
   const Options& options_;
   const ServerFiles& files_;
   quorum::ReplicatedStore& store_;
+  client::Client* admin_ = nullptr;
   bool saving_ = false;
   rt::Event free_;
   std::shared_ptr<std::atomic<bool>> stopping_ = std::make_shared<std::atomic<bool>>(false);
