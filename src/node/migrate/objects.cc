@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "migrate/definitions.h"
 #include "migrate/message.h"
 #include "mk/api/protobuf.h"
 #include "mk/api/resource.h"
@@ -53,6 +54,7 @@ Result<std::optional<K3sObject>> read_protobuf(std::string_view value) {
 
 Result<std::optional<K3sObject>> read_json(const std::string& key, std::string_view value) {
   MK_ASSIGN(api::Json json, api::parse_json(value));
+  if (api::str(json, "apiVersion") == "apiextensions.k8s.io/v1beta1") convert_v1beta1_definition(json);
   const api::Gvk kind = api::parse_gvk(api::str(json, "apiVersion"), api::str(json, "kind"));
   if (kind.kind.empty() || api::str(json, "metadata.name").empty()) return std::optional<K3sObject>();
   if (const auto* const resource = resource_for(kind)) {

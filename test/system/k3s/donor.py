@@ -24,10 +24,29 @@ def stored_objects(api):
             if in_json:
                 value = api.get(address)
                 del value["metadata"]["resourceVersion"]
+                if resource == "customresourcedefinitions":
+                    value = as_v1beta1(value)
                 value = json.dumps(value).encode()
             name = "/".join(filter(None, (meta.get("namespace"), meta["name"])))
             out["/registry/" + (group + "/" if in_json else "") + f"{resource}/{name}"] = value
     return out
+
+
+def as_v1beta1(crd):
+    """A CustomResourceDefinition in the version in which Kubernetes stores it."""
+    spec, versions = crd["spec"], crd["spec"]["versions"]
+    for column in (column for version in versions for column in version.get("additionalPrinterColumns", [])):
+        column["JSONPath"] = column.pop("jsonPath")
+    for field in ("schema", "subresources", "additionalPrinterColumns", "selectableFields"):
+        if field in versions[0] and all(version.get(field) == versions[0][field] for version in versions):
+            for version in versions:
+                spec["validation" if field == "schema" else field] = version.pop(field)
+    webhook = spec["conversion"].pop("webhook", None)
+    if webhook:
+        spec["conversion"].update(webhookClientConfig=webhook["clientConfig"],
+                                  conversionReviewVersions=webhook["conversionReviewVersions"])
+    spec.update(version=versions[0]["name"], preserveUnknownFields=False)
+    return {**crd, "apiVersion": "apiextensions.k8s.io/v1beta1"}
 
 
 def resources(api):
