@@ -19,6 +19,7 @@ from lab.wait import eventually
 
 ISSUER = "https://kubernetes.default.svc.cluster.local"
 CORE, SHOP = "/api/v1", "/api/v1/namespaces/shop"
+TRAEFIK_CLAIMS = CORE + "/namespaces/kube-system/persistentvolumeclaims"
 FLANNEL_MAC = "0e:11:22:33:44:55"
 PASSWORDS = {"server": "0123456789abcdef0123456789abcdef", "worker": "fedcba9876543210fedcba9876543210"}
 
@@ -99,6 +100,12 @@ class Donor:
         traefik = deployment("traefik")
         traefik["metadata"]["annotations"] = of_chart("traefik")
         api.create(system + "/deployments", traefik)
+        storage = {"storageClassName": "acme", "accessModes": ["ReadWriteOnce"]}
+        api.create(CORE + "/persistentvolumes", {"metadata": {"name": "acme"}, "spec": {
+            **storage, "capacity": {"storage": "1Mi"}, "hostPath": {"path": "/srv/acme"}}})
+        api.create(TRAEFIK_CLAIMS, {"metadata": {"name": "traefik", "annotations": of_chart("traefik")}, "spec": {
+            **storage, "resources": {"requests": {"storage": "1Mi"}}}})
+        eventually(lambda: api.get(TRAEFIK_CLAIMS + "/traefik")["status"]["phase"] == "Bound", 20, "Traefik's claim")
         self.custom("traefik.io", "ingressroutes", "IngressRoute", "shop", {"metadata": {"name": "way"}},
                     annotations=of_chart("traefik"))
         api.create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
@@ -245,6 +252,11 @@ class FromK3s(unittest.TestCase):
         self.assertEqual([each["metadata"]["name"] for each in charts], ["wiki"])
         self.assertIn("ingressroutes.traefik.io", defined)
         self.assertNotIn("middlewares.traefik.io", defined)
+
+    def test_the_volume_of_traefik_stays_bound(self):
+        self.assertIn("PersistentVolumeClaim kube-system/traefik of Traefik: it is kept", self.plan)
+        claim, volume = self.api.get(TRAEFIK_CLAIMS + "/traefik"), self.api.get(CORE + "/persistentvolumes/acme")
+        self.assertEqual((volume["status"]["phase"], volume["spec"]["claimRef"]["uid"]), ("Bound", claim["metadata"]["uid"]))
 
     def test_pods_run_with_their_images_and_volumes(self):
         eventually(lambda: must_be_ready(self.api.get(SHOP + "/pods/clerk")), 60, "the pod of this node")

@@ -104,6 +104,31 @@ TEST_CASE("what k3s installed goes with all that belongs to it, and people's own
   CHECK(selection.idle().empty());
 }
 
+TEST_CASE("the claims of what k3s installed are kept, with no owner that is left out") {
+  const std::string release =
+      ", annotations: {meta.helm.sh/release-name: traefik, meta.helm.sh/release-namespace: kube-system";
+  std::vector<node::K3sObject> all;
+  const auto add = [&all](const std::string& kind, const std::string& meta) {
+    all.push_back(
+        object_of("/registry/helm.cattle.io/helmcharts/kube-system/x", "{" + kind + ", " + meta + "}"));
+  };
+  add("apiVersion: helm.cattle.io/v1, kind: HelmChart", metadata("traefik", made_by("traefik")));
+  add("apiVersion: apps/v1, kind: StatefulSet", metadata("proxy", release + "}"));
+  add("apiVersion: v1, kind: PersistentVolumeClaim", metadata("acme", release + "}"));
+  add("apiVersion: v1, kind: PersistentVolumeClaim", metadata("data-0", ", ownerReferences: [{uid: proxy}]"));
+  add("apiVersion: v1, kind: Secret", metadata("wanted", release + ", helm.sh/resource-policy: keep}"));
+  node::Selection selection;
+  for (const auto& object : all) selection.see(object);
+  selection.settle();
+  std::vector<std::string> left;
+  for (auto& object : all)
+    if (selection.take(object) && api::list(object.json, "metadata.ownerReferences").empty())
+      left.push_back(object.name());
+  CHECK(left == std::vector<std::string>{"acme", "data-0", "wanted"});
+  REQUIRE(selection.idle().size() == 3);
+  CHECK_THAT(selection.idle().front(), Catch::Contains("PersistentVolumeClaim kube-system/acme of Traefik"));
+}
+
 TEST_CASE("an object says in mk's words what mk does in its own way") {
   auto volume = object_of("/registry/persistentvolumes/a",
                           "{apiVersion: v1, kind: PersistentVolume, metadata: {name: a, annotations: "

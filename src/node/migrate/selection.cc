@@ -86,6 +86,12 @@ bool is_definition(const K3sObject& object) {
   return object.is("customresourcedefinitions.apiextensions.k8s.io");
 }
 
+// Without its claim a volume is reclaimed. Definitions are left to the rule that keeps those in use.
+bool holds_data(const K3sObject& object) {
+  return object.is("persistentvolumeclaims") || object.is("persistentvolumes") ||
+         (object.annotation("helm.sh/resource-policy") == "keep" && !is_definition(object));
+}
+
 bool is_of_traefik(std::string_view group) {
   return group == "traefik.io" || group == "traefik.containo.us";
 }
@@ -114,6 +120,7 @@ void Selection::see(const K3sObject& object) {
   seen.component = is_scratch(object) ? kUnnamed : packaged_as(object);
   if (seen.component.empty() && !object.label(kBalancedService).empty()) seen.component = "klipper-lb";
   seen.chart = chart_of(object);
+  seen.holds_data = holds_data(object) && !is_scratch(object);
   for (const auto& owner : api::list(object.json, "metadata.ownerReferences"))
     seen.owners.emplace_back(api::str(owner, "uid"));
   if (is_definition(object)) {
@@ -130,7 +137,7 @@ void Selection::settle() {
   std::map<std::string, std::string> component_of;  // by uid
   for (auto& each : seen_) {
     if (each.component.empty() && packaged_charts_.contains(each.chart)) each.component = "Traefik";
-    if (!each.component.empty()) component_of[each.uid] = each.component;
+    if (!each.component.empty() && !each.holds_data) component_of[each.uid] = each.component;
   }
   // What belongs to them goes with them: the pods of a Deployment, by its ReplicaSets.
   for (bool more = true; more;) {
@@ -140,25 +147,44 @@ void Selection::settle() {
       if (!each.component.empty() || each.owners.empty() ||
           !std::all_of(each.owners.begin(), each.owners.end(), is_gone))
         continue;
-      each.component = component_of[each.uid] = component_of[each.owners.front()];
+      each.component = component_of[each.owners.front()];
+      if (!each.holds_data) component_of[each.uid] = each.component;
       more = true;
     }
   }
   std::set<std::string> in_use;
   for (const auto& each : seen_)
-    if (each.component.empty()) in_use.insert(each.kind);
+    if (each.component.empty() || each.holds_data) in_use.insert(each.kind);
   for (const auto& each : seen_) {
     if (each.component.empty() || in_use.contains(each.defines)) continue;
+    if (each.holds_data) {
+      kept_[each.id] = each.component;
+      continue;
+    }
     gone_.insert(each.id);
+    gone_uids_.insert(each.uid);
     if (!each.service.empty()) gone_services_.insert(each.service);
     if (each.component != kUnnamed) components_.insert(each.component);
   }
   seen_.clear();
 }
 
+// The garbage collector would delete an object whose owners were left out.
+void Selection::keep_without_component(K3sObject& object, const std::string& component) {
+  api::JsonArray owners;
+  for (const auto& owner : api::list(object.json, "metadata.ownerReferences"))
+    if (!gone_uids_.contains(std::string(api::str(owner, "uid")))) owners.push_back(owner);
+  api::erase(object.json, "metadata.ownerReferences");
+  if (!owners.empty()) api::set(object.json, "metadata.ownerReferences", std::move(owners));
+  kept_names_.push_back(std::string(object.text("kind")) + " " + api::Key(object.ns(), object.name()).str() +
+                        (component == kUnnamed ? "" : " of " + component));
+}
+
 bool Selection::take(K3sObject& object) {
   if (gone_.contains(id_of(object))) return false;
   if (object.is("endpoints") && gone_services_.contains(object.ns() + "/" + object.name())) return false;
+  if (const auto kept = kept_.find(id_of(object)); kept != kept_.end())
+    keep_without_component(object, kept->second);
   if (is_of_traefik(object.resource.group)) ++routes_[std::string(object.text("kind"))];
   change_for_mk(object, balanced_.contains(object.ns() + "/" + object.name()));
   return true;
@@ -169,6 +195,8 @@ std::vector<std::string> Selection::idle() const {
   for (const auto& [kind, count] : routes_)
     out.push_back(std::to_string(count) + " " + kind + (count == 1 ? " of Traefik" : "s of Traefik") +
                   ": write Ingresses or HTTPRoutes instead, or install Traefik with helm");
+  for (const auto& name : kept_names_)
+    out.push_back("a use for " + name + ": it is kept with its data; delete it when you no longer need it");
   if (dns_settings_)
     out.emplace_back(
         "ConfigMap kube-system/coredns-custom: mk answers names itself; zones of your own need a "

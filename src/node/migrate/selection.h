@@ -32,14 +32,19 @@ class Selection {
     std::string kind, defines;        // "routes.example.com": of what resource it is, and which it defines
     std::string service;              // "namespace/name" of a Service
     std::vector<std::string> owners;  // their uids
+    bool holds_data = false;          // it goes on, whichever component made it
   };
 
   void note(const K3sObject& object);
+  void keep_without_component(K3sObject& object, const std::string& component);
 
   std::vector<Seen> seen_;
   std::set<std::string> packaged_charts_;
   std::set<std::string> gone_, gone_services_;  // what is left out; Services, whose Endpoints go too
-  std::set<std::string> balanced_;              // Services whose addresses k3s' load balancer gave
+  std::set<std::string> gone_uids_;
+  std::map<std::string, std::string> kept_;  // the component of each object that outlives it, by id
+  std::vector<std::string> kept_names_;      // the same for the plan
+  std::set<std::string> balanced_;           // Services whose addresses k3s' load balancer gave
   std::set<std::string> components_, served_names_;
   std::map<std::string, int> routes_;  // objects of Traefik's own kinds
   bool dns_settings_ = false;
