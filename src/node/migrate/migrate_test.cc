@@ -76,6 +76,13 @@ TEST_CASE("what is no object is passed over, and what mk does not have is named"
   CHECK(lamp.is("lamps.example.com"));
 }
 
+TEST_CASE("only the key of the health check is skipped, not groups that begin like it") {
+  CHECK_FALSE(node::read_k3s_object("/registry/health", "junk")->has_value());
+  CHECK(object_of("/registry/healthcare.example.com/wards/shop/a",
+                  "{apiVersion: healthcare.example.com/v1, kind: Ward, metadata: {name: a, namespace: shop}}")
+            .is("wards.healthcare.example.com"));
+}
+
 TEST_CASE("what k3s installed goes with all that belongs to it, and people's own stays") {
   std::vector<node::K3sObject> all;
   const auto add = [&all](const std::string& key, const std::string& yaml) {

@@ -13,7 +13,8 @@ namespace {
 
 constexpr std::string_view kRegistry = "/registry/", kProtobuf("k8s\0", 4);
 // Of Kubernetes' own: leases of its servers and what is allocated. mk counts anew.
-constexpr std::string_view kNoObjects[] = {"masterleases/", "peerserverleases/", "ranges/", "health"};
+constexpr std::string_view kNoObjects[] = {"masterleases/", "peerserverleases/", "ranges/"};
+constexpr std::string_view kHealthKey = "/registry/health";  // one key; a group's name may begin alike
 
 // Beta versions whose fields another version changed, or of whose group this is so.
 bool has_changed(const api::Gvk& kind) {
@@ -75,7 +76,7 @@ std::string K3sObject::entry(std::string_view map, std::string_view key) const {
 }
 
 Result<std::optional<K3sObject>> read_k3s_object(const std::string& key, std::string_view value) {
-  if (!key.starts_with(kRegistry)) return std::optional<K3sObject>();
+  if (!key.starts_with(kRegistry) || key == kHealthKey) return std::optional<K3sObject>();
   const auto rest = std::string_view(key).substr(kRegistry.size());
   if (std::any_of(std::begin(kNoObjects), std::end(kNoObjects),
                   [rest](std::string_view each) { return rest.starts_with(each); }))
