@@ -1,5 +1,7 @@
 #include "migrate/at_rest.h"
 
+#include <optional>
+
 #include "mk/api/json.h"
 #include "mk/base/strings.h"
 #include "mk/pki/foreign.h"
@@ -41,28 +43,37 @@ Result<AtRest> AtRest::parse(std::string_view configuration) {
   return out;
 }
 
-// "k8s:enc:aescbc:v1:aescbckey:" and the secret.
+// "k8s:enc:aescbc:v1:aescbckey:" and the secret. A key's name may contain colons, as those of k3s' rotated
+// keys do, so only the configured names tell where it ends.
 Result<std::string> AtRest::open(const std::string& key, std::string value) const {
   if (!value.starts_with(kEncrypted)) return value;
   std::string_view rest = std::string_view(value).substr(kEncrypted.size());
-  std::string_view words[3];
+  std::string_view words[2];
   for (auto& word : words) {
     const auto colon = rest.find(':');
     if (colon == std::string_view::npos) return unreadable(key, "in a form that mk does not know");
     word = rest.substr(0, colon);
     rest.remove_prefix(colon + 1);
   }
-  const std::string provider(words[0]), name(words[2]);
+  const std::string provider(words[0]);
   if (provider == "kms") return unreadable(key, "by a key management service, which mk does not ask");
-  const auto known = keys_.find(provider + ":" + name);
-  if (words[1] != "v1" || known == keys_.end())
-    return unreadable(key, "with the key \"" + name + "\" of " + provider +
-                               ", which k3s' encryption configuration does not have");
-  for (const auto& secret : known->second) {
-    auto opened = decrypt(provider, secret, rest, key);
-    if (opened.ok()) return opened;
+  if (words[1] != "v1" || rest.find(':') == std::string_view::npos)
+    return unreadable(key, "in a form that mk does not know");
+  std::optional<std::string> tried;
+  for (auto known = keys_.rbegin(); known != keys_.rend(); ++known) {  // a name before its own prefixes
+    if (!known->first.starts_with(provider + ":")) continue;
+    const std::string name = known->first.substr(provider.size() + 1);
+    if (!rest.starts_with(name + ":")) continue;
+    tried = name;
+    for (const auto& secret : known->second) {
+      auto opened = decrypt(provider, secret, rest.substr(name.size() + 1), key);
+      if (opened.ok()) return opened;
+    }
   }
-  return unreadable(key, "its key \"" + name + "\" does not open it");
+  if (tried) return unreadable(key, "its key \"" + *tried + "\" does not open it");
+  return unreadable(key, "with a key of " + provider + " whose name begins with \"" +
+                             std::string(rest.substr(0, rest.find(':'))) +
+                             "\", which k3s' encryption configuration does not have");
 }
 
 }  // namespace mk::node

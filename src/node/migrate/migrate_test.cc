@@ -192,3 +192,15 @@ TEST_CASE("a value that cannot be decrypted says why") {
     CHECK(opened.error().message().find("/registry/secrets/a/b") != std::string::npos);
   }
 }
+
+TEST_CASE("the name of a rotated encryption key contains colons") {
+  const auto keys = node::AtRest::parse(
+      "{resources: [{providers: [{aescbc: {keys: [{name: 'key-2026-03-01T10:20:30+01:00', secret: " +
+      base64_encode(std::string(32, 'k')) +
+      "}, {name: key-2026-03-01T10, secret: " + base64_encode(std::string(32, 'x')) + "}]}}]}]}");
+  REQUIRE(keys.ok());
+  // The IV and the output of `openssl enc -aes-256-cbc`.
+  const std::string sealed = *base64_decode("aWlpaWlpaWlpaWlpaWlpab33TlOjV6sU7pZHywzEzMw=");
+  CHECK(keys->open("/registry/secrets/a/b", "k8s:enc:aescbc:v1:key-2026-03-01T10:20:30+01:00:" + sealed)
+            .value_or("") == "the secret");
+}
