@@ -357,6 +357,8 @@ rt::Task<> Front::send_body(ExchangePtr exchange, CallPtr call, Copies copies) {
     co_await rt::race(call->wanted(), clock_.sleep_for(kContinueTime));
   for (;;) {
     auto data = co_await exchange->read_body();
+    if (!data.ok() && data.error().is(Reason::kBadRequest))
+      co_await refuse(exchange, 400, data.error().message());
     if (!data.ok()) co_return;
     const bool ends = data->empty();
     if (ends) {

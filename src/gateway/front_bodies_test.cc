@@ -186,3 +186,18 @@ TEST_CASE("who waits for \"100 Continue\" hears it when the pod wants the body")
   CHECK(heard.starts_with(wanted ? "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 " : "HTTP/1.1 401 "));
   CHECK(heard.ends_with("4 bytes") == wanted);
 }
+
+TEST_CASE("an overlong chunk size line in the middle of an upload gets 400") {
+  Seen seen;
+  Line line([&seen](ExchangePtr exchange) { return count_body(std::move(exchange), seen); }, true);
+  const auto upload = [&]() -> rt::Task<std::string> {
+    const auto stream = co_await line.connect();
+    (void)co_await stream->write_all(head("Transfer-Encoding: chunked\r\n") + "3\r\nabc\r\n");
+    co_await seen.wait_for_bytes(3);
+    (void)co_await stream->write_all("1;" + std::string(5000, 'x'));
+    std::string got = co_await read_until(*stream, "4096 bytes");
+    co_await seen.wait(seen.gone);
+    co_return got;
+  };
+  CHECK(line.run(upload()).starts_with("HTTP/1.1 400 "));
+}

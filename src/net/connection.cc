@@ -17,6 +17,7 @@ namespace {
 constexpr Log kLog("net");
 constexpr auto kLinger = std::chrono::seconds(2);
 constexpr std::size_t kLingerBytes = 4 << 20;
+constexpr int kReadsPerTurn = 8;  // a client that sends without pause must not starve the others
 
 std::int64_t unix_seconds(rt::Clock& clock) {
   return std::chrono::floor<std::chrono::seconds>(clock.now()).time_since_epoch().count();
@@ -210,7 +211,8 @@ Result<std::ptrdiff_t> Connection::read_now(RequestParser& parser, std::size_t& 
 
 rt::Task<Result<void>> Connection::read_message(RequestParser& parser, std::size_t received) {
   bool continued = false;
-  while (!has_enough(parser)) {
+  for (int reads = 1; !has_enough(parser); ++reads) {
+    if (reads % kReadsPerTurn == 0) co_await rt::yield();
     if (parser.is_header_done() && !continued) {
       continued = true;
       if (same_name(parser.request.headers.get("Expect"), "100-continue") && input_.empty())

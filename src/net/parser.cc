@@ -19,6 +19,14 @@ Error parse_error(const boost::beast::error_code& code) {
 // chunk.
 constexpr std::size_t kLastChunkSize = 5;
 
+// The limits of Go's net/http, which clients and backends of Kubernetes are known to stay within. Each chunk
+// justifies kFramingPerChunk bytes of framing plus twice its data; the remainder adds up over the body.
+constexpr std::size_t kChunkLineMax = 4096, kFramingPerChunk = 16, kFramingExcessMax = 16 << 10;
+
+Error chunk_error(std::string_view what) {
+  return Error(Reason::kBadRequest, "malformed HTTP message: " + std::string(what));
+}
+
 constexpr std::size_t kHeaderMax = 256 << 10;  // of an answer
 
 // Programs behind a web server often end the lines of their header with LF alone, and Beast knows CR and LF.
@@ -46,11 +54,43 @@ bool mend_header(std::string_view data, std::string& out) {
 
 }  // namespace
 
+// Beast waits for the end of a chunk size line, and of the trailers after the last one, without any limit.
+// Returns 0 while they are incomplete.
+template <bool kIsRequest>
+Result<std::size_t> ParserBase<kIsRequest>::feed_chunk_header(std::string_view data) {
+  if (data.size() < kLastChunkSize) return 0;
+  const std::size_t begin = data.starts_with("\r\n") ? 2 : 0;  // the end of the previous chunk
+  const std::size_t line = data.substr(begin, kChunkLineMax).find('\n');
+  if (line == std::string_view::npos && data.size() - begin >= kChunkLineMax)
+    return chunk_error("a chunk size line exceeds " + std::to_string(kChunkLineMax) + " bytes");
+  if (line == std::string_view::npos) return 0;
+  const std::size_t allowed = begin + line + 1 + trailers_max_;
+  Code code;
+  const std::size_t count =
+      this->put(boost::asio::const_buffer(data.data(), std::min(data.size(), allowed)), code);
+  if (code == http::error::need_more && data.size() >= allowed)
+    return chunk_error("the trailers exceed " + std::to_string(trailers_max_) + " bytes");
+  if (code == http::error::need_more) return 0;
+  if (code) return parse_error(code);
+  if (this->is_done()) return count;
+  const std::size_t justified = kFramingPerChunk + 2 * static_cast<std::size_t>(std::min<std::uint64_t>(
+                                                           left_of_chunk_, kFramingExcessMax));
+  framing_excess_ = std::max(framing_excess_ + count, justified) - justified;
+  if (framing_excess_ > kFramingExcessMax)
+    return chunk_error("the chunk size lines are much larger than the data");
+  return count;
+}
+
 template <bool kIsRequest>
 Result<std::size_t> ParserBase<kIsRequest>::feed(std::string_view data) {
   std::size_t used = 0;
   while (!this->is_done() && used < data.size()) {
-    if (awaits_chunk_header() && data.size() - used < kLastChunkSize) break;
+    if (awaits_chunk_header()) {
+      MK_ASSIGN(const std::size_t framing, feed_chunk_header(data.substr(used)));
+      if (framing == 0) break;
+      used += framing;
+      continue;
+    }
     Code code;
     const std::size_t count =
         this->put(boost::asio::const_buffer(data.data() + used, data.size() - used), code);
@@ -74,6 +114,7 @@ Result<void> ParserBase<kIsRequest>::feed(std::string& rest, std::string_view da
   }
   if (!mended.empty()) data = mended;
   MK_ASSIGN(const std::size_t used, feed(data));
+  if (used == 0 && data.data() == rest.data()) return ok();  // a copy for each read would be quadratic
   std::string left(data.substr(used));
   rest = std::move(left);
   return ok();

@@ -17,6 +17,11 @@ class ParserBase : public boost::beast::http::basic_parser<kIsRequest> {
   Result<std::size_t> feed(std::string_view data);
   // The same with what was left before, in `rest`, which is what is left then.
   Result<void> feed(std::string& rest, std::string_view data);
+  // Limits the header and, separately, the trailers of a chunked body.
+  void header_limit(std::uint32_t bytes) {
+    trailers_max_ = bytes;
+    boost::beast::http::basic_parser<kIsRequest>::header_limit(bytes);
+  }
   std::string body;                   // as far as it has come; the owner may take it away between two calls
   std::size_t reserve_max = 4 << 20;  // of a body whose length is known
 
@@ -45,9 +50,12 @@ class ParserBase : public boost::beast::http::basic_parser<kIsRequest> {
     return text.size();
   }
   bool awaits_chunk_header() const { return is_header_done_ && this->chunked() && left_of_chunk_ == 0; }
+  Result<std::size_t> feed_chunk_header(std::string_view data);
 
   bool is_header_done_ = false;
   std::uint64_t left_of_chunk_ = 0;
+  std::size_t trailers_max_ = 8192;  // Beast's default for headers
+  std::size_t framing_excess_ = 0;   // bytes of chunk size lines that their chunks do not justify
 };
 
 class RequestParser : public ParserBase<true> {

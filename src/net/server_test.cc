@@ -284,3 +284,16 @@ TEST_CASE("query and header helpers") {
   headers.set("Accept", "c");
   CHECK(headers.all().size() == 1);
 }
+
+TEST_CASE("an overlong chunk size line gets 400 before it ends") {
+  net::Fixture fixture;
+  fixture.listen(answer, false);
+  auto body = [&]() -> rt::Task<> {
+    const std::string got =
+        co_await raw(fixture, "POST /echo HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n1;" +
+                                  std::string(5000, 'x'));
+    CHECK(got.starts_with("HTTP/1.1 400 "));
+    CHECK(has(got, "chunk size line"));
+  };
+  fixture.run(body());
+}
