@@ -14,9 +14,10 @@
 namespace mk::api {
 namespace {
 
-// What aliases may copy in one document, and how deep a document may nest: a short text must not become a
-// large object.
-constexpr std::size_t kAliasNodesMax = 100'000;
+// A short text must not become a large object. Anchors and aliases copy their values, and all copies of one
+// text together may take this much memory in addition to the size of the text.
+constexpr std::size_t kCopiedBytesMax = 8 << 20;
+constexpr std::size_t kNodeBytes = 48;  // a value with its entry in a map
 constexpr std::size_t kDepthMax = 400;
 
 // Thrown through the parser's callbacks and caught in this file: the library has no other way to stop.
@@ -25,14 +26,16 @@ struct Refused {
   std::string what;
 };
 
-std::size_t count_nodes(const Json& value) {
-  std::size_t count = 1;
+std::size_t bytes_of(const Json& value) {
+  std::size_t bytes = kNodeBytes;
   if (const auto* fields = value.if_object()) {
-    for (const auto& field : *fields) count += count_nodes(field.value());
+    for (const auto& field : *fields) bytes += field.key().size() + bytes_of(field.value());
   } else if (const auto* elements = value.if_array()) {
-    for (const auto& element : *elements) count += count_nodes(element);
+    for (const auto& element : *elements) bytes += bytes_of(element);
+  } else if (const auto* text = value.if_string()) {
+    bytes += text->size();
   }
-  return count;
+  return bytes;
 }
 
 Json tagged_scalar(const std::string& tag, const std::string& text) {
@@ -46,12 +49,12 @@ Json tagged_scalar(const std::string& tag, const std::string& text) {
 // Builds one document's Json from parser events.
 class Builder final : public YAML::EventHandler {
  public:
-  explicit Builder(FieldProblems& repeated, int start = -1) : repeated_(repeated), start_(start) {}
+  Builder(FieldProblems& repeated, std::size_t text_size)
+      : repeated_(repeated), copy_budget_(kCopiedBytesMax + text_size) {}
 
   // Empties the builder for the next document.
   Json take() {
     anchors_.clear();
-    alias_nodes_ = 0;
     return std::exchange(root_, Json());
   }
 
@@ -99,8 +102,7 @@ class Builder final : public YAML::EventHandler {
   void OnAlias(const YAML::Mark& mark, YAML::anchor_t anchor) override {
     const auto found = anchors_.find(anchor);
     if (found == anchors_.end()) throw Refused{mark.line, "an alias inside its own anchor"};
-    alias_nodes_ += found->second.nodes;
-    if (alias_nodes_ > kAliasNodesMax) throw Refused{mark.line, "document contains excessive aliasing"};
+    charge_copy(mark.line, found->second.bytes);
     put(mark.line, found->second.value, YAML::NullAnchor);
   }
 
@@ -127,7 +129,7 @@ class Builder final : public YAML::EventHandler {
   };
   struct Anchored {
     Json value;
-    std::size_t nodes;
+    std::size_t bytes;
   };
 
   bool expects_key() const {
@@ -150,8 +152,17 @@ class Builder final : public YAML::EventHandler {
     put(done.line, std::move(done.value), done.anchor);
   }
 
+  void charge_copy(int line, std::size_t bytes) {
+    if (bytes > copy_budget_) throw Refused{line, "document contains excessive aliasing"};
+    copy_budget_ -= bytes;
+  }
+
   void put(int line, Json value, YAML::anchor_t anchor) {
-    if (anchor != YAML::NullAnchor) anchors_[anchor] = {value, count_nodes(value)};
+    if (anchor != YAML::NullAnchor) {
+      const std::size_t bytes = bytes_of(value);
+      charge_copy(line, bytes);
+      anchors_[anchor] = {value, bytes};
+    }
     if (open_.empty()) {
       root_ = std::move(value);
       return;
@@ -181,26 +192,26 @@ class Builder final : public YAML::EventHandler {
     return to_json(key);
   }
 
-  static void merge(int line, Open& parent, const Json& value) {
-    const auto take = [&](const Json& from) {
-      const auto* fields = from.if_object();
+  static void merge(int line, Open& parent, Json& value) {
+    const auto take = [&](Json& from) {
+      auto* fields = from.if_object();
       if (!fields) throw Refused{line, "map merge requires map or sequence of maps as the value"};
-      for (const auto& field : *fields) parent.merged.emplace(field.key(), field.value());
+      for (auto& field : *fields) parent.merged.emplace(field.key(), std::move(field.value()));
     };
-    if (const auto* elements = value.if_array()) {
-      for (const auto& element : *elements) take(element);
+    if (auto* elements = value.if_array()) {
+      for (auto& element : *elements) take(element);
     } else {
       take(value);
     }
   }
 
   FieldProblems& repeated_;
-  int start_;                                    // of the document; the next one starts behind it
+  int start_ = -1;                               // of the document; the next one starts behind it
   YAML::Mark quoted_ = YAML::Mark::null_mark();  // where the last quoted scalar starts
   Json root_;
   std::vector<Open> open_;
   std::map<YAML::anchor_t, Anchored> anchors_;
-  std::size_t alias_nodes_ = 0;
+  std::size_t copy_budget_;
 };
 
 Error yaml_error(int line, std::string_view what) {
@@ -235,7 +246,7 @@ Result<std::vector<Json>> read_documents(std::string_view text, FieldProblems& r
     const std::string source = without_marks(with_line_feeds(std::string(text)));
     std::istringstream stream{source};
     YAML::Parser parser(stream);
-    Builder builder(repeated);
+    Builder builder(repeated, source.size());
     while (parser.HandleNextDocument(builder)) documents.push_back(builder.take());
     builder.check_quotes(source);
   } catch (const YAML::Exception& error) {
