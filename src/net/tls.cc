@@ -119,6 +119,8 @@ class HostCertificate {
 
   bool show(SSL* ssl) {
     if (!leaf_) read();
+    // OpenSSL keeps one certificate per key type, and would still offer the server's default one.
+    SSL_certs_clear(ssl);
     const bool shown =
         leaf_ && key_ && SSL_use_cert_and_key(ssl, leaf_.get(), key_.get(), chain_.get(), 1) == 1;
     ERR_clear_error();

@@ -2,6 +2,7 @@
 
 #include <arpa/inet.h>
 #include <openssl/pem.h>
+#include <openssl/rsa.h>
 #include <openssl/x509v3.h>
 #include <sys/socket.h>
 
@@ -105,6 +106,35 @@ TEST_CASE("a host may have a certificate of its own") {
     CHECK(co_await answers("two.shop.example"));
     CHECK_FALSE(co_await answers("a.two.shop.example"));
     CHECK(co_await answers("localhost"));  // everybody else's
+  };
+  fixture.run(body());
+}
+
+TEST_CASE("a host's certificate is used when its key type differs from that of the default certificate") {
+  const Key rsa(EVP_RSA_gen(2048), EVP_PKEY_free), ec = make_key();
+  const auto self_signed = [](const Key& key, const char* names) {
+    return pki::KeyPair(certificate(key.get(), key.get(), names, NID_subject_alt_name, names),
+                        pem_of([&](BIO* out) {
+                          PEM_write_bio_PrivateKey(out, key.get(), nullptr, nullptr, 0, nullptr, nullptr);
+                        }));
+  };
+  const bool host_has_rsa = GENERATE(true, false);
+  const pki::KeyPair of_host = self_signed(host_has_rsa ? rsa : ec, "DNS:one.example");
+  net::Fixture fixture;
+  fixture.server_identity.certificate = self_signed(host_has_rsa ? ec : rsa, "DNS:default.example");
+  fixture.server_identity.by_host = {{"one.example", of_host}};
+  fixture.listen([](std::shared_ptr<net::Exchange> exchange) -> rt::Task<> {
+    (void)co_await exchange->respond(net::Response(200, "text/plain", "in"));
+  });
+  const auto body = [&]() -> rt::Task<> {
+    auto options = fixture.options();
+    options.server_name = "one.example";
+    options.ca_pem = of_host.certificate_pem;
+    const auto client = fixture.client(std::move(options));
+    net::Request request("GET", "/");
+    const auto got = co_await client->request(std::move(request));
+    INFO((got.ok() ? "" : got.error().message()));
+    CHECK(got.ok());
   };
   fixture.run(body());
 }
