@@ -44,4 +44,12 @@ Http2Fields::Http2Fields(const Headers& headers,
   }
 }
 
+void join_cookies(Headers& headers) {
+  if (!headers.has("cookie")) return;
+  std::string joined;
+  for (const auto& [name, value] : headers.all())
+    if (same_name(name, "cookie")) joined.append(joined.empty() ? "" : "; ").append(value);
+  headers.set("cookie", std::move(joined));
+}
+
 }  // namespace mk::net

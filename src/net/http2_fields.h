@@ -15,6 +15,10 @@ namespace mk::net {
 nghttp2_nv http2_field(std::string_view name, std::string_view value,
                        std::uint8_t flags = NGHTTP2_NV_FLAG_NONE);
 
+// Clients may send each cookie as a field of its own. Handlers and HTTP/1.1 expect one header, with "; "
+// between the cookies (RFC 9113, section 8.2.3).
+void join_cookies(Headers& headers);
+
 // Header fields as nghttp2 takes them, without those of a connection. `headers` must outlive it.
 class Http2Fields {
  public:

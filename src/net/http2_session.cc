@@ -209,6 +209,7 @@ void Http2Session::take_header(Http2Stream& stream, std::string_view name, std::
 }
 
 void Http2Session::header_done(Http2Stream& stream, bool end) {
+  join_cookies(stream.request.headers);
   if (stream.refusal == 0 && stream.request.method == "CONNECT") stream.refusal = 400;
   const auto length = parse_int(stream.request.headers.get("content-length"));
   if (stream.refusal == 0 && !limits_.bodies_follow && length &&

@@ -91,6 +91,17 @@ TEST_CASE("HTTP/2: requests overlap and are answered in any order") {
   CHECK((first->closed && pair.session.open_streams() == 0));
 }
 
+TEST_CASE("HTTP/2: cookie fields are joined into one header, and other repeated fields are not") {
+  Pair pair;
+  pair.peer.request(
+      "GET", "/", "",
+      {{"cookie", "a=1"}, {"accept", "x"}, {"cookie", "b=2; c=3"}, {"accept", "y"}, {"cookie", "d="}});
+  REQUIRE(pair.talk());
+  const std::vector<std::pair<std::string, std::string>> expected{
+      {"host", "mk"}, {"accept", "x"}, {"accept", "y"}, {"cookie", "a=1; b=2; c=3; d="}};
+  CHECK(pair.next()->request.headers.all() == expected);
+}
+
 TEST_CASE("HTTP/2: a stream whose client takes nothing holds up no other, and leaves its queue where it is") {
   Pair pair(false);
   const auto slow = pair.peer.request("GET", "/slow");
