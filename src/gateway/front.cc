@@ -247,6 +247,8 @@ rt::Task<> Front::answer(ExchangePtr exchange, Door door) {
     return refuse(std::move(exchange), 421, "this host needs a connection of its own");
   way.route = way.table->find(asked);
   if (way.route == nullptr) return refuse(std::move(exchange), 404, "404 page not found");
+  if (way.route->forbidden)
+    return refuse(std::move(exchange), 403, "this Ingress is not served; its events name the cause");
   auto at_once = preflight(exchange->request(), way.route->filters);
   if (!at_once) at_once = redirection(asked, *way.route, way.route->filters);
   if (!at_once) way.backend = choose(way.route->backends, turn_++);

@@ -5,6 +5,7 @@
 #include <map>
 #include <set>
 
+#include "annotation_events.h"
 #include "definitions.h"
 #include "front_process.h"
 #include "gateways.h"
@@ -48,6 +49,7 @@ constexpr Kind kKinds[] = {{"GatewayClass", "gatewayclasses"},
 const std::string kByService = "service";
 constexpr rt::Duration kTogether = std::chrono::milliseconds(100);  // changes that make one table
 constexpr rt::Duration kFirstRetry = std::chrono::seconds(1), kLastRetry = std::chrono::minutes(1);
+constexpr rt::Duration kRepeatWarnings = std::chrono::minutes(30);  // events last an hour
 constexpr rt::Duration kLastAnswers = std::chrono::seconds(3);
 constexpr rt::Duration kTableTime = std::chrono::seconds(30);  // for the front to take over a table
 
@@ -55,7 +57,11 @@ class GatewayImpl final : public Gateway {
  public:
   GatewayImpl(rt::Loop& loop, rt::Clock& clock, rt::Random& random, client::Client& client,
               GatewayOptions options)
-      : clock_(clock), client_(client), options_(std::move(options)), group_(loop.executor()) {
+      : clock_(clock),
+        client_(client),
+        options_(std::move(options)),
+        group_(loop.executor()),
+        annotation_events_(client, clock, group_) {
     const auto informer = [&](const api::Gvr& resource, const client::ListOptions& filter) {
       auto out = std::make_unique<client::Informer>(client, clock, random, resource, "", filter);
       out->on_change([this](const Object&, const Object&) { change(); });
@@ -82,6 +88,7 @@ class GatewayImpl final : public Gateway {
   void start() override {
     group_.spawn("gateway", follow());
     group_.spawn("gateway api", know_gateway_api());
+    group_.spawn("gateway warnings", repeat_warnings());
   }
   rt::Task<> stop() override {
     co_await group_.stop();
@@ -94,6 +101,7 @@ class GatewayImpl final : public Gateway {
     news_.notify_all();
   }
   rt::Task<> follow();
+  rt::Task<> repeat_warnings();
   rt::Task<> wait_for_news();
   rt::Task<> make(api::Gvr resource, Object wanted);
   rt::Task<> know_gateway_api();
@@ -131,6 +139,7 @@ class GatewayImpl final : public Gateway {
   std::string told_, failure_;
   std::set<int> taken_;  // ports that another program has
   rt::Group group_;
+  AnnotationEvents annotation_events_;
 };
 
 std::vector<Object> GatewayImpl::own_ingresses() const {
@@ -214,6 +223,13 @@ rt::Task<> GatewayImpl::wait_for_news() {
   while (!changed_) co_await news_.wait();
 }
 
+rt::Task<> GatewayImpl::repeat_warnings() {
+  for (;;) {
+    co_await clock_.sleep_for(kRepeatWarnings);
+    annotation_events_.repeat(own_ingresses());
+  }
+}
+
 rt::Task<> GatewayImpl::follow() {
   co_await know({ingresses_.get(), classes_.get()});
   // The default class only where nobody has chosen another way before.
@@ -231,6 +247,7 @@ rt::Task<> GatewayImpl::follow() {
     co_await clock_.sleep_for(kTogether);
     changed_ = false;
     std::vector<Object> ingresses = own_ingresses(), gateways = own_gateways();
+    annotation_events_.report(ingresses);
     Result<void> led = ok();
     if (ingresses.empty() && gateways.empty()) {
       co_await end_front();

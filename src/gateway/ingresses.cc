@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "mk/base/strings.h"
+#include "mk/gateway/annotations.h"
 
 namespace mk::gateway {
 
@@ -25,7 +26,42 @@ Backend backend_of(const std::string& ns, const Json& backend, const World& worl
   return out;
 }
 
+bool is_forbidden(const Object& ingress) {
+  return !foreign_annotations(ingress.json()).protective.empty();
+}
+
+// Other controllers may read a path as a regular expression. Every match of it begins with this text.
+std::string literal_prefix(const std::string& path) {
+  if (path.find('|') < path.find('(')) return "/";
+  std::size_t end = std::min(path.find_first_of("([{*?+$^\\"), path.size());
+  const bool is_expression = end < path.size();
+  if (is_expression && end > 0 && std::string_view("*?{").find(path[end]) != std::string_view::npos) --end;
+  return path.substr(0, is_expression ? std::min(end, path.find('.')) : end);
+}
+
+bool share_a_pod(const Route& one, const Route& other) {
+  for (const Backend& own : one.backends)
+    for (const Backend& theirs : other.backends)
+      if (std::find_first_of(own.endpoints.begin(), own.endpoints.end(), theirs.endpoints.begin(),
+                             theirs.endpoints.end()) != own.endpoints.end())
+        return true;
+  return false;
+}
+
+// A route that precedes a forbidden one by its age alone must not open the same pods at the same path.
+void forbid_duplicates(std::vector<Route>& routes) {
+  const auto bare = [](std::string_view path) { return path.substr(0, path.find_last_not_of('/') + 1); };
+  for (const Route& forbidden : routes) {
+    if (!forbidden.forbidden) continue;
+    for (Route& route : routes)
+      if (route.host == forbidden.host && route.type == forbidden.type &&
+          bare(route.path) == bare(forbidden.path) && share_a_pod(route, forbidden))
+        route.forbidden = true;
+  }
+}
+
 void add_routes(const Object& ingress, const World& world, std::vector<Route>& out) {
+  const bool forbidden = is_forbidden(ingress);
   const std::string ns(ingress.ns());
   for (const Json& rule : api::list(ingress.json(), "spec.rules")) {
     for (const Json& path : api::list(rule, "http.paths")) {
@@ -33,6 +69,8 @@ void add_routes(const Object& ingress, const World& world, std::vector<Route>& o
       route.host = to_lower(api::str(rule, "host"));
       route.path = api::str(path, "path", "/");
       if (api::str(path, "pathType") == "Exact") route.type = Route::Path::kExact;
+      route.forbidden = forbidden;
+      if (forbidden && route.type == Route::Path::kPrefix) route.path = literal_prefix(route.path);
       if (const Json* backend = api::find(path, "backend"))
         route.backends.push_back(backend_of(ns, *backend, world));
       out.push_back(std::move(route));
@@ -78,15 +116,21 @@ void add_ingresses(std::vector<Object> ingresses, const World& world, Table& out
     add_routes(ingress, world, out.routes);
     add_certificates(ingress, world, out.certificates);
   }
+  forbid_duplicates(out.routes);
   sort_routes(out.routes);
   // Who takes what nobody else does.
+  std::vector<Route> defaults;
   for (const Object& ingress : ingresses) {
     if (const Json* backend = api::find(ingress.json(), "spec.defaultBackend")) {
       Route route;
       route.backends.push_back(backend_of(std::string(ingress.ns()), *backend, world));
-      out.routes.push_back(std::move(route));
+      route.forbidden = is_forbidden(ingress);
+      defaults.push_back(std::move(route));
     }
   }
+  forbid_duplicates(defaults);
+  out.routes.insert(out.routes.end(), defaults.begin(), defaults.end());
+  for (const Route& route : out.routes) out.has_forbidden |= route.forbidden;
 }
 
 }  // namespace mk::gateway

@@ -17,7 +17,8 @@ api::Json ingress_class(bool is_default);
 bool is_ours(const api::Object& ingress, const api::Objects& classes);
 
 // `ingresses`: those of this gateway. Where two want the same, the older one has it. All other routes must be
-// there already: the default backends are behind them.
+// there already: the default backends are behind them. The routes of an Ingress with protective annotations
+// are forbidden.
 void add_ingresses(std::vector<api::Object> ingresses, const World& world, Table& out);
 
 }  // namespace mk::gateway

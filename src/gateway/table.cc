@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <tuple>
 
+#include "mk/base/strings.h"
+
 namespace mk::gateway {
 namespace {
 
@@ -41,6 +43,7 @@ bool fits_path(const Route& route, std::string_view path) {
   if (route.type == Route::Path::kExact) return path == route.path;
   if (route.type == Route::Path::kPattern) return fits_pattern(route.pattern, path);
   const std::string_view above = without_slash(route.path);
+  if (route.forbidden) return to_lower(path.substr(0, above.size())) == to_lower(above);
   return path.starts_with(above) && (path.size() == above.size() || path[above.size()] == '/');
 }
 
@@ -49,6 +52,38 @@ bool fits_value(const Value& wanted, const net::Request& request) {
   if (wanted.in_query ? !query.has(wanted.name) : !request.headers.has(wanted.name)) return false;
   const std::string_view found = wanted.in_query ? query.get(wanted.name) : request.headers.get(wanted.name);
   return wanted.pattern ? fits_pattern(wanted.pattern, found) : found == wanted.value;
+}
+
+const Route* first_that_fits(const std::vector<Route>& routes, const Asked& asked) {
+  const auto before = [&](const Route& route) { return names_one(route) && route.host < asked.host; };
+  auto at = std::partition_point(routes.begin(), routes.end(), before);
+  for (; at != routes.end() && names_one(*at) && at->host == asked.host; ++at)
+    if (at->fits(asked)) return &*at;
+  for (at = std::partition_point(at, routes.end(), names_one); at != routes.end(); ++at)
+    if (at->fits(asked)) return &*at;
+  return nullptr;
+}
+
+// The path as a lenient backend reads it: decoded, without dot segments, empty segments and ";parameters".
+std::string resolved_path(std::string_view path) {
+  std::string decoded;
+  for (std::size_t at = 0; at < path.size(); ++at) {
+    const auto escaped = path[at] == '%' ? url_decode(path.substr(at, 3), false) : std::nullopt;
+    const char c = escaped ? escaped->front() : path[at];
+    decoded += c == '\\' ? '/' : c;
+    if (escaped) at += 2;
+  }
+  std::string out;
+  for (std::string_view segment : split(decoded, '/')) {
+    segment = segment.substr(0, segment.find(';'));
+    if (segment == "..") {
+      out.resize(out.empty() ? 0 : out.rfind('/'));
+    } else if (!segment.empty() && segment != ".") {
+      out.append("/").append(segment);
+    }
+  }
+  if (out.empty() || decoded.ends_with('/')) out += '/';
+  return out;
 }
 
 }  // namespace
@@ -75,13 +110,18 @@ bool Route::fits(const Asked& asked) const {
 }
 
 const Route* Table::find(const Asked& asked) const {
-  const auto before = [&](const Route& route) { return names_one(route) && route.host < asked.host; };
-  auto at = std::partition_point(routes.begin(), routes.end(), before);
-  for (; at != routes.end() && names_one(*at) && at->host == asked.host; ++at)
-    if (at->fits(asked)) return &*at;
-  for (at = std::partition_point(at, routes.end(), names_one); at != routes.end(); ++at)
-    if (at->fits(asked)) return &*at;
-  return nullptr;
+  if (has_forbidden) {
+    std::string host = asked.host;
+    if (host.ends_with('.')) host.pop_back();
+    net::Request resolved(asked.request.method, resolved_path(asked.request.path()));
+    if (host != asked.host || resolved.target != asked.request.path()) {
+      resolved.target.append("?").append(asked.request.query());
+      resolved.headers = asked.request.headers;
+      const Route* route = first_that_fits(routes, {std::move(host), resolved, asked.door});
+      if (route != nullptr && route->forbidden) return route;
+    }
+  }
+  return first_that_fits(routes, asked);
 }
 
 const Route* Table::find_tunnel(const std::string& host, int port) const {

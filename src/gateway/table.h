@@ -77,6 +77,8 @@ struct Route {
   std::vector<Mirror> mirrors;
   std::int64_t limit_ms = 0;  // of the whole answer; 0: a pod has a minute to begin it; -1: none
   bool decrypted = false;     // of TLS connections: TLS ends here
+  // Requests get 403. A kPrefix path then matches as text in any case, as it may in other controllers.
+  bool forbidden = false;
 
   bool has(std::string_view asked_host, int port) const;
   bool fits(const Asked& asked) const;
@@ -103,7 +105,10 @@ struct Table {
   std::vector<OwnHost> own_hosts;
   std::vector<Door> doors;  // beside those of Ingresses
 
-  const Route* find(const Asked& asked) const;  // nullptr: nobody
+  bool has_forbidden = false;  // whether any route is forbidden
+
+  // nullptr: nobody. A forbidden route also takes the other spellings of its host and path.
+  const Route* find(const Asked& asked) const;
   const Route* find_tunnel(const std::string& host, int port) const;
   bool speaks_http(const std::string& host, int port) const;
   // May a request for `host` come by a connection that was made for `asked`?

@@ -64,7 +64,8 @@ JsonObject to_object(const Route& route) {
           {"filters", route.filters},
           {"mirrors", to_objects(route.mirrors)},
           {"limit", route.limit_ms},
-          {"decrypted", route.decrypted}};
+          {"decrypted", route.decrypted},
+          {"forbidden", route.forbidden}};
 }
 
 JsonObject to_object(const Certificate& certificate) {
@@ -140,6 +141,7 @@ Route read_route(const Json& json) {
   out.mirrors = read_mirrors(json);
   out.limit_ms = api::num(json, "limit");
   out.decrypted = api::flag(json, "decrypted");
+  out.forbidden = api::flag(json, "forbidden");
   return out;
 }
 
@@ -157,6 +159,7 @@ Result<Table> read_table(std::string_view line) {
   MK_ASSIGN(const Json json, api::parse_json(line));
   Table out;
   for (const Json& each : api::list(json, "routes")) out.routes.push_back(read_route(each));
+  for (const Route& route : out.routes) out.has_forbidden |= route.forbidden;
   for (const Json& each : api::list(json, "tunnels")) out.tunnels.push_back(read_route(each));
   for (const Json& each : api::list(json, "certificates")) {
     pki::KeyPair pair(text_of(each, "certificate"), text_of(each, "key"));

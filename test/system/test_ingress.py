@@ -20,10 +20,11 @@ class Ingress(PodsOnSharedCluster):
         self.api.create(self.core + "/services", {"metadata": {"name": name}, "spec": {
             "selector": {"app": name}, "ports": [{"port": 8080, "targetPort": 80}]}})
 
-    def lead(self, host, service, path="/", **more):
+    def lead(self, host, service, path="/", annotations=None, **more):
         backend = {"service": {"name": service, "port": {"number": 8080}}}
         rule = {"host": host, "http": {"paths": [{"path": path, "pathType": "Prefix", "backend": backend}]}}
-        return self.api.create(self.ingresses, {"metadata": {"generateName": "i-"}, "spec": {"rules": [rule], **more}})
+        metadata = {"generateName": "i-", "annotations": annotations or {}}
+        return self.api.create(self.ingresses, {"metadata": metadata, "spec": {"rules": [rule], **more}})
 
     def ask(self, host, *words, scheme="http"):
         port = {"http": 80, "https": 443}[scheme]
@@ -96,6 +97,22 @@ class Ingress(PodsOnSharedCluster):
         self.assertEqual(count(200 << 20), str(200 << 20))
         status = self.front_status()
         self.assertLess(int(status["VmHWM"].split()[0]), 100 << 10, "KiB that the gateway took at most")
+
+    def test_a_protective_annotation_closes_its_paths_until_the_operator_opts_in(self):
+        host = f"admin.{self.namespace}.example"
+        middlewares = "traefik.ingress.kubernetes.io/router.middlewares"
+        self.serve("admin")
+        protected = self.lead(host, "admin", "/index.html", {middlewares: "default-password@kubernetescrd"})["metadata"]["name"]
+        public = self.lead(host, "admin", "/", {"nginx.ingress.kubernetes.io/proxy-body-size": "8m"})["metadata"]["name"]
+        eventually(lambda: self.ask(host) == "admin", 20, "the public page")
+        for target in ("/index.html", "//index.html", "/%69ndex.html"):
+            self.assertEqual(self.ask(host, "--request-target", target, "-o", "/dev/null", "-w", "%{http_code}"), "403", target)
+        eventually(lambda: self.events(protected) and self.events(public), 10, "the events")
+        self.assertRegex(self.events(protected)["ProtectionNotEnforced"], middlewares + ".*mk.io/ignore-annotations")
+        self.assertIn("proxy-body-size", self.events(public)["AnnotationIgnored"])
+        accepted = {"metadata": {"annotations": {"mk.io/ignore-annotations": middlewares}}}
+        self.api.patch("merge", f"{self.ingresses}/{protected}", accepted)
+        eventually(lambda: self.ask(host, "--request-target", "/index.html") == "admin", 10, "the page after the opt-in")
 
     def test_a_killed_front_is_started_again(self):
         host = f"again.{self.namespace}.example"

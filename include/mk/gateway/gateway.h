@@ -27,7 +27,7 @@ class Gateway {
 };
 
 // `client` reads Ingresses, their classes, Services, EndpointSlices, Nodes and Secrets, makes an IngressClass
-// and writes the status of Ingresses. References must outlive the object.
+// and writes the status of Ingresses and Events about them. References must outlive the object.
 std::unique_ptr<Gateway> make_gateway(rt::Loop& loop, rt::Clock& clock, rt::Random& random,
                                       client::Client& client, GatewayOptions options);
 

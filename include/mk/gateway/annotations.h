@@ -1,0 +1,22 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "mk/api/json.h"
+
+// Annotations of other Ingress controllers. The gateway implements none of them.
+namespace mk::gateway {
+
+// Its value lists, with commas, the annotations that the operator accepts to have no effect.
+inline constexpr const char* kIgnoreAnnotations = "mk.io/ignore-annotations";
+
+// Sorted names, without those that kIgnoreAnnotations lists.
+struct ForeignAnnotations {
+  std::vector<std::string> protective;  // they restrict access, so the Ingress is not served
+  std::vector<std::string> other;       // the Ingress is served without them
+};
+
+ForeignAnnotations foreign_annotations(const api::Json& ingress);
+
+}  // namespace mk::gateway

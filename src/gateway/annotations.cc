@@ -1,0 +1,100 @@
+#include "mk/gateway/annotations.h"
+
+#include <algorithm>
+
+#include "mk/base/strings.h"
+
+namespace mk::gateway {
+namespace {
+
+// Each with its subdomains: the first one covers ingress-nginx, Traefik, Caddy, ALB and Application Gateway.
+constexpr std::string_view kControllerDomains[] = {"ingress.kubernetes.io",
+                                                   "nginx.org",
+                                                   "nginx.com",
+                                                   "haproxy.org",
+                                                   "haproxy.com",
+                                                   "haproxy-ingress.github.io",
+                                                   "haproxy.router.openshift.io",
+                                                   "konghq.com",
+                                                   "apisix.apache.org",
+                                                   "projectcontour.io",
+                                                   "ingress.cilium.io",
+                                                   "ingress.pomerium.io",
+                                                   "higress.io",
+                                                   "bunkerweb.io",
+                                                   "k8s.ngrok.com",
+                                                   "zalando.org"};
+
+// Parts of names instead of whole names, so that the variants of every controller and release are covered.
+constexpr std::string_view kProtectiveWords[] = {
+    // Authentication and client certificates
+    "auth", "jwt", "oidc", "satisfy", "client-ca", "client-crl", "client_ca", "ssl-passthrough",
+    "tls-passthrough",
+    // Client addresses
+    "whitelist", "allowlist", "allow-list", "blacklist", "denylist", "deny-list", "blocklist", "block-",
+    "source-range", "inbound-cidrs", "security-groups", "http-allow-methods", "http-block-methods",
+    // Configuration that can do anything
+    "middleware", "snippet", "plugin", "policies", "traffic-policy", "config-backend", "config-frontend",
+    "skipper-filter", "skipper-predicate", "skipper-routes", "modsecurity", "waf", "app-protect",
+    // TLS options and entry points
+    "router.tls", "ssl-cipher", "ssl-protocols", "ssl-options", "ssl-policy", "tls-minimum", "entrypoints",
+    "entry-points", "listen-ports", "protocols", "private-ip"};
+
+bool is_controller_domain(std::string_view domain) {
+  return std::any_of(std::begin(kControllerDomains), std::end(kControllerDomains),
+                     [domain](std::string_view known) {
+                       return domain == known ||
+                              (domain.ends_with(known) && domain[domain.size() - known.size() - 1] == '.');
+                     });
+}
+
+bool is_listed(std::string_view list, std::string_view wanted) {
+  const auto parts = split(list, ',');
+  return std::any_of(parts.begin(), parts.end(),
+                     [wanted](std::string_view each) { return trim(each) == wanted; });
+}
+
+enum class Effect { kNone, kProtective, kOther };
+
+// `key` and `value` are in lower case.
+Effect effect_of(std::string_view key, std::string_view value) {
+  if (key == "kubernetes.io/ingress.allow-http")
+    return value == "false" ? Effect::kProtective : Effect::kNone;
+  const auto slash = key.find('/');
+  if (slash == std::string_view::npos || !is_controller_domain(key.substr(0, slash))) return Effect::kNone;
+  const std::string_view name = key.substr(slash + 1);
+  // Traefik's entry point "web" is port 80, open to every client.
+  if (name == "router.entrypoints" && is_listed(value, "web")) return Effect::kNone;
+  // Pomerium requires a login for every route.
+  if (key.starts_with("ingress.pomerium.io/") || (name == "scheme" && value == "internal"))
+    return Effect::kProtective;
+  const bool is_off = value.empty() || value == "false" || value == "off" || value == "none";
+  const bool is_exemption = name == "limit-whitelist" || name == "limit-allowlist";  // from rate limits
+  const bool protects =
+      std::any_of(std::begin(kProtectiveWords), std::end(kProtectiveWords),
+                  [name](std::string_view word) { return name.find(word) != std::string_view::npos; });
+  if (protects && is_off) return Effect::kNone;
+  return protects && !is_exemption ? Effect::kProtective : Effect::kOther;
+}
+
+}  // namespace
+
+ForeignAnnotations foreign_annotations(const api::Json& ingress) {
+  const api::JsonObject& annotations = api::object(ingress, "metadata.annotations");
+  const auto value_of = [](const api::Json* value) {
+    return value != nullptr && value->is_string() ? std::string_view(value->get_string())
+                                                  : std::string_view();
+  };
+  const std::string_view ignored = value_of(annotations.if_contains(kIgnoreAnnotations));
+  ForeignAnnotations out;
+  for (const auto& each : annotations) {
+    const Effect effect = effect_of(to_lower(each.key()), to_lower(trim(value_of(&each.value()))));
+    if (effect == Effect::kNone || is_listed(ignored, each.key())) continue;
+    (effect == Effect::kProtective ? out.protective : out.other).emplace_back(each.key());
+  }
+  std::sort(out.protective.begin(), out.protective.end());
+  std::sort(out.other.begin(), out.other.end());
+  return out;
+}
+
+}  // namespace mk::gateway
