@@ -2,6 +2,7 @@
 to the host's loopback."""
 
 import base64
+import hashlib
 import json
 import os
 import shutil
@@ -13,15 +14,35 @@ from lab.wait import eventually
 PROGRAM = "chromium"
 
 
+def key_pin(certificate):
+    """The SHA-256 of a certificate's public key, as Chromium takes it."""
+    pem = subprocess.run(["openssl", "x509", "-pubkey", "-noout", "-in", certificate], check=True, capture_output=True).stdout
+    return base64.b64encode(hashlib.sha256(base64.b64decode(b"".join(pem.splitlines()[1:-1]))).digest()).decode()
+
+
+def has_settled(host):
+    """Chromium aborts its requests when an address changes, as a link-local one does soon after its interface is made."""
+    links = json.loads(host.run("ip", "-json", "address", "show", "up").stdout)
+    links = [link for link in links if link.get("ifname", "lo") != "lo"]
+    return all(link["operstate"] in ("UP", "UNKNOWN") and not any(each.get("tentative") for each in link["addr_info"])
+               for link in links)
+
+
 class Browser:
-    def __init__(self, host):
+    def __init__(self, host, pinned=None, addresses=None):
+        """`pinned`: the file of the only certificate to accept; without it, any is accepted. `addresses`: by host name."""
         if shutil.which(PROGRAM) is None:
             raise unittest.SkipTest(f"needs {PROGRAM}, which this machine does not have")
+        eventually(lambda: has_settled(host), 20, "the addresses of the browser's host")
         theirs, self._out = os.pipe()
         self._in, answers = os.pipe()
         words = [PROGRAM, "--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run",
                  "--disable-background-networking", "--disable-component-update", "--disable-sync", "--hide-scrollbars",
-                 "--ignore-certificate-errors", "--remote-debugging-pipe", f"--user-data-dir={host.folder}/browser"]
+                 "--remote-debugging-pipe", f"--user-data-dir={host.folder}/browser",
+                 f"--ignore-certificate-errors-spki-list={key_pin(pinned)}" if pinned else "--ignore-certificate-errors"]
+        if addresses:
+            rules = ",".join(f"MAP {name} {address}" for name, address in addresses.items())
+            words += ["--no-proxy-server", "--host-resolver-rules=" + rules]
         shell = ["bash", "-c", f'exec "$@" 3<&{theirs} 4>&{answers}', "bash"]
         with open(f"{host.folder}/browser.log", "ab") as log:
             self._process = subprocess.Popen(host.enter(*shell, *words), pass_fds=(theirs, answers), stdin=subprocess.DEVNULL,

@@ -9,12 +9,14 @@ from lab.wait import eventually
 GROUP = "/apis/gateway.networking.k8s.io/v1"
 WEB = ["/bin/sh", "-c", "mkdir -p /tmp/www/new && hostname | tee /tmp/www/new/index.html > /tmp/www/index.html && "
        "exec httpd -f -p 80 -h /tmp/www"]
+EC_KEY = ("ec", "-pkeyopt", "ec_paramgen_curve:prime256v1")
+RSA_KEY = ("rsa:2048",)
 
 
-def certificate_secret(host, name, hostname):
+def certificate_secret(host, name, hostname, key_type=EC_KEY):
     """A Secret with a certificate that signs itself, and the file that has it too."""
     files = {part: os.path.join(host.folder, f"{name}.{part}") for part in ("pem", "key")}
-    host.run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
+    host.run("openssl", "req", "-x509", "-newkey", *key_type, "-nodes",
              "-days", "2", "-subj", "/CN=shop", "-addext", f"subjectAltName=DNS:{hostname}",
              "-out", files["pem"], "-keyout", files["key"])
     data = {}
