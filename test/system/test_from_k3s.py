@@ -110,6 +110,9 @@ class Donor:
                     annotations=of_chart("traefik"))
         api.create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
                    definition("traefik.io", "middlewares", "Middleware", of_chart("traefik")))
+        api.create("/apis/networking.k8s.io/v1/namespaces/shop/ingresses", {
+            "metadata": {"name": "admin", "annotations": {"traefik.ingress.kubernetes.io/router.middlewares": "auth@file"}},
+            "spec": {"ingressClassName": "other", "defaultBackend": {"service": {"name": "front", "port": {"number": 80}}}}})
 
     def custom(self, group, plural, kind, namespace, *objects, annotations=None):
         self.api.create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
@@ -216,7 +219,7 @@ class FromK3s(unittest.TestCase):
         self.assertFalse(self.left)
         for part in (r"node \S+ goes on with mk as the server of the same cluster: \d+ objects from SQLite",
                      "one by one: " + self.nodes["worker"], "1 image is taken", "CoreDNS, Traefik, klipper-lb",
-                     "1 IngressRoute of Traefik"):
+                     "1 IngressRoute of Traefik", r"Ingress shop/admin: .*router\.middlewares"):
             self.assertRegex(self.plan, part)
 
     def test_nothing_of_k3s_is_changed(self):

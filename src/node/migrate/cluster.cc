@@ -2,6 +2,8 @@
 
 #include "migrate/selection.h"
 #include "mk/apiserver/stored_object.h"
+#include "mk/base/strings.h"
+#include "mk/gateway/annotations.h"
 #include "mk/store/packing.h"
 
 namespace mk::node {
@@ -24,6 +26,15 @@ Result<void> each_object(K3sStore& from, const AtRest& at_rest, std::map<std::st
   });
 }
 
+void note_protected_ingress(const K3sObject& ingress, std::vector<std::string>& out) {
+  const auto names = gateway::foreign_annotations(ingress.json).protective;
+  if (names.empty()) return;
+  out.push_back("Ingress " + ingress.ns() + "/" + ingress.name() + ": mk's gateway cannot enforce " +
+                join(names, ", ") +
+                " and would answer 403; use a controller that can, or list the names in the annotation " +
+                gateway::kIgnoreAnnotations + " to serve it without this protection");
+}
+
 }  // namespace
 
 Result<Cluster> read_cluster(K3sStore& from, const AtRest& at_rest) {
@@ -36,6 +47,7 @@ Result<Cluster> read_cluster(K3sStore& from, const AtRest& at_rest) {
   MK_TRY(each_object(from, at_rest, out.unknown, [&](const K3sEntry& entry, K3sObject object) {
     if (!selection.take(object)) return;
     if (object.is("nodes")) out.nodes.insert(object.name());
+    if (object.is("ingresses.networking.k8s.io")) note_protected_ingress(object, out.idle);
     auto stored = apiserver::stored_object(object.resource, object.json);
     store::Change change;
     change.revision = entry.revision;
@@ -46,7 +58,7 @@ Result<Cluster> read_cluster(K3sStore& from, const AtRest& at_rest) {
   }));
   out.components = selection.components();
   out.served_names = selection.served_names();
-  out.idle = selection.idle();
+  for (auto& line : selection.idle()) out.idle.push_back(std::move(line));
   return out;
 }
 
