@@ -10,7 +10,7 @@ packages_of() {
     # ccache only saves time; everything else is needed. Boost is used from its headers.
     build) echo clang lld ninja-build cmake git ccache libboost1.81-dev libsqlite3-dev libssl-dev \
                 libcurl4-openssl-dev libyaml-cpp-dev libspdlog-dev libfmt-dev catch2 libarchive-dev \
-                liblzma-dev libbz2-dev libnghttp2-dev zlib1g-dev libzstd-dev libre2-dev
+                liblzma-dev libbz2-dev libnghttp2-dev zlib1g-dev libzstd-dev libre2-dev libyaml-dev
            [ "$(uname -m)" = x86_64 ] || echo llvm-dev ;;  # scripts/cmake/coroutine_frames.cc
     run) echo runc iptables iproute2 conntrack libcurl4 libnghttp2-14 zlib1g libre2-9 ca-certificates ;;
     release) echo make pkgconf dpkg-dev python3 openssl llvm-dev ;;

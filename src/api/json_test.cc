@@ -78,7 +78,7 @@ TEST_CASE("YAML scalars mean what Kubernetes reads") {
 
 TEST_CASE("YAML structure: anchors, merge keys, documents, blocks") {
   CHECK(to_json(yaml("base: &b {x: 1, y: 2}\nuse:\n  <<: *b\n  y: 3\n")) ==
-        R"({"base":{"x":1,"y":2},"use":{"y":3,"x":1}})");
+        R"({"base":{"x":1,"y":2},"use":{"x":1,"y":3}})");
   const auto documents = parse_yaml_documents("---\na: 1\n---\n# nothing\n---\nb: |\n  x\n  y\n...\n");
   REQUIRE(documents.ok());
   REQUIRE(documents->size() == 2);

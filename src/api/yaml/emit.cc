@@ -16,14 +16,29 @@ bool control(char c) {
   return (byte < 0x20 && c != '\n') || byte == 0x7f;
 }
 
+// The code point that `text` begins with if YAML forbids it or reads it as a line break, and JSON does not
+// escape it; otherwise 0.
+unsigned special_character(std::string_view text) {
+  if (text.starts_with('\x7f')) return 0x7f;
+  if (text.size() >= 2 && text[0] == '\xC2' && static_cast<unsigned char>(text[1]) < 0xa0)
+    return static_cast<unsigned char>(text[1]);
+  if (!text.starts_with('\xE2') && !text.starts_with('\xEF')) return 0;
+  constexpr std::pair<std::string_view, unsigned> kOthers[] = {{"\u2028", 0x2028},
+                                                               {"\u2029", 0x2029},
+                                                               {"\uFEFF", 0xfeff},
+                                                               {"\xEF\xBF\xBE", 0xfffe},
+                                                               {"\xEF\xBF\xBF", 0xffff}};
+  for (const auto& [bytes, point] : kOthers)
+    if (text.starts_with(bytes)) return point;
+  return 0;
+}
+
 bool plain_allowed(std::string_view text) {
   if (text.front() == ' ' || text.back() == ' ' || text.back() == ':') return false;
   if (std::string_view("#,[]{}&*!|>'\"%@`").find(text.front()) != std::string_view::npos) return false;
   const bool indicator = std::string_view("-?:").find(text.front()) != std::string_view::npos;
   if (indicator && (text.size() == 1 || text[1] == ' ')) return false;
   if (text.starts_with("---") || text.starts_with("...")) return false;
-  if (text.starts_with("\xEF\xBB\xBF"))
-    return false;  // a reader would take it for the stream's byte order mark
   return text.find(": ") == std::string_view::npos && text.find(" #") == std::string_view::npos;
 }
 
@@ -39,6 +54,8 @@ bool literal_allowed(std::string_view text) {
 
 Style style_of(std::string_view text) {
   if (text.empty() || ambiguous_plain(text)) return Style::kDouble;
+  for (std::size_t at = 0; at < text.size(); ++at)
+    if (special_character(text.substr(at)) != 0) return Style::kDouble;
   if (text.find('\n') != std::string_view::npos)
     return literal_allowed(text) ? Style::kLiteral : Style::kDouble;
   for (const char c : text) {
@@ -119,11 +136,21 @@ class Emitter {
         single(string);
         break;
       case Style::kDouble:
-        out_ += to_json(Json(string));
-        break;  // JSON's escapes are YAML's
+        double_quoted(string);
+        break;
       case Style::kLiteral:
         literal(string, indent);
         break;
+    }
+  }
+
+  void double_quoted(std::string_view string) {
+    const std::string quoted = to_json(Json(string));  // JSON's escapes are YAML's
+    for (std::string_view rest = quoted; !rest.empty();) {
+      const unsigned point = special_character(rest);
+      if (point == 0) out_ += rest.front();
+      if (point != 0) out_ += fmt::format("\\u{:04X}", point);
+      rest.remove_prefix(point < 0x80 ? 1 : point < 0x800 ? 2 : 3);
     }
   }
 

@@ -1,30 +1,18 @@
 #include <fmt/format.h>
-#include <yaml-cpp/eventhandler.h>
-#include <yaml-cpp/exceptions.h>
-#include <yaml-cpp/mark.h>
-#include <yaml-cpp/parser.h>
 
-#include <sstream>
+#include <map>
+#include <optional>
+#include <set>
 
 #include "mk/api/schema.h"
 #include "mk/base/strings.h"
-#include "text/utf8.h"
+#include "yaml/events.h"
 #include "yaml/scalar.h"
 
 namespace mk::api {
 namespace {
 
-// A short text must not become a large object. Anchors and aliases copy their values, and all copies of one
-// text together may take this much memory in addition to the size of the text.
-constexpr std::size_t kCopiedBytesMax = 8 << 20;
 constexpr std::size_t kNodeBytes = 48;  // a value with its entry in a map
-constexpr std::size_t kDepthMax = 400;
-
-// Thrown through the parser's callbacks and caught in this file: the library has no other way to stop.
-struct Refused {
-  int line;
-  std::string what;
-};
 
 std::size_t bytes_of(const Json& value) {
   std::size_t bytes = kNodeBytes;
@@ -38,243 +26,181 @@ std::size_t bytes_of(const Json& value) {
   return bytes;
 }
 
-Json tagged_scalar(const std::string& tag, const std::string& text) {
-  if (tag == "?" || tag.empty()) return resolve_plain(text);
-  const auto colon = tag.rfind(':');
-  const auto kind = colon == std::string::npos ? std::string_view() : std::string_view(tag).substr(colon + 1);
-  if (kind == "int" || kind == "float" || kind == "bool" || kind == "null") return resolve_plain(text);
-  return Json(text);  // "!" (quoted), !!str, !!binary, !!timestamp
+// JSON holds text only, so each byte that is not UTF-8 becomes U+FFFD, as in Go.
+Result<Json> binary_scalar(const YamlEvent& event) {
+  std::string encoded = event.text, out;
+  std::erase(encoded, '\n');
+  const auto bytes = base64_decode(encoded);
+  if (!bytes) return yaml_error(event.line, "!!binary value contains invalid base64 data");
+  for (std::string_view rest = *bytes; !rest.empty();) {
+    const std::size_t size = utf8_character_size(rest);
+    out += size == 0 ? kReplacementCharacter : rest.substr(0, size);
+    rest.remove_prefix(std::max<std::size_t>(size, 1));
+  }
+  return text(out);
 }
 
-// Builds one document's Json from parser events.
-class Builder final : public YAML::EventHandler {
+Result<Json> scalar_value(const YamlEvent& event) {
+  if (event.is_untyped()) return resolve_plain(event.text);
+  const std::string& tag = event.tag;
+  if (tag == "!!binary") return binary_scalar(event);
+  if (tag != "!!int" && tag != "!!float" && tag != "!!bool" && tag != "!!null") return text(event.text);
+  Json value = resolve_plain(event.text);
+  const bool fits = tag == "!!bool"   ? value.is_bool()
+                    : tag == "!!null" ? value.is_null()
+                                      : value.is_number() && (tag == "!!float" || !value.is_double());
+  if (!fits) return yaml_error(event.line, "cannot decode the value as a " + tag);
+  return value;
+}
+
+// Builds the Json of each document.
+class JsonBuilder {
  public:
-  Builder(FieldProblems& repeated, std::size_t text_size)
-      : repeated_(repeated), copy_budget_(kCopiedBytesMax + text_size) {}
+  JsonBuilder(const YamlSource& source, FieldProblems& repeated) : events_(source), repeated_(repeated) {}
 
-  // Empties the builder for the next document.
-  Json take() {
-    anchors_.clear();
-    return std::exchange(root_, Json());
-  }
-
-  // The library leaves a stray "," or "]" where it is and would make documents of it forever.
-  void OnDocumentStart(const YAML::Mark& mark) override {
-    if (mark.pos <= start_) throw Refused{mark.line, "did not find expected node content"};
-    start_ = mark.pos;
-  }
-  void OnDocumentEnd() override {}
-
-  void OnNull(const YAML::Mark& mark, YAML::anchor_t anchor) override { put(mark.line, Json(), anchor); }
-
-  void OnScalar(const YAML::Mark& mark, const std::string& tag, YAML::anchor_t anchor,
-                const std::string& text) override {
-    if (!valid_utf8(text)) throw Refused{mark.line, "invalid UTF-8"};
-    const bool merge_key = tag == "?" && text == "<<" && expects_key();
-    if (merge_key) {
-      open_.back().merging = open_.back().has_key = true;
-      return;
+  Result<std::vector<Json>> documents() {
+    std::vector<Json> out;
+    for (;;) {
+      MK_ASSIGN(const YamlEvent start, events_.next());
+      if (start.type == Type::kStreamEnd) return out;
+      anchors_.clear();
+      MK_ASSIGN(Json document, next_node());
+      if (!document.is_null()) out.push_back(std::move(document));
     }
-    if (tag == "!") quoted_ = mark;
-    Json value = tagged_scalar(tag, text);
-    if (value.is_bool() && expects_key()) value = text;  // "on:" is called so
-    put(mark.line, std::move(value), anchor);
   }
-
-  // The library takes the end of the text for the end of a quoted scalar. There can be only one such: the
-  // last.
-  void check_quotes(std::string_view source) const {
-    const bool bytes_are_characters = source.find('\0') == std::string_view::npos;  // no UTF-16
-    if (quoted_.is_null() || !bytes_are_characters) return;
-    const char quote = source[static_cast<std::size_t>(quoted_.pos)];
-    if (quote != '"' && quote != '\'') return;
-    for (auto at = static_cast<std::size_t>(quoted_.pos) + 1; at < source.size(); ++at) {
-      if (source[at] == '\\' && quote == '"')
-        ++at;
-      else if (source[at] == quote && quote == '\'' && at + 1 < source.size() && source[at + 1] == quote)
-        ++at;
-      else if (source[at] == quote)
-        return;
-    }
-    throw Refused{quoted_.line, "found unexpected end of stream"};
-  }
-
-  void OnAlias(const YAML::Mark& mark, YAML::anchor_t anchor) override {
-    const auto found = anchors_.find(anchor);
-    if (found == anchors_.end()) throw Refused{mark.line, "an alias inside its own anchor"};
-    charge_copy(mark.line, found->second.bytes);
-    put(mark.line, found->second.value, YAML::NullAnchor);
-  }
-
-  void OnSequenceStart(const YAML::Mark& mark, const std::string&, YAML::anchor_t anchor,
-                       YAML::EmitterStyle::value) override {
-    push(mark, Json(JsonArray()), anchor);
-  }
-  void OnMapStart(const YAML::Mark& mark, const std::string&, YAML::anchor_t anchor,
-                  YAML::EmitterStyle::value) override {
-    push(mark, Json(JsonObject()), anchor);
-  }
-  void OnSequenceEnd() override { pop(); }
-  void OnMapEnd() override { pop(); }
 
  private:
-  struct Open {
-    Json value;
-    YAML::anchor_t anchor;
-    int line;
-    std::string key = {};
-    bool has_key = false;    // a map's next node is a value
-    bool merging = false;    // ... of the key "<<"
-    JsonObject merged = {};  // what "<<" brought; keys of the map itself win, wherever they stand
-  };
+  using Type = YamlEvent::Type;
   struct Anchored {
     Json value;
     std::size_t bytes;
   };
 
-  bool expects_key() const {
-    return !open_.empty() && open_.back().value.is_object() && !open_.back().has_key;
+  Result<Json> next_node() {
+    MK_ASSIGN(const YamlEvent event, events_.next());
+    return node(event);
   }
 
-  void push(const YAML::Mark& mark, Json value, YAML::anchor_t anchor) {
-    if (open_.size() >= kDepthMax)
-      throw Refused{mark.line, fmt::format("nested deeper than {} levels", kDepthMax)};
-    if (expects_key()) throw Refused{mark.line, "a map key must be a scalar"};
-    open_.push_back(Open{std::move(value), anchor, mark.line});
-  }
-
-  void pop() {
-    auto done = std::move(open_.back());
-    open_.pop_back();
-    if (auto* fields = done.value.if_object()) {
-      for (auto& field : done.merged) fields->emplace(field.key(), std::move(field.value()));
+  Result<Json> node(const YamlEvent& event) {
+    if (event.type == Type::kAlias) {
+      const auto found = anchors_.find(event.anchor);
+      if (found == anchors_.end()) return yaml_error(event.line, "unknown anchor referenced");
+      MK_TRY(events_.charge_copy(event.line, found->second.bytes));
+      return found->second.value;
     }
-    put(done.line, std::move(done.value), done.anchor);
-  }
-
-  void charge_copy(int line, std::size_t bytes) {
-    if (bytes > copy_budget_) throw Refused{line, "document contains excessive aliasing"};
-    copy_budget_ -= bytes;
-  }
-
-  void put(int line, Json value, YAML::anchor_t anchor) {
-    if (anchor != YAML::NullAnchor) {
+    MK_ASSIGN(Json value, event.type == Type::kMap    ? map()
+                          : event.type == Type::kList ? list()
+                                                      : scalar_value(event));
+    if (!event.anchor.empty()) {
       const std::size_t bytes = bytes_of(value);
-      charge_copy(line, bytes);
-      anchors_[anchor] = {value, bytes};
+      MK_TRY(events_.charge_copy(event.line, bytes));
+      anchors_[event.anchor] = {value, bytes};
     }
-    if (open_.empty()) {
-      root_ = std::move(value);
-      return;
+    return value;
+  }
+
+  Result<Json> list() {
+    JsonArray out;
+    for (;;) {
+      MK_ASSIGN(const YamlEvent event, events_.next());
+      if (event.type == Type::kEnd) return Json(std::move(out));
+      MK_ASSIGN(Json element, node(event));
+      out.push_back(std::move(element));
     }
-    auto& parent = open_.back();
-    if (auto* elements = parent.value.if_array()) {
-      elements->push_back(std::move(value));
-    } else if (!parent.has_key) {
-      parent.key = key_text(line, value);
-      parent.has_key = true;
-      if (parent.value.get_object().contains(parent.key))
+  }
+
+  Result<Json> map() {
+    JsonObject out;
+    std::set<std::string> merged;  // keys that the map may set again without repeating itself
+    for (;;) {
+      MK_ASSIGN(const YamlEvent event, events_.next());
+      if (event.type == Type::kEnd) return Json(std::move(out));
+      if (event.is_merge_key()) {
+        MK_TRY(merge(event.line, out, merged));
+        continue;
+      }
+      MK_ASSIGN(const std::string name, key(event));
+      if (out.contains(name) && merged.erase(name) == 0)
         repeated_.push_back(
-            fmt::format("line {}: key {} already set in map", line + 1, to_json(text(parent.key))));
+            fmt::format("line {}: key {} already set in map", event.line, to_json(text(name))));
+      MK_ASSIGN(out[name], next_node());
+    }
+  }
+
+  Result<std::string> key(const YamlEvent& event) {
+    MK_ASSIGN(const Json value, node(event));
+    if (value.is_structured()) return yaml_error(event.line, "a map key must be a scalar");
+    if (value.is_bool() && event.type == Type::kScalar) return event.text;  // "on:" is a name
+    return value.is_string() ? std::string(value.get_string()) : to_json(value);
+  }
+
+  // As in Kubernetes, "<<" overrides the keys before it, and the first map of a list wins.
+  Result<void> merge(int line, JsonObject& into, std::set<std::string>& merged) {
+    MK_ASSIGN(Json value, next_node());
+    JsonArray maps;
+    if (value.is_array()) {
+      maps = std::move(value.get_array());
     } else {
-      parent.has_key = false;
-      if (std::exchange(parent.merging, false)) {
-        merge(line, parent, value);
-      } else {
-        parent.value.get_object()[parent.key] = std::move(value);
+      maps.push_back(std::move(value));
+    }
+    for (auto from = maps.rbegin(); from != maps.rend(); ++from) {
+      if (!from->is_object())
+        return yaml_error(line, "map merge requires map or sequence of maps as the value");
+      // Nested merges move the same entries once per level.
+      MK_TRY(events_.charge_copy(line, kNodeBytes * from->get_object().size()));
+      for (auto& field : from->get_object()) {
+        into[field.key()] = std::move(field.value());
+        merged.emplace(field.key());
       }
     }
+    return ok();
   }
 
-  static std::string key_text(int line, const Json& key) {
-    if (const auto* text = key.if_string()) return std::string(*text);
-    if (key.is_object() || key.is_array()) throw Refused{line, "a map key must be a scalar"};
-    return to_json(key);
-  }
-
-  static void merge(int line, Open& parent, Json& value) {
-    const auto take = [&](Json& from) {
-      auto* fields = from.if_object();
-      if (!fields) throw Refused{line, "map merge requires map or sequence of maps as the value"};
-      for (auto& field : *fields) parent.merged.emplace(field.key(), std::move(field.value()));
-    };
-    if (auto* elements = value.if_array()) {
-      for (auto& element : *elements) take(element);
-    } else {
-      take(value);
-    }
-  }
-
+  YamlEvents events_;
   FieldProblems& repeated_;
-  int start_ = -1;                               // of the document; the next one starts behind it
-  YAML::Mark quoted_ = YAML::Mark::null_mark();  // where the last quoted scalar starts
-  Json root_;
-  std::vector<Open> open_;
-  std::map<YAML::anchor_t, Anchored> anchors_;
-  std::size_t copy_budget_;
+  std::map<std::string, Anchored> anchors_;
 };
 
-Error yaml_error(int line, std::string_view what) {
-  return Error(Reason::kBadRequest, fmt::format("yaml: line {}: {}", line + 1, what));
+// JSON is almost YAML: its strings may also hold surrogate pairs and characters that YAML forbids or folds.
+std::optional<Json> as_json_object(std::string_view text) {
+  if (!trim(text).starts_with('{')) return std::nullopt;
+  auto parsed = parse_json(text, kYamlDepthMax);
+  return parsed.ok() ? std::optional<Json>(std::move(*parsed)) : std::nullopt;
 }
 
-// Each document may begin with a byte-order mark: files are joined that had one.
-std::string without_marks(std::string_view text) {
-  constexpr std::string_view kMark = "\xEF\xBB\xBF", kBetween = "---";
-  std::string out;
-  for (bool starts = true; !text.empty();) {
-    if (starts && text.starts_with(kMark)) text.remove_prefix(kMark.size());
-    const auto line = text.substr(0, text.find('\n') + 1);
-    starts = line.starts_with(kBetween) && trim(line.substr(kBetween.size())).empty();
-    out += line.empty() ? text : line;
-    text.remove_prefix(line.empty() ? text.size() : line.size());
+Result<std::vector<Json>> read_documents(std::string_view text, YamlSource::Kind kind,
+                                         FieldProblems* repeated) {
+  std::optional<Json> json = as_json_object(text);
+  std::vector<Json> out;
+  if (!json || repeated != nullptr) {
+    FieldProblems ignored;
+    MK_ASSIGN(const YamlSource source, YamlSource::decode(text, kind));
+    auto documents = JsonBuilder(source, repeated == nullptr ? ignored : *repeated).documents();
+    if (!json) return documents;
   }
+  out.push_back(std::move(*json));
   return out;
 }
 
-// Old Macs ended lines with a carriage return alone, and so may a text that went through many hands.
-std::string with_line_feeds(std::string text) {
-  const bool bytes_are_characters = text.find('\0') == std::string::npos;  // no UTF-16
-  for (std::size_t at = 0; bytes_are_characters && (at = text.find('\r', at)) != std::string::npos; ++at)
-    if (at + 1 == text.size() || text[at + 1] != '\n') text[at] = '\n';
-  return text;
-}
-
-Result<std::vector<Json>> read_documents(std::string_view text, FieldProblems& repeated) {
-  std::vector<Json> documents;
-  try {
-    const std::string source = without_marks(with_line_feeds(std::string(text)));
-    std::istringstream stream{source};
-    YAML::Parser parser(stream);
-    Builder builder(repeated, source.size());
-    while (parser.HandleNextDocument(builder)) documents.push_back(builder.take());
-    builder.check_quotes(source);
-  } catch (const YAML::Exception& error) {
-    return yaml_error(error.mark.line, error.msg);
-  } catch (const Refused& refused) {
-    return yaml_error(refused.line, refused.what);
-  }
-  std::erase_if(documents, [](const Json& document) { return document.is_null(); });
-  return documents;
+Result<Json> read_one_document(std::string_view text, FieldProblems* repeated) {
+  MK_ASSIGN(auto documents, read_documents(text, YamlSource::Kind::kBody, repeated));
+  if (documents.empty()) return Json();
+  if (documents.size() > 1) return Error(Reason::kBadRequest, "yaml: expected one document, found several");
+  return std::move(documents.front());
 }
 
 }  // namespace
 
 Result<std::vector<Json>> parse_yaml_documents(std::string_view text) {
-  FieldProblems repeated;
-  return read_documents(text, repeated);
+  return read_documents(text, YamlSource::Kind::kManifest, nullptr);
 }
 
 Result<Json> parse_yaml(std::string_view text) {
-  FieldProblems repeated;
-  return parse_yaml(text, repeated);
+  return read_one_document(text, nullptr);
 }
 
 Result<Json> parse_yaml(std::string_view text, FieldProblems& repeated) {
-  MK_ASSIGN(auto documents, read_documents(text, repeated));
-  if (documents.empty()) return Json();
-  if (documents.size() > 1) return Error(Reason::kBadRequest, "yaml: expected one document, found several");
-  return std::move(documents.front());
+  return read_one_document(text, &repeated);
 }
 
 }  // namespace mk::api

@@ -79,7 +79,9 @@ Json resolve_plain(std::string_view text) {
   if (one_of(text, kFalse)) return false;
   if (std::string_view("+-.0123456789").find(text[0]) == std::string_view::npos) return Json(text);
   if (auto number = integer(text)) return *number;
-  if (auto number = real(text)) return *number;
+  std::string digits(text);
+  if (text[0] != '.') std::erase(digits, '_');
+  if (auto number = real(digits)) return *number;
   return Json(text);
 }
 
