@@ -163,6 +163,14 @@ JsonObject diff_objects(const Type* type, const Json& original, const Json& modi
   return patch;
 }
 
+// An annotation without a value ("description:") is empty, not deleted.
+JsonObject annotations_of(const Json& manifest) {
+  JsonObject annotations = api::object(manifest, "metadata.annotations");
+  for (auto& each : annotations)
+    if (each.value().is_null()) each.value() = "";
+  return annotations;
+}
+
 }  // namespace
 
 Json three_way_patch(const Type* type, const Json& original, const Json& modified, const Json& current) {
@@ -171,7 +179,7 @@ Json three_way_patch(const Type* type, const Json& original, const Json& modifie
 
 std::string last_applied_text(const Json& manifest) {
   Json copy = manifest;
-  JsonObject annotations = api::object(copy, "metadata.annotations");
+  JsonObject annotations = annotations_of(copy);
   annotations.erase(kLastApplied);
   api::set(copy, "metadata.annotations", std::move(annotations));
   return api::to_json(sort_keys(copy)) + "\n";
@@ -179,7 +187,7 @@ std::string last_applied_text(const Json& manifest) {
 
 Json with_last_applied(const Json& manifest) {
   Json out = manifest;
-  JsonObject annotations = api::object(out, "metadata.annotations");
+  JsonObject annotations = annotations_of(out);
   annotations[kLastApplied] = api::text(last_applied_text(manifest));
   api::set(out, "metadata.annotations", std::move(annotations));
   return out;

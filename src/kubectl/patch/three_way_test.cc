@@ -21,6 +21,11 @@ std::string patch(const api::Type* type, const char* original, const char* modif
 
 }  // namespace
 
+TEST_CASE("an annotation without a value is recorded as empty") {
+  CHECK(last_applied_text(yaml("metadata:\n  annotations:\n    description:\n")) ==
+        "{\"metadata\":{\"annotations\":{\"description\":\"\"}}}\n");
+}
+
 TEST_CASE("three-way: fields of others stay, dropped ones go") {
   CHECK(patch(nullptr, "{a: 1, b: 2}", "{a: 1}", "{a: 1, b: 2, c: 3}") == R"({"b":null})");
   CHECK(patch(nullptr, "{a: 1}", "{a: 2}", "{a: 1, c: 3}") == R"({"a":2})");
