@@ -1,4 +1,4 @@
-mk_room(cmd FLOOR 6 SMALL USES base rt api pki net client node kubelet kubectl console gateway doctor LINK yaml-cpp mk_archive re2)
+mk_room(cmd FLOOR 6 SMALL USES base rt api pki net client node kubelet kubectl console gateway doctor LINK mk_archive re2)
 target_compile_definitions(cmd_test PRIVATE MK_DOCS="${CMAKE_SOURCE_DIR}/docs")
 
 include(commit)

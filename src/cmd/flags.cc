@@ -1,11 +1,11 @@
 #include "mk/cmd/flags.h"
 
-#include <yaml-cpp/yaml.h>
-
 #include <algorithm>
 #include <cstdlib>
 #include <filesystem>
+#include <set>
 
+#include "mk/api/settings_file.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
@@ -26,20 +26,12 @@ std::string variable_of(const std::string& name) {
   return out;
 }
 
-// The values of one YAML node as text; a list gives several.
-Result<std::vector<std::string>> texts_of(const std::string& key, const YAML::Node& node) {
-  std::vector<std::string> out;
-  if (node.IsScalar()) {
-    out.push_back(node.Scalar());
-  } else if (node.IsSequence()) {
-    for (const auto& item : node) {
-      if (!item.IsScalar()) return bad(key + ": a list of plain values is expected");
-      out.push_back(item.Scalar());
-    }
-  } else if (!node.IsNull()) {
-    return bad(key + ": a value or a list is expected");
-  }
-  return out;
+std::string advice_for_unknown_key(const FlagSet& flags, const std::string& key) {
+  if (key == "mirrors" || key == "configs") return "it belongs in registries.yaml";
+  std::string usual = replace_all(to_lower(key), "_", "-");
+  usual.erase(0, usual.find_first_not_of('-'));
+  if (flags.look_up(usual) != nullptr) return "write it as \"" + usual + "\"";
+  return "`mk server --help` lists the settings";
 }
 
 constexpr std::size_t kHelpColumn = 38, kHelpWidth = 100;
@@ -209,31 +201,32 @@ Result<void> FlagSet::read_config(const std::string& path) {
 }
 
 Result<void> FlagSet::read_config_text(const std::string& path, const std::string& text) {
-  YAML::Node root;
-  try {
-    root = YAML::Load(text);
-  } catch (const YAML::Exception& error) {
-    return bad(path + ": " + error.what());
-  }
-  if (root.IsNull()) return ok();
-  if (!root.IsMap()) return bad(path + ": a map of flag names to values is expected");
-  for (const auto& pair : root) {
-    std::string key = pair.first.as<std::string>("");
-    const bool append = !key.empty() && key.back() == '+';
-    if (append) key.pop_back();
-    Flag* flag = find(key);
+  MK_ASSIGN(api::SettingsFile file, api::SettingsFile::parse(path, text));
+  std::set<const Flag*> seen;
+  for (const api::Setting& entry : file.root().children) {
+    const bool append = entry.key.ends_with('+');
+    Flag* flag = find(entry.key.substr(0, entry.key.size() - (append ? 1 : 0)));
     if (flag == nullptr) {
-      kLog.warn("unknown key in the config file", "file", path, "key", key);
+      file.warn(entry, "is an unknown key and is ignored; " + advice_for_unknown_key(*this, entry.key));
       continue;
     }
-    MK_ASSIGN(auto values, texts_of(path + ": " + key, pair.second));
+    if (!seen.insert(flag).second && !append) file.warn(entry, "replaces an earlier line that sets it too");
+    MK_ASSIGN(auto values, file.texts(entry));
+    if (flag->kind == Flag::Kind::kBool && !entry.text.empty() && !entry.is_null) {
+      MK_ASSIGN(const bool on, file.flag(entry));
+      values = {on ? "true" : "false"};
+    }
     if (!append) clear(*flag);
     // k3s has lists where mk has one value: ranges and addresses of IPv4 and IPv6.
     if (!flag->clear && values.size() > 1) values = {join(values, ",")};
     for (const auto& value : values) {
-      if (auto done = set(*flag, value); !done.ok()) return std::move(done).error().wrap(path);
+      if (set(*flag, value).ok()) continue;
+      return file.error(entry,
+                        flag->kind == Flag::Kind::kBool ? "must be true or false" : "must be a number");
     }
   }
+  for (const std::string& warning : file.warnings()) kLog.warn(warning);
+  config_warnings_.insert(config_warnings_.end(), file.warnings().begin(), file.warnings().end());
   return ok();
 }
 

@@ -88,6 +88,36 @@ TEST_CASE("a config file that is no map of settings is refused with its path") {
   }
 }
 
+TEST_CASE("a config file is read as its author meant it") {
+  Settings s;
+  REQUIRE(s.flags
+              .read_config_text(
+                  "c", "# old Mac\rdata-dir: 0123\rdebug: yes\rnode-label+: a\rnode-label+: b\r---\r")
+              .ok());
+  CHECK(s.data_dir == "0123");
+  CHECK(s.debug);
+  CHECK(s.labels == std::vector<std::string>{"a", "b"});
+  CHECK(s.flags.config_warnings().empty());
+}
+
+TEST_CASE("mistakes in a config file are reported with their lines") {
+  const auto error = [](const std::string& text) {
+    const auto read = Settings().flags.read_config_text("c", "debug: true\n" + text);
+    return read.ok() ? "" : read.error().message();
+  };
+  CHECK(error("---\ndata-dir: /a\n").starts_with("c:2: a second document"));
+  CHECK(error("data-dir: \"/a\nnode-label: b\n") == "c:2: a quote is not closed");
+  CHECK(error("node-label:\n  data-dir: /a\n").starts_with("c:2: \"node-label\" must be a value or a list"));
+  CHECK(error("https-listen-port: winter\n") == "c:2: \"https-listen-port\" must be a number");
+  Settings s;
+  REQUIRE(s.flags.read_config_text("c", "data_dir: /a\nmirrors: {}\ndebug: true\ndebug: false\n").ok());
+  CHECK(s.flags.config_warnings() ==
+        std::vector<std::string>{
+            "c:1: \"data_dir\" is an unknown key and is ignored; write it as \"data-dir\"",
+            "c:2: \"mirrors\" is an unknown key and is ignored; it belongs in registries.yaml",
+            "c:4: \"debug\" replaces an earlier line that sets it too"});
+}
+
 TEST_CASE("a token may come from a file") {
   TempDir dir;
   REQUIRE(write_file(dir.path() + "/token", "secret\n").ok());

@@ -60,6 +60,7 @@ class FlagSet {
   // Unknown keys are ignored with a warning, as a file serves servers and agents alike.
   Result<void> read_config(const std::string& path);  // and <path>.d/*.yaml in order; need not exist
   Result<void> read_config_text(const std::string& path, const std::string& text);
+  const std::vector<std::string>& config_warnings() const { return config_warnings_; }  // logged already
   Result<void> read_environment();
   // `positional` gets what is no flag. kInvalid: unknown flag, missing or bad value.
   Result<void> read_arguments(const std::vector<std::string>& arguments,
@@ -81,6 +82,7 @@ class FlagSet {
   std::string group_, role_;  // of the flags that are being added
   std::map<std::string, std::string> aliases_;
   std::vector<std::pair<std::string, std::string>> variables_;
+  std::vector<std::string> config_warnings_;
   std::vector<std::string>* unknown_ = nullptr;
 };
 
