@@ -1,39 +1,123 @@
 #include "images/registries.h"
 
-#include "mk/api/json.h"
+#include "mk/api/settings_file.h"
 #include "mk/base/files.h"
+#include "mk/base/log.h"
 #include "mk/base/strings.h"
 
 namespace mk::kubelet {
 namespace {
 
-Error invalid(const std::string& what) {
-  return Error(Reason::kInvalid, "registries.yaml: " + what);
+using api::Setting;
+using api::SettingsFile;
+
+constexpr std::pair<std::string_view, std::string_view> kRegistryKeys[] = {
+    {"mirrors", "the top level"},
+    {"configs", "the top level"},
+    {"rewrite", "mirrors.REGISTRY"},
+    {"auth", "configs.HOST"},
+    {"tls", "configs.HOST"},
+    {"username", "configs.HOST.auth"},
+    {"password", "configs.HOST.auth"},
+    {"identity_token", "configs.HOST.auth"},
+    {"token", "configs.HOST.auth"},
+    {"ca_file", "configs.HOST.tls"},
+    {"cert_file", "configs.HOST.tls"},
+    {"key_file", "configs.HOST.tls"},
+    {"insecure_skip_verify", "configs.HOST.tls"}};
+
+bool is_endpoint_key(const Setting& entry) {
+  return to_lower(entry.key) == "endpoint" || to_lower(entry.key) == "endpoints";
 }
 
-// Boost.JSON and yaml may turn a numeric password into a number.
-std::string text(const api::Json& json, std::string_view key) {
-  const auto* value = api::member(json, key);
-  if (value == nullptr) return "";
-  return value->is_string() ? std::string(value->get_string()) : api::to_json(*value);
+std::string_view proper_place(const Setting& entry) {
+  for (const auto& [key, place] : kRegistryKeys)
+    if (key == entry.key) return place;
+  return "";
 }
 
-Result<std::vector<RegistryAuth>> parse_auth(const api::Json& config, const std::string& host) {
-  std::vector<RegistryAuth> out;
-  const auto* auth = api::member(config, "auth");
-  if (auth == nullptr) return out;
-  RegistryAuth one{text(*auth, "username"), text(*auth, "password"), text(*auth, "identity_token")};
-  if (const std::string packed = text(*auth, "auth"); !packed.empty()) {
-    const auto plain = base64_decode(packed);
+// A lost endpoint would send pulls to the public registry unnoticed, so it is refused. Without any other key,
+// a pull fails visibly.
+Result<void> report_stray_key(SettingsFile& file, const Setting& entry) {
+  if (is_endpoint_key(entry) && !entry.is_empty())
+    return file.error(entry,
+                      "is misplaced or misspelled; the URLs of a mirror belong at mirrors.REGISTRY.endpoint");
+  const std::string place(proper_place(entry));
+  file.warn(entry, place.empty() ? "is an unknown key and is ignored"
+                                 : "is misplaced and is ignored; it belongs at " + place);
+  return ok();
+}
+
+// Where a registry's name is expected, a key that is indented too little or too far would pass for one.
+bool is_stray_key(const Setting& entry) {
+  if (entry.key == "auth" || entry.key == "tls") {  // these may be hosts too
+    for (const Setting& child : entry.children)
+      if (child.key == "endpoint" || child.key == "tls" || (child.key == "auth" && !child.children.empty()))
+        return false;
+  }
+  return is_endpoint_key(entry) || !proper_place(entry).empty();
+}
+
+// The entries of a section of `configs`, which is ignored if it is not a map.
+std::vector<const Setting*> entries_or_warning(SettingsFile& file, const Setting& section) {
+  auto entries = file.entries(section);
+  if (!entries.ok())
+    file.warn(section, "is ignored: it must have indented lines of the form KEY: VALUE below it");
+  return entries.ok() ? std::move(*entries) : std::vector<const Setting*>();
+}
+
+Result<std::vector<RegistryAuth>> read_auth(SettingsFile& file, const Setting& section) {
+  RegistryAuth one;
+  std::string token;
+  const Setting* packed = nullptr;
+  for (const Setting* entry : entries_or_warning(file, section)) {
+    std::string* target = entry->key == "username"         ? &one.username
+                          : entry->key == "password"       ? &one.password
+                          : entry->key == "identity_token" ? &one.identity_token
+                          : entry->key == "token"          ? &token
+                                                           : nullptr;
+    if (target != nullptr) {
+      MK_ASSIGN(*target, file.text(*entry));
+    } else if (entry->key != "auth") {
+      MK_TRY(report_stray_key(file, *entry));
+    } else if (!entry->is_empty()) {
+      packed = entry;
+    }
+    if (target != &one.password) continue;
+    one.password = entry->text;  // even "null"
+    if (entry->is_null && entry->text.empty())
+      file.warn(*entry, "is empty; a password that begins with # needs quotes");
+  }
+  if (packed != nullptr) {
+    const auto plain = base64_decode(packed->text);
     const auto colon = plain ? plain->find(':') : std::string::npos;
-    if (colon == std::string::npos)
-      return invalid("configs." + host + ".auth.auth is not base64 of user:password");
+    if (colon == std::string::npos) return file.error(*packed, "is not base64 of user:password");
     one.username = plain->substr(0, colon);
     one.password = plain->substr(colon + 1);
   }
-  if (one.identity_token.empty()) one.identity_token = text(*auth, "token");
-  if (!one.username.empty() || !one.identity_token.empty()) out.push_back(std::move(one));
+  if (one.identity_token.empty()) one.identity_token = token;
+  std::vector<RegistryAuth> out;
+  if (!one.username.empty() || !one.identity_token.empty()) {
+    out.push_back(std::move(one));
+  } else if (!one.password.empty()) {
+    file.warn(section, "is ignored: it has a password and no username");
+  }
   return out;
+}
+
+Result<net::CurlTls> read_registry_tls(SettingsFile& file, const Setting& section) {
+  std::map<std::string, std::string> files;
+  bool insecure = false;
+  for (const Setting* entry : entries_or_warning(file, section)) {
+    if (entry->key == "insecure_skip_verify") {
+      MK_ASSIGN(insecure, file.flag(*entry));
+    } else if (entry->key == "ca_file" || entry->key == "cert_file" || entry->key == "key_file") {
+      MK_ASSIGN(files[entry->key], file.text(*entry));
+    } else {
+      MK_TRY(report_stray_key(file, *entry));
+    }
+  }
+  return net::CurlTls{files["ca_file"], files["cert_file"], files["key_file"], insecure};
 }
 
 bool local_host(const std::string& host) {
@@ -59,44 +143,73 @@ std::string rewritten(const std::vector<Rewrite>& rewrites, std::string reposito
 
 }  // namespace
 
-Result<Registries> Registries::parse(std::string_view yaml) {
+Result<Registries::Mirror> Registries::read_mirror(SettingsFile& file, const Setting& section) {
+  Mirror out;
+  MK_ASSIGN(const auto entries, file.entries(section));
+  for (const Setting* entry : entries) {
+    if (entry->key == "endpoint") {
+      MK_ASSIGN(out.endpoints, file.texts(*entry));
+    } else if (entry->key == "rewrite") {
+      MK_ASSIGN(const auto rules, file.entries(*entry));
+      for (const Setting* rule : rules) {
+        if (is_endpoint_key(*rule)) MK_TRY(report_stray_key(file, *rule));
+        MK_ASSIGN(std::string replacement, file.text(*rule));
+        auto compiled = Rewrite::compile(rule->key, std::move(replacement));
+        if (!compiled.ok()) return file.error(*rule, "is not a valid rewrite: " + compiled.error().message());
+        out.rewrites.push_back(std::move(*compiled));
+      }
+    } else {
+      MK_TRY(report_stray_key(file, *entry));
+    }
+  }
+  return out;
+}
+
+Result<Registries::Config> Registries::read_config(SettingsFile& file, const Setting& section) {
+  Config out;
+  for (const Setting* entry : entries_or_warning(file, section)) {
+    if (entry->key == "auth") {
+      MK_ASSIGN(out.auth, read_auth(file, *entry));
+    } else if (entry->key == "tls") {
+      MK_ASSIGN(out.tls, read_registry_tls(file, *entry));
+    } else {
+      MK_TRY(report_stray_key(file, *entry));
+    }
+  }
+  return out;
+}
+
+Result<Registries> Registries::parse(std::string_view yaml, std::string path) {
+  MK_ASSIGN(SettingsFile file, SettingsFile::parse(std::move(path), yaml));
+  MK_ASSIGN(const auto sections, file.entries(file.root()));
   Registries out;
-  if (trim(yaml).empty()) return out;
-  auto parsed = api::parse_yaml(yaml);
-  if (!parsed.ok()) return std::move(parsed).error().wrap("registries.yaml");
-  for (const auto& entry : api::object(*parsed, "mirrors")) {
-    Mirror mirror;
-    for (const auto& endpoint : api::list(entry.value(), "endpoint")) {
-      if (!endpoint.is_string())
-        return invalid("mirrors." + std::string(entry.key()) + ".endpoint must list URLs");
-      mirror.endpoints.emplace_back(endpoint.get_string());
+  for (const Setting* section : sections) {
+    if (section->key != "mirrors" && section->key != "configs") {
+      MK_TRY(report_stray_key(file, *section));
+      continue;
     }
-    for (const auto& rewrite : api::object(entry.value(), "rewrite")) {
-      auto compiled =
-          Rewrite::compile(std::string(rewrite.key()), text(entry.value().at("rewrite"), rewrite.key()));
-      if (!compiled.ok())
-        return invalid("mirrors." + std::string(entry.key()) + ".rewrite: " + compiled.error().message());
-      mirror.rewrites.push_back(std::move(*compiled));
+    MK_ASSIGN(const auto hosts, file.entries(*section));
+    for (const Setting* host : hosts) {
+      if (is_stray_key(*host)) {
+        MK_TRY(report_stray_key(file, *host));
+      } else if (section->key == "mirrors") {
+        MK_ASSIGN(out.mirrors_[host->key], read_mirror(file, *host));
+      } else {
+        MK_ASSIGN(out.configs_[host->key], read_config(file, *host));
+      }
     }
-    out.mirrors_.insert_or_assign(std::string(entry.key()), std::move(mirror));
   }
-  for (const auto& entry : api::object(*parsed, "configs")) {
-    const std::string host(entry.key());
-    Config config;
-    MK_ASSIGN(config.auth, parse_auth(entry.value(), host));
-    if (const auto* tls = api::member(entry.value(), "tls"))
-      config.tls = {text(*tls, "ca_file"), text(*tls, "cert_file"), text(*tls, "key_file"),
-                    api::flag(*tls, "insecure_skip_verify")};
-    out.configs_.insert_or_assign(host, std::move(config));
-  }
+  out.warnings_ = file.warnings();
   return out;
 }
 
 Result<Registries> Registries::load(const std::string& path) {
   auto content = read_file(path);
-  if (content.ok()) return parse(*content);
-  if (content.error().is(Reason::kNotFound)) return Registries();
-  return std::move(content).error();
+  if (!content.ok() && content.error().is(Reason::kNotFound)) return Registries();
+  if (!content.ok()) return std::move(content).error();
+  MK_ASSIGN(Registries out, parse(*content, path));
+  for (const std::string& warning : out.warnings()) Log("images").warn(warning);
+  return out;
 }
 
 const Registries::Mirror* Registries::mirror_of(const std::string& registry) const {

@@ -7,6 +7,7 @@
 
 #include "images/reference.h"
 #include "images/rewrite.h"
+#include "mk/api/settings_file.h"
 #include "mk/base/result.h"
 #include "mk/kubelet/runtime.h"
 #include "mk/net/curl.h"
@@ -28,9 +29,10 @@ struct Endpoint {
 //   configs: {"host[:port]": {auth: {username, password, auth, identity_token}, tls: {ca_file, ...}}}
 class Registries {
  public:
-  static Result<Registries> parse(std::string_view yaml);
-  // The file need not exist.
+  static Result<Registries> parse(std::string_view yaml, std::string path = "registries.yaml");
+  // The file need not exist. Its warnings are logged.
   static Result<Registries> load(const std::string& path);
+  const std::vector<std::string>& warnings() const { return warnings_; }
 
   // In the order to try; the registry itself comes last.
   std::vector<Endpoint> endpoints(const Reference& reference) const;
@@ -45,11 +47,14 @@ class Registries {
     std::vector<RegistryAuth> auth;
   };
 
+  static Result<Mirror> read_mirror(api::SettingsFile& file, const api::Setting& section);
+  static Result<Config> read_config(api::SettingsFile& file, const api::Setting& section);
   const Mirror* mirror_of(const std::string& registry) const;
   Endpoint make_endpoint(std::string url, std::string repository, const std::string& registry) const;
 
   std::map<std::string, Mirror> mirrors_;
   std::map<std::string, Config> configs_;
+  std::vector<std::string> warnings_;
 };
 
 }  // namespace mk::kubelet
