@@ -137,7 +137,8 @@ class NodeKubelet : public Kubelet {
 
  private:
   Result<void> apply(const KubeletSettings& settings) {
-    for (const auto& note : settings.notes) kLog.info(note);
+    for (const auto& note : settings.notes) kLog.warn(note);
+    options_.arguments = settings.arguments;  // /configz shows what was read, whatever becomes of the files
     if (settings.fail_on_swap && node_swaps())
       return Error(Reason::kInvalid,
                    "swap is on, which kubelet-arg fail-swap-on=true forbids: turn it off with swapoff -a");

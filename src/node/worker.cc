@@ -3,7 +3,6 @@
 #include "host/host.h"
 #include "host/network_settings.h"
 #include "mk/api/build_info.h"
-#include "mk/base/argument.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/real_path.h"
@@ -11,6 +10,7 @@
 #include "mk/base/version.h"
 #include "mk/client/measured_client.h"
 #include "mk/kubelet/measured_runtime.h"
+#include "mk/kubelet/resolv_conf.h"
 #include "mk/rt/process.h"
 
 namespace mk::node {
@@ -59,10 +59,8 @@ std::string local_path_folder(const Options& options) {
 
 // --resolv-conf, or the kubelet's flag of that name: the cluster's DNS and pods ask the same servers.
 std::string resolv_conf(const Options& options) {
-  std::string out = options.resolv_conf;
-  for (const auto& text : options.kubelet_arg)
-    if (const Argument argument(text); argument.name == "resolv-conf") out = argument.value;
-  return out;
+  const std::string own = kubelet::resolv_conf_of(options.kubelet_arg);
+  return own.empty() ? options.resolv_conf : own;
 }
 
 std::vector<proxy::LocalRedirect> local_redirects(const WorkerOptions& worker) {

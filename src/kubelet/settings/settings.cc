@@ -9,15 +9,13 @@
 
 #include "mk/api/quantity.h"
 #include "mk/base/strings.h"
+#include "mk/kubelet/resolv_conf.h"
+#include "settings/config_file.h"
 #include "settings/idle_arguments.h"
 
 namespace mk::kubelet {
 
 namespace {
-
-constexpr std::string_view kDefaultHard =
-    "memory.available<100Mi,nodefs.available<10%,nodefs.inodesFree<5%,imagefs.available<15%,imagefs."
-    "inodesFree<5%";
 
 struct SignalName {
   Signal signal;
@@ -198,8 +196,7 @@ Result<void> add_reserved(const Arguments& arguments, std::string_view name, Nod
     if (resource.empty()) continue;
     const auto quantity = api::Quantity::parse(mark == std::string_view::npos ? std::string_view()
                                                                               : trim(part.substr(mark + 1)));
-    const bool known = resource == "cpu" || resource == "memory" || resource == "ephemeral-storage";
-    if (!known || !quantity.ok() || quantity->value() < 0)
+    if (!is_reservable(resource) || !quantity.ok() || quantity->value() < 0)
       return Error(Reason::kInvalid,
                    fmt::format("kubelet-arg {}: \"{}\" is not understood; cpu=100m,memory=200Mi,"
                                "ephemeral-storage=1Gi is",
@@ -245,6 +242,55 @@ Result<void> read_node_settings(const Arguments& arguments, KubeletSettings& out
   return ok();
 }
 
+Result<void> read_thresholds(const Arguments& arguments, std::vector<Threshold>& out) {
+  const std::string* given = arguments.find("eviction-hard");
+  auto hard = parse_thresholds(given == nullptr ? kDefaultHardEviction : std::string_view(*given), false);
+  if (!hard.ok()) return std::move(hard).error().wrap("kubelet-arg eviction-hard");
+  auto soft = soft_thresholds(arguments);
+  if (!soft.ok()) return std::move(soft).error().wrap("kubelet-arg eviction-soft");
+  out = std::move(*hard);
+  out.insert(out.end(), soft->begin(), soft->end());
+  auto added = add_reclaims(arguments, out);
+  if (!added.ok()) return std::move(added).error().wrap("kubelet-arg eviction-minimum-reclaim");
+  return ok();
+}
+
+Result<KubeletSettings> parse_flags(const std::vector<std::string>& list) {
+  MK_ASSIGN(const Arguments arguments, split_arguments(list));
+  KubeletSettings out;
+  MK_TRY(read_thresholds(arguments, out.thresholds));
+  MK_TRY(read_node_settings(arguments, out));
+  MK_TRY(arguments.read("eviction-pressure-transition-period", parse_go_duration, out.pressure_transition));
+  MK_TRY(arguments.read("minimum-image-ttl-duration", parse_go_duration, out.image_age_min));
+  MK_TRY(arguments.read("image-gc-high-threshold", parse_percent, out.image_gc_high));
+  MK_TRY(arguments.read("image-gc-low-threshold", parse_percent, out.image_gc_low));
+  if (const std::string* grace = arguments.find("eviction-max-pod-grace-period")) {
+    const auto seconds = parse_int(*grace);
+    if (!seconds || *seconds < 0)
+      return Error(Reason::kInvalid, "eviction-max-pod-grace-period is in seconds");
+    out.pod_grace_max = std::chrono::seconds(*seconds);
+  }
+  if (const std::string* limit = arguments.find("pod-max-pids")) {
+    const auto count = parse_int(*limit);
+    if (!count) return Error(Reason::kInvalid, "pod-max-pids is a number; -1 is no limit");
+    out.pod_pids_max = std::max<std::int64_t>(0, *count);
+  }
+  if (const std::string* names = arguments.find("allowed-unsafe-sysctls")) {
+    for (const auto name : split(*names, ','))
+      if (!trim(name).empty()) out.unsafe_sysctls.emplace_back(trim(name));
+  }
+  if (const std::string* file = arguments.find("image-credential-provider-config"))
+    out.credential_config = *file;
+  if (const std::string* dir = arguments.find("image-credential-provider-bin-dir"))
+    out.credential_folder = *dir;
+  if (out.credential_config.empty() != out.credential_folder.empty())
+    return Error(Reason::kInvalid,
+                 "image-credential-provider-config and image-credential-provider-bin-dir need each other");
+  if (out.image_gc_low > out.image_gc_high)
+    return Error(Reason::kInvalid, "image-gc-low-threshold must not be above image-gc-high-threshold");
+  return out;
+}
+
 }  // namespace
 
 std::string_view to_string(Signal signal) {
@@ -252,6 +298,13 @@ std::string_view to_string(Signal signal) {
 }
 std::string_view resource_of(Signal signal) {
   return entry(signal).resource;
+}
+
+bool is_signal(std::string_view name) {
+  return parse_signal(name).ok();
+}
+bool is_reservable(std::string_view resource) {
+  return resource == "cpu" || resource == "memory" || resource == "ephemeral-storage";
 }
 
 std::int64_t Amount::of(std::int64_t capacity) const {
@@ -283,44 +336,23 @@ Result<rt::Duration> parse_go_duration(std::string_view text) {
 }
 
 Result<KubeletSettings> parse_kubelet_arguments(const std::vector<std::string>& list) {
-  MK_ASSIGN(const Arguments arguments, split_arguments(list));
-  KubeletSettings out;
-  const std::string* hard = arguments.find("eviction-hard");
-  MK_ASSIGN(out.thresholds,
-            parse_thresholds(hard == nullptr ? kDefaultHard : std::string_view(*hard), false));
-  MK_ASSIGN(const auto soft, soft_thresholds(arguments));
-  out.thresholds.insert(out.thresholds.end(), soft.begin(), soft.end());
-  MK_TRY(add_reclaims(arguments, out.thresholds));
-  MK_TRY(read_node_settings(arguments, out));
-  MK_TRY(arguments.read("eviction-pressure-transition-period", parse_go_duration, out.pressure_transition));
-  MK_TRY(arguments.read("minimum-image-ttl-duration", parse_go_duration, out.image_age_min));
-  MK_TRY(arguments.read("image-gc-high-threshold", parse_percent, out.image_gc_high));
-  MK_TRY(arguments.read("image-gc-low-threshold", parse_percent, out.image_gc_low));
-  if (const std::string* grace = arguments.find("eviction-max-pod-grace-period")) {
-    const auto seconds = parse_int(*grace);
-    if (!seconds || *seconds < 0)
-      return Error(Reason::kInvalid, "eviction-max-pod-grace-period is in seconds");
-    out.pod_grace_max = std::chrono::seconds(*seconds);
+  MK_ASSIGN(ExpandedArguments expanded, expand_config_files(list));
+  auto out = parse_flags(expanded.arguments);
+  if (!out.ok()) {
+    // Errors name their flag. "eviction-soft" is a part of another name, which sorts after it.
+    for (auto origin = expanded.origins.rbegin(); origin != expanded.origins.rend(); ++origin)
+      if (out.error().message().find(origin->first) != std::string::npos)
+        return std::move(out).error().wrap(origin->second + " cannot be applied");
+    return out;
   }
-  if (const std::string* limit = arguments.find("pod-max-pids")) {
-    const auto count = parse_int(*limit);
-    if (!count) return Error(Reason::kInvalid, "pod-max-pids is a number; -1 is no limit");
-    out.pod_pids_max = std::max<std::int64_t>(0, *count);
-  }
-  if (const std::string* names = arguments.find("allowed-unsafe-sysctls")) {
-    for (const auto name : split(*names, ','))
-      if (!trim(name).empty()) out.unsafe_sysctls.emplace_back(trim(name));
-  }
-  if (const std::string* file = arguments.find("image-credential-provider-config"))
-    out.credential_config = *file;
-  if (const std::string* dir = arguments.find("image-credential-provider-bin-dir"))
-    out.credential_folder = *dir;
-  if (out.credential_config.empty() != out.credential_folder.empty())
-    return Error(Reason::kInvalid,
-                 "image-credential-provider-config and image-credential-provider-bin-dir need each other");
-  if (out.image_gc_low > out.image_gc_high)
-    return Error(Reason::kInvalid, "image-gc-low-threshold must not be above image-gc-high-threshold");
+  out->notes.insert(out->notes.end(), expanded.warnings.begin(), expanded.warnings.end());
+  out->arguments = std::move(expanded.arguments);
   return out;
+}
+
+std::string resolv_conf_of(const std::vector<std::string>& arguments) {
+  const auto settings = parse_kubelet_arguments(arguments);
+  return settings.ok() ? settings->resolv_conf : "";
 }
 
 }  // namespace mk::kubelet

@@ -15,6 +15,13 @@ std::string_view to_string(Signal signal);  // "memory.available"
 // What pods and events call it: "memory", "ephemeral-storage", "inodes", "pids".
 std::string_view resource_of(Signal signal);
 
+bool is_signal(std::string_view name);
+bool is_reservable(std::string_view resource);  // by system-reserved and kube-reserved
+
+inline constexpr std::string_view kDefaultHardEviction =
+    "memory.available<100Mi,nodefs.available<10%,nodefs.inodesFree<5%,imagefs.available<15%,imagefs."
+    "inodesFree<5%";
+
 // A count (bytes, inodes, processes), or a part of what there is.
 struct Amount {
   std::int64_t value = 0;
@@ -48,10 +55,12 @@ struct KubeletSettings {
   std::string resolv_conf;                               // "": the node's own
   bool fail_on_swap = false;                             // refuse to run with swap, as the user asks
   std::vector<std::string> notes;                        // arguments without effect, and why
+  std::vector<std::string> arguments;                    // the same settings as flags alone, without files
 };
 
 // "eviction-hard=memory.available<100Mi,nodefs.available<10%" and the like, as --kubelet-arg gives them. Hard
 // thresholds replace the default ones all together. kInvalid: unknown, or malformed; the text says which.
+// Reads the files that config and config-dir name.
 Result<KubeletSettings> parse_kubelet_arguments(const std::vector<std::string>& arguments);
 
 // Go's form: "5m0s", "1h30m", "500ms".

@@ -1,0 +1,12 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+namespace mk::kubelet {
+
+// The resolv.conf that the kubelet's arguments or configuration files name; "" if they name none or are
+// invalid.
+std::string resolv_conf_of(const std::vector<std::string>& arguments);
+
+}  // namespace mk::kubelet

@@ -1,0 +1,235 @@
+#include "settings/config_file.h"
+
+#include <algorithm>
+#include <filesystem>
+
+#include "mk/api/settings_file.h"
+#include "mk/base/argument.h"
+#include "mk/base/files.h"
+#include "mk/base/strings.h"
+#include "settings/idle_arguments.h"
+#include "settings/settings.h"
+
+namespace mk::kubelet {
+namespace {
+
+// How a field of KubeletConfiguration becomes the value of a flag.
+enum class FieldForm {
+  kText,
+  kZeroIsUnset,  // generated files have 0 or "0s" wherever the default holds
+  kSwitch,
+  kList,
+  kThresholds,  // signal<amount,...
+  kSignals,     // signal=value,...
+  kResources,   // resource=amount,...
+};
+
+struct ConfigField {
+  std::string_view name, flag;
+  FieldForm form = FieldForm::kText;
+};
+
+// The fields that mk applies, and those of which idle_argument() knows more than that mk lacks them.
+constexpr ConfigField kConfigFields[] = {
+    {"allowedUnsafeSysctls", "allowed-unsafe-sysctls", FieldForm::kList},
+    {"authentication.anonymous.enabled", "anonymous-auth", FieldForm::kSwitch},
+    {"authentication.webhook.enabled", "authentication-token-webhook", FieldForm::kSwitch},
+    {"authorization.mode", "authorization-mode"},
+    {"cgroupDriver", "cgroup-driver"},
+    {"clusterDNS", "cluster-dns", FieldForm::kList},
+    {"clusterDomain", "cluster-domain"},
+    {"containerLogMaxFiles", "container-log-max-files"},
+    {"containerLogMaxSize", "container-log-max-size"},
+    {"cpuManagerPolicy", "cpu-manager-policy"},
+    {"evictionHard", "eviction-hard", FieldForm::kThresholds},
+    {"evictionMaxPodGracePeriod", "eviction-max-pod-grace-period"},
+    {"evictionMinimumReclaim", "eviction-minimum-reclaim", FieldForm::kSignals},
+    {"evictionPressureTransitionPeriod", "eviction-pressure-transition-period", FieldForm::kZeroIsUnset},
+    {"evictionSoft", "eviction-soft", FieldForm::kThresholds},
+    {"evictionSoftGracePeriod", "eviction-soft-grace-period", FieldForm::kSignals},
+    {"failSwapOn", "fail-swap-on", FieldForm::kSwitch},
+    {"imageGCHighThresholdPercent", "image-gc-high-threshold"},
+    {"imageGCLowThresholdPercent", "image-gc-low-threshold"},
+    {"imageMinimumGCAge", "minimum-image-ttl-duration", FieldForm::kZeroIsUnset},
+    {"kubeReserved", "kube-reserved", FieldForm::kResources},
+    {"maxPods", "max-pods", FieldForm::kZeroIsUnset},
+    {"nodeStatusUpdateFrequency", "node-status-update-frequency", FieldForm::kZeroIsUnset},
+    {"podPidsLimit", "pod-max-pids"},
+    {"port", "port"},
+    {"readOnlyPort", "read-only-port"},
+    {"resolvConf", "resolv-conf"},
+    {"staticPodPath", "pod-manifest-path"},
+    {"systemReserved", "system-reserved", FieldForm::kResources},
+};
+
+// The other fields of kubelet.config.k8s.io/v1beta1, to tell them from typing errors.
+constexpr std::string_view kUnsupportedFields =
+    " address cgroupRoot cgroupsPerQOS configMapAndSecretChangeDetectionStrategy containerLogMaxWorkers"
+    " containerLogMonitorInterval containerRuntimeEndpoint contentType cpuCFSQuota cpuCFSQuotaPeriod"
+    " cpuManagerPolicyOptions cpuManagerReconcilePeriod crashLoopBackOff enableContentionProfiling"
+    " enableControllerAttachDetach enableDebugFlagsHandler enableDebuggingHandlers enableProfilingHandler"
+    " enableServer enableSystemLogHandler enableSystemLogQuery enforceNodeAllocatable eventBurst"
+    " eventRecordQPS failCgroupV1 featureGates fileCheckFrequency hairpinMode healthzBindAddress healthzPort"
+    " httpCheckFrequency imageMaximumGCAge imagePullCredentialsVerificationPolicy imageServiceEndpoint"
+    " iptablesDropBit iptablesMasqueradeBit kernelMemcgNotification kubeAPIBurst kubeAPIQPS"
+    " kubeReservedCgroup kubeletCgroups localStorageCapacityIsolation logging makeIPTablesUtilChains"
+    " maxOpenFiles maxParallelImagePulls memoryManagerPolicy memoryReservationPolicy memorySwap"
+    " memoryThrottlingFactor nodeLeaseDurationSeconds nodeStatusMaxImages nodeStatusReportFrequency"
+    " oomScoreAdj podCIDR podLogsDir podsPerCore preloadedImagesVerificationAllowlist protectKernelDefaults"
+    " providerID qosReserved registerNode registerWithTaints registryBurst registryPullQPS reservedMemory"
+    " reservedSystemCPUs rotateCertificates runOnce runtimeRequestTimeout seccompDefault serializeImagePulls"
+    " serverTLSBootstrap showHiddenMetricsForVersion shutdownGracePeriod shutdownGracePeriodByPodPriority"
+    " shutdownGracePeriodCriticalPods singleProcessOOMKill staticPodURL staticPodURLHeader"
+    " streamingConnectionIdleTimeout syncFrequency systemCgroups systemReservedCgroup tlsCertFile"
+    " tlsCipherSuites tlsCurvePreferences tlsMinVersion tlsPrivateKeyFile topologyManagerPolicy"
+    " topologyManagerPolicyOptions topologyManagerScope tracing userNamespaces volumePluginDir"
+    " volumeStatsAggPeriod authentication.webhook.cacheTTL authentication.x509 authorization.webhook ";
+
+bool has_nested_fields(const std::string& name) {
+  return std::any_of(
+      std::begin(kConfigFields), std::end(kConfigFields),
+      [prefix = name + "."](const ConfigField& field) { return field.name.starts_with(prefix); });
+}
+
+// Gathers the fields of all files.
+class KubeletConfig {
+ public:
+  Result<void> read(const std::string& path) {
+    auto bytes = read_file(path);
+    if (!bytes.ok()) return std::move(bytes).error().wrap("cannot read the kubelet's configuration file");
+    MK_ASSIGN(api::SettingsFile file, api::SettingsFile::parse(path, *bytes));
+    MK_TRY(read_fields(file, file.root(), ""));
+    out_.warnings.insert(out_.warnings.end(), file.warnings().begin(), file.warnings().end());
+    return ok();
+  }
+
+  ExpandedArguments with_flags(const std::vector<std::string>& flags) && {
+    if (merges_default_eviction_ && values_.contains("eviction-hard"))
+      for (const auto threshold : split(kDefaultHardEviction, ','))
+        values_["eviction-hard"].emplace(threshold.substr(0, threshold.find('<')), threshold);
+    for (const std::string& flag : flags) {
+      values_.erase(std::string(Argument(flag).name));
+      out_.origins.erase(std::string(Argument(flag).name));
+    }
+    for (const auto& [flag, by_key] : values_) {
+      std::vector<std::string> parts;
+      for (const auto& [key, part] : by_key) parts.push_back(part);
+      out_.arguments.push_back(flag + "=" + join(parts, ","));
+    }
+    out_.arguments.insert(out_.arguments.end(), flags.begin(), flags.end());
+    return std::move(out_);
+  }
+
+ private:
+  Result<void> read_fields(api::SettingsFile& file, const api::Setting& map, const std::string& prefix) {
+    MK_ASSIGN(const auto entries, file.entries(map));
+    for (const api::Setting* entry : entries) {
+      const std::string name = prefix + entry->key;
+      const auto* field = std::find_if(std::begin(kConfigFields), std::end(kConfigFields),
+                                       [&name](const ConfigField& each) { return each.name == name; });
+      if (field != std::end(kConfigFields)) {
+        if (!entry->is_null) MK_TRY(read_field(file, *entry, *field));
+      } else if (has_nested_fields(name)) {
+        MK_TRY(read_fields(file, *entry, name + "."));
+      } else if (name == "kind") {
+        if (entry->text != "KubeletConfiguration") return file.error(*entry, "must be KubeletConfiguration");
+      } else if (name == "apiVersion") {
+        if (!entry->text.starts_with("kubelet.config.k8s.io/"))
+          return file.error(*entry, "must be kubelet.config.k8s.io/v1beta1");
+      } else if (name == "mergeDefaultEvictionSettings") {
+        MK_ASSIGN(merges_default_eviction_, file.flag(*entry));
+      } else if (kUnsupportedFields.find(" " + name + " ") == std::string_view::npos) {
+        file.warn(*entry, "is an unknown or misplaced field and is ignored");
+      } else if (!entry->is_empty()) {
+        file.warn(*entry, "has no effect: mk does not support this setting");
+      }
+    }
+    return ok();
+  }
+
+  Result<void> read_field(api::SettingsFile& file, const api::Setting& entry, const ConfigField& field) {
+    const std::string flag(field.flag);
+    std::string value;
+    if (field.form == FieldForm::kSwitch) {
+      MK_ASSIGN(const bool on, file.flag(entry));
+      value = on ? "true" : "false";
+    } else if (field.form == FieldForm::kList) {
+      MK_ASSIGN(const auto elements, file.texts(entry));
+      value = join(elements, ",");
+    } else if (field.form == FieldForm::kText || field.form == FieldForm::kZeroIsUnset) {
+      MK_ASSIGN(value, file.text(entry));
+    } else {
+      return read_map(file, entry, field);
+    }
+    if (value.empty() || (field.form == FieldForm::kZeroIsUnset && (value == "0" || value == "0s"))) {
+      values_.erase(flag);
+    } else if (const std::string why = idle_argument(flag, value); !why.empty()) {
+      file.warn(entry, "has no effect: " + why);
+    } else {
+      values_[flag][""] = value;
+      out_.origins[flag] = file.place(entry);
+    }
+    return ok();
+  }
+
+  Result<void> read_map(api::SettingsFile& file, const api::Setting& map, const ConfigField& field) {
+    MK_ASSIGN(const auto entries, file.entries(map));
+    auto& parts = values_[std::string(field.flag)];
+    out_.origins[std::string(field.flag)] = file.place(map);
+    for (const api::Setting* entry : entries) {
+      const bool is_resources = field.form == FieldForm::kResources;
+      if (is_resources ? !is_reservable(entry->key) : !is_signal(entry->key)) {
+        file.warn(*entry, is_resources ? "is ignored: mk reserves cpu, memory and ephemeral-storage"
+                                       : "is ignored: mk has no such eviction signal");
+        continue;
+      }
+      MK_ASSIGN(const std::string value, file.text(*entry));
+      parts[entry->key] = entry->key + (field.form == FieldForm::kThresholds ? "<" : "=") + value;
+      if (entry->is_null) parts.erase(entry->key);
+    }
+    return ok();
+  }
+
+  std::map<std::string, std::map<std::string, std::string>> values_;  // by flag, then by the key in its map
+  bool merges_default_eviction_ = false;
+  ExpandedArguments out_;
+};
+
+Result<std::vector<std::string>> drop_in_files(const std::string& directory) {
+  std::vector<std::string> out;
+  std::error_code code;
+  for (std::filesystem::recursive_directory_iterator at(directory, code), end; !code && at != end;
+       at.increment(code))
+    if (at->path().extension() == ".conf") out.push_back(at->path());
+  if (code)
+    return Error(Reason::kInvalid,
+                 "cannot read the kubelet's config-dir " + directory + ": " + code.message());
+  std::sort(out.begin(), out.end());
+  return out;
+}
+
+}  // namespace
+
+Result<ExpandedArguments> expand_config_files(const std::vector<std::string>& arguments) {
+  std::string file, directory;
+  std::vector<std::string> flags;
+  for (const std::string& text : arguments) {
+    const Argument argument(text);
+    if (argument.name == "config") {
+      file = argument.value;
+    } else if (argument.name == "config-dir") {
+      directory = argument.value;
+    } else {
+      flags.push_back(text);
+    }
+  }
+  KubeletConfig config;
+  if (!file.empty()) MK_TRY(config.read(file));
+  if (!directory.empty()) {
+    MK_ASSIGN(const auto drop_ins, drop_in_files(directory));
+    for (const std::string& path : drop_ins) MK_TRY(config.read(path));
+  }
+  return std::move(config).with_flags(flags);
+}
+
+}  // namespace mk::kubelet
