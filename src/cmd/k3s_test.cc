@@ -108,3 +108,10 @@ TEST_CASE("k3s' variables count where mk's own are not set") {
   CHECK(name_with(nullptr) == "from-k3s");
   CHECK(name_with("own") == "own");
 }
+
+TEST_CASE("the API server's argument sets the range of node ports") {
+  cmd::NodeFlags flags;
+  REQUIRE(flags.read({"--config", "/none.yaml", "--kube-apiserver-arg", "--service-node-port-range=80-32767"})
+              .ok());
+  CHECK(flags.options().service_node_port_range == "80-32767");
+}

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "k3s_flags.h"
+#include "mk/base/argument.h"
 #include "mk/base/files.h"
 #include "mk/base/ip.h"
 #include "mk/base/log.h"
@@ -28,6 +29,17 @@ void choose_ranges(node::Options& options) {
     return;
   options.cluster_cidr = {"fd00:42::/56"};
   options.service_cidr = {"fd00:43::/112"};
+}
+
+// The API server's argument stands for the flag of the same name, unless that is given too.
+void take_node_port_range(node::Options& options) {
+  if (std::count(options.given.begin(), options.given.end(), "service-node-port-range") > 0) return;
+  for (const std::string& text : options.kube_apiserver_arg) {
+    const Argument argument(text);
+    if (argument.name != "service-node-port-range") continue;
+    options.service_node_port_range = argument.value;
+    options.given.emplace_back(argument.name);
+  }
 }
 
 }  // namespace
@@ -243,6 +255,7 @@ Result<void> NodeFlags::read(std::vector<std::string> arguments) {
     if (!flag.given.empty()) options_.given.push_back(flag.name);
   add_credential_arguments();
   choose_ranges(options_);
+  take_node_port_range(options_);
   // One that nobody knows is refused where it matters, and not by `mk cleanup`.
   if (const auto known = wanted_pod_network(flags_); known.ok()) options_.flannel_backend = *known;
   // Every part of a node builds paths from it and compares them with those that the kernel names.

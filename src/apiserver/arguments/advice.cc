@@ -43,7 +43,6 @@ constexpr Advice kAdvices[] = {
     {"secure-port", "use --https-listen-port"},
     {"service-account-*", kOwnKeys},
     {"service-cluster-ip-range", "use --service-cidr"},
-    {"service-node-port-range", "use --service-node-port-range"},
     {"storage-*", kOwnStore},
     {"tls-min-version", "remove it: mk takes TLS 1.2 and later"},
     {"tls-*", "remove it: mk has certificates of its own; --tls-san gives them more names"},

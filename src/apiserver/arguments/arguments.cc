@@ -177,6 +177,8 @@ constexpr KnownFlag kFlags[] = {
      [](auto value, Reading& out) { return read_issuer(value, out.access.service_account_issuers); }},
     {"service-account-max-token-expiration",
      [](auto value, Reading& out) { return read_longest_token(value, out.access.token_seconds_max); }},
+    // The command line has made it the value of --service-node-port-range.
+    {"service-node-port-range", [](auto, Reading&) -> Result<void> { return ok(); }},
 };
 
 }  // namespace
