@@ -397,8 +397,10 @@ Result<void> Server::listen() {
     const bool shows = options_.console && exchange->request().path().starts_with("/console");
     return shows ? options_.console(std::move(exchange)) : front_->handle(std::move(exchange));
   };
+  net::ServerLimits limits;
+  limits.tls = options_.access.tls;
   MK_ASSIGN(http_, net::listen_http(loop_, clock_, options_.bind_address, options_.port, options_.identity,
-                                    net::ServerLimits(), std::move(handler)));
+                                    limits, std::move(handler)));
   kLog.info("API server started", "address", options_.bind_address, "port", http_->port());
   return ok();
 }
@@ -407,8 +409,10 @@ Result<void> Server::listen_for(const MetricSet& component, int port) {
   net::Handler handler = [this, &component](std::shared_ptr<net::Exchange> exchange) {
     return front_->handle_component(std::move(exchange), component);
   };
+  net::ServerLimits limits;
+  limits.tls = options_.access.tls;
   MK_ASSIGN(auto listening, net::listen_http(loop_, clock_, options_.bind_address, port, options_.identity,
-                                             net::ServerLimits(), std::move(handler)));
+                                             limits, std::move(handler)));
   components_.push_back(std::move(listening));
   return ok();
 }

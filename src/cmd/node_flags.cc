@@ -89,6 +89,10 @@ void NodeFlags::add_common_flags() {
               "flag of Kubernetes' kube-proxy as NAME=VALUE: metrics-bind-address or healthz-bind-address")
       .boolean("disable-network-policy", o.disable_network_policy, "enforce no NetworkPolicies on this node")
       .text("private-registry", o.private_registry, "file with mirrors and credentials of image registries")
+      .boolean("disable-default-registry-endpoint", o.disable_default_registry_endpoint,
+               "pull only from the mirrors of a registry that has an entry in that file")
+      .boolean("protect-kernel-defaults", protect_kernel_defaults_,
+               "do not start the node unless the kernel has the settings that Kubernetes requires")
       .text("flannel-backend", o.flannel_backend,
             "how pods reach those of other nodes: vxlan; host-gw, which sends to nodes on the same network "
             "straight away; wireguard-native, which encrypts; or none, which leaves the pods' network to CNI "
@@ -254,6 +258,7 @@ Result<void> NodeFlags::read(std::vector<std::string> arguments) {
   for (const auto& flag : flags_.all())
     if (!flag.given.empty()) options_.given.push_back(flag.name);
   add_credential_arguments();
+  if (protect_kernel_defaults_) options_.kubelet_arg.emplace_back("protect-kernel-defaults=true");
   choose_ranges(options_);
   take_node_port_range(options_);
   // One that nobody knows is refused where it matters, and not by `mk cleanup`.

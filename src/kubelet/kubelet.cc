@@ -21,6 +21,7 @@
 #include "pods/sysctls.h"
 #include "server/kubelet_server.h"
 #include "server/pod_resources.h"
+#include "settings/kernel_defaults.h"
 #include "static_pods/static_pods.h"
 #include "volumes/csi/csi_volumes.h"
 #include "volumes/local_path.h"
@@ -142,6 +143,11 @@ class NodeKubelet : public Kubelet {
     if (settings.fail_on_swap && node_swaps())
       return Error(Reason::kInvalid,
                    "swap is on, which kubelet-arg fail-swap-on=true forbids: turn it off with swapoff -a");
+    if (settings.protect_kernel_defaults) MK_TRY(check_kernel_defaults());
+    if (!settings.address.empty()) options_.bind_address = settings.address;
+    context_.seccomp_default = settings.seccomp_default;
+    context_.server_limits.tls = settings.tls;
+    context_.server_limits.upgraded_idle_timeout = settings.streaming_idle_timeout;
     if (settings.max_pods > 0) options_.max_pods = settings.max_pods;
     if (!settings.resolv_conf.empty()) options_.resolv_conf = settings.resolv_conf;
     runtime_.containers->limit_logs(settings.log_size, settings.log_files);

@@ -76,6 +76,11 @@ void Connection::sweep(rt::MonoTime now) {
     http2_->sweep(now);
     return;
   }
+  if (upgraded_traffic_ && !writing_ && shared_->limits.upgraded_idle_timeout > rt::Duration(0)) {
+    const std::uint64_t traffic = stream_.bytes_read() + stream_.bytes_written();
+    if (std::exchange(*upgraded_traffic_, traffic) != traffic)
+      deadline_ = now + shared_->limits.upgraded_idle_timeout;
+  }
   if (now < deadline_) return;
   if (writing_ && stream_.bytes_written() != written_seen_) {
     written_seen_ = stream_.bytes_written();
@@ -333,6 +338,7 @@ rt::Task<> Connection::linger() {
 }
 
 void Connection::give_back_input() {
+  upgraded_traffic_ = 0;
   stream_.unread(input_);
   input_.clear();
 }

@@ -121,6 +121,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   std::string input_;  // the part of a message that the parser wants to see again with more behind it
   rt::MonoTime deadline_ = rt::MonoTime::max();
   std::uint64_t written_seen_ = 0;
+  std::optional<std::uint64_t> upgraded_traffic_;  // bytes at the last sweep, once another protocol took over
   bool writing_ = false;
 };
 

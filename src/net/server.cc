@@ -36,7 +36,7 @@ class HttpServerImpl : public HttpServer {
   }
 
   Result<void> set_identity(TlsIdentity identity) override {
-    MK_ASSIGN(shared_->tls, make_server_context(identity));
+    MK_ASSIGN(shared_->tls, make_server_context(identity, shared_->limits.tls));
     shared_->client_ca_pem = identity.client_ca_pem;
     return ok();
   }
@@ -122,7 +122,7 @@ Result<std::unique_ptr<HttpServer>> listen_http(rt::Loop& loop, rt::Clock& clock
                                                 ServerLimits limits, Handler handler) {
   auto shared = std::make_shared<ServerShared>(clock, std::move(limits), std::move(handler));
   if (identity) {
-    MK_ASSIGN(shared->tls, make_server_context(*identity));
+    MK_ASSIGN(shared->tls, make_server_context(*identity, shared->limits.tls));
     shared->client_ca_pem = identity->client_ca_pem;
   }
   MK_ASSIGN(auto acceptor, open_listener(loop.executor(), address, port, " with --https-listen-port"));

@@ -125,9 +125,11 @@ Stream::Try Stream::read_once(char* data, std::size_t size) {
     forget_tls_errors();
     std::size_t count = 0;
     const int result = SSL_read_ex(ssl_.get(), data, size, &count);
+    bytes_read_ += count;
     return result == 1 ? Try{Io::kDone, count} : classify(result);
   }
   const ssize_t got = socket_.receive(data, size);
+  if (got > 0) bytes_read_ += static_cast<std::uint64_t>(got);
   if (got > 0) return {Io::kDone, static_cast<std::size_t>(got)};
   if (got == 0) return {Io::kEnd, 0};
   if (errno == EAGAIN || errno == EINTR) return {Io::kWantRead, 0};

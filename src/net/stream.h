@@ -52,6 +52,7 @@ class Stream {
   std::ptrdiff_t try_write(std::string_view data);
   rt::Task<> flush();  // as RawStream's; the last thing before closing
   std::uint64_t bytes_written() const { return bytes_written_; }
+  std::uint64_t bytes_read() const { return bytes_read_; }
 
   // Calls `told`, maybe at once, when the peer has closed its side or the connection is broken or closed,
   // unless `owner`, who owns this stream too, is gone before. Input that comes meanwhile is kept for the next
@@ -94,7 +95,7 @@ class Stream {
   std::string error_;
   std::string remote_address_;
   int remote_port_ = 0;
-  std::uint64_t bytes_written_ = 0;
+  std::uint64_t bytes_written_ = 0, bytes_read_ = 0;
   std::size_t turn_ = 0;  // bytes written since others could run
   bool closed_ = false, failed_ = false, truncated_ = false, established_ = false, write_pending_ = false;
   bool end_seen_ = false, write_failed_ = false;

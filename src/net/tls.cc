@@ -248,8 +248,12 @@ std::string tls_error_text() {
   return reason ? reason : "unknown error";
 }
 
-Result<TlsContext> make_server_context(const TlsIdentity& identity) {
+Result<TlsContext> make_server_context(const TlsIdentity& identity, const TlsPolicy& policy) {
   TlsContext context = make_context(TLS_server_method());
+  if (policy.requires_tls13) SSL_CTX_set_min_proto_version(context.get(), TLS1_3_VERSION);
+  if (!policy.tls12_ciphers.empty() &&
+      SSL_CTX_set_cipher_list(context.get(), policy.tls12_ciphers.c_str()) != 1)
+    return Error(Reason::kInvalid, "the TLS cipher suites are not available: " + tls_error_text());
   MK_TRY(use_pair(context.get(), identity.certificate));
   SSL_CTX_set_alpn_select_cb(context.get(), choose_protocol, nullptr);
   SSL_CTX_set_num_tickets(context.get(), 1);

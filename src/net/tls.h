@@ -22,7 +22,7 @@ using TlsContext = std::shared_ptr<SSL_CTX>;
 
 // Clients are asked for a certificate when there is a CA bundle, and any certificate passes the handshake:
 // check_client() decides afterwards, so that a bad one is answered with 401 instead of a broken connection.
-Result<TlsContext> make_server_context(const TlsIdentity& identity);
+Result<TlsContext> make_server_context(const TlsIdentity& identity, const TlsPolicy& policy = {});
 
 struct ClientTls {
   std::string ca_pem;  // "": the system's authorities

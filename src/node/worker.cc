@@ -135,6 +135,7 @@ kubelet::NodeRuntimeOptions runtime_options(const Options& options, const std::s
   out.run_dir = run_dir(options);
   out.root_cgroup = options.root_cgroup;
   out.registries_yaml = options.private_registry;
+  out.disable_default_registry_endpoint = options.disable_default_registry_endpoint;
   out.node_name = node_name;
   out.share_images = options.embedded_registry;
   out.network_plugins = options.flannel_backend == kubelet::kNetworkPlugins;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "mk/base/result.h"
+#include "mk/net/tls_policy.h"
 #include "mk/pki/kubeconfig.h"
 
 namespace mk::apiserver {
@@ -67,6 +68,7 @@ struct AccessOptions {
   // Asked about what Node and RBAC authorization do not allow.
   std::vector<std::shared_ptr<const AuthorizationWebhookOptions>> authorization_webhooks;
   AdmissionOptions admission;
+  net::TlsPolicy tls;  // of the API's port and the components' metrics ports
   // Those of the files it was read from that may change while the server runs.
   std::vector<std::string> files;
 };

@@ -19,6 +19,7 @@ struct NodeRuntimeOptions {
   std::string run_dir;      // "/run/mk/agent" or below data_dir: sockets, namespaces, runc state
   std::string root_cgroup;  // --root-cgroup: "" or "mk-a": every cgroup of this node lives below it
   std::string registries_yaml = "/etc/mk/registries.yaml";  // k3s' format; need not exist
+  bool disable_default_registry_endpoint = false;
   std::string node_name;
   bool share_images = false;  // keeps images as they came too, for other nodes
   // The first of them that is installed runs the pods whose RuntimeClass says nothing.

@@ -8,6 +8,7 @@
 
 #include "mk/base/bytes.h"
 #include "mk/net/http.h"
+#include "mk/net/tls_policy.h"
 #include "mk/net/websocket.h"
 #include "mk/pki/certificate.h"
 #include "mk/rt/clock.h"
@@ -105,6 +106,8 @@ struct ServerLimits {
   rt::Duration stall_timeout =
       std::chrono::minutes(10);  // a client that takes nothing of its answer, or sends nothing of a body
   std::size_t connections_max = 12000;
+  rt::Duration upgraded_idle_timeout{0};  // after 101, without a byte in either direction; 0: none
+  TlsPolicy tls;
 };
 
 // A connection that speaks no HTTP, as far as the server is concerned.

@@ -77,6 +77,7 @@ struct Options {
   bool embedded_registry = false;
   std::string flannel_backend = "vxlan";
   std::string private_registry = "/etc/mk/registries.yaml";
+  bool disable_default_registry_endpoint = false;
   std::string resolv_conf = "/etc/resolv.conf";
   std::string default_local_storage_path;  // of local-path volumes; "": <data_dir>/storage
   std::string pod_log_dir;                 // "": /var/log/pods, or below data_dir if that is not the default

@@ -44,7 +44,6 @@ constexpr Advice kAdvices[] = {
     {"service-account-*", kOwnKeys},
     {"service-cluster-ip-range", "use --service-cidr"},
     {"storage-*", kOwnStore},
-    {"tls-min-version", "remove it: mk takes TLS 1.2 and later"},
     {"tls-*", "remove it: mk has certificates of its own; --tls-san gives them more names"},
     {"token-auth-file", "use tokens of service accounts, or client certificates"},
     {"v", "use --debug"},

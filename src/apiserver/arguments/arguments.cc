@@ -179,6 +179,8 @@ constexpr KnownFlag kFlags[] = {
      [](auto value, Reading& out) { return read_longest_token(value, out.access.token_seconds_max); }},
     // The command line has made it the value of --service-node-port-range.
     {"service-node-port-range", [](auto, Reading&) -> Result<void> { return ok(); }},
+    {"tls-cipher-suites", [](auto value, Reading& out) { return out.access.tls.read_cipher_suites(value); }},
+    {"tls-min-version", [](auto value, Reading& out) { return out.access.tls.read_min_version(value); }},
 };
 
 }  // namespace

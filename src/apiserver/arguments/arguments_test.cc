@@ -34,9 +34,10 @@ TEST_CASE("flags of kube-apiserver reach mk's settings", "[arguments]") {
 }
 
 TEST_CASE("a malformed value is refused by its flag's name", "[arguments]") {
-  for (const std::string wrong : {"anonymous-auth=no", "audit-log-maxage=old", "audit-log-maxsize=-1",
-                                  "service-account-issuer=", "service-account-max-token-expiration=59m",
-                                  "api-audiences=a,,b", "default-not-ready-toleration-seconds=5s"}) {
+  for (const std::string wrong :
+       {"anonymous-auth=no", "audit-log-maxage=old", "audit-log-maxsize=-1",
+        "service-account-issuer=", "service-account-max-token-expiration=59m", "api-audiences=a,,b",
+        "tls-min-version=1.3", "tls-cipher-suites=HIGH", "default-not-ready-toleration-seconds=5s"}) {
     INFO(wrong);
     AuditOptions audit;
     AccessOptions access;
@@ -50,7 +51,7 @@ TEST_CASE("a malformed value is refused by its flag's name", "[arguments]") {
 TEST_CASE("every other flag gets advice", "[arguments]") {
   CHECK(advice_for("service-cluster-ip-range") == "use --service-cidr");
   CHECK(advice_for("etcd-servers").find("store of its own") != std::string_view::npos);
-  CHECK(advice_for("tls-min-version") != advice_for("tls-cert-file"));
+  CHECK(advice_for("tls-cert-file").find("--tls-san") != std::string_view::npos);
   CHECK(advice_for("made-up").starts_with("remove it"));
 }
 

@@ -306,7 +306,7 @@ TEST_CASE("the arguments that k3s' users set have their effect, or a note that t
     CHECK_FALSE(parse_kubelet_arguments({wrong}).ok());
   for (const char* idle :
        {"cpu-manager-policy=static", "read-only-port=10255", "feature-gates=A=true,B=false",
-        "cloud-provider=external", "tls-cipher-suites=A,B", "enable-server"}) {
+        "cloud-provider=external", "tls-cert-file=/a", "enable-server"}) {
     const auto noted = parse_kubelet_arguments({idle});
     REQUIRE(noted.ok());
     CHECK(noted->notes.size() == 1);

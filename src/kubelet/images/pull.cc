@@ -224,7 +224,8 @@ Result<StoredImage> pull_image(ImageParts& parts, const Reference& reference,
     if (auto image = pull_from_peers(parts, reference, credentials, peers, counter)) return std::move(*image);
   }
   const auto endpoints = parts.registries.endpoints(reference);
-  Error last(Reason::kNotFound, "no registry to ask");
+  Error last(Reason::kNotFound,
+             "registries.yaml lists no endpoint for it, and the default endpoint is disabled");
   // A mirror's own reason is told too: it is what the writer of registries.yaml has to mend.
   std::string mirrors;
   for (const auto& endpoint : endpoints) {

@@ -248,6 +248,7 @@ std::vector<Endpoint> Registries::endpoints(const Reference& reference) const {
       endpoint.mirror = registry_of(endpoint.host) != reference.registry;
       out.push_back(std::move(endpoint));
     }
+    if (!has_default_endpoint_) return out;
   }
   const std::string own = reference.registry == "docker.io" ? "registry-1.docker.io" : reference.registry;
   for (const auto& endpoint : out)

@@ -34,6 +34,9 @@ class Registries {
   static Result<Registries> load(const std::string& path);
   const std::vector<std::string>& warnings() const { return warnings_; }
 
+  // A registry that has an entry in `mirrors` is then asked only if that lists it as an endpoint.
+  void disable_default_endpoint() { has_default_endpoint_ = false; }
+
   // In the order to try; the registry itself comes last.
   std::vector<Endpoint> endpoints(const Reference& reference) const;
 
@@ -55,6 +58,7 @@ class Registries {
   std::map<std::string, Mirror> mirrors_;
   std::map<std::string, Config> configs_;
   std::vector<std::string> warnings_;
+  bool has_default_endpoint_ = true;
 };
 
 }  // namespace mk::kubelet

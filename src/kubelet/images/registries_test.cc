@@ -61,3 +61,16 @@ TEST_CASE("registries.yaml is refused if a mirror would be lost, and other stray
     CHECK(reported(yaml).find("winter") == std::string::npos);
   }
 }
+
+TEST_CASE("without the default endpoint, a registry that has mirrors is not asked") {
+  auto registries =
+      Registries::parse("mirrors: {r.example: {endpoint: [m.example]}, closed.example: {}}").value();
+  const auto count = [&](const char* image) {
+    return registries.endpoints(parse_reference(image).value()).size();
+  };
+  CHECK(count("r.example/app") == 2);
+  registries.disable_default_endpoint();
+  CHECK(registries.endpoints(parse_reference("r.example/app").value()).back().host == "m.example");
+  CHECK(count("closed.example/app") == 0);
+  CHECK(count("other.example/app") == 1);
+}

@@ -279,6 +279,7 @@ std::string sharing_mark(const std::string& data_dir) {
 
 Result<std::unique_ptr<ImageStore>> open_image_store(rt::Loop& loop, const NodeRuntimeOptions& options) {
   MK_ASSIGN(Registries registries, Registries::load(options.registries_yaml));
+  if (options.disable_default_registry_endpoint) registries.disable_default_endpoint();
   const bool share = options.share_images || file_exists(sharing_mark(options.data_dir));
   auto images =
       std::make_unique<LocalImages>(loop, options.data_dir, std::move(registries), kPullLimits, share);

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <csignal>
 
+#include "context/events.h"
 #include "devices/device_plugins.h"
 #include "dra/dynamic_resources.h"
 #include "files/plain_file.h"
@@ -261,6 +262,15 @@ rt::Task<Result<ContainerConfig>> make_container_config(PodContext& context, Pod
   out.attempt = attempt;
   apply_basics(out, pod.json(), *spec, image, context.allocatable);
   MK_CO_ASSIGN(out.security, make_security_context(pod.json(), *spec, image));
+  if (context.seccomp_default && !out.security.privileged &&
+      setting(pod.json(), *spec, "seccompProfile") == nullptr)
+    out.security.seccomp = "RuntimeDefault";
+  if (!api::object(pod.json(), "spec.securityContext.seLinuxOptions").empty() ||
+      !api::object(*spec, "securityContext.seLinuxOptions").empty())
+    context.events.pod(pod.json(), "Warning", "SELinuxOptionsIgnored",
+                       "seLinuxOptions are not applied, because mk runs containers without SELinux labels; "
+                       "confine the container with seccompProfile or appArmorProfile",
+                       container);
   if (const std::string local = "Localhost:"; out.security.seccomp.starts_with(local)) {
     const auto path = std::string_view(out.security.seccomp).substr(local.size());
     if (!is_below(path))

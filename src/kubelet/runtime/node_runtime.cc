@@ -58,6 +58,7 @@ Result<NodeRuntime> make_node_runtime(rt::Loop& loop, rt::Clock& clock, rt::Bloc
   }
   MK_ASSIGN(Cgroups cgroups, Cgroups::detect(options.root_cgroup));
   MK_ASSIGN(Registries registries, Registries::load(options.registries_yaml));
+  if (options.disable_default_registry_endpoint) registries.disable_default_endpoint();
   auto images = std::make_unique<LocalImages>(loop, options.data_dir, std::move(registries), kPullLimits,
                                               options.share_images);
   MK_TRY(images->open());

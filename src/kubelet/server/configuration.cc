@@ -57,6 +57,8 @@ api::Json configuration_of(const KubeletOptions& options) {
       {"nodeStatusUpdateFrequency", api::duration_text(settings.status_every.count())},
       {"podPidsLimit", settings.pod_pids_max > 0 ? settings.pod_pids_max : -1},
       {"resolvConf", settings.resolv_conf.empty() ? options.resolv_conf : settings.resolv_conf},
+      {"protectKernelDefaults", settings.protect_kernel_defaults},
+      {"seccompDefault", settings.seccomp_default},
       {"staticPodPath", options.static_pods_dir}};
   const auto& sysctls = settings.unsafe_sysctls;
   if (!sysctls.empty()) out["allowedUnsafeSysctls"] = JsonArray(sysctls.begin(), sysctls.end());

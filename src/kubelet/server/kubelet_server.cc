@@ -89,7 +89,7 @@ Result<void> KubeletServer::start() {
     return handle(std::move(exchange));
   };
   MK_ASSIGN(server_, net::listen_http(context_.loop, context_.clock, options.bind_address, options.port,
-                                      options.identity, net::ServerLimits(), std::move(handler)));
+                                      options.identity, context_.server_limits, std::move(handler)));
   return ok();
 }
 

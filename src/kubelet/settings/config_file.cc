@@ -31,6 +31,7 @@ struct ConfigField {
 
 // The fields that mk applies, and those of which idle_argument() knows more than that mk lacks them.
 constexpr ConfigField kConfigFields[] = {
+    {"address", "address"},
     {"allowedUnsafeSysctls", "allowed-unsafe-sysctls", FieldForm::kList},
     {"authentication.anonymous.enabled", "anonymous-auth", FieldForm::kSwitch},
     {"authentication.webhook.enabled", "authentication-token-webhook", FieldForm::kSwitch},
@@ -41,6 +42,9 @@ constexpr ConfigField kConfigFields[] = {
     {"containerLogMaxFiles", "container-log-max-files"},
     {"containerLogMaxSize", "container-log-max-size"},
     {"cpuManagerPolicy", "cpu-manager-policy"},
+    {"enableDebuggingHandlers", "enable-debugging-handlers", FieldForm::kSwitch},
+    {"enableServer", "enable-server", FieldForm::kSwitch},
+    {"enableSystemLogHandler", "enable-system-log-handler", FieldForm::kSwitch},
     {"evictionHard", "eviction-hard", FieldForm::kThresholds},
     {"evictionMaxPodGracePeriod", "eviction-max-pod-grace-period"},
     {"evictionMinimumReclaim", "eviction-minimum-reclaim", FieldForm::kSignals},
@@ -51,37 +55,42 @@ constexpr ConfigField kConfigFields[] = {
     {"imageGCHighThresholdPercent", "image-gc-high-threshold"},
     {"imageGCLowThresholdPercent", "image-gc-low-threshold"},
     {"imageMinimumGCAge", "minimum-image-ttl-duration", FieldForm::kZeroIsUnset},
+    {"imagePullCredentialsVerificationPolicy", "image-pull-credentials-verification-policy"},
     {"kubeReserved", "kube-reserved", FieldForm::kResources},
     {"maxPods", "max-pods", FieldForm::kZeroIsUnset},
     {"nodeStatusUpdateFrequency", "node-status-update-frequency", FieldForm::kZeroIsUnset},
     {"podPidsLimit", "pod-max-pids"},
     {"port", "port"},
+    {"protectKernelDefaults", "protect-kernel-defaults", FieldForm::kSwitch},
     {"readOnlyPort", "read-only-port"},
     {"resolvConf", "resolv-conf"},
+    {"seccompDefault", "seccomp-default", FieldForm::kSwitch},
     {"staticPodPath", "pod-manifest-path"},
+    {"streamingConnectionIdleTimeout", "streaming-connection-idle-timeout", FieldForm::kZeroIsUnset},
     {"systemReserved", "system-reserved", FieldForm::kResources},
+    {"tlsCipherSuites", "tls-cipher-suites", FieldForm::kList},
+    {"tlsCurvePreferences", "tls-curve-preferences", FieldForm::kList},
+    {"tlsMinVersion", "tls-min-version"},
 };
 
 // The other fields of kubelet.config.k8s.io/v1beta1, to tell them from typing errors.
 constexpr std::string_view kUnsupportedFields =
-    " address cgroupRoot cgroupsPerQOS configMapAndSecretChangeDetectionStrategy containerLogMaxWorkers"
+    " cgroupRoot cgroupsPerQOS configMapAndSecretChangeDetectionStrategy containerLogMaxWorkers"
     " containerLogMonitorInterval containerRuntimeEndpoint contentType cpuCFSQuota cpuCFSQuotaPeriod"
     " cpuManagerPolicyOptions cpuManagerReconcilePeriod crashLoopBackOff enableContentionProfiling"
-    " enableControllerAttachDetach enableDebugFlagsHandler enableDebuggingHandlers enableProfilingHandler"
-    " enableServer enableSystemLogHandler enableSystemLogQuery enforceNodeAllocatable eventBurst"
-    " eventRecordQPS failCgroupV1 featureGates fileCheckFrequency hairpinMode healthzBindAddress healthzPort"
-    " httpCheckFrequency imageMaximumGCAge imagePullCredentialsVerificationPolicy imageServiceEndpoint"
+    " enableControllerAttachDetach enableDebugFlagsHandler enableProfilingHandler enableSystemLogQuery"
+    " enforceNodeAllocatable eventBurst eventRecordQPS failCgroupV1 featureGates fileCheckFrequency"
+    " hairpinMode healthzBindAddress healthzPort httpCheckFrequency imageMaximumGCAge imageServiceEndpoint"
     " iptablesDropBit iptablesMasqueradeBit kernelMemcgNotification kubeAPIBurst kubeAPIQPS"
     " kubeReservedCgroup kubeletCgroups localStorageCapacityIsolation logging makeIPTablesUtilChains"
     " maxOpenFiles maxParallelImagePulls memoryManagerPolicy memoryReservationPolicy memorySwap"
     " memoryThrottlingFactor nodeLeaseDurationSeconds nodeStatusMaxImages nodeStatusReportFrequency"
-    " oomScoreAdj podCIDR podLogsDir podsPerCore preloadedImagesVerificationAllowlist protectKernelDefaults"
-    " providerID qosReserved registerNode registerWithTaints registryBurst registryPullQPS reservedMemory"
-    " reservedSystemCPUs rotateCertificates runOnce runtimeRequestTimeout seccompDefault serializeImagePulls"
+    " oomScoreAdj podCIDR podLogsDir podsPerCore preloadedImagesVerificationAllowlist providerID"
+    " qosReserved registerNode registerWithTaints registryBurst registryPullQPS reservedMemory"
+    " reservedSystemCPUs rotateCertificates runOnce runtimeRequestTimeout serializeImagePulls"
     " serverTLSBootstrap showHiddenMetricsForVersion shutdownGracePeriod shutdownGracePeriodByPodPriority"
-    " shutdownGracePeriodCriticalPods singleProcessOOMKill staticPodURL staticPodURLHeader"
-    " streamingConnectionIdleTimeout syncFrequency systemCgroups systemReservedCgroup tlsCertFile"
-    " tlsCipherSuites tlsCurvePreferences tlsMinVersion tlsPrivateKeyFile topologyManagerPolicy"
+    " shutdownGracePeriodCriticalPods singleProcessOOMKill staticPodURL staticPodURLHeader syncFrequency"
+    " systemCgroups systemReservedCgroup tlsCertFile tlsPrivateKeyFile topologyManagerPolicy"
     " topologyManagerPolicyOptions topologyManagerScope tracing userNamespaces volumePluginDir"
     " volumeStatsAggPeriod authentication.webhook.cacheTTL authentication.x509 authorization.webhook ";
 
@@ -163,6 +172,8 @@ class KubeletConfig {
     }
     if (value.empty() || (field.form == FieldForm::kZeroIsUnset && (value == "0" || value == "0s"))) {
       values_.erase(flag);
+    } else if (const std::string advice(unenforced_protection(flag, value)); !advice.empty()) {
+      return file.error(entry, "asks for protection that mk cannot provide: " + advice);
     } else if (const std::string why = idle_argument(flag, value); !why.empty()) {
       file.warn(entry, "has no effect: " + why);
     } else {

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "mk/base/strings.h"
+
 namespace mk::kubelet {
 namespace {
 
@@ -26,7 +28,6 @@ constexpr Idle kIdle[] = {
     {"kube-api-burst", "", kWrites},
     {"cgroup-driver", "", "mk keeps its cgroups itself"},
     {"make-iptables-util-chains", "", "mk keeps its rules itself"},
-    {"protect-kernel-defaults", "false", kOne},
     {"runtime-request-timeout", "", "the runtime is part of mk"},
     {"container-runtime-endpoint", "", "the runtime is part of mk"},
     {"housekeeping-interval", "", "mk measures when it is asked"},
@@ -51,8 +52,7 @@ constexpr Idle kIdle[] = {
 
 // Kubernetes' other flags; with a "*" behind it: all that begin so. Who has one of these in his configuration
 // loses a detail, not the node.
-constexpr std::string_view kNotThere[] = {"address",
-                                          "application-metrics-count-limit",
+constexpr std::string_view kNotThere[] = {"application-metrics-count-limit",
                                           "authentication-*",
                                           "authorization-*",
                                           "bootstrap-kubeconfig",
@@ -74,6 +74,7 @@ constexpr std::string_view kNotThere[] = {"address",
                                           "hairpin-mode",
                                           "healthz-*",
                                           "http-check-frequency",
+                                          "image-pull-credentials-verification-policy",
                                           "image-service-endpoint",
                                           "keep-terminated-pod-volumes",
                                           "kernel-memcg-notification",
@@ -103,12 +104,12 @@ constexpr std::string_view kNotThere[] = {"address",
                                           "rotate-server-certificates",
                                           "runonce",
                                           "runtime-cgroups",
-                                          "seccomp-default",
-                                          "streaming-connection-idle-timeout",
                                           "sync-frequency",
                                           "system-cgroups",
                                           "system-reserved-cgroup",
-                                          "tls-*",
+                                          "tls-cert-file",
+                                          "tls-curve-preferences",
+                                          "tls-private-key-file",
                                           "topology-*",
                                           "vmodule",
                                           "volume-*"};
@@ -128,6 +129,19 @@ std::string idle_argument(std::string_view name, std::string_view value) {
   }
   for (const auto pattern : kNotThere)
     if (is_called(pattern, name)) return "mk has nothing to set here";
+  return "";
+}
+
+std::string_view unenforced_protection(std::string_view name, std::string_view value) {
+  const bool is_off = to_lower(value) == "false" || value == "0";
+  if (is_off && name == "enable-server")
+    return "remove it, and restrict the kubelet's port with a firewall or address=IP";
+  if (is_off && (name == "enable-debugging-handlers" || name == "enable-system-log-handler"))
+    return "remove it, and withhold pods/exec, pods/log, nodes/proxy and nodes/log with RBAC";
+  if (name == "tls-curve-preferences" && !value.empty())
+    return "remove it; tls-min-version and tls-cipher-suites are supported";
+  if (name == "image-pull-credentials-verification-policy" && value == "AlwaysVerify")
+    return "remove it, and enable the admission plugin AlwaysPullImages";
   return "";
 }
 

@@ -8,6 +8,8 @@
 #include <map>
 
 #include "mk/api/quantity.h"
+#include "mk/base/argument.h"
+#include "mk/base/ip.h"
 #include "mk/base/strings.h"
 #include "mk/kubelet/resolv_conf.h"
 #include "settings/config_file.h"
@@ -113,7 +115,8 @@ struct Arguments {
   }
 };
 
-constexpr std::string_view kKnown[] = {"allowed-unsafe-sysctls",
+constexpr std::string_view kKnown[] = {"address",
+                                       "allowed-unsafe-sysctls",
                                        "container-log-max-files",
                                        "container-log-max-size",
                                        "eviction-hard",
@@ -132,28 +135,38 @@ constexpr std::string_view kKnown[] = {"allowed-unsafe-sysctls",
                                        "minimum-image-ttl-duration",
                                        "node-status-update-frequency",
                                        "pod-max-pids",
+                                       "protect-kernel-defaults",
                                        "resolv-conf",
-                                       "system-reserved"};
+                                       "seccomp-default",
+                                       "streaming-connection-idle-timeout",
+                                       "system-reserved",
+                                       "tls-cipher-suites",
+                                       "tls-min-version"};
+
+constexpr std::string_view kSwitches[] = {"fail-swap-on", "protect-kernel-defaults", "seccomp-default"};
 
 Result<Arguments> split_arguments(const std::vector<std::string>& arguments) {
   Arguments out;
   for (const auto& argument : arguments) {
-    std::string_view text = argument;
-    while (text.starts_with('-')) text.remove_prefix(1);
-    const auto mark = text.find('=');
-    const std::string name(text.substr(0, mark));
-    const std::string idle =
-        idle_argument(name, mark == std::string_view::npos ? "true" : text.substr(mark + 1));
-    if (!idle.empty()) {
-      out.notes.push_back(fmt::format("kubelet-arg {} has no effect: {}", name, idle));
+    const Argument parts(argument);
+    const std::string name(parts.name);
+    const bool is_known = std::count(std::begin(kKnown), std::end(kKnown), name) > 0;
+    const bool has_value = argument.find('=') != std::string::npos ||
+                           std::count(std::begin(kSwitches), std::end(kSwitches), name) > 0;
+    if (is_known && has_value) {
+      out.values[name] = parts.value;
       continue;
     }
-    if (mark == std::string_view::npos ||
-        std::find(std::begin(kKnown), std::end(kKnown), name) == std::end(kKnown))
+    if (const std::string_view advice = unenforced_protection(name, parts.value); !advice.empty())
+      return Error(
+          Reason::kInvalid,
+          fmt::format("kubelet-arg {} asks for protection that mk cannot provide: {}", name, advice));
+    const std::string idle = is_known ? "" : idle_argument(name, parts.value);
+    if (idle.empty())
       return Error(Reason::kInvalid,
                    fmt::format("kubelet-arg \"{}\" is not understood; NAME=VALUE, where NAME is one of {}",
                                argument, fmt::join(kKnown, ", ")));
-    out.values[name] = std::string(text.substr(mark + 1));
+    out.notes.push_back(fmt::format("kubelet-arg {} has no effect: {}", name, idle));
   }
   return out;
 }
@@ -242,6 +255,28 @@ Result<void> read_node_settings(const Arguments& arguments, KubeletSettings& out
   return ok();
 }
 
+Result<std::string> parse_listen_address(const std::string& text) {
+  if (!IpAddress::parse(text))
+    return Error(Reason::kInvalid, fmt::format("\"{}\" is not an IP address", text));
+  return text == "0.0.0.0" || text == "::" ? std::string() : text;
+}
+
+Result<void> read_protections(const Arguments& arguments, KubeletSettings& out) {
+  const auto tls_with = [&out](Result<void> (net::TlsPolicy::*read)(std::string_view)) {
+    return [&out, read](const std::string& text) -> Result<net::TlsPolicy> {
+      net::TlsPolicy policy = out.tls;
+      MK_TRY((policy.*read)(text));
+      return policy;
+    };
+  };
+  MK_TRY(arguments.read("tls-min-version", tls_with(&net::TlsPolicy::read_min_version), out.tls));
+  MK_TRY(arguments.read("tls-cipher-suites", tls_with(&net::TlsPolicy::read_cipher_suites), out.tls));
+  MK_TRY(arguments.read("address", parse_listen_address, out.address));
+  MK_TRY(arguments.read("protect-kernel-defaults", parse_bool, out.protect_kernel_defaults));
+  MK_TRY(arguments.read("seccomp-default", parse_bool, out.seccomp_default));
+  return arguments.read("streaming-connection-idle-timeout", parse_go_duration, out.streaming_idle_timeout);
+}
+
 Result<void> read_thresholds(const Arguments& arguments, std::vector<Threshold>& out) {
   const std::string* given = arguments.find("eviction-hard");
   auto hard = parse_thresholds(given == nullptr ? kDefaultHardEviction : std::string_view(*given), false);
@@ -260,6 +295,7 @@ Result<KubeletSettings> parse_flags(const std::vector<std::string>& list) {
   KubeletSettings out;
   MK_TRY(read_thresholds(arguments, out.thresholds));
   MK_TRY(read_node_settings(arguments, out));
+  MK_TRY(read_protections(arguments, out));
   MK_TRY(arguments.read("eviction-pressure-transition-period", parse_go_duration, out.pressure_transition));
   MK_TRY(arguments.read("minimum-image-ttl-duration", parse_go_duration, out.image_age_min));
   MK_TRY(arguments.read("image-gc-high-threshold", parse_percent, out.image_gc_high));

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "mk/base/result.h"
+#include "mk/net/tls_policy.h"
 #include "mk/rt/clock.h"
 #include "view/resources.h"
 
@@ -54,6 +55,11 @@ struct KubeletSettings {
   rt::Duration status_every = std::chrono::seconds(10);  // looks at what the node's status says
   std::string resolv_conf;                               // "": the node's own
   bool fail_on_swap = false;                             // refuse to run with swap, as the user asks
+  bool protect_kernel_defaults = false;                  // see check_kernel_defaults()
+  bool seccomp_default = false;                          // RuntimeDefault for containers that name no profile
+  std::string address;                                   // of the kubelet's API; "": all
+  net::TlsPolicy tls;                                    // of the same
+  rt::Duration streaming_idle_timeout{0};                // of exec, attach and port-forward; 0: none
   std::vector<std::string> notes;                        // arguments without effect, and why
   std::vector<std::string> arguments;                    // the same settings as flags alone, without files
 };

@@ -1,0 +1,87 @@
+"""Settings that ask for protection are applied, or mk refuses to start."""
+
+import base64
+import ssl
+
+from lab import fixture
+from lab.cluster import PORT, Cluster
+from lab.fixture import pod
+from lab.wait import eventually
+
+KUBELET_PORT = 10250
+KUBELET_CONFIGURATION = """apiVersion: kubelet.config.k8s.io/v1beta1
+kind: KubeletConfiguration
+maxPods: 200
+seccompDefault: true
+streamingConnectionIdleTimeout: 1m
+tlsCipherSuites: [TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384]
+shutdownGracePeriod: 30s
+"""
+
+
+class Hardened(fixture.PodsOnSharedCluster):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = Cluster(fixture.lab, "hardened").with_clock()
+        cls.addClassCleanup(cls.cluster.host.end)
+        files = {"kubelet": KUBELET_CONFIGURATION, "registries": "mirrors:\n  registry.example:\n"}
+        for name, text in files.items():
+            with open(f"{cls.cluster.host.folder}/{name}.yaml", "w", encoding="utf-16", newline="\r\n") as file:
+                file.write(text)
+        cls.cluster.flags += [
+            "--kube-apiserver-arg", "tls-min-version=VersionTLS13", "--kube-apiserver-arg", "service-node-port-range=80-32767",
+            "--kubelet-arg", f"config={cls.cluster.host.folder}/kubelet.yaml", "--disable-default-registry-endpoint",
+            "--private-registry", f"{cls.cluster.host.folder}/registries.yaml"]
+        cls.cluster.start().with_node()
+
+    def shakes_hands(self, port, *options):
+        command = f"openssl s_client -connect 127.0.0.1:{port} {' '.join(options)} < /dev/null"
+        return self.cluster.host.run("sh", "-c", command, check=False).returncode == 0
+
+    def test_each_listener_has_its_own_tls_settings(self):
+        self.assertTrue(self.shakes_hands(PORT, "-tls1_3"))
+        self.assertFalse(self.shakes_hands(PORT, "-tls1_2"))
+        self.assertTrue(self.shakes_hands(KUBELET_PORT, "-tls1_2", "-cipher", "ECDHE-ECDSA-AES256-GCM-SHA384"))
+        self.assertFalse(self.shakes_hands(KUBELET_PORT, "-tls1_2", "-cipher", "ECDHE-ECDSA-AES128-GCM-SHA256"))
+
+    def test_other_settings_are_applied_or_reported(self):
+        self.assertEqual(self.api.get("/api/v1/nodes/" + self.cluster.host.name)["status"]["allocatable"]["pods"], "200")
+        self.api.create(self.core + "/services", {
+            "metadata": {"name": "mqtt"}, "spec": {"type": "NodePort", "ports": [{"port": 1883, "nodePort": 1883}]}})
+        with open(self.cluster.log, encoding="utf-8") as log:
+            self.assertIn('kubelet.yaml:7: "shutdownGracePeriod" has no effect', log.read())
+
+    def test_a_container_without_a_seccomp_profile_gets_the_default_one(self):
+        for name, context, mode in (("plain", {}, "2"), ("unconfined", {"seccompProfile": {"type": "Unconfined"}}, "0")):
+            self.start(pod(name, securityContext=context))
+            self.assertEqual(self.shell(name, "grep Seccomp: /proc/1/status").split(), ["Seccomp:", mode])
+
+    def test_selinux_options_are_reported(self):
+        self.start(pod("labelled", spec={"securityContext": {"seLinuxOptions": {"level": "s0:c1,c2"}}}))
+        eventually(lambda: "SELinuxOptionsIgnored" in self.events("labelled"), 10, "the event")
+
+    def test_a_registry_with_a_mirror_entry_is_not_asked(self):
+        self.create(pod("pulled", image="registry.example/app:1", imagePullPolicy="Always"))
+        eventually(lambda: "default endpoint is disabled" in self.events("pulled").get("Failed", ""), 20, "the reason")
+
+    def test_an_idle_stream_is_closed(self):
+        self.start(pod("idle"))
+        connection = self.api.connect(30)
+        connection.connect()
+        with connection.sock as stream:
+            stream.sendall((f"GET {self.core}/pods/idle/exec?command=cat&stdin=true&stdout=true HTTP/1.1\r\nHost: mk\r\n"
+                            "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n"
+                            f"Sec-WebSocket-Key: {base64.b64encode(bytes(16)).decode()}\r\n"
+                            "Sec-WebSocket-Protocol: v4.channel.k8s.io\r\n\r\n").encode())
+            self.assertIn(b" 101 ", stream.recv(4096))
+            stream.settimeout(0.05)
+
+            def is_closed():
+                try:
+                    return stream.recv(4096) == b""
+                except TimeoutError:
+                    return False
+                except (ssl.SSLError, ConnectionError):
+                    return True
+
+            self.cluster.clock.hurry(is_closed, 60, "the end of the stream")
