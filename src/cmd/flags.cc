@@ -154,7 +154,8 @@ void FlagSet::report_idle() const {
 bool Flag::asks_in_vain() const {
   if (advice.empty() || given.empty()) return false;
   const std::string& value = given.back();
-  return value != usual && !value.empty() && !(kind == Kind::kBool && value == "false");
+  return value != usual && !value.empty() &&
+         !(kind == Kind::kBool && (to_lower(value) == "false" || value == "0"));
 }
 
 // What was given is remembered: `mk migrate` writes it into another file.

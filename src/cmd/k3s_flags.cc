@@ -1,5 +1,7 @@
 #include "k3s_flags.h"
 
+#include "protections.h"
+
 namespace mk::cmd {
 namespace {
 
@@ -203,7 +205,9 @@ std::string k3s_flags_table(const FlagSet& flags) {
             name + "`";
   out += "| " + same + " | the same |\n";
   for (const auto& [k3s, own] : kOtherNames) out += row(k3s, "`" + std::string(own) + "`");
-  for (const auto& without : kWithout) out += row(without.name, std::string("no effect: ") + without.advice);
+  for (const auto& without : kWithout)
+    out += row(without.name,
+               std::string(is_refused_flag(without.name) ? "refused: " : "no effect: ") + without.advice);
   std::string variables;
   for (const auto& [variable, name] : kVariables)
     variables += (variables.empty() ? "`" : ", `") + std::string(variable) + "`";

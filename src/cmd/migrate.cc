@@ -9,6 +9,7 @@
 #include "mk/base/strings.h"
 #include "mk/cmd/verbs.h"
 #include "mk/node/own_programs.h"
+#include "protections.h"
 #include "usage.h"
 
 // `mk migrate --from k3s`: finds out how k3s was set up, and says it in mk's words.
@@ -153,6 +154,7 @@ Result<node::Migration> plan(const MigrateFlags& asked, const std::vector<std::s
   MigrateFlags both;
   MK_TRY(both.flags().read_config_text("k3s' settings", out.config));
   MK_TRY(both.read(arguments));
+  MK_TRY(check_protections(both, !out.from.agent));  // before k3s is replaced by an mk that does not start
   out.options = both.options();
   MK_TRY(read_joining(asked, k3s, out.options));
   out.config_file = asked.config_file() + ".d/from-k3s.yaml";

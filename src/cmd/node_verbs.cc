@@ -8,6 +8,7 @@
 #include "mk/node/options.h"
 #include "mk/node/own_programs.h"
 #include "node_flags.h"
+#include "protections.h"
 #include "usage.h"
 
 // server, agent, check, stop-pods and cleanup: the verbs that are a node of the cluster.
@@ -59,7 +60,13 @@ int run_with_options(const Usage& usage, std::vector<std::string> arguments, Run
   for (const char* secret : {"MK_TOKEN", "MK_AGENT_TOKEN", "MK_S3_SECRET_KEY", "MK_S3_ACCESS_KEY",
                              "K3S_TOKEN", "K3S_AGENT_TOKEN", "AWS_SECRET_ACCESS_KEY", "AWS_ACCESS_KEY_ID"})
     ::unsetenv(secret);
-  if (run == node::run_server || run == node::run_agent) flags.report();
+  if (run == node::run_server || run == node::run_agent) {
+    if (const auto checked = check_protections(flags, run == node::run_server); !checked.ok()) {
+      std::fprintf(stderr, "mk %s: %s\n", usage.verb, checked.error().message().c_str());
+      return 2;
+    }
+    flags.report();
+  }
   const bool ends_pods = run == node::clean_up || run == node::stop_pods;  // with what is there
   const auto offered =
       node::offer_own_programs(node::own_programs(), flags.options().prefer_bundled_bin && !ends_pods);

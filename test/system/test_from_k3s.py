@@ -468,8 +468,8 @@ class Habits(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.cluster = Cluster(fixture.lab, "habits", flags=[
-            "--cluster-init", "--flannel-backend", "host-gw", "--disable", "traefik,ccm", "--selinux",
-            "--datastore-endpoint=mysql://elsewhere", "--kube-scheduler-arg", "v=2", "--kubelet-arg", "feature-gates=A=true",
+            "--cluster-init", "--flannel-backend", "host-gw", "--disable", "traefik,ccm", "--docker",
+            "--pause-image=pause", "--kube-scheduler-arg", "v=2", "--kubelet-arg", "feature-gates=A=true",
             "--kube-controller-arg=terminated-pod-gc-threshold=10", "--etcd-snapshot-name", "nightly", "--node-external-ip",
             "203.0.113.7", "--write-kubeconfig-group", "no-such-group"]).start()
         cls.addClassCleanup(cls.cluster.host.end)
@@ -484,7 +484,7 @@ class Habits(unittest.TestCase):
         self.assertIn({"type": "ExternalIP", "address": "203.0.113.7"}, addresses)
         with open(self.cluster.log, encoding="utf-8") as opened:
             log = opened.read()
-        for name in ("selinux", "datastore-endpoint"):
+        for name in ("docker", "pause-image"):
             self.assertIn(f'mk does not have this setting setting="{name}"', log)
         self.assertNotIn('setting="cluster-init"', log)
         for part in ("kubelet-arg feature-gates has no effect", "there is no such component", "no group no-such-group"):

@@ -1,0 +1,98 @@
+#include "protections.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "mk/base/argument.h"
+
+namespace mk::cmd {
+namespace {
+
+struct Refusal {
+  std::string_view name, advice;
+  std::string_view value = {};  // the only one that is refused; "": any
+};
+
+constexpr Refusal kRefusedFlags[] = {
+    {"selinux",
+     "mk runs containers without SELinux labels; remove it, and use --kubelet-arg seccomp-default=true or "
+     "AppArmor"},
+    {"rootless", "mk runs as root; remove it, and set hostUsers: false in pods to give them user namespaces"},
+    {"datastore-endpoint",
+     "mk keeps the cluster in its own data directory; remove it, and use three servers or snapshots in S3"}};
+
+constexpr Refusal kRefusedApiArguments[] = {
+    {"audit-log-mode", "remove it; mk does not fail a request whose audit event cannot be written",
+     "blocking-strict"},
+    {"audit-webhook-config-file", "use audit-log-path, and send that file on with a log collector"},
+    {"egress-selector-config-file", "remove it, and restrict the server's connections with a firewall"},
+    {"enable-bootstrap-token-auth", "remove it, and delete the tokens with `mk token delete`", "false"},
+    {"encryption-provider-config", "use --secrets-encryption and --secrets-encryption-resources"},
+    {"strict-transport-security-directives", "remove it; the API has no port without TLS"},
+    {"tls-curve-preferences", "remove it; tls-min-version and tls-cipher-suites are supported"}};
+
+Error cannot_apply(std::string_view setting, std::string_view advice) {
+  return Error(Reason::kInvalid,
+               fmt::format("{} cannot be applied, and ignoring it is not safe: {}", setting, advice));
+}
+
+Result<void> check_api_arguments(const node::Options& options) {
+  for (const std::string& text : options.kube_apiserver_arg) {
+    const Argument argument(text);
+    if (argument.value.empty()) continue;
+    const std::string setting = "--kube-apiserver-arg " + std::string(argument.name);
+    for (const Refusal& each : kRefusedApiArguments)
+      if (each.name == argument.name && (each.value.empty() || each.value == argument.value))
+        return cannot_apply(setting, each.advice);
+    if (argument.name == "bind-address" && argument.value != options.bind_address &&
+        argument.value != "0.0.0.0" && argument.value != "::")
+      return cannot_apply(setting, "use --bind-address");
+  }
+  return ok();
+}
+
+// The ports of the controllers and of the scheduler have the API server's TLS settings.
+Result<void> check_component_tls(std::string_view flag, const std::vector<std::string>& arguments,
+                                 const node::Options& options) {
+  for (const std::string& text : arguments) {
+    const Argument argument(text);
+    if (argument.name != "tls-cipher-suites" &&
+        (argument.name != "tls-min-version" || argument.value != "VersionTLS13"))
+      continue;
+    const auto is_same = [&argument](const std::string& other) {
+      return Argument(other).name == argument.name && Argument(other).value == argument.value;
+    };
+    if (std::none_of(options.kube_apiserver_arg.begin(), options.kube_apiserver_arg.end(), is_same))
+      return cannot_apply(fmt::format("--{} {}", flag, argument.name),
+                          "give the same value as --kube-apiserver-arg, which covers this port too");
+  }
+  return ok();
+}
+
+}  // namespace
+
+bool is_refused_flag(std::string_view name) {
+  return std::any_of(std::begin(kRefusedFlags), std::end(kRefusedFlags),
+                     [name](const Refusal& each) { return each.name == name; });
+}
+
+Result<void> check_protections(const NodeFlags& flags, bool is_server) {
+  for (const Refusal& each : kRefusedFlags) {
+    const Flag& flag = *flags.flags().look_up(std::string(each.name));
+    const bool concerns_role = is_server || each.name != "datastore-endpoint";
+    if (concerns_role && flag.asks_in_vain()) return cannot_apply("--" + flag.name, each.advice);
+  }
+  const auto& runtime = flags.flags().look_up("default-runtime")->given;
+  if (!runtime.empty() &&
+      (runtime.back().starts_with("kata") || runtime.back() == "runsc" || runtime.back() == "gvisor"))
+    return cannot_apply("--default-runtime",
+                        "name the sandbox with --runtime-handler, and give pods its RuntimeClass");
+  if (!is_server) return ok();
+  const node::Options& options = flags.options();
+  MK_TRY(check_api_arguments(options));
+  MK_TRY(check_component_tls("kube-controller-manager-arg", options.kube_controller_manager_arg, options));
+  return check_component_tls("kube-scheduler-arg", options.kube_scheduler_arg, options);
+}
+
+}  // namespace mk::cmd
