@@ -90,8 +90,8 @@ Result<YamlEvent> YamlEvents::next() {
     yaml_event_delete(&event);
   }
   if (out->type == YamlEvent::Type::kEnd) --depth_;
-  if ((out->type == YamlEvent::Type::kList || out->type == YamlEvent::Type::kMap) && ++depth_ > kYamlDepthMax)
-    return yaml_error(out->line, fmt::format("nested deeper than {} levels", kYamlDepthMax));
+  if (out->type == YamlEvent::Type::kList || out->type == YamlEvent::Type::kMap) ++depth_;
+  MK_TRY(check_depth(out->line, 0));
   MK_TRY(source_.restore(out->text, out->line, has_escapes));
   return std::move(*out);
 }
@@ -100,6 +100,11 @@ Result<void> YamlEvents::charge_copy(int line, std::size_t bytes) {
   if (bytes > copy_budget_) return yaml_error(line, "document contains excessive aliasing");
   copy_budget_ -= bytes;
   return ok();
+}
+
+Result<void> YamlEvents::check_depth(int line, int levels) const {
+  if (depth_ + levels <= kYamlDepthMax) return ok();
+  return yaml_error(line, fmt::format("nested deeper than {} levels", kYamlDepthMax));
 }
 
 Error YamlEvents::syntax_error() const {

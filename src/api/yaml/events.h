@@ -41,6 +41,8 @@ class YamlEvents {
 
   // Called before an anchor or an alias copies a value: a short text must not become a large object.
   Result<void> charge_copy(int line, std::size_t bytes);
+  // Fails if a value with `levels` of its own would be nested too deeply at the current position.
+  Result<void> check_depth(int line, int levels) const;
 
  private:
   Error syntax_error() const;

@@ -26,6 +26,15 @@ std::size_t bytes_of(const Json& value) {
   return bytes;
 }
 
+int depth_of(const Json& value) {
+  int deepest = 0;
+  if (const auto* fields = value.if_object())
+    for (const auto& field : *fields) deepest = std::max(deepest, depth_of(field.value()));
+  if (const auto* elements = value.if_array())
+    for (const auto& element : *elements) deepest = std::max(deepest, depth_of(element));
+  return value.is_structured() ? deepest + 1 : 0;
+}
+
 // JSON holds text only, so each byte that is not UTF-8 becomes U+FFFD, as in Go.
 Result<Json> binary_scalar(const YamlEvent& event) {
   std::string encoded = event.text, out;
@@ -86,6 +95,7 @@ class JsonBuilder {
       const auto found = anchors_.find(event.anchor);
       if (found == anchors_.end()) return yaml_error(event.line, "unknown anchor referenced");
       MK_TRY(events_.charge_copy(event.line, found->second.bytes));
+      MK_TRY(events_.check_depth(event.line, depth_of(found->second.value)));
       return found->second.value;
     }
     MK_ASSIGN(Json value, event.type == Type::kMap    ? map()

@@ -41,6 +41,15 @@ TEST_CASE("YAML anchors and aliases are limited by the bytes that they copy") {
   CHECK(is_refused(times(300, "&a [") + large + times(300, "]")));
 }
 
+TEST_CASE("YAML aliases cannot exceed the limit on nesting") {
+  const auto nested = [](int levels, const std::string& inside) {
+    return times(levels, "[") + inside + times(levels, "]");
+  };
+  const std::string anchor = "a: &a " + nested(300, "x") + "\nb: ";
+  CHECK(parse_yaml(anchor + nested(99, "*a")).ok());
+  CHECK(read_as(anchor + nested(100, "*a")) == "yaml: line 2: nested deeper than 400 levels");
+}
+
 // The expected values are those of kubectl 1.34.
 TEST_CASE("a YAML file is read as kubectl reads it") {
   const std::pair<std::string, std::string> cases[] = {
