@@ -54,17 +54,20 @@ bool is_listed(std::string_view list, std::string_view wanted) {
                      [wanted](std::string_view each) { return trim(each) == wanted; });
 }
 
-enum class Effect { kNone, kProtective, kOther };
+enum class Effect { kNone, kHttpOnly, kHttpsOnly, kProtective, kOther };
 
 // `key` and `value` are in lower case.
 Effect effect_of(std::string_view key, std::string_view value) {
-  if (key == "kubernetes.io/ingress.allow-http")
-    return value == "false" ? Effect::kProtective : Effect::kNone;
+  if (key == "kubernetes.io/ingress.allow-http") return value == "false" ? Effect::kHttpsOnly : Effect::kNone;
   const auto slash = key.find('/');
   if (slash == std::string_view::npos || !is_controller_domain(key.substr(0, slash))) return Effect::kNone;
   const std::string_view name = key.substr(slash + 1);
-  // Traefik's entry point "web" is port 80, open to every client.
-  if (name == "router.entrypoints" && is_listed(value, "web")) return Effect::kNone;
+  // In k3s, Traefik's entry points "web" and "websecure" are the ports 80 and 443, open to every client.
+  if (name == "router.entrypoints") {
+    if (is_listed(value, "web")) return value == "web" ? Effect::kHttpOnly : Effect::kNone;
+    if (is_listed(value, "websecure")) return Effect::kHttpsOnly;
+  }
+  if (name == "router.tls" && value == "true") return Effect::kHttpsOnly;
   // Pomerium requires a login for every route.
   if (key.starts_with("ingress.pomerium.io/") || (name == "scheme" && value == "internal"))
     return Effect::kProtective;
@@ -90,7 +93,13 @@ ForeignAnnotations foreign_annotations(const api::Json& ingress) {
   for (const auto& each : annotations) {
     const Effect effect = effect_of(to_lower(each.key()), to_lower(trim(value_of(&each.value()))));
     if (effect == Effect::kNone || is_listed(ignored, each.key())) continue;
-    (effect == Effect::kProtective ? out.protective : out.other).emplace_back(each.key());
+    if (effect == Effect::kHttpOnly) {
+      out.http_only = true;
+    } else if (effect == Effect::kHttpsOnly) {
+      out.https_only = true;
+    } else {
+      (effect == Effect::kProtective ? out.protective : out.other).emplace_back(each.key());
+    }
   }
   std::sort(out.protective.begin(), out.protective.end());
   std::sort(out.other.begin(), out.other.end());

@@ -36,7 +36,7 @@ class Site {
     return *this;
   }
 
-  int status(const std::string& target, const std::string& host = "shop.example") const {
+  int status(const std::string& target, const std::string& host = "shop.example", Door door = {}) const {
     World world;
     world.service = [](const api::Key&) { return object_of("{spec: {ports: [{name: p, port: 80}]}}"); };
     world.slices = [](const api::Key& key) {
@@ -47,7 +47,7 @@ class Site {
     Table made;
     add_ingresses(ingresses_, world, made);
     const Table table = read_table(write_table(made)).value();
-    const Route* route = table.find(Asked{host, net::Request("GET", target), {}});
+    const Route* route = table.find(Asked{host, net::Request("GET", target), door});
     return route == nullptr ? 404 : route->forbidden ? 403 : 200;
   }
 
@@ -58,27 +58,16 @@ class Site {
 }  // namespace
 
 TEST_CASE("annotations that restrict access are recognized") {
-  for (const std::string& annotation :
-       std::vector<std::string>{kPassword,
-                                kNginx + "auth-url: 'http://login'",
-                                kNginx + "auth-tls-secret: a/b",
-                                kNginx + "whitelist-source-range: 10.0.0.0/8",
-                                kNginx + "denylist-source-range: 10.0.0.0/8",
-                                kNginx + "server-snippet: deny all;",
-                                kNginx + "enable-modsecurity: 'true'",
-                                kNginx + "ssl-ciphers: HIGH",
-                                kTraefik + "router.middlewares: a@file",
-                                kTraefik + "router.entrypoints: websecure",
-                                kTraefik + "router.tls: 'true'",
-                                kTraefik + "router.tls.options: a@file",
-                                "ingress.kubernetes.io/auth-type: basic",
-                                "nginx.org/basic-auth-secret: a",
-                                "haproxy.org/allow-list: a",
-                                "haproxy-ingress.github.io/oauth: oauth2_proxy",
-                                "konghq.com/plugins: key",
-                                "ingress.pomerium.io/policy: a",
-                                "alb.ingress.kubernetes.io/scheme: internal",
-                                "kubernetes.io/ingress.allow-http: 'false'"}) {
+  for (const std::string& annotation : std::vector<std::string>{
+           kPassword, kNginx + "auth-url: 'http://login'", kNginx + "auth-tls-secret: a/b",
+           kNginx + "whitelist-source-range: 10.0.0.0/8", kNginx + "denylist-source-range: 10.0.0.0/8",
+           kNginx + "server-snippet: deny all;", kNginx + "enable-modsecurity: 'true'",
+           kNginx + "ssl-ciphers: HIGH", kTraefik + "router.middlewares: a@file",
+           kTraefik + "router.entrypoints: internal", kTraefik + "router.tls.options: a@file",
+           "ingress.kubernetes.io/auth-type: basic", "nginx.org/basic-auth-secret: a",
+           "haproxy.org/allow-list: a", "haproxy-ingress.github.io/oauth: oauth2_proxy",
+           "konghq.com/plugins: key", "ingress.pomerium.io/policy: a",
+           "alb.ingress.kubernetes.io/scheme: internal"}) {
     INFO(annotation);
     CHECK(found_in(annotation).protective == std::vector{annotation.substr(0, annotation.find(':'))});
   }
@@ -129,4 +118,22 @@ TEST_CASE("an older route with the same path is closed if it reaches the protect
   CHECK(Site().with(kPassword, fallback("web")).status("/") == 403);
   CHECK(Site().with("", fallback("web")).with(kPassword, fallback("web")).status("/") == 403);
   CHECK(Site().with("", fallback("other")).with(kPassword, fallback("web")).status("/") == 200);
+}
+
+TEST_CASE("an Ingress that asks for HTTPS only is served on port 443 alone") {
+  const Door https{kHttpsPort, true};
+  for (const std::string& annotation :
+       {kTraefik + "router.entrypoints: websecure", kTraefik + "router.tls: 'true'",
+        std::string("kubernetes.io/ingress.allow-http: 'false'")}) {
+    INFO(annotation);
+    Site site;
+    site.with(annotation, rule("/"));
+    CHECK(site.status("/") == 404);
+    CHECK(site.status("/", "shop.example", https) == 200);
+    // The usual redirect of k3s is a second Ingress for port 80.
+    site.with(kTraefik + "router.entrypoints: web, " + kTraefik + "router.middlewares: redirect@file",
+              rule("/"));
+    CHECK(site.status("/") == 403);
+    CHECK(site.status("/", "shop.example", https) == 200);
+  }
 }

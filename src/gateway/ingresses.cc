@@ -26,8 +26,18 @@ Backend backend_of(const std::string& ns, const Json& backend, const World& worl
   return out;
 }
 
-bool is_forbidden(const Object& ingress) {
-  return !foreign_annotations(ingress.json()).protective.empty();
+// What all routes of an Ingress have in common. An Ingress that redirects port 80 by a middleware is
+// forbidden on that port only, so that its twin for HTTPS is served.
+Route blank_route(const Object& ingress) {
+  const ForeignAnnotations annotations = foreign_annotations(ingress.json());
+  Route out;
+  out.forbidden = !annotations.protective.empty();
+  if (annotations.https_only) {
+    out.ports = {kHttpsPort};
+  } else if (annotations.http_only && out.forbidden) {
+    out.ports = {kHttpPort};
+  }
+  return out;
 }
 
 // Other controllers may read a path as a regular expression. Every match of it begins with this text.
@@ -55,22 +65,22 @@ void forbid_duplicates(std::vector<Route>& routes) {
     if (!forbidden.forbidden) continue;
     for (Route& route : routes)
       if (route.host == forbidden.host && route.type == forbidden.type &&
-          bare(route.path) == bare(forbidden.path) && share_a_pod(route, forbidden))
+          bare(route.path) == bare(forbidden.path) && share_a_pod(route, forbidden) &&
+          std::ranges::find_first_of(route.ports, forbidden.ports) != route.ports.end())
         route.forbidden = true;
   }
 }
 
 void add_routes(const Object& ingress, const World& world, std::vector<Route>& out) {
-  const bool forbidden = is_forbidden(ingress);
+  const Route blank = blank_route(ingress);
   const std::string ns(ingress.ns());
   for (const Json& rule : api::list(ingress.json(), "spec.rules")) {
     for (const Json& path : api::list(rule, "http.paths")) {
-      Route route;
+      Route route = blank;
       route.host = to_lower(api::str(rule, "host"));
       route.path = api::str(path, "path", "/");
       if (api::str(path, "pathType") == "Exact") route.type = Route::Path::kExact;
-      route.forbidden = forbidden;
-      if (forbidden && route.type == Route::Path::kPrefix) route.path = literal_prefix(route.path);
+      if (route.forbidden && route.type == Route::Path::kPrefix) route.path = literal_prefix(route.path);
       if (const Json* backend = api::find(path, "backend"))
         route.backends.push_back(backend_of(ns, *backend, world));
       out.push_back(std::move(route));
@@ -122,9 +132,8 @@ void add_ingresses(std::vector<Object> ingresses, const World& world, Table& out
   std::vector<Route> defaults;
   for (const Object& ingress : ingresses) {
     if (const Json* backend = api::find(ingress.json(), "spec.defaultBackend")) {
-      Route route;
+      Route route = blank_route(ingress);
       route.backends.push_back(backend_of(std::string(ingress.ns()), *backend, world));
-      route.forbidden = is_forbidden(ingress);
       defaults.push_back(std::move(route));
     }
   }

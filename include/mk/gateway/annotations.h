@@ -5,7 +5,7 @@
 
 #include "mk/api/json.h"
 
-// Annotations of other Ingress controllers. The gateway implements none of them.
+// Annotations of other Ingress controllers. The gateway implements only those that choose HTTP or HTTPS.
 namespace mk::gateway {
 
 // Its value lists, with commas, the annotations that the operator accepts to have no effect.
@@ -15,6 +15,8 @@ inline constexpr const char* kIgnoreAnnotations = "mk.io/ignore-annotations";
 struct ForeignAnnotations {
   std::vector<std::string> protective;  // they restrict access, so the Ingress is not served
   std::vector<std::string> other;       // the Ingress is served without them
+  bool https_only = false;
+  bool http_only = false;  // Traefik applies the annotations to port 80 alone
 };
 
 ForeignAnnotations foreign_annotations(const api::Json& ingress);
