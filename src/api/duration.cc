@@ -4,6 +4,8 @@
 
 #include <cmath>
 
+#include "mk/base/strings.h"
+
 namespace mk::api {
 namespace {
 
@@ -78,6 +80,51 @@ std::optional<std::int64_t> parse_duration(std::string_view text) {
   if (total >= 9.2e18L) return std::nullopt;
   const auto value = static_cast<std::int64_t>(total);
   return negative ? -value : value;
+}
+
+namespace {
+
+// 0 for an unknown unit. `word` is in lower case.
+std::int64_t nanoseconds_of_word(std::string_view word) {
+  struct Word {
+    std::string_view symbol, abbreviation, stem;
+    std::int64_t nanoseconds;
+  };
+  constexpr std::int64_t kMinute = 60'000'000'000, kDay = kMinute * 60 * 24;
+  constexpr Word kWords[] = {{"ns", "ns", "nano", 1},          {"us", "\xC2\xB5s", "micro", 1'000},
+                             {"ms", "ms", "milli", 1'000'000}, {"s", "s", "sec", 1'000'000'000},
+                             {"m", "m", "min", kMinute},       {"h", "hr", "hour", 60 * kMinute},
+                             {"d", "d", "day", kDay},          {"w", "wk", "week", 7 * kDay}};
+  for (const auto& known : kWords) {
+    if (word == known.symbol || word == known.abbreviation || word.starts_with(known.stem))
+      return known.nanoseconds;
+  }
+  return 0;
+}
+
+}  // namespace
+
+std::optional<std::int64_t> parse_schema_duration(std::string_view text) {
+  if (const auto exact = parse_duration(text)) return exact;
+  const std::string lower = to_lower(text);
+  const auto skip = [&lower](std::size_t from, const char* characters) {
+    return std::min(lower.find_first_not_of(characters, from), lower.size());
+  };
+  std::optional<std::int64_t> total;
+  for (auto at = lower.find_first_of("0123456789"); at != std::string::npos;) {
+    const auto digits_end = skip(at, "0123456789"), word_at = skip(digits_end, " \t\r\n\f");
+    const auto word_end = skip(word_at, "abcdefghijklmnopqrstuvwxyz\xC2\xB5");
+    if (const auto unit = nanoseconds_of_word(std::string_view(lower).substr(word_at, word_end - word_at))) {
+      const auto count = parse_int(std::string_view(lower).substr(at, digits_end - at));
+      std::int64_t part = 0, sum = 0;
+      if (!count || __builtin_mul_overflow(*count, unit, &part) ||
+          __builtin_add_overflow(total.value_or(0), part, &sum))
+        return std::nullopt;
+      total = sum;
+    }
+    at = lower.find_first_of("0123456789", word_end);
+  }
+  return total;
 }
 
 }  // namespace mk::api

@@ -318,6 +318,17 @@ void validate_finalizers(const ResourceInfo& resource, const Json& metadata, std
 
 }  // namespace
 
+void validate_embedded_metadata(const Json& metadata, const std::string& prefix, std::vector<Cause>& causes) {
+  const std::size_t first = causes.size();
+  add_mistakes(causes, "metadata.name", str(metadata, "name"),
+               check_path_segment_name(str(metadata, "name")));
+  if (const auto ns = str(metadata, "namespace"); !ns.empty())
+    add_mistakes(causes, "metadata.namespace", ns, check_dns1123_label(ns));
+  validate_maps(metadata, causes);
+  validate_owners(metadata, causes);
+  for (std::size_t i = first; i < causes.size(); ++i) causes[i].field.insert(0, prefix);
+}
+
 void validate_metadata(const ResourceInfo& resource, const Json& object, std::vector<Cause>& causes) {
   static const Json none = JsonObject();
   const auto* metadata = find(object, "metadata");

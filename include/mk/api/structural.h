@@ -14,6 +14,10 @@ namespace mk::api {
 // schemas (Kubernetes' documentation, "Specifying a structural schema"), x-kubernetes-* extensions, patterns,
 // defaults that their own schema refuses. `path` is the schema's field path.
 void check_structural(const Json& schema, const std::string& path, std::vector<Cause>& causes);
+// The schema of the field at `path` (".spec.color", ".labels['a.b']") below `schema`; nullptr if the path is
+// malformed or leaves what is declared.
+enum class FieldPathSyntax { kDots, kDotsAndBrackets };
+const Json* schema_of_field(const Json& schema, std::string_view path, FieldPathSyntax syntax);
 // Does anything look at texts or numbers of this `format` in a schema of this `type`?
 bool knows_format(std::string_view type, std::string_view format);
 

@@ -37,5 +37,7 @@ Mistakes check_ip(std::string_view text);
 
 // metadata: name (by the kind's rule), namespace, labels, annotations, owner references, finalizers.
 void validate_metadata(const ResourceInfo& resource, const Json& object, std::vector<Cause>& causes);
+// The metadata of an object that is embedded in a custom resource, at the path `prefix` + "metadata".
+void validate_embedded_metadata(const Json& metadata, const std::string& prefix, std::vector<Cause>& causes);
 
 }  // namespace mk::api

@@ -78,6 +78,9 @@ class Program {
   const std::string& expression() const;  // as compiled
   // Does it mention the variable with this index?
   bool uses(std::size_t variable) const;
+  // Names a constant argument of duration(), timestamp() or matches() that can never be evaluated; "" if
+  // there is none. New expressions are refused for it, and stored ones fail when they are evaluated.
+  std::string invalid_literal() const;
   // For this room.
   const Body& body() const { return *body_; }
 

@@ -141,7 +141,7 @@ class Decoder {
       case Type::Kind::kQuantity:
         return decode_quantity(value, frame);
       case Type::Kind::kAny:
-        return ok();
+        return decode_any(type, value, frame);
     }
     return ok();
   }
@@ -161,6 +161,21 @@ class Decoder {
       const bool keep = field ? says_something(*field, at->value()) : type.preserve_unknown;
       at = keep ? std::next(at) : erase_in_order(*fields, at);
     }
+    return ok();
+  }
+
+  // In a CRD, `items` is a schema or a list of them, and `additionalProperties` a schema or a boolean.
+  // Kubernetes drops unknown fields inside these without reporting them.
+  Result<void> decode_any(const Type& type, Json& value, const Frame& frame) const {
+    const bool or_list = type.name.ends_with(".JSONSchemaPropsOrArray");
+    if (!or_list && !type.name.ends_with(".JSONSchemaPropsOrBool")) return ok();
+    if (value.is_object() && frame.owner) {
+      FieldProblems unreported;
+      return Decoder(unreported, zeros_).decode(*frame.owner, value, frame);
+    }
+    if (!or_list)
+      return value.is_bool() ? ok() : Error(Reason::kBadRequest, "boolean or JSON schema expected");
+    if (!value.is_array() || value.get_array().empty()) value = nullptr;
     return ok();
   }
 

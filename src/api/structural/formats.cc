@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <cctype>
+#include <map>
 
+#include "mk/api/duration.h"
 #include "mk/api/structural.h"
 #include "mk/api/validation.h"
 #include "mk/base/strings.h"
@@ -12,9 +14,19 @@
 namespace mk::api {
 namespace {
 
+// Kubernetes reads the numbers of an address as decimal, also with leading zeros.
+std::string without_leading_zeros(std::string_view text) {
+  std::string out;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    const bool begins = out.empty() || out.back() == '.' || out.back() == ':';
+    const bool digit_follows = i + 1 < text.size() && std::isxdigit(static_cast<unsigned char>(text[i + 1]));
+    if (text[i] != '0' || !begins || !digit_follows) out.push_back(text[i]);
+  }
+  return out;
+}
+
 bool ipv4(std::string_view text) {
-  unsigned char buffer[sizeof(in6_addr)];
-  return inet_pton(AF_INET, std::string(text).c_str(), buffer) == 1;
+  return text.find('.') != std::string_view::npos && check_ip(without_leading_zeros(text)).empty();
 }
 bool ipv6(std::string_view text) {
   unsigned char buffer[sizeof(in6_addr)];
@@ -24,19 +36,22 @@ bool ipv6(std::string_view text) {
 bool cidr(std::string_view text) {
   const auto slash = text.find('/');
   if (slash == std::string_view::npos) return false;
-  const auto address = text.substr(0, slash);
-  const auto bits = parse_int(text.substr(slash + 1));
-  return bits && *bits >= 0 && ((ipv4(address) && *bits <= 32) || (ipv6(address) && *bits <= 128));
+  const auto address = without_leading_zeros(text.substr(0, slash));
+  const auto digits = text.substr(slash + 1);
+  const auto bits =
+      digits.find_first_not_of("0123456789") == std::string_view::npos ? parse_int(digits) : std::nullopt;
+  return bits && (ipv6(address) ? *bits <= 128 : ipv4(address) && *bits <= 32);
 }
 
 bool mac(std::string_view text) {
-  const char separator = text.size() > 2 ? text[2] : ':';
-  if (separator != ':' && separator != '-') return false;
-  const auto parts = split(text, separator);
-  if (parts.size() != 6 && parts.size() != 8 && parts.size() != 20) return false;
-  return std::all_of(parts.begin(), parts.end(), [](std::string_view part) {
-    return part.size() == 2 && std::isxdigit(static_cast<unsigned char>(part[0])) &&
-           std::isxdigit(static_cast<unsigned char>(part[1]));
+  const auto first = text.find_first_of(":-.");
+  if (first == std::string_view::npos) return false;
+  const std::size_t width = text[first] == '.' ? 4 : 2;  // "0000.5e00.5301" or "00:00:5e:00:53:01"
+  const auto parts = split(text, text[first]);
+  const std::size_t bytes = parts.size() * width / 2;
+  if (bytes != 6 && bytes != 8 && bytes != 20) return false;
+  return std::all_of(parts.begin(), parts.end(), [width](std::string_view part) {
+    return part.size() == width && part.find_first_not_of("0123456789abcdefABCDEF") == std::string_view::npos;
   });
 }
 
@@ -61,44 +76,38 @@ bool date(std::string_view text) {
   return text.size() == 10 && parse_time(std::string(text) + "T00:00:00Z").has_value();
 }
 
-// Go's time.ParseDuration: a sign, then numbers with units.
-bool duration(std::string_view text) {
-  if (!text.empty() && (text[0] == '-' || text[0] == '+')) text.remove_prefix(1);
-  if (text == "0") return true;
-  if (text.empty()) return false;
-  while (!text.empty()) {
-    const auto digits = text.find_first_not_of("0123456789.");
-    if (digits == 0 || digits == std::string_view::npos) return false;
-    if (std::count(text.begin(), text.begin() + static_cast<std::ptrdiff_t>(digits), '.') > 1) return false;
-    text.remove_prefix(digits);
-    const auto end = std::min(text.find_first_of("0123456789."), text.size());
-    const auto unit = text.substr(0, end);
-    constexpr std::string_view kUnits[] = {"ns", "us", "\xC2\xB5s", "\xCE\xBCs", "ms", "s", "m", "h"};
-    if (std::find(std::begin(kUnits), std::end(kUnits), unit) == std::end(kUnits)) return false;
-    text.remove_prefix(end);
-  }
-  return true;
+bool date_time(std::string_view text) {
+  static const auto kTime =
+      Pattern::compile(R"(^[tT]([01]\d|2[0-3]):[0-5]\d:[0-5]\d(.\d+)?([zZ]|[+-]\d\d:\d\d)$)").value();
+  return date(text.substr(0, 10)) && kTime->matches(text.substr(10));
 }
 
+// One label, or several of which the last has only letters. Labels may have the letters of any script.
 bool hostname(std::string_view text) {
-  if (text.empty() || text.size() > 253) return false;
-  const auto parts = split(text, '.');
-  return std::all_of(parts.begin(), parts.end(), [](std::string_view part) {
-    return !part.empty() && part.size() <= 63 && part.front() != '-' && part.back() != '-' &&
-           std::all_of(part.begin(), part.end(), [](unsigned char c) { return std::isalnum(c) || c == '-'; });
-  });
+  static const auto kName =
+      Pattern::compile(R"(^[\pL\pS\d]-?[\pL\pS\d]*$|^([\pL\pS\d]([-\pL\pS\d]*[\pL\pS\d])?\.)+\pL\pL+$)")
+          .value();
+  const auto labels = split(text, '.');
+  return text.size() <= 255 && kName->matches(text) &&
+         std::all_of(labels.begin(), labels.end(), [](std::string_view label) { return label.size() <= 63; });
 }
 
+// RFC 5322 without comments: an address, or a name with an address in angle brackets.
 bool email(std::string_view text) {
-  const auto at = text.rfind('@');
-  return at != std::string_view::npos && at > 0 && hostname(text.substr(at + 1));
+  static const auto kAddress = [] {
+    const std::string atom = R"([^\x00-\x20\x7f()<>\[\]:;@\\,."]+)", atoms = atom + R"((\.)" + atom + ")*";
+    const std::string address = "(" + atoms + R"(|"[^"]+")@()" + atoms + R"(|\[[^\]]+\]))";
+    return Pattern::compile(R"(^\s*()" + address + "|[^<>@]*<" + address + R"(>)\s*$)").value();
+  }();
+  return kAddress->matches(text);
 }
 
 bool uri(std::string_view text) {
-  if (text.empty() || text.find_first_of(" \t\r\n") != std::string_view::npos) return false;
-  if (text.front() == '/') return true;
-  const auto colon = text.find(':');
-  return colon != std::string_view::npos && colon > 0 && std::isalpha(static_cast<unsigned char>(text[0]));
+  static const auto kUri =
+      Pattern::compile(
+          R"(^\*$|^(/|[a-zA-Z][-+.a-zA-Z\d]*:(//[^ /?]*([/?]|$)|/([^/]|$)|[^/]|$))[^\x00-\x1f\x7f]*$)")
+          .value();
+  return kUri->matches(text);
 }
 
 bool digits_only(std::string_view text) {
@@ -190,34 +199,36 @@ constexpr Format kFormats[] = {
     {"rgbcolor", rgb_color},
     {"byte", [](std::string_view text) { return base64_decode(text).has_value(); }},
     {"date", date},
-    {"datetime", [](std::string_view text) { return parse_time(text).has_value(); }},
-    {"date-time", [](std::string_view text) { return parse_time(text).has_value(); }},
-    {"duration", duration},
+    {"datetime", date_time},
+    {"duration", [](std::string_view text) { return parse_schema_duration(text).has_value(); }},
     {"k8s-short-name", [](std::string_view text) { return check_dns1123_label(text).empty(); }},
     {"k8s-long-name", [](std::string_view text) { return check_dns1123_subdomain(text).empty(); }},
 };
 
+// Dashes in the name of a format mean nothing: "date-time" is "datetime".
+const Format* find_format(std::string_view name) {
+  const auto plain = [](std::string_view dashed) { return replace_all(std::string(dashed), "-", ""); };
+  static const auto kByName = [&] {
+    std::map<std::string, const Format*> out;
+    for (const auto& format : kFormats) out.emplace(plain(format.name), &format);
+    return out;
+  }();
+  const auto found = kByName.find(plain(name));
+  return found == kByName.end() ? nullptr : found->second;
+}
+
 }  // namespace
 
 bool has_format(std::string_view format, std::string_view text) {
-  for (const auto& known : kFormats) {
-    if (known.name == format) return known.check(text);
-  }
-  return true;
+  const Format* known = find_format(format);
+  return known == nullptr || known->check(text);
 }
 
 bool knows_format(std::string_view type, std::string_view format) {
   if (type == "integer") return format == "int32" || format == "int64";
   if (type == "number") return format == "float" || format == "double";
   if (!type.empty() && type != "string") return false;
-  const auto plain = [](std::string_view name) {
-    std::string out(name);
-    std::erase(out, '-');
-    return out;
-  };
-  const auto name = plain(format);
-  return name == "password" || std::any_of(std::begin(kFormats), std::end(kFormats),
-                                           [&](const Format& known) { return plain(known.name) == name; });
+  return format == "password" || find_format(format) != nullptr;
 }
 
 }  // namespace mk::api

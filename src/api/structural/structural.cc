@@ -39,6 +39,8 @@ void prepare(Json& node) {
   if (!fields) return;
   if (const auto type = untold_type(node); str(node, "type").empty() && !type.empty())
     set_member(node, "type", Json(type));
+  if (flag(node, "additionalProperties") && !object(node, "properties").empty())
+    set_member(node, "x-kubernetes-preserve-unknown-fields", true);
   if (auto* properties = fields->if_contains("properties"); properties && properties->is_object()) {
     for (auto& property : properties->get_object()) prepare(property.value());
   }

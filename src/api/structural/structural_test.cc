@@ -176,12 +176,12 @@ TEST_CASE("junctors of rules") {
   CHECK(rule(either, "2").empty());
   CHECK(rule(either, "3").size() == 2);
   CHECK(rule(either, "3").back() ==
-        "x: Invalid value: \"\": \"x\" must validate one and only one schema (oneOf). Found none valid");
+        ": Invalid value: \"\": \"x\" must validate one and only one schema (oneOf). Found none valid");
   CHECK(rule(either, "6").size() == 1);
   CHECK(rule("{type: integer, anyOf: [{minimum: 5}, {maximum: 2}]}", "3").back() ==
-        "x: Invalid value: \"\": \"x\" must validate at least one schema (anyOf)");
+        ": Invalid value: \"\": \"x\" must validate at least one schema (anyOf)");
   CHECK(rule("{type: integer, not: {minimum: 5}}", "6") ==
-        Texts{"x: Invalid value: \"\": \"x\" must not validate the schema (not)"});
+        Texts{": Invalid value: \"\": \"x\" must not validate the schema (not)"});
 }
 
 TEST_CASE("what an update leaves as it is need not become right") {
@@ -205,7 +205,11 @@ TEST_CASE("schemas that are not structural are refused") {
   CHECK(refused("{type: object, properties: {a: {type: string, pattern: '('}}}").size() == 1);
   CHECK(refused("{type: object, properties: {a: {type: integer, default: abc}}}").size() == 1);
   CHECK(refused("{type: object, additionalProperties: {type: string}, properties: {a: {type: string}}}") ==
-        Texts{"s.additionalProperties: Forbidden: additionalProperties and properties are mutual exclusive"});
+        Texts{"s.additionalProperties: Forbidden: must not be used at the root",
+              "s.additionalProperties: Forbidden: additionalProperties and properties are mutual exclusive"});
+  CHECK(refused("{type: object, properties: {a: {type: object, additionalProperties: false}}}").empty());
+  CHECK(refused("{type: object, properties: {a: {type: object, default: {b: 1}}}}") ==
+        Texts{R"(s.properties[a].default: Invalid value: {"b":1}: must not have unknown fields)"});
   CHECK(refused("{type: object, properties: {a: {type: string, anyOf: [{type: string}]}}}") ==
         Texts{"s.properties[a].anyOf[0].type: Forbidden: must be empty to be structural"});
   CHECK(refused("{type: object, properties: {a: {x-kubernetes-int-or-string: true, anyOf: [{type: integer}, "

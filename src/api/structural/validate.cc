@@ -87,12 +87,13 @@ class Validator {
 
   void check_text(const ValueRules& rules, const Json& value, const std::string& path) {
     const std::string_view text = value.get_string();
-    if (rules.max_length && length_of(text) > *rules.max_length)
+    if (rules.max_length && length_of(text) > *rules.max_length) {
       causes_.push_back(too_long(path, static_cast<std::size_t>(*rules.max_length)));
-    if (rules.min_length && length_of(text) < *rules.min_length)
+    } else if (rules.min_length && length_of(text) < *rules.min_length) {
       invalid(path, value, fmt::format("should be at least {} chars long", *rules.min_length));
-    if (rules.pattern && !rules.pattern->matches(text))
+    } else if (rules.pattern && !rules.pattern->matches(text)) {
       invalid(path, value, fmt::format("should match '{}'", rules.pattern_source));
+    }
     if (!rules.format.empty() && !has_format(rules.format, text))
       causes_.push_back(wrong_type(path, to_json(value), rules.format, to_json(value)));
   }
@@ -205,8 +206,20 @@ class Validator {
     for (const std::string_view name : {"apiVersion", "kind"}) {
       const auto* value = fields.if_contains(name);
       const auto* text = value ? value->if_string() : nullptr;
-      if (!text || text->empty()) causes_.push_back(required(child_path(path, name), "must not be empty"));
+      const auto here = child_path(path, name);
+      if (!value) {
+        causes_.push_back(required(here, "must not be empty"));
+      } else if (!text || text->empty()) {
+        causes_.push_back(
+            api::invalid(here, to_json(*value), text ? "must not be empty" : "must be a string"));
+      } else if (name == "kind") {
+        add_mistakes(causes_, here, *text, check_dns1035_label(to_lower(*text)));
+      } else if (split(*text, '/').size() > 2) {
+        causes_.push_back(api::invalid(here, to_json(*value), "unexpected GroupVersion string"));
+      }
     }
+    if (const Json* metadata = fields.if_contains("metadata"))
+      validate_embedded_metadata(*metadata, path + ".", causes_);
   }
 
   std::vector<Cause> tried(const ValueRules& rules, const Json& value, const Json* old,
@@ -217,7 +230,7 @@ class Validator {
   }
 
   void logic(const std::string& path, std::string_view what) {
-    causes_.push_back(api::invalid(path, "\"\"", fmt::format("\"{}\" {}", path, what)));
+    causes_.push_back(api::invalid("", "\"\"", fmt::format("\"{}\" {}", path, what)));
   }
 
   void check_logic(const ValueRules& rules, const Json& value, const Json* old, const std::string& path) {

@@ -88,7 +88,7 @@ const ObjectRules* CustomResource::rules() const {
 void CustomResource::read_columns(const Json& version) {
   const auto add = [&](api::Column column, std::string_view path) {
     auto parsed = api::JsonPath::parse_relaxed(path);
-    if (!parsed.ok()) return;  // refused with the definition
+    if (!parsed.ok()) return;  // the table leaves out a column whose path is malformed
     columns_.push_back(std::move(column));
     column_paths_.push_back(std::move(parsed).value());
   };

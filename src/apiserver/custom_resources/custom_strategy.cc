@@ -1,3 +1,5 @@
+#include <algorithm>
+
 #include "custom_resources/custom_resource.h"
 
 // Objects of custom resources: what their definition says, and nothing else.
@@ -68,10 +70,39 @@ class CustomStrategy final : public Strategy {
 
  private:
   void check(const Json& object, const Json* old, Causes& causes) const {
-    const auto before = causes.size();
     resource_.schema().validate(object, old, causes);
-    // Rules are written for objects whose types are right.
-    if (causes.size() == before && resource_.rules()) resource_.rules()->check(object, old, causes);
+    if (resource_.scale()) check_replicas(object, old, causes);
+    if (const ObjectRules* rules = resource_.rules()) {
+      if (std::none_of(causes.begin(), causes.end(), blocks_rules)) {
+        rules->check(object, old, causes);
+      } else {
+        causes.push_back(
+            api::invalid("", "null",
+                         "some validation rules were not checked because the object was invalid; "
+                         "correct the existing errors to complete validation"));
+      }
+    }
+    for (auto& cause : causes) {
+      if (cause.field.empty()) cause.field = "<nil>";  // Kubernetes' name for the whole object
+    }
+  }
+
+  // Rules rely on the types, required fields and size limits of the schema.
+  static bool blocks_rules(const Cause& cause) {
+    return cause.type == "FieldValueNotSupported" || cause.type == "FieldValueRequired" ||
+           cause.type == "FieldValueTooLong" || cause.type == "FieldValueTooMany" ||
+           cause.type == "FieldValueTypeInvalid";
+  }
+
+  void check_replicas(const Json& object, const Json* old, Causes& causes) const {
+    for (const std::string& path : {resource_.scale()->replicas, resource_.scale()->status_replicas}) {
+      const Json* count = api::find(object, path);
+      const Json* before = old ? api::find(*old, path) : nullptr;
+      if (count == nullptr || (before != nullptr && *before == *count)) continue;
+      if (const auto number = api::num(object, path, -1); number < 0 || number > INT32_MAX)
+        causes.push_back(
+            api::invalid("." + path, api::to_json(*count), "should be a non-negative 32-bit integer"));
+    }
   }
 
   const CustomResource& resource_;

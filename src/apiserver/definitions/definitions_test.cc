@@ -167,7 +167,8 @@ TEST_CASE("custom resources: defaults, pruning, strict validation, values") {
       wrong.message() ==
       "Foo.example.com \"b\" is invalid: [spec.replicas: Invalid value: -1: spec.replicas in body should be "
       "greater than or equal to 0, spec.color: Invalid value: \"integer\": spec.color in body must be of "
-      "type string: \"integer\"]");
+      "type string: \"integer\", .spec.replicas: Invalid value: -1: should be a non-negative 32-bit "
+      "integer]");
   CHECK(server.get(foos + "/b").status == 404);
 }
 
@@ -289,8 +290,10 @@ TEST_CASE("the storage version moves with the objects that are written") {
       server.send(server.admin(), TestServer::request("PUT", std::string(kFoos) + "/a", same.text));
   CHECK(api::str(again.json(), "metadata.resourceVersion") ==
         api::str(same.json(), "metadata.resourceVersion"));
-  CHECK(server.patch(definition + "/status", "merge-patch+json", R"({"status":{"storedVersions":["v3"]}})")
-            .status == 422);
+  CHECK(
+      server
+          .patch(definition + "/status", "merge-patch+json", R"({"status":{"acceptedNames":{"plural":"*"}}})")
+          .status == 422);
 }
 
 TEST_CASE("a deleted definition takes its objects along") {

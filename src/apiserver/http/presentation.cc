@@ -81,7 +81,9 @@ JsonObject list_head(const api::ResourceInfo& resource, const ListResult& list) 
   JsonObject head;
   head["kind"] = list_kind(resource);
   head["apiVersion"] = api::text(resource.gvr.api_version());
-  head["metadata"] = list_metadata(list);
+  JsonObject metadata = list_metadata(list);
+  if (resource.extension) metadata.emplace("continue", "");  // lists of custom resources always have the key
+  head["metadata"] = std::move(metadata);
   return head;
 }
 

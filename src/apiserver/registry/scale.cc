@@ -34,7 +34,7 @@ Result<void> decode_scale(WriteContext& context, Json& scale) {
     return Error(Reason::kBadRequest, "expected a Scale, not \"" + std::string(kind) + "\"");
   api::FieldProblems unknown;
   MK_TRY(api::decode(scale_type(), scale, unknown, api::Zeros::kDropped));
-  api::apply_defaults(scale_type(), scale);
+  for (const char* part : {"spec", "status"}) scale.get_object().emplace(part, JsonObject());
   return report_problems(context, std::move(unknown));
 }
 

@@ -188,7 +188,12 @@ class Compiler {
       wrong = wanted->kind == cel::Type::Kind::kBool ? "cel expression must evaluate to a bool"
                                                      : "messageExpression must evaluate to a string";
     }
-    if (wrong.empty()) return std::move(compiled).value();
+    if (wrong.empty()) {
+      // The program is kept, so that a stored rule with this mistake goes on refusing objects.
+      if (const auto literal = compiled->invalid_literal(); !literal.empty())
+        causes_.push_back(api::invalid(path, shown(source), "compilation failed: " + literal));
+      return std::move(compiled).value();
+    }
     causes_.push_back(api::invalid(path, shown(source), wrong));
     return std::nullopt;
   }
@@ -232,6 +237,7 @@ class CelRules final : public ObjectRules {
     Compiler compiler(types_, causes);
     root_ = compiler.level(schema, path);
     compiler.check_total(path);
+    if (root_) check_defaults(*root_, schema, path, causes);
   }
 
   bool empty() const { return root_ == nullptr; }
@@ -242,6 +248,19 @@ class CelRules final : public ObjectRules {
   }
 
  private:
+  // A default must pass the rules of its own level and those below.
+  static void check_defaults(const Level& level, const Json& schema, const std::string& path,
+                             std::vector<Cause>& causes) {
+    if (const Json* value = api::find(schema, "default")) {
+      cel::Budget budget;
+      (void)check_level(level, *value, nullptr, path + ".default", budget, causes);
+    }
+    for (const auto& [name, below] : level.properties)
+      check_defaults(*below, api::object(schema, "properties").at(name),
+                     fmt::format("{}.properties[{}]", path, name), causes);
+    if (level.items) check_defaults(*level.items, *api::find(schema, "items"), path + ".items", causes);
+  }
+
   // False once the budget is used up: nothing more is looked at.
   static bool check_level(const Level& level, const Json& value, const Json* old, const std::string& path,
                           cel::Budget& budget, std::vector<Cause>& causes) {

@@ -26,6 +26,7 @@ namespace {
 
 // A version that was ever stored stays noted until somebody has migrated the objects and says so.
 void note_stored_version(Json& definition) {
+  if (storage_version(definition).empty()) return;
   const auto stored = api::text(storage_version(definition));
   JsonArray noted = api::list(definition, "status.storedVersions");
   if (std::find(noted.begin(), noted.end(), stored) != noted.end()) return;
@@ -63,15 +64,19 @@ class DefinitionStrategy final : public Strategy {
       default_text(*spec, "names.singular", to_lower(kind));
       default_text(*spec, "names.listKind", kind + "List");
     }
-    if (edit(*spec, "conversion") == nullptr) api::set(*spec, "conversion", JsonObject());
-    default_text(*spec, "conversion.strategy", "None");
+    if (edit(*spec, "conversion") == nullptr) api::set(*spec, "conversion.strategy", "None");
+    if (const Json* webhook = api::find(*spec, "conversion.webhook");
+        webhook != nullptr && api::find(*webhook, "clientConfig") == nullptr &&
+        api::list(*webhook, "conversionReviewVersions").empty())
+      api::erase(*spec, "conversion.webhook");
     if (Json* service = edit(*spec, "conversion.webhook.clientConfig.service"))
       default_to(*service, "port", 443);
+    if (api::list(definition, "status.storedVersions").empty()) note_stored_version(definition);
   }
 
   void prepare_for_create(const WriteContext& context, Json& definition) const override {
     JsonObject status;
-    status["conditions"] = JsonArray();
+    status["conditions"] = nullptr;
     status["acceptedNames"] = JsonObject{{"kind", ""}, {"plural", ""}};
     status["storedVersions"] = JsonArray();
     definition.as_object()["status"] = std::move(status);
@@ -85,11 +90,12 @@ class DefinitionStrategy final : public Strategy {
 
   void validate(const WriteContext& context, const Json& definition, Causes& causes) const override {
     validate_definition(definition, causes);
+    if (context.operation == "CREATE") validate_definition_name(definition, causes);
+    validate_stored_versions(definition, causes);
   }
 
   void validate_update(const WriteContext& context, const Json& definition, const Json& old,
                        Causes& causes) const override {
-    validate_stored_versions(definition, causes);
     Report report(causes);
     std::vector<std::string_view> fixed{"spec.group", "spec.names.plural"};
     if (api::condition_holds(old, "Established"))
@@ -98,7 +104,7 @@ class DefinitionStrategy final : public Strategy {
   }
 
   void validate_status_update(const Json& definition, const Json& old, Causes& causes) const override {
-    validate_stored_versions(definition, causes);
+    validate_definition_names(definition, "status.acceptedNames", causes);
   }
 
   void begin_deletion(const WriteContext& context, Json& definition) const override {

@@ -20,5 +20,10 @@ bool set_definition_condition(api::Json& definition, std::string_view type, std:
 
 // What is wrong with spec, in Kubernetes' words.
 void validate_definition(const api::Json& definition, std::vector<Cause>& causes);
+// metadata.name follows from the spec. An update can change neither.
+void validate_definition_name(const api::Json& definition, std::vector<Cause>& causes);
+// The names at `path` that are set: spec.names or status.acceptedNames.
+void validate_definition_names(const api::Json& definition, const std::string& path,
+                               std::vector<Cause>& causes);
 
 }  // namespace mk::apiserver

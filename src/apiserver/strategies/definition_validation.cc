@@ -1,15 +1,17 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cctype>
+#include <optional>
 #include <set>
 
-#include "mk/api/jsonpath.h"
 #include "mk/api/structural.h"
 #include "mk/api/validation.h"
 #include "mk/base/strings.h"
 #include "strategies/cel_rules.h"
 #include "strategies/definition_strategy.h"
 #include "strategies/fields.h"
+#include "strategies/webhook_clients.h"
 
 namespace mk::apiserver {
 
@@ -33,11 +35,7 @@ void check_one_of(Causes& causes, std::string path, std::string_view value,
 }
 
 void validate_group(const Json& definition, Causes& causes) {
-  const auto name = api::str(definition, "metadata.name"), group = api::str(definition, "spec.group"),
-             plural = api::str(definition, "spec.names.plural");
-  if (name != fmt::format("{}.{}", plural, group))
-    causes.push_back(
-        api::invalid("metadata.name", as_json(name), "must be spec.names.plural+\".\"+spec.group"));
+  const auto group = api::str(definition, "spec.group");
   if (group.empty()) {
     causes.push_back(api::required("spec.group"));
   } else if (group.find('.') == std::string_view::npos) {
@@ -47,41 +45,24 @@ void validate_group(const Json& definition, Causes& causes) {
   }
   const bool theirs = group == "k8s.io" || group.ends_with(".k8s.io") || group == "kubernetes.io" ||
                       group.ends_with(".kubernetes.io");
-  if (theirs && !api::object(definition, "metadata.annotations").contains(kApproved))
-    causes.push_back(api::required(fmt::format("metadata.annotations[{}]", kApproved),
-                                   fmt::format("protected groups must have approval annotation \"{}\", see "
-                                               "https://github.com/kubernetes/enhancements/pull/1111",
-                                               kApproved)));
-}
-
-void validate_names(const Json& names, Causes& causes) {
-  for (const std::string field : {"plural", "singular", "kind", "listKind"}) {
-    const auto value = api::str(names, field);
-    const std::string path = "spec.names." + field;
-    if (value.empty()) {
-      causes.push_back(api::required(path));
-    } else {
-      api::add_mistakes(
-          causes, path, value,
-          api::check_dns1035_label(field.ends_with("ind") ? to_lower(value) : std::string(value)));
-    }
-  }
-  const auto kind = api::str(names, "kind");
-  if (!kind.empty() && kind == api::str(names, "listKind"))
-    causes.push_back(
-        api::invalid("spec.names.listKind", as_json(kind), "kind and listKind may not be the same"));
-  for (const std::string field : {"shortNames", "categories"}) {
-    const auto& values = api::list(names, field);
-    for (std::size_t i = 0; i < values.size(); ++i)
-      api::add_mistakes(causes, fmt::format("spec.names.{}[{}]", field, i), text_of(values[i]),
-                        api::check_dns1035_label(text_of(values[i])));
+  if (!theirs) return;
+  const Json* annotation = api::object(definition, "metadata.annotations").if_contains(kApproved);
+  const auto approval = annotation ? text_of(*annotation) : "";
+  const auto path = fmt::format("metadata.annotations[{}]", kApproved);
+  const auto need = fmt::format("protected groups must have approval annotation \"{}\"", kApproved);
+  const std::string see = ", see https://github.com/kubernetes/enhancements/pull/1111";
+  if (approval.empty()) {
+    causes.push_back(api::required(path, need + see));
+  } else if (!approval.starts_with("unapproved") && approval.find("://") == std::string_view::npos) {
+    causes.push_back(api::invalid(
+        path, as_json(approval), need + " with either a URL or a reason starting with \"unapproved\"" + see));
   }
 }
 
 void validate_columns(const Json& version, const std::string& path, Causes& causes) {
   static const std::vector<std::string> kTypes{"boolean", "date", "integer", "number", "string"};
-  static const std::vector<std::string> kFormats{"binary", "bool",  "byte",  "date",  "date-time",
-                                                 "double", "float", "int32", "int64", "password"};
+  static const std::vector<std::string> kFormats{"byte",  "date",  "date-time", "double",
+                                                 "float", "int32", "int64",     "password"};
   const auto& columns = api::list(version, "additionalPrinterColumns");
   for (std::size_t i = 0; i < columns.size(); ++i) {
     const auto here = fmt::format("{}.additionalPrinterColumns[{}]", path, i);
@@ -95,24 +76,24 @@ void validate_columns(const Json& version, const std::string& path, Causes& caus
     }
     if (!format.empty()) check_one_of(causes, here + ".format", format, kFormats);
     if (json_path.empty()) {
-      causes.push_back(api::required(here + ".jsonPath"));
-    } else if (auto parsed = api::JsonPath::parse_relaxed(json_path); !parsed.ok()) {
-      causes.push_back(api::invalid(here + ".jsonPath", as_json(json_path), parsed.error().message()));
+      causes.push_back(api::required(here + ".JSONPath"));
+    } else if (!json_path.starts_with('.')) {
+      causes.push_back(
+          api::invalid(here + ".JSONPath", as_json(json_path), "must be a simple json path starting with ."));
     }
   }
 }
 
-// A path of names alone, below one of the roots.
+// A path below one of the roots.
 void check_simple_path(Causes& causes, const std::string& path, std::string_view value,
                        std::initializer_list<std::string_view> roots) {
   std::vector<std::string> allowed;
-  bool right = value.find_first_of("[]*@'\"{}") == std::string_view::npos;
   bool below = false;
   for (const auto root : roots) {
     allowed.emplace_back(root);
     below = below || value.starts_with(std::string(root) + ".");
   }
-  if (value.empty() || !right || !below)
+  if (!below)
     causes.push_back(api::invalid(path, as_json(value),
                                   fmt::format("should be a json path under {}", join(allowed, " or "))));
 }
@@ -137,18 +118,6 @@ void validate_subresources(const Json& version, const std::string& path, Causes&
     check_simple_path(causes, here + ".labelSelectorPath", selector, {".spec", ".status"});
 }
 
-// The schema of a field by its path (".spec.color"); nullptr where the path leaves what is declared.
-const Json* schema_at(const Json& schema, std::string_view path) {
-  const Json* at = &schema;
-  if (!path.starts_with('.')) return nullptr;
-  for (const auto part : split(path.substr(1), '.')) {
-    const auto* next = api::object(*at, "properties").if_contains(part);
-    if (next == nullptr) return nullptr;
-    at = next;
-  }
-  return at;
-}
-
 void validate_selectable(const Json& version, const Json& schema, const std::string& path, Causes& causes) {
   const auto& fields = api::list(version, "selectableFields");
   if (fields.size() > kSelectableMax)
@@ -164,7 +133,7 @@ void validate_selectable(const Json& version, const Json& schema, const std::str
       continue;
     }
     if (!seen.insert(value).second) causes.push_back(api::duplicate(here, as_json(value)));
-    const Json* field = schema_at(schema, value);
+    const Json* field = api::schema_of_field(schema, value, api::FieldPathSyntax::kDots);
     if (field == nullptr) {
       causes.push_back(api::invalid(here, as_json(value), "does not refer to a valid field"));
       continue;
@@ -180,52 +149,97 @@ void validate_selectable(const Json& version, const Json& schema, const std::str
   }
 }
 
-// `schema_path`: where its schema's mistakes are told; "" when another version's were the same.
-void validate_version(const Json& version, const std::string& path, const std::string& schema_path,
-                      Causes& causes) {
+// With a status subresource, the root may restrict an object only field by field.
+void validate_root_with_status(const Json& schema, const std::string& path, Causes& causes) {
+  if (const auto type = api::str(schema, "type", "object"); type != "object")
+    return causes.push_back(api::invalid(path + ".type", as_json(type),
+                                         "only \"object\" is allowed as the type at the root of the schema "
+                                         "if the status subresource is enabled"));
+  for (const std::string_view key :
+       {"additionalProperties", "allOf", "anyOf", "default", "enum", "maxProperties", "minProperties", "not",
+        "nullable", "oneOf", "x-kubernetes-embedded-resource", "x-kubernetes-int-or-string",
+        "x-kubernetes-map-type"}) {
+    if (api::find(schema, key) != nullptr)
+      return causes.push_back(
+          api::invalid(path, as_json(key),
+                       "is not allowed at the root of the schema if the status subresource is enabled"));
+  }
+}
+
+void validate_schema(const Json& schema, const std::string& path, bool has_status, Causes& causes) {
+  if (has_status) validate_root_with_status(schema, path, causes);
   const auto before = causes.size();
+  api::check_structural(schema, path, causes);
+  if (causes.size() == before) (void)make_object_rules(schema, path, causes);
+}
+
+void validate_deprecation(const Json& version, const std::string& path, Causes& causes) {
+  constexpr std::size_t kWarningMax = 256;
+  const Json* warning = api::find(version, "deprecationWarning");
+  if (warning == nullptr) return;
+  const auto text = text_of(*warning);
+  const bool printable =
+      std::none_of(text.begin(), text.end(), [](unsigned char c) { return std::iscntrl(c) != 0; });
+  const std::string_view wrong = !api::flag(version, "deprecated") ? "can only be set for deprecated versions"
+                                 : text.empty()                    ? "must not be an empty string"
+                                 : text.size() > kWarningMax       ? "must be <= 256 characters long"
+                                 : !printable ? "must only contain printable UTF-8 characters"
+                                              : "";
+  if (!wrong.empty()) causes.push_back(api::invalid(path + ".deprecationWarning", as_json(text), wrong));
+}
+
+// Kubernetes reports a field that is equal in all versions once, directly below "spec". Returns the path that
+// errors in `field` of a version begin with, or nothing if they were reported with the first version.
+std::optional<std::string> reported_at(const api::JsonArray& versions, std::size_t index,
+                                       std::string_view field) {
+  const auto value_in = [field](const Json& version) { return api::find(version, field); };
+  const bool shared = std::all_of(versions.begin(), versions.end(), [&](const Json& version) {
+    const Json *own = value_in(version), *first = value_in(versions[0]);
+    return own == first || (own != nullptr && first != nullptr && *own == *first);
+  });
+  if (!shared) return fmt::format("spec.versions[{}]", index);
+  return index == 0 ? std::optional<std::string>("spec") : std::nullopt;
+}
+
+void validate_version(const api::JsonArray& versions, std::size_t index, Causes& causes) {
+  const Json& version = versions[index];
+  const std::string path = fmt::format("spec.versions[{}]", index);
   const auto name = api::str(version, "name");
   api::add_mistakes(causes, path + ".name", name, api::check_dns1035_label(name));
-  if (api::flag(version, "deprecated") == false && api::find(version, "deprecationWarning") != nullptr)
-    causes.push_back(api::invalid(path + ".deprecationWarning",
-                                  as_json(api::str(version, "deprecationWarning")),
-                                  "can only be set for deprecated versions"));
+  if (index == 0 && !name.empty())
+    api::add_mistakes(causes, "spec.version", name, api::check_dns1035_label(name));
+  validate_deprecation(version, path, causes);
   const Json* schema = api::find(version, "schema.openAPIV3Schema");
   if (schema == nullptr) {
     causes.push_back(api::required(path + ".schema.openAPIV3Schema", "schemas are required"));
   } else {
-    if (!schema_path.empty()) api::check_structural(*schema, schema_path, causes);
-    if (!schema_path.empty() && causes.size() == before)
-      (void)make_object_rules(*schema, schema_path, causes);
-    validate_selectable(version, *schema, path, causes);
+    if (const auto at = reported_at(versions, index, "schema")) {
+      const auto serves_status = [](const Json& each) {
+        return api::find(each, "subresources.status") != nullptr;
+      };
+      const bool has_status =
+          *at == path ? serves_status(version) : std::any_of(versions.begin(), versions.end(), serves_status);
+      validate_schema(*schema, (*at == path ? path + ".schema" : "spec.validation") + ".openAPIV3Schema",
+                      has_status, causes);
+    }
+    if (const auto at = reported_at(versions, index, "selectableFields"))
+      validate_selectable(version, *schema, *at, causes);
   }
-  validate_columns(version, path, causes);
-  validate_subresources(version, path, causes);
+  if (const auto at = reported_at(versions, index, "additionalPrinterColumns"))
+    validate_columns(version, *at, causes);
+  if (const auto at = reported_at(versions, index, "subresources"))
+    validate_subresources(version, *at, causes);
 }
 
-bool one_schema(const api::JsonArray& versions) {
-  return std::all_of(versions.begin(), versions.end(), [&](const Json& version) {
-    const Json *schema = api::find(version, "schema"), *first = api::find(versions[0], "schema");
-    return schema != nullptr && first != nullptr && *schema == *first;
-  });
-}
-
-void validate_versions(const Json& spec, Causes& causes) {
-  const auto& versions = api::list(spec, "versions");
+void validate_versions(const api::JsonArray& versions, Causes& causes) {
   int stored = 0;
   std::set<std::string_view> names;
-  bool unique = true;
-  const bool shared = one_schema(versions);
   for (std::size_t i = 0; i < versions.size(); ++i) {
-    unique = names.insert(api::str(versions[i], "name")).second && unique;
+    names.insert(api::str(versions[i], "name"));
     stored += api::flag(versions[i], "storage");
-    const std::string path = fmt::format("spec.versions[{}]", i);
-    const std::string schema_path = !shared  ? path + ".schema.openAPIV3Schema"
-                                    : i == 0 ? "spec.validation.openAPIV3Schema"
-                                             : "";
-    validate_version(versions[i], path, schema_path, causes);
+    validate_version(versions, i, causes);
   }
-  if (!unique)
+  if (names.size() != versions.size())
     causes.push_back(
         api::invalid("spec.versions", api::to_json(Json(versions)), "must contain unique version names"));
   if (stored != 1)
@@ -233,41 +247,84 @@ void validate_versions(const Json& spec, Causes& causes) {
                                   "must have exactly one version marked as storage version"));
 }
 
-void validate_conversion(const Json& spec, Causes& causes) {
-  const auto strategy = api::str(spec, "conversion.strategy");
-  check_one_of(causes, "spec.conversion.strategy", strategy, {"None", "Webhook"});
-  const Json* webhook = api::find(spec, "conversion.webhook");
-  if (strategy == "None" && webhook != nullptr)
-    causes.push_back(
-        api::forbidden("spec.conversion.webhook", "should not be set when strategy is not set to Webhook"));
-  if (strategy != "Webhook") return;
-  if (webhook == nullptr || api::find(*webhook, "clientConfig") == nullptr)
-    causes.push_back(
-        api::required("spec.conversion.webhook.clientConfig", "required when strategy is set to Webhook"));
-  if (webhook != nullptr && api::list(*webhook, "conversionReviewVersions").empty())
-    causes.push_back(api::required("spec.conversion.webhook.conversionReviewVersions"));
+// The paths of these errors are those of Kubernetes' internal type.
+void validate_conversion(const Json& definition, Causes& causes) {
+  Report report(causes);
+  const Path path("spec.conversion");
+  const Path config_path = path.child("webhookClientConfig"),
+             versions_path = path.child("conversionReviewVersions");
+  const auto strategy = api::str(definition, "spec.conversion.strategy");
+  if (strategy.empty()) {
+    report.required(path.child("strategy"));
+  } else {
+    check_one_of(causes, "spec.conversion.strategy", strategy, {"None", "Webhook"});
+  }
+  const Json* config = api::find(definition, "spec.conversion.webhook.clientConfig");
+  const auto& versions = api::list(definition, "spec.conversion.webhook.conversionReviewVersions");
+  if (strategy != "Webhook") {
+    constexpr std::string_view kUnused = "should not be set when strategy is not set to Webhook";
+    if (config != nullptr) report.forbidden(config_path, kUnused);
+    if (!versions.empty()) report.forbidden(versions_path, kUnused);
+    return;
+  }
+  if (config == nullptr) {
+    report.required(config_path, "required when strategy is set to Webhook");
+  } else {
+    validate_webhook_client(*config, config_path, report);
+  }
+  validate_webhook_versions(versions, versions_path, report);
 }
 
 }  // namespace
 
+void validate_definition_name(const Json& definition, Causes& causes) {
+  const auto wanted =
+      fmt::format("{}.{}", api::str(definition, "spec.names.plural"), api::str(definition, "spec.group"));
+  for (const std::string field : {"metadata.name", "metadata.generateName"}) {
+    if (const auto name = api::str(definition, field); !name.empty() && name != wanted)
+      causes.push_back(api::invalid(field, as_json(name), "must be spec.names.plural+\".\"+spec.group"));
+  }
+}
+
+void validate_definition_names(const Json& definition, const std::string& path, Causes& causes) {
+  for (const std::string field : {".plural", ".singular", ".kind", ".listKind"}) {
+    const auto value = api::str(definition, path + field);
+    if (value.empty()) continue;
+    api::add_mistakes(
+        causes, path + field, value,
+        api::check_dns1035_label(field.ends_with("ind") ? to_lower(value) : std::string(value)));
+  }
+  const auto kind = api::str(definition, path + ".kind");
+  if (!kind.empty() && kind == api::str(definition, path + ".listKind"))
+    causes.push_back(
+        api::invalid(path + ".listKind", as_json(kind), "kind and listKind may not be the same"));
+  for (const std::string field : {".shortNames", ".categories"}) {
+    const auto& values = api::list(definition, path + field);
+    for (std::size_t i = 0; i < values.size(); ++i)
+      api::add_mistakes(causes, fmt::format("{}{}[{}]", path, field, i), text_of(values[i]),
+                        api::check_dns1035_label(text_of(values[i])));
+  }
+}
+
 void validate_definition(const Json& definition, Causes& causes) {
-  static const Json kNone = api::JsonObject();
-  const Json* found = api::find(definition, "spec");
-  const Json& spec = found ? *found : kNone;
-  const Json* names = api::find(spec, "names");
   validate_group(definition, causes);
-  const auto scope = api::str(spec, "scope");
+  const auto scope = api::str(definition, "spec.scope");
   if (scope.empty()) {
     causes.push_back(api::required("spec.scope"));
   } else {
     check_one_of(causes, "spec.scope", scope, {"Cluster", "Namespaced"});
   }
-  if (api::flag(spec, "preserveUnknownFields"))
+  if (api::flag(definition, "spec.preserveUnknownFields"))
     causes.push_back(api::invalid("spec.preserveUnknownFields", "true",
-                                  "must be false in order to use defaults in the schema"));
-  validate_names(names ? *names : kNone, causes);
-  validate_versions(spec, causes);
-  validate_conversion(spec, causes);
+                                  "cannot set to true, set x-kubernetes-preserve-unknown-fields to true in "
+                                  "spec.versions[*].schema instead"));
+  for (const std::string field : {"plural", "singular", "kind", "listKind"}) {
+    if (api::str(definition, "spec.names." + field).empty())
+      causes.push_back(api::required("spec.names." + field));
+  }
+  validate_definition_names(definition, "spec.names", causes);
+  validate_versions(api::list(definition, "spec.versions"), causes);
+  validate_conversion(definition, causes);
 }
 
 }  // namespace mk::apiserver

@@ -3,6 +3,7 @@
 #include "check/body.h"
 #include "check/checker.h"
 #include "eval/evaluator.h"
+#include "library/regex.h"
 #include "mk/cel/env.h"
 
 namespace mk::cel {
@@ -30,6 +31,20 @@ const TypePtr& Program::type() const {
 
 const std::string& Program::expression() const {
   return body_->ast.source;
+}
+
+std::string Program::invalid_literal() const {
+  for (const Expr& expr : body_->ast.nodes) {
+    if (expr.kind != Expr::Kind::kCall || expr.arguments.empty()) continue;
+    const Expr& last = *expr.arguments.back();
+    if (last.kind != Expr::Kind::kConstant || !last.constant.is(Value::Kind::kString)) continue;
+    const auto text = last.constant.as_string();
+    if ((expr.name == "duration" && !parse_duration(text)) ||
+        (expr.name == "timestamp" && !parse_timestamp(text)) ||
+        (expr.name == "matches" && !regex_matches("", text).is(Value::Kind::kBool)))
+      return "invalid " + expr.name + " argument";
+  }
+  return "";
 }
 
 bool Program::uses(std::size_t variable) const {

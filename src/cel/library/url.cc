@@ -74,6 +74,7 @@ std::optional<Url> parse(std::string_view text) {
   for (const char c : text) {
     if (static_cast<unsigned char>(c) < 0x20 || c == 0x7F) return std::nullopt;
   }
+  if (text == "*") return Url{"", "", "*", ""};  // the target of "OPTIONS *"
   if (const auto hash = text.find('#'); hash != std::string_view::npos) text = text.substr(0, hash);
   if (const auto mark = text.find('?'); mark != std::string_view::npos) {
     out.query = text.substr(mark + 1);

@@ -4,6 +4,7 @@
 
 #include <cmath>
 
+#include "mk/api/duration.h"
 #include "mk/base/int128.h"
 #include "mk/base/strings.h"
 #include "mk/cel/schema_types.h"
@@ -169,8 +170,8 @@ Value Value::json_text(std::string_view text, const SchemaNode* schema) {
     return time ? of(*time) : error("invalid timestamp: " + std::string(text));
   }
   if (kind == Type::Kind::kDuration) {
-    const auto duration = parse_duration(text);
-    return duration ? of(*duration) : error("invalid duration: " + std::string(text));
+    const auto duration = api::parse_schema_duration(text);
+    return duration ? of(Duration{*duration}) : error("invalid duration: " + std::string(text));
   }
   if (kind == Type::Kind::kBytes) {
     auto decoded = base64_decode(text);

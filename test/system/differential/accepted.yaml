@@ -31,5 +31,10 @@ network, storage and policy: []
 # ---------------------------------------------------------------------------------------------------------------------------
 
 custom resources:
+  - reason: Kubernetes 1.34 warns of unknown formats only in strings; 1.36 does so for every type.
+    place: ^warnings$
+    mk: unrecognized format
+  - reason: Kubernetes 1.34 does not enforce the formats that it introduced; later releases do.
+    mk: must be of type k8s-(short|long)-name
   - reason: A valid apply that fails inside kube-apiserver, which sends the webhook an object whose metadata it has pruned.
     upstream: failed to prune fields.*missing metadata in converted object

@@ -14,6 +14,8 @@ BY_TYPE = {
     "Time": ["2020-01-01T00:00:00Z", "2020-01-01T02:00:00+02:00", "2020-01-01"],
     "MicroTime": ["2020-01-01T00:00:00.000000Z", "2020-01-01T00:00:00Z"],
     "RawExtension": [{"a": 1}, 1, []],
+    "JSONSchemaPropsOrArray": [{"type": "string"}, {}, {"type": "string", "unknown": 1}, {"type": 1}, [{"type": "string"}], "a"],
+    "JSONSchemaPropsOrBool": [{"type": "string"}, True, False, {}, "a"],
     "JSON": [{"a": 1}, 1, "a", []],
 }
 # Strings, by a pattern for the name of the field; they are tried before WORDS.

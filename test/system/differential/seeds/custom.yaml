@@ -33,7 +33,7 @@ definitions:
                     ip: {type: string, format: ipv4}
                     cidr: {type: string, format: cidr}
                     at: {type: string, format: date-time}
-                    ratio: {type: number, multipleOf: 0.5, minimum: 0, exclusiveMinimum: true}
+                    ratio: {type: number, multipleOf: 2, minimum: 0, exclusiveMinimum: true}
                     port: {x-kubernetes-int-or-string: true}
                     raw: {type: object, x-kubernetes-preserve-unknown-fields: true}
                     map: {type: object, maxProperties: 1, additionalProperties: {type: string, minLength: 1}}
