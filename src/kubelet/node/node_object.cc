@@ -200,7 +200,11 @@ Json make_node_status(const KubeletOptions& options, const NodeStatusInputs& in,
   addresses.push_back(JsonObject{{"type", "Hostname"}, {"address", text(hostname)}});
   for (const auto& [type, address] : options.more_addresses)
     addresses.push_back(JsonObject{{"type", text(type)}, {"address", text(address)}});
-  out["addresses"] = std::move(addresses);
+  JsonArray distinct;
+  for (auto& address : addresses)
+    if (std::find(distinct.begin(), distinct.end(), address) == distinct.end())
+      distinct.push_back(std::move(address));
+  out["addresses"] = std::move(distinct);
   out["daemonEndpoints"] = JsonObject{{"kubeletEndpoint", JsonObject{{"Port", options.port}}}};
   out["nodeInfo"] = std::move(info);
   out["images"] = make_images(in.images);

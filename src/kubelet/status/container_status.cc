@@ -1,3 +1,5 @@
+#include <algorithm>
+
 #include "status/container_status.h"
 
 #include "mk/api/conditions.h"
@@ -89,7 +91,12 @@ void set_absent(JsonObject& out, const Json& pod, const ContainerRef& container,
   const Json last = remembered_end(old);
   out["imageID"] = "";
   out["restartCount"] = old == nullptr ? 0 : api::num(*old, "restartCount");
-  if (in.stopped && !last.get_object().empty()) {
+  // The API server refuses a status in which a container that does not restart has left its terminated state.
+  const bool runs_once = container.kind == ContainerKind::kEphemeral ||
+                         (container.kind == ContainerKind::kInit && initialized(pod) &&
+                          api::str(pod, "spec.restartPolicy", "Always") != "Always");
+  if ((in.stopped || (runs_once && old && api::find(*old, "state.terminated"))) &&
+      !last.get_object().empty()) {
     out["state"] = last;
     out["lastState"] = JsonObject{};
     out["containerID"] = text(api::str(*old, "containerID"));
@@ -128,7 +135,9 @@ void set_present(JsonObject& out, const ContainerRef& container, const Container
   out["lastState"] = std::move(last);
   out["containerID"] = text(std::string(kIdScheme) + status.id);
   out["restartCount"] = status.attempt;
-  if (!status.groups.empty()) {
+  const auto fits_api = [](std::int64_t id) { return id <= INT32_MAX; };
+  if (!status.groups.empty() && fits_api(status.uid) && fits_api(status.gid) &&
+      std::all_of(status.groups.begin(), status.groups.end(), fits_api)) {
     JsonArray groups;
     for (const auto group : status.groups) groups.push_back(group);
     JsonObject user{{"uid", status.uid}, {"gid", status.gid}, {"supplementalGroups", std::move(groups)}};

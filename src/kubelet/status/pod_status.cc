@@ -251,7 +251,7 @@ Json make_pod_status(const Json& pod, const StatusInputs& in) {
   JsonObject out = api::object(pod, "status");
   out["phase"] = text(phase);
   out["conditions"] = make_conditions(draft, phase);
-  out["qosClass"] = text(to_string(qos_class(pod)));
+  out["qosClass"] = text(api::str(pod, "status.qosClass", to_string(qos_class(pod))));
   if (api::find(pod, "spec.resources") != nullptr) set_resources(out, *api::find(pod, "spec"), in);
   if (const auto generation = api::num(pod, "metadata.generation"); generation != 0)
     out["observedGeneration"] = generation;
@@ -315,6 +315,9 @@ std::optional<Json> status_patch(const std::string& uid, const Json& current, co
       const JsonArray& had = before != nullptr && before->is_array() ? before->get_array() : kEmpty;
       auto list = merge_list_patch(had, field.value().get_array(), conditions ? "type" : "ip", !conditions);
       if (!list.empty()) change[name] = std::move(list);
+      // The first address must be that of podIP or hostIP.
+      if (!conditions && field.value().get_array().size() > 1)
+        change["$setElementOrder/" + std::string(name)] = field.value();
     } else {
       change[name] = field.value();
     }

@@ -120,3 +120,29 @@ TEST_CASE("the status patch holds the differences alone") {
     "conditions":[{"type":"Ready","status":"True","reason":null}]}})"));
   CHECK(!status_patch("u", wanted, wanted));
 }
+
+TEST_CASE("a status patch keeps the primary address first") {
+  const Json wanted = parse(R"({"hostIPs":[{"ip":"10.0.0.1"},{"ip":"fd00::1"}]})");
+  const auto patch = status_patch("u", parse(R"({"hostIPs":[{"ip":"10.0.0.1"}]})"), wanted);
+  REQUIRE(patch);
+  CHECK(api::list(*patch, "status.$setElementOrder/hostIPs") == api::list(wanted, "hostIPs"));
+}
+
+TEST_CASE("a status keeps what the API server does not let it change") {
+  const Json pod = parse(R"({"metadata":{"uid":"u"},
+    "spec":{"restartPolicy":"Never","initContainers":[{"name":"i"}],"containers":[{"name":"a"}],"ephemeralContainers":[{"name":"e"}]},
+    "status":{"qosClass":"Burstable","conditions":[{"type":"Initialized","status":"True"}],
+      "initContainerStatuses":[{"name":"i","state":{"terminated":{"exitCode":0}}}],
+      "ephemeralContainerStatuses":[{"name":"e","state":{"terminated":{"exitCode":1}}}]}})");
+  PodSnapshot snapshot;
+  snapshot.containers = {container("a", ContainerState::kRunning)};
+  snapshot.containers[0].uid = 4'000'000'000;
+  snapshot.containers[0].groups = {0};
+  StatusInputs in;
+  in.snapshot = &snapshot;
+  const Json status = make_pod_status(pod, in);
+  CHECK(api::str(status, "qosClass") == "Burstable");
+  CHECK(api::find(api::list(status, "initContainerStatuses")[0], "state.terminated"));
+  CHECK(api::find(api::list(status, "ephemeralContainerStatuses")[0], "state.terminated"));
+  CHECK(!api::find(api::list(status, "containerStatuses")[0], "user"));
+}
