@@ -238,6 +238,7 @@ Result<api::Object> FakeClient::update_now(const api::Gvr& resource, const api::
   if (subresource == "status" || subresource == "approval") {
     next = live.json();
     take_over(next, wanted, "status");
+    take_over(next, wanted, "metadata.annotations");
   } else if (subresource == "scale") {
     next = live.json();
     take_over(next, wanted, "spec.replicas");

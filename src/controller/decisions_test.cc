@@ -378,3 +378,11 @@ TEST_CASE("finished pods beyond the limit go, oldest first") {
   REQUIRE(gone.size() == 1);
   CHECK(gone[0].name() == "a");
 }
+
+TEST_CASE("a set whose stop signal the API server dropped still matches its Deployment") {
+  const auto with = [](const std::string& more) {
+    return *api::parse_yaml("{spec: {containers: [{name: c" + more + "}]}}");
+  };
+  CHECK(deployment::same_template(with(", lifecycle: {stopSignal: SIGINT}"), with("")));
+  CHECK(!deployment::same_template(with(", lifecycle: {stopSignal: SIGINT, preStop: {}}"), with("")));
+}

@@ -78,8 +78,9 @@ rt::Task<Result<DeploymentController::Rollout>> DeploymentController::note_revis
   annotations[deployment::kRevision] = revision;
   auto changed = rollout.deployment.with(
       [&annotations](api::Json& json) { api::set(json, "metadata.annotations", annotations); });
+  // Through the status subresource, a changed annotation does not start a new generation.
   MK_CO_ASSIGN(rollout.deployment,
-               co_await client().update(kDeployments, std::move(changed), "", client::WriteOptions()));
+               co_await client().update(kDeployments, std::move(changed), "status", client::WriteOptions()));
   co_return rollout;
 }
 

@@ -229,6 +229,15 @@ std::vector<api::Object> expendable(const std::vector<api::Object>& old, std::in
 namespace {
 api::Json without_hash(const api::Json& pod_template) {
   api::Json copy = pod_template;
+  // The API server drops this field from new sets, but a Deployment that already has it keeps it.
+  for (const auto* field : {"spec.containers", "spec.initContainers"}) {
+    auto containers = api::list(copy, field);
+    for (auto& container : containers) {
+      api::erase(container, "lifecycle.stopSignal");
+      if (api::object(container, "lifecycle").empty()) api::erase(container, "lifecycle");
+    }
+    if (!containers.empty()) api::set(copy, field, std::move(containers));
+  }
   const auto* labels = api::find(copy, "metadata.labels");
   if (!labels || !labels->is_object()) return copy;
   auto remaining = labels->get_object();

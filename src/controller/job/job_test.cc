@@ -289,3 +289,24 @@ TEST_CASE("a finished Job expires when its time to live has passed") {
   CHECK(*expiry_of(job.json()) == kNow + 60s);
   CHECK(!expiry_of(make_job("{ttlSecondsAfterFinished: 60}").json()));
 }
+
+TEST_CASE("the status of a Job passes the API server's rules") {
+  SECTION("no more pods are ready than active while some are removed") {
+    const auto job = make_job("{parallelism: 1}");
+    const std::string ready = ", conditions: [{type: Ready, status: \"True\"}]";
+    const auto stock =
+        job::take_stock(job.json(), {pod({.name = "a", .more = ready}), pod({.name = "b", .more = ready})});
+    CHECK(field(job::settle(job, stock, {}, 0, 1, kNow).job, "status.ready") == "1");
+  }
+  SECTION("a Job does not complete before its start, whatever the clock says") {
+    const auto job = make_job("{completions: 1}", "{startTime: \"2026-01-01T13:00:00Z\", succeeded: 1}");
+    const auto step = job::settle(job, job::take_stock(job.json(), {}), verdict(job, {}), 0, 0, kNow);
+    CHECK(field(step.job, "status.completionTime") == "\"2026-01-01T13:00:00Z\"");
+  }
+  SECTION("a failed index does not also complete") {
+    const auto job = make_job("{completions: 2, completionMode: Indexed, backoffLimitPerIndex: 0}",
+                              "{failedIndexes: \"1\"}");
+    CHECK(job::take_stock(job.json(), {pod({.name = "a", .phase = "Succeeded", .annotations = at(1)})})
+              .completed.empty());
+  }
+}

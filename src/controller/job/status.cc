@@ -130,7 +130,9 @@ void follow_verdict(api::Json& job, const Verdict& verdict, bool all_ended, rt::
   if (!all_ended) return;
   put_condition(job, Condition(success ? "Complete" : "Failed", "True", verdict.reason, verdict.message),
                 now);
-  if (success) api::set(job, "status.completionTime", api::text(rt::format_time(now)));
+  // The start may have been read from the clock of another server.
+  const auto ended = std::max(rt::format_time(now), std::string(api::str(job, "status.startTime")));
+  if (success) api::set(job, "status.completionTime", api::text(ended));
 }
 
 void put_indexes(api::Json& status, const Stock& stock) {
@@ -159,8 +161,10 @@ Step settle(const api::Object& job, const Stock& stock, const Verdict& verdict, 
   const bool all_noted = note_ended(stock, bool(verdict) || job.deleting(), uncounted, step);
   uncounted.store();
   put_indexes(status, stock);
-  put_count(status, "active", static_cast<std::int64_t>(stock.active.size()) + created - removed);
-  api::set(status, "ready", removed > 0 && stock.shape.suspended ? 0 : stock.ready);
+  const auto active = static_cast<std::int64_t>(stock.active.size()) + created - removed;
+  put_count(status, "active", active);
+  api::set(status, "ready",
+           removed > 0 && stock.shape.suspended ? 0 : std::min<std::int64_t>(stock.ready, active));
   api::set(status, "terminating", static_cast<std::int64_t>(stock.going.size()) + removed);
   api::set(step.job, "status", std::move(status));
 

@@ -141,7 +141,7 @@ class Taker {
       stock_.recorded.push_back(pod);
       return;
     }
-    if (stock_.shape.indexed) stock_.completed.add(*index);
+    if (stock_.shape.indexed && !stock_.failed_indexes.contains(*index)) stock_.completed.add(*index);
     stock_.succeeded.push_back(pod);
   }
 
