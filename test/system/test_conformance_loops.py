@@ -99,15 +99,17 @@ class Quotas(Loops):
         self.quota({"pods": "5"}, "ends", scopes=["Terminating"])
         self.quota({"pods": "5"}, "stays", scopes=["NotTerminating"])
         self.quota({"pods": "5"}, "best", scopes=["BestEffort"])
-        self.quota({"requests.example.com/gpu": "3", "requests.cpu": "1", "limits.memory": "1Gi",
-                    "requests.ephemeral-storage": "1Gi"}, "sized", scopes=["NotBestEffort"])
+        self.quota({"requests.example.com/gpu": "3", "requests.cpu": "1", "limits.memory": "1Gi"}, "sized",
+                   scopes=["NotBestEffort"])
+        self.quota({"requests.ephemeral-storage": "1Gi"}, "disk")  # no scope applies to it
         self.pod("a", activeDeadlineSeconds=3600)
         resources = {"requests": {"cpu": "500m", "example.com/gpu": "2", "ephemeral-storage": "1Mi"},
                      "limits": {"cpu": "1", "memory": "10Mi", "example.com/gpu": "2"}}
         self.pod("b", containers=[{"name": "c", "image": "registry.example/none:v1", "resources": resources}])
         self.assertEqual([self.used(name)["pods"] for name in ("ends", "stays", "best")], ["1", "1", "1"])
         self.assertEqual(self.used("sized"), {"requests.example.com/gpu": "2", "requests.cpu": "500m",
-                                              "limits.memory": "10Mi", "requests.ephemeral-storage": "1Mi"})
+                                              "limits.memory": "10Mi"})
+        self.assertEqual(self.used("disk"), {"requests.ephemeral-storage": "1Mi"})
         again = self.api.request("POST", self.core + "/pods", {"metadata": {"name": "c"}, "spec": {
             **POD_SPEC, "containers": [{"name": "c", "image": "i", "resources": resources}]}})
         self.assertEqual((again.status, "exceeded quota: sized" in again.json["message"]), (403, True))

@@ -12,6 +12,7 @@ using api::Json;
 using api::Object;
 
 rt::Task<Result<Json>> bind_pod(Registry& registry, WriteContext& context, Json binding) {
+  MK_CO_TRY(validate_binding(binding));
   auto change = [&context, &binding](const Object& pod) -> Result<Json> {
     Json changed = pod.json();
     MK_TRY(bind_pod(changed, binding, context.now));

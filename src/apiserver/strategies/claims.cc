@@ -21,8 +21,9 @@ void validate_access_modes(const api::JsonArray& modes, const Path& path, Report
     const auto text = text_of(mode);
     if (std::find(supported.begin(), supported.end(), text) == supported.end()) {
       report.not_supported(path, text, supported);
+    } else {
+      (text == "ReadWriteOncePod" ? once_pod : other) = true;
     }
-    (text == "ReadWriteOncePod" ? once_pod : other) = true;
   }
   if (once_pod && other) {
     report.forbidden(path, "may not use ReadWriteOncePod with other access modes");
@@ -40,6 +41,7 @@ void validate_data_source(const Json& source, const Path& path, Report& report) 
   } else if (kind != "PersistentVolumeClaim") {
     report.invalid(path, kind, "must be 'PersistentVolumeClaim' when referencing the default apiGroup");
   }
+  check_text(source, "namespace", api::check_dns1123_label, When::kNotEmpty, path, report);
 }
 
 }  // namespace
@@ -58,8 +60,7 @@ void validate_claim_spec(const Json& spec, const Path& path, Report& report) {
   if (storage == nullptr) {
     report.required(storage_path);
   } else if (read_quantity(storage) <= api::Quantity()) {
-    const Path requests = resources.child("requests");
-    report.invalid(requests.key("storage"), *storage, "must be greater than zero");
+    report.invalid(storage_path, *storage, "must be greater than zero");
   }
   if (const auto name = api::str(spec, "storageClassName"); !name.empty()) {
     report.check(path.child("storageClassName"), name, api::check_dns1123_subdomain(name));
@@ -70,6 +71,15 @@ void validate_claim_spec(const Json& spec, const Path& path, Report& report) {
   for (const std::string_view field : {"dataSource", "dataSourceRef"}) {
     if (const Json* source = api::member(spec, field))
       validate_data_source(*source, path.child(field), report);
+  }
+  const Json *source = api::find(spec, "dataSource"), *ref = api::find(spec, "dataSourceRef");
+  if (source == nullptr || ref == nullptr) return;
+  const auto shown = path.child("dataSource").str();
+  if (!api::str(*ref, "namespace").empty()) {
+    report.invalid(path, std::string_view(shown),
+                   "may not be specified when dataSourceRef.namespace is specified");
+  } else if (*source != without(*ref, {"namespace"})) {
+    report.invalid(path, std::string_view(shown), "must match dataSourceRef");
   }
 }
 

@@ -37,7 +37,7 @@ void validate_frozen(const Json& object, const Json& old, std::initializer_list<
 }
 
 void validate_config_map(const Json& map, Report& report) {
-  const Path data_path("data"), binary_path("binaryData"), root("");
+  const Path data_path("data"), binary_path("binaryData"), root(kNoField);
   const auto& data = api::object(map, "data");
   const auto& binary = api::object(map, "binaryData");
   validate_keys(data, data_path, report);
@@ -78,9 +78,10 @@ void validate_docker_config(const Json& secret, std::string_view key, Report& re
   const auto* value = api::object(secret, "data").if_contains(key);
   if (value == nullptr) return report.required(data.key(key));
   const auto text = base64_decode(text_of(*value));
-  if (!text || !api::parse_json(*text).ok()) {
-    report.invalid(data.key(key), "<secret contents redacted>", "invalid character in JSON");
-  }
+  const auto config = api::parse_json(text.value_or(""));
+  if (!config.ok() || !(config->is_object() || config->is_null()))
+    report.invalid(data.key(key), "<secret contents redacted>",
+                   config.ok() ? "must be a JSON object" : "invalid character in JSON");
 }
 
 void validate_secret_type(const Json& secret, Report& report) {
@@ -100,7 +101,7 @@ void validate_secret_type(const Json& secret, Report& report) {
     require_key(secret, "username", report);
     require_key(secret, "password", report);
   } else if (type == "kubernetes.io/ssh-auth") {
-    require_key(secret, "ssh-privatekey", report);
+    if (api::str(secret, "data.ssh-privatekey").empty()) report.required(Path("data[ssh-privatekey]"));
   } else if (type == "kubernetes.io/tls") {
     require_key(secret, "tls.crt", report);
     require_key(secret, "tls.key", report);
@@ -121,6 +122,25 @@ void validate_secret_update(const Json& secret, const Json& old, Report& report)
   validate_frozen(secret, old, {"data"}, report);
 }
 
+// A ServiceAccount refers to the Secrets of its namespace by name alone.
+class ServiceAccountStrategy : public Strategy {
+ public:
+  void prepare_for_create(const WriteContext&, Json& account) const override { keep_only_names(account); }
+  void prepare_for_update(const WriteContext&, Json& account, const Json&) const override {
+    keep_only_names(account);
+  }
+  bool has_status() const override { return false; }
+
+ private:
+  static void keep_only_names(Json& account) {
+    edit_each(account, "secrets", [](Json& secret) {
+      Json reference = api::JsonObject();
+      copy_field(reference, secret, "name");
+      secret = std::move(reference);
+    });
+  }
+};
+
 }  // namespace
 
 void add_config(StrategySet& set) {
@@ -131,7 +151,7 @@ void add_config(StrategySet& set) {
                                   .validate = validate_secret,
                                   .validate_update = validate_secret_update,
                                   .status = false}));
-  set.add("serviceaccounts", make_simple({.status = false}));
+  set.add("serviceaccounts", std::make_unique<ServiceAccountStrategy>());
 }
 
 }  // namespace mk::apiserver

@@ -8,6 +8,7 @@
 #include "strategies/names.h"
 #include "strategies/probes.h"
 #include "strategies/resources.h"
+#include "strategies/security_contexts.h"
 
 namespace mk::apiserver {
 
@@ -25,8 +26,15 @@ bool names_image(std::string_view image) {
                          to_lower(first) != first);
   if (registry) image.remove_prefix(slash + 1);
   const auto path = image.substr(0, image.find_first_of(":@"));
-  return !path.empty() &&
-         path.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789._-/") == std::string_view::npos;
+  // Sixty-four hexadecimal digits are the ID of an image, not a name.
+  if (!registry && image.size() == 64 &&
+      image.find_first_not_of("0123456789abcdef") == std::string_view::npos)
+    return false;
+  const auto components = split(path, '/');
+  return path.size() <= 255 &&
+         std::all_of(components.begin(), components.end(), [](std::string_view component) {
+           return is_underscored_label(replace_all(std::string(component), ".", "-"));
+         });
 }
 
 // The tag of an image reference; "latest" when there is neither tag nor digest, "" where there is no image of
@@ -70,15 +78,11 @@ void default_container(Json& container) {
         default_to(*ref, "divisor", api::text("0"));
     }
   }
-  if (Json* context = edit(container, "securityContext")) {
-    // Unmasked or default: only shown when given.
-    if (api::find(*context, "procMount")) default_text(*context, "procMount", "Default");
-  }
 }
 
 namespace {
 
-void validate_ports(const Json& container, const PodContext& pod, const Path& path, Report& report) {
+void validate_container_ports(const Json& container, const Path& path, Report& report) {
   const auto& ports = api::list(container, "ports");
   const Path ports_path = path.child("ports");
   std::set<std::string_view> names;
@@ -98,48 +102,32 @@ void validate_ports(const Json& container, const PodContext& pod, const Path& pa
     }
     if (host != 0 && !check_port_number(host).empty())
       report.invalid(port_path.child("hostPort"), host, kPortRange);
-    if (pod.host_network && host != 0 && host != number) {
-      report.invalid(port_path.child("containerPort"), number,
-                     "must match `hostPort` when `hostNetwork` is true");
-    }
     check_enum(ports[i], "protocol", kProtocols, port_path, report);
   }
 }
 
 void validate_key_ref(const Json& ref, const Path& path, Report& report) {
-  if (api::str(ref, "name").empty()) report.required(path.child("name"));
-  const auto key = api::str(ref, "key");
-  if (key.empty()) {
-    report.required(path.child("key"));
-  } else {
-    report.check(path.child("key"), key, check_config_key(key));
-  }
+  check_text(ref, "name", api::check_dns1123_subdomain, When::kAlways, path, report);
+  check_text(ref, "key", check_config_key, When::kRequired, path, report);
 }
 
 // A variable from a file that another container of the pod has written.
-void validate_file_key(const Json& ref, const VolumesByName& volumes, const Path& path, Report& report) {
-  const Path key_path = path.child("key"), volume_path = path.child("volumeName"),
-             file_path = path.child("path");
-  const auto key = api::str(ref, "key"), name = api::str(ref, "volumeName"), file = api::str(ref, "path");
-  if (key.empty()) {
-    report.required(key_path);
-  } else {
-    report.check(key_path, key, check_env_name(key));
-  }
-  if (file.empty()) report.required(file_path);
-  const auto steps = split(file, '/');
-  if (std::find(steps.begin(), steps.end(), "..") != steps.end())
-    report.invalid(file_path, file, "must not contain '..'");
-  if (name.empty()) return report.required(volume_path);
-  const auto volume = volumes.find(name);
-  if (volume == volumes.end()) {
-    report.not_found(volume_path, name);
-  } else if (!api::find(*volume->second, "emptyDir")) {
-    report.invalid(volume_path, name, "referenced volume must be of type emptyDir");
+void validate_file_key(const Json& ref, const api::JsonArray& volumes, const Path& path, Report& report) {
+  check_text(ref, "key", check_env_name, When::kRequired, path, report);
+  check_text(ref, "volumeName", api::check_dns1123_label, When::kRequired, path, report);
+  require_texts(ref, {"path"}, path, report);
+  check_no_backsteps(api::str(ref, "path"), path.child("path"), report);
+  const auto name = api::str(ref, "volumeName");
+  const auto volume = std::find_if(volumes.rbegin(), volumes.rend(),
+                                   [&](const Json& one) { return api::str(one, "name") == name; });
+  if (volume == volumes.rend()) {
+    report.not_found(path.child("volumeName"), name);
+  } else if (!api::find(*volume, "emptyDir")) {
+    report.invalid(path.child("volumeName"), name, "referenced volume must be of type emptyDir");
   }
 }
 
-void validate_value_from(const Json& variable, const Json& source, const VolumesByName& volumes,
+void validate_value_from(const Json& variable, const Json& source, const api::JsonArray& volumes,
                          const Path& path, Report& report) {
   int count = 0;
   if (const Json* ref = api::find(source, "fieldRef")) {
@@ -173,7 +161,7 @@ void validate_value_from(const Json& variable, const Json& source, const Volumes
   }
 }
 
-void validate_env(const Json& container, const VolumesByName& volumes, const Path& path, Report& report) {
+void validate_env(const Json& container, const api::JsonArray& volumes, const Path& path, Report& report) {
   const auto& env = api::list(container, "env");
   const Path env_path = path.child("env");
   for (std::size_t i = 0; i < env.size(); ++i) {
@@ -200,14 +188,14 @@ void validate_env(const Json& container, const VolumesByName& volumes, const Pat
       if (ref == nullptr) continue;
       ++count;
       const Path ref_path = entry.child(name);
-      if (api::str(*ref, "name").empty()) report.required(ref_path.child("name"));
+      check_text(*ref, "name", check_name_prefix, When::kRequired, ref_path, report);
     }
     if (count == 0) report.invalid(from_path, "", "must specify one of: `configMapRef` or `secretRef`");
     if (count > 1) report.invalid(from_path, "", "may not have more than one field specified at a time");
   }
 }
 
-void validate_resize_policy(const Json& container, const Path& path, Report& report) {
+void validate_resize_policy(const Json& container, const PodContext& pod, const Path& path, Report& report) {
   const auto& policies = api::list(container, "resizePolicy");
   const Path policies_path = path.child("resizePolicy");
   std::set<std::string_view> seen;
@@ -226,28 +214,8 @@ void validate_resize_policy(const Json& container, const Path& path, Report& rep
     } else if (restart != "NotRequired" && restart != "RestartContainer") {
       report.not_supported(policies_path, restart, {"NotRequired", "RestartContainer"});
     }
-  }
-}
-
-// The claims of the pod that a container uses, whole or one request of them.
-void validate_claims(const Json& resources, const std::set<std::string_view>& of_pod, const Path& path,
-                     Report& report) {
-  const auto& claims = api::list(resources, "claims");
-  std::set<std::pair<std::string_view, std::string_view>> seen;
-  for (std::size_t i = 0; i < claims.size(); ++i) {
-    const Path claim = path[i];
-    const auto name = api::str(claims[i], "name"), request = api::str(claims[i], "request");
-    if (name.empty()) {
-      report.required(claim);
-      continue;
-    }
-    if (!request.empty()) report.check(claim.child("request"), request, api::check_dns1123_label(request));
-    if (seen.contains({name, ""}) || !seen.emplace(name, request).second) report.duplicate(claim, name);
-    if (of_pod.contains(name)) continue;
-    const std::vector<std::string> names(of_pod.begin(), of_pod.end());
-    report.not_found(claim, name,
-                     "must be one of the names in pod.spec.resourceClaims" +
-                         (names.empty() ? " which is empty" : ": " + join(names, ", ")));
+    if (restart != "NotRequired" && api::str(pod.spec, "restartPolicy") == "Never")
+      report.invalid(policies_path, restart, "must be 'NotRequired' when pod `restartPolicy` is 'Never'");
   }
 }
 
@@ -261,31 +229,35 @@ void validate_common(const Json& container, const PodContext& pod, std::set<std:
     report.check(path.child("name"), name, api::check_dns1123_label(name));
   }
   if (!names.insert(name).second) report.duplicate(path.child("name"), name);
-  if (!image.empty() && trim(image).size() != image.size()) {
+  if (image.empty()) report.required(path.child("image"));
+  // Templates may have padded images, which old clients use as placeholders.
+  if (pod.is_pod && trim(image).size() != image.size()) {
     report.invalid(path.child("image"), image, "must not have leading or trailing whitespace");
   }
   check_enum(container, "terminationMessagePolicy", {"File", "FallbackToLogsOnError"}, path, report);
   check_enum(container, "imagePullPolicy", kPullPolicies, path, report);
-  validate_ports(container, pod, path, report);
-  validate_env(container, pod.volumes, path, report);
+  validate_container_ports(container, path, report);
+  validate_env(container, api::list(pod.spec, "volumes"), path, report);
   validate_mounts(container, pod.volumes, path, report);
   if (const Json* resources = api::find(container, "resources")) {
     const Path resources_path = path.child("resources");
     validate_resource_requirements(*resources, validate_container_resource_name, resources_path, report);
-    validate_claims(*resources, pod.claims, resources_path.child("claims"), report);
+    validate_claim_references(*resources, pod.spec, resources_path, report);
   }
-  validate_resize_policy(container, path, report);
+  validate_resize_policy(container, pod, path, report);
   if (const Json* context = api::find(container, "securityContext")) {
-    validate_container_security(*context, path.child("securityContext"), report);
+    validate_container_security(*context, api::flag(pod.spec, "hostUsers", true),
+                                path.child("securityContext"), report);
   }
 }
 
 void validate_probes_and_hooks(const Json& container, const PodContext& pod, const Path& path,
                                Report& report) {
+  const auto grace = api::num(pod.spec, "terminationGracePeriodSeconds", 30);
   if (const Json* lifecycle = api::find(container, "lifecycle")) {
-    validate_lifecycle(*lifecycle, pod.grace, path.child("lifecycle"), report);
+    validate_lifecycle(*lifecycle, grace, path.child("lifecycle"), report);
   }
-  validate_container_probes(container, pod.grace, path, report);
+  validate_container_probes(container, grace, path, report);
 }
 
 void validate_restarts(const Json& container, const Path& path, Report& report) {
@@ -293,7 +265,7 @@ void validate_restarts(const Json& container, const Path& path, Report& report) 
   check_enum(container, "restartPolicy", {"Always", "Never", "OnFailure"}, path, report, Presence::kOptional);
   const auto& rules = api::list(container, "restartPolicyRules");
   const Path rules_path = path.child("restartPolicyRules");
-  if (!rules.empty() && api::str(container, "restartPolicy").empty())
+  if (!rules.empty() && !api::find(container, "restartPolicy"))
     report.required(path.child("restartPolicy"), "must specify restartPolicy when restart rules are used");
   if (rules.size() > kRulesMax) report.too_many(rules_path, rules.size(), kRulesMax);
   for (std::size_t i = 0; i < rules.size(); ++i) {
@@ -307,9 +279,9 @@ void validate_restarts(const Json& container, const Path& path, Report& report) 
       report.required(codes_path, "must be specified");
       continue;
     }
-    check_enum(*codes, "operator", {"In", "NotIn"}, codes_path, report);
+    check_supported(*codes, "operator", {"In", "NotIn"}, codes_path, report);
     if (const auto count = api::list(*codes, "values").size(); count > kCodesMax)
-      report.too_many(codes_path, count, kCodesMax);
+      report.too_many(codes_path.child("values"), count, kCodesMax);
   }
 }
 
@@ -322,52 +294,58 @@ void validate_init_container(const Json& container, const PodContext& pod, const
       report.forbidden(path.child(field), "may not be set for init containers without restartPolicy=Always");
     }
   }
+  for (const auto& [policy, at] : Items(container, "resizePolicy", path)) {
+    if (api::str(policy, "restartPolicy") == "RestartContainer")
+      report.invalid(at.child("restartPolicy"), "RestartContainer",
+                     "must not be set to 'RestartContainer' for non-sidecar initContainers");
+  }
 }
 
 // Two containers of a pod cannot have one port of the host.
-void validate_host_ports(const api::JsonArray& containers, std::set<std::string>& taken, const Path& path,
+void validate_host_ports(const Json& container, std::set<std::string>& taken, const Path& path,
                          Report& report) {
-  for (std::size_t i = 0; i < containers.size(); ++i) {
-    const Path container_path = path[i];
-    const Path ports_path = container_path.child("ports");
-    const auto& ports = api::list(containers[i], "ports");
-    for (std::size_t j = 0; j < ports.size(); ++j) {
-      const auto port = api::num(ports[j], "hostPort");
-      if (port == 0) continue;
-      auto text = fmt::format("{}/{}/{}", api::str(ports[j], "protocol"), api::str(ports[j], "hostIP"), port);
-      const Path port_path = ports_path[j];
-      if (!taken.insert(text).second) report.duplicate(port_path.child("hostPort"), text);
-    }
+  for (const auto& [port, at] : Items(container, "ports", path)) {
+    const auto number = api::num(port, "hostPort");
+    if (number == 0) continue;
+    auto text = fmt::format("{}/{}/{}", api::str(port, "protocol"), api::str(port, "hostIP"), number);
+    if (!taken.insert(text).second) report.duplicate(at.child("hostPort"), text);
+  }
+}
+
+void validate_host_network_ports(const Json& container, const PodContext& pod, const Path& path,
+                                 Report& report) {
+  for (const auto& [port, at] : Items(container, "ports", path)) {
+    const auto host = api::num(port, "hostPort");
+    if ((pod.is_pod || host != 0) && host != api::num(port, "containerPort"))
+      report.invalid(at.child("hostPort"), host, "must match `containerPort` when `hostNetwork` is true");
   }
 }
 
 }  // namespace
 
-void validate_containers(const Json& spec, const PodContext& pod, const Path& path, Report& report) {
-  const auto& containers = api::list(spec, "containers");
-  const auto& init = api::list(spec, "initContainers");
-  const Path containers_path = path.child("containers"), init_path = path.child("initContainers");
+void validate_containers(const PodContext& pod, const Path& path, Report& report) {
   std::set<std::string_view> names;
-  if (containers.empty()) report.required(containers_path);
-  for (std::size_t i = 0; i < containers.size(); ++i) {
-    const Path container_path = containers_path[i];
-    validate_common(containers[i], pod, names, container_path, report);
-    if (api::str(containers[i], "image").empty()) report.required(container_path.child("image"));
-    validate_restarts(containers[i], container_path, report);
-    validate_probes_and_hooks(containers[i], pod, container_path, report);
-  }
   std::set<std::string> host_ports;
-  validate_host_ports(containers, host_ports, containers_path, report);
-  for (std::size_t i = 0; i < init.size(); ++i) {
-    const Path container_path = init_path[i];
-    validate_common(init[i], pod, names, container_path, report);
-    if (api::str(init[i], "image").empty()) report.required(container_path.child("image"));
-    validate_init_container(init[i], pod, container_path, report);
+  if (api::list(pod.spec, "containers").empty()) report.required(path.child("containers"));
+  for (const auto& [container, at] : Items(pod.spec, "containers", path)) {
+    validate_common(container, pod, names, at, report);
+    validate_restarts(container, at, report);
+    validate_probes_and_hooks(container, pod, at, report);
+    validate_host_ports(container, host_ports, at, report);
+    if (api::flag(pod.spec, "hostNetwork")) validate_host_network_ports(container, pod, at, report);
+  }
+  const Path init_path = path.child("initContainers");
+  for (const auto& [container, at] : Items(pod.spec, "initContainers", path)) {
+    validate_common(container, pod, names, at, report);
+    validate_init_container(container, pod, at, report);
+    // Init containers run one after another. Kubernetes checks each alone and always names index 0.
+    host_ports.clear();
+    validate_host_ports(container, host_ports, init_path[0], report);
   }
 }
 
-void validate_ephemeral_containers(const Json& spec, const PodContext& pod, const Path& path,
-                                   Report& report) {
+void validate_ephemeral_containers(const PodContext& pod, const Path& path, Report& report) {
+  const Json& spec = pod.spec;
   std::set<std::string_view> names, others;
   for (const auto field : {"containers", "initContainers"}) {
     for (const auto& container : api::list(spec, field)) others.insert(api::str(container, "name"));
@@ -378,7 +356,6 @@ void validate_ephemeral_containers(const Json& spec, const PodContext& pod, cons
     const Path container_path = containers_path[i];
     const auto& container = containers[i];
     validate_common(container, pod, names, container_path, report);
-    if (api::str(container, "image").empty()) report.required(container_path.child("image"));
     const auto name = api::str(container, "name");
     if (others.contains(name)) report.duplicate(container_path.child("name"), name);
     const auto target = api::str(container, "targetContainerName");
@@ -386,7 +363,8 @@ void validate_ephemeral_containers(const Json& spec, const PodContext& pod, cons
       report.not_found(container_path.child("targetContainerName"), target);
     }
     for (const std::string_view field :
-         {"ports", "livenessProbe", "readinessProbe", "startupProbe", "lifecycle", "resizePolicy"}) {
+         {"ports", "livenessProbe", "readinessProbe", "startupProbe", "lifecycle", "resizePolicy",
+          "restartPolicy", "restartPolicyRules"}) {
       if (api::find(container, field)) {
         report.forbidden(container_path.child(field), "cannot be set for an Ephemeral Container");
       }
@@ -404,6 +382,19 @@ void validate_ephemeral_containers(const Json& spec, const PodContext& pod, cons
         }
       }
     }
+  }
+}
+
+void drop_stop_signals(Json& spec, const Json& old) {
+  for (const auto list : kContainerLists)
+    for (const auto& container : api::list(old, list))
+      if (api::find(container, "lifecycle.stopSignal")) return;
+  for (const auto list : kContainerLists) {
+    edit_each(spec, list, [](Json& container) {
+      if (!api::find(container, "lifecycle.stopSignal")) return;
+      api::erase(container,
+                 api::object(container, "lifecycle").size() == 1 ? "lifecycle" : "lifecycle.stopSignal");
+    });
   }
 }
 

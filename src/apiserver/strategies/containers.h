@@ -12,18 +12,20 @@ std::string_view default_pull_policy(std::string_view image);
 
 // What a container's rules need to know of its pod.
 struct PodContext {
-  const VolumesByName& volumes;
-  std::int64_t grace = 30;
-  bool host_network = false;
-  bool host_users = true;
-  std::set<std::string_view> claims = {};  // spec.resourceClaims by name
+  const api::Json& spec;
+  const VolumesByName& volumes;  // only the valid ones
+  bool is_pod;                   // false in a template
 };
 
-void validate_containers(const api::Json& spec, const PodContext& pod, const Path& path, Report& report);
-// `spec.ephemeralContainers`, against the other containers of the pod.
-void validate_ephemeral_containers(const api::Json& spec, const PodContext& pod, const Path& path,
-                                   Report& report);
+// `path` is that of the pod spec.
+void validate_containers(const PodContext& pod, const Path& path, Report& report);
+void validate_ephemeral_containers(const PodContext& pod, const Path& path, Report& report);
 
-void validate_container_security(const api::Json& context, const Path& path, Report& report);
+// The lists of containers in a pod spec, in the order in which Kubernetes visits them.
+inline constexpr std::string_view kContainerLists[] = {"initContainers", "containers", "ephemeralContainers"};
+
+// `lifecycle.stopSignal` is an alpha field that is off. As in Kubernetes, an object that has it keeps it, and
+// a lifecycle with nothing else goes with it. `old` is the stored pod spec, or empty.
+void drop_stop_signals(api::Json& spec, const api::Json& old);
 
 }  // namespace mk::apiserver

@@ -1,7 +1,5 @@
 #include "strategies/cron_schedule.h"
 #include "strategies/job_spec.h"
-#include "strategies/pod_spec.h"
-#include "strategies/pod_warnings.h"
 #include "strategies/strategies.h"
 #include "strategies/workload.h"
 
@@ -29,8 +27,10 @@ void validate_schedule(const Json& spec, const Path& path, Report& report) {
   }
 }
 
-class CronJobStrategy : public Strategy {
+class CronJobStrategy : public WorkloadStrategy {
  public:
+  CronJobStrategy() : WorkloadStrategy("spec.jobTemplate.spec.template.spec") {}
+
   void set_defaults(Json& cron) const override {
     Json& spec = ensure_object(cron, "spec");
     default_text(spec, "concurrencyPolicy", "Allow");
@@ -38,18 +38,18 @@ class CronJobStrategy : public Strategy {
     default_to(spec, "successfulJobsHistoryLimit", 3);
     default_to(spec, "failedJobsHistoryLimit", 1);
     // Of the jobs, only their pods get defaults here; the rest when a job is made.
-    default_pod_template(ensure_object(spec, "jobTemplate.spec.template"));
+    default_job_template(ensure_object(spec, "jobTemplate.spec"));
     default_to(spec, "jobTemplate.metadata", api::JsonObject());
   }
 
   void warn(const Json& cron, std::vector<std::string>& warnings) const override {
-    warn_of_template(cron, "spec.jobTemplate.spec.template", warnings);
+    warn_of_job_spec(cron, "spec.jobTemplate.spec", warnings);
   }
 
   void validate(const WriteContext& context, const Json& cron, Causes& causes) const override {
     Report report(causes);
     const auto name = api::str(cron, "metadata.name");
-    if (name.size() > kNameMax) {
+    if (context.operation == "CREATE" && name.size() > kNameMax) {
       report.invalid(Path("metadata.name"), name, "must be no more than 52 characters");
     }
     const Json& spec = spec_of(cron);
@@ -62,10 +62,9 @@ class CronJobStrategy : public Strategy {
     const Path template_path = path.child("jobTemplate");
     const Json* job_template = api::find(spec, "jobTemplate");
     if (job_template == nullptr) return;
-    if (const Json* metadata = api::find(*job_template, "metadata")) {
-      validate_template_metadata(*metadata, template_path, report);
-    }
     const Path job_path = template_path.child("spec");
+    if (const Json* selector = api::find(*job_template, "spec.selector"))
+      report.invalid(job_path.child("selector"), *selector, "`selector` will be auto-generated");
     if (api::flag(*job_template, "spec.manualSelector")) {
       report.not_supported(job_path.child("manualSelector"), "true", {"nil", "false"});
     }

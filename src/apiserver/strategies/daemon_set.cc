@@ -32,7 +32,7 @@ void validate_update_strategy(const Json& spec, const Path& path, Report& report
   const Path strategy_path = path.child("updateStrategy");
   if (type == "OnDelete") return;
   if (type != "RollingUpdate")
-    return report.not_supported(strategy_path.child("type"), type, {"OnDelete", "RollingUpdate"});
+    return report.not_supported(strategy_path, type, {"RollingUpdate", "OnDelete"});
   const Json* rolling = api::find(spec, "updateStrategy.rollingUpdate");
   const Path rolling_path = strategy_path.child("rollingUpdate");
   if (rolling == nullptr) return report.required(rolling_path);
@@ -45,16 +45,16 @@ void validate_update_strategy(const Json& spec, const Path& path, Report& report
     validate_at_most_100_percent(*value, rolling_path.child(name), report);
   }
   if (is_zero(unavailable) && is_zero(surge)) {
-    report.invalid(rolling_path.child("maxUnavailable"), unavailable ? *unavailable : Json(0),
-                   "cannot be 0 when maxSurge is 0");
+    report.required(rolling_path.child("maxUnavailable"), "cannot be 0 when maxSurge is 0");
   } else if (!is_zero(unavailable) && !is_zero(surge)) {
     report.invalid(rolling_path.child("maxSurge"), *surge, "may not be set when maxUnavailable is non-zero");
   }
 }
 
-class DaemonSetStrategy : public Strategy {
+class DaemonSetStrategy : public WorkloadStrategy {
  public:
   void set_defaults(Json& set) const override {
+    if (!find_annotation(set, kTemplateGeneration)) set_template_generation(set, 0);
     Json& spec = ensure_object(set, "spec");
     default_to(spec, "revisionHistoryLimit", 10);
     Json& strategy = ensure_object(spec, "updateStrategy");
@@ -62,21 +62,20 @@ class DaemonSetStrategy : public Strategy {
     if (api::str(strategy, "type") == "RollingUpdate") {
       Json& rolling = ensure_object(strategy, "rollingUpdate");
       default_to(rolling, "maxUnavailable", 1);
-      default_to(rolling, "maxSurge", 0);
     }
+    if (Json* rolling = edit(strategy, "rollingUpdate"))
+      for (const auto field : {"maxUnavailable", "maxSurge"}) default_to(*rolling, field, 0);
     default_pod_template(ensure_object(spec, "template"));
   }
 
   void prepare_for_create(const WriteContext& context, Json& set) const override {
-    Strategy::prepare_for_create(context, set);
+    WorkloadStrategy::prepare_for_create(context, set);
     set_template_generation(set, std::max<std::int64_t>(template_generation(set), 1));
   }
 
   void prepare_for_update(const WriteContext& context, Json& set, const Json& old) const override {
-    Strategy::prepare_for_update(context, set, old);
-    if (context.subresource.empty()) {
-      set_template_generation(set, template_generation(old) + (same(set, old, "spec.template") ? 0 : 1));
-    }
+    WorkloadStrategy::prepare_for_update(context, set, old);
+    set_template_generation(set, template_generation(old) + (same(set, old, "spec.template") ? 0 : 1));
   }
 
   void warn(const Json& set, std::vector<std::string>& warnings) const override {
@@ -87,7 +86,9 @@ class DaemonSetStrategy : public Strategy {
     Report report(causes);
     const Json& spec = spec_of(set);
     const Path path("spec");
-    validate_workload_selector(spec, path, "empty selector is invalid for daemonset", report);
+    validate_selector_of_template(spec, path, report);
+    if (const Json* selector = api::find(spec, "selector"); empty_selector(selector))
+      report.invalid(path.child("selector"), *selector, "empty selector is invalid for daemonset");
     validate_endless_template(*api::find(spec, "template"), "DaemonSet", path.child("template"), report);
     validate_counts(spec, path, report);
     validate_update_strategy(spec, path, report);
@@ -101,14 +102,13 @@ class DaemonSetStrategy : public Strategy {
 
   void validate_status_update(const Json& set, const Json& old, Causes& causes) const override {
     Report report(causes);
-    const Json* status = api::find(set, "status");
-    if (status == nullptr) return;
+    validate_collision_count(set, old, report);
     const Path path("status");
     for (const std::string_view field :
          {"currentNumberScheduled", "numberMisscheduled", "desiredNumberScheduled", "numberReady",
           "observedGeneration", "updatedNumberScheduled", "numberAvailable", "numberUnavailable",
           "collisionCount"}) {
-      check_non_negative(*status, field, path, report);
+      check_non_negative(value_at(set, "status"), field, path, report);
     }
   }
 };

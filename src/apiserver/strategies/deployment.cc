@@ -24,11 +24,8 @@ void validate_rolling_update(const Json& rolling, const Path& path, Report& repo
 }
 
 void validate_strategy(const Json& spec, const Path& path, Report& report) {
-  static const Json none = api::JsonObject();
-  const Json* strategy = api::find(spec, "strategy");
+  const Json* strategy = &value_at(spec, "strategy");
   const Path strategy_path = path.child("strategy");
-  check_enum(strategy ? *strategy : none, "type", {"Recreate", "RollingUpdate"}, strategy_path, report);
-  if (strategy == nullptr) return;
   const Json* rolling = api::find(*strategy, "rollingUpdate");
   const Path rolling_path = strategy_path.child("rollingUpdate");
   if (api::str(*strategy, "type") == "Recreate") {
@@ -36,10 +33,13 @@ void validate_strategy(const Json& spec, const Path& path, Report& report) {
   } else if (api::str(*strategy, "type") == "RollingUpdate") {
     if (!rolling) return report.required(rolling_path, "this should be defaulted and never be nil");
     validate_rolling_update(*rolling, rolling_path, report);
+  } else {
+    report.causes().push_back(
+        api::not_supported(strategy_path.str(), api::to_json(*strategy), {"Recreate", "RollingUpdate"}));
   }
 }
 
-class DeploymentStrategy : public Strategy {
+class DeploymentStrategy : public WorkloadStrategy {
  public:
   void set_defaults(Json& deployment) const override {
     Json& spec = ensure_object(deployment, "spec");
@@ -65,8 +65,8 @@ class DeploymentStrategy : public Strategy {
     const Json& spec = spec_of(deployment);
     const Path path("spec");
     validate_counts(spec, path, report);
-    validate_workload_selector(spec, path, "empty selector is invalid for deployment", report);
-    validate_endless_template(*api::find(spec, "template"), "ReplicaSet", path.child("template"), report);
+    if (validate_workload_selector(spec, path, "empty selector is invalid for deployment", report))
+      validate_endless_template(*api::find(spec, "template"), "ReplicaSet", path.child("template"), report);
     validate_strategy(spec, path, report);
     if (!api::find(spec, "progressDeadlineSeconds")) return;
     check_non_negative(spec, "progressDeadlineSeconds", path, report);
@@ -85,11 +85,19 @@ class DeploymentStrategy : public Strategy {
   void validate_status_update(const Json& deployment, const Json& old, Causes& causes) const override {
     Report report(causes);
     const Json* status = api::find(deployment, "status");
-    if (status) validate_replica_status(*status, Path("status"), report);
-    if (api::num(deployment, "status.collisionCount") < api::num(old, "status.collisionCount")) {
-      const Path path("status.collisionCount");
-      report.invalid(path, api::num(deployment, "status.collisionCount"), "cannot be decremented");
-    }
+    if (status) validate_replica_status(*status, {"updatedReplicas"}, Path("status"), report);
+    validate_collision_count(deployment, old, report);
+  }
+
+  void prepare_for_update(const WriteContext& context, Json& deployment, const Json& old) const override {
+    WorkloadStrategy::prepare_for_update(context, deployment, old);
+    if (context.subresource == "status") copy_field(deployment, old, "metadata.labels");
+  }
+
+  // Annotations count because the controller copies them to the ReplicaSet.
+  bool new_generation(const Json& deployment, const Json& old) const override {
+    return Strategy::new_generation(deployment, old) ||
+           api::object(deployment, "metadata.annotations") != api::object(old, "metadata.annotations");
   }
 };
 

@@ -1,5 +1,7 @@
 #include <fmt/format.h>
 
+#include "mk/base/strings.h"
+#include "strategies/ip_fields.h"
 #include "strategies/names.h"
 #include "strategies/simple.h"
 
@@ -9,7 +11,7 @@ using api::Json;
 
 namespace {
 
-constexpr std::size_t kEndpointsMax = 1000, kAddressesMax = 100, kPortsMax = 20000;
+constexpr std::size_t kEndpointsMax = 1000, kAddressesMax = 100, kPortsMax = 20000, kHintsMax = 8;
 
 void default_endpoints(Json& endpoints) {
   auto* subsets = edit_list(endpoints, "subsets");
@@ -19,15 +21,6 @@ void default_endpoints(Json& endpoints) {
     if (ports == nullptr) continue;
     for (auto& port : *ports) default_text(port, "protocol", "TCP");
   }
-}
-
-void check_endpoint_ip(std::string_view ip, const Path& path, Report& report) {
-  report.check(path, ip, api::check_ip(ip));
-  if (ip.starts_with("127.") || ip == "::1")
-    report.invalid(path, ip, "may not be in the loopback range (127.0.0.0/8, ::1/128)");
-  if (ip.starts_with("169.254."))
-    report.invalid(path, ip, "may not be in the link-local range (169.254.0.0/16, fe80::/10)");
-  if (ip == "0.0.0.0" || ip == "::") report.invalid(path, ip, fmt::format("may not be unspecified ({})", ip));
 }
 
 void validate_ports(const api::JsonArray& ports, bool number_required, const Path& path, Report& report) {
@@ -41,7 +34,7 @@ void validate_ports(const api::JsonArray& ports, bool number_required, const Pat
       report.required(port.child("name"));
     }
     if (!number_required && !names.insert(name).second) report.duplicate(port.child("name"), name);
-    if (number_required || api::find(ports[i], "port")) {
+    if (number_required) {
       const auto number = api::num(ports[i], "port");
       if (!check_port_number(number).empty()) report.invalid(port.child("port"), number, kPortRange);
     }
@@ -56,9 +49,8 @@ void validate_address(const Json& address, const Path& path, Report& report) {
   if (!hostname.empty()) report.check(path.child("hostname"), hostname, api::check_dns1123_label(hostname));
   if (const Json* node = api::find(address, "nodeName"))
     report.check(path.child("nodeName"), text_of(*node), api::check_dns1123_subdomain(text_of(*node)));
-  const auto ip = api::str(address, "ip");
-  check_endpoint_ip(ip, path.child("ip"), report);
-  if (!api::check_ip(ip).empty()) report.invalid(path.child("ip"), ip, "must be a valid IP address");
+  check_text(address, "ip", check_strict_ip, When::kAlways, path, report);
+  check_text(address, "ip", check_routable_ip, When::kAlways, path, report);
 }
 
 void validate_endpoints(const Json& endpoints, Report& report) {
@@ -84,8 +76,34 @@ void default_slice(Json& slice) {
   if (ports == nullptr) return;
   for (auto& port : *ports) {
     default_to(port, "name", api::text(""));
-    default_text(port, "protocol", "TCP");
+    default_to(port, "protocol", "TCP");
   }
+}
+
+api::Mistakes check_endpoint_domain(std::string_view name) {
+  if (name.ends_with('.')) name.remove_suffix(1);
+  if (auto wrong = api::check_dns1123_subdomain(name); !wrong.empty()) return wrong;
+  const auto labels = split(name, '.');
+  if (labels.size() < 2) return {"should be a domain with at least two segments separated by dots"};
+  for (const auto label : labels)
+    if (auto wrong = api::check_dns1123_label(label); !wrong.empty()) return wrong;
+  return {};
+}
+
+// Returns false if the list is too long, which ends the validation of the hints.
+bool validate_hints(const Json& endpoint, std::string_view field, TextCheck* check, const Path& path,
+                    Report& report) {
+  if (const auto count = api::list(endpoint, field).size(); count > kHintsMax) {
+    report.too_many(path.child(field), count, kHintsMax);
+    return false;
+  }
+  std::set<std::string_view> names;
+  for (const auto& [hint, at] : Items(endpoint, field, path)) {
+    if (!names.insert(api::str(hint, "name")).second)
+      report.duplicate(at.child("name"), api::str(hint, "name"));
+    check_text(hint, "name", check, When::kAlways, at, report);
+  }
+  return true;
 }
 
 void validate_slice_addresses(const Json& endpoint, std::string_view type, const Path& path, Report& report) {
@@ -96,15 +114,14 @@ void validate_slice_addresses(const Json& endpoint, std::string_view type, const
   for (std::size_t i = 0; i < addresses.size(); ++i) {
     const auto address = text_of(addresses[i]);
     const Path at = addresses_path[i];
-    if (type == "FQDN") {
-      report.check(at, address, api::check_dns1123_subdomain(address));
-    } else {
-      check_endpoint_ip(address, at, report);
-      const bool six = address.find(':') != std::string_view::npos;
-      if (six != (type == "IPv6") && api::check_ip(address).empty()) {
-        report.invalid(at, address, fmt::format("must be an {} address", type));
-      }
-    }
+    if (type == "FQDN") check_text(addresses[i], "", check_endpoint_domain, When::kRequired, at, report);
+    if (type != "IPv4" && type != "IPv6") continue;
+    const auto wrong = type == "IPv4" ? check_strict_ip(address) : check_canonical_ip(address);
+    report.check(at, address, wrong);
+    if (!wrong.empty()) continue;
+    if (type != words_of(family_of(address)).name)
+      report.invalid(addresses_path, address, fmt::format("must be an {} address", type));
+    report.check(at, address, check_routable_ip(address));
   }
 }
 
@@ -117,14 +134,45 @@ void validate_slice(const Json& slice, Report& report) {
   for (std::size_t i = 0; i < endpoints.size(); ++i) {
     const Path endpoint = path[i];
     validate_slice_addresses(endpoints[i], api::str(slice, "addressType"), endpoint, report);
-    if (const auto name = api::str(endpoints[i], "hostname"); !name.empty()) {
-      report.check(endpoint.child("hostname"), name, api::check_dns1123_label(name));
-    }
+    check_text(endpoints[i], "nodeName", api::check_dns1123_subdomain, When::kPresent, endpoint, report);
+    check_text(endpoints[i], "hostname", api::check_dns1123_label, When::kPresent, endpoint, report);
+    if (validate_hints(endpoints[i], "hints.forZones", api::check_label_value, endpoint, report))
+      validate_hints(endpoints[i], "hints.forNodes", api::check_dns1123_subdomain, endpoint, report);
   }
   if (api::list(slice, "ports").size() > kPortsMax)
     report.too_many(ports, api::list(slice, "ports").size(), kPortsMax);
   validate_ports(api::list(slice, "ports"), false, ports, report);
 }
+
+// Only the removed version v1beta1 could write this field.
+void drop_topology(Json& slice) {
+  edit_each(slice, "endpoints", [](Json& endpoint) { api::erase(endpoint, "deprecatedTopology"); });
+}
+
+class EndpointSliceStrategy : public Strategy {
+ public:
+  void set_defaults(Json& slice) const override { default_slice(slice); }
+  void prepare_for_create(const WriteContext&, Json& slice) const override { drop_topology(slice); }
+  void prepare_for_update(const WriteContext&, Json& slice, const Json& old) const override {
+    if (!same(slice, old, "endpoints")) drop_topology(slice);
+  }
+  void validate(const WriteContext&, const Json& slice, Causes& causes) const override {
+    Report report(causes);
+    validate_slice(slice, report);
+  }
+  void validate_update(const WriteContext&, const Json& slice, const Json& old,
+                       Causes& causes) const override {
+    Report report(causes);
+    check_immutable(slice, old, "addressType", report);
+  }
+  // The labels say which Service and which controller a slice belongs to.
+  bool new_generation(const Json& slice, const Json& old) const override {
+    return api::list(slice, "endpoints") != api::list(old, "endpoints") ||
+           api::list(slice, "ports") != api::list(old, "ports") ||
+           api::object(slice, "metadata.labels") != api::object(old, "metadata.labels");
+  }
+  bool has_status() const override { return false; }
+};
 
 }  // namespace
 
@@ -133,10 +181,7 @@ void add_endpoints(StrategySet& set) {
                                     .validate = validate_endpoints,
                                     .status = false,
                                     .create_on_update = true}));
-  set.add("endpointslices.discovery.k8s.io", make_simple({.defaults = default_slice,
-                                                          .validate = validate_slice,
-                                                          .immutable = {"addressType"},
-                                                          .status = false}));
+  set.add("endpointslices.discovery.k8s.io", std::make_unique<EndpointSliceStrategy>());
 }
 
 }  // namespace mk::apiserver

@@ -81,8 +81,9 @@ class ShownEventStrategy : public Strategy {
     if (!same(event, old, "series")) validate_series(event, report);
     for (const auto field :
          {"involvedObject", "reason", "message", "source", "firstTimestamp", "lastTimestamp", "count", "type",
-          "eventTime", "action", "related", "reportingComponent", "reportingInstance"})
+          "eventTime", "action", "related", "reportingInstance"})
       check_immutable(event, old, field, report);
+    check_immutable(shown, old_shown, "reportingController", report);
   }
 
   bool has_status() const override { return false; }

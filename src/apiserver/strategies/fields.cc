@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "mk/api/quantity.h"
 #include "mk/base/strings.h"
 
 namespace mk::apiserver {
@@ -17,6 +18,29 @@ std::string quoted(std::string_view text) {
 }
 
 constexpr std::size_t kAnnotationBytesMax = 256 * 1024;
+
+bool holds_quantities(std::string_view field) {
+  return field == "limits" || field == "requests" || field == "overhead" || field == "sizeLimit" ||
+         field == "divisor";
+}
+
+bool equal_values(const Json& left, const Json& right, bool quantities) {
+  if (left.is_object() && right.is_object()) {
+    const auto &a = left.get_object(), &b = right.get_object();
+    return a.size() == b.size() && std::all_of(a.begin(), a.end(), [&](const auto& entry) {
+             const Json* other = b.if_contains(entry.key());
+             return other && equal_values(entry.value(), *other, quantities || holds_quantities(entry.key()));
+           });
+  }
+  if (left.is_array() && right.is_array()) {
+    const auto &a = left.get_array(), &b = right.get_array();
+    return std::equal(a.begin(), a.end(), b.begin(), b.end(), equivalent);
+  }
+  if (left == right) return true;
+  if (!quantities) return false;
+  const auto a = api::Quantity::parse(text_of(left)), b = api::Quantity::parse(text_of(right));
+  return a.ok() && b.ok() && *a == *b;
+}
 
 }  // namespace
 
@@ -62,6 +86,49 @@ void Report::too_many(const Path& path, std::size_t actual, std::size_t count_ma
   causes_.emplace_back(path.str(), "FieldValueTooMany",
                        fmt::format("Too many: {}: must have at most {} {}", actual, count_max,
                                    count_max == 1 ? "item" : "items"));
+}
+
+const Json& value_at(const Json& object, std::string_view path) {
+  static const Json none = api::JsonObject();
+  const Json* value = api::find(object, path);
+  return value ? *value : none;
+}
+
+const Json* find_annotation(const Json& object, std::string_view key) {
+  return api::object(object, "metadata.annotations").if_contains(key);
+}
+
+void require_texts(const Json& object, std::initializer_list<std::string_view> fields, const Path& path,
+                   Report& report) {
+  for (const auto field : fields)
+    if (api::str(object, field).empty()) report.required(path.child(field));
+}
+
+void check_text(const Json& object, std::string_view field, TextCheck* check, When when, const Path& path,
+                Report& report) {
+  const auto text = api::str(object, field);
+  if (text.empty()) {
+    if (when == When::kRequired) return report.required(path.child(field));
+    if (when == When::kNotEmpty || (when == When::kPresent && !api::find(object, field))) return;
+  }
+  report.check(path.child(field), text, check(text));
+}
+
+void check_supported(const Json& object, std::string_view field, const std::vector<std::string>& supported,
+                     const Path& path, Report& report) {
+  const auto value = api::str(object, field);
+  if (std::find(supported.begin(), supported.end(), value) == supported.end())
+    report.not_supported(path.child(field), value, supported);
+}
+
+void check_between(const Json& object, std::string_view field, std::int64_t low, std::int64_t high,
+                   const Path& path, Report& report) {
+  if (const auto value = api::num(object, field, low); value < low || value > high)
+    report.invalid(path.child(field), value, fmt::format("must be between {} and {}, inclusive", low, high));
+}
+
+bool equivalent(const Json& left, const Json& right) {
+  return equal_values(left, right, false);
 }
 
 void check_enum(const Json& object, std::string_view field, const std::vector<std::string>& supported,

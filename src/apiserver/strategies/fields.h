@@ -44,6 +44,9 @@ class Path {
   bool key_ = false;
 };
 
+// How Kubernetes prints the path of an error that concerns the whole object.
+inline constexpr std::string_view kNoField = "[]";
+
 // Field errors in Kubernetes' words, gathered.
 class Report {
  public:
@@ -82,6 +85,53 @@ class Report {
   std::vector<Cause>& causes_;
 };
 
+// The elements of the list at `field`, each with its path: `for (const auto& [port, at] : Items(spec,
+// "ports", path))`.
+class Items {
+ public:
+  struct Item {
+    const api::Json& value;
+    Path path;
+  };
+  struct Iterator {
+    const Items* items;
+    std::size_t index;
+    Item operator*() const { return {items->values_[index], items->path_[index]}; }
+    void operator++() { ++index; }
+    bool operator==(const Iterator&) const = default;
+  };
+
+  Items(const api::Json& object, std::string_view field, const Path& parent)
+      : values_(api::list(object, field)), path_(parent.child(field)) {}
+  Items(const api::Json& object, std::string_view field, const Path&& parent) = delete;
+  Iterator begin() const { return {this, 0}; }
+  Iterator end() const { return {this, values_.size()}; }
+
+ private:
+  const api::JsonArray& values_;
+  Path path_;
+};
+
+// The value at a dotted path, or an empty object.
+const api::Json& value_at(const api::Json& object, std::string_view path);
+// An annotation of an object or a template; nullptr if it is absent.
+const api::Json* find_annotation(const api::Json& object, std::string_view key);
+
+// Reports each of these text fields that is absent or empty.
+void require_texts(const api::Json& object, std::initializer_list<std::string_view> fields, const Path& path,
+                   Report& report);
+// When check_text() applies its check. kRequired reports an empty text as a missing value instead.
+enum class When { kAlways, kRequired, kPresent, kNotEmpty };
+using TextCheck = api::Mistakes(std::string_view text);
+void check_text(const api::Json& object, std::string_view field, TextCheck* check, When when,
+                const Path& path, Report& report);
+// Like check_enum(), but an absent or empty field is an unsupported value.
+void check_supported(const api::Json& object, std::string_view field,
+                     const std::vector<std::string>& supported, const Path& path, Report& report);
+// A number that, if present, lies between both bounds.
+void check_between(const api::Json& object, std::string_view field, std::int64_t low, std::int64_t high,
+                   const Path& path, Report& report);
+
 // A field of `object` that must be one of `supported`. Missing: required, unless `optional`.
 enum class Presence { kRequired, kOptional };
 void check_enum(const api::Json& object, std::string_view field, const std::vector<std::string>& supported,
@@ -94,6 +144,8 @@ inline constexpr std::string_view kNotNegative = "must be greater than or equal 
 // The field at a dotted path may not change. Absent and absent are equal.
 void check_immutable(const api::Json& object, const api::Json& old, std::string_view field, Report& report);
 bool same(const api::Json& left, const api::Json& right, std::string_view field);
+// Equality that compares resource quantities by amount: 1Gi equals 1073741824.
+bool equivalent(const api::Json& left, const api::Json& right);
 
 // Labels and annotations below `path` (metadata of templates; the registry checks an object's own metadata).
 void validate_labels(const api::JsonObject& labels, const Path& path, Report& report);
@@ -107,6 +159,12 @@ api::JsonArray* edit_list(api::Json& root, std::string_view path);  // nullptr: 
 void default_to(api::Json& object, std::string_view path, api::Json value);
 void default_text(api::Json& object, std::string_view path, std::string_view value);
 void default_number(api::Json& object, std::string_view path, std::int64_t value);
+// Calls `change` for each element of the list at `path`.
+template <class Change>
+void edit_each(api::Json& root, std::string_view path, Change&& change) {
+  if (auto* elements = edit_list(root, path))
+    for (auto& element : *elements) change(element);
+}
 // Makes `path` of `object` what it is in `from`: absent stays absent.
 void copy_field(api::Json& object, const api::Json& from, std::string_view path);
 // The object without a field, for comparisons.

@@ -1,5 +1,7 @@
 #include "strategies/int_or_percent.h"
 
+#include <algorithm>
+
 #include "mk/base/strings.h"
 #include "strategies/names.h"
 
@@ -9,8 +11,9 @@ using api::Json;
 
 std::optional<std::int64_t> percent_of(const Json& value) {
   const auto text = text_of(value);
-  if (text.size() < 2 || text.back() != '%' || text.front() == '-') return std::nullopt;
-  return parse_int(text.substr(0, text.size() - 1));
+  if (text.size() < 2 || text.back() != '%' || text.find_first_not_of("0123456789") != text.size() - 1)
+    return std::nullopt;
+  return std::min<std::int64_t>(parse_int(text.substr(0, text.size() - 1)).value_or(INT32_MAX), INT32_MAX);
 }
 
 bool is_percent(const Json& value) {
@@ -38,7 +41,7 @@ void validate_at_most_100_percent(const Json& value, const Path& path, Report& r
 
 bool is_zero(const Json* value) {
   if (value == nullptr) return true;
-  if (value->is_string()) return percent_of(*value).value_or(1) == 0;
+  if (value->is_string()) return percent_of(*value).value_or(parse_int(text_of(*value)).value_or(0)) == 0;
   return api::num(*value, "") == 0;
 }
 

@@ -13,7 +13,7 @@ std::optional<std::int64_t> percent_of(const api::Json& value);
 // A number >= 0 or a percentage.
 void validate_int_or_percent(const api::Json& value, const Path& path, Report& report);
 void validate_at_most_100_percent(const api::Json& value, const Path& path, Report& report);
-// Is the value 0 or "0%"?
+// Is the value 0 or "0%"? As in Kubernetes, a text that is neither a percentage nor a number counts as 0.
 bool is_zero(const api::Json* value);
 // Scaled against `total`; `round_up` as maxSurge does, down as maxUnavailable does. Not a percentage or
 // number: 0.

@@ -2,8 +2,7 @@
 #include "mk/api/selector.h"
 #include "mk/base/ids.h"
 #include "strategies/job_spec.h"
-#include "strategies/pod_spec.h"
-#include "strategies/pod_warnings.h"
+#include "strategies/label_selectors.h"
 #include "strategies/strategies.h"
 #include "strategies/workload.h"
 
@@ -49,8 +48,8 @@ bool started(const Json& job) {
 
 // What of the template may be changed while no pod of the job runs: where its pods go, and what they get.
 Json without_directives(Json pod_template) {
-  for (const auto field : {"spec.nodeSelector", "spec.affinity.nodeAffinity", "spec.tolerations",
-                           "spec.schedulingGates", "metadata.annotations", "metadata.labels"}) {
+  for (const auto field :
+       {"spec.nodeSelector", "spec.affinity.nodeAffinity", "spec.tolerations", "spec.schedulingGates"}) {
     api::erase(pod_template, field);
   }
   if (api::object(pod_template, "spec.affinity").empty()) api::erase(pod_template, "spec.affinity");
@@ -61,63 +60,52 @@ Json without_directives(Json pod_template) {
   return pod_template;
 }
 
-// A finished job has nothing left to count or to run, and says first what it is about to become.
-void validate_finished(const Json& job, const Json& status, const Path& path, Report& report) {
-  const bool complete = api::condition_holds(job, "Complete"), failed = api::condition_holds(job, "Failed");
-  const Json* done_at = api::find(status, "completionTime");
-  const Path conditions = path.child("conditions"), done_path = path.child("completionTime");
-  if (!complete && done_at)
-    report.invalid(done_path, *done_at, "completionTime cannot be set for non-complete jobs");
-  if (!complete && !failed) return;
-  const Json list(api::list(status, "conditions"));
-  if (complete && failed)
-    report.invalid(conditions, list, "cannot set Complete=True and Failed=true conditions");
-  if (failed && !api::condition_holds(job, "FailureTarget"))
-    report.invalid(conditions, list,
-                   "cannot set Failed=True condition without the FailureTarget=true condition");
-  if (complete && !api::condition_holds(job, "SuccessCriteriaMet"))
-    report.invalid(conditions, list,
-                   "cannot set Complete=True condition without the SuccessCriteriaMet=true condition");
-  if (complete && !done_at) report.required(done_path, "completionTime is required for Complete jobs");
-  if (!api::find(status, "startTime"))
-    report.required(path.child("startTime"), "startTime is required for finished job");
-  for (const std::string_view field : {"active", "terminating"}) {
-    if (const auto count = api::num(status, field); count > 0)
-      report.invalid(path.child(field), count, std::string(field) + ">0 is invalid for finished job");
+void validate_generated_selector(const Json& job, Report& report) {
+  const Json* selector = api::find(job, "spec.selector");
+  if (selector == nullptr || api::flag(job, "spec.manualSelector")) return;
+  const auto uid = api::text(api::str(job, "metadata.uid")), name = api::text(api::str(job, "metadata.name"));
+  const api::JsonObject expected{
+      {"controller-uid", uid}, {"job-name", name}, {kControllerUid, uid}, {kJobName, name}};
+  const auto& labels = api::object(job, "spec.template.metadata.labels");
+  const Path path("spec.template.metadata.labels");
+  for (const auto& label : expected) {
+    const Json* value = labels.if_contains(label.key());
+    if (value && *value == label.value()) continue;
+    const auto detail = "must be '" + std::string(text_of(label.value())) + "'";
+    if (value == nullptr) {
+      report.required(path.key(label.key()), detail);
+    } else {
+      report.invalid(path.key(label.key()), Json(labels), detail);
+    }
   }
-  const Json* uncounted = api::find(status, "uncountedTerminatedPods");
-  if (uncounted &&
-      (!api::list(*uncounted, "succeeded").empty() || !api::list(*uncounted, "failed").empty())) {
-    report.invalid(path.child("uncountedTerminatedPods"), *uncounted,
-                   "uncountedTerminatedPods needs to be empty for finished job");
-  }
+  if (const auto parsed = api::LabelSelector::from_json(selector); parsed.ok() && !parsed->matches(expected))
+    report.invalid(Path("spec.selector"), *selector, "`selector` not auto-generated");
 }
 
 void validate_template_update(const Json& job, const Json& old, Report& report) {
   const Json* now = api::find(job, "spec.template");
   const Json* before = api::find(old, "spec.template");
-  if (now == nullptr || before == nullptr || *now == *before) return;
+  if (now == nullptr || before == nullptr || equivalent(*now, *before)) return;
   const bool steerable = api::flag(old, "spec.suspend") &&
                          (!started(old) || api::condition_holds(old, "Suspended")) &&
                          api::num(old, "status.active") == 0;
-  if (steerable && without_directives(*now) == without_directives(*before)) return;
-  report.invalid(Path("spec.template"), *now, "field is immutable");
+  if (!steerable) return report.invalid(Path("spec.template"), *now, "field is immutable");
+  if (!equivalent(spec_of(without_directives(*now)), spec_of(without_directives(*before))))
+    report.invalid(Path("spec.template.spec"), spec_of(*now), "field is immutable");
 }
 
 void validate_completions_update(const Json& job, const Json& old, Report& report) {
-  if (same(job, old, "spec.completions")) return;
-  // An indexed job grows and shrinks with its parallelism.
-  const bool elastic = api::str(job, "spec.completionMode") == "Indexed" &&
-                       api::find(job, "spec.completions") &&
-                       same(Json(api::JsonObject{{"x", api::num(job, "spec.completions")}}),
-                            Json(api::JsonObject{{"x", api::num(job, "spec.parallelism")}}), "x");
-  if (!elastic) {
-    const Json* value = api::find(job, "spec.completions");
-    report.invalid(Path("spec.completions"), value ? *value : Json(), "field is immutable");
-  }
+  if (api::str(job, "spec.completionMode") != "Indexed")
+    return check_immutable(job, old, "spec.completions", report);
+  // An Indexed Job grows and shrinks with its parallelism.
+  const Json* completions = api::find(job, "spec.completions");
+  if (completions && !same(job, old, "spec.completions") &&
+      api::num(*completions, "") != api::num(job, "spec.parallelism"))
+    report.invalid(Path("spec.completions"), *completions,
+                   "can only be modified in tandem with spec.parallelism");
 }
 
-class JobStrategy : public Strategy {
+class JobStrategy : public WorkloadStrategy {
  public:
   void set_defaults(Json& job) const override {
     Json& spec = ensure_object(job, "spec");
@@ -127,24 +115,17 @@ class JobStrategy : public Strategy {
     default_to(spec, "manualSelector", false);
     default_to(spec, "podReplacementPolicy",
                api::text(api::find(spec, "podFailurePolicy") ? "Failed" : "TerminatingOrFailed"));
-    if (auto* rules = edit_list(spec, "podFailurePolicy.rules")) {
-      for (auto& rule : *rules) {
-        auto* conditions = edit_list(rule, "onPodConditions");
-        if (conditions == nullptr) continue;
-        for (auto& condition : *conditions) default_text(condition, "status", "True");
-      }
-    }
+    default_job_template(spec);
     Json& pod_template = ensure_object(spec, "template");
     const Json labels(api::object(pod_template, "metadata.labels"));
     if (api::object(job, "metadata.labels").empty() && !labels.get_object().empty()) {
       api::set(job, "metadata.labels", labels);
     }
-    default_pod_template(pod_template);
   }
 
   // Needs metadata.uid and the final metadata.name.
   void prepare_for_create(const WriteContext& context, Json& job) const override {
-    Strategy::prepare_for_create(context, job);
+    WorkloadStrategy::prepare_for_create(context, job);
     const bool labelled = !api::object(job, "metadata.labels").empty();
     set_defaults(job);
     generate_selector(job);
@@ -154,7 +135,7 @@ class JobStrategy : public Strategy {
   }
 
   void warn(const Json& job, std::vector<std::string>& warnings) const override {
-    warn_of_template(job, "spec.template", warnings);
+    warn_of_job_spec(job, "spec", warnings);
   }
 
   void validate(const WriteContext& context, const Json& job, Causes& causes) const override {
@@ -162,18 +143,14 @@ class JobStrategy : public Strategy {
     const Json& spec = spec_of(job);
     const Path path("spec");
     validate_job_spec(spec, path, report);
-    const Json* selector = api::find(spec, "selector");
-    if (selector == nullptr) return report.required(path.child("selector"));
-    const auto parsed = api::LabelSelector::from_json(selector);
-    const auto& labels = api::object(spec, "template.metadata.labels");
-    if (parsed.ok() && !parsed->matches(labels)) {
-      report.invalid(path.child("template.metadata.labels"), Json(labels), kNoMatch);
-    }
-    if (api::str(spec, "completionMode") != "Indexed") return;
-    // The name of the last pod must fit in a host name.
-    const auto name = std::string(api::str(job, "metadata.name")) + "-" +
-                      std::to_string(std::max<std::int64_t>(api::num(spec, "completions") - 1, 0));
-    if (name.size() > 63) {
+    validate_generated_selector(job, report);
+    if (!api::find(spec, "selector")) report.required(path.child("selector"));
+    validate_selector_of_template(spec, path, report);
+    const auto completions = api::num(spec, "completions");
+    if (api::str(spec, "completionMode") != "Indexed" || completions <= 0) return;
+    // The name of the last pod must be a host name.
+    const auto name = std::string(api::str(job, "metadata.name")) + "-" + std::to_string(completions - 1);
+    if (!api::check_dns1123_label(name).empty()) {
       report.invalid(Path("metadata.name"), api::str(job, "metadata.name"),
                      "will not able to create pod with invalid DNS label: " + name);
     }
@@ -194,14 +171,7 @@ class JobStrategy : public Strategy {
 
   void validate_status_update(const Json& job, const Json& old, Causes& causes) const override {
     Report report(causes);
-    const Json* status = api::find(job, "status");
-    if (status == nullptr) return;
-    const Path path("status");
-    for (const std::string_view field : {"active", "succeeded", "failed", "ready", "terminating"}) {
-      check_non_negative(*status, field, path, report);
-    }
-    // Only a change is judged: what was stored before these rules stays writable.
-    if (!same(job, old, "status")) validate_finished(job, *status, path, report);
+    validate_job_status_update(job, old, report);
   }
 };
 

@@ -5,9 +5,10 @@
 #include <algorithm>
 
 #include "mk/base/strings.h"
-#include "strategies/label_selectors.h"
 #include "strategies/names.h"
 #include "strategies/pod_spec.h"
+#include "strategies/pod_warnings.h"
+#include "strategies/workload.h"
 
 namespace mk::apiserver {
 
@@ -15,10 +16,11 @@ using api::Json;
 
 namespace {
 
-constexpr std::int64_t kIndexedParallelismMax = 100'000;
+constexpr std::int64_t kIndexedParallelismMax = 100'000, kManyCompletions = 100'000,
+                       kMaxWithManyCompletions = 10'000;
 constexpr std::size_t kFailureRulesMax = 20, kSuccessRulesMax = 20;
 constexpr std::size_t kExitCodesMax = 255;
-constexpr std::size_t kManagerMax = 63;
+constexpr std::size_t kManagerMax = 63, kIndexesTextMax = 64UL * 1024;
 
 void validate_exit_codes(const Json& codes, const Path& path, Report& report) {
   check_enum(codes, "operator", {"In", "NotIn"}, path, report);
@@ -62,7 +64,7 @@ void validate_failure_rule(const Json& spec, const Json& rule, const Path& path,
   }
   const Json* codes = api::find(rule, "onExitCodes");
   const auto container = codes ? api::str(*codes, "containerName") : std::string_view();
-  if (!container.empty() && !has_container(spec, container)) {
+  if (api::find(rule, "onExitCodes.containerName") && !has_container(spec, container)) {
     report.invalid(path.child("onExitCodes.containerName"), container,
                    "must be one of the container or initContainer names in the pod template");
   }
@@ -86,7 +88,7 @@ void validate_failure_policy(const Json& spec, const Path& path, Report& report)
   const Json* policy = api::find(spec, "podFailurePolicy");
   if (policy == nullptr) return;
   const auto restart = api::str(spec, "template.spec.restartPolicy");
-  if (restart != "Never") {
+  if (restart == "OnFailure") {
     report.invalid(path.child("template.spec.restartPolicy"), restart,
                    "only \"Never\" is supported when podFailurePolicy is specified");
   }
@@ -95,36 +97,6 @@ void validate_failure_policy(const Json& spec, const Path& path, Report& report)
   const auto& rules = api::list(*policy, "rules");
   if (rules.size() > kFailureRulesMax) report.too_many(rules_path, rules.size(), kFailureRulesMax);
   for (std::size_t i = 0; i < rules.size(); ++i) validate_failure_rule(spec, rules[i], rules_path[i], report);
-  if (const auto replace = api::str(spec, "podReplacementPolicy"); !replace.empty() && replace != "Failed") {
-    report.not_supported(path.child("podReplacementPolicy"), replace, {"Failed"});
-  }
-}
-
-// "1,3-5" below `completions`, ascending: how many, or what is wrong.
-Result<std::int64_t> count_indexes(std::string_view text, std::int64_t completions) {
-  std::int64_t count = 0, previous = -1;
-  for (const auto interval : split(text, ',')) {
-    const auto ends = split(interval, '-');
-    if (ends.size() > 2) {
-      return Error(Reason::kInvalid, fmt::format("the fragment \"{}\" violates the requirement that an index "
-                                                 "interval can have at most two parts separated by '-'",
-                                                 interval));
-    }
-    for (const auto end : ends) {
-      const auto index = parse_int(end);
-      if (!index)
-        return Error(Reason::kInvalid,
-                     fmt::format("cannot convert string to integer for index: \"{}\"", end));
-      if (*index >= completions) return Error(Reason::kInvalid, fmt::format("too large index: \"{}\"", end));
-      if (*index <= previous) {
-        return Error(Reason::kInvalid,
-                     fmt::format("non-increasing order, previous: {}, current: {}", previous, *index));
-      }
-      previous = *index;
-    }
-    count += ends.size() == 1 ? 1 : previous - *parse_int(ends[0]) + 1;
-  }
-  return count;
 }
 
 void validate_success_rule(const Json& spec, const Json& rule, const Path& path, Report& report) {
@@ -134,24 +106,27 @@ void validate_success_rule(const Json& spec, const Json& rule, const Path& path,
     return report.required(path, "at least one of succeededCount or succeededIndexes must be specified");
   }
   const auto completions = api::num(spec, "completions");
-  std::int64_t most = completions;
-  const char* what = "the number of specified completions";
+  std::int64_t listed = 0;
   if (indexes) {
-    const auto total = count_indexes(text_of(*indexes), completions);
-    if (total.ok()) {
-      most = *total;
-      what = "the number of indexes in the specified succeededIndexes field";
+    if (text_of(*indexes).size() > kIndexesTextMax)
+      report.too_long(path.child("succeededIndexes"), kIndexesTextMax);
+    const auto intervals = parse_indexes(text_of(*indexes), completions);
+    if (intervals.ok()) {
+      for (const auto& [first, last] : *intervals) listed += last - first + 1;
     } else {
       report.invalid(path.child("succeededIndexes"), text_of(*indexes),
-                     "error parsing succeededIndexes: " + total.error().message());
+                     "error parsing succeededIndexes: " + intervals.error().message());
     }
   }
   if (!count) return;
-  check_positive(rule, "succeededCount", path, report);
-  if (const auto wanted = api::num(rule, "succeededCount"); wanted > most) {
-    report.invalid(path.child("succeededCount"), wanted,
-                   fmt::format("must be less than or equal to {} ({})", most, what));
-  }
+  check_non_negative(rule, "succeededCount", path, report);
+  const auto at_most = [&](std::int64_t most, std::string_view what) {
+    if (api::num(*count, "") > most)
+      report.invalid(path.child("succeededCount"), *count,
+                     fmt::format("must be less than or equal to {} ({})", most, what));
+  };
+  at_most(completions, "the number of specified completions");
+  if (indexes) at_most(listed, "the number of indexes in the specified succeededIndexes field");
 }
 
 void validate_success_policy(const Json& spec, const Path& path, Report& report) {
@@ -169,34 +144,35 @@ void validate_success_policy(const Json& spec, const Path& path, Report& report)
   for (std::size_t i = 0; i < rules.size(); ++i) validate_success_rule(spec, rules[i], rules_path[i], report);
 }
 
+void validate_indexed_limits(const Json& spec, const Path& path, Report& report) {
+  const auto at_most = [&](std::string_view field, std::int64_t most, std::string_view when) {
+    if (const auto value = api::num(spec, field); value > most)
+      report.invalid(path.child(field), value, fmt::format("must be less than or equal to {}{}", most, when));
+  };
+  if (!api::find(spec, "completions"))
+    report.required(path.child("completions"), "when completion mode is Indexed");
+  at_most("parallelism", kIndexedParallelismMax, " when completion mode is Indexed");
+  if (const Json* failed = api::find(spec, "maxFailedIndexes");
+      failed && api::num(*failed, "") > api::num(spec, "completions", INT32_MAX))
+    report.invalid(path.child("maxFailedIndexes"), *failed, "must be less than or equal to completions");
+  at_most("maxFailedIndexes", kManyCompletions, "");
+  if (api::num(spec, "completions") <= kManyCompletions || !api::find(spec, "backoffLimitPerIndex")) return;
+  if (!api::find(spec, "maxFailedIndexes"))
+    report.required(path.child("maxFailedIndexes"), "must be specified when completions is above 100000");
+  for (const auto field : {"parallelism", "maxFailedIndexes"})
+    at_most(field, kMaxWithManyCompletions,
+            " when completions are above 100000 and used with backoff limit per index");
+}
+
 void validate_indexes(const Json& spec, const Path& path, Report& report) {
-  const bool indexed = api::str(spec, "completionMode") == "Indexed";
-  if (indexed) {
-    if (!api::find(spec, "completions")) {
-      report.required(path.child("completions"), "when completion mode is Indexed");
-    }
-    if (const auto parallelism = api::num(spec, "parallelism"); parallelism > kIndexedParallelismMax) {
-      report.invalid(path.child("parallelism"), parallelism,
-                     fmt::format("must be less than or equal to {} when completion mode is Indexed",
-                                 kIndexedParallelismMax));
-    }
-  }
-  const Json* per_index = api::find(spec, "backoffLimitPerIndex");
-  const Json* max_failed = api::find(spec, "maxFailedIndexes");
-  if (per_index) {
-    check_non_negative(spec, "backoffLimitPerIndex", path, report);
-    if (!indexed)
-      report.invalid(path.child("backoffLimitPerIndex"), *per_index, "requires indexed completion mode");
-  }
-  if (max_failed) {
-    check_non_negative(spec, "maxFailedIndexes", path, report);
-    if (!per_index) report.required(path.child("backoffLimitPerIndex"), "when maxFailedIndexes is specified");
-    if (!indexed)
-      report.invalid(path.child("maxFailedIndexes"), *max_failed, "requires indexed completion mode");
-    if (indexed && api::num(spec, "maxFailedIndexes") > api::num(spec, "completions")) {
-      report.invalid(path.child("maxFailedIndexes"), *max_failed,
-                     "must be less than or equal to completions");
-    }
+  const auto mode = api::str(spec, "completionMode", "NonIndexed");
+  if (mode == "Indexed") validate_indexed_limits(spec, path, report);
+  if (api::find(spec, "maxFailedIndexes") && !api::find(spec, "backoffLimitPerIndex"))
+    report.required(path.child("backoffLimitPerIndex"), "when maxFailedIndexes is specified");
+  for (const std::string_view field : {"backoffLimitPerIndex", "maxFailedIndexes"}) {
+    check_non_negative(spec, field, path, report);
+    if (const Json* value = api::find(spec, field); value && mode == "NonIndexed")
+      report.invalid(path.child(field), *value, "requires indexed completion mode");
   }
 }
 
@@ -208,12 +184,12 @@ void validate_job_spec(const Json& spec, const Path& path, Report& report) {
     check_non_negative(spec, field, path, report);
   }
   check_enum(spec, "completionMode", {"NonIndexed", "Indexed"}, path, report, Presence::kOptional);
-  check_enum(spec, "podReplacementPolicy", {"Failed", "TerminatingOrFailed"}, path, report,
-             Presence::kOptional);
+  std::vector<std::string> replacements{"Failed"};
+  if (!api::find(spec, "podFailurePolicy")) replacements.emplace_back("TerminatingOrFailed");
+  check_enum(spec, "podReplacementPolicy", replacements, path, report, Presence::kOptional);
   validate_indexes(spec, path, report);
   validate_failure_policy(spec, path, report);
   validate_success_policy(spec, path, report);
-  validate_label_selector(api::find(spec, "selector"), path.child("selector"), report);
   if (const Json* manager = api::find(spec, "managedBy")) {
     check_domain_path(text_of(*manager), path.child("managedBy"), report);
     if (text_of(*manager).size() > kManagerMax) report.too_long(path.child("managedBy"), kManagerMax);
@@ -222,9 +198,59 @@ void validate_job_spec(const Json& spec, const Path& path, Report& report) {
   if (pod_template == nullptr) return report.required(path.child("template"));
   validate_pod_template(*pod_template, path.child("template"), report);
   const auto restart = api::str(*pod_template, "spec.restartPolicy");
-  if (restart != "OnFailure" && restart != "Never") {
+  if (restart == "Always") {
     report.required(path.child("template.spec.restartPolicy"), "valid values: \"OnFailure\", \"Never\"");
+  } else {
+    check_supported(spec, "template.spec.restartPolicy", {"OnFailure", "Never"}, path, report);
   }
+}
+
+Result<IndexIntervals> parse_indexes(std::string_view text, std::int64_t completions) {
+  IndexIntervals intervals;
+  if (text.empty()) return intervals;
+  std::int64_t previous = -1;
+  for (const auto interval : split(text, ',')) {
+    const auto ends = split(interval, '-');
+    if (ends.size() > 2) {
+      return Error(Reason::kInvalid, fmt::format("the fragment \"{}\" violates the requirement that an index "
+                                                 "interval can have at most two parts separated by '-'",
+                                                 interval));
+    }
+    std::optional<std::int64_t> first;
+    for (const auto end : ends) {
+      const auto index = parse_int(end);
+      if (!index)
+        return Error(Reason::kInvalid,
+                     fmt::format("cannot convert string to integer for index: \"{}\"", end));
+      if (*index >= completions) return Error(Reason::kInvalid, fmt::format("too large index: \"{}\"", end));
+      if (*index <= previous)
+        return Error(Reason::kInvalid,
+                     fmt::format("non-increasing order, previous: {}, current: {}", previous, *index));
+      previous = *index;
+      if (!first) first = index;
+    }
+    intervals.emplace_back(first.value_or(previous), previous);
+  }
+  return intervals;
+}
+
+void default_job_template(Json& spec) {
+  edit_each(spec, "podFailurePolicy.rules", [](Json& rule) {
+    edit_each(rule, "onPodConditions", [](Json& condition) { default_text(condition, "status", "True"); });
+  });
+  default_pod_template(ensure_object(spec, "template"));
+}
+
+void warn_of_job_spec(const Json& object, const std::string& at, std::vector<std::string>& warnings) {
+  const Json& spec = value_at(object, at);
+  if (api::str(spec, "completionMode") == "Indexed" && api::num(spec, "completions") > kManyCompletions &&
+      api::num(spec, "parallelism") > kMaxWithManyCompletions) {
+    warnings.push_back(
+        at +
+        ": In Indexed Jobs with a number of completions higher than 10^5 and a parallelism higher than 10^4, "
+        "Kubernetes might not be able to track completedIndexes when a big number of indexes fail");
+  }
+  warn_of_template(object, (at + ".template").c_str(), warnings);
 }
 
 }  // namespace mk::apiserver

@@ -85,7 +85,7 @@ TEST_CASE("Namespaces") {
       TestCluster::patched(ns, "{spec: {finalizers: []}, metadata: {labels: {a: b}}}"), ns, "finalize");
   REQUIRE(finalized.ok());
   CHECK(api::list(*finalized, "spec.finalizers").empty());
-  CHECK(api::Object(*finalized).label("a").empty());
+  CHECK(api::Object(*finalized).label("a") == "b");
 }
 
 TEST_CASE("Nodes") {
@@ -98,8 +98,8 @@ TEST_CASE("Nodes") {
   CHECK(update_problems(node, "{spec: {unschedulable: true, taints: [{key: a, effect: NoSchedule}]}}") ==
         Texts());
   CHECK(update_problems(node, "{spec: {taints: [{key: a, effect: Never}]}}") ==
-        Texts{"metadata.taints[0].effect: Unsupported value: \"Never\": supported values: \"NoExecute\", "
-              "\"NoSchedule\", \"PreferNoSchedule\""});
+        Texts{"metadata.taints[0].effect: Unsupported value: \"Never\": supported values: \"NoSchedule\", "
+              "\"PreferNoSchedule\", \"NoExecute\""});
 }
 
 TEST_CASE("PriorityClasses") {

@@ -47,19 +47,26 @@ bool empty_selector(const Json* selector) {
          api::list(*selector, "matchExpressions").empty();
 }
 
-void validate_workload_selector(const Json& spec, const Path& path, std::string_view empty, Report& report) {
+bool validate_selector_of_template(const Json& spec, const Path& path, Report& report) {
   const Json* selector = api::find(spec, "selector");
-  const Path selector_path = path.child("selector");
-  if (selector == nullptr) return report.required(selector_path);
-  validate_label_selector(selector, selector_path, report);
-  if (empty_selector(selector)) return report.invalid(selector_path, *selector, empty);
+  const auto before = report.count();
+  validate_label_selector(selector, path.child("selector"), report);
+  if (report.count() > before) return false;
   const auto parsed = api::LabelSelector::from_json(selector);
-  if (!parsed.ok()) return;  // reported above
   const auto& labels = api::object(spec, "template.metadata.labels");
-  if (!parsed->matches(labels)) {
+  if (parsed.ok() && !parsed->matches(labels))
     report.invalid(path.child("template.metadata.labels"), Json(labels),
                    "`selector` does not match template `labels`");
-  }
+  return true;
+}
+
+bool validate_workload_selector(const Json& spec, const Path& path, std::string_view empty, Report& report) {
+  const Json* selector = api::find(spec, "selector");
+  if (selector == nullptr) report.required(path.child("selector"));
+  if (empty_selector(selector)) report.invalid(path.child("selector"), *selector, empty);
+  if (validate_selector_of_template(spec, path, report)) return true;
+  report.invalid(path.child("selector"), value_at(spec, "selector"), "invalid label selector");
+  return false;
 }
 
 }  // namespace mk::apiserver

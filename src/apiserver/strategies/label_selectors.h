@@ -8,9 +8,12 @@ namespace mk::apiserver {
 void validate_label_selector(const api::Json* selector, const Path& path, Report& report);
 bool empty_selector(const api::Json* selector);
 
-// The rule of workloads: there is a selector, it is not empty, and it matches the labels of the template.
-// `empty` is what to say about an empty selector.
-void validate_workload_selector(const api::Json& spec, const Path& path, std::string_view empty,
+// `spec.selector` is well-formed and matches the labels of the template; an absent selector matches nothing.
+// Returns whether it is well-formed.
+bool validate_selector_of_template(const api::Json& spec, const Path& path, Report& report);
+// The same for a selector that must be present and not empty; `empty` is the message for an empty one.
+// Kubernetes does not look at the template if this returns false.
+bool validate_workload_selector(const api::Json& spec, const Path& path, std::string_view empty,
                                 Report& report);
 
 }  // namespace mk::apiserver

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "mk/api/quantity.h"
+#include "mk/base/strings.h"
 #include "strategies/names.h"
 #include "strategies/volumes.h"
 
@@ -12,80 +12,111 @@ using api::Json;
 
 namespace {
 
-void validate_sub_paths(const Json& mount, const Path& path, Report& report) {
+// Kubernetes reports most errors of these fields at the list, without the index of the mount.
+void validate_mount_options(const Json& mount, const Json& container, const Path& list, const Path& path,
+                            Report& report) {
   const auto sub_path = api::str(mount, "subPath"), expression = api::str(mount, "subPathExpr");
-  if (!sub_path.empty()) check_local_path(sub_path, path.child("subPath"), report);
-  if (!expression.empty()) {
-    if (!sub_path.empty()) {
-      report.invalid(path.child("subPathExpr"), expression, "subPathExpr and subPath are mutually exclusive");
-    }
-    check_local_path(expression, path.child("subPathExpr"), report);
-  }
-}
-
-void validate_propagation(const Json& mount, const Json& container, const Path& path, Report& report) {
-  check_enum(mount, "mountPropagation", {"Bidirectional", "HostToContainer", "None"}, path, report,
+  check_local_path(sub_path, list.child("subPath"), report);
+  if (!expression.empty() && !sub_path.empty())
+    report.invalid(path.child("subPathExpr"), expression, "subPathExpr and subPath are mutually exclusive");
+  check_local_path(expression, list.child("subPathExpr"), report);
+  check_enum(mount, "mountPropagation", {"Bidirectional", "HostToContainer", "None"}, list, report,
              Presence::kOptional);
-  if (api::str(mount, "mountPropagation") == "Bidirectional" &&
-      !api::flag(container, "securityContext.privileged")) {
-    report.forbidden(path.child("mountPropagation"),
+  const auto propagation = api::str(mount, "mountPropagation", "None");
+  if (propagation == "Bidirectional" && !api::flag(container, "securityContext.privileged"))
+    report.forbidden(list.child("mountPropagation"),
                      "Bidirectional mount propagation is available only to privileged containers");
-  }
+  check_enum(mount, "recursiveReadOnly", {"Disabled", "Enabled", "IfPossible"}, list, report,
+             Presence::kOptional);
   const auto recursive = api::str(mount, "recursiveReadOnly");
-  if (recursive.empty() || recursive == "Disabled") return;
-  check_enum(mount, "recursiveReadOnly", {"Disabled", "Enabled", "IfPossible"}, path, report);
-  if (!api::flag(mount, "readOnly")) {
-    report.forbidden(path.child("recursiveReadOnly"), "may only be specified when readOnly is true");
+  if (recursive != "Enabled" && recursive != "IfPossible") return;
+  if (!api::flag(mount, "readOnly"))
+    report.forbidden(list.child("recursiveReadOnly"), "may only be specified when readOnly is true");
+  if (propagation != "None")
+    report.forbidden(list.child("recursiveReadOnly"),
+                     "may only be specified when mountPropagation is None or not specified");
+}
+
+// A mount and a device of one container share neither the volume nor the path.
+void check_not_among(const Json& use, std::string_view field, const Json& container, std::string_view others,
+                     std::string_view other_field, const Path& path, Report& report) {
+  std::map<std::string_view, std::string_view> paths;
+  for (const auto& other : api::list(container, others))
+    paths[api::str(other, "name")] = api::str(other, other_field);
+  const auto name = api::str(use, "name"), target = api::str(use, field);
+  if (paths.contains(name))
+    report.invalid(path.child("name"), name, fmt::format("must not already exist in {}", others));
+  if (std::any_of(paths.begin(), paths.end(), [&](const auto& entry) { return entry.second == target; }))
+    report.invalid(path.child(field), target, fmt::format("must not already exist as a path in {}", others));
+}
+
+void validate_volume_devices(const Json& container, const VolumesByName& volumes, const Path& path,
+                             Report& report) {
+  std::set<std::string_view> names, targets;
+  for (const auto& [device, at] : Items(container, "volumeDevices", path)) {
+    const auto name = api::str(device, "name"), target = api::str(device, "devicePath");
+    const auto found = volumes.find(name);
+    if (name.empty()) {
+      report.required(at.child("name"));
+    } else if (!names.insert(name).second) {
+      report.invalid(at.child("name"), name, "must be unique");
+    }
+    if (found == volumes.end()) {
+      report.not_found(at.child("name"), name);
+    } else if (!api::find(*found->second, "persistentVolumeClaim") &&
+               !api::find(*found->second, "ephemeral")) {
+      report.invalid(at.child("name"), name,
+                     "can only use volume source type of PersistentVolumeClaim or Ephemeral for block mode");
+    }
+    if (target.empty()) report.required(at.child("devicePath"));
+    if (!targets.insert(target).second) report.invalid(at.child("devicePath"), target, "must be unique");
+    if (has_backsteps(target))
+      report.invalid(at.child("devicePath"), target, "can not contain backsteps ('..')");
+    check_not_among(device, "devicePath", container, "volumeMounts", "mountPath", at, report);
   }
 }
 
-void validate_mount(const Json& mount, const Json& container, const VolumesByName& volumes,
-                    std::set<std::string_view>& targets, const Path& path, Report& report) {
-  const auto name = api::str(mount, "name"), target = api::str(mount, "mountPath");
-  if (name.empty()) report.required(path.child("name"));
-  if (!volumes.contains(name)) report.not_found(path.child("name"), name);
-  if (target.empty()) report.required(path.child("mountPath"));
-  if (!targets.insert(target).second) report.invalid(path.child("mountPath"), target, "must be unique");
-  validate_sub_paths(mount, path, report);
-  validate_propagation(mount, container, path, report);
+bool is_among(const std::vector<std::string>& texts, std::string_view text) {
+  return std::find(texts.begin(), texts.end(), text) != texts.end();
 }
 
-void validate_device(const Json& device, const VolumesByName& volumes, std::set<std::string_view>& targets,
-                     const Path& path, Report& report) {
-  const auto name = api::str(device, "name"), target = api::str(device, "devicePath");
-  const auto found = volumes.find(name);
-  if (name.empty()) report.required(path.child("name"));
-  if (found == volumes.end()) {
-    report.not_found(path.child("name"), name);
-  } else if (!api::find(*found->second, "persistentVolumeClaim") && !api::find(*found->second, "ephemeral")) {
-    report.invalid(path.child("name"), name,
-                   "can only use volume source type of PersistentVolumeClaim or Ephemeral for block mode");
+void validate_divisor(const Json& ref, const Path& path, Report& report) {
+  static const std::vector<std::string> byte_units{"1",   "1k",  "1M",  "1G",  "1T",  "1P", "1E",
+                                                   "1Ki", "1Mi", "1Gi", "1Ti", "1Pi", "1Ei"};
+  const auto field = api::str(ref, "resource"), divisor = api::str(ref, "divisor", "0");
+  if (divisor == "0" || !(field.starts_with("limits.") || field.starts_with("requests."))) return;
+  auto resource = field.substr(field.find('.') + 1);
+  if (resource == "cpu" && divisor != "1m" && divisor != "1")
+    report.invalid(path.child("divisor"), field,
+                   "only divisor's values 1m and 1 are supported with the cpu resource");
+  if (resource.starts_with("hugepages-")) {
+    resource = "hugepages";
+  } else if (resource == "ephemeral-storage") {
+    resource = "local ephemeral storage";
+  } else if (resource != "memory") {
+    return;
   }
-  if (target.empty()) report.required(path.child("devicePath"));
-  if (!targets.insert(target).second) report.invalid(path.child("devicePath"), target, "must be unique");
-}
-
-// "metadata.labels['key']": the key, or nothing.
-std::string_view subscript(std::string_view path, std::string_view prefix) {
-  if (!path.starts_with(prefix)) return {};
-  path.remove_prefix(prefix.size());
-  return path.size() > 4 && path.starts_with("['") && path.ends_with("']") ? path.substr(2, path.size() - 4)
-                                                                           : std::string_view();
+  if (!is_among(byte_units, divisor))
+    report.invalid(path.child("divisor"), field,
+                   fmt::format("only divisor's values {} are supported with the {} resource",
+                               join(byte_units, ", "), resource));
 }
 
 }  // namespace
 
 void validate_mounts(const Json& container, const VolumesByName& volumes, const Path& path, Report& report) {
-  const auto& mounts = api::list(container, "volumeMounts");
-  const auto& devices = api::list(container, "volumeDevices");
-  std::set<std::string_view> targets, device_targets;
-  const Path mounts_path = path.child("volumeMounts"), devices_path = path.child("volumeDevices");
-  for (std::size_t i = 0; i < mounts.size(); ++i) {
-    validate_mount(mounts[i], container, volumes, targets, mounts_path[i], report);
+  std::set<std::string_view> targets;
+  const Path list = path.child("volumeMounts");
+  for (const auto& [mount, at] : Items(container, "volumeMounts", path)) {
+    const auto name = api::str(mount, "name"), target = api::str(mount, "mountPath");
+    if (name.empty()) report.required(at.child("name"));
+    if (!volumes.contains(name)) report.not_found(at.child("name"), name);
+    if (target.empty()) report.required(at.child("mountPath"));
+    if (!targets.insert(target).second) report.invalid(at.child("mountPath"), target, "must be unique");
+    check_not_among(mount, "mountPath", container, "volumeDevices", "devicePath", at, report);
+    validate_mount_options(mount, container, list, at, report);
   }
-  for (std::size_t i = 0; i < devices.size(); ++i) {
-    validate_device(devices[i], volumes, device_targets, devices_path[i], report);
-  }
+  validate_volume_devices(container, volumes, path, report);
 }
 
 void validate_field_ref(const Json& ref, bool of_env, const Path& path, Report& report) {
@@ -97,53 +128,41 @@ void validate_field_ref(const Json& ref, bool of_env, const Path& path, Report& 
   if (api::str(ref, "apiVersion").empty()) return report.required(path.child("apiVersion"));
   const auto field = api::str(ref, "fieldPath");
   if (field.empty()) return report.required(path.child("fieldPath"));
-  for (const std::string_view map : {"metadata.annotations", "metadata.labels"}) {
-    if (const auto key = subscript(field, map); !key.empty()) {
-      report.check(path, key, api::check_qualified_name(key));
-      return;
-    }
+  const auto unconvertible = [&](std::string_view why, std::string_view what) {
+    report.invalid(path.child("fieldPath"), field,
+                   fmt::format("error converting fieldPath: {}: {}", why, what));
+  };
+  if (const auto version = api::str(ref, "apiVersion"); version != "v1")
+    return unconvertible("unsupported pod version", version);
+  const auto inner = field.substr(0, field.size() - 2);
+  if (const auto open = inner.find("['");
+      field.ends_with("']") && open != std::string_view::npos && open > 0) {
+    const auto map = inner.substr(0, open), key = inner.substr(open + 2);
+    if (map == "metadata.labels") return check_qualified(key, path, report);
+    if (map == "metadata.annotations") return check_qualified(to_lower(key), path, report);
+    return unconvertible("field label does not support subscript", field);
   }
-  if (field.find("['") != std::string_view::npos) {
-    return report.invalid(path, field, "does not support subscript");
-  }
+  const auto name = field == "spec.host" ? "spec.nodeName" : field;
   const auto& supported = of_env ? env_fields : volume_fields;
-  if (std::find(supported.begin(), supported.end(), field) == supported.end()) {
-    report.not_supported(path.child("fieldPath"), field, supported);
-  }
+  if (is_among(supported, name)) return;
+  const bool known = is_among(env_fields, name) || is_among(volume_fields, name) ||
+                     name == "spec.restartPolicy" || name == "spec.schedulerName" || name == "status.phase";
+  if (!known) return unconvertible("field label not supported", field);
+  report.not_supported(path.child("fieldPath"), name, supported);
 }
 
 void validate_resource_field_ref(const Json& ref, bool of_env, const Path& path, Report& report) {
   static const std::vector<std::string> supported{
       "limits.cpu",   "limits.ephemeral-storage",   "limits.memory",
       "requests.cpu", "requests.ephemeral-storage", "requests.memory"};
-  if (!of_env && api::str(ref, "containerName").empty()) report.required(path.child("containerName"));
   const auto resource = api::str(ref, "resource");
-  if (resource.empty()) return report.required(path.child("resource"));
   const bool huge = resource.starts_with("limits.hugepages-") || resource.starts_with("requests.hugepages-");
-  if (!huge && std::find(supported.begin(), supported.end(), resource) == supported.end()) {
-    return report.not_supported(path.child("resource"), resource, supported);
+  if (!of_env && api::str(ref, "containerName").empty()) {
+    report.required(path.child("containerName"));
+  } else if (!huge) {
+    check_enum(ref, "resource", supported, path, report);
   }
-  const Json* value = api::find(ref, "divisor");
-  const auto divisor = value ? api::Quantity::parse(text_of(*value)) : api::Quantity();
-  if (!divisor.ok() || *divisor == api::Quantity()) return;
-  const auto one_of = [&](std::initializer_list<std::string_view> texts) {
-    return std::any_of(texts.begin(), texts.end(), [&](std::string_view text) {
-      const auto unit = api::Quantity::parse(text);
-      return unit.ok() && *unit == *divisor;
-    });
-  };
-  if (resource.ends_with(".cpu")) {
-    if (!one_of({"1m", "1"})) {
-      report.invalid(path.child("divisor"), *value,
-                     "only divisor's values 1m and 1 are supported with the cpu resource");
-    }
-  } else if (!one_of({"1", "1k", "1M", "1G", "1T", "1P", "1E", "1Ki", "1Mi", "1Gi", "1Ti", "1Pi", "1Ei"})) {
-    report.invalid(
-        path.child("divisor"), *value,
-        "only divisor's values 1, 1k, 1M, 1G, 1T, 1P, 1E, 1Ki, 1Mi, 1Gi, 1Ti, 1Pi, 1Ei are supported with "
-        "the " +
-            std::string(resource.substr(resource.find('.') + 1)) + " resource");
-  }
+  validate_divisor(ref, path, report);
 }
 
 }  // namespace mk::apiserver

@@ -8,6 +8,7 @@
 #include <cstring>
 
 #include "mk/base/strings.h"
+#include "strategies/ip_fields.h"
 
 namespace mk::apiserver {
 
@@ -94,10 +95,19 @@ api::Mistakes check_http_header_name(std::string_view name) {
       "validation is '[-A-Za-z0-9]+')"};
 }
 
+bool is_underscored_label(std::string_view text) {
+  return !text.empty() && lower_or_digit(text.front()) && lower_or_digit(text.back()) &&
+         all(text, [](char c) { return lower_or_digit(c) || c == '-' || c == '_'; });
+}
+
+bool has_backsteps(std::string_view text) {
+  if (text.find("..") == std::string_view::npos) return false;
+  const auto parts = split(text, '/');
+  return std::find(parts.begin(), parts.end(), "..") != parts.end();
+}
+
 void check_no_backsteps(std::string_view text, const Path& path, Report& report) {
-  for (const auto part : split(text, '/')) {
-    if (part == "..") return report.invalid(path, text, "must not contain '..'");
-  }
+  if (has_backsteps(text)) report.invalid(path, text, "must not contain '..'");
 }
 
 void check_local_path(std::string_view text, const Path& path, Report& report) {
@@ -106,14 +116,19 @@ void check_local_path(std::string_view text, const Path& path, Report& report) {
 }
 
 api::Mistakes check_cidr(std::string_view text) {
-  static constexpr auto kWrong = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)";
-  const auto slash = text.find('/');
-  if (slash == std::string_view::npos) return {kWrong};
-  const auto address = text.substr(0, slash);
-  const auto bits = parse_int(text.substr(slash + 1));
-  const int bits_max = address.find(':') != std::string_view::npos ? 128 : 32;
-  if (!bits || *bits < 0 || *bits > bits_max || !api::check_ip(address).empty()) return {kWrong};
+  const auto range = parse_written_cidr(text);
+  if (!range) return {"must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"};
+  if (range->leading_zeros) return {"must not have leading 0s in IP or prefix length"};
+  if (range->mapped) return {"must not have an IPv4-mapped IPv6 address"};
+  if (range->address != range->address.first_of(range->prefix))
+    return {"must not have bits set beyond the prefix length"};
   return {};
+}
+
+api::Mistakes check_name_prefix(std::string_view prefix) {
+  std::string name(prefix);
+  if (name.size() > 1 && name.ends_with('-')) name.replace(name.size() - 2, 2, "a");
+  return api::check_dns1123_subdomain(name);
 }
 
 void check_qualified(std::string_view text, const Path& path, Report& report) {

@@ -15,10 +15,15 @@ api::Mistakes check_env_name(std::string_view name);      // any printable ASCII
 api::Mistakes check_c_identifier(std::string_view name);  // prefix of envFrom
 api::Mistakes check_config_key(std::string_view key);     // keys of ConfigMap and Secret
 api::Mistakes check_http_header_name(std::string_view name);
+// The start of a DNS subdomain, which may end in a hyphen.
+api::Mistakes check_name_prefix(std::string_view prefix);
+// Lower-case letters and digits, with hyphens and underscores between them.
+bool is_underscored_label(std::string_view text);
 // A relative path that stays below its base.
 void check_local_path(std::string_view text, const Path& path, Report& report);  // not absolute, no ".."
+bool has_backsteps(std::string_view text);                                       // a path with a ".." element
 void check_no_backsteps(std::string_view text, const Path& path, Report& report);
-// "10.0.0.0/8", "fd00::/8"
+// "10.0.0.0/8", "fd00::/8", without leading zeros, IPv4-mapped addresses or bits beyond the prefix.
 api::Mistakes check_cidr(std::string_view text);
 // One of the forms "name" or "domain/name" that must carry a domain, like finalizers and scheduling gates.
 void check_qualified(std::string_view text, const Path& path, Report& report);

@@ -1,6 +1,5 @@
 #include "strategies/object_warnings.h"
 
-#include <arpa/inet.h>
 #include <fmt/format.h>
 
 #include <functional>
@@ -12,6 +11,7 @@
 #include "mk/base/strings.h"
 #include "mk/pki/certificate.h"
 #include "strategies/fields.h"
+#include "strategies/ip_fields.h"
 #include "strategies/metadata.h"
 #include "strategies/pod_warnings.h"
 
@@ -31,23 +31,26 @@ bool noted(const Json& object, std::string_view annotation) {
   return api::object(object, "metadata.annotations").contains(annotation);
 }
 
-// The bits behind the prefix of an IPv4 range mean nothing, or somebody meant one address.
-void warn_of_range(std::string_view range, const std::string& at, Lines& out) {
-  const auto slash = range.find('/');
-  if (slash == std::string_view::npos) return;
-  const std::string address(range.substr(0, slash));
-  const auto bits = parse_int(range.substr(slash + 1));
-  in_addr parsed{};
-  if (!bits || *bits < 0 || *bits > 32 || inet_pton(AF_INET, address.c_str(), &parsed) != 1) return;
-  const std::uint32_t mask = *bits == 0 ? 0 : ~std::uint32_t{0} << (32 - *bits);
-  in_addr first{htonl(ntohl(parsed.s_addr) & mask)};
-  if (first.s_addr == parsed.s_addr) return;
-  char text[INET_ADDRSTRLEN];
-  inet_ntop(AF_INET, &first, text, sizeof text);
-  out.push_back(
-      fmt::format("{}: CIDR value \"{}\" is ambiguous in this context (should be \"{}/{}\" or "
-                  "\"{}/32\"?)",
-                  at, range, text, *bits, address));
+// `field` is where each element of the list has its address; "" if the element is the address.
+void warn_of_ips(const Json& object, std::string_view list, std::string_view field, Lines& out,
+                 const Path& parent = Path("")) {
+  for (const auto& [element, at] : Items(object, list, parent)) {
+    const auto address = api::str(element, field);
+    // Validation has refused every other form that is not canonical.
+    if (address.find(':') != std::string_view::npos) warn_of_ip(address, at.child(field).str(), out);
+  }
+}
+
+void warn_of_endpoints(const Json& endpoints, const Json* old, Lines& out) {
+  const Path root("");
+  for (const auto& [subset, at] : Items(endpoints, "subsets", root))
+    for (const auto list : {"addresses", "notReadyAddresses"}) warn_of_ips(subset, list, "ip", out, at);
+}
+
+void warn_of_status(std::string_view resource, const Json& object, Lines& out) {
+  if (resource == "services") warn_of_ips(object, "status.loadBalancer.ingress", "ip", out);
+  if (resource != "pods") return;
+  for (const auto list : {"status.podIPs", "status.hostIPs"}) warn_of_ips(object, list, "ip", out);
 }
 
 // Go's words for what a web server would say of this pair.
@@ -86,6 +89,9 @@ void warn_of_service(const Json& service, const Json* old, Lines& out) {
     out.emplace_back(
         "annotation service.kubernetes.io/topology-aware-hints is deprecated, please use "
         "service.kubernetes.io/topology-mode instead");
+  warn_of_ips(service, "spec.clusterIPs", "", out);
+  warn_of_ips(service, "spec.externalIPs", "", out);
+  warn_of_ip(api::str(service, "spec.loadBalancerIP"), "spec.loadBalancerIP", out);
   if (headless && !api::str(service, "spec.loadBalancerIP").empty())
     out.emplace_back("spec.loadBalancerIP is ignored for headless services");
   if (headless && reachable) out.emplace_back("spec.externalIPs is ignored for headless services");
@@ -95,7 +101,7 @@ void warn_of_service(const Json& service, const Json* old, Lines& out) {
     out.emplace_back("spec.externalIPs is deprecated and may no longer be implemented in some clusters");
   std::size_t index = 0;
   for (const auto& range : api::list(service, "spec.loadBalancerSourceRanges"))
-    warn_of_range(text_of(range), fmt::format("spec.loadBalancerSourceRanges[{}]", index++), out);
+    warn_of_cidr(text_of(range), fmt::format("spec.loadBalancerSourceRanges[{}]", index++), out);
   if (named && reachable) out.emplace_back("spec.externalIPs is ignored when spec.type is \"ExternalName\"");
   if (!named && !api::str(service, "spec.externalName").empty())
     out.emplace_back("spec.externalName is ignored when spec.type is not \"ExternalName\"");
@@ -154,10 +160,11 @@ void warn_of_node(const Json& node, const Json* old, Lines& out) {
     out.emplace_back("spec.externalID: this field is deprecated, and is unused by Kubernetes");
   std::size_t index = 0;
   for (const auto& range : api::list(node, "spec.podCIDRs"))
-    warn_of_range(text_of(range), fmt::format("spec.podCIDRs[{}]", index++), out);
+    warn_of_cidr(text_of(range), fmt::format("spec.podCIDRs[{}]", index++), out);
 }
 
 void warn_of_quota(const Json& quota, const Json* old, Lines& out) {
+  if (old != nullptr) return;
   const auto& hard = api::object(quota, "spec.hard");
   const auto amount = [&](const std::string& name) {
     const Json* value = hard.if_contains(name);
@@ -190,10 +197,10 @@ void warn_of_network_policy(const Json& policy, const Json* old, Lines& out) {
       const auto& blocks = api::list(rules[i], peers);
       for (std::size_t j = 0; j < blocks.size(); ++j) {
         const auto at = fmt::format("spec.{}[{}].{}[{}].ipBlock", direction, i, peers, j);
-        warn_of_range(api::str(blocks[j], "ipBlock.cidr"), at + ".cidr", out);
+        warn_of_cidr(api::str(blocks[j], "ipBlock.cidr"), at + ".cidr", out);
         std::size_t index = 0;
         for (const auto& range : api::list(blocks[j], "ipBlock.except"))
-          warn_of_range(text_of(range), fmt::format("{}.except[{}]", at, index++), out);
+          warn_of_cidr(text_of(range), fmt::format("{}.except[{}]", at, index++), out);
       }
     }
   }
@@ -283,6 +290,7 @@ Warn* warn_of(const std::string& resource) {
       {"csidrivers.storage.k8s.io", warn_of_driver},
       {"customresourcedefinitions.apiextensions.k8s.io", warn_of_definition},
       {"deployments.apps", warn_of_pod_names},
+      {"endpoints", warn_of_endpoints},
       {"endpointslices.discovery.k8s.io", warn_of_slice},
       {"ingresses.networking.k8s.io", warn_of_ingress},
       {"jobs.batch", warn_of_pod_names},
@@ -306,13 +314,15 @@ Warn* warn_of(const std::string& resource) {
 }  // namespace
 
 void add_warnings(const Strategy& strategy, WriteContext& context, const Json& object, const Json* old) {
-  if (!context.subresource.empty()) return;
   const auto resource = context.resource->gvr.qualified();
+  if (context.subresource == "status") warn_of_status(resource, object, context.warnings);
+  if (!context.subresource.empty()) return;
   Warn* warn = context.resource->extension ? warn_of_finalizers : warn_of(resource);
   if (warn != nullptr) warn(object, old, context.warnings);
   // Nobody changes pods by hand, and a template that stays as it is was warned of before.
-  const bool again = old && (resource == "pods" || api::num(object, "metadata.generation") ==
-                                                       api::num(*old, "metadata.generation"));
+  const bool again =
+      old && (resource == "pods" || (resource == "daemonsets.apps" && same(object, *old, "spec.template")) ||
+              api::num(object, "metadata.generation") == api::num(*old, "metadata.generation"));
   if (!again) strategy.warn(object, context.warnings);
 }
 

@@ -47,12 +47,10 @@ TEST_CASE("Services say what of them is ignored") {
 }
 
 TEST_CASE("ranges that may have been meant as one address") {
-  CHECK(
-      warnings_of(
-          "{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: p}, spec: "
-          "{podSelector: {}, ingress: [{from: [{ipBlock: {cidr: 10.1.2.3/8, except: [10.1.0.0/16]}}]}]}}") ==
-      Lines{"spec.ingress[0].from[0].ipBlock.cidr: CIDR value \"10.1.2.3/8\" is ambiguous in this context "
-            "(should be \"10.0.0.0/8\" or \"10.1.2.3/32\"?)"});
+  CHECK(warnings_of("{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: p}, spec: "
+                    "{podSelector: {}, ingress: [{from: [{ipBlock: {cidr: 'FD00::/8'}}]}]}}") ==
+        Lines{"spec.ingress[0].from[0].ipBlock.cidr: IPv6 CIDR value \"FD00::/8\" should be in RFC 5952 "
+              "canonical format (\"fd00::/8\")"});
 }
 
 TEST_CASE("volumes and claims with old annotations") {

@@ -58,6 +58,9 @@ void read_source(const Json& source, VolumeFiles& files) {
     const auto name = api::str(*bundle, "name", api::str(*bundle, "signerName"));
     files.add(api::str(*bundle, "path"), fmt::format("ClusterTrustBundle \"{}\"", name));
   }
+  files.add(api::str(source, "podCertificate.certificateChainPath"), "PodCertificate chain");
+  files.add(api::str(source, "podCertificate.keyPath"), "PodCertificate key");
+  files.add(api::str(source, "podCertificate.credentialBundlePath"), "PodCertificate credential bundle");
 }
 
 }  // namespace

@@ -1,7 +1,13 @@
+#include <algorithm>
+
+#include "strategies/containers.h"
+#include "strategies/pod_annotations.h"
 #include "strategies/pod_spec.h"
+#include "strategies/pod_status.h"
 #include "strategies/pod_update.h"
 #include "strategies/pod_warnings.h"
 #include "strategies/resources.h"
+#include "strategies/scheduling.h"
 #include "strategies/strategies.h"
 
 namespace mk::apiserver {
@@ -53,10 +59,11 @@ void default_pod_requests(Json& spec) {
   default_requests(*resources);
 }
 
-void set_gated_condition(Json& pod) {
+void set_gated_condition(Json& pod, std::string_view now) {
   if (api::list(pod, "spec.schedulingGates").empty()) return;
   api::JsonObject condition{{"type", "PodScheduled"},
                             {"status", "False"},
+                            {"lastTransitionTime", api::text(now)},
                             {"reason", "SchedulingGated"},
                             {"message", "Scheduling is blocked due to non-empty scheduling gates"}};
   api::set(pod, "status.conditions", api::JsonArray{std::move(condition)});
@@ -81,21 +88,31 @@ class PodStrategy : public Strategy {
     default_pod_huge_pages(spec);
     default_pod_requests(spec);
     if (api::flag(spec, "hostNetwork")) default_host_ports(spec);
+    drop_init_container_annotations(pod);
+    default_pod_status(pod);
   }
 
   void prepare_for_create(const WriteContext& context, Json& pod) const override {
     set_defaults(pod);  // the class of a pod depends on requests that come from limits
     pod.as_object()["status"] = api::JsonObject{{"phase", "Pending"}};
     api::set(pod, "status.qosClass", api::text(qos_class(*api::find(pod, "spec"))));
-    set_gated_condition(pod);
+    drop_stop_signals(*edit(pod, "spec"), Json());
+    set_gated_condition(pod, context.now);
+    merge_label_keys(*edit(pod, "spec"), api::object(pod, "metadata.labels"));
+    std::vector<std::string> warnings;
+    copy_app_armor_annotations(pod, warnings);
+    // A create is prepared again if its generated name is taken.
+    for (auto& warning : warnings)
+      if (std::find(context.warnings.begin(), context.warnings.end(), warning) == context.warnings.end())
+        context.warnings.push_back(std::move(warning));
   }
 
   void prepare_for_update(const WriteContext& context, Json& pod, const Json& old) const override {
+    if (Json* spec = edit(pod, "spec")) drop_stop_signals(*spec, value_at(old, "spec"));
     if (context.subresource == "ephemeralcontainers") return keep_only_ephemeral_containers(pod, old);
     if (context.subresource == "resize") return keep_only_resize(pod, old);
     Strategy::prepare_for_update(context, pod, old);
-    // The class of a pod was decided when it was made.
-    if (api::find(old, "status.qosClass")) copy_field(pod, old, "status.qosClass");
+    if (context.subresource == "status") keep_pod_status_fields(pod, old);
   }
 
   // Those who change pods are programs.
@@ -106,10 +123,13 @@ class PodStrategy : public Strategy {
   void validate(const WriteContext& context, const Json& pod, Causes& causes) const override {
     Report report(causes);
     const Path path("spec");
-    const Json* spec = api::find(pod, "spec");
-    if (spec == nullptr) return report.required(path);
-    validate_pod_spec(*spec, path, report);
-    if (context.operation == "CREATE") validate_new(*spec, path, report);
+    if (context.subresource == "binding") return;  // bind_pod() has checked its change
+    validate_pod_annotations(pod, Path("metadata.annotations"), report);
+    validate_pod_spec(value_at(pod, "spec"), &pod, path, report);
+    validate_token_volumes(value_at(pod, "spec"), path, report);
+    if (context.operation != "CREATE") return;
+    validate_new(value_at(pod, "spec"), path, report);
+    validate_profile_annotations(pod, path, report);
   }
 
   void validate_update(const WriteContext& context, const Json& pod, const Json& old,
@@ -129,6 +149,10 @@ class PodStrategy : public Strategy {
     validate_pod_status_update(pod, old, report);
   }
 
+  bool new_generation(const Json& pod, const Json& old) const override {
+    return !equivalent(value_at(pod, "spec"), value_at(old, "spec"));
+  }
+
   std::int64_t default_grace_seconds(const Json& pod) const override {
     // A pod that never ran anywhere, or that has ended, has nothing to wait for.
     if (api::str(pod, "spec.nodeName").empty()) return 0;
@@ -140,6 +164,15 @@ class PodStrategy : public Strategy {
   }
 
  private:
+  static void validate_token_volumes(const Json& spec, const Path& path, Report& report) {
+    if (!api::str(spec, "serviceAccountName").empty()) return;
+    for (const auto& [volume, volume_path] : Items(spec, "volumes", path))
+      for (const auto& [source, at] : Items(volume, "projected.sources", volume_path))
+        if (api::find(source, "serviceAccountToken"))
+          report.forbidden(at.child("serviceAccountToken"),
+                           "must not be specified when serviceAccountName is not set");
+  }
+
   static void validate_new(const Json& spec, const Path& path, Report& report) {
     if (!api::list(spec, "ephemeralContainers").empty()) {
       report.forbidden(path.child("ephemeralContainers"), "cannot be set on create");

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "mk/api/types.h"
+#include "mk/base/strings.h"
 
 namespace mk::apiserver {
 
@@ -16,17 +17,6 @@ Error conflict(std::string_view pod, const std::string& why) {
   error.kind = "pods/binding";
   error.name = pod;
   return error;
-}
-
-Result<void> validate_binding(const Json& binding) {
-  std::vector<Cause> causes;
-  Report report(causes);
-  const Path target("target");
-  const auto kind = api::str(binding, "target.kind");
-  if (!kind.empty() && kind != "Node") report.not_supported(target.child("kind"), kind, {"<empty>", "Node"});
-  if (api::str(binding, "target.name").empty()) report.required(target.child("name"));
-  if (causes.empty()) return ok();
-  return api::invalid_object({"", "v1", "Binding"}, api::str(binding, "metadata.name"), std::move(causes));
 }
 
 void set_scheduled(Json& pod, std::string_view now) {
@@ -49,13 +39,34 @@ void set_scheduled(Json& pod, std::string_view now) {
 
 }  // namespace
 
+Result<void> validate_binding(const Json& binding) {
+  std::vector<Cause> causes;
+  Report report(causes);
+  const Path target("target");
+  const auto kind = api::str(binding, "target.kind");
+  if (!kind.empty() && kind != "Node") report.not_supported(target.child("kind"), kind, {"Node", "<empty>"});
+  require_texts(binding, {"target.name"}, Path(""), report);
+  if (causes.empty()) return ok();
+  std::vector<std::string> texts;
+  for (const auto& cause : causes) texts.push_back(cause.field + ": " + cause.message);
+  return Error(Reason::kInternalError, join(texts, ", "));
+}
+
 Result<void> bind_pod(Json& pod, const Json& binding, std::string_view now) {
-  MK_TRY(validate_binding(binding));
   const std::string name(api::str(pod, "metadata.name"));
   const auto uid = api::str(binding, "metadata.uid");
   if (!uid.empty() && uid != api::str(pod, "metadata.uid")) {
     return conflict(name, fmt::format("Precondition failed: UID in precondition: {}, UID in object meta: {}",
                                       uid, api::str(pod, "metadata.uid")));
+  }
+  const auto version = api::str(binding, "metadata.resourceVersion"),
+             current = api::str(pod, "metadata.resourceVersion");
+  if (!version.empty() && version != current) {
+    return conflict(
+        name,
+        fmt::format(
+            "Precondition failed: ResourceVersion in precondition: {}, ResourceVersion in object meta: {}",
+            version, current));
   }
   if (api::find(pod, "metadata.deletionTimestamp")) {
     return conflict(name, fmt::format("pod {} is being deleted, cannot be assigned to a host", name));
@@ -73,6 +84,7 @@ Result<void> bind_pod(Json& pod, const Json& binding, std::string_view now) {
       edit(pod, part)->as_object()[entry.key()] = entry.value();
     }
   }
+  api::erase(pod, "status.nominatedNodeName");
   set_scheduled(pod, now);
   return ok();
 }

@@ -2,8 +2,12 @@
 
 #include <algorithm>
 
+#include "mk/base/strings.h"
 #include "strategies/containers.h"
+#include "strategies/ip_fields.h"
 #include "strategies/names.h"
+#include "strategies/pod_annotations.h"
+#include "strategies/pod_os.h"
 #include "strategies/resources.h"
 #include "strategies/scheduling.h"
 #include "strategies/security_contexts.h"
@@ -37,16 +41,14 @@ namespace {
 
 constexpr std::size_t kHostnameMax = 64;  // as the kernel has it
 
-void check_subdomain(const Json& spec, std::string_view field, const Path& path, Report& report) {
-  const auto name = api::str(spec, field);
-  if (!name.empty()) report.check(path.child(field), name, api::check_dns1123_subdomain(name));
-}
-
 // Underscores are fine here, as in records of services.
 api::Mistakes check_search_domain(std::string_view domain) {
-  std::string relaxed(domain);
-  std::replace(relaxed.begin(), relaxed.end(), '_', 'x');
-  if (api::check_dns1123_subdomain(relaxed).empty()) return {};
+  if (domain.size() > 253) return {"must be no more than 253 characters"};
+  const auto labels = split(domain, '.');
+  const auto is_label = [](std::string_view label) {
+    return is_underscored_label(label.substr(label.starts_with('_') ? 1 : 0));
+  };
+  if (std::all_of(labels.begin(), labels.end(), is_label)) return {};
   return {
       "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '_', '-' or '.', "
       "and must start and end with an alphanumeric character (e.g. 'example.com', regex used for validation "
@@ -68,15 +70,18 @@ void validate_dns(const Json& spec, const Path& path, Report& report) {
   const Path servers_path = config_path.child("nameservers"), searches_path = config_path.child("searches"),
              options_path = config_path.child("options");
   if (none && servers.empty()) {
-    report.required(servers_path, "must provide at least one DNS nameserver when `dnsPolicy` is None");
+    return report.required(servers_path, "must provide at least one DNS nameserver when `dnsPolicy` is None");
   }
   if (servers.size() > 3)
     report.invalid(servers_path, Json(servers), "must not have more than 3 nameservers");
   for (std::size_t i = 0; i < servers.size(); ++i) {
-    report.check(servers_path[i], text_of(servers[i]), api::check_ip(text_of(servers[i])));
+    report.check(servers_path[i], text_of(servers[i]), check_strict_ip(text_of(servers[i])));
   }
   if (searches.size() > 32)
     report.invalid(searches_path, Json(searches), "must not have more than 32 search paths");
+  if (join(api::strings(*config, "searches"), " ").size() > 2048)
+    report.invalid(searches_path, Json(searches),
+                   "must not have more than 2048 characters (including spaces) in the search list");
   for (std::size_t i = 0; i < searches.size(); ++i) {
     auto search = text_of(searches[i]);
     if (search == ".") continue;
@@ -94,7 +99,7 @@ void validate_host_aliases(const Json& spec, const Path& path, Report& report) {
   for (std::size_t i = 0; i < aliases.size(); ++i) {
     const Path alias_path = aliases_path[i];
     const auto ip = api::str(aliases[i], "ip");
-    report.check(alias_path.child("ip"), ip, api::check_ip(ip));
+    report.check(alias_path.child("ip"), ip, check_strict_ip(ip));
     const auto& names = api::list(aliases[i], "hostnames");
     const Path names_path = alias_path.child("hostnames");
     for (std::size_t j = 0; j < names.size(); ++j) {
@@ -117,10 +122,9 @@ void validate_hostname_override(const Json& spec, const Path& path, Report& repo
 }
 
 void validate_names_of_pod(const Json& spec, const Path& path, Report& report) {
-  for (const std::string_view field :
-       {"nodeName", "serviceAccountName", "priorityClassName", "runtimeClassName"}) {
-    check_subdomain(spec, field, path, report);
-  }
+  for (const std::string_view field : {"nodeName", "serviceAccountName", "priorityClassName"})
+    check_text(spec, field, api::check_dns1123_subdomain, When::kNotEmpty, path, report);
+  check_text(spec, "runtimeClassName", api::check_dns1123_subdomain, When::kPresent, path, report);
   for (const std::string_view field : {"hostname", "subdomain"}) {
     const auto name = api::str(spec, field);
     if (!name.empty()) report.check(path.child(field), name, api::check_dns1123_label(name));
@@ -131,27 +135,9 @@ void validate_names_of_pod(const Json& spec, const Path& path, Report& report) {
 
 void validate_lifetime(const Json& spec, const Path& path, Report& report) {
   check_enum(spec, "restartPolicy", {"Always", "OnFailure", "Never"}, path, report);
-  if (api::find(spec, "activeDeadlineSeconds")) {
-    const auto seconds = api::num(spec, "activeDeadlineSeconds");
-    if (seconds < 1 || seconds > INT32_MAX) {
-      report.invalid(path.child("activeDeadlineSeconds"), seconds,
-                     "must be between 1 and 2147483647, inclusive");
-    }
-  }
-  check_enum(spec, "preemptionPolicy", {"Never", "PreemptLowerPriority"}, path, report, Presence::kOptional);
-  if (api::find(spec, "os")) {
-    const auto name = api::str(spec, "os.name");
-    const Path os = path.child("os");
-    if (name.empty()) report.required(os.child("name"));
-    if (!name.empty() && name != "linux" && name != "windows")
-      report.not_supported(os, name, {"linux", "windows"});
-  }
-  const Path overhead_path = path.child("overhead");
-  for (const auto& entry : api::object(spec, "overhead")) {
-    const Path entry_path = overhead_path.key(entry.key());
-    validate_container_resource_name(entry.key(), entry_path, report);
-    validate_quantity_of(entry.key(), entry.value(), entry_path, report);
-  }
+  check_between(spec, "activeDeadlineSeconds", 1, INT32_MAX, path, report);
+  if (api::find(spec, "preemptionPolicy"))
+    check_enum(spec, "preemptionPolicy", {"PreemptLowerPriority", "Never"}, path, report);
 }
 
 void validate_readiness_gates(const Json& spec, const Path& path, Report& report) {
@@ -165,8 +151,10 @@ void validate_readiness_gates(const Json& spec, const Path& path, Report& report
 }
 
 // Devices that the pod claims, for its containers to share.
-void validate_pod_claims(const Json& spec, const Path& path, Report& report) {
+void validate_pod_claims(const Json& spec, bool mirror, const Path& path, Report& report) {
   const auto& claims = api::list(spec, "resourceClaims");
+  if (mirror && !claims.empty())
+    return report.forbidden(Path(kNoField), "static pods do not support resource claims");
   const Path claims_path = path.child("resourceClaims");
   std::set<std::string_view> names;
   for (std::size_t i = 0; i < claims.size(); ++i) {
@@ -195,13 +183,37 @@ void validate_pod_claims(const Json& spec, const Path& path, Report& report) {
   }
 }
 
+void validate_pod_limits(const Json& spec, const Path& path, Report& report) {
+  const auto limits = read_resources(api::object(spec, "resources.limits"));
+  const Path limits_path = path.child("limits");
+  for (const auto& [name, sum] : pod_container_limits(spec)) {
+    if (const auto limit = limits.find(name);
+        is_hugepages(name) && limit != limits.end() && sum > limit->second)
+      report.invalid(limits_path.key(name), limit->second.str(),
+                     "must be greater than or equal to aggregate container limits of " + sum.str());
+  }
+  for (const auto& [container, at] : Items(spec, "containers", path)) {
+    for (const auto& [name, amount] : read_resources(api::object(container, "resources.limits"))) {
+      const auto limit = limits.find(name);
+      if (limit == limits.end() || amount <= limit->second) continue;
+      const Path resource = at.key(name);
+      report.invalid(resource.child("limits"), amount.str(),
+                     "must be less than or equal to pod limits of " + limit->second.str());
+    }
+  }
+}
+
 void validate_pod_resources(const Json& spec, const Path& path, Report& report) {
   const Json* resources = api::find(spec, "resources");
   if (resources == nullptr) return;
   const Path resources_path = path.child("resources");
+  if (api::str(spec, "os.name") == "windows")
+    return report.forbidden(resources_path, "may not be set for a windows pod");
   if (api::find(*resources, "claims"))
     report.forbidden(resources_path.child("claims"), "claims may not be set for Resources at pod-level");
   validate_resource_requirements(*resources, validate_pod_resource_name, resources_path, report);
+  validate_claim_references(*resources, spec, resources_path, report);
+  validate_pod_limits(spec, resources_path, report);
   const auto requested = read_resources(api::object(*resources, "requests"));
   for (const auto& [name, amount] : pod_container_requests(spec)) {
     const auto pod_request = requested.find(name);
@@ -225,20 +237,21 @@ void validate_scheduling(const Json& spec, const Path& path, Report& report) {
 
 }  // namespace
 
-void validate_pod_spec(const Json& spec, const Path& path, Report& report) {
-  const auto volumes = validate_volumes(api::list(spec, "volumes"), path.child("volumes"), report);
-  const auto grace = api::num(spec, "terminationGracePeriodSeconds", 30);
-  PodContext pod{volumes, grace, api::flag(spec, "hostNetwork"), api::flag(spec, "hostUsers", true)};
-  for (const auto& claim : api::list(spec, "resourceClaims")) pod.claims.insert(api::str(claim, "name"));
-  validate_containers(spec, pod, path, report);
-  validate_ephemeral_containers(spec, pod, path, report);
+void validate_pod_spec(const Json& spec, const Json* pod, const Path& path, Report& report) {
+  const auto volumes = validate_volumes(spec, pod, path, report);
+  const PodContext context{spec, volumes, pod != nullptr};
+  validate_containers(context, path, report);
+  validate_ephemeral_containers(context, path, report);
   validate_lifetime(spec, path, report);
   validate_dns(spec, path, report);
   validate_names_of_pod(spec, path, report);
   validate_pod_security_context(spec, path, report);
   validate_host_aliases(spec, path, report);
   validate_readiness_gates(spec, path, report);
-  validate_pod_claims(spec, path, report);
+  validate_user_namespace(spec, path, report);
+  validate_pod_os(spec, path, report);
+  validate_overhead(api::object(spec, "overhead"), path.child("overhead"), report);
+  validate_pod_claims(spec, pod && find_annotation(*pod, kMirrorPodKey), path, report);
   validate_pod_resources(spec, path, report);
   validate_scheduling(spec, path, report);
 }
@@ -248,24 +261,30 @@ void default_pod_template(Json& pod_template) {
   default_to(pod_template, "metadata", api::JsonObject());
   default_to(pod_template, "spec", api::JsonObject());
   default_pod_spec(*edit(pod_template, "spec"));
+  drop_init_container_annotations(pod_template);
 }
 
 void validate_pod_template(const Json& pod_template, const Path& path, Report& report) {
-  static const Json none = api::JsonObject();
-  const Json* metadata = api::find(pod_template, "metadata");
-  validate_template_metadata(metadata ? *metadata : none, path, report);  // no "metadata", as in Kubernetes
-  const Json* spec = api::find(pod_template, "spec");
+  // Kubernetes leaves "metadata" out of these paths.
+  validate_template_metadata(value_at(pod_template, "metadata"), path, report);
+  validate_pod_annotations(pod_template, path.child("annotations"), report);
+  const Json& spec = value_at(pod_template, "spec");
   const Path spec_path = path.child("spec");
-  if (!api::list(spec ? *spec : none, "ephemeralContainers").empty()) {
+  if (!api::list(spec, "ephemeralContainers").empty())
     report.forbidden(spec_path.child("ephemeralContainers"),
                      "ephemeral containers not allowed in pod template");
-  }
-  validate_pod_spec(spec ? *spec : none, spec_path, report);
+  validate_pod_spec(spec, nullptr, spec_path, report);
+  validate_profile_annotations(pod_template, spec_path, report);
 }
 
 void validate_endless_template(const Json& pod_template, std::string_view kind, const Path& path,
                                Report& report) {
   validate_pod_template(pod_template, path, report);
+  validate_endless_policy(pod_template, kind, path, report);
+}
+
+void validate_endless_policy(const Json& pod_template, std::string_view kind, const Path& path,
+                             Report& report) {
   const auto policy = api::str(pod_template, "spec.restartPolicy");
   if (policy != "Always") report.not_supported(path.child("spec.restartPolicy"), policy, {"Always"});
   if (api::find(pod_template, "spec.activeDeadlineSeconds")) {

@@ -233,7 +233,7 @@ TEST_CASE("bad volumes and scheduling are refused in Kubernetes' words") {
            {"spec.volumes[0].hostPath.path: Invalid value: \"/a/../b\": must not contain '..'"}},
           {"spec: {tolerations: [{key: a, operator: Exists, value: b}]}",
            {"spec.tolerations[0].operator: Invalid value: "
-            "{\"key\":\"a\",\"operator\":\"Exists\",\"value\":\"b\"}: value must be "
+            "\"b\": value must be "
             "empty when `operator` is 'Exists'"}},
           {"spec: {tolerations: [{key: a, operator: Exists, effect: NoSchedule, tolerationSeconds: 3}]}",
            {"spec.tolerations[0].effect: Invalid value: \"NoSchedule\": effect must be 'NoExecute' when "
@@ -344,8 +344,7 @@ TEST_CASE("resize reaches init containers and the pod as a whole") {
   CHECK(api::str(api::list(*more, "spec.initContainers")[0], "resources.requests.cpu") == "20m");
   const auto less = cluster.update(TestCluster::patched(pod, "spec: {resources: null}"), pod, "resize");
   CHECK(TestCluster::problems(less) ==
-        Texts{"spec.resources.limits: Forbidden: resource limits cannot be removed",
-              "spec.resources.requests: Forbidden: resource requests cannot be removed"});
+        Texts{"spec.resources: Forbidden: pod-level resources cannot be removed"});
 }
 
 TEST_CASE("the grace of a pod") {
@@ -434,10 +433,9 @@ TEST_CASE("a gated pod may still be steered, in one direction") {
         Texts{"spec.nodeSelector: Invalid value: {\"disk\":\"hdd\"}: only additions to spec.nodeSelector are "
               "allowed (no mutations or "
               "deletions)"});
-  CHECK(
-      change("{spec: {schedulingGates: [{name: c/d}]}}") ==
-      Texts{
-          "spec.schedulingGates: Forbidden: only deletion is allowed, but found new scheduling gate 'c/d'"});
+  CHECK(change("{spec: {schedulingGates: [{name: c/d}]}}") ==
+        Texts{"spec.schedulingGates[0].name: Forbidden: only deletion is allowed, but found new scheduling "
+              "gate 'c/d'"});
 }
 
 TEST_CASE("makers of pods are told of what does something else than it seems to") {

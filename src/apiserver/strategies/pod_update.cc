@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "mk/api/restarts.h"
 #include "strategies/containers.h"
+#include "strategies/pod_annotations.h"
 #include "strategies/resources.h"
 #include "strategies/scheduling.h"
 
@@ -29,16 +29,19 @@ bool same_count(const Json& spec, const Json& old, std::string_view field, const
   return false;
 }
 
-void validate_deadline(const Json& spec, const Json& old, const Path& path, Report& report) {
-  if (!api::find(old, "activeDeadlineSeconds")) return;
+// Returns false after an error that ends the validation, as in Kubernetes.
+bool validate_deadline(const Json& spec, const Json& old, const Path& path, Report& report) {
   const Path deadline = path.child("activeDeadlineSeconds");
   if (!api::find(spec, "activeDeadlineSeconds")) {
-    return report.invalid(deadline, Json(), "must not update from a positive integer to nil value");
+    if (api::find(old, "activeDeadlineSeconds"))
+      report.invalid(deadline, Json(), "must not update from a positive integer to nil value");
+    return true;
   }
   const auto seconds = api::num(spec, "activeDeadlineSeconds");
-  if (seconds > api::num(old, "activeDeadlineSeconds")) {
-    report.invalid(deadline, seconds, "must be less than or equal to previous value");
-  }
+  if (seconds < 0 || seconds > INT32_MAX) return false;  // validate_pod_spec() reports it
+  if (seconds <= api::num(old, "activeDeadlineSeconds", seconds)) return true;
+  report.invalid(deadline, seconds, "must be less than or equal to previous value");
+  return false;
 }
 
 // Tolerations may be added, and their seconds changed.
@@ -58,20 +61,25 @@ void validate_toleration_additions(const Json& spec, const Json& old, const Path
 
 void validate_gate_removal(const Json& spec, const Json& old, const Path& path, Report& report) {
   const auto& before = api::list(old, "schedulingGates");
-  for (const auto& gate : api::list(spec, "schedulingGates")) {
+  for (const auto& [gate, at] : Items(spec, "schedulingGates", path)) {
     const auto name = api::str(gate, "name");
     const bool known =
         std::any_of(before.begin(), before.end(), [&](const Json& g) { return api::str(g, "name") == name; });
     if (!known) {
-      report.forbidden(path.child("schedulingGates"),
+      report.forbidden(at.child("name"),
                        fmt::format("only deletion is allowed, but found new scheduling gate '{}'", name));
     }
   }
 }
 
-bool includes_all(const api::JsonArray& all, const api::JsonArray& some) {
-  return std::all_of(some.begin(), some.end(),
-                     [&](const Json& one) { return std::find(all.begin(), all.end(), one) != all.end(); });
+// An empty term matches no node, so it may not get its first requirement.
+bool only_appends(const Json& term, const Json& old) {
+  const auto starts_alike = [&](std::string_view field) {
+    const auto &now = api::list(term, field), &before = api::list(old, field);
+    return now.size() >= before.size() && std::equal(before.begin(), before.end(), now.begin());
+  };
+  if (api::object(old, "").empty()) return api::object(term, "").empty();
+  return starts_alike("matchExpressions") && starts_alike("matchFields");
 }
 
 // The required terms of a gated pod may become stricter, never wider.
@@ -88,12 +96,8 @@ void validate_node_affinity_mutation(const Json& spec, const Json& old, const Pa
                           "no additions/deletions to non-empty NodeSelectorTerms list are allowed");
   }
   for (std::size_t i = 0; i < before.size(); ++i) {
-    for (const auto field : {"matchExpressions", "matchFields"}) {
-      if (!includes_all(api::list(after[i], field), api::list(before[i], field))) {
-        const Path term = terms[i];
-        report.invalid(term, after[i], "only additions are allowed (no mutations or deletions)");
-      }
-    }
+    if (!only_appends(after[i], before[i]))
+      report.invalid(terms[i], after[i], "only additions are allowed (no mutations or deletions)");
   }
 }
 
@@ -108,6 +112,7 @@ void allow_gated_changes(Json& munged, const Json& spec, const Json& old, const 
     }
   }
   copy_field(munged, old, "nodeSelector");
+  if (same(spec, old, "affinity.nodeAffinity")) return;
   validate_node_affinity_mutation(spec, old, path, report);
   copy_field(munged, old, "affinity.nodeAffinity");
   if (api::find(old, "affinity") == nullptr && api::object(munged, "affinity").empty())
@@ -157,48 +162,15 @@ void validate_pod_update(const Json& pod, const Json& old_pod, Report& report) {
   const Json* old = api::find(old_pod, "spec");
   if (spec == nullptr || old == nullptr) return;
   const Path path("spec");
+  validate_pod_annotation_changes(pod, old_pod, report);
   if (!same_count(*spec, *old, "containers", path, report)) return;
   if (!same_count(*spec, *old, "initContainers", path, report)) return;
-  validate_deadline(*spec, *old, path, report);
+  if (!validate_deadline(*spec, *old, path, report)) return;
   validate_gate_removal(*spec, *old, path, report);
   validate_toleration_additions(*spec, *old, path, report);
   Json munged = munge(*spec, *old);
   if (!api::list(*old, "schedulingGates").empty()) allow_gated_changes(munged, *spec, *old, path, report);
-  if (munged != *old) report.forbidden(path, std::string(kOnlyThese) + differences(munged, *old));
-}
-
-namespace {
-
-bool ends_for_good(const Json& pod, std::string_view name, std::int64_t exit_code) {
-  for (const Json& container : api::list(pod, "spec.containers"))
-    if (api::str(container, "name") == name) return !api::restarts_after(pod, container, exit_code);
-  return true;
-}
-
-}  // namespace
-
-void validate_pod_status_update(const Json& pod, const Json& old, Report& report) {
-  const auto nominated = api::str(pod, "status.nominatedNodeName");
-  const Path path("status");
-  if (!nominated.empty()) {
-    report.check(path.child("nominatedNodeName"), nominated, api::check_dns1123_subdomain(nominated));
-  }
-  const auto& statuses = api::list(pod, "status.containerStatuses");
-  const auto& before = api::list(old, "status.containerStatuses");
-  if (api::may_restart_all(pod)) return;
-  // A container that ended for good does not run again.
-  const Path statuses_path = path.child("containerStatuses");
-  for (std::size_t i = 0; i < statuses.size(); ++i) {
-    for (const auto& was : before) {
-      if (api::str(was, "name") != api::str(statuses[i], "name")) continue;
-      const Json* ended = api::find(was, "state.terminated");
-      if (ended && ends_for_good(pod, api::str(was, "name"), api::num(*ended, "exitCode")) &&
-          !api::find(statuses[i], "state.terminated")) {
-        const Path status_path = statuses_path[i];
-        report.forbidden(status_path.child("state"), "may not be transitioned to non-terminated state");
-      }
-    }
-  }
+  if (!equivalent(munged, *old)) report.forbidden(path, std::string(kOnlyThese) + differences(munged, *old));
 }
 
 namespace {
@@ -219,8 +191,9 @@ void keep_only_ephemeral_containers(Json& pod, const Json& old) {
 }
 
 void validate_ephemeral_containers_update(const Json& pod, const Json& old, Report& report) {
-  const Path spec("spec");
-  const Path path = spec.child("ephemeralContainers");
+  if (find_annotation(old, kMirrorPodKey))
+    return report.forbidden(Path(kNoField), "static pods do not support ephemeral containers");
+  const Path path("spec.ephemeralContainers");
   const auto& containers = api::list(pod, "spec.ephemeralContainers");
   for (const auto& before : api::list(old, "spec.ephemeralContainers")) {
     const auto name = api::str(before, "name");
@@ -236,35 +209,38 @@ void validate_ephemeral_containers_update(const Json& pod, const Json& old, Repo
 
 namespace {
 
+// A list whose names differ stays as it was sent, so that validation refuses it.
 void take_resources(Json& kept, const Json& pod, std::string_view field) {
+  const auto& sent = api::list(pod, field);
   auto* containers = edit_list(kept, field);
-  if (containers == nullptr) return;
-  for (auto& container : *containers) {
-    for (const auto& now : api::list(pod, field)) {
-      if (api::str(now, "name") != api::str(container, "name")) continue;
-      copy_field(container, now, "resources");
-      copy_field(container, now, "resizePolicy");
-    }
+  const auto same_name = [](const Json& a, const Json& b) {
+    return api::str(a, "name") == api::str(b, "name");
+  };
+  if (containers == nullptr ||
+      !std::equal(sent.begin(), sent.end(), containers->begin(), containers->end(), same_name))
+    return copy_field(kept, pod, field);
+  for (std::size_t i = 0; i < sent.size(); ++i) {
+    copy_field((*containers)[i], sent[i], "resources");
+    copy_field((*containers)[i], sent[i], "resizePolicy");
   }
 }
 
-void validate_no_removal(const Json& now, const Json& before, std::string_view part, const Path& path,
+// `holder` is a container or a pod spec.
+void validate_no_removal(const Json& holder, const Json& old, std::string_view prefix, const Path& path,
                          Report& report) {
-  for (const auto& entry : api::object(before, part)) {
-    if (!api::object(now, part).contains(entry.key())) {
-      report.forbidden(path.child(part), fmt::format("resource {} cannot be removed", part));
-      return;
-    }
+  const Path resources = path.child("resources");
+  for (const std::string_view part : {"requests", "limits"}) {
+    const auto &now = api::object(value_at(holder, "resources"), part),
+               &before = api::object(value_at(old, "resources"), part);
+    if (std::any_of(before.begin(), before.end(),
+                    [&](const auto& entry) { return !now.contains(entry.key()); }))
+      report.forbidden(resources.child(part), fmt::format("{}resource {} cannot be removed", prefix, part));
   }
-}
-
-Json resources_of(const Json& container) {
-  const Json* resources = api::find(container, "resources");
-  return resources ? *resources : Json(api::JsonObject());
 }
 
 // Everything of the resources but cpu and memory.
-Json fixed_resources(Json resources) {
+Json fixed_resources(const Json& holder) {
+  Json resources = value_at(holder, "resources");
   for (const auto part : {"limits", "requests"}) {
     Json* list = edit(resources, part);
     if (list == nullptr || !list->is_object()) continue;
@@ -275,23 +251,50 @@ Json fixed_resources(Json resources) {
   return resources;
 }
 
-void validate_amounts(const Json& now, const Json& was, const Path& path, Report& report) {
-  if (fixed_resources(now) != fixed_resources(was))
-    report.forbidden(path, "only cpu and memory resources are mutable");
-  validate_no_removal(now, was, "limits", path, report);
-  validate_no_removal(now, was, "requests", path, report);
+bool resizes_only(const Json& container, const Json& old) {
+  return equivalent(fixed_resources(container), fixed_resources(old)) && same(container, old, "resizePolicy");
 }
 
-void validate_resized(const Json& pod, const Json& old, std::string_view field, const Path& path,
-                      Report& report) {
-  const auto& containers = api::list(pod, field);
-  const auto& before = api::list(old, field);
-  for (std::size_t i = 0; i < containers.size() && i < before.size(); ++i) {
-    const Json now = resources_of(containers[i]), was = resources_of(before[i]);
-    if (now == was) continue;
-    const Path container_path = path[i];
-    validate_amounts(now, was, container_path.child("resources"), report);
+void validate_same_containers(const Json& spec, const Json& old, std::string_view field, const Path& path,
+                              Report& report) {
+  const auto &now = api::list(spec, field), &before = api::list(old, field);
+  const Path list = path.child(field);
+  if (now.size() != before.size())
+    return report.forbidden(list, fmt::format("{} may not be added or removed on resize", field));
+  for (std::size_t i = 0; i < now.size(); ++i) {
+    const Path at = list[i];
+    if (!same(now[i], before[i], "name"))
+      report.forbidden(at.child("name"), fmt::format("{} may not be renamed or reordered on resize", field));
   }
+}
+
+void validate_resized_containers(const Json& spec, const Json& old, const Path& path, Report& report) {
+  std::size_t index = 0;
+  for (const auto& [container, at] : Items(spec, "containers", path)) {
+    const Json& before = api::list(old, "containers")[index++];
+    validate_no_removal(container, before, "", at, report);
+    if (!resizes_only(container, before)) report.forbidden(path, "only cpu and memory resources are mutable");
+  }
+  index = 0;
+  for (const auto& [container, at] : Items(spec, "initContainers", path)) {
+    const Json& before = api::list(old, "initContainers")[index++];
+    validate_no_removal(container, before, "", at, report);
+    if (!resizes_only(container, before))
+      report.forbidden(at, "only cpu and memory resources for init or sidecar containers are mutable");
+    if (api::str(container, "restartPolicy") == "Always" || equivalent(container, before)) continue;
+    for (const auto& policy : api::list(container, "resizePolicy")) {
+      if (api::str(policy, "restartPolicy") == "RestartContainer")
+        report.forbidden(
+            at, "non-sidecar init containers with a resize policy of RestartContainer cannot be resized");
+    }
+  }
+}
+
+// A kubelet that can resize reports the resources of running containers.
+bool node_can_resize(const Json& pod) {
+  for (const auto& status : api::list(pod, "status.containerStatuses"))
+    if (api::find(status, "state.running")) return api::find(status, "resources") != nullptr;
+  return true;
 }
 
 }  // namespace
@@ -305,19 +308,27 @@ void keep_only_resize(Json& pod, const Json& old) {
   pod = std::move(kept);
 }
 
-void validate_resize(const Json& pod, const Json& old, Report& report) {
-  const Path spec("spec");
-  if (!api::object(pod, "metadata.annotations").empty() &&
-      api::object(pod, "metadata.annotations").contains("kubernetes.io/config.mirror")) {
-    const Path root("");
-    return report.forbidden(root, "static pods cannot be resized");
+void validate_resize(const Json& pod, const Json& old_pod, Report& report) {
+  const Path path("spec");
+  const Json &spec = value_at(pod, "spec"), &old = value_at(old_pod, "spec");
+  if (find_annotation(old_pod, kMirrorPodKey))
+    return report.forbidden(Path(kNoField), "static pods cannot be resized");
+  if (api::str(old, "os.name") == "windows")
+    return report.forbidden(Path(kNoField), "windows pods cannot be resized");
+  if (qos_class(spec) != qos_class(old))
+    report.invalid(path, qos_class(spec), "Pod QOS Class may not change as a result of resizing");
+  if (!node_can_resize(old_pod)) report.forbidden(path, "Pod running on node without support for resize");
+  if (!api::object(old, "resources").empty() && !api::find(spec, "resources")) {
+    report.forbidden(path.child("resources"), "pod-level resources cannot be removed");
+  } else {
+    validate_no_removal(spec, old, "pod-level ", path, report);
+    if (!equivalent(fixed_resources(spec), fixed_resources(old)))
+      report.forbidden(path, "only cpu and memory resources are mutable at pod-level");
   }
-  validate_resized(pod, old, "spec.containers", spec.child("containers"), report);
-  validate_resized(pod, old, "spec.initContainers", spec.child("initContainers"), report);
-  validate_amounts(resources_of(*api::find(pod, "spec")), resources_of(*api::find(old, "spec")),
-                   spec.child("resources"), report);
-  const auto now = qos_class(*api::find(pod, "spec")), was = qos_class(*api::find(old, "spec"));
-  if (now != was) report.invalid(spec, now, "Pod QOS Class may not change as a result of resizing");
+  const auto before = report.count();
+  validate_same_containers(spec, old, "containers", path, report);
+  validate_same_containers(spec, old, "initContainers", path, report);
+  if (report.count() == before) validate_resized_containers(spec, old, path, report);
 }
 
 }  // namespace mk::apiserver

@@ -7,7 +7,6 @@ namespace mk::apiserver {
 
 // The pod itself: images, deadline, more tolerations, fewer scheduling gates.
 void validate_pod_update(const api::Json& pod, const api::Json& old, Report& report);
-void validate_pod_status_update(const api::Json& pod, const api::Json& old, Report& report);
 
 // The subresources that write a part of the spec. keep_... makes `pod` the old one with nothing but that part
 // (and metadata.managedFields, resourceVersion) of the new; then validate_... says whether the change may be.

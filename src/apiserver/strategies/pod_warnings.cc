@@ -8,7 +8,9 @@
 #include "mk/api/quantity.h"
 #include "mk/base/strings.h"
 #include "strategies/fields.h"
+#include "strategies/ip_fields.h"
 #include "strategies/path_warnings.h"
+#include "strategies/pod_annotations.h"
 
 namespace mk::apiserver {
 
@@ -55,7 +57,6 @@ constexpr char kNoSelector[] = ": a null labelSelector results in matching no po
 constexpr char kSeccomp[] = R"(: non-functional in v1.27+; use the "seccompProfile" field instead)";
 constexpr char kSeccompOfPod[] = "seccomp.security.alpha.kubernetes.io/pod";
 constexpr char kSeccompOfContainer[] = "container.seccomp.security.alpha.kubernetes.io/";
-constexpr char kAppArmorOfContainer[] = "container.apparmor.security.beta.kubernetes.io/";
 
 void warn_of_fractions(const Json& of, std::string_view field,
                        std::initializer_list<std::string_view> resources, const std::string& at, Texts& out) {
@@ -89,8 +90,17 @@ class Reader {
     each_container([this](const Json& container, const std::string& at) { one_container(container, at); });
     each_container([this](const Json& container, const std::string& at) { ports(container, at); });
     each_container([this](const Json& container, const std::string& at) { port_names(container, at); });
+    if (api::num(spec_, "terminationGracePeriodSeconds") < 0)
+      say(at_,
+          "spec.terminationGracePeriodSeconds: must be >= 0; negative values are invalid and will be treated "
+          "as 1");
     affinity("podAffinity");
     affinity("podAntiAffinity");
+    each(spec_, "dnsConfig.nameservers", at_ + "spec.dnsConfig.nameservers",
+         [this](const Json& server, const std::string& at) { warn_of_ip(text_of(server), at, out_); });
+    each(spec_, "hostAliases", at_ + "spec.hostAliases", [this](const Json& alias, const std::string& at) {
+      warn_of_ip(api::str(alias, "ip"), at + ".ip", out_);
+    });
   }
 
  private:
@@ -124,7 +134,17 @@ class Reader {
          [this](const Json& term, const std::string& at) {
            if (const auto* preference = api::find(term, "preference"))
              warn_of_node_terms(*preference, at + ".preference", out_);
+           each(
+               term, "preference.matchExpressions", at + ".preference.matchExpressions",
+               [this](const Json& expression, const std::string& there) { label_values(expression, there); });
          });
+  }
+
+  void label_values(const Json& expression, const std::string& at) {
+    each(expression, "values", at + ".values", [this](const Json& value, const std::string& there) {
+      for (const auto& mistake : api::check_label_value(text_of(value)))
+        say(there, ": ", text_of(value), " is invalid, ", mistake);
+    });
   }
 
   void spreading() {
@@ -168,9 +188,12 @@ class Reader {
     const std::string name(api::str(container, "name"));
     if (annotated(kSeccompOfContainer + name) && !api::find(container, "securityContext.seccompProfile"))
       say(at_, "metadata.annotations[", kSeccompOfContainer, name, "]", kSeccomp);
-    if (annotated(kAppArmorOfContainer + name) && !api::find(container, "securityContext.appArmorProfile") &&
-        !api::find(spec_, "securityContext.appArmorProfile"))
-      say(at_, "metadata.annotations[", kAppArmorOfContainer, name,
+    // A pod gets this warning when its annotation is copied to the field.
+    const auto app_armor = std::string(kAppArmorKeyPrefix) + name;
+    if (const Json* annotation = annotations_.if_contains(app_armor);
+        annotation && !at_.empty() && !api::find(container, "securityContext.appArmorProfile") &&
+        app_armor_profile_of(text_of(*annotation)) != value_at(spec_, "securityContext.appArmorProfile"))
+      say(at_, "metadata.annotations[", app_armor,
           "]: deprecated since v1.30; use the \"appArmorProfile\" field instead");
     warn_of_fractions(container, "resources.limits", kBytes, at + ".resources.limits", out_);
     warn_of_fractions(container, "resources.requests", kBytes, at + ".resources.requests", out_);

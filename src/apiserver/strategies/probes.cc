@@ -29,9 +29,14 @@ void default_probe(Json* probe) {
   if (Json* grpc = edit(*probe, "grpc")) default_to(*grpc, "service", api::text(""));
 }
 
+void validate_action_port(const Json& action, const Path& path, Report& report) {
+  const Json* port = api::find(action, "port");
+  validate_port_ref(port ? *port : Json(0), path.child("port"), report);
+}
+
 void validate_http_get(const Json& action, const Path& path, Report& report) {
   if (api::str(action, "path").empty()) report.required(path.child("path"));
-  if (const Json* port = api::find(action, "port")) validate_port_ref(*port, path.child("port"), report);
+  validate_action_port(action, path, report);
   check_enum(action, "scheme", {"HTTP", "HTTPS"}, path, report, Presence::kOptional);
   const auto& headers = api::list(action, "httpHeaders");
   const Path headers_path = path.child("httpHeaders");
@@ -49,7 +54,7 @@ void validate_sleep(const Json& action, std::int64_t grace, const Path& path, Re
                  fmt::format("must be non-negative and less than terminationGracePeriodSeconds ({})", grace));
 }
 
-// Exactly one of the handlers; `grace` < 0: no sleep here.
+// A handler has exactly one action.
 void validate_handler(const Json& handler, std::int64_t grace, const Path& path, Report& report) {
   int count = 0;
   for (const auto name : kHandlers) {
@@ -62,12 +67,8 @@ void validate_handler(const Json& handler, std::int64_t grace, const Path& path,
       if (api::list(*action, "command").empty()) report.required(action_path.child("command"));
     } else if (name == "httpGet") {
       validate_http_get(*action, action_path, report);
-    } else if (name == "tcpSocket") {
-      if (const Json* port = api::find(*action, "port"))
-        validate_port_ref(*port, action_path.child("port"), report);
-    } else if (name == "grpc") {
-      const auto port = api::num(*action, "port");
-      if (!check_port_number(port).empty()) report.invalid(action_path.child("port"), port, kPortRange);
+    } else if (name == "tcpSocket" || name == "grpc") {
+      validate_action_port(*action, action_path, report);
     } else {
       validate_sleep(*action, grace, action_path, report);
     }

@@ -10,7 +10,7 @@ using api::Json;
 
 namespace {
 
-class ReplicaSetStrategy : public Strategy {
+class ReplicaSetStrategy : public WorkloadStrategy {
  public:
   void set_defaults(Json& set) const override {
     Json& spec = ensure_object(set, "spec");
@@ -28,8 +28,8 @@ class ReplicaSetStrategy : public Strategy {
     const Path path("spec");
     validate_counts(spec, path, report);
     // Kubernetes says "deployment" here too.
-    validate_workload_selector(spec, path, "empty selector is invalid for deployment", report);
-    validate_endless_template(*api::find(spec, "template"), "ReplicaSet", path.child("template"), report);
+    if (validate_workload_selector(spec, path, "empty selector is invalid for deployment", report))
+      validate_endless_template(*api::find(spec, "template"), "ReplicaSet", path.child("template"), report);
   }
 
   void validate_update(const WriteContext& context, const Json& set, const Json& old,
@@ -41,7 +41,7 @@ class ReplicaSetStrategy : public Strategy {
   void validate_status_update(const Json& set, const Json& old, Causes& causes) const override {
     Report report(causes);
     if (const Json* status = api::find(set, "status"))
-      validate_replica_status(*status, Path("status"), report);
+      validate_replica_status(*status, {"fullyLabeledReplicas"}, Path("status"), report);
   }
 };
 

@@ -10,7 +10,7 @@ using api::Json;
 
 namespace {
 
-class ReplicationControllerStrategy : public Strategy {
+class ReplicationControllerStrategy : public WorkloadStrategy {
  public:
   void set_defaults(Json& controller) const override {
     Json& spec = ensure_object(controller, "spec");
@@ -48,12 +48,14 @@ class ReplicationControllerStrategy : public Strategy {
   void validate_status_update(const Json& controller, const Json& old, Causes& causes) const override {
     Report report(causes);
     if (const Json* status = api::find(controller, "status"))
-      validate_replica_status(*status, Path("status"), report);
+      validate_replica_status(*status, {"fullyLabeledReplicas"}, Path("status"), report);
   }
 };
 
-class PodTemplateStrategy : public Strategy {
+class PodTemplateStrategy : public WorkloadStrategy {
  public:
+  PodTemplateStrategy() : WorkloadStrategy("template.spec") {}
+
   void set_defaults(Json& object) const override { default_pod_template(ensure_object(object, "template")); }
   void warn(const Json& object, std::vector<std::string>& warnings) const override {
     warn_of_template(object, "template", warnings);
@@ -77,6 +79,8 @@ class ControllerRevisionStrategy : public Strategy {
   void validate(const WriteContext& context, const Json& revision, Causes& causes) const override {
     Report report(causes);
     if (!api::find(revision, "data")) report.required(Path("data"), "data is mandatory");
+    if (!value_at(revision, "data").is_object())
+      report.required(Path("data"), "data must be a valid JSON object");
     if (const auto number = api::num(revision, "revision"); number < 0) {
       report.invalid(Path("revision"), number, kNotNegative);
     }

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "mk/base/strings.h"
+
 namespace mk::apiserver {
 
 using api::Json;
@@ -55,8 +57,7 @@ void default_requests(Json& resources) {
 
 namespace {
 
-// Names without a domain that mean something somewhere: to containers, claims or quotas.
-bool is_standard_resource(std::string_view name) {
+bool is_object_count(std::string_view name) {
   static const std::set<std::string_view> kCounted{"pods",
                                                    "resourcequotas",
                                                    "services",
@@ -65,21 +66,25 @@ bool is_standard_resource(std::string_view name) {
                                                    "configmaps",
                                                    "services.nodeports",
                                                    "services.loadbalancers",
-                                                   "storage",
                                                    "persistentvolumeclaims"};
-  if (kCounted.contains(name)) return true;
-  const bool requested = name.starts_with("requests.");
-  if (requested || name.starts_with("limits.")) name.remove_prefix(name.find('.') + 1);
-  if (requested && name == "storage") return true;
-  return name == "cpu" || name == "memory" || name == "ephemeral-storage" || is_hugepages(name);
+  return kCounted.contains(name);
 }
 
 }  // namespace
 
+bool is_standard_quota_resource(std::string_view name) {
+  if (is_object_count(name) || name == "requests.storage" || is_hugepages(name) ||
+      name.starts_with("requests.hugepages-"))
+    return true;
+  if (name.starts_with("requests.") || name.starts_with("limits.")) name.remove_prefix(name.find('.') + 1);
+  return name == "cpu" || name == "memory" || name == "ephemeral-storage";
+}
+
 void validate_resource_name(std::string_view name, const Path& path, Report& report) {
   const auto wrong = api::check_qualified_name(name);
   report.check(path, name, wrong);
-  if (wrong.empty() && name.find('/') == std::string_view::npos && !is_standard_resource(name))
+  if (wrong.empty() && name.find('/') == std::string_view::npos && name != "storage" &&
+      !is_standard_quota_resource(name))
     report.invalid(path, name, "must be a standard resource type or fully qualified");
 }
 
@@ -104,11 +109,20 @@ void validate_quantity_of(std::string_view resource, const Json& value, const Pa
   const auto quantity = Quantity::parse(text_of(value));
   if (!quantity.ok()) return;  // decoding reports it
   if (*quantity < Quantity()) report.invalid(path, value, kNotNegative);
-  const bool whole = is_extended_resource(resource);
+  const bool whole = is_object_count(resource) || is_extended_resource(resource);
   if (whole && quantity->milli_value() % 1000 != 0) report.invalid(path, value, "must be an integer");
 }
 
 namespace {
+
+void validate_whole_pages(std::string_view name, const Json& value, const Path& path, Report& report) {
+  if (!is_hugepages(name)) return;
+  const auto page = Quantity::parse(name.substr(name.find('-') + 1)).value_or(Quantity());
+  if (page > Quantity() && page.milli_value() % 1000 == 0 &&
+      read_quantity(&value).value() % page.value() == 0)
+    return;
+  report.invalid(path, value, fmt::format("{} is not positive integer multiple of {}", text_of(value), name));
+}
 
 void validate_limits(const api::JsonObject& limits, ValidateName* validate_name, const Path& path,
                      Report& report) {
@@ -116,6 +130,7 @@ void validate_limits(const api::JsonObject& limits, ValidateName* validate_name,
     const Path entry = path.key(limit.key());
     validate_name(limit.key(), entry, report);
     validate_quantity_of(limit.key(), limit.value(), entry, report);
+    validate_whole_pages(limit.key(), limit.value(), entry, report);
   }
 }
 
@@ -154,6 +169,7 @@ void validate_resource_requirements(const Json& resources, ValidateName* validat
     validate_name(name, entry, report);
     validate_quantity_of(name, request.value(), entry, report);
     validate_request(name, request.value(), limits, requests_path, limits_path, report);
+    validate_whole_pages(name, request.value(), entry, report);
     huge = huge || is_hugepages(name);
     cpu_or_memory = cpu_or_memory || name == "cpu" || name == "memory";
   }
@@ -162,6 +178,42 @@ void validate_resource_requirements(const Json& resources, ValidateName* validat
     cpu_or_memory = cpu_or_memory || limit.key() == "cpu" || limit.key() == "memory";
   }
   if (huge && !cpu_or_memory) report.forbidden(path, "HugePages require cpu or memory");
+}
+
+void validate_overhead(const api::JsonObject& overhead, const Path& path, Report& report) {
+  if (overhead.empty()) return;
+  validate_resource_requirements(Json(api::JsonObject{{"limits", overhead}}),
+                                 validate_container_resource_name, path, report);
+}
+
+void validate_claim_references(const Json& resources, const Json& pod_spec, const Path& path,
+                               Report& report) {
+  if (api::list(resources, "claims").empty()) return;
+  std::set<std::string_view> of_pod, used;
+  for (const auto& claim : api::list(pod_spec, "resourceClaims"))
+    if (const auto name = api::str(claim, "name"); !name.empty()) of_pod.insert(name);
+  std::set<std::pair<std::string_view, std::string_view>> seen;
+  for (const auto& [claim, at] : Items(resources, "claims", path)) {
+    const auto name = api::str(claim, "name"), request = api::str(claim, "request");
+    if (name.empty()) {
+      report.required(at);
+      continue;
+    }
+    // A whole claim overlaps with each of its requests.
+    if (seen.contains({name, ""})) {
+      report.duplicate(at, name);
+    } else {
+      check_text(claim, "request", api::check_dns1123_label, When::kNotEmpty, at, report);
+      if (!seen.emplace(name, request).second || (request.empty() && used.contains(name)))
+        report.duplicate(at, name);
+      used.insert(name);
+    }
+    if (of_pod.contains(name)) continue;
+    const std::vector<std::string> names(of_pod.begin(), of_pod.end());
+    report.not_found(at, name,
+                     "must be one of the names in pod.spec.resourceClaims" +
+                         (names.empty() ? " which is empty" : ": " + join(names, ", ")));
+  }
 }
 
 namespace {

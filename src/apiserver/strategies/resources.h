@@ -19,6 +19,8 @@ bool is_native_resource(std::string_view name);    // no domain, or one of kuber
 bool is_extended_resource(std::string_view name);  // example.com/gpu
 bool is_hugepages(std::string_view name);
 bool is_overcommit_allowed(std::string_view name);  // native, and no huge pages
+// A name without a domain that a ResourceQuota may limit.
+bool is_standard_quota_resource(std::string_view name);
 
 // Requests that are not given are the limits. Idempotent.
 void default_requests(api::Json& resources);
@@ -33,6 +35,11 @@ void validate_quantity_of(std::string_view resource, const api::Json& value, con
 using ValidateName = void(std::string_view name, const Path& path, Report& report);
 void validate_resource_requirements(const api::Json& resources, ValidateName* validate_name, const Path& path,
                                     Report& report);
+// The overhead of a pod or a RuntimeClass. Kubernetes reports its errors below `limits`.
+void validate_overhead(const api::JsonObject& overhead, const Path& path, Report& report);
+// `resources.claims`, which name claims of the pod. `path` is that of the resources.
+void validate_claim_references(const api::Json& resources, const api::Json& pod_spec, const Path& path,
+                               Report& report);
 
 // BestEffort, Burstable or Guaranteed.
 std::string_view qos_class(const api::Json& pod_spec);

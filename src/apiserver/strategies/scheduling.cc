@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "strategies/label_selectors.h"
+#include "strategies/names.h"
 
 namespace mk::apiserver {
 
@@ -59,16 +60,57 @@ void validate_weight(const Json& term, const Path& path, Report& report) {
   }
 }
 
+void validate_label_key_lists(const Json& term, const Path& path, Report& report) {
+  const Json* selector = api::find(term, "labelSelector");
+  for (const std::string_view field : {"matchLabelKeys", "mismatchLabelKeys"}) {
+    if (selector == nullptr) {
+      if (!api::list(term, field).empty())
+        report.forbidden(path.child(field), "must not be specified when labelSelector is not set");
+      continue;
+    }
+    for (const auto& [key, at] : Items(term, field, path)) check_qualified(text_of(key), at, report);
+  }
+  const auto &keys = api::list(term, "matchLabelKeys"), &others = api::list(term, "mismatchLabelKeys");
+  if (keys.empty()) return;
+  // The selector of a pod has got one expression for each key, so only a second use of the key is an error.
+  std::set<std::string_view> used;
+  for (const auto& label : api::object(term, "labelSelector.matchLabels")) used.insert(label.key());
+  for (const auto& expression : api::list(term, "labelSelector.matchExpressions")) {
+    const auto key = api::str(expression, "key");
+    const auto last = std::find(keys.rbegin(), keys.rend(), api::text(key));
+    if (!used.insert(key).second && last != keys.rend())
+      report.invalid(path[static_cast<std::size_t>(keys.rend() - last - 1)], key,
+                     "exists in both matchLabelKeys and labelSelector");
+  }
+  for (const auto& [key, at] : Items(term, "matchLabelKeys", path)) {
+    if (std::find(others.begin(), others.end(), key) != others.end())
+      report.invalid(at, key, "exists in both matchLabelKeys and mismatchLabelKeys");
+  }
+}
+
 void validate_pod_term(const Json& term, const Path& path, Report& report) {
   validate_label_selector(api::find(term, "labelSelector"), path.child("labelSelector"), report);
   validate_label_selector(api::find(term, "namespaceSelector"), path.child("namespaceSelector"), report);
-  const Path namespaces_path = path.child("namespaces");
-  for (const auto& ns : api::list(term, "namespaces")) {
-    report.check(namespaces_path, text_of(ns), api::check_dns1123_label(text_of(ns)));
-  }
+  for (const auto& ns : api::list(term, "namespaces"))
+    report.check(path.child("namespace"), text_of(ns), api::check_dns1123_label(text_of(ns)));
+  validate_label_key_lists(term, path, report);
   const auto topology = api::str(term, "topologyKey");
   if (topology.empty()) report.required(path.child("topologyKey"), "can not be empty");
   report.check(path.child("topologyKey"), topology, api::check_qualified_name(topology));
+}
+
+void merge_label_keys_of(Json& term, const api::JsonObject& labels) {
+  if (!api::find(term, "labelSelector")) return;
+  auto expressions = api::list(term, "labelSelector.matchExpressions");
+  for (const auto& [field, op] :
+       {std::pair("matchLabelKeys", "In"), std::pair("mismatchLabelKeys", "NotIn")}) {
+    for (const auto& key : api::list(term, field)) {
+      if (const Json* value = labels.if_contains(text_of(key)))
+        expressions.push_back(
+            api::JsonObject{{"key", key}, {"operator", op}, {"values", api::JsonArray(1, *value)}});
+    }
+  }
+  if (!expressions.empty()) api::set(term, "labelSelector.matchExpressions", std::move(expressions));
 }
 
 void validate_pod_affinity(const Json& affinity, const Path& path, Report& report) {
@@ -80,9 +122,7 @@ void validate_pod_affinity(const Json& affinity, const Path& path, Report& repor
   for (std::size_t i = 0; i < preferred.size(); ++i) {
     const Path term_path = preferred_path[i];
     validate_weight(preferred[i], term_path, report);
-    if (const Json* term = api::find(preferred[i], "podAffinityTerm")) {
-      validate_pod_term(*term, term_path.child("podAffinityTerm"), report);
-    }
+    validate_pod_term(value_at(preferred[i], "podAffinityTerm"), term_path.child("podAffinityTerm"), report);
   }
 }
 
@@ -118,7 +158,13 @@ void validate_node_selector(const Json& selector, const Path& path, Report& repo
   const auto& terms = api::list(selector, "nodeSelectorTerms");
   const Path terms_path = path.child("nodeSelectorTerms");
   if (terms.empty()) report.required(terms_path, "must have at least one node selector term");
-  for (std::size_t i = 0; i < terms.size(); ++i) validate_node_selector_term(terms[i], terms_path[i], report);
+  for (const auto& [term, at] : Items(selector, "nodeSelectorTerms", path)) {
+    validate_node_selector_term(term, at, report);
+    // In a preferred term, such a value only causes a warning.
+    for (const auto& [expression, expression_at] : Items(term, "matchExpressions", at))
+      for (const auto& [value, value_path] : Items(expression, "values", expression_at))
+        report.check(value_path, text_of(value), api::check_label_value(text_of(value)));
+  }
 }
 
 void validate_affinity(const Json& affinity, const Path& path, Report& report) {
@@ -151,14 +197,15 @@ void validate_tolerations(const api::JsonArray& tolerations, const Path& path, R
       report.check(toleration_path.child("operator"), value, api::check_label_value(value));
     } else if (op == "Exists") {
       if (!value.empty()) {
-        report.invalid(toleration_path.child("operator"), toleration,
+        report.invalid(toleration_path.child("operator"), value,
                        "value must be empty when `operator` is 'Exists'");
       }
     } else {
       report.not_supported(toleration_path.child("operator"), op, {"Equal", "Exists"});
     }
-    check_enum(toleration, "effect", {"NoExecute", "NoSchedule", "PreferNoSchedule"}, toleration_path, report,
-               Presence::kOptional);
+    if (!effect.empty())
+      check_supported(toleration, "effect", {"NoSchedule", "PreferNoSchedule", "NoExecute"}, toleration_path,
+                      report);
   }
 }
 
@@ -168,22 +215,11 @@ void validate_spread_domains(const Json& constraint, const Path& path, Report& r
   const Json* domains = api::find(constraint, "minDomains");
   if (domains == nullptr) return;
   if (api::num(constraint, "minDomains") <= 0)
-    report.invalid(path.child("minDomains"), *domains, "must be greater than 0");
+    report.invalid(path.child("minDomains"), *domains, "must be greater than zero");
   if (api::str(constraint, "whenUnsatisfiable") != "DoNotSchedule") {
     report.invalid(path.child("minDomains"), *domains,
                    fmt::format("can only use minDomains if whenUnsatisfiable=DoNotSchedule, not {}",
                                api::str(constraint, "whenUnsatisfiable")));
-  }
-}
-
-void validate_spread_label_keys(const Json& constraint, const Path& path, Report& report) {
-  const auto& keys = api::list(constraint, "matchLabelKeys");
-  const Path keys_path = path.child("matchLabelKeys");
-  if (!keys.empty() && !api::find(constraint, "labelSelector")) {
-    report.forbidden(keys_path, "must not be specified when labelSelector is not set");
-  }
-  for (std::size_t i = 0; i < keys.size(); ++i) {
-    report.check(keys_path[i], text_of(keys[i]), api::check_qualified_name(text_of(keys[i])));
   }
 }
 
@@ -197,11 +233,7 @@ void validate_topology_spread(const api::JsonArray& constraints, const Path& pat
     if (skew <= 0) report.invalid(constraint_path.child("maxSkew"), skew, "must be greater than zero");
     const auto topology = api::str(constraint, "topologyKey"),
                when = api::str(constraint, "whenUnsatisfiable");
-    if (topology.empty()) {
-      report.required(constraint_path.child("topologyKey"), "can not be empty");
-    } else {
-      report.check(constraint_path.child("topologyKey"), topology, api::check_qualified_name(topology));
-    }
+    if (topology.empty()) report.required(constraint_path.child("topologyKey"), "can not be empty");
     if (when != "DoNotSchedule" && when != "ScheduleAnyway") {
       report.not_supported(constraint_path.child("whenUnsatisfiable"), when,
                            {"DoNotSchedule", "ScheduleAnyway"});
@@ -218,7 +250,7 @@ void validate_topology_spread(const api::JsonArray& constraints, const Path& pat
     for (const std::string_view policy : {"nodeAffinityPolicy", "nodeTaintsPolicy"}) {
       check_enum(constraint, policy, {"Honor", "Ignore"}, constraint_path, report, Presence::kOptional);
     }
-    validate_spread_label_keys(constraint, constraint_path, report);
+    validate_label_key_lists(constraint, constraint_path, report);
     validate_label_selector(api::find(constraint, "labelSelector"), constraint_path.child("labelSelector"),
                             report);
   }
@@ -234,6 +266,19 @@ void validate_scheduling_gates(const Json& spec, const Path& path, Report& repor
     report.check(gate_path, name, api::check_qualified_name(name));
     if (!seen.insert(name).second) report.duplicate(gate_path, name);
   }
+}
+
+void merge_label_keys(Json& spec, const api::JsonObject& labels) {
+  const auto merge = [&](Json& term) { merge_label_keys_of(term, labels); };
+  for (const auto kind : {"affinity.podAffinity", "affinity.podAntiAffinity"}) {
+    Json* affinity = edit(spec, kind);
+    if (affinity == nullptr) continue;
+    edit_each(*affinity, "requiredDuringSchedulingIgnoredDuringExecution", merge);
+    edit_each(*affinity, "preferredDuringSchedulingIgnoredDuringExecution", [&](Json& weighted) {
+      if (Json* term = edit(weighted, "podAffinityTerm")) merge(*term);
+    });
+  }
+  edit_each(spec, "topologySpreadConstraints", merge);
 }
 
 }  // namespace mk::apiserver

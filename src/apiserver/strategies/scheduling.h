@@ -12,4 +12,8 @@ void validate_tolerations(const api::JsonArray& tolerations, const Path& path, R
 void validate_topology_spread(const api::JsonArray& constraints, const Path& path, Report& report);
 void validate_scheduling_gates(const api::Json& spec, const Path& path, Report& report);
 
+// Adds a new pod's values of `matchLabelKeys` and `mismatchLabelKeys` to the selectors of its affinity terms
+// and spread constraints.
+void merge_label_keys(api::Json& spec, const api::JsonObject& labels);
+
 }  // namespace mk::apiserver

@@ -6,6 +6,8 @@
 
 #include "mk/base/strings.h"
 #include "strategies/containers.h"
+#include "strategies/names.h"
+#include "strategies/pod_os.h"
 
 namespace mk::apiserver {
 
@@ -13,6 +15,7 @@ using api::Json;
 
 namespace {
 
+constexpr std::size_t kAppArmorProfileMax = 4095;
 constexpr std::string_view kIdRange = "must be between 0 and 2147483647, inclusive";
 
 bool is_id(std::int64_t id) {
@@ -26,49 +29,47 @@ void check_id(const Json& context, std::string_view field, const Path& path, Rep
 void validate_profile(const Json& profile, std::string_view what, std::string_view field, const Path& parent,
                       Report& report) {
   const Path path = parent.child(field);
-  if (api::str(profile, "type").empty()) {
+  const auto type = api::str(profile, "type");
+  const bool known = type == "RuntimeDefault" || type == "Unconfined";
+  if (type.empty()) {
     report.required(path.child("type"), fmt::format("type is required when {} is set", field));
   } else {
     check_enum(profile, "type", {"Localhost", "RuntimeDefault", "Unconfined"}, path, report);
   }
   const Json* local = api::find(profile, "localhostProfile");
-  const bool localhost = api::str(profile, "type") == "Localhost";
-  if (localhost && (local == nullptr || text_of(*local).empty())) {
+  const bool localhost = type == "Localhost";
+  if (localhost && (local == nullptr || (what == "AppArmor" && text_of(*local).empty()))) {
     report.required(path.child("localhostProfile"),
                     fmt::format("must be set when {} type is Localhost", what));
-  } else if (!localhost && local != nullptr) {
+  } else if (!localhost && local != nullptr && (what == "seccomp" || known)) {
     report.invalid(path.child("localhostProfile"), *local,
                    fmt::format("can only be set when {} type is Localhost", what));
   }
 }
 
-// A file below the kubelet's folder of profiles.
-void validate_seccomp_path(const Json& profile, const Path& path, Report& report) {
-  const auto file = api::str(profile, "localhostProfile");
-  if (file.starts_with('/')) report.invalid(path, file, "must be a relative path");
-  const auto parts = split(file, '/');
-  if (std::find(parts.begin(), parts.end(), "..") != parts.end())
-    report.invalid(path, file, "must not contain '..'");
-}
-
 // a.b-c/d: segments of a sysctl's name.
 bool is_sysctl_name(std::string_view name) {
-  if (name.empty() || name.size() > 253) return false;
-  const auto inner = [](char c) { return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9'); };
-  bool segment_end = false;
-  for (const char c : name) {
-    if (inner(c)) {
-      segment_end = true;
-    } else if (c == '-' || c == '_') {
-      if (!segment_end) return false;
-    } else if (c == '.' || c == '/') {
-      if (!segment_end) return false;
-      segment_end = false;
-    } else {
-      return false;
-    }
-  }
-  return inner(name.back());
+  if (name.size() > 253) return false;
+  const auto dotted = replace_all(std::string(name), "/", ".");
+  const auto segments = split(dotted, '.');
+  return std::all_of(segments.begin(), segments.end(), is_underscored_label);
+}
+
+bool is_ipc_sysctl(std::string_view name) {
+  static const std::set<std::string_view> names{"kernel.sem",    "kernel.shm",    "kernel.shmall",
+                                                "kernel.shmmax", "kernel.shmmni", "kernel.shm_rmid_forced",
+                                                "kernel.msg",    "kernel.msgmax", "kernel.msgmnb",
+                                                "kernel.msgmni"};
+  return names.contains(name) || name.starts_with("fs.mqueue.");
+}
+
+// If the first separator of a sysctl's name is a slash, dots and slashes swap their meanings.
+std::string dotted_sysctl(std::string_view name) {
+  std::string dotted(name.substr(0, name.find('*')));
+  const auto first = dotted.find_first_of("./");
+  if (first == std::string::npos || dotted[first] == '.') return dotted;
+  for (char& c : dotted) c = c == '/' ? '.' : c == '.' ? '/' : c;
+  return dotted;
 }
 
 void validate_sysctls(const Json& spec, const api::JsonArray& sysctls, const Path& path, Report& report) {
@@ -86,14 +87,11 @@ void validate_sysctls(const Json& spec, const api::JsonArray& sysctls, const Pat
     } else if (!names.insert(name).second) {
       report.duplicate(name_path, name);
     }
-    if (name.starts_with("net.") && api::flag(spec, "hostNetwork")) {
-      report.invalid(name_path, name, "may not be specified when 'hostNetwork' is set to true");
-    }
-    const bool ipc = name.starts_with("kernel.shm") || name.starts_with("kernel.msg") ||
-                     name == "kernel.sem" || name.starts_with("fs.mqueue.");
-    if (ipc && api::flag(spec, "hostIPC")) {
-      report.invalid(name_path, name, "may not be specified when 'hostIPC' is set to true");
-    }
+    const auto dotted = dotted_sysctl(name);
+    if (dotted.starts_with("net.") && api::flag(spec, "hostNetwork"))
+      report.invalid(name_path, name, "may not be specified when 'hostNetwork' is true");
+    if (is_ipc_sysctl(dotted) && api::flag(spec, "hostIPC"))
+      report.invalid(name_path, name, "may not be specified when 'hostIPC' is true");
   }
 }
 
@@ -108,21 +106,29 @@ bool adds_sys_admin(const Json& context) {
 void validate_profiles(const Json& context, const Path& path, Report& report) {
   if (const Json* profile = api::find(context, "seccompProfile")) {
     validate_profile(*profile, "seccomp", "seccompProfile", path, report);
-    validate_seccomp_path(*profile, path.child("seccompProfile.localhostProfile"), report);
+    if (api::str(*profile, "type") == "Localhost")
+      check_local_path(api::str(*profile, "localhostProfile"), path.child("seccompProfile.localhostProfile"),
+                       report);
   }
   if (const Json* profile = api::find(context, "appArmorProfile")) {
     validate_profile(*profile, "AppArmor", "appArmorProfile", path, report);
-    const auto name = api::str(*profile, "localhostProfile");
-    if (trim(name) != name)
-      report.invalid(path.child("appArmorProfile.localhostProfile"), name,
-                     "must not be padded with whitespace");
+    if (api::str(*profile, "type") == "Localhost") {
+      const auto name = api::str(*profile, "localhostProfile");
+      const Path name_path = path.child("appArmorProfile.localhostProfile");
+      if (trim(name) != name) report.invalid(name_path, name, "must not be padded with whitespace");
+      if (name.size() > kAppArmorProfileMax) report.too_long(name_path, kAppArmorProfileMax);
+    }
   }
+  if (const Json* options = api::find(context, "windowsOptions"))
+    validate_windows_options(*options, path.child("windowsOptions"), report);
 }
 
-void validate_container_security(const Json& context, const Path& path, Report& report) {
+void validate_container_security(const Json& context, bool host_users, const Path& path, Report& report) {
   check_id(context, "runAsUser", path, report);
   check_id(context, "runAsGroup", path, report);
   check_enum(context, "procMount", {"Default", "Unmasked"}, path, report, Presence::kOptional);
+  if (host_users && api::str(context, "procMount") == "Unmasked")
+    report.invalid(path.child("procMount"), "Unmasked", "`hostUsers` must be false to use `Unmasked`");
   validate_profiles(context, path, report);
   const Json* escalation = api::find(context, "allowPrivilegeEscalation");
   if (escalation != nullptr && !api::flag(context, "allowPrivilegeEscalation")) {
@@ -135,6 +141,18 @@ void validate_container_security(const Json& context, const Path& path, Report& 
                      "cannot set `allowPrivilegeEscalation` to false and `capabilities.Add` CAP_SYS_ADMIN");
     }
   }
+}
+
+void validate_user_namespace(const Json& spec, const Path& path, Report& report) {
+  if (api::flag(spec, "hostUsers", true)) return;
+  constexpr std::string_view why = "when `hostUsers` is false";
+  if (api::flag(spec, "hostNetwork")) report.forbidden(path.child("hostNetwork"), why);
+  // The capitals are Kubernetes' own.
+  if (api::flag(spec, "hostPID")) report.forbidden(path.child("HostPID"), why);
+  if (api::flag(spec, "hostIPC")) report.forbidden(path.child("HostIPC"), why);
+  for (const auto list : kContainerLists)
+    for (const auto& [container, at] : Items(spec, list, path))
+      if (!api::list(container, "volumeDevices").empty()) report.forbidden(at.child("volumeDevices"), why);
 }
 
 void validate_pod_security_context(const Json& spec, const Path& path, Report& report) {

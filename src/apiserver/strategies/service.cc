@@ -21,6 +21,13 @@ Error invalid_service(const Json& service, Cause cause) {
   return invalid_service(service, std::move(causes));
 }
 
+// An ExternalName Service has no traffic to steer. An unknown value stays, so that validation refuses it.
+void drop_unused_policy(Json& spec) {
+  const auto policy = api::str(spec, "internalTrafficPolicy");
+  if (!needs_cluster_ip(spec) && (policy == "Cluster" || policy == "Local"))
+    api::erase(spec, "internalTrafficPolicy");
+}
+
 class ServiceStrategy : public Strategy {
  public:
   explicit ServiceStrategy(const StrategySet::Environment& environment)
@@ -28,11 +35,18 @@ class ServiceStrategy : public Strategy {
         allocator_(environment.cacher, environment.service_cidr, environment.node_port_first,
                    environment.node_port_last) {}
 
-  void set_defaults(Json& service) const override { default_service_spec(ensure_object(service, "spec")); }
+  void set_defaults(Json& service) const override {
+    default_service_spec(ensure_object(service, "spec"));
+    if (api::str(service, "spec.type") != "LoadBalancer") return;
+    edit_each(service, "status.loadBalancer.ingress", [](Json& ingress) {
+      if (api::find(ingress, "ip")) default_to(ingress, "ipMode", "VIP");
+    });
+  }
 
   void prepare_for_create(const WriteContext& context, Json& service) const override {
     Strategy::prepare_for_create(context, service);
     sync_cluster_ips(ensure_object(service, "spec"));
+    drop_unused_policy(ensure_object(service, "spec"));
   }
 
   void prepare_for_update(const WriteContext& context, Json& service, const Json& old) const override {
@@ -42,9 +56,9 @@ class ServiceStrategy : public Strategy {
     default_text(spec, "type", "ClusterIP");
     keep_allocated(spec, spec_of(old));
     shed_type_fields(spec, spec_of(old));
-    sync_cluster_ips(spec);
+    drop_unused_policy(spec);
     // Nobody balances it any more.
-    if (api::str(spec, "type") != "LoadBalancer" && api::str(old, "spec.type") == "LoadBalancer") {
+    if (api::str(spec, "type") != "LoadBalancer") {
       api::set(service, "status.loadBalancer", api::JsonObject());
     }
   }
@@ -52,6 +66,7 @@ class ServiceStrategy : public Strategy {
   void validate(const WriteContext& context, const Json& service, Causes& causes) const override {
     Report report(causes);
     validate_service_spec(spec_of(service), Path("spec"), report);
+    validate_service_annotations(service, report);
   }
 
   void validate_update(const WriteContext& context, const Json& service, const Json& old,
@@ -59,6 +74,13 @@ class ServiceStrategy : public Strategy {
     Report report(causes);
     validate_service_update(spec_of(service), spec_of(old), Path("spec"), report);
   }
+
+  void validate_status_update(const Json& service, const Json& old, Causes& causes) const override {
+    Report report(causes);
+    validate_load_balancer_status(service, report);
+  }
+
+  bool allow_create_on_update() const override { return true; }
 
   Result<void> allocate(const WriteContext& context, Json& service, const Json* old) override {
     if (!context.subresource.empty() || !api::find(service, "spec")) return ok();
@@ -109,6 +131,9 @@ class ServiceStrategy : public Strategy {
     api::JsonArray all = api::texts(addresses);
     api::set(spec, "clusterIP", Json(all.front()));
     api::set(spec, "clusterIPs", std::move(all));
+    // Validation refuses a change of the first address.
+    if (needs_cluster_ip(before) && api::find(before, "clusterIP") && !same(spec, before, "clusterIP"))
+      return ok();
     for (const auto& address : addresses) {
       if (std::find(had.begin(), had.end(), address) != had.end()) continue;
       auto claimed = allocator_.claim_address(uid, address);
@@ -170,7 +195,7 @@ class ServiceStrategy : public Strategy {
       api::set(spec, "healthCheckNodePort", port);
       return ok();
     }
-    if (api::num(before, "healthCheckNodePort") == wanted) return ok();
+    if (needs_health_check_port(before)) return ok();  // validation refuses a change
     auto claimed = allocator_.claim_port(uid, wanted);
     if (claimed.ok()) return ok();
     return invalid_service(

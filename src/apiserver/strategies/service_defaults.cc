@@ -10,6 +10,10 @@ bool needs_cluster_ip(const Json& spec) {
   return api::str(spec, "type", "ClusterIP") != "ExternalName";
 }
 
+bool has_node_ports(const Json& spec) {
+  return api::str(spec, "type") == "NodePort" || api::str(spec, "type") == "LoadBalancer";
+}
+
 bool needs_node_ports(const Json& spec) {
   const auto type = api::str(spec, "type");
   return type == "NodePort" ||
@@ -42,7 +46,7 @@ void default_ports(Json& spec) {
     const Json* target = api::find(port, "targetPort");
     const bool unset = target == nullptr ||
                        (target->is_string() ? target->get_string().empty() : api::num(*target, "") == 0);
-    if (unset && api::find(port, "port")) api::set(port, "targetPort", api::num(port, "port"));
+    if (unset) api::set(port, "targetPort", api::num(port, "port"));
   }
 }
 
@@ -62,7 +66,8 @@ void default_service_spec(Json& spec) {
   default_affinity(spec);
   default_ports(spec);
   if (externally_accessible(spec)) default_text(spec, "externalTrafficPolicy", "Cluster");
-  if (needs_cluster_ip(spec)) default_to(spec, "internalTrafficPolicy", "Cluster");
+  if (api::str(spec, "type") == "ClusterIP" || has_node_ports(spec))
+    default_to(spec, "internalTrafficPolicy", "Cluster");
   if (api::str(spec, "type") == "LoadBalancer") default_to(spec, "allocateLoadBalancerNodePorts", true);
 }
 
@@ -75,40 +80,42 @@ void sync_cluster_ips(Json& spec) {
 
 namespace {
 
+// A port keeps the node port of the old port with its name, or else of the one with its number and protocol.
 void keep_node_ports(Json& spec, const Json& old) {
-  auto* ports = edit_list(spec, "ports");
-  if (ports == nullptr) return;
-  std::set<std::pair<std::string_view, std::int64_t>> used;
-  for (const auto& port : *ports) {
-    if (api::num(port, "nodePort") != 0)
-      used.emplace(api::str(port, "protocol", "TCP"), api::num(port, "nodePort"));
-  }
-  const auto take = [&](Json& port, const Json& before) {
-    const auto node_port = api::num(before, "nodePort");
-    const auto protocol = api::str(port, "protocol", "TCP");
-    if (node_port == 0 || !used.emplace(protocol, node_port).second) return;
-    api::set(port, "nodePort", node_port);
-  };
-  for (auto& port : *ports) {
-    if (!port.is_object() || api::num(port, "nodePort") != 0) continue;
-    for (const auto& before : api::list(old, "ports")) {
-      if (api::num(before, "port") == api::num(port, "port") &&
-          api::str(before, "protocol", "TCP") == api::str(port, "protocol", "TCP")) {
-        take(port, before);
+  std::set<std::int64_t> requested;
+  for (const auto& port : api::list(spec, "ports")) requested.insert(api::num(port, "nodePort"));
+  const auto keep = [&](const auto& corresponds) {
+    auto taken = requested;
+    edit_each(spec, "ports", [&](Json& port) {
+      for (const auto& before : api::list(old, "ports")) {
+        const auto number = api::num(before, "nodePort");
+        if (api::num(port, "nodePort") != 0 || number == 0 || requested.contains(number) ||
+            !corresponds(port, before))
+          continue;
+        api::set(port, "nodePort", number);
+        taken.insert(number);
       }
-    }
-  }
+    });
+    requested = std::move(taken);
+  };
+  keep([](const Json& port, const Json& before) { return same(port, before, "name"); });
+  keep([](const Json& port, const Json& before) {
+    return same(port, before, "port") &&
+           api::str(port, "protocol", "TCP") == api::str(before, "protocol", "TCP");
+  });
 }
 
 }  // namespace
 
 void keep_allocated(Json& spec, const Json& old) {
+  const bool both_have = needs_cluster_ip(spec) && needs_cluster_ip(old);
+  if (both_have && api::str(spec, "clusterIP").empty()) copy_field(spec, old, "clusterIP");
+  if (api::list(spec, "clusterIPs").empty() && (both_have || same(spec, old, "clusterIP")))
+    copy_field(spec, old, "clusterIPs");
   // A client that changes only the old field means the new one too.
-  if (!same(spec, old, "clusterIP") && same(spec, old, "clusterIPs")) api::erase(spec, "clusterIPs");
-  if (needs_cluster_ip(spec) && needs_cluster_ip(old)) {
-    const bool lacks_all = api::list(spec, "clusterIPs").empty();
-    if (lacks_all && api::str(spec, "clusterIP").empty()) copy_field(spec, old, "clusterIP");
-    if (lacks_all && same(spec, old, "clusterIP")) copy_field(spec, old, "clusterIPs");
+  if (!same(spec, old, "clusterIP") && same(spec, old, "clusterIPs")) {
+    api::erase(spec, "clusterIPs");
+    sync_cluster_ips(spec);
   }
   if (needs_node_ports(spec) && needs_node_ports(old)) keep_node_ports(spec, old);
   if (needs_health_check_port(spec) && needs_health_check_port(old) &&
@@ -121,15 +128,11 @@ namespace {
 
 // Those that were there before; a new one next to a type that has none is a mistake to be reported.
 void shed_node_ports(Json& spec, const Json& old) {
-  auto* ports = edit_list(spec, "ports");
-  if (ports == nullptr) return;
-  for (auto& port : *ports) {
-    const auto number = api::num(port, "nodePort");
-    const auto& before = api::list(old, "ports");
-    const bool known = std::any_of(before.begin(), before.end(),
-                                   [&](const Json& p) { return api::num(p, "nodePort") == number; });
-    if (known) api::erase(port, "nodePort");
-  }
+  std::set<std::int64_t> known{0};
+  for (const auto& port : api::list(old, "ports")) known.insert(api::num(port, "nodePort"));
+  for (const auto& port : api::list(spec, "ports"))
+    if (!known.contains(api::num(port, "nodePort"))) return;
+  edit_each(spec, "ports", [](Json& port) { api::erase(port, "nodePort"); });
 }
 
 }  // namespace
@@ -139,11 +142,12 @@ void shed_type_fields(Json& spec, const Json& old) {
     if (same(spec, old, field)) api::erase(spec, field);
   };
   if (needs_cluster_ip(old) && !needs_cluster_ip(spec)) {
-    for (const auto field :
-         {"clusterIPs", "clusterIP", "ipFamilies", "ipFamilyPolicy", "internalTrafficPolicy"})
-      shed(field);
+    if (same(spec, old, "clusterIP") && same(spec, old, "clusterIPs"))
+      spec = without(std::move(spec), {"clusterIP", "clusterIPs"});
+    shed("ipFamilies");
+    shed("ipFamilyPolicy");
   }
-  if (needs_node_ports(old) && !needs_node_ports(spec)) {
+  if (has_node_ports(old) && !has_node_ports(spec)) {
     shed_node_ports(spec, old);
   }
   if (needs_health_check_port(old) && !needs_health_check_port(spec)) shed("healthCheckNodePort");

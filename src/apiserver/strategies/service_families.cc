@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "mk/base/ip.h"
+#include "strategies/ip_fields.h"
 #include "strategies/service_rules.h"
 
 // Which addresses a Service gets: one, or one of each family (KEP-563).
@@ -76,7 +77,7 @@ void choose_families(Json& spec, const Json& old, const std::vector<std::string>
   if (!needs_cluster_ip(spec) || stays_preferring(spec, old)) return;
   // Nobody but the owner of its endpoints knows their families.
   const bool free = is_headless(spec) && api::object(spec, "selector").empty();
-  if (api::str(spec, "ipFamilyPolicy").empty())
+  if (!api::find(spec, "ipFamilyPolicy"))
     api::set(spec, "ipFamilyPolicy", api::text(api::str(old, "ipFamilyPolicy", free ? kRequire : kSingle)));
   const Path path("spec"), policy = path.child("ipFamilyPolicy"), families_path = path.child("ipFamilies"),
                            addresses = path.child("clusterIPs");
@@ -86,6 +87,7 @@ void choose_families(Json& spec, const Json& old, const std::vector<std::string>
   if (single) release_second(spec, old);
   check_policy(spec, old, policy, report);
   infer_families(spec, of_cluster, addresses, report);
+  if (report.count() > 0) return;
   auto families = api::strings(spec, "ipFamilies");
   if (!free && api::str(spec, "ipFamilyPolicy") == kRequire && of_cluster.size() < 2)
     report.invalid(policy, kRequire, "this cluster is not configured for dual-stack services");
@@ -104,8 +106,9 @@ void validate_address_fields(const Json& spec, const Path& path, Report& report)
   const auto& families = api::list(spec, "ipFamilies");
   const Path addresses_path = path.child("clusterIPs"), families_path = path.child("ipFamilies");
   const auto single = api::str(spec, "clusterIP");
-  const std::size_t before = report.count();
-  if (!addresses.empty() && single.empty()) {
+  if (addresses.empty() && !single.empty()) {
+    report.required(addresses_path);
+  } else if (!addresses.empty() && single.empty()) {
     report.invalid(addresses_path, Json(addresses), "must be empty when `clusterIP` is not specified");
   } else if (!addresses.empty() && text_of(addresses[0]) != single) {
     report.invalid(addresses_path, Json(addresses), "first value must match `clusterIP`");
@@ -120,21 +123,23 @@ void validate_address_fields(const Json& spec, const Path& path, Report& report)
   }
   check_enum(spec, "ipFamilyPolicy", {"PreferDualStack", "RequireDualStack", "SingleStack"}, path, report,
              Presence::kOptional);
+  const std::size_t before = report.count();
   for (std::size_t i = 0; i < addresses.size(); ++i) {
     const auto address = text_of(addresses[i]);
     if (i > 0 || address != "None") {
-      report.check(addresses_path[i], address, api::check_ip(address));
+      report.check(addresses_path[i], address, check_strict_ip(address));
     } else if (addresses.size() > 1) {
       report.invalid(addresses_path, Json(addresses), "'None' must be the first and only value");
     }
   }
+  const bool unreadable = report.count() > before;
   if (addresses.size() > 2) report.invalid(addresses_path, Json(addresses), "may only hold up to 2 values");
-  if (report.count() > before || is_headless(spec)) return;
+  if (unreadable || is_headless(spec)) return;
   const auto family_at = [&](std::size_t i) { return words_of(family_of(text_of(addresses[i]))).name; };
   if (addresses.size() == 2 && std::string_view(family_at(0)) == family_at(1))
     report.invalid(addresses_path, Json(addresses), "may specify no more than one IP for each IP family");
   for (std::size_t i = 0; i < std::min(addresses.size(), families.size()); ++i)
-    if (text_of(families[i]) != family_at(i))
+    if (text_of(families[i]) == other_family(family_at(i)))
       report.invalid(
           addresses_path[i], addresses[i],
           fmt::format("expected an {} value as indicated by `ipFamilies[{}]`", text_of(families[i]), i));

@@ -6,7 +6,8 @@
 namespace mk::apiserver {
 
 bool needs_cluster_ip(const api::Json& spec);
-bool needs_node_ports(const api::Json& spec);
+bool has_node_ports(const api::Json& spec);    // its type allows them
+bool needs_node_ports(const api::Json& spec);  // the server allocates the missing ones
 bool needs_health_check_port(const api::Json& spec);
 bool externally_accessible(const api::Json& spec);
 bool is_headless(const api::Json& spec);
@@ -28,5 +29,9 @@ void shed_type_fields(api::Json& spec, const api::Json& old);
 void validate_address_fields(const api::Json& spec, const Path& path, Report& report);
 void validate_service_spec(const api::Json& spec, const Path& path, Report& report);
 void validate_service_update(const api::Json& spec, const api::Json& old, const Path& path, Report& report);
+
+// These two take the whole Service.
+void validate_service_annotations(const api::Json& service, Report& report);
+void validate_load_balancer_status(const api::Json& service, Report& report);
 
 }  // namespace mk::apiserver

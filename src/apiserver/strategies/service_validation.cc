@@ -1,6 +1,8 @@
 #include <fmt/format.h>
 
+#include "mk/base/strings.h"
 #include "strategies/int_or_percent.h"
+#include "strategies/ip_fields.h"
 #include "strategies/names.h"
 #include "strategies/service_rules.h"
 
@@ -48,7 +50,7 @@ void validate_ports(const Json& spec, const Path& path, Report& report) {
           fmt::format("{{\"port\":{},\"protocol\":\"{}\"}}", api::num(ports[i], "port"), protocol)));
     }
     if (node_port == 0) continue;
-    if (type == "ClusterIP" || type == "ExternalName") {
+    if (type == "ClusterIP") {
       report.forbidden(port_path.child("nodePort"), fmt::format("may not be used when `type` is '{}'", type));
     }
     if (!node_ports.insert(fmt::format("{}/{}", protocol, node_port)).second) {
@@ -59,19 +61,15 @@ void validate_ports(const Json& spec, const Path& path, Report& report) {
 
 void validate_cluster_ips(const Json& spec, const Path& path, Report& report) {
   const auto type = api::str(spec, "type");
-  const auto& addresses = api::list(spec, "clusterIPs");
   const Path addresses_path = path.child("clusterIPs");
   if (type == "ExternalName") {
-    if (!addresses.empty() && !is_headless(spec)) {
-      report.forbidden(addresses_path, "may not be set when `type` is 'ExternalName'");
-    }
-    for (const std::string_view field : {"ipFamilies", "ipFamilyPolicy"}) {
+    for (const std::string_view field : {"clusterIPs", "ipFamilies", "ipFamilyPolicy"}) {
       if (api::find(spec, field))
         report.forbidden(path.child(field), "may not be set for ExternalName services");
     }
     return;
   }
-  if (is_headless(spec) && type != "ClusterIP") {
+  if (is_headless(spec) && has_node_ports(spec)) {
     report.invalid(addresses_path[0], "None", fmt::format("may not be set to 'None' for {} services", type));
   }
   validate_address_fields(spec, path, report);
@@ -106,8 +104,7 @@ void validate_policies(const Json& spec, const Path& path, Report& report) {
     report.invalid(path.child("externalTrafficPolicy"), external,
                    "may only be set for externally-accessible services");
   }
-  if (needs_cluster_ip(spec))
-    check_enum(spec, "internalTrafficPolicy", {"Cluster", "Local"}, path, report, Presence::kOptional);
+  check_enum(spec, "internalTrafficPolicy", {"Cluster", "Local"}, path, report, Presence::kOptional);
   const auto health = api::num(spec, "healthCheckNodePort");
   if (health != 0 && !needs_health_check_port(spec)) {
     report.invalid(path.child("healthCheckNodePort"), health,
@@ -132,7 +129,9 @@ void validate_addresses(const Json& spec, const Path& path, Report& report) {
   const auto& external = api::list(spec, "externalIPs");
   const Path external_path = path.child("externalIPs");
   for (std::size_t i = 0; i < external.size(); ++i) {
-    report.check(external_path[i], text_of(external[i]), api::check_ip(text_of(external[i])));
+    const auto address = text_of(external[i]);
+    const auto wrong = check_strict_ip(address);
+    report.check(external_path[i], address, wrong.empty() ? check_routable_ip(address) : wrong);
   }
   const auto& ranges = api::list(spec, "loadBalancerSourceRanges");
   const Path ranges_path = path.child("LoadBalancerSourceRanges");  // as Kubernetes has it
@@ -140,7 +139,7 @@ void validate_addresses(const Json& spec, const Path& path, Report& report) {
     report.forbidden(ranges_path, "may only be used when `type` is 'LoadBalancer'");
   }
   for (std::size_t i = 0; i < ranges.size(); ++i) {
-    report.check(ranges_path[i], text_of(ranges[i]), check_cidr(text_of(ranges[i])));
+    report.check(ranges_path[i], trim(text_of(ranges[i])), check_cidr(trim(text_of(ranges[i]))));
   }
 }
 
@@ -152,7 +151,8 @@ void check_kept(const Json& spec, const Json& old, std::string_view field, const
   const auto &now = api::list(spec, field), &before = api::list(old, field);
   const Path values = path.child(field);
   for (std::size_t i = 0; i < std::min(now.size(), before.size()); ++i)
-    if (now[i] != before[i]) report.invalid(values[i], Json(now), kOnce);
+    if (now[i] != before[i] && (i == 0 || now.size() == before.size()))
+      report.invalid(values[field == "ipFamilies" ? 0 : i], Json(now), kOnce);
 }
 
 }  // namespace
@@ -175,10 +175,50 @@ void validate_service_update(const Json& spec, const Json& old, const Path& path
     check_kept(spec, old, "clusterIPs", path, report);
     if (headless == was_headless) check_kept(spec, old, "ipFamilies", path, report);
   }
+  if (needs_health_check_port(spec) && needs_health_check_port(old) &&
+      !same(spec, old, "healthCheckNodePort"))
+    report.forbidden(path.child("healthCheckNodePort"), "field is immutable");
   const bool balanced = api::str(spec, "type") == "LoadBalancer" && api::str(old, "type") == "LoadBalancer";
   if (balanced && !same(spec, old, "loadBalancerClass")) {
     const Json* value = api::find(spec, "loadBalancerClass");
     report.invalid(path.child("loadBalancerClass"), value ? *value : Json(), kOnce);
+  }
+}
+
+void validate_service_annotations(const Json& service, Report& report) {
+  constexpr std::string_view mode_key = "service.kubernetes.io/topology-mode",
+                             hints_key = "service.kubernetes.io/topology-aware-hints",
+                             ranges_key = "service.beta.kubernetes.io/load-balancer-source-ranges";
+  const Path path("metadata.annotations");
+  const Json *mode = find_annotation(service, mode_key), *hints = find_annotation(service, hints_key);
+  if (mode && hints && *mode != *hints)
+    report.invalid(path.key(mode_key), *mode,
+                   fmt::format("must match annotations[{}] when both are specified", hints_key));
+  // The field, if it is set, replaces the annotation.
+  const Json* ranges = find_annotation(service, ranges_key);
+  if (ranges == nullptr || !api::list(service, "spec.loadBalancerSourceRanges").empty()) return;
+  if (api::str(service, "spec.type") != "LoadBalancer")
+    report.forbidden(path.key(ranges_key), "may only be used when `type` is 'LoadBalancer'");
+  if (trim(text_of(*ranges)).empty()) return;
+  for (const auto range : split(text_of(*ranges), ','))
+    report.check(path.key(ranges_key), trim(range), check_cidr(trim(range)));
+}
+
+void validate_load_balancer_status(const Json& service, Report& report) {
+  constexpr std::string_view field = "status.loadBalancer.ingress";
+  const Path root("");
+  if (api::str(service, "spec.type") != "LoadBalancer" && !api::list(service, field).empty())
+    return report.forbidden(Path(field), "may only be used when `spec.type` is 'LoadBalancer'");
+  for (const auto& [ingress, at] : Items(service, field, root)) {
+    check_text(ingress, "ip", check_strict_ip, When::kNotEmpty, at, report);
+    if (api::find(ingress, "ip")) {
+      check_supported(ingress, "ipMode", {"Proxy", "VIP"}, at, report);
+    } else if (api::find(ingress, "ipMode")) {
+      report.forbidden(at.child("ipMode"), "may not be specified when `ip` is not set");
+    }
+    check_text(ingress, "hostname", api::check_dns1123_subdomain, When::kNotEmpty, at, report);
+    if (const auto name = api::str(ingress, "hostname"); parse_written_ip(name))
+      report.invalid(at.child("hostname"), name, "must be a DNS name, not an IP address");
   }
 }
 

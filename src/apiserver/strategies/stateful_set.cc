@@ -17,8 +17,8 @@ void default_claim_templates(Json& spec) {
   if (templates == nullptr) return;
   for (auto& claim : *templates) {
     if (!claim.is_object()) continue;
-    default_text(claim, "apiVersion", "v1");
-    default_text(claim, "kind", "PersistentVolumeClaim");
+    api::set(claim, "apiVersion", "v1");
+    api::set(claim, "kind", "PersistentVolumeClaim");
     default_claim_spec(ensure_object(claim, "spec"));
     default_text(ensure_object(claim, "status"), "phase", "Pending");
   }
@@ -56,7 +56,7 @@ void validate_retention(const Json& spec, const Path& path, Report& report) {
   }
 }
 
-class StatefulSetStrategy : public Strategy {
+class StatefulSetStrategy : public WorkloadStrategy {
  public:
   void set_defaults(Json& set) const override {
     Json& spec = ensure_object(set, "spec");
@@ -96,16 +96,21 @@ class StatefulSetStrategy : public Strategy {
     validate_retention(spec, path, report);
     check_non_negative(spec, "replicas", path, report);
     check_non_negative(spec, "minReadySeconds", path, report);
-    if (const auto service = api::str(spec, "serviceName"); !service.empty())
-      report.check(path.child("serviceName"), service, api::check_dns1123_label(service));
+    if (context.operation == "CREATE") {  // both are immutable
+      check_text(spec, "serviceName", api::check_dns1123_label, When::kNotEmpty, path, report);
+      for (const auto& [claim, at] : Items(spec, "volumeClaimTemplates", path))
+        validate_claim_spec(spec_of(claim), at.child("spec"), report);
+    }
     if (api::num(spec, "ordinals.start") < 0) {
       report.invalid(path.child("ordinals.start"), api::num(spec, "ordinals.start"), kNotNegative);
     }
-    validate_workload_selector(spec, path, "empty selector is invalid for statefulset", report);
-    // The template mounts volumes that the claim templates make.
-    Json pod_template = *api::find(spec, "template");
-    add_claim_volumes(spec, pod_template);
-    validate_endless_template(pod_template, "StatefulSet", path.child("template"), report);
+    if (validate_workload_selector(spec, path, "empty selector is invalid for statefulset", report)) {
+      // The controller sets both names, and the template mounts the volumes that the claim templates make.
+      Json pod_template = without(value_at(spec, "template"), {"spec.hostname", "spec.subdomain"});
+      add_claim_volumes(spec, pod_template);
+      validate_pod_template(pod_template, path.child("template"), report);
+    }
+    validate_endless_policy(value_at(spec, "template"), "StatefulSet", path.child("template"), report);
   }
 
   void validate_update(const WriteContext& context, const Json& set, const Json& old,
@@ -116,7 +121,7 @@ class StatefulSetStrategy : public Strategy {
                      {"replicas", "ordinals", "template", "updateStrategy", "revisionHistoryLimit",
                       "persistentVolumeClaimRetentionPolicy", "minReadySeconds"});
     };
-    if (fixed(set) != fixed(old)) {
+    if (!equivalent(fixed(set), fixed(old))) {
       report.forbidden(
           Path("spec"),
           "updates to statefulset spec for fields other than 'replicas', 'ordinals', 'template', "
@@ -128,7 +133,8 @@ class StatefulSetStrategy : public Strategy {
   void validate_status_update(const Json& set, const Json& old, Causes& causes) const override {
     Report report(causes);
     if (const Json* status = api::find(set, "status"))
-      validate_replica_status(*status, Path("status"), report);
+      validate_replica_status(*status, {"currentReplicas", "updatedReplicas"}, Path("status"), report);
+    validate_collision_count(set, old, report);
   }
 
  private:
@@ -140,17 +146,15 @@ class StatefulSetStrategy : public Strategy {
     for (const auto& claim : claims) {
       const auto name = api::str(claim, "metadata.name");
       if (!taken.insert(name).second) continue;
-      Json volume(api::JsonObject{{"persistentVolumeClaim", {{"claimName", "claim"}}}});
+      Json volume = api::JsonObject();
+      api::set(volume, "persistentVolumeClaim.claimName", api::text(name));
       api::set(volume, "name", api::text(name));
       volumes.push_back(std::move(volume));
     }
-    // Claims come last, so that the places of the template's own volumes stay what they are in messages.
-    api::JsonArray all;
-    for (const auto& own : api::list(pod_template, "spec.volumes")) {
-      if (!taken.contains(api::str(own, "name"))) all.push_back(own);
-    }
-    for (auto& volume : volumes) all.push_back(std::move(volume));
-    api::set(pod_template, "spec.volumes", std::move(all));
+    // Kubernetes puts the claims first, which shifts the indexes of the template's own volumes in messages.
+    for (const auto& own : api::list(pod_template, "spec.volumes"))
+      if (!taken.contains(api::str(own, "name"))) volumes.push_back(own);
+    api::set(pod_template, "spec.volumes", std::move(volumes));
   }
 };
 

@@ -7,6 +7,9 @@
 #include "strategies/claims.h"
 #include "strategies/containers.h"
 #include "strategies/names.h"
+#include "strategies/resources.h"
+#include "strategies/storage_sources.h"
+#include "strategies/workload.h"
 
 namespace mk::apiserver {
 
@@ -51,7 +54,8 @@ void default_volume(Json& volume) {
   if (Json* host_path = edit(volume, "hostPath")) default_to(*host_path, "type", api::text(""));
   if (Json* image = edit(volume, "image"))
     default_text(*image, "pullPolicy", default_pull_policy(api::str(*image, "reference")));
-  if (Json* claim = edit(volume, "ephemeral.volumeClaimTemplate.spec")) default_claim_spec(*claim);
+  if (Json* claim = edit(volume, "ephemeral.volumeClaimTemplate"))
+    default_claim_spec(ensure_object(*claim, "spec"));
 }
 
 void check_mode(const Json& object, std::string_view field, const Path& path, Report& report) {
@@ -62,7 +66,7 @@ void check_mode(const Json& object, std::string_view field, const Path& path, Re
 void check_volume_file_path(std::string_view text, const Path& path, Report& report) {
   if (text.empty()) return report.required(path);
   check_local_path(text, path, report);
-  if (text.starts_with("..") && !text.starts_with("../") && text != "..") {
+  if (text.starts_with("..") && !text.starts_with("../")) {
     report.invalid(path, text, "must not start with '..'");
   }
 }
@@ -99,14 +103,16 @@ void validate_downward(const Json& source, const Path& path, Report& report) {
   }
 }
 
-void validate_token_projection(const Json& token, const Path& path, Report& report) {
+// Kubernetes reports errors of the token's file at `volume`, the path of the projected volume.
+void validate_token_projection(const Json& token, const Path& volume, const Path& path, Report& report) {
   const auto seconds = api::num(token, "expirationSeconds", 3600);
   if (seconds < 600)
-    report.invalid(path.child("expirationSeconds"), seconds, "may not be less than 10 minutes");
-  if (seconds > (std::int64_t{1} << 32)) {
-    report.invalid(path.child("expirationSeconds"), seconds, "may not be larger than 2^32 seconds");
-  }
-  check_volume_file_path(api::str(token, "path"), path.child("path"), report);
+    report.invalid(path.child("expirationSeconds"), seconds,
+                   "may not specify a duration less than 10 minutes");
+  if (seconds > (std::int64_t{1} << 32))
+    report.invalid(path.child("expirationSeconds"), seconds,
+                   "may not specify a duration larger than 2^32 seconds");
+  check_volume_file_path(api::str(token, "path"), volume.child("path"), report);
 }
 
 // The files that one source of a projected volume makes, as far as they are named in the manifest.
@@ -114,11 +120,11 @@ void gather_projected_paths(const Json& source, std::vector<std::string_view>& p
   for (const auto name : {"secret", "configMap", "downwardAPI"}) {
     const Json* part = api::member(source, name);
     if (part == nullptr) continue;
-    for (const auto& item : api::list(*part, "items")) paths.push_back(api::str(item, "path"));
+    for (const auto& item : api::list(*part, "items"))
+      if (const auto path = api::str(item, "path"); !path.empty()) paths.push_back(path);
   }
-  for (const auto name : {"serviceAccountToken.path", "clusterTrustBundle.path"}) {
-    if (const auto path = api::str(source, name); !path.empty()) paths.push_back(path);
-  }
+  // The file of a service account token may overlap with others: that only causes a warning.
+  if (api::find(source, "clusterTrustBundle")) paths.push_back(api::str(source, "clusterTrustBundle.path"));
   const Json* certificate = api::member(source, "podCertificate");
   for (const std::string_view field : kCertificatePaths) {
     if (certificate == nullptr) break;
@@ -126,22 +132,21 @@ void gather_projected_paths(const Json& source, std::vector<std::string_view>& p
   }
 }
 
-void validate_projected_source(const Json& source, const Path& path, Report& report) {
+void validate_projected_source(const Json& source, const Path& volume, const Path& path, Report& report) {
   int count = 0;
   for (const std::string_view name : {"secret", "configMap", "downwardAPI", "serviceAccountToken",
                                       "clusterTrustBundle", "podCertificate"}) {
     const Json* part = api::member(source, name);
     if (part == nullptr) continue;
     const Path part_path = path.child(name);
-    if (++count > 1) {
-      report.forbidden(part_path, "may not specify more than 1 volume type per source");
-    } else if (name == "secret" || name == "configMap") {
+    ++count;
+    if (name == "secret" || name == "configMap") {
       if (api::str(*part, "name").empty()) report.required(part_path.child("name"));
       validate_items(*part, part_path, report);
     } else if (name == "downwardAPI") {
       validate_downward(*part, part_path, report);
     } else if (name == "serviceAccountToken") {
-      validate_token_projection(*part, part_path, report);
+      validate_token_projection(*part, volume, part_path, report);
     } else if (name == "clusterTrustBundle") {
       validate_trust_bundle_source(*part, part_path, report);
       check_volume_file_path(api::str(*part, "path"), part_path.child("path"), report);
@@ -153,7 +158,7 @@ void validate_projected_source(const Json& source, const Path& path, Report& rep
       }
     }
   }
-  if (count == 0) report.required(path, "must specify at least one volume source type");
+  if (count > 1) report.forbidden(path, "may not specify more than 1 volume type per source");
 }
 
 void validate_projected(const Json& projected, const Path& path, Report& report) {
@@ -163,7 +168,7 @@ void validate_projected(const Json& projected, const Path& path, Report& report)
   std::set<std::string_view> seen;
   for (std::size_t i = 0; i < sources.size(); ++i) {
     const Path source_path = sources_path[i];
-    validate_projected_source(sources[i], source_path, report);
+    validate_projected_source(sources[i], path, source_path, report);
     std::vector<std::string_view> files;
     gather_projected_paths(sources[i], files);
     for (const auto file : files) {
@@ -172,39 +177,38 @@ void validate_projected(const Json& projected, const Path& path, Report& report)
   }
 }
 
-void validate_host_path(const Json& source, const Path& path, Report& report) {
-  if (api::str(source, "path").empty()) return report.required(path.child("path"));
-  check_no_backsteps(api::str(source, "path"), path.child("path"), report);
-  check_enum(
-      source, "type",
-      {"", "BlockDevice", "CharDevice", "Directory", "DirectoryOrCreate", "File", "FileOrCreate", "Socket"},
-      path, report, Presence::kOptional);
-}
-
 void validate_files_of(const Json& source, std::string_view name_field, const Path& path, Report& report) {
   if (api::str(source, name_field).empty()) report.required(path.child(name_field));
   check_mode(source, "defaultMode", path, report);
   validate_items(source, path, report);
 }
 
-void validate_nfs(const Json& source, const Path& path, Report& report) {
-  if (api::str(source, "server").empty()) report.required(path.child("server"));
-  if (api::str(source, "path").empty()) {
-    report.required(path.child("path"));
-  } else if (!api::str(source, "path").starts_with('/')) {
-    report.invalid(path.child("path"), api::str(source, "path"), "must be an absolute path");
-  }
+void validate_inline_csi(const Json& source, const Path& path, Report& report) {
+  check_driver_name(api::str(source, "driver"), path.child("driver"), report);
+  if (!api::find(source, "nodePublishSecretRef")) return;
+  const auto name = api::str(source, "nodePublishSecretRef.name");
+  if (name.empty()) return report.required(path.child("nodePublishSecretRef.name"));
+  report.check(path.child("name"), name, api::check_dns1123_subdomain(name));
 }
 
-void validate_source(std::string_view name, const Json& source, const Path& path, Report& report) {
+void validate_claim_template(const Json& source, const Path& parent, Report& report) {
+  const Json* claim = api::find(source, "volumeClaimTemplate");
+  const Path path = parent.child("volumeClaimTemplate"), metadata = path.child("metadata");
+  if (claim == nullptr) return report.required(path);
+  validate_template_metadata(value_at(*claim, "metadata"), metadata, report);
+  for (const auto& entry : api::object(*claim, "metadata")) {
+    const std::string_view field = entry.key();
+    if (field == "labels" || field == "annotations" || entry.value().is_null()) continue;
+    report.forbidden(metadata.child(field == "uid" ? "uID" : field), "cannot be set");
+  }
+  validate_claim_spec(value_at(*claim, "spec"), path.child("spec"), report);
+}
+
+void validate_pod_source(std::string_view name, const Json& source, bool is_pod, const Path& path,
+                         Report& report) {
   if (name == "emptyDir") {
-    const Json* limit = api::find(source, "sizeLimit");
-    const auto size = limit ? api::Quantity::parse(text_of(*limit)) : api::Quantity();
-    if (size.ok() && *size < api::Quantity()) {
+    if (read_quantity(api::find(source, "sizeLimit")) < api::Quantity())
       report.forbidden(path.child("sizeLimit"), "SizeLimit field must be a valid resource quantity");
-    }
-  } else if (name == "hostPath") {
-    validate_host_path(source, path, report);
   } else if (name == "secret") {
     validate_files_of(source, "secretName", path, report);
   } else if (name == "configMap") {
@@ -215,36 +219,63 @@ void validate_source(std::string_view name, const Json& source, const Path& path
   } else if (name == "projected") {
     validate_projected(source, path, report);
   } else if (name == "persistentVolumeClaim") {
-    if (api::str(source, "claimName").empty()) report.required(path.child("claimName"));
-  } else if (name == "nfs") {
-    validate_nfs(source, path, report);
+    require_texts(source, {"claimName"}, path, report);
   } else if (name == "csi") {
-    if (api::str(source, "driver").empty()) report.required(path.child("driver"));
+    validate_inline_csi(source, path, report);
   } else if (name == "image") {
-    if (api::str(source, "reference").empty()) report.required(path.child("reference"));
-    check_enum(source, "pullPolicy", {"Always", "IfNotPresent", "Never"}, path, report, Presence::kOptional);
+    if (is_pod) require_texts(source, {"reference"}, path, report);
+    check_enum(source, "pullPolicy", {"Always", "IfNotPresent", "Never"}, path, report);
   } else if (name == "ephemeral") {
-    const Json* claim = api::find(source, "volumeClaimTemplate");
-    const Path claim_path = path.child("volumeClaimTemplate");
-    if (claim == nullptr) return report.required(claim_path);
-    if (const Json* spec = api::find(*claim, "spec"))
-      validate_claim_spec(*spec, claim_path.child("spec"), report);
+    validate_claim_template(source, path, report);
+  } else {
+    validate_storage_source(name, source, SourceOwner::kPod, path, report);
   }
 }
 
-void validate_volume_source(const Json& volume, const Path& path, Report& report) {
-  int count = 0;
-  if (!volume.is_object()) return;
-  for (const auto& field : volume.get_object()) {
-    if (field.key() == "name" || field.value().is_null()) continue;
-    const Path source_path = path.child(field.key());
-    if (++count > 1) {
-      report.forbidden(source_path, "may not specify more than 1 volume type");
-    } else {
-      validate_source(field.key(), field.value(), source_path, report);
-    }
-  }
-  if (count == 0) report.required(path, "must specify a volume type");
+void validate_volume_source(const Json& volume, const Json* pod, const Path& path, Report& report) {
+  const auto source = only_source(volume,
+                                  {"emptyDir",
+                                   "hostPath",
+                                   "gitRepo",
+                                   "gcePersistentDisk",
+                                   "awsElasticBlockStore",
+                                   "secret",
+                                   "nfs",
+                                   "iscsi",
+                                   "glusterfs",
+                                   "flocker",
+                                   "persistentVolumeClaim",
+                                   "rbd",
+                                   "cinder",
+                                   "cephfs",
+                                   "quobyte",
+                                   "downwardAPI",
+                                   "fc",
+                                   "flexVolume",
+                                   "configMap",
+                                   "azureFile",
+                                   "vsphereVolume",
+                                   "photonPersistentDisk",
+                                   "portworxVolume",
+                                   "azureDisk",
+                                   "storageos",
+                                   "projected",
+                                   "scaleIO",
+                                   "csi",
+                                   "ephemeral",
+                                   "image"},
+                                  path, report);
+  if (source.empty()) return;
+  validate_pod_source(source, value_at(volume, source), pod != nullptr, path.child(source_path_name(source)),
+                      report);
+  const auto name = api::str(volume, "name");
+  if (iscsi_name_too_long(name, value_at(volume, "iscsi")))
+    report.invalid(path.child("name"), name, kIscsiNameTooLong);
+  if (source != "ephemeral" || pod == nullptr || name.empty() || api::str(*pod, "metadata.name").empty())
+    return;
+  const auto claim = fmt::format("{}-{}", api::str(*pod, "metadata.name"), name);
+  for (const auto& mistake : api::check_dns1123_subdomain(claim))
+    report.invalid(path.child("name"), name, fmt::format("PVC name \"{}\": {}", claim, mistake));
 }
 
 }  // namespace
@@ -253,21 +284,27 @@ void default_volumes(api::JsonArray& volumes) {
   for (auto& volume : volumes) default_volume(volume);
 }
 
-VolumesByName validate_volumes(const api::JsonArray& volumes, const Path& path, Report& report) {
-  VolumesByName by_name;
-  for (std::size_t i = 0; i < volumes.size(); ++i) {
-    const Path volume_path = path[i];
-    validate_volume_source(volumes[i], volume_path, report);
-    const auto name = api::str(volumes[i], "name");
-    if (name.empty()) {
-      report.required(volume_path.child("name"));
-    } else if (const auto wrong = api::check_dns1123_label(name); !wrong.empty()) {
-      report.check(volume_path.child("name"), name, wrong);
-    } else if (!by_name.emplace(name, &volumes[i]).second) {
-      report.duplicate(volume_path.child("name"), name);
-    }
+VolumesByName validate_volumes(const Json& spec, const Json* pod, const Path& path, Report& report) {
+  std::set<std::string, std::less<>> generated_claims;
+  for (const auto& volume : api::list(spec, "volumes")) {
+    if (pod && api::find(volume, "ephemeral"))
+      generated_claims.insert(
+          fmt::format("{}-{}", api::str(*pod, "metadata.name"), api::str(volume, "name")));
   }
-  return by_name;
+  VolumesByName valid;
+  for (const auto& [volume, at] : Items(spec, "volumes", path)) {
+    const auto before = report.count();
+    const auto name = api::str(volume, "name");
+    validate_volume_source(volume, pod, at, report);
+    check_text(volume, "name", api::check_dns1123_label, When::kRequired, at, report);
+    if (valid.contains(name)) report.duplicate(at.child("name"), name);
+    if (report.count() == before) valid.emplace(name, &volume);
+    if (const auto claim = api::str(volume, "persistentVolumeClaim.claimName");
+        generated_claims.contains(claim))
+      report.invalid(at.child("persistentVolumeClaim.claimName"), claim,
+                     "must not reference a PVC that gets created for an ephemeral volume");
+  }
+  return valid;
 }
 
 }  // namespace mk::apiserver

@@ -12,7 +12,8 @@ void default_volumes(api::JsonArray& volumes);
 
 // By name; what mounts are checked against.
 using VolumesByName = std::map<std::string_view, const api::Json*>;
-VolumesByName validate_volumes(const api::JsonArray& volumes, const Path& path, Report& report);
+// Returns the valid volumes of a pod spec. `pod` is null for a template.
+VolumesByName validate_volumes(const api::Json& spec, const api::Json* pod, const Path& path, Report& report);
 
 // volumeMounts and volumeDevices of a container.
 void validate_mounts(const api::Json& container, const VolumesByName& volumes, const Path& path,

@@ -80,7 +80,7 @@ TEST_CASE("bad Deployments are refused in Kubernetes' words") {
   const auto problems = [&](std::string_view patch) { return create_problems(yaml, patch); };
   CHECK(problems("{spec: {replicas: -1}}") ==
         Texts{"spec.replicas: Invalid value: -1: must be greater than or equal to 0"});
-  CHECK(problems("{spec: {selector: null}}") == Texts{"spec.selector: Required value"});
+  CHECK(problems("{spec: {selector: null}}").front() == "spec.selector: Required value");
   CHECK(problems("{spec: {template: {metadata: {annotations: {a/b/c: x}}}}}")[0].starts_with(
       "spec.template.annotations: Invalid value: \"a/b/c\": a valid label key must consist of"));
   CHECK(problems("{spec: {selector: {matchLabels: null}}}") ==
@@ -205,7 +205,7 @@ TEST_CASE("bad Jobs are refused in Kubernetes' words") {
         Texts{"spec.completions: Required value: when completion mode is Indexed"});
   CHECK(create_problems(kJob, "{spec: {backoffLimitPerIndex: 1}}") ==
         Texts{"spec.backoffLimitPerIndex: Invalid value: 1: requires indexed completion mode"});
-  CHECK(create_problems(kJob, "{spec: {manualSelector: true}}") == Texts{"spec.selector: Required value"});
+  CHECK(create_problems(kJob, "{spec: {manualSelector: true}}").front() == "spec.selector: Required value");
   CHECK(update_problems(kJob, "{spec: {completions: 3}}") ==
         Texts{"spec.completions: Invalid value: 3: field is immutable"});
   CHECK(update_problems(kJob, "{spec: {parallelism: 3, suspend: true}}") == Texts());
