@@ -22,7 +22,46 @@ all kinds:
 
 # ---------------------------------------------------------------------------------------------------------------------------
 
-core, apps and batch: []
+core, apps and batch:
+  - reason: Since 1.35 a bound pod cannot be nominated for a node (ClearingNominatedNodeNameAfterBinding).
+    mk: may not be set on pods that are already bound to a node
+    place: ^(code|causes)$
+  - reason: Kubernetes 1.36 reports a bad resourceClaimName in a pod's status at that field, not at the name.
+    place: ^causes$
+    mk: status\.resourceClaimStatuses\[\d+\]\.resourceClaimName
+  - reason: Kubernetes 1.36 also names the requestName of a duplicate request mapping.
+    place: ^causes$
+    mk: 'requestMappings\[\d+\]\.requestName: Duplicate'
+  - reason: >-
+      Since 1.36 the resources and the metadata in the template of a suspended Job may change, and other changes are reported
+      at spec.template.spec (MutablePodResourcesForSuspendedJobs).
+    case: ^update Job\.batch/v1#1\s
+    place: ^(code|causes)$
+    upstream: 'spec\.template: Invalid value'
+  - reason: Kubernetes 1.36 warns that externalIPs is deprecated.
+    place: ^warnings$
+    mk: spec\.externalIPs is deprecated
+  - reason: Kubernetes 1.36 no longer repeats "tolerations" in the paths of a RuntimeClass.
+    place: ^causes$
+    upstream: scheduling\.tolerations\.tolerations
+  - reason: kube-apiserver checks the range of a requested node port only in a real write, and these are dry runs.
+    case: ^(create|update) Service\.
+    place: ^(code|causes)$
+    mk: provided port is not in the valid range
+  - reason: mk counts the usage of a ResourceQuota in the API server. In Kubernetes a controller writes it, which does not run here.
+    case: ResourceQuota\.
+    place: ^\.status(\.(hard|used)\.[^.]+)?$
+    upstream: ^(null|\{\})$
+  - reason: The usage that mk has already written in a ResourceQuota shows in its table, and a client does not come to own those maps.
+    case: ResourceQuota\.
+    place: ^\.rows\.0\.cells\.[12]$|f:status\.f:(hard|used)\.\.$
+  - reason: Kubernetes 1.36 no longer shows the column Secrets for ServiceAccounts.
+    case: ServiceAccount\.
+    place: ^\.(columnDefinitions|rows\.0\.cells)\.[12]\b
+  - reason: mk lets a node with one pod range get a second of the other family, so that a cluster can become dual-stack.
+    case: ^update Node\..*spec\.podCIDRs=
+    place: ^code$
+    upstream: node updates may not change podCIDR
 
 # ---------------------------------------------------------------------------------------------------------------------------
 

@@ -48,6 +48,7 @@ seeds:
   - {apiVersion: v1, kind: LimitRange, spec: {limits: [{type: Container, max: {cpu: "2"}}]}}
   - {apiVersion: v1, kind: LimitRange, spec: {limits: [{type: PersistentVolumeClaim, max: {storage: 2Gi}}]}}
   - {apiVersion: v1, kind: ResourceQuota, spec: {hard: {pods: "9"}}}
+  - {apiVersion: v1, kind: ResourceQuota, spec: {hard: {cpu: "9"}, scopes: [Terminating]}}
 
   - apiVersion: v1
     kind: PersistentVolume
@@ -55,6 +56,7 @@ seeds:
       <<: *capacity
       hostPath: {path: /a}
       nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: a, operator: Exists}]}]}}
+  - {apiVersion: v1, kind: PersistentVolume, spec: {<<: *capacity, csi: {driver: a.test, volumeHandle: a}}}
   - {apiVersion: v1, kind: PersistentVolumeClaim, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}
 
   - apiVersion: events.k8s.io/v1

@@ -15,7 +15,7 @@ seeds:
       <<: *set
       volumeClaimTemplates:
         - {metadata: {name: d}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}
-  - {apiVersion: apps/v1, kind: ControllerRevision, revision: 1, data: {a: b}}
+  - {apiVersion: apps/v1, kind: ControllerRevision, revision: 1, data: {}}  # kube-apiserver compares the bytes of the data
   - {apiVersion: batch/v1, kind: Job, spec: *job}
   - {apiVersion: batch/v1, kind: Job, spec: {<<: *job, suspend: true, completionMode: Indexed, completions: 3, backoffLimitPerIndex: 1}}
   - {apiVersion: batch/v1, kind: CronJob, spec: {schedule: 0 0 1 1 *, jobTemplate: {spec: *job}}}
