@@ -83,7 +83,7 @@ class Priority : public AdmissionPlugin {
               api::num(pod, "spec.priority"), priority));
     }
     const auto given = api::str(pod, "spec.preemptionPolicy");
-    if (!given.empty() && given != policy) {
+    if (api::find(pod, "spec.preemptionPolicy") && given != policy) {
       return forbidden_by(
           context, &pod,
           fmt::format("the string value of PreemptionPolicy ({}) must not be provided in pod spec; priority "

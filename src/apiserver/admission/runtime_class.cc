@@ -22,16 +22,20 @@ class RuntimeClass : public AdmissionPlugin {
   Result<void> mutate(WriteContext& context, Json* pod, const Json* old) override {
     if (!creates(context, "pods") || pod == nullptr) return ok();
     const std::string wanted(api::str(*pod, "spec.runtimeClassName"));
-    if (wanted.empty()) {
-      if (api::object(*pod, "spec.overhead").empty()) return ok();
-      return forbidden_by(
-          context, pod, "pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead");
-    }
+    if (wanted.empty()) return ok();
     const auto found = cacher_.get(kRuntimeClasses, api::Key("", wanted));
     if (!found)
       return forbidden_by(context, pod, fmt::format("pod rejected: RuntimeClass \"{}\" not found", wanted));
     MK_TRY(set_overhead(context, *pod, found.json()));
     return set_scheduling(context, *pod, found.json());
+  }
+
+  Result<void> validate(const WriteContext& context, const Json* pod, const Json* old) override {
+    if (!creates(context, "pods") || pod == nullptr || api::object(*pod, "spec.overhead").empty())
+      return ok();
+    if (!api::str(*pod, "spec.runtimeClassName").empty()) return ok();
+    return forbidden_by(context, pod,
+                        "pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead");
   }
 
  private:
