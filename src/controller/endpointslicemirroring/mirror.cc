@@ -16,7 +16,9 @@ namespace {
 Json mirrored_endpoint(const Json& address, bool ready) {
   api::JsonObject conditions, endpoint;
   conditions["ready"] = ready;
-  endpoint["addresses"] = api::JsonArray{api::text(api::str(address, "ip"))};
+  // Endpoints may spell an IPv6 address in any way, but a slice takes only the canonical form.
+  const auto ip = IpAddress::parse(api::str(address, "ip"));
+  endpoint["addresses"] = api::JsonArray{api::text(ip ? ip->str() : api::str(address, "ip"))};
   endpoint["conditions"] = std::move(conditions);
   if (const auto name = api::str(address, "hostname"); !name.empty()) endpoint["hostname"] = name;
   if (const auto node = api::str(address, "nodeName"); !node.empty()) endpoint["nodeName"] = node;

@@ -57,6 +57,16 @@ TEST_CASE("hand-made Endpoints are mirrored, followed and removed") {
   CHECK(world.server.all(kEndpointSlices).empty());
 }
 
+TEST_CASE("a mirrored IPv6 address is canonical") {
+  World world;
+  world.put(kServices, kService);
+  put_endpoints(world, endpoints_with("[{addresses: [{ip: 'FD00:0::7'}], ports: [{port: 80}]}]"));
+  REQUIRE(world.server.all(kEndpointSlices).size() == 1);
+  const auto slice = world.server.all(kEndpointSlices)[0];
+  CHECK(api::strings(api::list(slice.json(), "endpoints")[0], "addresses") ==
+        std::vector<std::string>{"fd00::7"});
+}
+
 TEST_CASE("what is not mirrored: services with selectors, leaders' locks, who asks not to be") {
   const api::Object service(api::parse_yaml(kService).value());
   const auto wants = [&service](const std::string& text) {
