@@ -56,6 +56,8 @@ bool reserved_for(const Object& claim, std::string_view pod_uid) {
 
 void reserve_for(Json& claim, std::string_view pod_name, std::string_view pod_uid) {
   JsonArray users = list(claim, "status.reservedFor");
+  for (const Json& user : users)
+    if (str(user, "uid") == pod_uid) return;  // the API server refuses a second entry
   users.push_back(JsonObject{{"resource", "pods"}, {"name", text(pod_name)}, {"uid", text(pod_uid)}});
   set(claim, "status.reservedFor", std::move(users));
 }

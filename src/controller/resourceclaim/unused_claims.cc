@@ -62,7 +62,8 @@ rt::Task<Result<void>> UnusedClaims::reconcile(api::Key key) {
   api::JsonArray left;
   for (const Json& user : users) {
     MK_CO_ASSIGN(const bool needed, co_await will_run(key.ns, user));
-    if (needed) left.push_back(user);
+    // Earlier releases could list a consumer twice.
+    if (needed && std::find(left.begin(), left.end(), user) == left.end()) left.push_back(user);
   }
   const bool nobody = left.empty();
   const bool held = nobody && claim.deleting() && has_finalizer(claim);

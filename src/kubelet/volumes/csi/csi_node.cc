@@ -27,16 +27,24 @@ rt::Task<Result<void>> CsiVolumes::write_csi_node(std::string driver, std::optio
     Json json = JsonObject{{"apiVersion", "storage.k8s.io/v1"}, {"kind", "CSINode"}};
     if (present.ok()) json = present->json();
     JsonArray drivers;
-    for (const Json& other : api::list(json, "spec.drivers"))
-      if (api::str(other, "name") != driver) drivers.push_back(other);
-    if (entry) drivers.push_back(*entry);
+    // An entry's node ID and topology keys are immutable, so an entry with other ones is removed first.
+    bool outdated = false;
+    for (const Json& other : api::list(json, "spec.drivers")) {
+      if (api::str(other, "name") != driver) {
+        drivers.push_back(other);
+      } else if (entry) {
+        outdated = api::str(other, "nodeID") != api::str(*entry, "nodeID") ||
+                   api::list(other, "topologyKeys") != api::list(*entry, "topologyKeys");
+      }
+    }
+    if (entry && !outdated) drivers.push_back(*entry);
     if (present.ok() && drivers == api::list(json, "spec.drivers")) co_return ok();
     api::set(json, "spec.drivers", std::move(drivers));
     if (present.ok()) {
       api::Object changed(std::move(json));
       auto done = co_await context_.client.update(kCsiNodes, changed, "", options);
-      if (done.ok()) co_return ok();
-      if (!done.error().is(Reason::kConflict)) co_return std::move(done).error();
+      if (done.ok() && !outdated) co_return ok();
+      if (!done.ok() && !done.error().is(Reason::kConflict)) co_return std::move(done).error();
       continue;
     }
     MK_CO_ASSIGN(const api::Object node, co_await context_.client.get(api::resources::kNodes, key));

@@ -9,6 +9,7 @@
 #include "mk/api/resource.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
+#include "mk/base/strings.h"
 #include "mk/base/temp_dir.h"
 #include "mk/client/attachment.h"
 #include "mk/client/fake_client.h"
@@ -221,6 +222,22 @@ TEST_CASE("a driver that registers is in the CSINode, and leaves it with its soc
   const auto late = node.set_up(pod("u1"), kUse, object(kVolume));
   REQUIRE_FALSE(late.ok());
   CHECK(late.error().message() == "driver name test.csi.mk not found in the list of registered CSI drivers");
+}
+
+TEST_CASE("a driver's entry with another node ID leaves the CSINode before the new one enters") {
+  Node node;
+  const api::Key key("", "n1");
+  const api::Object outdated = node.api.find(kCsiNodes, key).with([](api::Json& json) {
+    api::set(json, "spec.drivers",
+             api::JsonArray{api::JsonObject{{"name", "test.csi.mk"}, {"nodeID", "old"}}});
+  });
+  node.api.put(kCsiNodes, outdated.json());
+  const auto version = [&] { return *parse_int(node.api.find(kCsiNodes, key).resource_version()); };
+  const auto before = version();
+  node.restart();
+  CHECK(api::str(api::list(node.api.find(kCsiNodes, key).json(), "spec.drivers").at(0), "nodeID") ==
+        "node-id-7");
+  CHECK(version() >= before + 2);
 }
 
 TEST_CASE("a volume is mounted once it is attached: staged for the node, published for the pod") {
