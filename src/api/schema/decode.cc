@@ -197,8 +197,10 @@ class Decoder {
       if (field.value().is_null() && !type.element->nullable) field.value() = zero_value(*type.element);
       if (field.value().is_null()) continue;
       MK_TRY(decode(*type.element, field.value(), Frame{&frame, nullptr, field.key()}));
-      // A map of quantities is a list of resources: Kubernetes counts these in thousandths at most.
-      if (type.element->kind == Type::Kind::kQuantity) count_in_milli(field.value());
+      // Kubernetes rounds the resource lists of the core group to thousandths.
+      if (type.element->kind == Type::Kind::kQuantity && frame.owner != nullptr &&
+          frame.owner->name.starts_with("io.k8s.api.core."))
+        count_in_milli(field.value());
     }
     return ok();
   }

@@ -267,8 +267,8 @@ TEST_CASE("only namespaces with a label may have claims that administer devices"
         "admin access "
         "to devices requires the `resource.kubernetes.io/admin-access: true` label on the containing "
         "namespace");
-  CHECK(create("ResourceClaimTemplate", fmt::format("{{spec: {}}}", kAdmin)).find("spec.spec.devices") !=
-        std::string::npos);
+  CHECK(create("ResourceClaimTemplate", fmt::format("{{spec: {}}}", kAdmin))
+            .find(" spec.devices.requests[0].adminAccess") != std::string::npos);
   CHECK(create("ResourceClaim", "{devices: {requests: [{name: r, exactly: {deviceClassName: d}}]}}") ==
         "created");
   cluster.put(

@@ -32,8 +32,9 @@ class DeviceAdmins : public AdmissionPlugin {
     if (!context.subresource.empty() || old != nullptr) return ok();  // what is asked for never changes
     if (resource == api::dra::kResourceClaims.resource)
       return check(context, first(*object, "spec.devices.requests", "exactly."));
-    if (resource == api::dra::kTemplates.resource)
-      return check(context, first(*object, "spec.spec.devices.requests", "exactly."));
+    if (resource == api::dra::kTemplates.resource)  // Kubernetes reports the path that a claim would have
+      return check(context,
+                   first(api::Json(api::object(*object, "spec")), "spec.devices.requests", "exactly."));
     return ok();
   }
 

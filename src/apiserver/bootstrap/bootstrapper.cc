@@ -116,7 +116,7 @@ Json kubernetes_service_cidr(const BootstrapOptions& options) {
   JsonObject meta, spec, out;
   meta["name"] = "kubernetes";
   JsonArray ranges;
-  for (const auto& range : options.service_cidr) ranges.push_back(api::text(range.str()));
+  for (const auto& range : options.service_cidr) ranges.push_back(api::text(range.network().str()));
   spec["cidrs"] = std::move(ranges);
   out["apiVersion"] = "networking.k8s.io/v1";
   out["kind"] = "ServiceCIDR";

@@ -14,5 +14,9 @@ inline constexpr std::string_view kOldAutoscaling = "autoscaling/v1";
 bool is_old_autoscaler(const api::Json& object);
 api::Json autoscaler_for_view(const api::Json& stored);  // v2 to v1
 api::Json autoscaler_for_store(const api::Json& shown);  // v1 to v2
+// Removes the annotations that only v1 may have.
+void drop_version_annotations(api::Json& autoscaler);
+// The metric of an autoscaler that names none: 80 % of the requested CPU.
+api::Json default_autoscaler_metric();
 
 }  // namespace mk::apiserver

@@ -22,6 +22,7 @@ StrategySet::StrategySet(Environment environment) {
   add_quota(*this);
   add_storage(*this);
   add_policy(*this);
+  add_autoscalers(*this);
   add_rbac(*this);
   add_networking(*this);
   add_certificates(*this);

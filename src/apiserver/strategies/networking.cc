@@ -2,6 +2,7 @@
 
 #include "mk/base/ip.h"
 #include "strategies/int_or_percent.h"
+#include "strategies/ip_fields.h"
 #include "strategies/label_selectors.h"
 #include "strategies/names.h"
 #include "strategies/simple.h"
@@ -14,43 +15,66 @@ using api::Json;
 
 namespace {
 
+// A Service's name may start with a digit.
+void validate_service_backend(const Json& backend, const Path& path, Report& report) {
+  check_text(backend, "service.name", api::check_dns1123_label, When::kRequired, path, report);
+  const auto name = api::str(backend, "service.port.name");
+  const auto number = api::num(backend, "service.port.number");
+  if (!name.empty() && number != 0) {
+    report.invalid(path, "", "cannot set both port name & port number");
+  } else if (!name.empty()) {
+    report.check(path.child("service.port.name"), name, check_port_name(name));
+  } else if (number == 0) {
+    report.required(path, "port name or number is required");
+  } else if (!check_port_number(number).empty()) {
+    report.invalid(path.child("service.port.number"), number, kPortRange);
+  }
+}
+
+void validate_typed_reference(const Json& reference, const Path& path, Report& report) {
+  check_text(reference, "apiGroup", api::check_dns1123_subdomain, When::kPresent, path, report);
+  for (const std::string_view field : {"kind", "name"})
+    check_text(reference, field, api::check_path_segment_name, When::kRequired, path, report);
+}
+
 void validate_backend(const Json& backend, const Path& path, Report& report) {
   const Json* service = api::find(backend, "service");
   const Json* resource = api::find(backend, "resource");
   if (service && resource) return report.invalid(path, "", "cannot set both resource and service backends");
-  if (!service && !resource) return report.required(path, "must specify either a resource or a service");
-  if (resource) return;
-  const Path service_path = path.child("service");
-  const auto name = api::str(*service, "name");
-  if (name.empty()) {
-    report.required(service_path.child("name"));
-  } else {
-    report.check(service_path.child("name"), name, api::check_dns1035_label(name));
-  }
-  const auto port_name = api::str(*service, "port.name");
-  const auto port_number = api::num(*service, "port.number");
-  if (!port_name.empty() && port_number != 0) {
-    report.invalid(service_path, *service, "cannot set both port name & port number");
-  } else if (!port_name.empty()) {
-    report.check(service_path.child("port.name"), port_name, check_port_name(port_name));
-  } else if (port_number != 0) {
-    if (!check_port_number(port_number).empty())
-      report.invalid(service_path.child("port.number"), port_number, kPortRange);
-  } else {
-    report.required(service_path, "port name or number is required");
-  }
+  if (resource) return validate_typed_reference(*resource, path.child("resource"), report);
+  if (service) return validate_service_backend(backend, path, report);
+  report.invalid(path, "", "resource or service backend is required");
+}
+
+api::Mistakes check_ingress_host(std::string_view host) {
+  if (host.find('*') == std::string_view::npos) return api::check_dns1123_subdomain(host);
+  // The asterisk counts towards the length like a letter.
+  if (host.starts_with("*.") && api::check_dns1123_subdomain(fmt::format("a{}", host.substr(1))).empty())
+    return {};
+  return {
+      "a wildcard DNS-1123 subdomain must start with '*.', followed by a valid DNS subdomain, which must "
+      "consist of lower case alphanumeric characters, '-' or '.' and end with an alphanumeric character "
+      "(e.g. "
+      "'*.example.com')"};
+}
+
+api::Mistakes check_not_ip(std::string_view host) {
+  return parse_written_ip(host) ? api::Mistakes{"must be a DNS name, not an IP address"} : api::Mistakes();
 }
 
 void validate_ingress_path(const Json& entry, const Path& path, Report& report) {
   const Path type_path = path.child("pathType");
   const auto type = api::str(entry, "pathType"), text = api::str(entry, "path");
-  if (type.empty()) {
-    report.required(type_path, "pathType must be specified");
-  } else if (type == "Exact" || type == "Prefix") {
+  if (!api::find(entry, "pathType")) return report.required(type_path, "pathType must be specified");
+  if (type == "Exact" || type == "Prefix") {
     if (!text.starts_with('/')) report.invalid(path.child("path"), text, "must be an absolute path");
     for (const std::string_view bad : {"//", "/./", "/../", "%2f", "%2F"}) {
       if (text.find(bad) != std::string_view::npos)
         report.invalid(path.child("path"), text, fmt::format("must not contain '{}'", bad));
+    }
+    for (const std::string_view bad : {"/..", "/."}) {
+      if (text.ends_with(bad))
+        report.invalid(path.child("path"), text, fmt::format("cannot end with '{}'", bad));
     }
   } else if (type == "ImplementationSpecific") {
     if (!text.empty() && !text.starts_with('/'))
@@ -58,19 +82,12 @@ void validate_ingress_path(const Json& entry, const Path& path, Report& report) 
   } else {
     report.not_supported(type_path, type, {"Exact", "ImplementationSpecific", "Prefix"});
   }
-  static const Json none = api::JsonObject();
-  const Json* backend = api::find(entry, "backend");
-  validate_backend(backend ? *backend : none, path.child("backend"), report);
+  validate_backend(value_at(entry, "backend"), path.child("backend"), report);
 }
 
 void validate_ingress_rule(const Json& rule, const Path& path, Report& report) {
-  auto host = api::str(rule, "host");
-  if (!host.empty()) {
-    if (api::check_ip(host).empty())
-      report.invalid(path.child("host"), host, "must be a DNS name, not an IP address");
-    const auto plain = host.starts_with("*.") ? host.substr(2) : host;
-    report.check(path.child("host"), host, api::check_dns1123_subdomain(plain));
-  }
+  for (TextCheck* check : {check_not_ip, check_ingress_host})
+    check_text(rule, "host", check, When::kNotEmpty, path, report);
   if (!api::find(rule, "http")) return;
   const auto& paths = api::list(rule, "http.paths");
   const Path paths_path = path.child("http.paths");
@@ -89,20 +106,28 @@ void validate_ingress(const Json& ingress, Report& report) {
   if (backend) validate_backend(*backend, path.child("defaultBackend"), report);
   const Path rules_path = path.child("rules");
   for (std::size_t i = 0; i < rules.size(); ++i) validate_ingress_rule(rules[i], rules_path[i], report);
-  if (const Json* name = api::find(spec, "ingressClassName"))
-    report.check(path.child("ingressClassName"), text_of(*name),
-                 api::check_dns1123_subdomain(text_of(*name)));
-  const auto& tls = api::list(spec, "tls");
-  const Path tls_path = path.child("tls");
-  for (std::size_t i = 0; i < tls.size(); ++i) {
-    const Path entry = tls_path[i];
-    const Path hosts = entry.child("hosts");
-    const auto& names = api::list(tls[i], "hosts");
-    for (std::size_t j = 0; j < names.size(); ++j) {
-      auto name = text_of(names[j]);
-      if (name.starts_with("*.")) name.remove_prefix(2);
-      report.check(hosts[j], text_of(names[j]), api::check_dns1123_subdomain(name));
-    }
+  for (const auto& [tls, at] : Items(spec, "tls", path)) {
+    for (const auto& [host, host_path] : Items(tls, "hosts", at))
+      report.check(host_path, text_of(host), check_ingress_host(text_of(host)));
+    check_text(tls, "secretName", api::check_dns1123_subdomain, When::kNotEmpty, at, report);
+  }
+  check_text(spec, "ingressClassName", api::check_dns1123_subdomain, When::kPresent, path, report);
+}
+
+void validate_class_annotation(const Json& ingress, Report& report) {
+  const Json* annotation = find_annotation(ingress, "kubernetes.io/ingress.class");
+  const Json* name = api::find(ingress, "spec.ingressClassName");
+  if (annotation && name && *annotation != *name)
+    report.invalid(Path("annotations.kubernetes.io/ingress.class"), *annotation,
+                   "must match `ingressClassName` when both are specified");
+}
+
+void validate_ingress_status(const Json& ingress, const Json&, Report& report) {
+  const Path root("");
+  for (const auto& [point, at] : Items(ingress, "status.loadBalancer.ingress", root)) {
+    check_text(point, "ip", check_strict_ip, When::kNotEmpty, at, report);
+    for (TextCheck* check : {api::check_dns1123_subdomain, check_not_ip})
+      check_text(point, "hostname", check, When::kNotEmpty, at, report);
   }
 }
 
@@ -110,20 +135,10 @@ constexpr std::size_t kControllerMax = 250;
 
 // What holds more of an IngressClass' settings: of the cluster, or in a namespace.
 void validate_parameters(const Json& parameters, const Path& path, Report& report) {
-  const auto group = api::str(parameters, "apiGroup"), ns = api::str(parameters, "namespace");
-  if (!group.empty()) report.check(path.child("apiGroup"), group, api::check_dns1123_subdomain(group));
-  for (const std::string_view field : {"kind", "name"}) {
-    const auto text = api::str(parameters, field);
-    if (text.empty()) {
-      report.required(path.child(field));
-    } else {
-      report.check(path.child(field), text, api::check_path_segment_name(text));
-    }
-  }
+  validate_typed_reference(parameters, path, report);
+  const auto ns = api::str(parameters, "namespace");
   const auto scope = api::str(parameters, "scope");
-  if (scope.empty()) {
-    report.required(path.child("scope"));
-  } else if (scope == "Namespace") {
+  if (scope == "Namespace") {
     if (!api::find(parameters, "namespace")) {
       report.required(path.child("namespace"), "`parameters.scope` is set to 'Namespace'");
     } else {
@@ -156,7 +171,7 @@ void default_policy_ports(Json& spec, std::string_view direction) {
   for (auto& rule : *rules) {
     auto* ports = edit_list(rule, "ports");
     if (ports == nullptr) continue;
-    for (auto& port : *ports) default_text(port, "protocol", "TCP");
+    for (auto& port : *ports) default_to(port, "protocol", "TCP");
   }
 }
 
@@ -170,6 +185,19 @@ void default_network_policy(Json& policy) {
   api::set(spec, "policyTypes", std::move(types));
 }
 
+void validate_ip_block(const Json& block, const Path& path, Report& report) {
+  check_text(block, "cidr", check_cidr, When::kRequired, path, report);
+  const auto range = parse_written_cidr(api::str(block, "cidr"));
+  if (!range) return;
+  for (const auto& [except, at] : Items(block, "except", path)) {
+    report.check(at, text_of(except), check_cidr(text_of(except)));
+    const auto inner = parse_written_cidr(text_of(except));
+    if (inner &&
+        (inner->prefix <= range->prefix || !IpRange{range->address, range->prefix}.contains(inner->address)))
+      report.invalid(at, except, "must be a strict subset of `cidr`");
+  }
+}
+
 void validate_peer(const Json& peer, const Path& path, Report& report) {
   const Json* block = api::find(peer, "ipBlock");
   const Json* pods = api::find(peer, "podSelector");
@@ -178,16 +206,8 @@ void validate_peer(const Json& peer, const Path& path, Report& report) {
   validate_label_selector(namespaces, path.child("namespaceSelector"), report);
   if (!block && !pods && !namespaces) return report.required(path, "must specify a peer");
   if (!block) return;
+  validate_ip_block(*block, path.child("ipBlock"), report);
   if (pods || namespaces) report.forbidden(path, "may not specify both ipBlock and another peer");
-  const Path block_path = path.child("ipBlock");
-  const auto cidr = api::str(*block, "cidr");
-  if (cidr.empty()) return report.required(block_path.child("cidr"));
-  report.check(block_path.child("cidr"), cidr, check_cidr(cidr));
-  const auto& except = api::list(*block, "except");
-  const Path except_path = block_path.child("except");
-  for (std::size_t i = 0; i < except.size(); ++i) {
-    report.check(except_path[i], text_of(except[i]), check_cidr(text_of(except[i])));
-  }
 }
 
 void validate_policy_rule(const Json& rule, std::string_view peers_field, const Path& path, Report& report) {
@@ -200,11 +220,13 @@ void validate_policy_rule(const Json& rule, std::string_view peers_field, const 
     if (number) validate_port_ref(*number, port.child("port"), report);
     if (const Json* end = api::find(ports[i], "endPort")) {
       if (!number) {
-        report.required(port.child("port"), "must be specified when `endPort` is specified");
+        report.invalid(port.child("endPort"), *end, "may not be specified when `port` is not specified");
       } else if (number->is_string()) {
         report.invalid(port.child("endPort"), *end, "may not be specified when `port` is non-numeric");
       } else if (api::num(*end, "") < api::num(*number, "")) {
         report.invalid(port.child("endPort"), *end, "must be greater than or equal to `port`");
+      } else if (!check_port_number(api::num(*end, "")).empty()) {
+        report.invalid(port.child("endPort"), *end, kPortRange);
       }
     }
   }
@@ -223,43 +245,59 @@ void validate_network_policy(const Json& policy, Report& report) {
   for (std::size_t i = 0; i < in.size(); ++i) validate_policy_rule(in[i], "from", ingress[i], report);
   for (std::size_t i = 0; i < out.size(); ++i) validate_policy_rule(out[i], "to", egress[i], report);
   const auto& kinds = api::list(spec, "policyTypes");
-  if (kinds.size() > 2) report.invalid(types, Json(kinds), "may not specify more than two policyTypes");
+  if (kinds.size() > 2)
+    return report.invalid(types, Json(kinds), "may not specify more than two policyTypes");
   for (std::size_t i = 0; i < kinds.size(); ++i) {
     if (kinds[i] != "Ingress" && kinds[i] != "Egress")
       report.not_supported(types[i], text_of(kinds[i]), {"Egress", "Ingress"});
   }
 }
 
+api::Mistakes check_canonical_cidr(std::string_view text) {
+  if (auto mistakes = check_cidr(text); !mistakes.empty()) return mistakes;
+  const auto range = parse_written_cidr(text);
+  const auto canonical = IpRange{range->address, range->prefix}.str();
+  if (canonical == text) return {};
+  return {fmt::format("must be in canonical form (\"{}\")", canonical)};
+}
+
 void validate_service_cidr(const Json& object, Report& report) {
   const auto& ranges = api::list(object, "spec.cidrs");
   const Path path("spec.cidrs");
-  if (ranges.empty()) report.required(path, "at least one CIDR required");
-  if (ranges.size() > 2) report.invalid(path, Json(ranges), "may only hold up to 2 values");
+  if (ranges.empty()) return report.required(path, "at least one CIDR required");
+  if (ranges.size() > 2) return report.invalid(path, Json(ranges), "may only hold up to 2 values");
   for (std::size_t i = 0; i < ranges.size(); ++i)
-    report.check(path[i], text_of(ranges[i]), check_cidr(text_of(ranges[i])));
-  if (ranges.size() == 2 && family_of(text_of(ranges[0])) == family_of(text_of(ranges[1])))
+    report.check(path[i], text_of(ranges[i]), check_canonical_cidr(text_of(ranges[i])));
+  const auto first = parse_written_cidr(text_of(ranges.front())),
+             second = parse_written_cidr(text_of(ranges.back()));
+  if (ranges.size() == 2 && first && second && first->address.family() == second->address.family())
     report.invalid(
         path, Json(ranges),
         "may specify no more than one IP for each IP family, i.e 192.168.0.0/24 and 2001:db8::/64");
 }
 
-// One of the other family may be added.
+// A range of the other family may be added.
 void validate_service_cidr_update(const Json& object, const Json& old, Report& report) {
   const auto &now = api::list(object, "spec.cidrs"), &before = api::list(old, "spec.cidrs");
-  if (before.size() != 1 || now.size() != 2 || now[0] != before[0])
-    check_immutable(object, old, "spec.cidrs", report);
+  const bool added = before.size() == 1 && now.size() == 2;
+  if (!added && now.size() != before.size()) return check_immutable(object, old, "spec.cidrs", report);
+  const Path path("spec.cidrs");
+  for (std::size_t i = 0; i < before.size(); ++i)
+    if (now[i] != before[i]) report.invalid(path[i], now[i], "field is immutable");
+  if (added) validate_service_cidr(object, report);
 }
 
 void validate_ip_address(const Json& object, Report& report) {
-  const Path name("metadata.name"), parent("spec.parentRef");
-  report.check(name, api::str(object, "metadata.name"), api::check_ip(api::str(object, "metadata.name")));
-  if (!api::find(object, "spec.parentRef")) return report.required(parent);
-  if (const auto group = api::str(object, "spec.parentRef.group"); !group.empty())
-    report.check(parent.child("group"), group, api::check_dns1123_subdomain(group));
-  for (const std::string_view field : {"resource", "name"}) {
-    if (api::str(object, std::string("spec.parentRef.") + std::string(field)).empty())
-      report.required(parent.child(field));
-  }
+  const Path path("spec.parentRef");
+  // The registry reports a name that is no address at all.
+  if (const auto name = api::str(object, "metadata.name"); api::check_ip(name).empty())
+    report.check(Path("metadata.name"), name, check_canonical_ip(name));
+  const Json* parent = api::find(object, "spec.parentRef");
+  if (parent == nullptr) return report.required(path);
+  check_text(*parent, "group", api::check_dns1123_subdomain, When::kNotEmpty, path, report);
+  for (const std::string_view field : {"resource", "name"})
+    check_text(*parent, field, api::check_path_segment_name, When::kRequired, path, report);
+  check_text(*parent, "namespace", api::check_path_segment_name, When::kNotEmpty, path, report);
 }
 
 }  // namespace
@@ -268,14 +306,18 @@ void add_networking(StrategySet& set) {
   const auto add = [&](std::string_view resource, Rules rules) {
     set.add(std::string(resource) + ".networking.k8s.io", make_simple(std::move(rules)));
   };
-  add("ingresses", {.validate = validate_ingress});
+  add("ingresses", {.validate = validate_ingress,
+                    .validate_create = validate_class_annotation,
+                    .validate_status = validate_ingress_status});
   add("ingressclasses", {.defaults = default_ingress_class,
                          .validate = validate_ingress_class,
                          .immutable = {"spec.controller"},
                          .status = false});
   add("networkpolicies",
       {.defaults = default_network_policy, .validate = validate_network_policy, .status = false});
-  add("servicecidrs", {.validate = validate_service_cidr, .validate_update = validate_service_cidr_update});
+  add("servicecidrs", {.validate_create = validate_service_cidr,
+                       .validate_update = validate_service_cidr_update,
+                       .status_changes_metadata = false});
   add("ipaddresses", {.validate = validate_ip_address, .immutable = {"spec.parentRef"}, .status = false});
 }
 

@@ -2,34 +2,42 @@
 
 namespace mk::apiserver {
 
-namespace {
+using api::Json;
 
-class SimpleStrategy : public Strategy {
- public:
-  explicit SimpleStrategy(Rules rules) : rules_(std::move(rules)) {}
+void SimpleStrategy::set_defaults(Json& object) const {
+  if (rules_.defaults) rules_.defaults(object);
+}
 
-  void set_defaults(api::Json& object) const override {
-    if (rules_.defaults) rules_.defaults(object);
-  }
-  void validate(const WriteContext& context, const api::Json& object, Causes& causes) const override {
-    Report report(causes);
-    if (rules_.validate) rules_.validate(object, report);
-    if (rules_.validate_create && context.operation == "CREATE") rules_.validate_create(object, report);
-  }
-  void validate_update(const WriteContext& context, const api::Json& object, const api::Json& old,
-                       Causes& causes) const override {
-    Report report(causes);
-    for (const auto field : rules_.immutable) check_immutable(object, old, field, report);
-    if (rules_.validate_update) rules_.validate_update(object, old, report);
-  }
-  bool has_status() const override { return rules_.status; }
-  bool allow_create_on_update() const override { return rules_.create_on_update; }
+void SimpleStrategy::prepare_for_update(const WriteContext& context, Json& object, const Json& old) const {
+  Strategy::prepare_for_update(context, object, old);
+  if (context.subresource != "status" || rules_.status_changes_metadata) return;
+  for (const auto field : {"metadata.labels", "metadata.annotations", "metadata.finalizers"})
+    copy_field(object, old, field);
+}
 
- private:
-  Rules rules_;
-};
+void SimpleStrategy::validate(const WriteContext& context, const Json& object, Causes& causes) const {
+  Report report(causes);
+  if (rules_.validate) rules_.validate(object, report);
+  if (rules_.validate_create && context.operation == "CREATE") rules_.validate_create(object, report);
+}
 
-}  // namespace
+void SimpleStrategy::validate_update(const WriteContext&, const Json& object, const Json& old,
+                                     Causes& causes) const {
+  Report report(causes);
+  for (const auto field : rules_.immutable) check_immutable(object, old, field, report);
+  if (rules_.validate_update) rules_.validate_update(object, old, report);
+}
+
+void SimpleStrategy::validate_status_update(const Json& object, const Json& old, Causes& causes) const {
+  Report report(causes);
+  if (rules_.validate_status) rules_.validate_status(object, old, report);
+}
+
+std::vector<std::string> SimpleStrategy::reset_fields(const WriteContext& context) const {
+  auto fields = Strategy::reset_fields(context);
+  if (context.subresource == "status" && !rules_.status_changes_metadata) fields.emplace_back("metadata");
+  return fields;
+}
 
 std::unique_ptr<Strategy> make_simple(Rules rules) {
   return std::make_unique<SimpleStrategy>(std::move(rules));

@@ -13,9 +13,31 @@ struct Rules {
   void (*validate)(const api::Json& object, Report& report) = nullptr;
   void (*validate_create)(const api::Json& object, Report& report) = nullptr;  // in addition
   void (*validate_update)(const api::Json& object, const api::Json& old, Report& report) = nullptr;
+  void (*validate_status)(const api::Json& object, const api::Json& old, Report& report) = nullptr;
   std::vector<std::string_view> immutable = {};  // paths
   bool status = true;
+  bool status_changes_metadata = true;  // false: a write to /status leaves labels, annotations and finalizers
   bool create_on_update = false;
+};
+
+// The base of kinds that need more than Rules.
+class SimpleStrategy : public Strategy {
+ public:
+  explicit SimpleStrategy(Rules rules) : rules_(std::move(rules)) {}
+
+  void set_defaults(api::Json& object) const override;
+  void prepare_for_update(const WriteContext& context, api::Json& object,
+                          const api::Json& old) const override;
+  void validate(const WriteContext& context, const api::Json& object, Causes& causes) const override;
+  void validate_update(const WriteContext& context, const api::Json& object, const api::Json& old,
+                       Causes& causes) const override;
+  void validate_status_update(const api::Json& object, const api::Json& old, Causes& causes) const override;
+  std::vector<std::string> reset_fields(const WriteContext& context) const override;
+  bool has_status() const override { return rules_.status; }
+  bool allow_create_on_update() const override { return rules_.create_on_update; }
+
+ private:
+  Rules rules_;
 };
 
 std::unique_ptr<Strategy> make_simple(Rules rules);
@@ -28,7 +50,8 @@ void add_endpoints(StrategySet& set);  // Endpoints, EndpointSlice
 void add_quota(StrategySet& set);      // LimitRange, ResourceQuota
 void add_storage(StrategySet& set);    // volumes, claims, classes
 void add_csi(StrategySet& set);
-void add_policy(StrategySet& set);  // PodDisruptionBudget, HorizontalPodAutoscaler
+void add_policy(StrategySet& set);  // PodDisruptionBudget
+void add_autoscalers(StrategySet& set);
 void add_rbac(StrategySet& set);
 void add_networking(StrategySet& set);    // Ingress, NetworkPolicy ...
 void add_certificates(StrategySet& set);  // CertificateSigningRequest
@@ -38,6 +61,8 @@ void add_storage_migrations(StrategySet& set);
 void add_registrations(StrategySet& set);  // webhooks, APIService, CustomResourceDefinition
 void add_flow_control(StrategySet& set);
 void add_admission_policies(StrategySet& set);
-void add_devices(StrategySet& set);  // DeviceClass, ResourceClaim, ResourceSlice ...
+void add_devices(StrategySet& set);  // all of dynamic resource allocation
+void add_resource_claims(StrategySet& set);
+void add_resource_slices(StrategySet& set);
 
 }  // namespace mk::apiserver

@@ -94,6 +94,10 @@ Result<Program> compile_device_selector(std::string_view expression) {
   return program;
 }
 
+bool is_device_version(std::string_view text) {
+  return !semver_value(text).is_error();
+}
+
 Result<bool> selects_device(const Program& selector, std::string_view driver, const api::Json& device) {
   Entries fields;
   fields.emplace_back(Value::string("driver"), Value::string(std::string(driver)));
