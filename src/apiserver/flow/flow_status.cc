@@ -11,16 +11,11 @@ constexpr auto kRetry = std::chrono::seconds(10);
 
 const api::Gvr kSchemas{"flowcontrol.apiserver.k8s.io", "v1", "flowschemas"};
 
-api::Object with_condition(const api::Object& schema, api::Json condition) {
-  return schema.with([&](api::Json& json) {
-    api::JsonArray conditions;
-    for (const auto& each : api::list(json, "status.conditions"))
-      if (api::str(each, "type") != "Dangling") conditions.push_back(each);
-    conditions.push_back(std::move(condition));
-    api::JsonObject status = api::object(json, "status");
-    status["conditions"] = std::move(conditions);
-    json.as_object()["status"] = std::move(status);
-  });
+api::Json applied_condition(const api::Object& schema, const api::Json& condition) {
+  api::Json applied = api::JsonObject{{"apiVersion", kSchemas.api_version()}, {"kind", "FlowSchema"}};
+  api::set(applied, "metadata.name", api::text(schema.name()));
+  api::set(applied, "status.conditions", api::JsonArray(1, condition));
+  return applied;
 }
 
 }  // namespace
@@ -51,10 +46,12 @@ rt::Task<> keep_flow_status(Fairness& fairness, Cacher& cacher, client::Client& 
       const std::string level(api::str(schema.json(), "spec.priorityLevelConfiguration.name"));
       auto condition = dangling_condition(schema, fairness.has_level(level), rt::format_time(clock.now()));
       if (!condition) continue;
-      api::Object changed = with_condition(schema, std::move(*condition));
+      api::Json applied = applied_condition(schema, *condition);
       client::WriteOptions options;
       options.field_manager = "api-priority-and-fairness-config-consumer-v1";
-      auto written = co_await client.update(kSchemas, std::move(changed), "status", std::move(options));
+      options.force = true;
+      auto written = co_await client.patch(kSchemas, schema.key(), "status", client::PatchType::kApply,
+                                           std::move(applied), std::move(options));
       if (written.ok() || written.error().is(Reason::kNotFound)) continue;
       kLog.debug("cannot write the status of a FlowSchema", "name", schema.name(), "error",
                  written.error().message());

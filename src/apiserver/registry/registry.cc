@@ -96,14 +96,17 @@ Result<void> check_revision(const WriteContext& context, const Json& sent, const
 bool needs_revision(const api::ResourceInfo& resource) {
   static const std::set<std::string, std::less<>> kKinds{
       "apiservices.apiregistration.k8s.io",
+      "clustertrustbundles.certificates.k8s.io",
       "csidrivers.storage.k8s.io",
       "csinodes.storage.k8s.io",
+      "csistoragecapacities.storage.k8s.io",
       "customresourcedefinitions.apiextensions.k8s.io",
       "leasecandidates.coordination.k8s.io",
       "leases.coordination.k8s.io",
       "mutatingadmissionpolicies.admissionregistration.k8s.io",
       "mutatingadmissionpolicybindings.admissionregistration.k8s.io",
       "mutatingwebhookconfigurations.admissionregistration.k8s.io",
+      "podcertificaterequests.certificates.k8s.io",
       "poddisruptionbudgets.policy",
       "runtimeclasses.node.k8s.io",
       "validatingadmissionpolicies.admissionregistration.k8s.io",

@@ -1,9 +1,13 @@
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <cctype>
 #include <set>
 
+#include "mk/api/jsonpath.h"
 #include "mk/base/strings.h"
 #include "strategies/admission_rules.h"
+#include "strategies/conditions.h"
 #include "strategies/label_selectors.h"
 #include "strategies/names.h"
 #include "strategies/simple.h"
@@ -43,25 +47,26 @@ void validate_match(const Json& match, const Path& path, Report& report) {
   validate_admission_rules(match, "excludeResourceRules", path, report);
 }
 
-bool identifier(std::string_view text) {
-  const auto letter = [](char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_'; };
-  if (text.empty() || !letter(text[0])) return false;
-  return std::all_of(text.begin(), text.end(), [&](char c) { return letter(c) || (c >= '0' && c <= '9'); });
+constexpr std::size_t kAuditAnnotationsMax = 20, kAuditExpressionBytesMax = 5UL * 1024;
+
+bool is_cel_identifier(std::string_view text) {
+  static const std::set<std::string_view> kReserved{
+      "as",       "break",   "const",  "continue", "else", "false", "for",
+      "function", "if",      "import", "in",       "let",  "loop",  "namespace",
+      "null",     "package", "return", "true",     "var",  "void",  "while"};
+  return check_c_identifier(text).empty() && !kReserved.contains(text);
 }
 
 void validate_variables(const Json& spec, const Path& path, Report& report) {
   const auto& variables = api::list(spec, "variables");
   const Path list = path.child("variables");
-  std::set<std::string_view> names;
   for (std::size_t i = 0; i < variables.size(); ++i) {
     const Path variable = list[i];
     const auto name = api::str(variables[i], "name");
     if (trim(name).empty()) {
       report.required(variable.child("name"), "name is not specified");
-    } else if (!identifier(name)) {
+    } else if (!is_cel_identifier(name)) {
       report.invalid(variable.child("name"), name, "must be a valid CEL identifier");
-    } else if (!names.insert(name).second) {
-      report.duplicate(variable.child("name"), name);
     }
     if (trim(api::str(variables[i], "expression")).empty())
       report.required(variable.child("expression"), "expression is not specified");
@@ -77,7 +82,8 @@ void validate_param_kind(const Json& kind, const Path& path, Report& report) {
   } else if (parts.size() > 2) {
     report.invalid(version_path, version, fmt::format("unexpected GroupVersion string: {}", version));
   } else {
-    if (parts.size() == 2) report.check(version_path, parts[0], api::check_dns1123_subdomain(parts[0]));
+    if (parts.size() == 2 && !parts[0].empty())
+      report.check(version_path, parts[0], api::check_dns1123_subdomain(parts[0]));
     report.check(version_path, parts.back(), api::check_dns1035_label(parts.back()));
   }
   if (name.empty()) return report.required(path.child("kind"));
@@ -109,20 +115,25 @@ void validate_validations(const Json& spec, const Path& path, Report& report) {
     const Path entry = list[i];
     if (trim(api::str(validations[i], "expression")).empty())
       report.required(entry.child("expression"), "expression is not specified");
+    if (const auto text = api::str(validations[i], "messageExpression"); !text.empty() && trim(text).empty())
+      report.invalid(entry.child("messageExpression"), text, "must be non-empty if specified");
     const auto message = api::str(validations[i], "message");
-    if (api::find(validations[i], "message") && trim(message).empty()) {
+    if (!message.empty() && trim(message).empty()) {
       report.invalid(entry.child("message"), message, "message must be non-empty if specified");
     } else if (trim(message).find_first_of("\r\n") != std::string_view::npos) {
       report.invalid(entry.child("message"), message, "message must not contain line breaks");
     }
-    check_enum(validations[i], "reason", {"Forbidden", "Invalid", "RequestEntityTooLarge", "Unauthorized"},
-               entry, report, Presence::kOptional);
+    check_enum(validations[i], "reason", {"Forbidden", "Invalid", "RequestEntityTooLarge"}, entry, report,
+               Presence::kOptional);
   }
 }
 
 void validate_annotations(const Json& object, const Path& path, Report& report) {
   const auto& annotations = api::list(object, "spec.auditAnnotations");
   const Path list = path.child("auditAnnotations");
+  if (annotations.size() > kAuditAnnotationsMax)
+    report.invalid(list, Json(annotations),
+                   fmt::format("must not have more than {} auditAnnotations", kAuditAnnotationsMax));
   std::set<std::string_view> keys;
   for (std::size_t i = 0; i < annotations.size(); ++i) {
     const Path annotation = list[i];
@@ -130,8 +141,12 @@ void validate_annotations(const Json& object, const Path& path, Report& report) 
     // The log has them under the name of the policy.
     check_qualified(fmt::format("{}/{}", api::str(object, "metadata.name"), key), annotation.child("key"),
                     report);
-    if (trim(api::str(annotations[i], "valueExpression")).empty())
+    const auto expression = trim(api::str(annotations[i], "valueExpression"));
+    if (expression.empty())
       report.required(annotation.child("valueExpression"), "valueExpression is not specified");
+    if (expression.size() > kAuditExpressionBytesMax)
+      report.required(annotation.child("valueExpression"),
+                      fmt::format("must not exceed {} bytes in length", kAuditExpressionBytesMax));
     if (!keys.insert(key).second) report.duplicate(annotation.child("key"), key);
   }
 }
@@ -152,18 +167,45 @@ void validate_validating(const Json& object, Report& report) {
   validate_expressions(spec, path, report);
 }
 
+// Kubernetes' JSONPath parser takes any run of words, and is strict only about the start and about brackets.
+bool is_field_reference(std::string_view text) {
+  if (text.find('[') != std::string_view::npos) return api::JsonPath::parse_relaxed(text).ok();
+  return std::isalnum(static_cast<unsigned char>(text.front())) != 0 ||
+         std::string_view("._$@\"'+-").find(text.front()) != std::string_view::npos;
+}
+
+void validate_policy_status(const Json& object, const Json&, Report& report) {
+  const Path path("status");
+  const Json& status = value_at(object, "status");
+  for (const auto& [warning, at] : Items(status, "typeChecking.expressionWarnings", path)) {
+    require_texts(warning, {"warning"}, at, report);
+    const auto field = trim(api::str(warning, "fieldRef"));
+    if (field.empty()) {
+      report.required(at.child("fieldRef"));
+    } else if (!is_field_reference(field)) {
+      report.invalid(at.child("fieldRef"), field, "invalid JSONPath");
+    }
+  }
+  validate_conditions(status, path, report);
+}
+
+// A deletion has no object to mutate.
+void validate_mutated_operations(const Json& match, const Path& path, Report& report) {
+  static const std::vector<std::string> kMutated{"*", "CONNECT", "CREATE", "UPDATE"};
+  for (const auto& rule : api::list(match, "resourceRules")) {
+    for (const auto& operation : api::strings(rule, "operations")) {
+      if (std::find(kMutated.begin(), kMutated.end(), operation) == kMutated.end())
+        report.not_supported(path.child("resourceRules.operations"), operation, kMutated);
+    }
+  }
+}
+
 void validate_mutating(const Json& object, Report& report) {
   const Json& spec = spec_of(object);
   const Path path("spec");
   validate_common(spec, path, report);
   check_enum(spec, "reinvocationPolicy", {"IfNeeded", "Never"}, path, report);
-  const Path operations = path.child("matchConstraints.resourceRules.operations");
-  for (const auto& rule : api::list(spec, "matchConstraints.resourceRules")) {
-    for (const auto& operation : api::list(rule, "operations")) {
-      if (text_of(operation) == "DELETE")  // nothing is left to change
-        report.not_supported(operations, "DELETE", {"*", "CONNECT", "CREATE", "UPDATE"});
-    }
-  }
+  validate_mutated_operations(value_at(spec, "matchConstraints"), path.child("matchConstraints"), report);
   const auto& mutations = api::list(spec, "mutations");
   const Path list = path.child("mutations");
   if (mutations.empty()) report.required(list, "mutations must contain at least one item");
@@ -213,6 +255,11 @@ void validate_binding(const Json& object, Report& report) {
     validate_match(*match, path.child("matchResources"), report);
 }
 
+void validate_mutating_binding(const Json& object, Report& report) {
+  validate_binding(object, report);
+  validate_mutated_operations(value_at(object, "spec.matchResources"), Path("spec.matchResources"), report);
+}
+
 void validate_validating_binding(const Json& object, Report& report) {
   validate_binding(object, report);
   const Json& spec = spec_of(object);
@@ -241,13 +288,16 @@ void add_admission_policies(StrategySet& set) {
   const auto add = [&](std::string_view resource, Rules rules) {
     set.add(std::string(resource) + ".admissionregistration.k8s.io", make_simple(std::move(rules)));
   };
-  add("validatingadmissionpolicies", {.defaults = default_policy, .validate = validate_validating});
+  add("validatingadmissionpolicies", {.defaults = default_policy,
+                                      .validate = validate_validating,
+                                      .validate_status = validate_policy_status,
+                                      .status_changes_metadata = false});
   add("mutatingadmissionpolicies",
       {.defaults = default_policy, .validate = validate_mutating, .status = false});
   add("validatingadmissionpolicybindings",
       {.defaults = default_binding, .validate = validate_validating_binding, .status = false});
   add("mutatingadmissionpolicybindings",
-      {.defaults = default_binding, .validate = validate_binding, .status = false});
+      {.defaults = default_binding, .validate = validate_mutating_binding, .status = false});
 }
 
 }  // namespace mk::apiserver

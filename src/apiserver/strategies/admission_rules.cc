@@ -1,5 +1,7 @@
 #include "strategies/admission_rules.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "mk/base/strings.h"
@@ -37,9 +39,23 @@ void validate_resources(const Json& rule, const Path& path, Report& report) {
   const auto& resources = api::list(rule, "resources");
   if (resources.empty()) report.required(path.child("resources"));
   validate_no_empty(rule, "resources", path, report);
-  const bool plain = std::any_of(resources.begin(), resources.end(), [](const Json& resource) {
-    return resource != "*" && text_of(resource).find('/') == std::string_view::npos;
-  });
+  std::set<std::string> wildcards;  // those that precede the entry
+  for (const auto& [entry, at] : Items(rule, "resources", path)) {
+    const auto name = text_of(entry);
+    const auto slash = name.find('/');
+    if (slash == std::string_view::npos) continue;
+    for (const auto& wider :
+         {fmt::format("{}/*", name.substr(0, slash)), fmt::format("*{}", name.substr(slash))}) {
+      if (wildcards.contains(wider))
+        report.invalid(at, name, fmt::format("if '{}' is present, must not specify {}", wider, name));
+    }
+    if (name.starts_with("*/") || name.ends_with("/*")) wildcards.emplace(name);
+  }
+  // Kubernetes looks only at the last entry without a subresource, so it accepts ["pods", "*"].
+  bool plain = false;
+  for (const auto& resource : resources) {
+    if (resource != "" && text_of(resource).find('/') == std::string_view::npos) plain = resource != "*";
+  }
   if (resources.size() > 1 && std::find(resources.begin(), resources.end(), Json("*/*")) != resources.end()) {
     report.invalid(path.child("resources"), Json(resources),
                    "if '*/*' is present, must not specify other resources");
@@ -120,7 +136,6 @@ void validate_match_conditions(const Json& holder, const Path& path, Report& rep
 }
 
 void validate_expressions(const Json& holder, const Path& path, Report& report) {
-  if (report.count() > 0) return;
   cel::AdmissionTypes types(nullptr, cel::types::dyn(),
                             api::find(holder, "paramKind") != nullptr ? cel::types::dyn() : nullptr);
   cel::compile_policy(holder, types, [&](const cel::PolicyExpression& source, Result<cel::Program> program) {

@@ -15,8 +15,7 @@ void check_failure_policy(const api::Json& holder, const Path& path, Report& rep
 void check_match_policy(const api::Json& holder, const Path& path, Report& report);
 // `matchConditions`: names and whether there are expressions.
 void validate_match_conditions(const api::Json& holder, const Path& path, Report& report);
-// Compiles the expressions of a policy's spec, or the conditions of a webhook, once the rest is right: they
-// refer to it.
+// Compiles the expressions of a policy's spec, or the conditions of a webhook.
 void validate_expressions(const api::Json& holder, const Path& path, Report& report);
 
 }  // namespace mk::apiserver

@@ -12,6 +12,8 @@ std::string_view deprecation_of(const api::Gvr& resource) {
 }
 
 bool answers_deleted(const api::Gvr& resource) {
+  if (resource.group == "resource.k8s.io") return true;
+  if (resource.group == "storage.k8s.io") return resource.resource != "csistoragecapacities";
   constexpr std::string_view kKinds[] = {
       "pods",         "services",       "serviceaccounts",       "persistentvolumes",
       "podtemplates", "resourcequotas", "persistentvolumeclaims"};

@@ -1,8 +1,11 @@
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "mk/api/conditions.h"
 #include "mk/base/strings.h"
 #include "mk/pki/certificate.h"
+#include "mk/pki/public_key.h"
 #include "strategies/certificate_names.h"
 #include "strategies/simple.h"
 #include "strategies/workload.h"
@@ -15,22 +18,72 @@ using api::Json;
 
 namespace {
 
-void check_certificate(const Json& csr, Report& report) {
-  const auto issued = base64_decode(api::str(csr, "status.certificate"));
-  if (!issued || issued->empty() || pki::parse_certificate(*issued).ok()) return;
-  report.invalid(Path("status.certificate"), "<certificate data>",
-                 "must contain at least one CERTIFICATE PEM block");
+// "" if the text is a chain of certificates.
+std::string certificate_chain_mistake(std::string_view pem) {
+  const auto blocks = pki::pem_blocks(pem);
+  for (const auto& block : blocks) {
+    if (block.label != "CERTIFICATE")
+      return fmt::format("only CERTIFICATE PEM blocks are allowed, found \"{}\"", block.label);
+    if (block.has_headers) return "no PEM block headers are permitted";
+    if (!pki::parse_certificate(pki::certificate_pem(block.content)).ok())
+      return "x509: malformed certificate";
+  }
+  return blocks.empty() ? "must contain at least one CERTIFICATE PEM block" : "";
+}
+
+api::Mistakes check_certificate_request(std::string_view base64) {
+  const auto blocks = pki::pem_blocks(base64_decode(base64).value_or(""));
+  if (blocks.empty() || blocks.front().label != "CERTIFICATE REQUEST")
+    return {"PEM block type must be CERTIFICATE REQUEST"};
+  const auto key = pki::requested_key(blocks.front().content);
+  return key.ok() ? api::Mistakes() : api::Mistakes{key.error().message()};
+}
+
+void validate_key_usages(const Json& spec, const Path& path, Report& report) {
+  static const std::vector<std::string> kUsages = [] {
+    const auto names = split(
+        "any,cert sign,client auth,code signing,content commitment,crl sign,data encipherment,decipher only,"
+        "digital signature,email protection,encipher only,ipsec end system,ipsec tunnel,ipsec user,"
+        "key agreement,key encipherment,microsoft sgc,netscape sgc,ocsp signing,s/mime,server auth,signing,"
+        "timestamping",
+        ',');
+    return std::vector<std::string>(names.begin(), names.end());
+  }();
+  if (api::list(spec, "usages").empty()) report.required(path.child("usages"));
+  std::set<std::string_view> seen;
+  for (const auto& [usage, at] : Items(spec, "usages", path)) {
+    const auto name = text_of(usage);
+    if (std::find(kUsages.begin(), kUsages.end(), name) == kUsages.end())
+      report.not_supported(at, name, kUsages);
+    if (!seen.insert(name).second) report.duplicate(at, name);
+  }
+}
+
+// The conditions of a request that /approval or /status has changed.
+void validate_request_conditions(const Json& csr, const Json& old, Report& report) {
+  const Path root(""), path("status.conditions");
+  std::set<std::string_view> types;
+  for (const auto& [condition, at] : Items(csr, "status.conditions", root)) {
+    const auto type = api::str(condition, "type");
+    require_texts(condition, {"type"}, at, report);
+    if (type == "Approved" || type == "Denied" || type == "Failed") {
+      check_enum(condition, "status", {"True"}, at, report);
+    } else {
+      check_enum(condition, "status", {"False", "True", "Unknown"}, at, report);
+    }
+    if (!types.insert(type).second) report.duplicate(at.child("type"), type);
+  }
+  if (types.contains("Approved") && types.contains("Denied"))
+    report.invalid(path, "Denied", "Approved and Denied conditions are mutually exclusive");
+  for (const char* type : {"Approved", "Denied", "Failed"}) {
+    if (api::find_condition(old, type) && !types.contains(type))
+      report.forbidden(path, fmt::format("updates may not remove a condition of type \"{}\"", type));
+  }
 }
 
 bool is_decision(const Json& condition) {
   const auto type = api::str(condition, "type");
   return type == "Approved" || type == "Denied";
-}
-
-void keep_bookkeeping(Json& kept, const Json& object) {
-  for (const auto field : {"metadata.managedFields", "metadata.resourceVersion"}) {
-    if (const Json* value = api::find(object, field)) api::set(kept, field, *value);
-  }
 }
 
 // The conditions as they come, in their order, with the times that are missing; decisions that were made stay
@@ -78,9 +131,8 @@ class CertificateRequestStrategy : public Strategy {
       const bool decides = context.subresource == "approval";
       Json kept = old;
       copy_field(kept, csr, decides ? "status.conditions" : "status");
-      copy_field(kept, csr, "metadata.annotations");
+      copy_field(kept, csr, "metadata");
       stamp_conditions(kept, old, decides, context.now);
-      keep_bookkeeping(kept, csr);
       csr = std::move(kept);
       return;
     }
@@ -89,15 +141,12 @@ class CertificateRequestStrategy : public Strategy {
   }
 
   void validate(const WriteContext& context, const Json& csr, Causes& causes) const override {
+    if (context.operation != "CREATE") return;  // the spec never changes
     Report report(causes);
     const Path path("spec");
     const Json& spec = spec_of(csr);
-    const auto request = base64_decode(api::str(spec, "request"));
-    if (!request || request->find("-----BEGIN CERTIFICATE REQUEST-----") == std::string::npos) {
-      report.invalid(path.child("request"), api::str(spec, "request"),
-                     "PEM block type must be CERTIFICATE REQUEST");
-    }
-    if (api::list(spec, "usages").empty()) report.required(path.child("usages"));
+    check_text(spec, "request", check_certificate_request, When::kAlways, path, report);
+    validate_key_usages(spec, path, report);
     check_signer_name(api::str(spec, "signerName"), path.child("signerName"), report);
     if (api::str(spec, "signerName") == "kubernetes.io/legacy-unknown") {
       report.invalid(path.child("signerName"), api::str(spec, "signerName"),
@@ -107,16 +156,18 @@ class CertificateRequestStrategy : public Strategy {
       report.invalid(path.child("expirationSeconds"), api::num(spec, "expirationSeconds"),
                      "may not specify a duration less than 600 seconds (10 minutes)");
     }
-    validate_conditions(csr, report);
   }
 
   void validate_status_update(const Json& csr, const Json& old, Causes& causes) const override {
     Report report(causes);
     const auto before = api::str(old, "status.certificate");
     if (!before.empty() && api::str(csr, "status.certificate") != before) {
-      report.forbidden(Path("status.certificate"), "updates may not set certificate content");
+      report.forbidden(Path("status.certificate"), "updates may not modify existing certificate content");
     }
-    check_certificate(csr, report);
+    if (const auto issued = base64_decode(api::str(csr, "status.certificate")); issued && !issued->empty()) {
+      if (const auto mistake = certificate_chain_mistake(*issued); !mistake.empty())
+        report.invalid(Path("status.certificate"), "<certificate data>", mistake);
+    }
     // Decisions come and go by approval alone.
     for (const auto& condition : api::list(csr, "status.conditions")) {
       if (is_decision(condition) && api::find_condition(old, api::str(condition, "type")) == nullptr)
@@ -124,43 +175,21 @@ class CertificateRequestStrategy : public Strategy {
             Path("status.conditions"),
             fmt::format("updates may not add a condition of type \"{}\"", api::str(condition, "type")));
     }
-    check_decisions_stay(csr, old, report);
+    validate_request_conditions(csr, old, report);
   }
 
   void validate_update(const WriteContext& context, const Json& csr, const Json& old,
                        Causes& causes) const override {
     if (context.subresource != "approval") return;
     Report report(causes);
-    check_decisions_stay(csr, old, report);
+    validate_request_conditions(csr, old, report);
   }
 
   bool new_generation(const Json&, const Json&) const override { return false; }
 
- private:
-  static void check_decisions_stay(const Json& csr, const Json& old, Report& report) {
-    for (const auto& condition : api::list(old, "status.conditions")) {
-      if (is_decision(condition) && api::find_condition(csr, api::str(condition, "type")) == nullptr)
-        report.forbidden(
-            Path("status.conditions"),
-            fmt::format("updates may not remove a condition of type \"{}\"", api::str(condition, "type")));
-    }
-  }
-
-  static void validate_conditions(const Json& csr, Report& report) {
-    bool approved = false, denied = false;
-    const Path path("status.conditions");
-    const auto& conditions = api::list(csr, "status.conditions");
-    for (std::size_t i = 0; i < conditions.size(); ++i) {
-      const auto type = api::str(conditions[i], "type");
-      approved = approved || type == "Approved";
-      denied = denied || type == "Denied";
-      const Path condition = path[i];
-      if (type.empty()) report.required(condition.child("type"));
-      if (type == "Denied" && approved) {
-        report.invalid(condition.child("type"), type,
-                       "Approved and Denied conditions are mutually exclusive");
-      }
-    }
+  std::vector<std::string> reset_fields(const WriteContext& context) const override {
+    if (context.subresource == "status") return {"spec", "status.conditions"};
+    return {"spec", context.subresource == "approval" ? "status.certificate" : "status"};
   }
 };
 

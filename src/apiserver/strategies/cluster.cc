@@ -117,9 +117,9 @@ class PriorityClassStrategy : public Strategy {
   void set_defaults(Json& object) const override {
     default_to(object, "preemptionPolicy", "PreemptLowerPriority");
   }
-  void validate(const WriteContext&, const Json& object, Causes& causes) const override {
+  void validate(const WriteContext& context, const Json& object, Causes& causes) const override {
     Report report(causes);
-    validate_priority_class(object, report);
+    if (context.operation == "CREATE") validate_priority_class(object, report);
   }
   void validate_update(const WriteContext&, const Json& object, const Json& old,
                        Causes& causes) const override {

@@ -1,7 +1,13 @@
+#include <fmt/format.h>
+
+#include <limits>
+
+#include "strategies/claims.h"
 #include "strategies/label_selectors.h"
 #include "strategies/names.h"
 #include "strategies/resources.h"
 #include "strategies/simple.h"
+#include "strategies/storage_sources.h"
 #include "strategies/workload.h"
 
 // What CSI drivers say of themselves, and what is asked of them: CSIDriver, CSINode, CSIStorageCapacity,
@@ -13,6 +19,7 @@ using api::Json;
 namespace {
 
 constexpr std::size_t kNodeIdMax = 256;
+constexpr std::size_t kAttachmentMetadataMax = 256UL * 1024, kVolumeErrorMax = 1024;
 constexpr std::int64_t kTokenSecondsMin = 600;
 constexpr std::int64_t kTokenSecondsMax = std::int64_t{1} << 32;
 
@@ -70,6 +77,13 @@ void validate_driver(const Json& object, Report& report) {
   }
 }
 
+// Kubernetes misspells this field in its error.
+void validate_driver_update(const Json& object, const Json& old, Report& report) {
+  if (!same(object, old, "spec.attachRequired"))
+    report.invalid(Path("spec.attachedRequired"), value_at(object, "spec.attachRequired"),
+                   "field is immutable");
+}
+
 void validate_topology_keys(const Json& driver, const Path& path, Report& report) {
   std::set<std::string_view> keys;
   for (const auto& entry : api::list(driver, "topologyKeys")) {
@@ -96,6 +110,67 @@ void validate_csi_node(const Json& object, Report& report) {
   }
 }
 
+// A driver's node ID and topology keys stay as they are for as long as it is registered.
+void validate_csi_node_update(const Json& object, const Json& old, Report& report) {
+  for (const auto& driver : api::list(object, "spec.drivers")) {
+    for (const auto& before : api::list(old, "spec.drivers")) {
+      if (same(driver, before, "name") &&
+          (!same(driver, before, "nodeID") ||
+           api::list(driver, "topologyKeys") != api::list(before, "topologyKeys")))
+        report.invalid(Path("spec.drivers"), driver, "field is immutable");
+    }
+  }
+}
+
+// Kubernetes writes an error's missing time as null, so the writer of the error owns that field.
+void default_attachment(Json& object) {
+  for (const std::string_view field : {"status.attachError", "status.detachError"}) {
+    if (Json* error = edit(object, field)) default_to(*error, "time", nullptr);
+  }
+}
+
+void validate_attachment_status(const Json& object, const Json&, Report& report) {
+  const Path path("status");
+  std::size_t bytes = 0;
+  for (const auto& [key, value] : api::object(object, "status.attachmentMetadata"))
+    bytes += key.size() + text_of(value).size();
+  if (bytes > kAttachmentMetadataMax)
+    report.too_long(path.child("attachmentMetadata"), kAttachmentMetadataMax);
+  for (const std::string_view field : {"attachError", "detachError"}) {
+    const Path at = path.child(field);
+    const Json& error = value_at(value_at(object, "status"), field);
+    if (api::str(error, "message").size() > kVolumeErrorMax)
+      report.too_long(at.child("message"), kVolumeErrorMax);
+    check_between(error, "errorCode", 0, std::numeric_limits<std::int32_t>::max(), at, report);
+  }
+}
+
+// The spec of a PersistentVolume that stands for a pod's in-tree volume, which a CSI driver now serves.
+void validate_inline_volume(const Json& spec, const Path& path, Report& report) {
+  for (const std::string_view field : {"claimRef", "capacity", "nodeAffinity", "storageClassName"}) {
+    if (api::find(spec, field))
+      report.forbidden(path.child(field), "may not be specified in the context of inline volumes");
+  }
+  if (!api::find(spec, "csi"))
+    report.required(path.child("csi"), "has to be specified in the context of inline volumes");
+  if (api::list(spec, "accessModes").empty()) {
+    report.required(path.child("accessModes"));
+  } else {
+    validate_access_modes(api::list(spec, "accessModes"), path.child("accessModes"), report);
+  }
+  for (const auto& [field, only] :
+       {std::pair("persistentVolumeReclaimPolicy", "Retain"), {"volumeMode", "Filesystem"}}) {
+    if (api::str(spec, field, only) != only)
+      report.forbidden(path.child(field),
+                       fmt::format("may only be {} in the context of inline volumes", only));
+  }
+  if (validate_persistent_source(spec, path, report) == "local" && !api::find(spec, "nodeAffinity"))
+    report.required(path.child("nodeAffinity"), "Local volume requires node affinity");
+  if (api::find(spec, "volumeAttributesClassName"))
+    check_text(spec, "volumeAttributesClassName", api::check_dns1123_subdomain, When::kRequired, path,
+               report);
+}
+
 void validate_attachment(const Json& object, Report& report) {
   const Path path("spec");
   const Path source = path.child("source");
@@ -107,6 +182,9 @@ void validate_attachment(const Json& object, Report& report) {
   constexpr std::string_view one = "must specify exactly one of inlineVolumeSpec and persistentVolumeName";
   if (!volume && !inlined) report.required(source, one);
   if (volume && inlined) report.forbidden(source, one);
+  if (inlined && !volume)
+    validate_inline_volume(value_at(spec, "source.inlineVolumeSpec"), source.child("inlineVolumeSpec"),
+                           report);
   report.check(path.child("nodeName"), node, api::check_dns1123_subdomain(node));
   if (!volume) return;
   const auto name = text_of(*volume);
@@ -132,10 +210,16 @@ void add_csi(StrategySet& set) {
   };
   add("csidrivers", {.defaults = default_driver,
                      .validate = validate_driver,
-                     .immutable = {"spec.attachRequired", "spec.volumeLifecycleModes"},
+                     .validate_update = validate_driver_update,
+                     .immutable = {"spec.volumeLifecycleModes"},
                      .status = false});
-  add("csinodes", {.validate = validate_csi_node, .status = false});
-  add("volumeattachments", {.validate = validate_attachment, .immutable = {"spec"}});
+  add("csinodes",
+      {.validate = validate_csi_node, .validate_update = validate_csi_node_update, .status = false});
+  add("volumeattachments", {.defaults = default_attachment,
+                            .validate = validate_attachment,
+                            .validate_status = validate_attachment_status,
+                            .immutable = {"spec"},
+                            .status_changes_metadata = false});
   add("csistoragecapacities",
       {.validate = validate_capacity, .immutable = {"nodeTopology", "storageClassName"}, .status = false});
 }

@@ -89,6 +89,14 @@ void validate_path_rule(const Json& rule, const Path& path, Report& report) {
   }
 }
 
+void validate_account_subject(const Json& account, const Path& path, Report& report) {
+  if (api::str(account, "name") != "*")
+    check_text(account, "name", api::check_dns1123_subdomain, When::kNotEmpty, path, report);
+  if (api::str(account, "namespace").empty())
+    report.required(path.child("namespace"), "must specify namespace for service account");
+  check_text(account, "namespace", api::check_dns1123_label, When::kNotEmpty, path, report);
+}
+
 void validate_subject(const Json& subject, const Path& path, Report& report) {
   static constexpr std::pair<std::string_view, std::string_view> kForms[] = {
       {"ServiceAccount", "serviceAccount"}, {"User", "user"}, {"Group", "group"}};
@@ -100,8 +108,7 @@ void validate_subject(const Json& subject, const Path& path, Report& report) {
   const Path own = path.child(form->second);
   if (const Json* said = api::find(subject, form->second)) {
     if (api::str(*said, "name").empty()) report.required(own.child("name"));
-    if (kind == "ServiceAccount" && api::str(*said, "namespace").empty())
-      report.required(own.child("namespace"), "must specify namespace for service account");
+    if (kind == "ServiceAccount") validate_account_subject(*said, own, report);
   } else {
     report.required(own, fmt::format("{} is required when subject kind is '{}'", form->second, kind));
   }
@@ -125,6 +132,51 @@ void validate_flow_rule(const Json& rule, const Path& path, Report& report) {
   for (std::size_t i = 0; i < resources.size(); ++i)
     validate_resource_rule(resources[i], resources_path[i], report);
   for (std::size_t i = 0; i < urls.size(); ++i) validate_path_rule(urls[i], urls_path[i], report);
+}
+
+// "exempt" keeps administrators from being locked out, and "catch-all" gives every request a level. Both
+// exist as a schema and as a level, with these specs.
+Json mandatory_spec(bool schema, bool exempt) {
+  if (!schema) {
+    return *api::parse_yaml(exempt ? "{type: Exempt}"
+                                   : "{type: Limited, limited: {nominalConcurrencyShares: 5, "
+                                     "lendablePercent: 0, limitResponse: {type: Reject}}}");
+  }
+  const std::string rest = exempt ? R"(
+  subjects: [{kind: Group, group: {name: "system:masters"}}]
+matchingPrecedence: 1
+priorityLevelConfiguration: {name: exempt})"
+                                  : R"(
+  subjects: [{kind: Group, group: {name: "system:unauthenticated"}},
+             {kind: Group, group: {name: "system:authenticated"}}]
+matchingPrecedence: 10000
+distinguisherMethod: {type: ByUser}
+priorityLevelConfiguration: {name: catch-all})";
+  return *api::parse_yaml(R"(
+rules:
+- resourceRules: [{verbs: ["*"], apiGroups: ["*"], resources: ["*"], namespaces: ["*"], clusterScope: true}]
+  nonResourceRules: [{verbs: ["*"], nonResourceURLs: ["*"]}])" +
+                          rest);
+}
+
+void validate_mandatory(const Json& object, Report& report) {
+  const auto name = api::str(object, "metadata.name");
+  if (name != "exempt" && name != "catch-all") return;
+  // The shares of the exempt level may change.
+  if (without(spec_of(object), {"exempt"}) !=
+      mandatory_spec(api::str(object, "kind") == "FlowSchema", name == "exempt"))
+    report.invalid(Path("spec"), spec_of(object),
+                   fmt::format("spec of '{}' must equal the fixed value", name));
+}
+
+void validate_flow_status(const Json& object, const Json&, Report& report) {
+  const Path root("");
+  std::set<std::string_view> types;
+  for (const auto& [condition, at] : Items(object, "status.conditions", root)) {
+    if (const auto type = api::str(condition, "type"); !types.insert(type).second)
+      report.duplicate(at.child("type"), type);
+    require_texts(condition, {"type"}, at, report);
+  }
 }
 
 void validate_flow_schema(const Json& object, Report& report) {
@@ -151,6 +203,7 @@ void validate_flow_schema(const Json& object, Report& report) {
   }
   const auto& rules = api::list(spec, "rules");
   for (std::size_t i = 0; i < rules.size(); ++i) validate_flow_rule(rules[i], rules_path[i], report);
+  validate_mandatory(object, report);
 }
 
 void default_priority_level(Json& object) {
@@ -170,11 +223,9 @@ void default_priority_level(Json& object) {
   }
 }
 
-// The bits that tell every hand of cards from a deck from every other (shuffle sharding).
-int entropy_bits(std::int64_t deck, std::int64_t hand) {
-  double bits = 0;
-  for (std::int64_t i = 0; i < hand; ++i) bits += std::log2(static_cast<double>(deck - i));
-  return static_cast<int>(std::ceil(bits));
+// The bits of a hash that dealing a hand of queues consumes (shuffle sharding).
+double entropy_bits(std::int64_t deck, std::int64_t hand) {
+  return std::ceil(std::log2(static_cast<double>(deck)) * static_cast<double>(hand));
 }
 
 void validate_queuing(const Json& queuing, const Path& path, Report& report) {
@@ -188,7 +239,7 @@ void validate_queuing(const Json& queuing, const Path& path, Report& report) {
   if (hand <= 0) return report.invalid(hand_path, hand, "must be positive");
   if (hand > queues)
     return report.invalid(hand_path, hand, fmt::format("should not be greater than queues ({})", queues));
-  if (const int bits = entropy_bits(queues, hand); bits > kHashBits) {
+  if (entropy_bits(queues, hand) > kHashBits) {
     report.invalid(hand_path, hand,
                    fmt::format("required entropy bits of deckSize {} and handSize {} should not be greater "
                                "than {}",
@@ -228,6 +279,10 @@ void validate_priority_level(const Json& object, Report& report) {
   const Path path("spec");
   const Path limited_path = path.child("limited"), exempt_path = path.child("exempt");
   const Json& spec = spec_of(object);
+  constexpr std::string_view kReserved = "flowcontrol.k8s.io/v1beta3-preserve-zero-concurrency-shares";
+  if (find_annotation(object, kReserved))
+    report.forbidden(Path("metadata.annotations"), fmt::format("annotation '{}' is forbidden", kReserved));
+  validate_mandatory(object, report);
   const auto type = api::str(spec, "type");
   if ((type == "Exempt") != (api::str(object, "metadata.name") == "exempt"))
     report.invalid(path.child("type"), type, "must be 'Exempt' if and only if `name` is 'exempt'");
@@ -248,10 +303,15 @@ void validate_priority_level(const Json& object, Report& report) {
 }  // namespace
 
 void add_flow_control(StrategySet& set) {
-  set.add("flowschemas.flowcontrol.apiserver.k8s.io",
-          make_simple({.defaults = default_flow_schema, .validate = validate_flow_schema}));
+  set.add("flowschemas.flowcontrol.apiserver.k8s.io", make_simple({.defaults = default_flow_schema,
+                                                                   .validate = validate_flow_schema,
+                                                                   .validate_status = validate_flow_status,
+                                                                   .status_changes_metadata = false}));
   set.add("prioritylevelconfigurations.flowcontrol.apiserver.k8s.io",
-          make_simple({.defaults = default_priority_level, .validate = validate_priority_level}));
+          make_simple({.defaults = default_priority_level,
+                       .validate = validate_priority_level,
+                       .validate_status = validate_flow_status,
+                       .status_changes_metadata = false}));
 }
 
 }  // namespace mk::apiserver

@@ -231,11 +231,20 @@ TEST_CASE("certificate requests say who asked") {
   TestCluster cluster;
   cluster.user.name = "jane";
   cluster.user.groups = {"system:authenticated"};
+  pki::CertificateRequest subject;
+  subject.common_name = "jane";
+  const std::string request = pki::make_csr(pki::make_private_key(), subject).value();
   const Json csr =
       made(cluster,
            "{apiVersion: certificates.k8s.io/v1, kind: CertificateSigningRequest, metadata: {name: c}, spec: "
-           "{username: root, signerName: example.com/s, usages: [client auth], request: "
-           "LS0tLS1CRUdJTiBDRVJUSUZJQ0FURSBSRVFVRVNULS0tLS0K}}");
+           "{username: root, signerName: example.com/s, usages: [client auth], request: " +
+               base64_encode(request) + "}}");
+  const auto problems_with = [&](std::string_view patch) {
+    return TestCluster::problems(cluster.create(TestCluster::patched(csr, patch)));
+  };
+  CHECK(problems_with("{spec: {usages: [any, any]}}") == Texts{"spec.usages[1]: Duplicate value: \"any\""});
+  CHECK(problems_with("{spec: {usages: [anything]}}").size() == 1);
+  CHECK(problems_with("{spec: {request: LS0tLS1CRUdJTiBDRVJUSUZJQ0FURSBSRVFVRVNULS0tLS0K}}").size() == 1);
   CHECK(api::str(csr, "spec.username") == "jane");
   auto changed = cluster.update(
       TestCluster::patched(csr,

@@ -39,6 +39,7 @@ bool counts_changes(const api::ResourceInfo& resource) {
   static const std::set<std::string, std::less<>> kKinds{
       "cronjobs.batch",
       "customresourcedefinitions.apiextensions.k8s.io",
+      "csidrivers.storage.k8s.io",
       "daemonsets.apps",
       "deployments.apps",
       "endpointslices.discovery.k8s.io",
@@ -60,6 +61,7 @@ bool counts_changes(const api::ResourceInfo& resource) {
       "replicationcontrollers",
       "resourceslices.resource.k8s.io",
       "deviceclasses.resource.k8s.io",
+      "devicetaintrules.resource.k8s.io",
       "statefulsets.apps",
       "validatingadmissionpolicies.admissionregistration.k8s.io",
       "validatingadmissionpolicybindings.admissionregistration.k8s.io",
@@ -85,7 +87,9 @@ void fill_new_metadata(const WriteContext& context, Json& object) {
   }
   api::set(object, "metadata.uid", api::text(new_uid()));
   api::set(object, "metadata.creationTimestamp", api::text(context.now));
-  if (counts_changes(*context.resource)) api::set(object, "metadata.generation", 1);
+  // A CSIDriver has no generation until its first change.
+  if (counts_changes(*context.resource) && context.resource->gvr.qualified() != "csidrivers.storage.k8s.io")
+    api::set(object, "metadata.generation", 1);
 }
 
 void keep_metadata(Json& object, const Json& old) {

@@ -49,6 +49,8 @@ void warn_of_endpoints(const Json& endpoints, const Json* old, Lines& out) {
 
 void warn_of_status(std::string_view resource, const Json& object, Lines& out) {
   if (resource == "services") warn_of_ips(object, "status.loadBalancer.ingress", "ip", out);
+  if (resource == "ingresses.networking.k8s.io")
+    warn_of_ips(object, "status.loadBalancer.ingress", "ip", out);
   if (resource != "pods") return;
   for (const auto list : {"status.podIPs", "status.hostIPs"}) warn_of_ips(object, list, "ip", out);
 }
@@ -227,6 +229,22 @@ void warn_of_storage_class(const Json& storage_class, const Json* old, Lines& ou
   }
 }
 
+void warn_of_storage_capacity(const Json& capacity, const Json* old, Lines& out) {
+  const Path root("");
+  for (const auto& [term, at] : Items(capacity, "nodeTopology.matchExpressions", root))
+    if (const auto note = note_on_node_label(api::str(term, "key")); !note.empty())
+      out.push_back(fmt::format("{}.key: {} is {}", at.str(), api::str(term, "key"), note));
+  for (const auto& [key, value] : api::object(capacity, "nodeTopology.matchLabels"))
+    if (const auto note = note_on_node_label(key); !note.empty())
+      out.push_back(fmt::format("nodeTopology.matchLabels.{}: {}", std::string_view(key), note));
+}
+
+void warn_of_resource_slice(const Json& slice, const Json* old, Lines& out) {
+  if (const auto driver = api::str(slice, "spec.driver"); driver != to_lower(driver))
+    out.push_back(fmt::format(
+        "spec.driver: driver names should be lowercase; \"{}\" contains uppercase characters", driver));
+}
+
 void warn_of_driver(const Json& driver, const Json* old, Lines& out) {
   const auto& tokens = api::list(driver, "spec.tokenRequests");
   if (tokens.empty() || api::find(driver, "spec.serviceAccountTokenInSecrets")) return;
@@ -288,6 +306,7 @@ Warn* warn_of(const std::string& resource) {
   static const std::map<std::string, Warn*, std::less<>> kKinds{
       {"cronjobs.batch", warn_of_pod_names},
       {"csidrivers.storage.k8s.io", warn_of_driver},
+      {"csistoragecapacities.storage.k8s.io", warn_of_storage_capacity},
       {"customresourcedefinitions.apiextensions.k8s.io", warn_of_definition},
       {"deployments.apps", warn_of_pod_names},
       {"endpoints", warn_of_endpoints},
@@ -301,6 +320,7 @@ Warn* warn_of(const std::string& resource) {
       {"replicasets.apps", warn_of_pod_names},
       {"replicationcontrollers", warn_of_pod_names},
       {"resourcequotas", warn_of_quota},
+      {"resourceslices.resource.k8s.io", warn_of_resource_slice},
       {"runtimeclasses.node.k8s.io", warn_of_runtime_class},
       {"secrets", warn_of_secret},
       {"serviceaccounts", warn_of_account},

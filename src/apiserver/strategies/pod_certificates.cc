@@ -5,6 +5,7 @@
 #include "mk/pki/public_key.h"
 #include "mk/rt/clock.h"
 #include "strategies/certificate_names.h"
+#include "strategies/conditions.h"
 #include "strategies/simple.h"
 #include "strategies/workload.h"
 
@@ -105,7 +106,14 @@ class IssuedCertificate {
     const auto wanted = pki::requested_key(proof), given = pki::certified_key(leaf);
     if (!wanted.ok() || !given.ok() || wanted->der != given->der)
       return refuse(chain_, "leaf certificate was not issued to the requested public key");
-    check_times(*pki::parse_certificate(leaf));
+    const auto certificate = pki::parse_certificate(leaf);
+    for (const auto& name : certificate->dns_names) {
+      if (name.empty() || name.starts_with('.') || name.ends_with('.') ||
+          name.find("..") != std::string::npos)
+        report_.invalid(chain_, std::string_view(name),
+                        "leaf certificate's DNSName should not have an empty label");
+    }
+    check_times(*certificate);
   }
 
  private:
@@ -145,7 +153,9 @@ void check_conditions(const Json& request, Report& report) {
   const Path path("status.conditions");
   const auto& conditions = api::list(request, "status.conditions");
   for (std::size_t i = 0; i < conditions.size(); ++i) {
-    const Path condition = path[i];
+    // Kubernetes puts a dot before this index.
+    const auto index = fmt::format("[{}]", i);
+    const Path condition = path.child(index);
     check_enum(conditions[i], "type", {"Denied", "Failed", "Issued"}, condition, report);
     check_enum(conditions[i], "status", {"True"}, condition, report);
     if (i == 0) continue;
@@ -159,27 +169,23 @@ Json status_of(const Json& request) {
   return status ? *status : Json(api::JsonObject());
 }
 
-class PodCertificateStrategy : public Strategy {
+void default_pod_certificate_request(Json& request) {
+  default_to(ensure_object(request, "spec"), "maxExpirationSeconds", kUsualLife);
+}
+
+class PodCertificateStrategy : public SimpleStrategy {
  public:
-  void set_defaults(Json& request) const override {
-    default_to(ensure_object(request, "spec"), "maxExpirationSeconds", kUsualLife);
-  }
-
-  void validate(const WriteContext& context, const Json& request, Causes& causes) const override {
-    Report report(causes);
-    if (context.operation == "CREATE") validate_request(request, report);
-  }
-
-  void validate_update(const WriteContext&, const Json& request, const Json& old,
-                       Causes& causes) const override {
-    Report report(causes);
-    check_immutable(request, old, "spec", report);
-  }
+  PodCertificateStrategy()
+      : SimpleStrategy({.defaults = default_pod_certificate_request,
+                        .validate_create = validate_request,
+                        .immutable = {"spec"},
+                        .status_changes_metadata = false}) {}
 
   void validate_status_update(const Json& request, const Json& old, Causes& causes) const override {
     Report report(causes);
     const Path path("status");
     check_conditions(request, report);
+    validate_conditions(value_at(request, "status"), path, report);
     if (report.count() > 0) return;
     const Json status = status_of(request);
     const auto answer = answer_of(request);

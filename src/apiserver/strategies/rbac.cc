@@ -52,7 +52,11 @@ void validate_cluster_role(const Json& role, Report& report) {
   const Path path("aggregationRule.clusterRoleSelectors");
   if (selectors.empty())
     report.required(path, "at least one clusterRoleSelector required if aggregationRule is non-nil");
-  for (std::size_t i = 0; i < selectors.size(); ++i) validate_label_selector(&selectors[i], path[i], report);
+  for (std::size_t i = 0; i < selectors.size(); ++i) {
+    const auto before = report.count();
+    validate_label_selector(&selectors[i], path[i], report);
+    if (report.count() > before) report.invalid(path[i], Json(), "invalid label selector.");
+  }
 }
 
 void default_binding(Json& binding) {

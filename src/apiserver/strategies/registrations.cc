@@ -1,5 +1,8 @@
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <cctype>
+
 #include "mk/base/strings.h"
 #include "strategies/admission_rules.h"
 #include "strategies/definition_strategy.h"
@@ -55,13 +58,43 @@ void validate_service_path(std::string_view text, const Path& path, Report& repo
   }
 }
 
-void validate_service(const Json& service, const Path& path, Report& report) {
-  for (const std::string_view field : {"name", "namespace"}) {
-    if (api::str(service, field).empty()) report.required(path.child(field));
-  }
+void validate_service_port(const Json& service, const Path& path, Report& report) {
   if (const auto port = api::num(service, "port", 443); !check_port_number(port).empty())
     report.invalid(path.child("port"), port, "port is not valid: " + std::string(kPortRange));
+}
+
+void validate_service(const Json& service, const Path& path, Report& report) {
+  // Kubernetes reports each of these two fields under the name of the other.
+  if (api::str(service, "namespace").empty())
+    report.required(path.child("name"), "the Service's namespace is missing");
+  if (api::str(service, "name").empty())
+    report.required(path.child("namespace"), "the Service's name is missing");
+  validate_service_port(service, path, report);
   validate_service_path(api::str(service, "path"), path.child("path"), report);
+}
+
+// The errors leave the URL out, because it may hold a password.
+void validate_webhook_url(std::string_view url, const Path& path, Report& report) {
+  constexpr std::string_view kScheme = "https://", kForm = "; desired format: https://host[/path]";
+  const auto refuse = [&](std::string_view why) {
+    report.invalid(path, "", fmt::format("{}{}", why, kForm));
+  };
+  if (to_lower(url.substr(0, kScheme.size())) != kScheme)
+    return refuse("'https' is the only allowed URL scheme");
+  const auto rest = url.substr(kScheme.size());
+  const auto host = rest.substr(0, rest.find_first_of("/?#"));
+  const auto fragment = std::min(rest.find('#'), rest.size());
+  if (host.empty()) return refuse("host must be specified");
+  if (host.find('@') != std::string_view::npos) return refuse("user information is not permitted in the URL");
+  if (fragment + 1 < rest.size()) refuse("fragments are not permitted in the URL");
+  if (const auto query = rest.find('?'); query < fragment - 1)
+    refuse("query parameters are not permitted in the URL");
+  const auto colon = host.rfind(':');
+  const bool bad_port = colon != std::string_view::npos && !host.ends_with(']') &&
+                        host.find_first_not_of("0123456789", colon + 1) != std::string_view::npos;
+  if (bad_port || host.find_first_of(" \\^`{|}") != std::string_view::npos ||
+      std::any_of(url.begin(), url.end(), [](unsigned char c) { return std::iscntrl(c) != 0; }))
+    refuse("url must be a valid URL");
 }
 
 void validate_client_config(const Json& hook, const Path& path, Report& report) {
@@ -70,10 +103,7 @@ void validate_client_config(const Json& hook, const Path& path, Report& report) 
   const Path config = path.child("clientConfig");
   if ((service != nullptr) == (url != nullptr))
     return report.required(config, "exactly one of url or service is required");
-  if (url && !text_of(*url).starts_with("https://")) {
-    report.invalid(config.child("url"), *url, "'https' is the only allowed URL scheme");
-  }
-  if (!service) return;
+  if (url) return validate_webhook_url(text_of(*url), config.child("url"), report);
   validate_service(*service, config.child("service"), report);
 }
 
@@ -139,12 +169,13 @@ void default_api_service(Json& object) {
 
 void validate_api_service(const Json& object, Report& report) {
   const Json& spec = spec_of(object);
-  const Path path("spec"), name_path("metadata.name");
-  const auto name = api::str(object, "metadata.name"), group = api::str(spec, "group"),
-             version = api::str(spec, "version");
-  if (!name.empty() && name != fmt::format("{}.{}", version, group)) {
-    report.invalid(name_path, name,
-                   fmt::format("must be `spec.version+\".\"+spec.group`: \"{}.{}\"", version, group));
+  const Path path("spec");
+  const auto group = api::str(spec, "group"), version = api::str(spec, "version");
+  const auto wanted = fmt::format("{}.{}", version, group);
+  for (const std::string_view field : {"metadata.generateName", "metadata.name"}) {
+    if (const auto name = api::str(object, field); !name.empty() && name != wanted)
+      report.invalid(Path(field), name,
+                     fmt::format("must be `spec.version+\".\"+spec.group`: \"{}\"", wanted));
   }
   if (!group.empty()) {
     report.check(path.child("group"), group, api::check_dns1123_subdomain(group));
@@ -158,9 +189,15 @@ void validate_api_service(const Json& object, Report& report) {
   if (const auto priority = api::num(spec, "versionPriority"); priority <= 0 || priority > 1000) {
     report.invalid(path.child("versionPriority"), priority, "must be positive and less than 1000");
   }
-  if (const Json* service = api::find(spec, "service"))
-    return validate_service(*service, path.child("service"), report);
   const auto authority = base64_decode(api::str(spec, "caBundle"));
+  if (const Json* service = api::find(spec, "service")) {
+    require_texts(*service, {"namespace", "name"}, path.child("service"), report);
+    validate_service_port(*service, path.child("service"), report);
+    if (api::flag(spec, "insecureSkipTLSVerify") && authority && !authority->empty())
+      report.invalid(path.child("insecureSkipTLSVerify"), Json(true),
+                     "may not be true if caBundle is present");
+    return;
+  }
   if (authority && !authority->empty())
     report.invalid(path.child("caBundle"), fmt::format("{} bytes", authority->size()),
                    "local APIServices may not have a caBundle");
@@ -169,10 +206,20 @@ void validate_api_service(const Json& object, Report& report) {
                    "local APIServices may not have insecureSkipTLSVerify");
 }
 
+void validate_api_service_status(const Json& object, const Json&, Report& report) {
+  const Path root("");
+  for (const auto& [condition, at] : Items(object, "status.conditions", root))
+    check_supported(condition, "status", {"True", "False", "Unknown"}, at, report);
+}
+
 // What this server itself answers is available from the start; others are asked first.
-class ApiServiceStrategy : public Strategy {
+class ApiServiceStrategy : public SimpleStrategy {
  public:
-  void set_defaults(Json& object) const override { default_api_service(object); }
+  ApiServiceStrategy()
+      : SimpleStrategy({.defaults = default_api_service,
+                        .validate = validate_api_service,
+                        .validate_status = validate_api_service_status,
+                        .status_changes_metadata = false}) {}
 
   void prepare_for_create(const WriteContext& context, Json& object) const override {
     Strategy::prepare_for_create(context, object);
@@ -183,11 +230,6 @@ class ApiServiceStrategy : public Strategy {
                               {"message", "Local APIServices are always available"}};
     condition["lastTransitionTime"] = api::text(context.now);
     api::set(object, "status.conditions", api::JsonArray{std::move(condition)});
-  }
-
-  void validate(const WriteContext& context, const Json& object, Causes& causes) const override {
-    Report report(causes);
-    validate_api_service(object, report);
   }
 };
 

@@ -161,41 +161,7 @@ class PersistentVolumeStrategy : public Strategy {
 
   static void validate_source(const Json& volume, const Path& path, Report& report) {
     const Json& spec = spec_of(volume);
-    // Kubernetes accepts a flexVolume beside a source that comes earlier in this list.
-    const bool flex = api::find(spec, "flexVolume") != nullptr;
-    Causes found;
-    Report sources(found);
-    const auto name = only_source(spec,
-                                  {"hostPath",
-                                   "gcePersistentDisk",
-                                   "awsElasticBlockStore",
-                                   "glusterfs",
-                                   "flocker",
-                                   "nfs",
-                                   "rbd",
-                                   "quobyte",
-                                   "cephfs",
-                                   "iscsi",
-                                   "cinder",
-                                   "fc",
-                                   "flexVolume",
-                                   "azureFile",
-                                   "vsphereVolume",
-                                   "photonPersistentDisk",
-                                   "portworxVolume",
-                                   "azureDisk",
-                                   "scaleIO",
-                                   "local",
-                                   "storageos",
-                                   "csi"},
-                                  path, sources);
-    for (auto& cause : found)
-      if (cause.field != "spec.flexVolume") report.causes().push_back(std::move(cause));
-    if (flex && name != "flexVolume")
-      validate_storage_source("flexVolume", value_at(spec, "flexVolume"), SourceOwner::kPersistentVolume,
-                              path.child("flexVolume"), report);
-    validate_storage_source(name, value_at(spec, name), SourceOwner::kPersistentVolume,
-                            path.child(source_path_name(name)), report);
+    const auto name = validate_persistent_source(spec, path, report);
     if (name == "iscsi" && iscsi_name_too_long(api::str(volume, "metadata.name"), value_at(spec, name)))
       report.invalid(path.child("iscsi.targetportal"), api::str(spec, "iscsi.targetPortal"),
                      kIscsiNameTooLong);

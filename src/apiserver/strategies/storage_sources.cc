@@ -278,4 +278,43 @@ bool iscsi_name_too_long(std::string_view volume_name, const Json& iscsi) {
          volume_name.size() + 1 + api::str(iscsi, "targetPortal").size() > 64;
 }
 
+std::string_view validate_persistent_source(const Json& spec, const Path& path, Report& report) {
+  // Kubernetes accepts a flexVolume beside a source that comes earlier in this list.
+  const bool flex = api::find(spec, "flexVolume") != nullptr;
+  std::vector<Cause> found;
+  Report sources(found);
+  const auto name = only_source(spec,
+                                {"hostPath",
+                                 "gcePersistentDisk",
+                                 "awsElasticBlockStore",
+                                 "glusterfs",
+                                 "flocker",
+                                 "nfs",
+                                 "rbd",
+                                 "quobyte",
+                                 "cephfs",
+                                 "iscsi",
+                                 "cinder",
+                                 "fc",
+                                 "flexVolume",
+                                 "azureFile",
+                                 "vsphereVolume",
+                                 "photonPersistentDisk",
+                                 "portworxVolume",
+                                 "azureDisk",
+                                 "scaleIO",
+                                 "local",
+                                 "storageos",
+                                 "csi"},
+                                path, sources);
+  for (auto& cause : found)
+    if (cause.field != path.child("flexVolume").str()) report.causes().push_back(std::move(cause));
+  if (flex && name != "flexVolume")
+    validate_storage_source("flexVolume", value_at(spec, "flexVolume"), SourceOwner::kPersistentVolume,
+                            path.child("flexVolume"), report);
+  validate_storage_source(name, value_at(spec, name), SourceOwner::kPersistentVolume,
+                          path.child(source_path_name(name)), report);
+  return name;
+}
+
 }  // namespace mk::apiserver

@@ -15,6 +15,9 @@ enum class SourceOwner { kPod, kPersistentVolume };
 void validate_storage_source(std::string_view name, const api::Json& source, SourceOwner owner,
                              const Path& path, Report& report);
 
+// The one source of a PersistentVolume's spec. Returns its name, or "".
+std::string_view validate_persistent_source(const api::Json& spec, const Path& path, Report& report);
+
 // With an initiator name, the iSCSI interface is named after the volume and the portal.
 bool iscsi_name_too_long(std::string_view volume_name, const api::Json& iscsi);
 inline constexpr std::string_view kIscsiNameTooLong =
