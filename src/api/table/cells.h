@@ -23,6 +23,7 @@ struct Printer {
 void add_workload_printers(std::vector<Printer>& out);  // pods and what makes them
 void add_network_printers(std::vector<Printer>& out);
 void add_cluster_printers(std::vector<Printer>& out);  // nodes, storage, policy, access
+void add_autoscaler_printer(std::vector<Printer>& out);
 void add_pod_printer(std::vector<Printer>& out);
 void add_device_printers(std::vector<Printer>& out);
 void add_definition_printers(std::vector<Printer>& out);  // of kinds, and of trust
@@ -31,6 +32,7 @@ void add_definition_printers(std::vector<Printer>& out);  // of kinds, and of tr
 Column name_column();
 Column text_column(std::string name, int priority = 0);
 Column number(std::string name, int priority = 0);
+Column boolean_column(std::string name, int priority = 0);
 Column age_column();
 
 // Cells.

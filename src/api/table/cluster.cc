@@ -1,7 +1,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 
+#include "mk/api/conditions.h"
 #include "mk/api/nodes.h"
 #include "mk/base/strings.h"
 #include "table/cells.h"
@@ -20,9 +22,6 @@ void plain(const RowContext& row, JsonArray& out, Values values) {
 
 std::string text_at(const Json& object, std::string_view path) {
   return std::string(str(object, path));
-}
-std::string bool_at(const Json& object, std::string_view path, bool fallback = false) {
-  return flag(object, path, fallback) ? "true" : "false";
 }
 
 std::string node_status(const Json& node) {
@@ -62,7 +61,9 @@ void node(const RowContext& row, JsonArray& out) {
   out.emplace_back(or_none(node_address(o, "InternalIP")));
   out.emplace_back(or_none(node_address(o, "ExternalIP")));
   out.emplace_back(or_unknown(str(o, "status.nodeInfo.osImage")));
-  out.emplace_back(or_unknown(str(o, "status.nodeInfo.kernelVersion")));
+  const auto architecture = str(o, "status.nodeInfo.architecture");
+  out.emplace_back(or_unknown(str(o, "status.nodeInfo.kernelVersion")) +
+                   (architecture.empty() ? "" : fmt::format(" ({})", architecture)));
   out.emplace_back(or_unknown(str(o, "status.nodeInfo.containerRuntimeVersion")));
 }
 
@@ -74,19 +75,22 @@ void event(const RowContext& row, JsonArray& out) {
     }
     return std::string_view();
   };
-  const auto count = num(o, "series.count", num(o, "count", num(o, "deprecatedCount", 1)));
+  const auto count =
+      find(o, "series") ? num(o, "series.count") : num(o, "count", num(o, "deprecatedCount", 1));
   const bool core = find(o, "involvedObject") != nullptr;
   const std::string about = core ? "involvedObject" : "regarding";
   const auto first = first_of({"firstTimestamp", "deprecatedFirstTimestamp", "eventTime"});
-  const auto last =
-      first_of({"series.lastObservedTime", "lastTimestamp", "deprecatedLastTimestamp", "eventTime"});
+  const auto last = find(o, "series") ? str(o, "series.lastObservedTime")
+                                      : first_of({"lastTimestamp", "deprecatedLastTimestamp",
+                                                  "firstTimestamp", "deprecatedFirstTimestamp", "eventTime"});
   const auto component = first_of(
-      {"source.component", "reportingComponent", "reportingController", "deprecatedSource.component"});
-  const auto host = first_of({"source.host", "deprecatedSource.host"});
+      {"source.component", "deprecatedSource.component", "reportingComponent", "reportingController"});
+  const auto host = first_of({"source.host", "deprecatedSource.host", "reportingInstance"});
   out.emplace_back(age(last, row.now_seconds));
   out.emplace_back(str(o, "type"));
   out.emplace_back(str(o, "reason"));
-  out.emplace_back(to_lower(str(o, about + ".kind")) + "/" + text_at(o, about + ".name"));
+  const auto name = text_at(o, about + ".name");
+  out.emplace_back(to_lower(str(o, about + ".kind")) + (name.empty() ? "" : "/" + name));
   out.emplace_back(str(o, about + ".fieldPath"));
   out.emplace_back(host.empty() ? std::string(component) : fmt::format("{}, {}", component, host));
   out.emplace_back(trim(first_of({"message", "note"})));
@@ -97,15 +101,19 @@ void event(const RowContext& row, JsonArray& out) {
 
 std::string access_modes(const JsonArray& modes) {
   std::vector<std::string> out;
-  for (const auto& mode : modes) {
-    const auto* text = mode.if_string();
-    if (!text) continue;
-    if (*text == "ReadWriteOnce") out.emplace_back("RWO");
-    if (*text == "ReadOnlyMany") out.emplace_back("ROX");
-    if (*text == "ReadWriteMany") out.emplace_back("RWX");
-    if (*text == "ReadWriteOncePod") out.emplace_back("RWOP");
+  for (const auto& [mode, letters] : {std::pair("ReadWriteOnce", "RWO"),
+                                      {"ReadOnlyMany", "ROX"},
+                                      {"ReadWriteMany", "RWX"},
+                                      {"ReadWriteOncePod", "RWOP"}}) {
+    if (std::find(modes.begin(), modes.end(), Json(mode)) != modes.end()) out.emplace_back(letters);
   }
   return join(out, ",");
+}
+
+// The deprecated annotation takes precedence.
+std::string class_of(const Json& o) {
+  const auto* name = object(o, "metadata.annotations").if_contains("volume.beta.kubernetes.io/storage-class");
+  return name ? text_at(*name, "") : text_at(o, "spec.storageClassName");
 }
 
 std::string phase_or_terminating(const Json& object) {
@@ -118,9 +126,9 @@ void persistent_volume(const RowContext& row, JsonArray& out) {
   plain(row, out,
         {text_at(o, "spec.capacity.storage"), access_modes(list(o, "spec.accessModes")),
          text_at(o, "spec.persistentVolumeReclaimPolicy"), phase_or_terminating(o),
-         claim.empty() ? "" : fmt::format("{}/{}", str(o, "spec.claimRef.namespace"), claim),
-         text_at(o, "spec.storageClassName"),
-         std::string(str(o, "spec.volumeAttributesClassName", "<unset>")), text_at(o, "status.reason")});
+         !find(o, "spec.claimRef") ? "" : fmt::format("{}/{}", str(o, "spec.claimRef.namespace"), claim),
+         class_of(o), std::string(str(o, "spec.volumeAttributesClassName", "<unset>")),
+         text_at(o, "status.reason")});
   out.emplace_back(str(o, "spec.volumeMode", "<unset>"));
 }
 
@@ -129,42 +137,41 @@ void persistent_volume_claim(const RowContext& row, JsonArray& out) {
   const bool bound = !str(o, "spec.volumeName").empty();
   plain(row, out,
         {phase_or_terminating(o), text_at(o, "spec.volumeName"),
-         bound ? text_at(o, "status.capacity.storage") : "",
-         bound ? access_modes(list(o, "status.accessModes")) : "", text_at(o, "spec.storageClassName"),
+         bound ? std::string(str(o, "status.capacity.storage", "0")) : "",
+         bound ? access_modes(list(o, "status.accessModes")) : "", class_of(o),
          std::string(str(o, "spec.volumeAttributesClassName", "<unset>"))});
   out.emplace_back(str(o, "spec.volumeMode", "<unset>"));
 }
 
 void storage_class(const RowContext& row, JsonArray& out) {
   const auto& o = row.object;
-  const auto* chosen =
-      object(o, "metadata.annotations").if_contains("storageclass.kubernetes.io/is-default-class");
-  const bool is_default = chosen && *chosen == Json("true");
+  bool is_default = false;
+  for (const char* key :
+       {"storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class"}) {
+    const auto* chosen = object(o, "metadata.annotations").if_contains(key);
+    is_default |= chosen && *chosen == Json("true");
+  }
   out.emplace_back(text_at(o, "metadata.name") + (is_default ? " (default)" : ""));
   out.emplace_back(str(o, "provisioner"));
   out.emplace_back(str(o, "reclaimPolicy", "Delete"));
   out.emplace_back(str(o, "volumeBindingMode", "Immediate"));
-  out.emplace_back(bool_at(o, "allowVolumeExpansion"));
+  out.emplace_back(flag(o, "allowVolumeExpansion"));
   out.emplace_back(age_of(row));
 }
 
-std::string int_or_string(const Json& object, std::string_view path, const char* none = "N/A") {
+std::string int_or_string(const Json& object, std::string_view path) {
   const auto* value = find(object, path);
-  if (!value) return none;
+  if (!value) return "N/A";
   const auto* text = value->if_string();
   return text ? std::string(*text) : to_json(*value);
 }
 
 void csr(const RowContext& row, JsonArray& out) {
   const auto& o = row.object;
-  std::string condition;
-  for (const auto& entry : list(o, "status.conditions")) {
-    if (str(entry, "type") == "Approved" || str(entry, "type") == "Denied" ||
-        str(entry, "type") == "Failed") {
-      condition += (condition.empty() ? "" : ",") + text_at(entry, "type");
-    }
-  }
-  if (condition.empty()) condition = "Pending";
+  std::string condition = find_condition(o, "Denied")     ? "Denied"
+                          : find_condition(o, "Approved") ? "Approved"
+                                                          : "Pending";
+  if (find_condition(o, "Failed")) condition += ",Failed";
   if (find(o, "status.certificate")) condition += ",Issued";
   const auto seconds = num(o, "spec.expirationSeconds", -1);
   out.emplace_back(object_name(row));
@@ -176,16 +183,16 @@ void csr(const RowContext& row, JsonArray& out) {
 }
 
 std::string quota_text(const Json& quota, bool limits) {
-  std::string out;
-  for (const auto& hard : object(quota, "status.hard")) {
-    const std::string_view name = hard.key();
-    if (name.starts_with("limits.") != limits || !hard.value().is_string()) continue;
-    const auto* used = object(quota, "status.used").if_contains(name);
-    out += fmt::format("{}{}: {}/{}", out.empty() ? "" : ", ", name,
-                       used && used->is_string() ? std::string_view(used->get_string()) : "0",
-                       std::string_view(hard.value().get_string()));
+  std::map<std::string_view, std::string_view> sorted;
+  for (const auto& [name, amount] : object(quota, "status.hard")) {
+    if (name.starts_with("limits.") == limits) sorted.emplace(name, str(amount, ""));
   }
-  return out;
+  std::vector<std::string> parts;
+  for (const auto& [name, amount] : sorted) {
+    const auto* used = object(quota, "status.used").if_contains(name);
+    parts.push_back(fmt::format("{}: {}/{}", name, used ? str(*used, "") : "0", amount));
+  }
+  return join(parts, ", ");
 }
 
 std::string subjects(const Json& binding, std::string_view kind) {
@@ -211,7 +218,9 @@ void api_service(const RowContext& row, JsonArray& out) {
   for (const auto& condition : list(o, "status.conditions")) {
     if (str(condition, "type") != "Available") continue;
     const auto status = str(condition, "status");
-    available = status == "True" ? "True" : fmt::format("{} ({})", status, str(condition, "reason"));
+    const auto reason = str(condition, "reason");
+    available =
+        status == "True" || reason.empty() ? std::string(status) : fmt::format("{} ({})", status, reason);
   }
   const auto name = str(o, "spec.service.name");
   plain(row, out,
@@ -235,6 +244,39 @@ void flow_schema(const RowContext& row, JsonArray& out) {
   out.emplace_back(str(o, "spec.distinguisherMethod.type", "<none>"));
   out.emplace_back(age_of(row));
   out.emplace_back(missing);
+}
+
+void priority_level(const RowContext& row, JsonArray& out) {
+  out.emplace_back(object_name(row));
+  out.emplace_back(str(row.object, "spec.type"));
+  for (const std::string path :
+       {"nominalConcurrencyShares", "limitResponse.queuing.queues", "limitResponse.queuing.handSize",
+        "limitResponse.queuing.queueLengthLimit"}) {
+    const Json* count = find(row.object, "spec.limited." + path);
+    out.push_back(count ? *count : Json("<none>"));
+  }
+  out.emplace_back(age_of(row));
+}
+
+void volume_attachment(const RowContext& row, JsonArray& out) {
+  out.emplace_back(object_name(row));
+  for (const std::string_view path : {"spec.attacher", "spec.source.persistentVolumeName", "spec.nodeName"})
+    out.emplace_back(str(row.object, path));
+  out.emplace_back(flag(row.object, "status.attached"));
+  out.emplace_back(age_of(row));
+}
+
+void csi_driver(const RowContext& row, JsonArray& out) {
+  const auto& o = row.object;
+  const auto& tokens = list(o, "spec.tokenRequests");
+  out.emplace_back(object_name(row));
+  out.emplace_back(flag(o, "spec.attachRequired", true));
+  out.emplace_back(flag(o, "spec.podInfoOnMount"));
+  out.emplace_back(flag(o, "spec.storageCapacity"));
+  out.emplace_back(tokens.empty() ? "<unset>" : joined(tokens, "audience"));
+  out.emplace_back(flag(o, "spec.requiresRepublish"));
+  out.emplace_back(or_none(joined(list(o, "spec.volumeLifecycleModes"))));
+  out.emplace_back(age_of(row));
 }
 
 void count_of(const RowContext& row, JsonArray& out, std::size_t count) {
@@ -295,14 +337,14 @@ void add_core_printers(std::vector<Printer>& out) {
                  component_status});
   out.push_back({"",
                  "ConfigMap",
-                 {name_column(), number("Data"), age_column()},
+                 {name_column(), text_column("Data"), age_column()},
                  [](const RowContext& row, JsonArray& cells) {
                    count_of(row, cells,
                             object(row.object, "data").size() + object(row.object, "binaryData").size());
                  }});
   out.push_back({"",
                  "Secret",
-                 {name_column(), text_column("Type"), number("Data"), age_column()},
+                 {name_column(), text_column("Type"), text_column("Data"), age_column()},
                  [](const RowContext& row, JsonArray& cells) {
                    cells.emplace_back(object_name(row));
                    cells.emplace_back(str(row.object, "type"));
@@ -317,7 +359,7 @@ void add_core_printers(std::vector<Printer>& out) {
                                       text_column("Reason"),       text_column("Object"),
                                       text_column("Subobject", 1), text_column("Source", 1),
                                       text_column("Message"),      text_column("First Seen", 1),
-                                      number("Count", 1),          {"Name", "string", "name", "", 1}};
+                                      text_column("Count", 1),     {"Name", "string", "name", "", 1}};
   out.push_back({"", "Event", events, event});
   out.push_back({"events.k8s.io", "Event", events, event});
   out.push_back({"",
@@ -366,22 +408,13 @@ void add_storage_printers(std::vector<Printer>& out) {
                  }});
   out.push_back({"storage.k8s.io",
                  "VolumeAttachment",
-                 {name_column(), text_column("Attacher"), text_column("PV"), text_column("Node"),
-                  text_column("Attached"), age_column()},
-                 [](const RowContext& row, JsonArray& cells) {
-                   const auto& o = row.object;
-                   plain(row, cells,
-                         {text_at(o, "spec.attacher"), text_at(o, "spec.source.persistentVolumeName"),
-                          text_at(o, "spec.nodeName"), bool_at(o, "status.attached")});
-                 }});
-  out.push_back({"storage.k8s.io",
-                 "CSIStorageCapacity",
-                 {name_column(), text_column("StorageClassName"), text_column("Capacity")},
-                 [](const RowContext& row, JsonArray& cells) {
-                   cells.emplace_back(object_name(row));
-                   cells.emplace_back(str(row.object, "storageClassName"));
-                   cells.emplace_back(str(row.object, "capacity", "<unset>"));
-                 }});
+                 {name_column(),
+                  {"Attacher", "string", "name", "", 0},
+                  text_column("PV"),
+                  text_column("Node"),
+                  boolean_column("Attached"),
+                  age_column()},
+                 volume_attachment});
   out.push_back({"storage.k8s.io",
                  "CSINode",
                  {name_column(), number("Drivers"), age_column()},
@@ -390,18 +423,10 @@ void add_storage_printers(std::vector<Printer>& out) {
                  }});
   out.push_back({"storage.k8s.io",
                  "CSIDriver",
-                 {name_column(), text_column("AttachRequired"), text_column("PodInfoOnMount"),
-                  text_column("StorageCapacity"), text_column("TokenRequests"),
-                  text_column("RequiresRepublish"), text_column("Modes"), age_column()},
-                 [](const RowContext& row, JsonArray& cells) {
-                   const auto& o = row.object;
-                   plain(row, cells,
-                         {bool_at(o, "spec.attachRequired", true), bool_at(o, "spec.podInfoOnMount"),
-                          bool_at(o, "spec.storageCapacity"),
-                          or_none(joined(list(o, "spec.tokenRequests"), "audience")),
-                          bool_at(o, "spec.requiresRepublish"),
-                          or_none(joined(list(o, "spec.volumeLifecycleModes")))});
-                 }});
+                 {name_column(), boolean_column("AttachRequired"), boolean_column("PodInfoOnMount"),
+                  boolean_column("StorageCapacity"), text_column("TokenRequests"),
+                  boolean_column("RequiresRepublish"), text_column("Modes"), age_column()},
+                 csi_driver});
 }
 
 void add_policy_printers(std::vector<Printer>& out) {
@@ -418,12 +443,12 @@ void add_policy_printers(std::vector<Printer>& out) {
                  }});
   out.push_back({"scheduling.k8s.io",
                  "PriorityClass",
-                 {name_column(), number("Value"), text_column("Global-Default"), age_column(),
+                 {name_column(), number("Value"), boolean_column("Global-Default"), age_column(),
                   text_column("PreemptionPolicy")},
                  [](const RowContext& row, JsonArray& cells) {
                    cells.emplace_back(object_name(row));
                    cells.emplace_back(num(row.object, "value"));
-                   cells.emplace_back(bool_at(row.object, "globalDefault"));
+                   cells.emplace_back(flag(row.object, "globalDefault"));
                    cells.emplace_back(age_of(row));
                    cells.emplace_back(str(row.object, "preemptionPolicy", "PreemptLowerPriority"));
                  }});
@@ -440,7 +465,7 @@ void add_policy_printers(std::vector<Printer>& out) {
                  }});
   out.push_back({"flowcontrol.apiserver.k8s.io",
                  "FlowSchema",
-                 {name_column(), text_column("PriorityLevel"), number("MatchingPrecedence"),
+                 {name_column(), text_column("PriorityLevel"), text_column("MatchingPrecedence"),
                   text_column("DistinguisherMethod"), age_column(), text_column("MissingPL")},
                  flow_schema});
   out.push_back(
@@ -448,15 +473,7 @@ void add_policy_printers(std::vector<Printer>& out) {
        "PriorityLevelConfiguration",
        {name_column(), text_column("Type"), text_column("NominalConcurrencyShares"), text_column("Queues"),
         text_column("HandSize"), text_column("QueueLengthLimit"), age_column()},
-       [](const RowContext& row, JsonArray& cells) {
-         const auto count = [&row](const std::string& path) {
-           return int_or_string(row.object, "spec.limited." + path, "<none>");
-         };
-         plain(row, cells,
-               {text_at(row.object, "spec.type"), count("nominalConcurrencyShares"),
-                count("limitResponse.queuing.queues"), count("limitResponse.queuing.handSize"),
-                count("limitResponse.queuing.queueLengthLimit")});
-       }});
+       priority_level});
 }
 
 void add_access_printers(std::vector<Printer>& out) {

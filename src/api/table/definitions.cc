@@ -60,18 +60,17 @@ void pod_certificate_request(const RowContext& row, JsonArray& out) {
 }  // namespace
 
 void add_definition_printers(std::vector<Printer>& out) {
-  Column established = text_column("Established", 1);
-  established.type = "boolean";
   Column created = text_column("Created At");
   created.type = "date";
-  out.push_back({"apiextensions.k8s.io",
-                 "CustomResourceDefinition",
-                 {name_column(), text_column("Scope"), text_column("Versions"), created,
-                  text_column("Group", 1), text_column("Kind", 1), text_column("ShortNames", 1), established},
-                 definition});
+  out.push_back(
+      {"apiextensions.k8s.io",
+       "CustomResourceDefinition",
+       {name_column(), text_column("Scope"), text_column("Versions"), created, text_column("Group", 1),
+        text_column("Kind", 1), text_column("ShortNames", 1), boolean_column("Established", 1)},
+       definition});
   out.push_back({"storagemigration.k8s.io",
                  "StorageVersionMigration",
-                 {name_column(), text_column("Resource"), text_column("Status")},
+                 {text_column("Name"), text_column("Resource"), text_column("Status")},
                  migration});
   out.push_back({kCertificates,
                  "ClusterTrustBundle",

@@ -1,5 +1,8 @@
 #include <fmt/format.h>
 
+#include <set>
+
+#include "mk/base/ip.h"
 #include "mk/base/strings.h"
 #include "table/cells.h"
 
@@ -7,12 +10,13 @@ namespace mk::api {
 namespace {
 
 std::string ingress_addresses(const Json& object) {
-  std::string out;
+  std::set<std::string> sorted;
   for (const auto& point : list(object, "status.loadBalancer.ingress")) {
     const auto ip = str(point, "ip");
-    out += (out.empty() ? "" : ",") + std::string(ip.empty() ? str(point, "hostname") : ip);
+    sorted.emplace(ip.empty() ? str(point, "hostname") : ip);
   }
-  return out;
+  sorted.erase("");
+  return join(std::vector<std::string>(sorted.begin(), sorted.end()), ",");
 }
 
 std::string external_ip(const Json& service) {
@@ -60,25 +64,28 @@ void endpoints(const RowContext& row, JsonArray& out) {
   std::vector<std::string> parts;
   for (const auto& subset : list(row.object, "subsets")) {
     const auto& ports = list(subset, "ports");
-    for (const auto& address : list(subset, "addresses")) {
-      const auto ip = str(address, "ip");
-      if (ports.empty()) parts.emplace_back(ip);
-      for (const auto& port : ports) {
-        parts.push_back(ip.find(':') == std::string_view::npos
-                            ? fmt::format("{}:{}", ip, num(port, "port"))
-                            : fmt::format("[{}]:{}", ip, num(port, "port")));
-      }
-    }
+    const auto& addresses = list(subset, "addresses");
+    if (ports.empty())
+      for (const auto& address : addresses) parts.emplace_back(str(address, "ip"));
+    for (const auto& port : ports)
+      for (const auto& address : addresses)
+        parts.push_back(endpoint_text(str(address, "ip"), num(port, "port")));
   }
   out.emplace_back(object_name(row));
-  out.emplace_back(or_none(shortened(parts, 3)));
+  out.emplace_back(list(row.object, "subsets").empty() ? "<none>" : shortened(parts, 3));
   out.emplace_back(age_of(row));
+}
+
+std::string list_or_unset(const std::vector<std::string>& parts) {
+  const auto text = shortened(parts, 3);
+  return text.empty() ? "<unset>" : text;
 }
 
 void endpoint_slice(const RowContext& row, JsonArray& out) {
   std::vector<std::string> ports, addresses;
   for (const auto& port : list(row.object, "ports")) {
-    ports.push_back(find(port, "port") ? std::to_string(num(port, "port")) : "*");
+    ports.push_back(find(port, "port") ? std::to_string(num(port, "port"))
+                                       : std::string(str(port, "name", "*")));
   }
   for (const auto& endpoint : list(row.object, "endpoints")) {
     for (const auto& address : list(endpoint, "addresses")) {
@@ -87,8 +94,8 @@ void endpoint_slice(const RowContext& row, JsonArray& out) {
   }
   out.emplace_back(object_name(row));
   out.emplace_back(str(row.object, "addressType"));
-  out.emplace_back(ports.empty() ? "<unset>" : shortened(ports, 3));
-  out.emplace_back(addresses.empty() ? "<unset>" : shortened(addresses, 3));
+  out.emplace_back(list_or_unset(ports));
+  out.emplace_back(list_or_unset(addresses));
   out.emplace_back(age_of(row));
 }
 
@@ -130,8 +137,9 @@ void ip_address(const RowContext& row, JsonArray& out) {
   const auto& o = row.object;
   out.emplace_back(object_name(row));
   const auto ns = str(o, "spec.parentRef.namespace"), group = str(o, "spec.parentRef.group");
-  out.emplace_back(fmt::format("{}{}{}/{}{}{}", str(o, "spec.parentRef.resource"), group.empty() ? "" : ".",
-                               group, ns, ns.empty() ? "" : "/", str(o, "spec.parentRef.name")));
+  out.emplace_back(fmt::format("{}{}{}/{}{}{}", to_lower(str(o, "spec.parentRef.resource")),
+                               group.empty() ? "" : ".", group, ns, ns.empty() ? "" : "/",
+                               str(o, "spec.parentRef.name")));
   out.emplace_back(age_of(row));
 }
 

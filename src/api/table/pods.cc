@@ -76,6 +76,15 @@ bool summarize_init(const Json& pod, PodSummary& summary) {
 
 void summarize_containers(const Json& pod, PodSummary& summary) {
   bool running = false;
+  std::string failure;
+  // Once the pod is initialized, only its sidecars still count among the init containers.
+  summary.restarts = 0;
+  summary.last_restart.clear();
+  for (const auto& status : list(pod, "status.initContainerStatuses")) {
+    if (!sidecar(spec_of_init(pod, str(status, "name")))) continue;
+    summary.restarts += num(status, "restartCount");
+    note_restart(summary, status);
+  }
   const auto& statuses = list(pod, "status.containerStatuses");
   for (auto at = statuses.end(); at != statuses.begin();) {
     const auto& status = *--at;
@@ -87,14 +96,21 @@ void summarize_containers(const Json& pod, PodSummary& summary) {
     } else if (terminated) {
       const auto why = str(*terminated, "reason");
       summary.status = why.empty() ? exit_text(*terminated) : std::string(why);
+      if (num(*terminated, "exitCode") != 0) failure = summary.status;
     } else if (flag(status, "ready") && find(status, "state.running")) {
       running = true;
       ++summary.ready;
     }
   }
-  // One container done and another still running: the pod runs.
-  if (summary.status == "Completed" && running)
-    summary.status = condition_true(pod, "Ready") ? "Running" : "NotReady";
+  // One completed container does not speak for others that still run or have failed.
+  if (summary.status != "Completed") return;
+  if (running && condition_true(pod, "Ready")) {
+    summary.status = "Running";
+  } else if (!failure.empty()) {
+    summary.status = failure;
+  } else if (running) {
+    summary.status = "NotReady";
+  }
 }
 
 PodSummary summarize(const Json& pod) {

@@ -18,6 +18,9 @@ Column text_column(std::string name, int priority) {
 Column number(std::string name, int priority) {
   return {std::move(name), "integer", "", "", priority};
 }
+Column boolean_column(std::string name, int priority) {
+  return {std::move(name), "boolean", "", "", priority};
+}
 Column age_column() {
   return text_column("Age");
 }
@@ -56,7 +59,7 @@ std::string joined(const JsonArray& list, std::string_view field) {
   for (const auto& element : list) {
     const auto* text = element.if_string();
     const auto part = text ? std::string_view(*text) : str(element, field);
-    if (!out.empty()) out += ',';
+    if (&element != &list.front()) out += ',';
     out += part;
   }
   return out;
@@ -89,6 +92,7 @@ struct Printers {
     add_workload_printers(all);
     add_network_printers(all);
     add_cluster_printers(all);
+    add_autoscaler_printer(all);
     add_device_printers(all);
     add_definition_printers(all);
     for (const auto& printer : all) index.emplace(std::pair(printer.group, printer.kind), &printer);

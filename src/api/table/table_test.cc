@@ -1,5 +1,6 @@
 #include "mk/api/table.h"
 
+#include <array>
 #include <catch2/catch.hpp>
 
 using namespace mk;
@@ -117,7 +118,31 @@ TEST_CASE("claims to devices say how far they are, and priority levels how they 
             "flowcontrol.apiserver.k8s.io/v1", "PriorityLevelConfiguration",
             "metadata: {name: p}\nspec: {type: Limited, limited: {nominalConcurrencyShares: 5, "
             "limitResponse: {type: Queue, queuing: {queues: 64, handSize: 6, queueLengthLimit: 50}}}}")) ==
-        R"(["p","Limited","5","64","6","50","<unknown>"])");
-  CHECK(to_json(cells("storage.k8s.io/v1", "CSIStorageCapacity",
-                      "metadata: {name: s}\nstorageClassName: c")) == R"(["s","c","<unset>"])");
+        R"(["p","Limited",5,64,6,50,"<unknown>"])");
+}
+
+TEST_CASE("cells have the types and texts of Kubernetes' printers") {
+  const std::array<const char*, 4> cases[] = {
+      {"scheduling.k8s.io/v1", "PriorityClass", "{value: 5}",
+       R"(["",5,false,"<unknown>","PreemptLowerPriority"])"},
+      {"storage.k8s.io/v1", "CSIDriver", "{}",
+       R"(["",true,false,false,"<unset>",false,"<none>","<unknown>"])"},
+      {"discovery.k8s.io/v1", "EndpointSlice", "{ports: [{name: ''}]}",
+       R"(["","","<unset>","<unset>","<unknown>"])"},
+      {"v1", "Endpoints", "{subsets: [{addresses: [{ip: a}, {ip: b}], ports: [{port: 1}, {port: 2}]}]}",
+       R"(["","a:1,b:1,a:2 + 1 more...","<unknown>"])"},
+      {"v1", "ResourceQuota", "{status: {hard: {pods: '2', cpu: '1', limits.cpu: '3'}}}",
+       R"(["","cpu: 0/1, pods: 0/2","limits.cpu: 0/3","<unknown>"])"},
+      {"autoscaling/v2", "HorizontalPodAutoscaler",
+       "{spec: {metrics: [{type: Resource, resource: {name: cpu, target: {averageValue: 1Mi}}}, "
+       "{type: External, external: {target: {averageValue: '2'}}}, {}]}}",
+       R"(["","/","cpu: <unknown>/1Mi, <unknown>/2 (avg) + 1 more...","<unset>",0,0,"<unknown>"])"}};
+  for (const auto& [version, kind, object, row] : cases) CHECK(to_json(cells(version, kind, object)) == row);
+}
+
+TEST_CASE("a pod's row shows a failed container, and not the restarts of finished init containers") {
+  CHECK(pod_status("{spec: {initContainers: [{name: i}], containers: [{name: a}, {name: b}]}, status: {"
+                   "initContainerStatuses: [{name: i, restartCount: 3, state: {terminated: {exitCode: 0}}}], "
+                   "containerStatuses: [{state: {terminated: {exitCode: 0, reason: Completed}}}, "
+                   "{state: {terminated: {exitCode: 1, reason: Error}}}]}}") == R"(["0/2","Error","0"])");
 }

@@ -1,5 +1,6 @@
 #include <fmt/format.h>
 
+#include "mk/base/strings.h"
 #include "schema/time_text.h"
 #include "table/cells.h"
 
@@ -132,60 +133,12 @@ void controller_revision(const RowContext& row, JsonArray& out) {
   std::string controller = "<none>";
   if (owner) {
     const auto gvk = parse_gvk(str(*owner, "apiVersion"), str(*owner, "kind"));
-    const auto* resource = find_builtin(gvk);
-    controller = (resource ? resource->singular : gvk.kind) + (gvk.group.empty() ? "" : "." + gvk.group) +
-                 "/" + std::string(str(*owner, "name"));
+    controller = to_lower(gvk.kind) + (gvk.group.empty() ? "" : "." + gvk.group) + "/" +
+                 std::string(str(*owner, "name"));
   }
   out.emplace_back(object_name(row));
   out.emplace_back(controller);
   out.emplace_back(num(row.object, "revision"));
-  out.emplace_back(age_of(row));
-}
-
-std::string scaled_metric(const Json& target, const Json* current, std::string_view source) {
-  const std::string base(source);
-  const auto utilization = num(target, "averageUtilization", -1);
-  if (utilization >= 0) {
-    const auto have = current ? num(*current, base + ".current.averageUtilization", -1) : -1;
-    const auto shown = have < 0 ? std::string("<unknown>") : fmt::format("{}%", have);
-    return fmt::format("{}/{}%", shown, utilization);
-  }
-  const bool average = str(target, "averageValue") != "";
-  const auto have = current ? str(*current, base + (average ? ".current.averageValue" : ".current.value"))
-                            : std::string_view();
-  return fmt::format("{}/{}{}", have.empty() ? "<unknown>" : have,
-                     str(target, average ? "averageValue" : "value"), average ? " (avg)" : "");
-}
-
-std::string hpa_targets(const Json& hpa) {
-  const auto& metrics = list(hpa, "spec.metrics");
-  const auto& current = list(hpa, "status.currentMetrics");
-  std::string out;
-  for (std::size_t i = 0; i < metrics.size(); ++i) {
-    const auto type = str(metrics[i], "type");
-    std::string source = type == "Resource"            ? "resource"
-                         : type == "ContainerResource" ? "containerResource"
-                         : type == "Pods"              ? "pods"
-                         : type == "Object"            ? "object"
-                                                       : "external";
-    const auto* target = find(metrics[i], source + ".target");
-    auto shown =
-        target ? scaled_metric(*target, i < current.size() ? &current[i] : nullptr, source) : "<unknown>";
-    if (source == "resource") shown = std::string(str(metrics[i], "resource.name")) + ": " + shown;
-    out += (out.empty() ? "" : ", ") + shown;
-  }
-  return out.empty() ? "<none>" : out;
-}
-
-void hpa(const RowContext& row, JsonArray& out) {
-  const auto& o = row.object;
-  out.emplace_back(object_name(row));
-  out.emplace_back(
-      fmt::format("{}/{}", str(o, "spec.scaleTargetRef.kind"), str(o, "spec.scaleTargetRef.name")));
-  out.emplace_back(hpa_targets(o));
-  out.emplace_back(find(o, "spec.minReplicas") ? std::to_string(num(o, "spec.minReplicas")) : "<unset>");
-  out.emplace_back(num(o, "spec.maxReplicas"));
-  out.emplace_back(num(o, "status.currentReplicas"));
   out.emplace_back(age_of(row));
 }
 
@@ -196,7 +149,7 @@ void add_workload_printers(std::vector<Printer>& out) {
                selector = text_column("Selector", 1);
   out.push_back({"apps",
                  "Deployment",
-                 {name_column(), text_column("Ready"), number("Up-to-date"), number("Available"),
+                 {name_column(), text_column("Ready"), text_column("Up-to-date"), text_column("Available"),
                   age_column(), containers, images, selector},
                  deployment});
   const std::vector<Column> replicas = {name_column(),   number("Desired"), number("Current"),
@@ -221,18 +174,13 @@ void add_workload_printers(std::vector<Printer>& out) {
                  job});
   out.push_back({"batch",
                  "CronJob",
-                 {name_column(), text_column("Schedule"), text_column("Timezone"), text_column("Suspend"),
+                 {name_column(), text_column("Schedule"), text_column("Timezone"), boolean_column("Suspend"),
                   number("Active"), text_column("Last Schedule"), age_column(), containers, images, selector},
                  cron_job});
   out.push_back({"apps",
                  "ControllerRevision",
-                 {name_column(), text_column("Controller"), number("Revision"), age_column()},
+                 {name_column(), text_column("Controller"), text_column("Revision"), age_column()},
                  controller_revision});
-  out.push_back({"autoscaling",
-                 "HorizontalPodAutoscaler",
-                 {name_column(), text_column("Reference"), text_column("Targets"), text_column("MinPods"),
-                  number("MaxPods"), number("Replicas"), age_column()},
-                 hpa});
 }
 
 }  // namespace mk::api

@@ -17,15 +17,16 @@ spec:
   minReplicas: 1
   maxReplicas: 4
   metrics:
-    - {type: Resource, resource: {name: cpu, target: {type: Utilization, averageUtilization: 60}}}
     - {type: Resource, resource: {name: memory, target: {type: AverageValue, averageValue: 10Mi}}}
     - {type: External, external: {metric: {name: queue}, target: {type: Value, value: "5"}}}
+    - {type: Resource, resource: {name: cpu, target: {type: Utilization, averageUtilization: 60}}}
   behavior: {scaleDown: {stabilizationWindowSeconds: 0}}
 status:
   currentReplicas: 2
   desiredReplicas: 3
   currentMetrics:
     - {type: Resource, resource: {name: cpu, current: {averageUtilization: 90, averageValue: 45m}}}
+    - {type: Pods, pods: {metric: {name: load}, current: {averageValue: "3"}}}
   conditions: [{type: AbleToScale, status: "True"}]
 )";
 
@@ -76,6 +77,8 @@ TEST_CASE("both versions of an autoscaler can be written and read") {
   auto newer =
       server.request("PATCH", v2 + "/a", R"({"spec":{"maxReplicas":7}})", "application/merge-patch+json");
   CHECK(server.send(server.admin(), std::move(newer)).status == 200);
+  const auto table = server.get(v1 + "/a", "application/json;as=Table;g=meta.k8s.io;v=v1").json();
+  CHECK(api::list(api::list(table, "rows").at(0), "cells").at(2) == "cpu: <unknown>/50%");
   const auto list = server.get(v1).json();
   REQUIRE(api::list(list, "items").size() == 1);
   CHECK(api::num(api::list(list, "items")[0], "spec.maxReplicas") == 7);

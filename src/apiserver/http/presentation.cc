@@ -2,6 +2,7 @@
 
 #include <ctime>
 
+#include "cacher/autoscaler_versions.h"
 #include "custom_resources/custom_resource.h"
 #include "mk/api/cbor.h"
 #include "mk/api/protobuf.h"
@@ -34,7 +35,9 @@ const std::vector<api::Column>& columns_of(const api::ResourceInfo& resource) {
 
 JsonArray cells_of(const api::ResourceInfo& resource, const Json& object, std::int64_t now) {
   const auto* custom = custom_of(resource);
-  return custom ? custom->cells(object, now) : api::table_cells(resource.gvk(), object, now);
+  if (custom) return custom->cells(object, now);
+  if (is_old_autoscaler(object)) return api::table_cells(resource.gvk(), autoscaler_for_store(object), now);
+  return api::table_cells(resource.gvk(), object, now);
 }
 
 Json list_kind(const api::ResourceInfo& resource) {
@@ -114,16 +117,24 @@ Shape::Shape(const Call& call)
       include_object(call.query.get("includeObject")) {}
 
 Json present_object(const Shape& shape, const api::Object& object) {
-  // Only the resource's own kind has columns; a Scale or a Status stays what it is.
-  if (shape.resource == nullptr || object.kind() != shape.resource->kind) return object.json();
+  if (shape.resource == nullptr) return object.json();
+  // Besides the resource's own kind only a Scale has columns; a Status stays what it is.
+  static const api::ResourceInfo kScale = [] {
+    api::ResourceInfo scale;
+    scale.gvr = {"autoscaling", "v1", "scales"};
+    scale.kind = "Scale";
+    return scale;
+  }();
+  const api::ResourceInfo& resource = object.kind() == shape.resource->kind ? *shape.resource : kScale;
+  if (object.kind() != resource.kind) return object.json();
   if (shape.transform == Transform::kPartial) return partial(object);
   if (shape.transform != Transform::kTable) return object.json();
   JsonObject metadata;
   if (const auto version = object.resource_version(); !version.empty())
     metadata["resourceVersion"] = api::text(version);
   JsonArray rows;
-  rows.push_back(table_row(*shape.resource, object, shape.include_object, std::time(nullptr)));
-  return table(*shape.resource, std::move(rows), std::move(metadata), shape.with_columns);
+  rows.push_back(table_row(resource, object, shape.include_object, std::time(nullptr)));
+  return table(resource, std::move(rows), std::move(metadata), shape.with_columns);
 }
 
 rt::Task<Json> present_list(const Call& call, const ListResult& list) {
