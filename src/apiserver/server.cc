@@ -32,6 +32,7 @@
 #include "mk/rt/event.h"
 #include "mk/rt/group.h"
 #include "registry/subresources.h"
+#include "resource_metrics/api_service.h"
 #include "resource_metrics/metrics_api.h"
 #include "strategies/service_allocator.h"
 
@@ -359,8 +360,8 @@ BootstrapOptions Server::bootstrap_options() const {
   return out;
 }
 
-// The kubernetes Service, its endpoints and the IPAddresses of Services come back when somebody deletes them;
-// the endpoints follow the servers.
+// The kubernetes Service, its endpoints, the IPAddresses of Services and the metrics APIService come back
+// when they are deleted; the endpoints follow the servers.
 rt::Task<> Server::keep_bootstrapped() {
   const api::Key own("default", "kubernetes");
   for (const auto& resource :
@@ -369,6 +370,10 @@ rt::Task<> Server::keep_bootstrapped() {
       if (event.removed && event.after.key() == own) own_changed_.notify_all();
     });
   }
+  cacher_.resource({"apiregistration.k8s.io", "v1", "apiservices"})
+      .on_change([this](const CacheEvent& event) {
+        if (event.removed && event.after.name() == kMetricsApiService) own_changed_.notify_all();
+      });
   cacher_.resource(api::resources::kIpAddresses).on_change([this](const CacheEvent& event) {
     if (event.removed && address_in_use(cacher_, event.after.json())) own_changed_.notify_all();
   });

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "auth/rules.h"
+#include "mk/api/selector.h"
 #include "mk/api/validation.h"
 #include "mk/base/strings.h"
 
@@ -13,7 +14,6 @@ using api::Json;
 using api::JsonObject;
 
 const std::string kAuthorization = "authorization.k8s.io";
-const std::string kAuthentication = "authentication.k8s.io";
 
 api::JsonArray json_strings(const std::vector<std::string>& items) {
   api::JsonArray out;
@@ -24,6 +24,26 @@ api::JsonArray json_strings(const std::vector<std::string>& items) {
 const Json* part(const Json& spec, std::string_view key) {
   const Json* value = api::member(spec, key);
   return value != nullptr && value->is_object() ? value : nullptr;
+}
+
+// Unknown operators are accepted, because a newer client may know more of them.
+void check_requirement(const Json& requirement, bool of_labels, const std::string& path,
+                       std::vector<Cause>& causes) {
+  const auto key = api::str(requirement, "key"), op = api::str(requirement, "operator");
+  const auto values = api::strings(requirement, "values");
+  if ((op == "In" || op == "NotIn") && values.empty())
+    causes.push_back(api::required(path + ".values", "must be specified when `operator` is 'In' or 'NotIn'"));
+  if ((op == "Exists" || op == "DoesNotExist") && !values.empty())
+    causes.push_back(api::forbidden(path + ".values",
+                                    "may not be specified when `operator` is 'Exists' or 'DoesNotExist'"));
+  if (!of_labels) {
+    if (key.empty()) causes.push_back(api::required(path + ".key", "must be specified"));
+    return;
+  }
+  api::add_mistakes(causes, path + ".key", key, api::check_qualified_name(key));
+  for (std::size_t i = 0; i < values.size(); ++i)
+    api::add_mistakes(causes, fmt::format("{}.values[{}]", path, i), values[i],
+                      api::check_label_value(values[i]));
 }
 
 // A selector is given raw or as requirements, not both.
@@ -41,6 +61,10 @@ void check_selector(const Json& attributes, std::string_view key, std::vector<Ca
     causes.push_back(
         api::required(path + ".requirements",
                       fmt::format("when {} is specified, requirements or rawSelector is required", path)));
+  const auto& requirements = api::list(*selector, "requirements");
+  for (std::size_t i = 0; i < requirements.size(); ++i)
+    check_requirement(requirements[i], key == "labelSelector", fmt::format("{}.requirements[{}]", path, i),
+                      causes);
 }
 
 void check_attributes(const Json& spec, std::vector<Cause>& causes) {
@@ -150,16 +174,44 @@ const Json& spec_of(const Json& review) {
   return spec == nullptr ? kEmpty : *spec;
 }
 
+// The review with these members emptied, as Kubernetes answers the reviews of oneself.
+Json bare_review(Json review, std::initializer_list<std::string_view> members) {
+  for (const auto member : members) api::set(review, member, JsonObject());
+  return review;
+}
+
 Json with_status(const Json& review, JsonObject status) {
   Json out = review;
   api::set(out, "status", std::move(status));
   return out;
 }
 
+// Says which selectors of the review the decision has left out; "" if none.
+std::string ignored_selectors(const Json& review) {
+  std::vector<std::string> notes;
+  for (const bool labels : {false, true}) {
+    const std::string path =
+        labels ? "spec.resourceAttributes.labelSelector" : "spec.resourceAttributes.fieldSelector";
+    const auto raw = api::str(review, path + ".rawSelector");
+    bool ignored = labels ? !api::LabelSelector::parse(raw).ok() : !api::parse_field_selector(raw).ok();
+    bool used = false;
+    for (const auto& item : api::list(review, path + ".requirements")) {
+      const auto op = api::str(item, "operator");
+      const bool usable = labels ? !requirement_text(item).empty()
+                                 : (op == "In" || op == "NotIn") && api::list(item, "values").size() == 1;
+      (usable ? used : ignored) = true;
+    }
+    if (ignored)
+      notes.push_back(fmt::format("{} {}ignored due to parse error", path, used ? "partially " : ""));
+  }
+  return join(notes, "; ");
+}
+
 Json with_decision(const Json& review, const Decision& decision) {
   JsonObject status;
   status["allowed"] = decision.allowed;
   if (!decision.reason.empty()) status["reason"] = decision.reason;
+  if (const auto ignored = ignored_selectors(review); !ignored.empty()) status["evaluationError"] = ignored;
   return with_status(review, std::move(status));
 }
 
@@ -258,21 +310,18 @@ Result<Json> review_self_subject_rules(Authorizer& authorizer, const UserInfo& u
   status["nonResourceRules"] = rules_json(paths);
   status["incomplete"] = incomplete;
   if (incomplete) status["evaluationError"] = "node authorizer does not support user rule resolution";
-  return with_status(review, std::move(status));
+  return with_status(bare_review(review, {"metadata", "spec"}), std::move(status));
 }
 
 Result<Json> review_self_subject(const UserInfo& user, const std::string& now, const Json& review) {
   JsonObject status;
   status["userInfo"] = user_json(user);
-  Json out = with_status(review, std::move(status));
+  Json out = with_status(bare_review(review, {"metadata"}), std::move(status));
   api::set(out, "metadata.creationTimestamp", Json(now));
   return out;
 }
 
 Result<Json> review_token(Authenticator& authenticator, const Json& review) {
-  std::vector<Cause> causes;
-  check_metadata(review, {}, causes);
-  MK_TRY(valid(kAuthentication, "TokenReview", std::move(causes)));
   const std::string token(api::str(review, "spec.token"));
   if (token.empty()) return Error(Reason::kBadRequest, "token is required for TokenReview in authentication");
   std::vector<std::string> accepted;

@@ -295,3 +295,11 @@ spec:
         - {verbs: ["*"], apiGroups: ["*"], resources: ["*"], namespaces: ["*"], clusterScope: true}
       nonResourceRules:
         - {verbs: ["*"], nonResourceURLs: ["*"]}
+---
+# The priorities are those of metrics-server's own APIService, so that applying it causes no conflict.
+apiVersion: apiregistration.k8s.io/v1
+kind: APIService
+metadata:
+  name: v1beta1.metrics.k8s.io
+  labels: {kube-aggregator.kubernetes.io/automanaged: onstart}
+spec: {group: metrics.k8s.io, version: v1beta1, groupPriorityMinimum: 100, versionPriority: 100}

@@ -157,6 +157,8 @@ Result<ResourceRequest> resource_request_of(const Call& call) {
     out.context.ns = call.info.ns;
     out.context.name = call.info.name;
     out.context.subresource = call.info.subresource;
+    if (call.resource->gvr.group == "apiregistration.k8s.io")  // see hidden_from_client()
+      out.context.field_manager = default_manager(call.exchange->request().headers.get("User-Agent"));
     out.which.resource_version = call.query.get("resourceVersion");
     if (out.verb == "list") {
       MK_ASSIGN(out.which, list_options(call));

@@ -3,10 +3,13 @@
 #include <algorithm>
 
 #include "errors/errors.h"
+#include "registry/decoding.h"
 #include "registry/field_problems.h"
+#include "registry/ownership.h"
 #include "registry/remove_all.h"
 #include "registry/scale.h"
 #include "registry/subresources.h"
+#include "resource_metrics/api_service.h"
 
 namespace mk::apiserver {
 
@@ -98,8 +101,24 @@ Verbs::Answer Verbs::read(ResourceRequest& request, const VirtualResources::Read
   co_return list_reply(std::move(list));
 }
 
+// A review is not stored, but its body is read like that of any new object.
+static Result<void> decode_review(WriteContext& context, const Strategy& strategy, Json& review) {
+  MK_TRY(decode_whole(context, review));
+  for (const std::string field :
+       {"uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds", "selfLink"})
+    api::erase(review, "metadata." + field);
+  if (!context.resource->namespaced) api::erase(review, "metadata.namespace");
+  if (context.field_manager.empty()) return ok();
+  return api::track_update(type_of(*context.resource), nullptr, review, ownership_options(context, strategy));
+}
+
 Verbs::Answer Verbs::make(WriteContext& context, const VirtualResources::Create& make, Json asked) {
-  MK_CO_TRY(report_problems(context, context.repeated));
+  const std::string& group = context.resource->gvr.group;
+  if (group == "authorization.k8s.io" || group == "authentication.k8s.io") {
+    MK_CO_TRY(decode_review(context, registry_.strategies().of(*context.resource), asked));
+  } else {
+    MK_CO_TRY(report_problems(context, context.repeated));
+  }
   MK_CO_TRY(co_await registry_.admit(context, "CREATE", asked));
   MK_CO_ASSIGN(Json made, co_await make(context, std::move(asked)));
   ResourceReply reply = object_reply(Object(std::move(made)));
@@ -113,6 +132,7 @@ Verbs::Answer Verbs::get(ResourceRequest& request) {
   if (registry_.cacher().may_be_behind(resource, version))
     MK_CO_TRY(co_await registry_.cacher().catch_up(resource, version));
   MK_CO_ASSIGN(Object object, registry_.get(resource, api::Key(request.context.ns, request.context.name)));
+  if (hidden_from_client(request.context, object)) co_return not_found(resource.gvr, request.context.name);
   co_return object_reply(std::move(object));
 }
 
@@ -127,7 +147,7 @@ Verbs::Answer Verbs::write(ResourceRequest& request) {
   WriteContext& context = request.context;
   Result<Written> written = method_not_supported(context.resource->gvr, request.verb);
   if (request.verb == "create") {
-    written = co_await registry_.create(context, std::move(request.body));
+    written = co_await create_or_take_over(registry_, context, std::move(request.body));
   } else if (request.verb == "update") {
     written = co_await registry_.update(context, std::move(request.body));
   } else if (request.verb == "patch") {
