@@ -65,7 +65,57 @@ core, apps and batch:
 
 # ---------------------------------------------------------------------------------------------------------------------------
 
-network, storage and policy: []
+network, storage and policy:
+  - reason: Kubernetes 1.37 counts the generations of a HorizontalPodAutoscaler (HPAGeneration).
+    case: HorizontalPodAutoscaler\.
+    place: ^\.metadata\.generation$
+  - reason: Kubernetes 1.37 has more columns for CustomResourceDefinitions.
+    case: CustomResourceDefinition\.
+    place: ^\.(columnDefinitions|rows\.0\.cells)\.[1-7]\b
+  - reason: Kubernetes 1.37 gives a CSINode a status.
+    case: CSINode\.
+    place: ^\.status$
+  - reason: The schema of 1.37 requires validationActions, so the list itself has no owner.
+    place: f:validationActions\.\.$
+  - reason: Kubernetes 1.36 warns of these fields.
+    place: ^warnings$
+    mk: serviceAccountTokenInSecrets is unset|driver names should be lowercase
+  - reason: Kubernetes 1.36 compares a StorageClass's parameters by their content, so an empty map is no change.
+    case: ^update StorageClass\.\S+ parameters=\{\}$
+    place: ^code$
+  - reason: Kubernetes 1.36 keeps an apply to the status of a ServiceCIDR from owning the spec.
+    case: ^status ServiceCIDR\..*\[apply\]$
+    place: other/Apply/status/
+    mk: ^null$
+  - reason: Kubernetes 1.36 validates these names of a VolumeAttachment on update too.
+    case: ^update VolumeAttachment\.
+    place: ^causes$
+    mk: spec\.(attacher|source\.persistentVolumeName):\ (Invalid|Too long)
+  - reason: Kubernetes 1.36 reports only that the spec of a ResourceClaim is immutable, and does not validate the changed spec.
+    case: ^update ResourceClaim\.
+    place: ^causes$
+    mk: '"spec: Invalid value: .*field is immutable"'
+  - reason: Kubernetes 1.36 does not validate the alternatives of a device request that has both.
+    place: ^causes$
+    mk: exactly one of `exactly` or `firstAvailable` is required, but multiple
+  - reason: Kubernetes 1.36 reports a duplicate in a list of DRA at the element, not at its key.
+    case: Resource(Claim|ClaimTemplate|Slice)\.
+    place: ^causes$
+    upstream: \]\.(name|uid|deviceID|counterSet):\ Duplicate
+  - reason: Kubernetes 1.36 reports a bad key in a map of a ResourceSlice at the map.
+    case: ResourceSlice\.
+    place: ^causes$
+    mk: \.(attributes|capacity|counters):\ (Invalid|Too long)
+  - reason: Kubernetes 1.36 keeps shared counters and the devices that consume them in separate ResourceSlices.
+    place: ^(code|causes)$
+    mk: only one of `sharedCounters` or `devices` is allowed
+  - reason: Kubernetes 1.36 therefore no longer looks for a consumed counter set in the same ResourceSlice.
+    place: ^(code|causes)$
+    upstream: must reference a counter(Set)? defined in the ResourceSlice
+  - reason: The reason for refusing a token is wording.
+    case: TokenReview\.
+    place: ^\.status\.error$
+    mk: not for these audiences
 
 # ---------------------------------------------------------------------------------------------------------------------------
 

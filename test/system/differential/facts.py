@@ -1,5 +1,6 @@
 """Turns a response into the facts that are compared: a flat dictionary from a place to a value."""
 
+import json
 import re
 
 ABSENT = "<absent>"
@@ -36,6 +37,8 @@ def _flatten(value, place, facts):
     if place.endswith(".managedFields") and isinstance(value, list):  # their order depends on the second of each write
         value = {"/".join(entry.get(key, "") for key in ("manager", "operation", "subresource", "apiVersion")): entry
                  for entry in value}
+    if place in (".status.resourceRules", ".status.nonResourceRules"):  # a set, in no defined order
+        value = sorted({json.dumps(rule, sort_keys=True) for rule in value})
     if isinstance(value, dict):  # clients read null and absent alike
         value = {key: item for key, item in value.items() if item is not None}
     if isinstance(value, (dict, list)) and value:

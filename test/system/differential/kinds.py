@@ -143,6 +143,8 @@ class Explorer:
         self.explored = explored  # (mode, kind, type, field)
         self.method = "POST" if self.mode == "create" else "PUT"
         self.bases = [seed] * 2 if self.mode == "create" else [server.get(path) for server in comparison.pair]
+        if self.mode == "status" and "status" in seed:  # creation has dropped it
+            self.bases = [base | {"status": seed["status"]} for base in self.bases]
         self.single_edits = []  # to be combined
 
     def run(self):

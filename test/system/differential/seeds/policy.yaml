@@ -8,6 +8,20 @@ shared:
 seeds:
   - {apiVersion: autoscaling/v1, kind: HorizontalPodAutoscaler, spec: *scaled}
   - {apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, spec: *scaled}
+  - apiVersion: autoscaling/v2
+    kind: HorizontalPodAutoscaler
+    spec:
+      <<: *scaled
+      behavior: {scaleUp: {policies: [{type: Pods, value: 1, periodSeconds: 60}]}}
+      metrics: [{type: Object, object: {describedObject: {kind: A, name: a}, metric: {name: a}, target: {type: Value, value: "1"}}}]
+  - apiVersion: autoscaling/v2
+    kind: HorizontalPodAutoscaler
+    spec:
+      <<: *scaled
+      metrics:
+        - {type: ContainerResource, containerResource: {name: cpu, container: a, target: &average {type: AverageValue, averageValue: "1"}}}
+        - {type: External, external: {metric: {name: a}, target: *average}}
+        - {type: Pods, pods: {metric: {name: a}, target: *average}}
   - {apiVersion: policy/v1, kind: PodDisruptionBudget, spec: {minAvailable: 1, selector: {matchLabels: {a: b}}}}
   - {apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, value: 5}
   - {apiVersion: node.k8s.io/v1, kind: RuntimeClass, handler: a}
@@ -28,7 +42,9 @@ seeds:
     spec: {request: <certificate request>, signerName: a.test/b, usages: [any]}
 
   - {apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingWebhookConfiguration, webhooks: *webhooks}
-  - {apiVersion: admissionregistration.k8s.io/v1, kind: MutatingWebhookConfiguration, webhooks: *webhooks}
+  - apiVersion: admissionregistration.k8s.io/v1
+    kind: MutatingWebhookConfiguration
+    webhooks: [{name: a.b.test, sideEffects: None, admissionReviewVersions: [v1], rules: [*rule], clientConfig: {url: "https://127.0.0.1:1/a"}}]
   - apiVersion: admissionregistration.k8s.io/v1
     kind: ValidatingAdmissionPolicy
     spec: {matchConstraints: {resourceRules: [*rule]}, validations: [{expression: "true"}]}
