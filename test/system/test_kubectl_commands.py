@@ -3,6 +3,7 @@
 import json
 import os
 import subprocess
+from unittest import mock
 
 from lab import fixture
 from lab.fixture import OnSharedCluster
@@ -273,7 +274,8 @@ class Local(Kubectl):
             self.cluster.run_tool(self.program, "config", f"--kubeconfig={config}", *words)
         current = self.cluster.run_tool(self.program, "config", f"--kubeconfig={config}", "current-context")
         self.assertEqual(current.stdout, "x\n")
-        self.assertIn("unable to find any kubectl plugins", self.kubectl("plugin", "list", check=False).stderr)
+        with mock.patch.dict(os.environ, PATH=self.folder):  # kubectl's package brings the plugin kubectl-convert
+            self.assertIn("unable to find any kubectl plugins", self.kubectl("plugin", "list", check=False).stderr)
         self.assertIn("--namespace", self.kubectl("options").stdout)
 
     def test_a_proxy_on_a_free_port_and_on_a_socket(self):

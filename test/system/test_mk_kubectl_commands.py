@@ -6,7 +6,7 @@ import os
 import subprocess
 
 import test_kubectl_commands as real
-from lab import fixture
+from lab import fixture, programs
 
 IMAGE = real.IMAGE
 
@@ -27,11 +27,7 @@ class Changing(Mk, real.Changing):
 class Applying(Mk, real.Applying):
     def setUp(self):
         super().setUp()
-        fixture.need_kubectl()  # it has kustomize built in, which mk runs as a program
-        program = os.path.join(self.folder, "kustomize")
-        with open(program, "w", encoding="ascii") as out:
-            out.write(f'#!/bin/sh\n[ "$1" = build ] || exit 9\nexec {fixture.lab.kubectl} kustomize "$2"\n')
-        os.chmod(program, 0o755)
+        os.symlink(programs.need("kustomize"), os.path.join(self.folder, "kustomize"))
         self.addCleanup(os.environ.update, PATH=os.environ["PATH"])
         os.environ["PATH"] = self.folder + ":" + os.environ["PATH"]
 
