@@ -18,8 +18,8 @@ class JsonPath {
   // "{.metadata.name}".
   static Result<JsonPath> parse_relaxed(std::string_view source);
 
-  // Missing keys give nothing; an index out of bounds is an error.
-  Result<std::string> print(const Json& root) const;
+  // Missing keys give nothing if they are allowed; an index out of bounds is an error.
+  Result<std::string> print(const Json& root, bool allow_missing_keys = true) const;
   // The values of a template that is one expression.
   Result<std::vector<const Json*>> find(const Json& root) const;
 

@@ -122,17 +122,19 @@ Result<void> take_step(const Json& value, const PathStep& step, PathValues& out)
 }
 
 Result<void> print_nodes(const std::vector<JsonPath::Node>& nodes, const Json& root, const Json& current,
-                         std::string& out) {
+                         bool allow_missing_keys, std::string& out) {
   for (const auto& node : nodes) {
     if (node.kind == JsonPath::Node::Kind::kText) {
       out += node.text;
       continue;
     }
     MK_ASSIGN(const PathValues values, walk({node.from_root ? &root : &current}, node.path));
+    if (values.empty() && !allow_missing_keys && !node.path.empty() && node.path.back().kind == Kind::kField)
+      return Error(Reason::kBadRequest, node.path.back().field + " is not found");
     bool first = true;
     for (const Json* value : values) {
       if (node.kind == JsonPath::Node::Kind::kRange) {
-        MK_TRY(print_nodes(node.body, root, *value, out));
+        MK_TRY(print_nodes(node.body, root, *value, allow_missing_keys, out));
         continue;
       }
       if (!first) out += " ";
@@ -183,9 +185,9 @@ Result<JsonPath> JsonPath::parse_relaxed(std::string_view source) {
   return parse("{" + expression + "}");
 }
 
-Result<std::string> JsonPath::print(const Json& root) const {
+Result<std::string> JsonPath::print(const Json& root, bool allow_missing_keys) const {
   std::string out;
-  MK_TRY(print_nodes(*nodes_, root, root, out));
+  MK_TRY(print_nodes(*nodes_, root, root, allow_missing_keys, out));
   return out;
 }
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "mk/api/encoding.h"
 #include "mk/base/strings.h"
 #include "text/utf8.h"
 
@@ -95,6 +96,14 @@ std::size_t utf8_character_size(std::string_view text) {
   const auto first = static_cast<unsigned char>(text.front());
   const auto character = text.substr(0, first < 0x80 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4);
   return valid_utf8(character) ? character.size() : 0;
+}
+
+Result<std::string> file_to_utf8(std::string_view bytes) {
+  const auto encoding = wide_encoding(bytes);
+  MK_ASSIGN(std::string text,
+            encoding ? wide_to_utf8(bytes, *encoding) : Result<std::string>(std::string(bytes)));
+  if (text.starts_with(kByteOrderMark)) text.erase(0, kByteOrderMark.size());
+  return text;
 }
 
 Result<YamlSource> YamlSource::decode(std::string_view bytes, Kind kind) {
