@@ -40,7 +40,8 @@ class KubectlAndPods(PodsOnSharedCluster):
             urllib.request.urlopen(f"http://127.0.0.1:{port}/", timeout=10)
         self.assertEqual(process.wait(20), 1)
         self.assertIn("error: lost connection to pod", process.stderr.read())
-        self.assertIn("no pods found for service/web", self.kubectl("port-forward", "service/web", "80", check=False).stderr)
+        refused = self.kubectl("port-forward", "service/web", "80", "--pod-running-timeout=1s", check=False)
+        self.assertIn("no pods found for service/web", refused.stderr)
 
     def test_programs_in_pods_are_reached_by_way_of_a_proxy(self):
         self.start(pod("web", SERVE))

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <ostream>
 
 #include "mk/base/strings.h"
 
@@ -69,8 +70,27 @@ Flags& Flags::optional_text(const char* name, char shorthand, std::string& targe
       {name, shorthand, implied, [&target](const std::string& value) { return target = value, ok(); }});
 }
 
+Flags& Flags::custom(const char* name, char shorthand, const char* implied, Setter set) {
+  return add({name, shorthand, implied, std::move(set)});
+}
+
 Flags& Flags::ignored(const char* name, char shorthand, bool takes_value) {
-  return add({name, shorthand, takes_value ? nullptr : "true", [](const std::string&) { return ok(); }});
+  return add({name, shorthand, takes_value ? nullptr : "true", [](const std::string&) { return ok(); },
+              FlagSupport::kNoEffect});
+}
+
+void Flags::restrict(const char* name, FlagSupport support, const char* reason, std::ostream& warnings) {
+  if (support == FlagSupport::kRefused && find(name) == nullptr) ignored(name, 0, false);
+  for (Flag& flag : flags_) {
+    if (flag.name != std::string_view(name)) continue;
+    flag.support = support;
+    flag.reason = reason;
+    if (support != FlagSupport::kNoEffect) continue;
+    flag.set = [name, reason, &warnings](const std::string&) {
+      warnings << fmt::format("Warning: --{} has no effect: {}\n", name, reason);
+      return ok();
+    };
+  }
 }
 
 // A command's own flag hides one that every command has.
@@ -89,11 +109,14 @@ const Flags::Flag* Flags::find(char shorthand) const {
 
 std::vector<Flags::Shown> Flags::shown() const {
   std::vector<Shown> out;
-  for (const Flag& flag : flags_) out.push_back({flag.name, flag.shorthand, !flag.implied});
+  for (const Flag& flag : flags_)
+    out.push_back({flag.name, flag.shorthand, !flag.implied, flag.support, flag.reason});
   return out;
 }
 
 Result<void> Flags::apply(const Flag& flag, const std::string& value) const {
+  if (flag.support == FlagSupport::kRefused)
+    return usage(fmt::format("--{} is not supported: {}", flag.name, flag.reason));
   auto done = flag.set(value);
   if (done.ok()) return ok();
   const std::string spelling =

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <functional>
+#include <iosfwd>
 #include <optional>
 #include <string>
 #include <vector>
@@ -10,6 +11,13 @@
 #include "mk/base/result.h"
 
 namespace mk::kubectl {
+
+enum class FlagSupport {
+  kImplemented,
+  kUnlisted,  // works, but help omits it because kubectl's command has no such flag
+  kNoEffect,  // accepted with a warning
+  kRefused,
+};
 
 // Flags as kubectl's parser (pflag) reads them: --name value, --name=value, -n value, -nvalue, -n=value,
 // clusters of boolean shorthands (-it), "--" ends the flags, flags and positional arguments mix.
@@ -27,13 +35,18 @@ class Flags {
                std::vector<std::string>& target);  // repeatable, taken whole
   // The value may be left out: `--name` alone means `implied`.
   Flags& optional_text(const char* name, char shorthand, std::string& target, const char* implied);
-  // Accepted, and of no effect here.
+  Flags& custom(const char* name, char shorthand, const char* implied, Setter set);
+  // Declares a flag without a target. unsupported_flags.cc must give the reason.
   Flags& ignored(const char* name, char shorthand, bool takes_value);
+  // Changes how a flag is treated. A flag that was not declared is added only if it is refused.
+  void restrict(const char* name, FlagSupport support, const char* reason, std::ostream& warnings);
 
   struct Shown {
     const char* name;
     char shorthand;
     bool takes_value;
+    FlagSupport support;
+    const char* reason;
   };
   std::vector<Shown> shown() const;  // in the order in which they were added
 
@@ -58,6 +71,8 @@ class Flags {
     char shorthand;
     const char* implied;  // the value when none is written; nullptr: one is needed
     Setter set;
+    FlagSupport support = FlagSupport::kImplemented;
+    const char* reason = "";
   };
   const Flag* find(std::string_view name) const;
   const Flag* find(char shorthand) const;

@@ -8,6 +8,8 @@
 #include <thread>
 
 #include "cluster/targets.h"
+#include "mk/api/encoding.h"
+#include "mk/api/selector.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "mk/net/curl.h"
@@ -58,13 +60,48 @@ void add_object(Json object, const std::string& source, std::vector<Document>& o
     out.push_back(Document{std::move(object), source});
     return;
   }
-  for (const auto& item : api::list(object, "items")) {
-    if (item.is_object()) add_object(item, source, out);
+  for (Json item : api::list(object, "items")) {
+    if (!item.is_object()) continue;
+    if (api::str(item, "kind").empty() &&
+        api::str(item, "apiVersion").empty()) {  // as the API server lists them
+      api::set(item, "kind", api::text(kind.substr(0, kind.size() - 4)));
+      api::set(item, "apiVersion", api::text(api::str(object, "apiVersion")));
+    }
+    add_object(std::move(item), source, out);
   }
 }
 
+// JSON objects that follow each other, as jq prints them. Empty if the text is anything else.
+std::vector<Json> parse_json_stream(std::string_view text) {
+  std::vector<Json> out;
+  while (!(text = trim(text)).empty()) {
+    if (text[0] != '{') return {};
+    std::size_t end = 0, depth = 0;
+    bool quoted = false;
+    do {
+      const char c = text[end++];
+      if (quoted && c == '\\') ++end;
+      if (c == '"') quoted = !quoted;
+      if (!quoted && c == '{') ++depth;
+      if (!quoted && c == '}') --depth;
+    } while (depth > 0 && end < text.size());
+    auto object = api::parse_json(text.substr(0, end));
+    if (!object.ok()) return {};
+    out.push_back(std::move(*object));
+    text.remove_prefix(end);
+  }
+  return out;
+}
+
+Result<std::vector<Json>> parse_manifests(std::string_view text) {
+  MK_ASSIGN(const std::string utf8, api::file_to_utf8(text));
+  auto objects = parse_json_stream(utf8);
+  if (!objects.empty()) return objects;
+  return api::parse_yaml_documents(text);
+}
+
 Result<void> add_text(const std::string& text, const std::string& source, std::vector<Document>& out) {
-  auto documents = api::parse_yaml_documents(text);
+  auto documents = parse_manifests(text);
   if (!documents)
     return Error(Reason::kBadRequest,
                  fmt::format("error parsing {}: {}", source, documents.error().message()));
@@ -125,10 +162,15 @@ void FileFlags::bind(Flags& flags) {
   flags.list("filename", 'f', files).list("kustomize", 'k', kustomize).boolean("recursive", 'R', recursive);
 }
 
-Result<std::string> run_kustomize(const std::string& folder) {
+Result<std::string> run_kustomize(const std::string& folder, const std::vector<std::string>& options) {
   const std::string program = rt::find_program("kustomize");
-  if (program.empty()) return usage_error("this needs the program kustomize, which is not on PATH");
+  if (program.empty())
+    return usage_error(
+        "building {} needs the program kustomize on PATH; install it from "
+        "https://github.com/kubernetes-sigs/kustomize/releases",
+        folder);
   rt::Command command({program, "build", folder});
+  command.argv.insert(command.argv.end(), options.begin(), options.end());
   command.timeout = std::chrono::minutes(10);  // it may download
   command.output_max = 64 << 20;
   MK_ASSIGN(rt::ProcessResult done, rt::run_process_blocking(command));
@@ -144,6 +186,15 @@ Result<std::vector<Document>> read_documents(const FileFlags& flags, Io& io) {
   }
   for (const auto& path : flags.files) MK_TRY(add_path(path, flags.recursive, io, out));
   return out;
+}
+
+Result<void> keep_selected(std::vector<Document>& documents, const std::string& labels) {
+  if (labels.empty()) return ok();
+  MK_ASSIGN(const auto selector, api::LabelSelector::parse(labels));
+  std::erase_if(documents, [&](const Document& each) {
+    return !selector.matches(api::object(each.object, "metadata.labels"));
+  });
+  return ok();
 }
 
 Result<Target> target_of(Session& session, Json& object, std::string_view source) {

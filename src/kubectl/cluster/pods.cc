@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "cli/duration.h"
 #include "mk/api/selector.h"
 #include "mk/base/strings.h"
 
@@ -46,6 +47,19 @@ Result<std::vector<Json>> pods_behind(Session& session, const Target& target) {
   std::vector<Json> out(items.begin(), items.end());
   std::stable_sort(out.begin(), out.end(), [](const Json& a, const Json& b) { return rank(a) < rank(b); });
   return out;
+}
+
+Result<void> await_pods(Session& session, const Target& target, const std::string& limit) {
+  MK_ASSIGN(const auto duration, parse_duration(limit));
+  if (duration.count() <= 0) return usage_error("--pod-running-timeout must be higher than zero");
+  if (target.resource->kind == "Pod") return ok();
+  for (const auto deadline = session.clock().mono() + duration;;) {
+    MK_ASSIGN(const auto pods, pods_behind(session, target));
+    if (!pods.empty()) return ok();
+    if (session.clock().mono() >= deadline)
+      return usage_error("no pods found for {} within {}", target.label(), limit);
+    session.sleep(std::chrono::milliseconds(500));
+  }
 }
 
 Result<Json> pod_behind(Session& session, const Target& target, Io& io) {

@@ -6,6 +6,8 @@ namespace mk::kubectl {
 
 // The pods that a pod, a workload or a service stands for, the running ones first.
 Result<std::vector<api::Json>> pods_behind(Session& session, const Target& target);
+// Waits until the target has a pod, for at most `limit` (--pod-running-timeout).
+Result<void> await_pods(Session& session, const Target& target, const std::string& limit);
 // The first of them; says on io.err which it took of several.
 Result<api::Json> pod_behind(Session& session, const Target& target, Io& io);
 

@@ -74,6 +74,7 @@ Result<std::unique_ptr<Session>> Session::open(const Globals& globals, std::ostr
   session->ns_given_ = !globals.ns.empty();
   session->ns_ = session->ns_given_ ? globals.ns : config.ns.empty() ? "default" : config.ns;
   session->as_ = globals.as;
+  session->chunk_size_ = globals.chunk_size;
   session->as_groups_ = globals.as_groups;
   return session;
 }
@@ -134,6 +135,30 @@ Result<Json> Session::send(std::string method, std::string target, const Json& b
   out.body = body.is_null() ? std::string() : api::to_json(body);
   MK_ASSIGN(const net::Response response, exchange(std::move(out)));
   return api::parse_json(response.body);
+}
+
+Result<Json> Session::list(const std::string& target, const std::string& accept) {
+  if (chunk_size_ <= 0) return get(target, accept);
+  const std::string first =
+      fmt::format("{}{}limit={}", target, target.find('?') == std::string::npos ? '?' : '&', chunk_size_);
+  MK_ASSIGN(Json whole, get(first, accept));
+  const char* field = api::str(whole, "kind") == "Table" ? "rows" : "items";
+  api::JsonArray all = api::list(whole, field);
+  for (std::string next(api::str(whole, "metadata.continue")); !next.empty();) {
+    MK_ASSIGN(const Json page, get(first + "&continue=" + url_encode(next), accept));
+    for (const auto& item : api::list(page, field)) all.push_back(item);
+    next = api::str(page, "metadata.continue");
+  }
+  api::set(whole, field, std::move(all));
+  return whole;
+}
+
+Result<std::string> Session::send_text(std::string method, std::string target, std::string body) {
+  net::Request out = request(std::move(method), std::move(target));
+  if (!body.empty()) out.headers.add("Content-Type", "application/json");
+  out.body = std::move(body);
+  MK_ASSIGN(net::Response response, exchange(std::move(out)));
+  return std::move(response.body);
 }
 
 Result<std::string> Session::get_text(const std::string& target) {

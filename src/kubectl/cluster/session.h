@@ -22,6 +22,7 @@ struct Globals {
   std::string kubeconfig, context, ns, server, token, as, ca_file, request_timeout = "0", tls_server_name;
   std::string client_certificate, client_key, cluster, user;
   std::vector<std::string> as_groups;
+  std::int64_t chunk_size = 0;  // --chunk-size of the commands that have it; 0: a list is one request
   bool insecure = false, warnings_as_errors = false;
 };
 
@@ -59,7 +60,11 @@ class Session {
   Result<api::Json> get(const std::string& target, const std::string& accept = "application/json");
   Result<api::Json> send(std::string method, std::string target, const api::Json& body,
                          std::string content_type = "application/json");
+  // Like get(), but a list or a Table is read in pages of Globals::chunk_size.
+  Result<api::Json> list(const std::string& target, const std::string& accept = "application/json");
   Result<std::string> get_text(const std::string& target);
+  // For --raw: the body and the answer are not interpreted.
+  Result<std::string> send_text(std::string method, std::string target, std::string body);
   Result<LineStream> follow(const std::string& target, const std::string& accept = "application/json");
 
   // Read from the server when first asked for.
@@ -93,6 +98,7 @@ class Session {
   std::string ns_, server_, as_;
   std::vector<std::string> as_groups_;
   bool ns_given_ = false;
+  std::int64_t chunk_size_ = 0;
 };
 
 // "Error from server (NotFound): ...", `The Pod "x" is invalid: ...`; keeps the reason.

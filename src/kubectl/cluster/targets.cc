@@ -123,8 +123,8 @@ Result<std::vector<Found>> fetch(Session& session, const std::vector<Target>& ta
                                  const Selectors& selectors) {
   std::vector<Found> out;
   for (const auto& target : targets) {
-    const std::string query = target.name.empty() ? selectors.query() : "";
-    MK_ASSIGN(const Json answer, session.get(target.path() + query));
+    MK_ASSIGN(const Json answer, target.name.empty() ? session.list(target.path() + selectors.query())
+                                                     : session.get(target.path()));
     if (!target.name.empty()) {
       out.push_back({target, answer});
       continue;

@@ -35,11 +35,14 @@ struct FileFlags {
 };
 
 // What the program `kustomize` makes of a folder; an error where there is no such program.
-Result<std::string> run_kustomize(const std::string& folder);
+Result<std::string> run_kustomize(const std::string& folder, const std::vector<std::string>& options = {});
 
 // Reads every document (YAML or JSON) of the files, folders (*.yaml, *.yml, *.json) and "-" (standard input);
 // the items of a List stand for themselves. An error names its file.
 Result<std::vector<Document>> read_documents(const FileFlags& flags, Io& io);
+
+// Removes the documents whose labels do not match the selector.
+Result<void> keep_selected(std::vector<Document>& documents, const std::string& labels);
 
 // The server's resource for a document, and its name and namespace. `default_ns` is filled in where one is
 // needed and missing; a namespace that differs from a given --namespace is an error, as in kubectl.

@@ -4,7 +4,9 @@
 
 #include "commands/commands.h"
 #include "commands/write.h"
-#include "mk/api/selector.h"
+
+#include "cli/duration.h"
+#include "commands/deletion.h"
 #include "mk/base/strings.h"
 #include "patch/three_way.h"
 
@@ -20,9 +22,10 @@ struct ApplyFlags {
   WriteFlags write;
   FileFlags files;
   Selectors selectors;
+  DeletionFlags deletion;
+  std::string subresource;
   std::vector<std::string> pruned_kinds;
-  bool server_side = false, force_conflicts = false, prune = false, all = false, force = false,
-       overwrite = true;
+  bool server_side = false, force_conflicts = false, prune = false, all = false, overwrite = true;
 };
 
 // What --prune looks at unless --prune-allowlist says otherwise.
@@ -110,9 +113,12 @@ class Applier {
       const std::string uid(api::str(entry.object, "metadata.uid"));
       if (last_applied_of(entry.object).is_null() || applied_.count(uid) > 0) continue;
       if (!flags_.write.client_only()) {
-        const std::string query = flags_.write.dry_run == "server" ? "?dryRun=All" : "";
-        const Json options(api::JsonObject{{"propagationPolicy", "Background"}});
-        MK_TRY(session_.send("DELETE", entry.target.path() + query, options));
+        const bool dry = flags_.write.dry_run == "server";
+        MK_TRY(session_.send("DELETE", entry.target.path(), flags_.deletion.options(dry)));
+        if (flags_.deletion.wait && !dry) {
+          MK_ASSIGN(const auto limit, parse_duration(flags_.deletion.timeout));
+          MK_TRY(wait_until_gone(session_, entry.target, uid, deadline_after(session_, limit)));
+        }
       }
       MK_TRY(report(entry.object, "pruned"));
     }
@@ -132,8 +138,8 @@ class Applier {
   Result<void> apply_on_server(const Document& document, const Target& target) {
     std::string query = flags_.write.validated_query();
     query += flags_.force_conflicts ? "&force=true" : "&force=false";
-    auto result =
-        session_.send("PATCH", target.path() + query, document.object, "application/apply-patch+yaml");
+    auto result = session_.send("PATCH", target.path(flags_.subresource) + query, document.object,
+                                "application/apply-patch+yaml");
     if (!result && result.error().is(Reason::kConflict)) return conflict_text(result.error());
     if (!result) return std::move(result).error();
     return report(*result, "serverside-applied");
@@ -187,9 +193,17 @@ class Applier {
           target.resource->gvr.resource, target.name, kLastApplied);
     const Json patch = three_way_patch(type, original, with_last_applied(document.object), live);
     if (patch.as_object().empty()) return report(live, "unchanged");
-    if (flags_.write.client_only()) return report(live, "configured");
+    if (!flags_.overwrite && overwrites_changes(type, original, live, patch))
+      return usage_error("{} has been changed since it was last applied, and --overwrite is false",
+                         target.label());
+    if (flags_.write.client_only()) {
+      MK_ASSIGN(const Json patched, patch_locally(live, patch, type ? kStrategic : kMerge));
+      return report(patched, "configured");
+    }
     auto result = session_.send("PATCH", target.path() + flags_.write.validated_query(), patch,
                                 type ? kStrategic : kMerge);
+    if (!result && flags_.deletion.force && result.error().is(Reason::kInvalid))
+      result = recreate(document, target, live);
     if (!result)
       return in_context(
           result.error(),
@@ -199,6 +213,19 @@ class Applier {
     return report(*result, "configured");
   }
 
+  // --force: if the server refuses the new object too, the old one is restored.
+  Result<Json> recreate(const Document& document, const Target& target, Json live) {
+    MK_TRY(flags_.deletion.delete_and_wait(session_, target));
+    const std::string path = target.collection() + flags_.write.validated_query();
+    auto made = session_.send("POST", path, with_last_applied(document.object));
+    if (made.ok()) return made;
+    api::erase(live, "metadata.resourceVersion");
+    if (const auto restored = session_.send("POST", path, live); !restored.ok())
+      return usage_error("{} was deleted and could not be restored: {}\n{}", target.label(),
+                         restored.error().message(), made.error().message());
+    return made;
+  }
+
   Invocation& call_;
   Session& session_;
   const ApplyFlags& flags_;
@@ -206,9 +233,20 @@ class Applier {
   std::set<std::string> applied_, namespaces_;  // uids, and where those objects are
 };
 
-bool selected(const Json& object, const std::string& labels) {
-  const auto selector = api::LabelSelector::parse(labels);
-  return selector.ok() && selector->matches(api::object(object, "metadata.labels"));
+Result<void> check_combinations(ApplyFlags& flags) {
+  if (flags.server_side && flags.write.client_only())
+    return usage_error(
+        "--dry-run=client doesn't work with --server-side (did you mean --dry-run=server instead?)");
+  if (flags.deletion.force && flags.server_side)
+    return usage_error("--force cannot be used with --server-side");
+  if (flags.deletion.force && flags.write.dry_run == "server")
+    return usage_error("--dry-run=server cannot be used with --force");
+  if (flags.deletion.force && flags.prune) return usage_error("--force cannot be used with --prune");
+  if (flags.all && !flags.selectors.labels.empty())
+    return usage_error("cannot set --all and --selector at the same time");
+  if (!flags.subresource.empty() && !flags.server_side)
+    return usage_error("--subresource can only be specified for --server-side");
+  return flags.deletion.check();
 }
 
 }  // namespace
@@ -222,11 +260,10 @@ Result<int> run_apply(Invocation& call) {
       .boolean("prune", 0, flags.prune)
       .array("prune-allowlist", 0, flags.pruned_kinds)
       .boolean("all", 0, flags.all)
-      .boolean("force", 0, flags.force)
+      .text("subresource", 0, flags.subresource)
       .boolean("overwrite", 0, flags.overwrite)
-      .text("selector", 'l', flags.selectors.labels)
-      .ignored("wait", 0, false)
-      .ignored("timeout", 0, true);
+      .text("selector", 'l', flags.selectors.labels);
+  flags.deletion.bind(call.flags);
   MK_TRY(call.parse());
   MK_TRY(flags.write.check());
   if (flags.write.field_manager.empty())
@@ -245,14 +282,14 @@ Result<int> run_apply(Invocation& call) {
   if (flags.prune && flags.server_side)
     return usage_error(
         "--prune is in alpha and doesn't currently work on objects created by server-side apply");
-  if (flags.force) return usage_error("--force is not supported with apply: delete the object first");
+  MK_TRY(check_combinations(flags));
   MK_ASSIGN(Session * session, call.connect());
   MK_ASSIGN(auto documents, read_documents(flags.files, call.io));
+  MK_TRY(keep_selected(documents, flags.selectors.labels));
   if (documents.empty()) return usage_error("no objects passed to apply");
   Applier applier(call, *session, flags);
   int code = 0;
   for (auto& document : documents) {
-    if (!flags.selectors.labels.empty() && !selected(document.object, flags.selectors.labels)) continue;
     auto done = applier.apply(std::move(document));
     if (done.ok()) continue;
     call.io.out.flush();

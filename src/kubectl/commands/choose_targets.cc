@@ -3,18 +3,22 @@
 namespace mk::kubectl {
 
 Result<std::vector<Target>> choose_targets(Invocation& call, Session& session, const FileFlags& files,
-                                           TargetRules rules) {
+                                           TargetRules rules, const std::string& labels) {
   if (files.empty()) {
     if (call.words.empty())
       return usage_error(
           "You must provide one or more resources by argument or filename.\nExample resource specifications "
           "include:\n   '-f rsrc.yaml'\n   '--filename=rsrc.json'\n   '<resource> <name>'\n   '<resource>'");
-    return resolve_targets(session, call.words, rules);
+    MK_ASSIGN(auto targets, resolve_targets(session, call.words, rules));
+    if (!labels.empty() && !targets.empty() && !targets[0].name.empty())
+      return usage_error("name cannot be provided when a selector is specified");
+    return targets;
   }
   if (!call.words.empty())
     return usage_error(
         "when paths, URLs, or stdin is provided as input, you may not specify resource arguments as well");
   MK_ASSIGN(auto documents, read_documents(files, call.io));
+  MK_TRY(keep_selected(documents, labels));
   std::vector<Target> out;
   for (auto& document : documents) {
     auto target = target_of(session, document.object, document.source);
@@ -28,6 +32,18 @@ Result<std::vector<Target>> choose_targets(Invocation& call, Session& session, c
   Error error = std::move(call.left_out.back());  // there is nothing to go on with
   call.left_out.pop_back();
   return error;
+}
+
+Result<std::vector<Found>> local_objects(Invocation& call, const FileFlags& files,
+                                         const std::string& dry_run) {
+  if (dry_run == "server")
+    return usage_error("cannot specify --local and --dry-run=server - did you mean --dry-run=client?");
+  if (!call.words.empty() || files.empty())
+    return usage_error("you must specify --filename when --local is set.");
+  MK_ASSIGN(auto documents, read_documents(files, call.io));
+  std::vector<Found> out;
+  for (auto& document : documents) out.push_back({Target(), std::move(document.object)});
+  return out;
 }
 
 }  // namespace mk::kubectl

@@ -37,7 +37,7 @@ class Dump {
     Json pods;
     for (const auto& [group, resource] : kLists) {
       MK_ASSIGN(pods, objects(fmt::format("{}/namespaces/{}/{}", group, url_encode(ns), resource),
-                              ns + "/" + resource));
+                              ns + "/" + replace_all(resource, "replicationc", "replication-c")));
     }
     for (const auto& pod : api::list(pods, "items")) {
       const std::string name(api::str(pod, "metadata.name"));

@@ -6,6 +6,7 @@
 #include <iostream>
 #include <string_view>
 
+#include "commands/unsupported_flags.h"
 #include "mk/base/strings.h"
 #include "mk/kubectl/kubectl.h"
 
@@ -46,8 +47,10 @@ void print_command_help(Io& io, const Command& command, std::ostream& out) {
   const std::size_t common = flags_of(io, nullptr).shown().size();
   if (flags.size() > common) out << "Options:\n";
   for (std::size_t i = common; i < flags.size(); ++i)
-    out << (flags[i].shorthand != 0 ? fmt::format("    -{}, ", flags[i].shorthand) : "        ") << "--"
-        << flags[i].name << (flags[i].takes_value ? "=VALUE\n" : "\n");
+    if (flags[i].support == FlagSupport::kImplemented)
+      out << (flags[i].shorthand != 0 ? fmt::format("    -{}, ", flags[i].shorthand) : "        ") << "--"
+          << flags[i].name << (flags[i].takes_value ? "=VALUE\n" : "\n");
+  print_unsupported_flags(std::span(flags).subspan(common), out);
   out << "\nUsage:\n  kubectl " << command.path
       << " [flags] [options]\n\nUse \"kubectl options\" for a list of global command-line options "
          "(applies to all "
@@ -96,7 +99,7 @@ std::string error_text(const Error& error) {
   return "error: " + message;
 }
 
-void Invocation::bind_global_flags(Flags& flags, Globals& globals) {
+void Invocation::bind_global_flags() {
   flags.text("kubeconfig", 0, globals.kubeconfig)
       .text("context", 0, globals.context)
       .text("namespace", 'n', globals.ns)
@@ -116,9 +119,11 @@ void Invocation::bind_global_flags(Flags& flags, Globals& globals) {
       .ignored("match-server-version", 0, false)
       .text("cluster", 0, globals.cluster)
       .text("user", 0, globals.user);
+  restrict_flags("", flags, io.err);
 }
 
 Result<void> Invocation::parse() {
+  if (!path.empty()) restrict_flags(path, flags, io.err);
   if (only_flags) return usage_error("");
   auto parsed = flags.parse(arguments);
   if (!parsed) return usage_error("{}\nSee 'kubectl {} --help' for usage.", parsed.error().message(), path);

@@ -16,10 +16,8 @@ class Invocation {
  public:
   Invocation(Io& io_, std::string path_, std::vector<std::string> arguments_)
       : io(io_), path(std::move(path_)), arguments(std::move(arguments_)) {
-    bind_global_flags(flags, globals);
+    bind_global_flags();
   }
-
-  static void bind_global_flags(Flags& flags, Globals& globals);
 
   // Reads the arguments; after it `words` holds the positional ones. Each command names its flags, then calls
   // this, and does nothing before.
@@ -38,6 +36,8 @@ class Invocation {
   bool only_flags = false;      // parse() fails: somebody wants to know what `flags` has, see flags_of()
 
  private:
+  void bind_global_flags();
+
   std::unique_ptr<Session> session_;
 };
 

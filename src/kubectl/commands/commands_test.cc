@@ -217,7 +217,7 @@ TEST_CASE("commands that write") {
   REQUIRE(server.run({"rollout", "status", "deploy/d"}) == 0);
   CHECK(server.out == "deployment \"d\" successfully rolled out\n");
   REQUIRE(server.run({"label", "deploy", "d", "b=2", "a-"}) == 0);
-  CHECK(server.out == "deployment.apps/d labeled\n");
+  CHECK(server.out == "deployment.apps/d modified\n");
   CHECK(server.requests().find(R"({"metadata":{"labels":{"b":"2","a":null}}})") != std::string::npos);
   CHECK(server.run({"label", "deploy", "d", "a=2"}) == 1);
   CHECK(server.err == "error: 'a' already has a value (1), and --overwrite is false\n");
@@ -254,7 +254,7 @@ TEST_CASE("create job: from an image, or from a cron job") {
   server.run({"create", "job", "once", "--image=reg/app:1", "--dry-run=client", "-o",
               "jsonpath={.spec.template.spec}", "--", "date"});
   CHECK(server.out ==
-        R"({"containers":[{"name":"once","image":"reg/app:1","command":["date"]}],"restartPolicy":"Never"})");
+        R"({"containers":[{"command":["date"],"image":"reg/app:1","name":"once"}],"restartPolicy":"Never"})");
   server.run({"create", "cronjob", "tock", "--image=app", "--schedule=*/5 * * * *", "--dry-run=client", "-o",
               "jsonpath={.spec.schedule} {.spec.jobTemplate.spec.template.spec.restartPolicy}"});
   CHECK(server.out == "*/5 * * * * OnFailure");
@@ -276,6 +276,8 @@ TEST_CASE("exec gives the command's outputs and its exit code") {
   server.answers["GET /api/v1/namespaces/default/pods/p/exec"] = {
       503, R"({"kind":"Status","reason":"ServiceUnavailable","code":503,
       "message":"cannot connect to 10.0.0.9:10250: connection refused"})"};
+  server.answers["POST /api/v1/namespaces/default/pods/p/exec"] =  // the fallback to SPDY
+      server.answers["GET /api/v1/namespaces/default/pods/p/exec"];
   CHECK(server.run({"exec", "p", "-c", "c", "--", "true"}) == 1);
   CHECK(server.err == "error: cannot connect to 10.0.0.9:10250: connection refused\n");
 }

@@ -109,7 +109,8 @@ class Completer {
     } else if (current_.starts_with("--") && equals != std::string::npos) {
       add_values_of(current_.substr(0, equals), current_.substr(0, equals + 1));
     } else if (current_.starts_with('-')) {
-      for (const auto& flag : flags_.shown()) add(std::string("--") + flag.name);
+      for (const auto& flag : flags_.shown())
+        if (flag.support == FlagSupport::kImplemented) add(std::string("--") + flag.name);
     } else {
       const auto given = positional();
       if (given.empty() && (command_ == nullptr || is_group(path))) add_commands(path);

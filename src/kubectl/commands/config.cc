@@ -6,6 +6,7 @@
 
 #include "cluster/kubeconfig.h"
 #include "commands/commands.h"
+#include "commands/credential_plugin_flags.h"
 #include "mk/base/files.h"
 #include "mk/base/real_path.h"
 #include "mk/base/strings.h"
@@ -224,6 +225,8 @@ Result<int> run_config_set_entry(Invocation& call) {
     else
       call.flags.array(each.field->name, is_namespace ? 'n' : '\0', each.values);
   }
+  CredentialPluginFlags plugin;
+  if (list == "users") plugin.bind(call.flags);
   if (list == "contexts")
     call.flags.boolean("current", 0, of_current);
   else
@@ -243,6 +246,7 @@ Result<int> run_config_set_entry(Invocation& call) {
     return usage_error(of_current ? "no current context is set" : "you must specify a non-empty name");
   const bool existed = files.find(list, name) != nullptr;
   MK_TRY(set_fields(files.make(list, name), body_of(list), given, embed));
+  MK_TRY(plugin.apply(files.make(list, name)));
   MK_TRY(files.save());
   const char* kind = list == "clusters" ? "Cluster" : list == "contexts" ? "Context" : "User";
   call.io.out << fmt::format("{} \"{}\" {}.\n", kind, name,
@@ -475,15 +479,17 @@ void hide_values(Json& entry) {
 }  // namespace
 
 Result<int> run_config_view(Invocation& call) {
-  bool raw = false, only_current = false, flatten = false;
+  bool raw = false, only_current = false, flatten = false, merge = true;
   PrinterOptions options;
   options.output = "yaml";
   options.bind(call.flags);
   call.flags.boolean("raw", 0, raw)
       .boolean("minify", 0, only_current)
       .boolean("flatten", 0, flatten)
-      .ignored("merge", 0, false);
+      .boolean("merge", 0, merge);
   MK_TRY(call.parse());
+  if (!merge && call.globals.kubeconfig.empty())
+    return usage_error("if merge==false a precise file must be specified");
   MK_ASSIGN(const auto files, read_kubeconfigs(call.globals));
   if (files.empty() && !call.globals.kubeconfig.empty()) return read_file(call.globals.kubeconfig).error();
   Json config = merged_kubeconfig(files, flatten);

@@ -7,12 +7,15 @@
 #include <cstdlib>
 
 #include "cli/duration.h"
-#include "cluster/gone.h"
+
 #include "commands/commands.h"
+#include "commands/deletion.h"
 #include "commands/write.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/pki/certificate.h"
 #include "patch/three_way.h"
+#include "print/go_json.h"
 
 namespace mk::kubectl {
 
@@ -123,24 +126,41 @@ bool is_utf8(std::string_view text) {
   return true;
 }
 
-Result<int> create_from_files(Invocation& call, const FileFlags& files, const WriteFlags& flags) {
+// --append-hash: the name gets a suffix that depends on the content. Vowels are avoided, as in kubectl.
+void append_content_hash(Json& object) {
+  const std::string name(api::str(object, "metadata.name"));
+  JsonObject content{{"name", api::text(name)}, {"data", api::object(object, "data")}};
+  if (api::str(object, "kind") == "Secret") content["type"] = "";
+  for (const char* key : {"kind", "type", "binaryData"})
+    if (const Json* value = api::find(object, key)) content[key] = *value;
+  std::string hash = pki::sha256_hex(spell_like_go(api::to_json(sort_keys(content)))).substr(0, 10);
+  for (char& c : hash)
+    if (const auto at = std::string_view("013ae").find(c); at != std::string_view::npos) c = "ghkmt"[at];
+  api::set(object, "metadata.name", api::text(name + "-" + hash));
+}
+
+Result<int> create_from_files(Invocation& call, const FileFlags& files, const WriteFlags& flags,
+                              const std::string& selector) {
   MK_ASSIGN(auto documents, read_documents(files, call.io));
+  MK_TRY(keep_selected(documents, selector));
   if (documents.empty()) return usage_error("no objects passed to create");
   int code = 0;
   for (auto& document : documents) {
+    auto session = call.connect();
+    auto target = session.ok() ? target_of(**session, document.object, document.source)
+                               : Result<Target>(session.error());
     if (flags.save_config) document.object = with_last_applied(document.object);
-    if (flags.client_only()) {
+    if (flags.client_only()) {  // A client dry run also works without a server.
       MK_TRY(flags.report(call.io, document.object, "created"));
       continue;
     }
-    MK_ASSIGN(Session * session, call.connect());
-    auto target = target_of(*session, document.object, document.source);
+    if (!session) return std::move(session).error();
     if (!target) {
       call.left_out.push_back(std::move(target).error());
       continue;
     }
     target->name.clear();
-    auto made = session->send("POST", target->path() + flags.validated_query(), document.object);
+    auto made = (*session)->send("POST", target->path() + flags.validated_query(), document.object);
     if (made.ok()) {
       MK_TRY(flags.report(call.io, *made, "created"));
       continue;
@@ -160,31 +180,28 @@ Result<int> create_from_files(Invocation& call, const FileFlags& files, const Wr
 Result<int> run_create(Invocation& call) {
   FileFlags files;
   WriteFlags flags;
-  std::string raw;
+  std::string raw, selector;
   files.bind(call.flags);
   flags.bind(call.flags, "kubectl-create");
-  call.flags.text("raw", 0, raw);
+  call.flags.text("raw", 0, raw).text("selector", 'l', selector);
   MK_TRY(call.parse());
   MK_TRY(flags.check());
   if (!call.words.empty()) return usage_error("unknown command \"{}\" for \"kubectl create\"", call.words[0]);
   if (files.empty()) return usage_error("must specify one of -f and -k");
-  return create_from_files(call, files, flags);
+  if (!raw.empty()) return send_raw(call, "POST", raw, files, flags.dry_run);
+  return create_from_files(call, files, flags, selector);
 }
 
 namespace {
 
 // replace --force: the old object goes first, for good.
 Result<Json> replace_by_force(Invocation& call, Session& session, const Target& target,
-                              const WriteFlags& flags, const Json& object) {
-  const auto gone = session.send("DELETE", target.path(), Json(JsonObject{{"gracePeriodSeconds", 0}}));
+                              const WriteFlags& flags, const DeletionFlags& deletion, const Json& object) {
+  const auto gone = deletion.delete_and_wait(session, target);
   if (!gone.ok() && !gone.error().is(Reason::kNotFound)) return gone.error();
-  if (gone.ok()) {
-    if (flags.printer.output.empty())
-      call.io.out << fmt::format("{} \"{}\" deleted{}\n", singular_name(*target.resource), target.name,
-                                 target.ns.empty() ? "" : fmt::format(" from {} namespace", target.ns));
-    constexpr auto kPatience = std::chrono::minutes(5);
-    MK_TRY(wait_until_gone(session, target, "", deadline_after(session, kPatience)));
-  }
+  if (gone.ok() && flags.printer.output.empty())
+    call.io.out << fmt::format("{} \"{}\" deleted{}\n", singular_name(*target.resource), target.name,
+                               target.ns.empty() ? "" : fmt::format(" from {} namespace", target.ns));
   return session.send("POST", target.collection() + flags.validated_query(), object);
 }
 
@@ -193,22 +210,32 @@ Result<Json> replace_by_force(Invocation& call, Session& session, const Target& 
 Result<int> run_replace(Invocation& call) {
   FileFlags files;
   WriteFlags flags;
-  bool force = false;
+  DeletionFlags deletion;
+  std::string raw, subresource;
   files.bind(call.flags);
   flags.bind(call.flags, "kubectl-replace");
-  call.flags.boolean("force", 0, force);
+  deletion.bind(call.flags);
+  call.flags.text("raw", 0, raw).text("subresource", 0, subresource);
   MK_TRY(call.parse());
   MK_TRY(flags.check());
   if (files.empty()) return usage_error("must specify one of -f and -k");
+  MK_TRY(deletion.check());
+  const bool force = deletion.force;
+  if (!force && deletion.grace_period >= 0) return usage_error("--grace-period must have --force specified");
+  if (!force && deletion.timeout != "0s") return usage_error("--timeout must have --force specified");
+  if (deletion.grace_period < 0) deletion.grace_period = 0;
+  if (!raw.empty()) return send_raw(call, "PUT", raw, files, flags.dry_run);
   if (force && flags.dry_run != "none") return usage_error("--dry-run can not be used when --force is set");
   MK_ASSIGN(Session * session, call.connect());
   MK_ASSIGN(auto documents, read_documents(files, call.io));
   for (auto& document : documents) {
-    if (flags.save_config) document.object = with_last_applied(document.object);
     auto target = target_of(*session, document.object, document.source);
-    auto made = !target.ok() ? Result<Json>(std::move(target).error())
-                : force      ? replace_by_force(call, *session, *target, flags, document.object)
-                        : session->send("PUT", target->path() + flags.validated_query(), document.object);
+    if (flags.save_config) document.object = with_last_applied(document.object);
+    auto made =
+        !target.ok()          ? Result<Json>(std::move(target).error())
+        : flags.client_only() ? Result<Json>(document.object)
+        : force               ? replace_by_force(call, *session, *target, flags, deletion, document.object)
+                : session->send("PUT", target->path(subresource) + flags.validated_query(), document.object);
     if (made.ok()) {
       MK_TRY(flags.report(call.io, *made, "replaced"));
     } else {
@@ -233,6 +260,8 @@ Result<int> run_create_service_account(Invocation& call) {
 Result<int> run_create_configmap(Invocation& call) {
   Creation create(call);
   DataFlags source;
+  bool hashed = false;
+  call.flags.boolean("append-hash", 0, hashed);
   source.bind(call.flags);
   MK_TRY(create.parse());
   MK_ASSIGN(const auto pairs, source.read());
@@ -250,6 +279,7 @@ Result<int> run_create_configmap(Invocation& call) {
   Json object = named("v1", "ConfigMap", create.name);
   if (!data.empty()) object.as_object()["data"] = std::move(data);
   if (!binary.empty()) object.as_object()["binaryData"] = std::move(binary);
+  if (hashed) append_content_hash(object);
   return create.send(std::move(object));
 }
 
@@ -269,7 +299,9 @@ std::string registry_login(const std::string& server, const std::string& user, c
 Result<int> run_create_secret(Invocation& call) {
   Creation create(call);
   DataFlags source;
-  std::string type = "Opaque", cert, key, user, password, email, server = "https://index.docker.io/v1/";
+  std::string type, cert, key, user, password, email, server = "https://index.docker.io/v1/";
+  bool hashed = false;
+  call.flags.boolean("append-hash", 0, hashed);
   const bool tls = call.path.ends_with("tls"), registry = call.path.ends_with("docker-registry");
   if (tls) {
     call.flags.text("cert", 0, cert).text("key", 0, key);
@@ -306,7 +338,8 @@ Result<int> run_create_secret(Invocation& call) {
   for (const auto& [field, value] : pairs) data[field] = api::text(base64_encode(value));
   Json object = named("v1", "Secret", create.name);
   if (!data.empty()) object.as_object()["data"] = std::move(data);
-  object.as_object()["type"] = api::text(type);
+  if (!type.empty()) object.as_object()["type"] = api::text(type);
+  if (hashed) append_content_hash(object);
   return create.send(std::move(object));
 }
 
@@ -350,8 +383,14 @@ Result<int> run_create_deployment(Invocation& call) {
 
 Result<int> run_create_token(Invocation& call) {
   std::vector<std::string> audiences;
-  std::string duration = "0", output;
-  call.flags.list("audience", 0, audiences).text("duration", 0, duration).text("output", 'o', output);
+  std::string duration = "0", bound_kind, bound_name, bound_uid;
+  PrinterOptions options;
+  options.bind(call.flags);
+  call.flags.list("audience", 0, audiences)
+      .text("duration", 0, duration)
+      .text("bound-object-kind", 0, bound_kind)
+      .text("bound-object-name", 0, bound_name)
+      .text("bound-object-uid", 0, bound_uid);
   MK_TRY(call.parse());
   MK_ASSIGN(const std::string name, exact_name(call));
   MK_ASSIGN(const auto lifetime, parse_duration(duration));
@@ -359,20 +398,28 @@ Result<int> run_create_token(Invocation& call) {
   Json request(JsonObject{
       {"apiVersion", "authentication.k8s.io/v1"}, {"kind", "TokenRequest"}, {"spec", JsonObject{}}});
   if (!audiences.empty()) api::set(request, "spec.audiences", api::texts(audiences));
+  if (bound_kind.empty() && !(bound_name + bound_uid).empty())
+    return usage_error("--bound-object-{} can only be set if --bound-object-kind is provided",
+                       bound_name.empty() ? "uid" : "name");
+  if (!bound_kind.empty() && bound_name.empty())
+    return usage_error("--bound-object-name is required if --bound-object-kind is provided");
+  if (!bound_kind.empty())
+    api::set(request, "spec.boundObjectRef",
+             JsonObject{{"apiVersion", "v1"},
+                        {"kind", api::text(bound_kind)},
+                        {"name", api::text(bound_name)},
+                        {"uid", api::text(bound_uid)}});
   if (lifetime.count() > 0)
     api::set(request, "spec.expirationSeconds",
              std::chrono::duration_cast<std::chrono::seconds>(lifetime).count());
   const std::string path =
       "/api/v1/namespaces/" + url_encode(session->ns()) + "/serviceaccounts/" + url_encode(name) + "/token";
   MK_ASSIGN(const Json answer, session->send("POST", path, request));
-  if (output.empty()) {
-    call.io.out << api::str(answer, "status.token") << "\n";
-    return 0;
-  }
-  PrinterOptions options;
-  options.output = output;
   MK_ASSIGN(auto printer, make_printer(options));
-  if (printer) MK_TRY(printer->print(answer, call.io.out));
+  if (printer)
+    MK_TRY(printer->print(answer, call.io.out));
+  else
+    call.io.out << api::str(answer, "status.token") << "\n";
   return 0;
 }
 

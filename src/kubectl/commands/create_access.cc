@@ -75,8 +75,19 @@ Result<int> run_create_role(Invocation& call) {
   std::vector<std::string> verbs, resources, names, urls;
   const bool everywhere = call.path == "create clusterrole";
   call.flags.list("verb", 0, verbs).list("resource", 0, resources).array("resource-name", 0, names);
-  if (everywhere) call.flags.list("non-resource-url", 0, urls);
+  std::string aggregation;
+  if (everywhere) call.flags.list("non-resource-url", 0, urls).text("aggregation-rule", 0, aggregation);
   MK_TRY(create.parse());
+  if (!aggregation.empty()) {
+    if (!verbs.empty() || !resources.empty() || !urls.empty() || !names.empty())
+      return usage_error(
+          "aggregation rule must be specified without nonResourceURLs, verbs, resources or resourceNames");
+    MK_ASSIGN(JsonObject labels, parse_map(aggregation));
+    Json role = named(kAccessVersion, "ClusterRole", create.name);
+    api::set(role, "aggregationRule.clusterRoleSelectors",
+             JsonArray{JsonObject{{"matchLabels", std::move(labels)}}});
+    return create.send(std::move(role));
+  }
   if (verbs.empty()) return usage_error("at least one verb must be specified");
   if (resources.empty() && urls.empty()) return usage_error("at least one resource must be specified");
   MK_ASSIGN(Session * session, call.connect());

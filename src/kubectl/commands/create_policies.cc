@@ -135,6 +135,7 @@ Result<int> run_autoscale(Invocation& call) {
     api::set(scaler, "spec.scaleTargetRef.kind", api::text(target.resource->kind));
     api::set(scaler, "spec.scaleTargetRef.name", api::text(target.name));
     api::set(scaler, "spec.maxReplicas", most);
+    api::set(scaler, "status.desiredReplicas", 0);
     if (least > 0) api::set(scaler, "spec.minReplicas", least);
     if (!metrics.empty()) api::set(scaler, "spec.metrics", metrics);
     MK_TRY(create_and_report(call, flags, std::move(scaler), "autoscaled"));

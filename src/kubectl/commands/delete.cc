@@ -4,38 +4,37 @@
 #include "cluster/gone.h"
 #include "commands/choose_targets.h"
 #include "commands/commands.h"
+#include "commands/deletion.h"
 #include "commands/write.h"
 #include "mk/base/strings.h"
 
 namespace mk::kubectl {
 
 using api::Json;
-using api::JsonObject;
 
 namespace {
 
-struct DeleteFlags {
+struct DeleteFlags : DeletionFlags {
   FileFlags files;
   Selectors selectors;
-  std::string cascade = "background", timeout = "0s", output, dry_run = "none", raw;
-  std::int64_t grace_period = -1;
-  bool all = false, all_namespaces = false, force = false, now = false, wait = true, ignore_not_found = false;
+  std::string output, dry_run = "none", raw;
+  bool all = false, all_namespaces = false, now = false, ignore_not_found = false;
   bool interactive = false;
 
   void bind(Flags& flags) {
     files.bind(flags);
     selectors.bind(flags);
-    flags.optional_text("cascade", 0, cascade, "background")
-        .optional_text("dry-run", 0, dry_run, "unchanged")
-        .text("timeout", 0, timeout)
-        .text("output", 'o', output)
-        .number("grace-period", 0, grace_period)
+    wait = true;
+    DeletionFlags::bind(flags);
+    bind_dry_run(flags, dry_run);
+    flags.text("output", 'o', output)
+        .text("raw", 0, raw)
         .boolean("all", 0, all)
         .boolean("all-namespaces", 'A', all_namespaces)
-        .boolean("force", 0, force)
+
         .boolean("interactive", 'i', interactive)
         .boolean("now", 0, now)
-        .boolean("wait", 0, wait)
+
         .boolean("ignore-not-found", 0, ignore_not_found);
   }
 
@@ -52,24 +51,11 @@ struct DeleteFlags {
     }
     if (all && !selectors.labels.empty())
       return usage_error("cannot set --all and --selector at the same time");
-    if (cascade == "true") cascade = "background";
-    if (cascade == "false") cascade = "orphan";
-    if (cascade != "background" && cascade != "foreground" && cascade != "orphan")
-      return usage_error("invalid cascade value ({}). Must be \"background\", \"foreground\", or \"orphan\"",
-                         cascade);
-    return ok();
+    if (!output.empty() && output != "name")
+      return usage_error("unexpected -o output mode: {}. We only support '-o name'", output);
+    return DeletionFlags::check();
   }
 };
-
-Json delete_options(const DeleteFlags& flags) {
-  const std::string policy = flags.cascade == "background"   ? "Background"
-                             : flags.cascade == "foreground" ? "Foreground"
-                                                             : "Orphan";
-  JsonObject out{{"kind", "DeleteOptions"}, {"apiVersion", "v1"}, {"propagationPolicy", api::text(policy)}};
-  if (flags.grace_period >= 0) out["gracePeriodSeconds"] = flags.grace_period;
-  if (flags.dry_run == "server") out["dryRun"] = api::JsonArray{"All"};
-  return Json(std::move(out));
-}
 
 void report(Io& io, const DeleteFlags& flags, const Target& target) {
   if (flags.output == "name") {
@@ -119,11 +105,9 @@ Result<int> delete_targets(Invocation& call, Session& session, const std::vector
   int code = 0;
   std::vector<std::pair<Target, std::string>> going;
   for (const auto& target : targets) {
-    if (flags.dry_run == "client") {
-      report(call.io, flags, target);
-      continue;
-    }
-    auto answer = session.send("DELETE", target.path(), delete_options(flags));
+    auto answer = flags.dry_run == "client"
+                      ? session.get(target.path())
+                      : session.send("DELETE", target.path(), flags.options(flags.dry_run == "server"));
     if (!answer.ok()) {
       if (answer.error().is(Reason::kNotFound) && flags.ignore_not_found) continue;
       call.io.out.flush();
@@ -148,11 +132,12 @@ Result<int> run_delete(Invocation& call) {
   flags.bind(call.flags);
   MK_TRY(call.parse());
   MK_TRY(flags.check());
+  if (!flags.raw.empty()) return send_raw(call, "DELETE", flags.raw, flags.files, flags.dry_run);
   MK_ASSIGN(Session * session, call.connect());
   TargetRules rules;
   rules.all_namespaces = flags.all_namespaces;
   rules.names_required = !flags.all && flags.selectors.labels.empty() && flags.selectors.fields.empty();
-  MK_ASSIGN(auto chosen, choose_targets(call, *session, flags.files, rules));
+  MK_ASSIGN(auto chosen, choose_targets(call, *session, flags.files, rules, flags.selectors.labels));
   if (flags.force)
     call.io.err << "Warning: Immediate deletion does not wait for confirmation that the running resource has "
                    "been terminated. The resource may continue to run on the cluster indefinitely.\n";

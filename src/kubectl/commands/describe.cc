@@ -5,6 +5,7 @@
 #include "cluster/targets.h"
 #include "commands/choose_targets.h"
 #include "commands/commands.h"
+#include "commands/write.h"
 #include "mk/base/strings.h"
 #include "print/tab_writer.h"
 
@@ -31,6 +32,27 @@ std::string related_path(const Target& target) {
   return "";
 }
 
+Json ingress_services(Session& session, const Found& ingress) {
+  std::vector<std::string> names{std::string(api::str(ingress.object, "spec.defaultBackend.service.name"))};
+  for (const auto& rule : api::list(ingress.object, "spec.rules"))
+    for (const auto& path : api::list(rule, "http.paths"))
+      names.emplace_back(api::str(path, "backend.service.name"));
+  const std::string ns = url_encode(ingress.target.ns);
+  api::JsonObject out;
+  for (const auto& name : names) {
+    if (name.empty() || out.contains(name)) continue;
+    const auto slices =
+        session.get("/apis/discovery.k8s.io/v1/namespaces/" + ns +
+                    "/endpointslices?labelSelector=" + url_encode("kubernetes.io/service-name=" + name));
+    const auto service = slices.ok()
+                             ? session.get("/api/v1/namespaces/" + ns + "/services/" + url_encode(name))
+                             : Result<Json>(slices.error());
+    out[name] = service.ok() ? api::JsonObject{{"service", *service}, {"slices", *slices}}
+                             : api::JsonObject{{"error", api::text(bare_text(service.error()))}};
+  }
+  return out;
+}
+
 std::string events_path(const Found& entry) {
   std::string selector = "involvedObject.name=" + entry.target.name;
   if (!entry.target.ns.empty()) selector += ",involvedObject.namespace=" + entry.target.ns;
@@ -54,12 +76,12 @@ Result<int> run_describe(Invocation& call) {
   selectors.bind(call.flags);
   call.flags.boolean("all-namespaces", 'A', all_namespaces)
       .boolean("show-events", 0, show_events)
-      .ignored("chunk-size", 0, true);
+      .number("chunk-size", 0, call.globals.chunk_size);
   MK_TRY(call.parse());
   MK_ASSIGN(Session * session, call.connect());
   TargetRules rules;
   rules.all_namespaces = all_namespaces;
-  MK_ASSIGN(const auto targets, choose_targets(call, *session, files, rules));
+  MK_ASSIGN(const auto targets, choose_targets(call, *session, files, rules, selectors.labels));
   MK_ASSIGN(const auto found, fetch(*session, targets, selectors));
   if (found.empty()) {
     call.io.err << (all_namespaces ? std::string("No resources found\n")
@@ -74,6 +96,8 @@ Result<int> run_describe(Invocation& call) {
     const std::string related = related_path(entry.target);
     if (!related.empty()) context.related = session->get(related).value_or(nullptr);
     const auto kind = entry.target.resource->kind;
+    if (entry.target.resource->gvr.qualified() == "ingresses.networking.k8s.io")
+      context.related = ingress_services(*session, entry);
     if (show_events && kind != "Namespace" && kind != "Secret")
       context.events = session->get(events_path(entry)).value_or(nullptr);
     if (!first) call.io.out << "\n\n";

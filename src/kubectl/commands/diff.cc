@@ -21,15 +21,15 @@ constexpr std::size_t kOutputMax = 1 << 28;
 
 // What the server would have after an apply; it says so itself. `live`: null where there is nothing yet.
 Result<Json> after_apply(Session& session, const Document& document, const Target& target, const Json& live,
-                         const WriteFlags& flags, bool server_side) {
+                         const WriteFlags& flags, bool server_side, bool force_conflicts) {
   const std::string query = flags.validated_query();
   if (server_side)
-    return session.send("PATCH", target.path() + query + "&force=true", document.object,
-                        "application/apply-patch+yaml");
-  const Json wanted = with_last_applied(document.object);
-  if (live.is_null()) {
-    return session.send("POST", target.collection() + query, wanted);
-  }
+    return session.send("PATCH", target.path() + query + (force_conflicts ? "&force=true" : "&force=false"),
+                        document.object, "application/apply-patch+yaml");
+  if (live.is_null()) return session.send("POST", target.collection() + query, document.object);
+  // The last-applied annotation would repeat every change, and it would show the values of a Secret.
+  Json wanted = with_last_applied(document.object);
+  wanted.as_object()["metadata"].as_object()["annotations"].as_object().erase(kLastApplied);
   const api::Type* type = api::builtin_schema().type(target.resource->gvk());
   const Json patch = three_way_patch(type, last_applied_of(live), wanted, live);
   if (patch.as_object().empty()) return live;
@@ -94,7 +94,7 @@ class Comparison {
     MK_TRY(make_dirs(folder_.path() + "/" + side));
     if (object.is_null()) return ok();
     if (!managed_fields_) api::erase(object, "metadata.managedFields");
-    return write_file(folder_.path() + "/" + side + "/" + name, api::to_yaml(object), 0600);
+    return write_file(folder_.path() + "/" + side + "/" + name, api::to_yaml(sort_keys(object)), 0600);
   }
 
   TempDir folder_;
@@ -103,21 +103,28 @@ class Comparison {
 
 }  // namespace
 
-Result<int> run_diff(Invocation& call) {
+namespace {
+
+Result<int> diff_files(Invocation& call) {
   FileFlags files;
+  std::string selector;
   WriteFlags flags;
   bool server_side = false, force_conflicts = false;
   files.bind(call.flags);
   flags.bind(call.flags, "");
-  call.flags.boolean("server-side", 0, server_side).boolean("force-conflicts", 0, force_conflicts);
+  call.flags.boolean("server-side", 0, server_side)
+      .boolean("force-conflicts", 0, force_conflicts)
+      .text("selector", 'l', selector);
   MK_TRY(call.parse());
   flags.dry_run = "server";
   MK_TRY(flags.check());
   if (flags.field_manager.empty())
     flags.field_manager = server_side ? "kubectl" : "kubectl-client-side-apply";
+  if (force_conflicts && !server_side) return usage_error("--force-conflicts only works with --server-side");
   if (files.empty()) return usage_error("must specify one of -f and -k");
   MK_ASSIGN(Session * session, call.connect());
   MK_ASSIGN(auto documents, read_documents(files, call.io));
+  MK_TRY(keep_selected(documents, selector));
   Comparison comparison(flags.printer.show_managed_fields);
   for (auto& document : documents) {
     MK_ASSIGN(const Target target, target_of(*session, document.object, document.source));
@@ -125,10 +132,21 @@ Result<int> run_diff(Invocation& call) {
     auto live = session->get(target.path());
     if (!live && !live.error().is(Reason::kNotFound)) return std::move(live).error();
     Json before = live.ok() ? std::move(*live) : Json();
-    MK_ASSIGN(Json after, after_apply(*session, document, target, before, flags, server_side));
+    MK_ASSIGN(Json after,
+              after_apply(*session, document, target, before, flags, server_side, force_conflicts));
     MK_TRY(comparison.add(target, std::move(before), std::move(after)));
   }
   return comparison.print(call.io);
+}
+
+}  // namespace
+
+// Exit code 1 means that there are differences, so an error has code 2.
+Result<int> run_diff(Invocation& call) {
+  auto code = diff_files(call);
+  if (code.ok() || call.only_flags) return code;
+  call.io.err << error_text(code.error()) << "\n";
+  return 2;
 }
 
 }  // namespace mk::kubectl

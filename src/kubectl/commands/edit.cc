@@ -56,8 +56,13 @@ Error no_last_applied(const Target& target) {
 class Editing {
  public:
   // `manifests`: what is edited is the manifest that was applied last, and the object stays as it is.
-  Editing(Invocation& call, Session& session, const WriteFlags& flags, bool manifests)
-      : call_(call), session_(session), flags_(flags), manifests_(manifests) {}
+  Editing(Invocation& call, Session& session, const WriteFlags& flags, bool manifests,
+          std::string subresource)
+      : call_(call),
+        session_(session),
+        flags_(flags),
+        manifests_(manifests),
+        subresource_(std::move(subresource)) {}
 
   // Whether what the user wanted has been done.
   Result<bool> edit(const Target& target, Json before) {
@@ -92,17 +97,19 @@ class Editing {
   }
 
   Result<void> save(const Target& target, const Json& before, const std::string& edited) const {
-    MK_ASSIGN(const Json after, api::parse_yaml(edited));
+    MK_ASSIGN(Json after, api::parse_yaml(edited));
     if (!after.is_object()) return usage_error("the file is no object any more");
-    const api::Type* type = manifests_ ? nullptr : api::builtin_schema().type(target.resource->gvk());
+    if (flags_.save_config) after = with_last_applied(after);
+    const api::Type* type =
+        manifests_ || subresource_ == "scale" ? nullptr : api::builtin_schema().type(target.resource->gvk());
     const Json patch = manifests_ ? last_applied_patch(after) : three_way_patch(type, before, after, before);
     if (patch.as_object().empty()) {
       call_.io.err << "Edit cancelled, no changes made.\n";
       return ok();
     }
-    MK_ASSIGN(const Json saved, session_.send("PATCH", target.path() + flags_.validated_query(), patch,
-                                              type ? kStrategic : kMerge));
-    return flags_.report(call_.io, saved, "edited");
+    MK_ASSIGN(const Json saved, session_.send("PATCH", target.path(subresource_) + flags_.validated_query(),
+                                              patch, type ? kStrategic : kMerge));
+    return flags_.report(call_.io, manifests_ ? after : saved, "edited");
   }
 
   // After a refusal the user's work is kept.
@@ -120,6 +127,7 @@ class Editing {
   Session& session_;
   const WriteFlags& flags_;
   bool manifests_;
+  std::string subresource_;
   TempDir folder_;
 };
 
@@ -132,17 +140,22 @@ Result<int> run_edit(Invocation& call) {
   WriteFlags flags;
   files.bind(call.flags);
   flags.bind(call.flags, manifests ? "kubectl-client-side-apply" : "kubectl-edit");
+  std::string subresource;
+  if (!manifests) call.flags.text("subresource", 0, subresource);
   MK_TRY(call.parse());
-  if (flags.dry_run != "none") return usage_error("unknown flag: --dry-run");
   MK_TRY(flags.check());
   MK_ASSIGN(Session * session, call.connect());
   MK_ASSIGN(const auto targets, choose_targets(call, *session, files, {}));
   MK_ASSIGN(const auto found, fetch(*session, targets, {}));
   int code = 0;
   for (const auto& entry : found) {
-    const Json text = manifests ? last_applied_of(entry.object) : entry.object;
+    Json text = manifests ? last_applied_of(entry.object) : entry.object;
+    if (!subresource.empty()) {
+      MK_ASSIGN(text, session->get(entry.target.path(subresource)));
+    }
     if (text.is_null()) return no_last_applied(entry.target);
-    MK_ASSIGN(const bool done, Editing(call, *session, flags, manifests).edit(entry.target, text));
+    MK_ASSIGN(const bool done,
+              Editing(call, *session, flags, manifests, subresource).edit(entry.target, text));
     if (!done) code = 1;
   }
   return code;
@@ -162,7 +175,7 @@ Result<int> run_view_last_applied(Invocation& call) {
         "help and examples",
         output, call.path);
   MK_ASSIGN(Session * session, call.connect());
-  MK_ASSIGN(const auto targets, choose_targets(call, *session, files, {}));
+  MK_ASSIGN(const auto targets, choose_targets(call, *session, files, {}, selectors.labels));
   MK_ASSIGN(const auto found, fetch(*session, targets, selectors));
   for (const auto& entry : found) {
     const Json manifest = last_applied_of(entry.object);
@@ -186,7 +199,7 @@ Result<int> run_set_last_applied(Invocation& call) {
   WriteFlags flags;
   bool create = false;
   files.bind(call.flags);
-  flags.bind(call.flags, "kubectl-client-side-apply");
+  flags.bind(call.flags, "kubectl");
   call.flags.boolean("create-annotation", 0, create);
   MK_TRY(call.parse());
   MK_TRY(flags.check());

@@ -91,7 +91,7 @@ Result<int> run_events(Invocation& call) {
       .boolean("all-namespaces", 'A', shown.everywhere)
       .boolean("watch", 'w', watch)
       .boolean("no-headers", 0, no_headers)
-      .ignored("chunk-size", 0, true);
+      .number("chunk-size", 0, call.globals.chunk_size);
   MK_TRY(call.parse());
   shown.headers = !no_headers;
   for (const auto& type : shown.types)
@@ -115,7 +115,7 @@ Result<int> run_events(Invocation& call) {
       }
     }
   }
-  MK_ASSIGN(Json list, session->get(path));
+  MK_ASSIGN(Json list, session->list(path));
   api::JsonArray events;
   for (const auto& event : api::list(list, "items"))
     if (shown.wants(event)) events.push_back(event);

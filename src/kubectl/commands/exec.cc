@@ -15,7 +15,7 @@ namespace {
 struct ExecFlags {
   RemoteOptions remote;
   FileFlags files;
-  std::string container;
+  std::string container, pod_timeout = "1m";
   bool quiet = false;
 
   void bind(Flags& flags) {
@@ -23,7 +23,7 @@ struct ExecFlags {
         .boolean("tty", 't', remote.tty)
         .boolean("quiet", 'q', quiet)
         .text("container", 'c', container)
-        .ignored("pod-running-timeout", 0, true);
+        .text("pod-running-timeout", 0, pod_timeout);
   }
 };
 
@@ -32,6 +32,7 @@ Result<int> stream_to_pod(Invocation& call, ExecFlags& flags, const std::string&
   check_terminal(flags.remote, call.io);
   MK_ASSIGN(Session * session, call.connect());
   MK_ASSIGN(const Target target, resolve_one(*session, {call.words[0]}, "pods"));
+  MK_TRY(await_pods(*session, target, flags.pod_timeout));
   MK_ASSIGN(const Json pod, pod_behind(*session, target, call.io));
   const auto phase = api::str(pod, "status.phase");
   if (phase == "Succeeded" || phase == "Failed")

@@ -30,6 +30,7 @@ struct GetOptions {
   FileFlags files;
   std::string sort_by, raw, subresource;
   bool all_namespaces = false, watch = false, watch_only = false, ignore_not_found = false, show_kind = false;
+  bool server_print = true;
 
   void bind(Flags& flags) {
     files.bind(flags);
@@ -47,8 +48,7 @@ struct GetOptions {
         .boolean("watch", 'w', watch)
         .boolean("watch-only", 0, watch_only)
         .boolean("ignore-not-found", 0, ignore_not_found)
-        .ignored("chunk-size", 0, true)
-        .ignored("server-print", 0, false);
+        .boolean("server-print", 0, server_print);
   }
 };
 
@@ -87,12 +87,26 @@ Json local_table(const api::ResourceInfo& resource, const Json& answer) {
                          {"metadata", api::object(answer, "metadata")}});
 }
 
+// The columns that kubectl prints without the server's help.
+void keep_name_and_age(Json& table) {
+  api::set(table, "columnDefinitions", JsonArray{JsonObject{{"name", "Name"}}, JsonObject{{"name", "Age"}}});
+  for (auto& row : table.as_object()["rows"].as_array()) {
+    const auto created = rt::parse_time(api::str(row, "object.metadata.creationTimestamp"));
+    const std::string age =
+        created ? api::human_duration(std::time(nullptr) - rt::unix_seconds(*created)) : "<unknown>";
+    api::set(row, "cells", JsonArray{api::text(api::str(row, "object.metadata.name")), api::text(age)});
+  }
+}
+
 Result<Json> get_table(Session& session, const Target& target, const GetOptions& options) {
   std::string path = request_target(target, options);
   if (!options.sort_by.empty()) path = with_parameter(std::move(path), "includeObject=Object");
-  MK_ASSIGN(Json answer, session.get(path, kTableAccept));
+  const char* accept = options.server_print ? kTableAccept : "application/json";
+  MK_ASSIGN(Json answer, target.name.empty() ? session.list(path, accept) : session.get(path, accept));
   if (api::str(answer, "kind") == "Table") return answer;
-  return local_table(*target.resource, answer);
+  Json table = local_table(*target.resource, answer);
+  if (!options.server_print) keep_name_and_age(table);
+  return table;
 }
 
 // Numbers and quantities by value, the rest as text.
@@ -254,18 +268,22 @@ class Get {
       table.flush(call_.io.out);
       return ok();
     }
-    if (api::find(object, "items") == nullptr) return show_object(object, *printer);
+    if (api::find(object, "items") == nullptr) return show_object(object, event, *printer);
     const std::string kind(api::str(object, "kind"));
     for (const auto& item : api::list(object, "items")) {
       Json full = item;
       if (kind.size() > 4) api::set(full, "kind", api::text(kind.substr(0, kind.size() - 4)));
       api::set(full, "apiVersion", api::text(api::str(object, "apiVersion")));
-      MK_TRY(show_object(full, *printer));
+      MK_TRY(show_object(full, event, *printer));
     }
     return ok();
   }
 
-  Result<void> show_object(const Json& object, ObjectPrinter& printer) {
+  Result<void> show_object(Json object, std::string_view event, ObjectPrinter& printer) {
+    if (options_.table.output_event) {
+      if (!options_.printer.show_managed_fields) api::erase(object, "metadata.managedFields");
+      object = JsonObject{{"type", api::text(event)}, {"object", std::move(object)}};
+    }
     MK_TRY(printer.print(object, call_.io.out));
     call_.io.out.flush();
     return ok();
@@ -282,6 +300,7 @@ class Get {
 Result<int> run_get(Invocation& call) {
   GetOptions options;
   options.bind(call.flags);
+  call.flags.number("chunk-size", 0, call.globals.chunk_size);
   MK_TRY(call.parse());
   if (!options.table.label_columns.empty() && options.printer.output.starts_with("custom-columns"))
     return usage_error("--label-columns option cannot be used with {} printer", options.printer.output);
@@ -297,7 +316,8 @@ Result<int> run_get(Invocation& call) {
   MK_TRY(make_printer(options.printer));  // a wrong -o is known before the server is asked
   TargetRules rules;
   rules.all_namespaces = options.all_namespaces;
-  MK_ASSIGN(const auto targets, choose_targets(call, *session, options.files, rules));
+  MK_ASSIGN(const auto targets,
+            choose_targets(call, *session, options.files, rules, options.selectors.labels));
   if (targets.empty()) return usage_error("no objects passed to get");
   for (const auto& target : targets)
     if (target.name.empty() && !options.subresource.empty())

@@ -4,6 +4,7 @@
 #include <map>
 
 #include "commands/commands.h"
+#include "commands/unsupported_flags.h"
 #include "commands/write.h"
 #include "mk/api/build_info.h"
 #include "mk/base/files.h"
@@ -16,25 +17,44 @@ using api::JsonObject;
 
 Result<int> run_api_resources(Invocation& call) {
   bool no_headers = false;
-  std::string group, namespaced, output;
-  std::vector<std::string> verbs;
+  std::string namespaced, output, sort_by;
+  std::vector<std::string> verbs, categories, groups;
   call.flags.boolean("no-headers", 0, no_headers)
-      .text("api-group", 0, group)
+      .array("api-group", 0, groups)
       .optional_text("namespaced", 0, namespaced, "true")
       .text("output", 'o', output)
       .list("verbs", 0, verbs)
       .ignored("cached", 0, false)
-      .ignored("sort-by", 0, true)
-      .ignored("categories", 0, true);
+      .text("sort-by", 0, sort_by)
+      .list("categories", 0, categories);
   MK_TRY(call.parse());
+  if (!sort_by.empty() && sort_by != "name" && sort_by != "kind")
+    return usage_error("--sort-by accepts only name or kind");
+  if (!output.empty() && output != "name" && output != "wide")
+    return usage_error("--output {} is not supported: use name or wide", output);
   MK_ASSIGN(Session * session, call.connect());
   MK_ASSIGN(const Discovery* discovery, session->discovery());
   TabWriter table;
   if (!no_headers && output.empty()) table.row({"NAME", "SHORTNAMES", "APIVERSION", "NAMESPACED", "KIND"});
   if (!no_headers && output == "wide")
     table.row({"NAME", "SHORTNAMES", "APIVERSION", "NAMESPACED", "KIND", "VERBS", "CATEGORIES"});
-  for (const auto& resource : discovery->resources()) {
-    if (!discovery->preferred(resource) || (!group.empty() && resource.gvr.group != group)) continue;
+  std::vector<const api::ResourceInfo*> sorted;
+  for (const auto& resource : discovery->resources()) sorted.push_back(&resource);
+  const auto key = [&](const api::ResourceInfo* each) {
+    return std::tie(sort_by == "name"   ? each->gvr.resource
+                    : sort_by == "kind" ? each->kind
+                                        : each->gvr.group,
+                    each->gvr.resource);
+  };
+  std::stable_sort(sorted.begin(), sorted.end(),
+                   [&](const auto* a, const auto* b) { return key(a) < key(b); });
+  for (const auto* each : sorted) {
+    const auto& resource = *each;
+    if (!discovery->preferred(resource) || (!groups.empty() && resource.gvr.group != groups.back())) continue;
+    if (!std::all_of(categories.begin(), categories.end(), [&](const std::string& category) {
+          return std::ranges::count(resource.categories, category) > 0;
+        }))
+      continue;
     if (!namespaced.empty() && (namespaced == "true") != resource.namespaced) continue;
     if (!std::all_of(verbs.begin(), verbs.end(),
                      [&](const std::string& verb) { return resource.has_verb(verb); }))
@@ -111,9 +131,18 @@ Result<int> run_cluster_info(Invocation& call) {
 }
 
 Result<int> run_kustomize_build(Invocation& call) {
+  std::string output, restrictor;
+  bool helm = false;
+  call.flags.text("output", 'o', output)
+      .text("load-restrictor", 0, restrictor)
+      .boolean("enable-helm", 0, helm);
   MK_TRY(call.parse());
   if (call.words.size() > 1) return usage_error("specify one path to a kustomization directory");
-  MK_ASSIGN(const std::string text, run_kustomize(call.words.empty() ? "." : call.words[0]));
+  std::vector<std::string> options;
+  if (!output.empty()) options.push_back("--output=" + output);
+  if (!restrictor.empty()) options.push_back("--load-restrictor=" + restrictor);
+  if (helm) options.emplace_back("--enable-helm");
+  MK_ASSIGN(const std::string text, run_kustomize(call.words.empty() ? "." : call.words[0], options));
   call.io.out << text;
   return 0;
 }
@@ -135,18 +164,17 @@ Result<int> run_options(Invocation& call) {
       "The length of time to wait before giving up on a single server request (1s, 2m, 3h); 0 waits on.",
       "If true, the server's certificate will not be checked for validity.",
       "Treat warnings received from the server as errors and exit with a non-zero exit code.",
-      "Accepted, and of no effect.",
-      "Accepted, and of no effect.",
-      "Accepted, and of no effect.",
       "The name of the kubeconfig cluster to use.",
       "The name of the kubeconfig user to use."};
-  const auto flags = call.flags.shown();
+  auto flags = call.flags.shown();
+  std::erase_if(flags, [](const auto& flag) { return flag.support != FlagSupport::kImplemented; });
   MK_TRY(call.parse());
   call.io.out << "The following options can be passed to any command:\n";
   for (std::size_t i = 0; i < flags.size() && i < std::size(kAbout); ++i)
     call.io.out << (flags[i].shorthand != 0 ? fmt::format("\n    -{}, ", flags[i].shorthand) : "\n    ")
                 << "--" << flags[i].name << (flags[i].takes_value ? "=''" : "=false") << ":\n\t" << kAbout[i]
                 << "\n";
+  print_unsupported_flags(call.flags.shown(), call.io.out);
   return 0;
 }
 
@@ -241,17 +269,31 @@ Result<int> run_auth_can_i(Invocation& call) {
 }
 
 Result<int> run_auth_whoami(Invocation& call) {
+  PrinterOptions options;
+  options.bind(call.flags);
   MK_TRY(call.parse());
+  MK_ASSIGN(const auto printer, make_printer(options));
   MK_ASSIGN(Session * session, call.connect());
   const Json review(JsonObject{{"apiVersion", "authentication.k8s.io/v1"}, {"kind", "SelfSubjectReview"}});
   MK_ASSIGN(const Json answer,
             session->send("POST", "/apis/authentication.k8s.io/v1/selfsubjectreviews", review));
+  if (printer) {
+    MK_TRY(printer->print(answer, call.io.out));
+    return 0;
+  }
   TabWriter table;
   table.row({"ATTRIBUTE", "VALUE"});
   table.row({"Username", std::string(api::str(answer, "status.userInfo.username"))});
+  if (const std::string uid(api::str(answer, "status.userInfo.uid")); !uid.empty()) table.row({"UID", uid});
   std::vector<std::string> groups;
   for (const auto& group : api::list(answer, "status.userInfo.groups")) groups.push_back(plain_text(group));
   table.row({"Groups", "[" + join(groups, " ") + "]"});
+  for (const auto& extra : api::object(answer, "status.userInfo.extra")) {
+    std::vector<std::string> values;
+    if (extra.value().is_array())
+      for (const auto& value : extra.value().get_array()) values.push_back(plain_text(value));
+    table.row({"Extra: " + std::string(extra.key()), "[" + join(values, " ") + "]"});
+  }
   table.flush(call.io.out);
   return 0;
 }

@@ -24,7 +24,7 @@ struct LogFlags {
   std::int64_t tail = kTailNotGiven, limit_bytes = 0, streams_max = 5;
   bool follow = false, previous = false, timestamps = false, all_containers = false, prefix = false,
        ignore_errors = false;
-  bool all_pods = false;
+  bool all_pods = false, insecure_backend = false;
 
   void bind(Flags& flags) {
     flags.text("container", 'c', container)
@@ -39,6 +39,7 @@ struct LogFlags {
         .boolean("all-containers", 0, all_containers)
         .boolean("all-pods", 0, all_pods)
         .boolean("prefix", 0, prefix)
+        .boolean("insecure-skip-tls-verify-backend", 0, insecure_backend)
         .boolean("ignore-errors", 0, ignore_errors)
         .number("max-log-requests", 0, streams_max)
         .text("pod-running-timeout", 0, start_limit);
@@ -47,6 +48,7 @@ struct LogFlags {
   Result<std::string> query(const std::string& of) const {
     std::string out = "?container=" + url_encode(of);
     if (follow) out += "&follow=true";
+    if (insecure_backend) out += "&insecureSkipTLSVerifyBackend=true";
     if (previous) out += "&previous=true";
     if (timestamps) out += "&timestamps=true";
     // A selector without --tail shows the last ten lines of each.

@@ -1,8 +1,7 @@
 #include <fmt/format.h>
 
-#include "cli/duration.h"
-#include "cluster/gone.h"
 #include "commands/commands.h"
+#include "commands/eviction.h"
 #include "commands/write.h"
 #include "mk/base/strings.h"
 
@@ -38,7 +37,7 @@ Result<void> set_schedulable(Invocation& call, Session& session, const Found& no
 Result<int> cordon(Invocation& call, bool unschedulable) {
   WriteFlags flags;
   Selectors selectors;
-  flags.bind(call.flags, "kubectl-cordon");
+  flags.bind(call.flags, "kubectl");
   call.flags.text("selector", 'l', selectors.labels);
   MK_TRY(call.parse());
   MK_TRY(flags.check());
@@ -48,12 +47,11 @@ Result<int> cordon(Invocation& call, bool unschedulable) {
   return 0;
 }
 
-struct DrainFlags {
+struct DrainFlags : EvictionOptions {
   WriteFlags write;
   Selectors selectors;
-  std::string timeout = "0s", pod_selector;
-  std::int64_t grace_period = -1;
-  bool force = false, ignore_daemon_sets = false, delete_empty_dir = false, disable_eviction = false;
+  std::string pod_selector;
+  bool force = false, ignore_daemon_sets = false, delete_empty_dir = false;
 };
 
 const Json* controller(const Json& pod) {
@@ -84,6 +82,7 @@ DrainPlan plan_drain(const JsonArray& pods, const DrainFlags& flags) {
     const bool finished = phase == "Succeeded" || phase == "Failed";
     const Json* annotations = api::find(pod, "metadata.annotations");
     if (annotations && api::member(*annotations, "kubernetes.io/config.mirror")) continue;
+    if (flags.is_overdue(pod)) continue;
     const Json* owner = controller(pod);
     if (owner && api::str(*owner, "kind") == "DaemonSet" && !finished) {
       plan.daemon_sets.push_back(name);
@@ -108,8 +107,7 @@ Result<void> check_plan(Invocation& call, const DrainPlan& plan, const DrainFlag
     problems.push_back("cannot delete Pods that declare no controller (use --force to override): " +
                        join(plan.unmanaged, ", "));
   if (!problems.empty())
-    return usage_error("unable to drain node due to error: [" + join(problems, ", ") +
-                       "], continuing command...");
+    return usage_error(problems.size() == 1 ? problems[0] : "[" + join(problems, ", ") + "]");
   if (!plan.daemon_sets.empty())
     call.io.err << "Warning: ignoring DaemonSet-managed Pods: " << join(plan.daemon_sets, ", ") << "\n";
   if (!plan.unmanaged.empty())
@@ -118,57 +116,13 @@ Result<void> check_plan(Invocation& call, const DrainPlan& plan, const DrainFlag
   return ok();
 }
 
-// Until the budget allows it: 429 means "not now".
-Result<void> evict(Invocation& call, Session& session, const Target& pod, const DrainFlags& flags,
-                   const Deadline& deadline) {
-  Json options = JsonObject();
-  if (flags.grace_period >= 0) options.as_object()["gracePeriodSeconds"] = flags.grace_period;
-  const Json eviction(
-      JsonObject{{"apiVersion", "policy/v1"},
-                 {"kind", "Eviction"},
-                 {"deleteOptions", options},
-                 {"metadata", JsonObject{{"name", api::text(pod.name)}, {"namespace", api::text(pod.ns)}}}});
-  for (;;) {
-    call.io.out << fmt::format("evicting pod {}/{}\n", pod.ns, pod.name) << std::flush;
-    auto done = flags.disable_eviction ? session.send("DELETE", pod.path(), options)
-                                       : session.send("POST", pod.path("eviction"), eviction);
-    if (done.ok() || done.error().is(Reason::kNotFound)) return ok();
-    if (!done.error().is(Reason::kTooManyRequests)) return std::move(done).error();
-    call.io.err << fmt::format("error when evicting pods/\"{}\" -n \"{}\" (will retry after 5s): {}\n",
-                               pod.name, pod.ns, done.error().message());
-    if (deadline && session.clock().mono() + std::chrono::seconds(5) > *deadline)
-      return usage_error("error when evicting pods/\"{}\" -n \"{}\": global timeout reached: {}", pod.name,
-                         pod.ns, flags.timeout);
-    session.sleep(std::chrono::seconds(5));
-  }
-}
-
 Result<void> drain_node(Invocation& call, Session& session, const Found& node, const DrainFlags& flags) {
-  MK_TRY(set_schedulable(call, session, node, true, flags.write));
   std::string query = "?fieldSelector=" + url_encode("spec.nodeName=" + node.target.name);
   if (!flags.pod_selector.empty()) query += "&labelSelector=" + url_encode(flags.pod_selector);
-  MK_ASSIGN(const Json pods, session.get("/api/v1/pods" + query));
+  MK_ASSIGN(const Json pods, session.list("/api/v1/pods" + query));
   const DrainPlan plan = plan_drain(api::list(pods, "items"), flags);
   MK_TRY(check_plan(call, plan, flags));
-  MK_ASSIGN(const Discovery* discovery, session.discovery());
-  MK_ASSIGN(const auto limit, parse_duration(flags.timeout));
-  const auto deadline = deadline_after(session, limit);
-  if (flags.write.dry_run != "none") return flags.write.report(call.io, node.object, "drained");
-  for (const auto& pod : plan.evict) {
-    Target target;
-    target.resource = discovery->find("pods");
-    target.ns = api::str(pod, "metadata.namespace");
-    target.name = api::str(pod, "metadata.name");
-    MK_TRY(evict(call, session, target, flags, deadline));
-  }
-  for (const auto& pod : plan.evict) {
-    Target target;
-    target.resource = discovery->find("pods");
-    target.ns = api::str(pod, "metadata.namespace");
-    target.name = api::str(pod, "metadata.name");
-    MK_TRY(wait_until_gone(session, target, std::string(api::str(pod, "metadata.uid")), deadline));
-    call.io.out << fmt::format("pod/{} evicted\n", target.name) << std::flush;
-  }
+  MK_TRY(evict_pods(call, session, plan.evict, flags, flags.write));
   return flags.write.report(call.io, node.object, "drained");
 }
 
@@ -206,7 +160,7 @@ Result<int> run_uncordon(Invocation& call) {
 
 Result<int> run_drain(Invocation& call) {
   DrainFlags flags;
-  flags.write.bind(call.flags, "kubectl-drain");
+  flags.write.bind(call.flags, "kubectl");
   call.flags.text("selector", 'l', flags.selectors.labels)
       .text("pod-selector", 0, flags.pod_selector)
       .text("timeout", 0, flags.timeout)
@@ -215,13 +169,24 @@ Result<int> run_drain(Invocation& call) {
       .boolean("ignore-daemonsets", 0, flags.ignore_daemon_sets)
       .boolean("delete-emptydir-data", 0, flags.delete_empty_dir)
       .boolean("disable-eviction", 0, flags.disable_eviction)
-      .ignored("skip-wait-for-delete-timeout", 0, true);
+      .number("skip-wait-for-delete-timeout", 0, flags.skip_wait_seconds)
+      .number("chunk-size", 0, call.globals.chunk_size);
   MK_TRY(call.parse());
   MK_TRY(flags.write.check());
   MK_ASSIGN(Session * session, call.connect());
   MK_ASSIGN(const auto nodes, find_nodes(call, *session, flags.selectors));
-  for (const auto& node : nodes) MK_TRY(drain_node(call, *session, node, flags));
-  return 0;
+  // All nodes are cordoned first, so that evicted pods do not move to the next node of the list.
+  for (const auto& node : nodes) MK_TRY(set_schedulable(call, *session, node, true, flags.write));
+  std::string pending;
+  for (const auto& node : nodes) {
+    const auto done = drain_node(call, *session, node, flags);
+    if (done.ok()) continue;
+    call.io.err << fmt::format("error: unable to drain node \"{}\" due to error: {}, continuing command...\n",
+                               node.target.name, done.error().message());
+    pending += " " + node.target.name + "\n";
+  }
+  if (!pending.empty()) call.io.err << "There are pending nodes to be drained:\n" << pending;
+  return pending.empty() ? 0 : 1;
 }
 
 Result<int> run_taint(Invocation& call) {
@@ -229,10 +194,12 @@ Result<int> run_taint(Invocation& call) {
   Selectors selectors;
   bool overwrite = false, all = false;
   flags.bind(call.flags, "kubectl-taint");
+  flags.marks_dry_run = false;
   call.flags.text("selector", 'l', selectors.labels)
       .boolean("overwrite", 0, overwrite)
       .boolean("all", 0, all);
   MK_TRY(call.parse());
+  MK_TRY(flags.check());
   std::vector<std::string> words;
   std::vector<TaintChange> changes;
   for (const auto& word : call.words) {
@@ -245,11 +212,13 @@ Result<int> run_taint(Invocation& call) {
   }
   if (changes.empty()) return usage_error("at least one taint update is required");
   MK_ASSIGN(Session * session, call.connect());
+  if (words.size() == 1 && words[0].find('/') == std::string::npos && !all && selectors.labels.empty())
+    return usage_error("at least one resource name must be specified since 'all' parameter is not set");
   MK_ASSIGN(const auto targets, resolve_targets(*session, words, {}));
   MK_ASSIGN(const auto found, fetch(*session, targets, selectors));
   for (const auto& node : found) {
     JsonArray taints = api::list(node.object, "spec.taints");
-    bool removed = false;
+    const char* outcome = "tainted";
     for (const auto& change : changes) {
       const auto fits = [&](const Json& taint) {
         return api::str(taint, "key") == change.key &&
@@ -270,17 +239,17 @@ Result<int> run_taint(Invocation& call) {
         return usage_error("node {} already has {} taint(s) with same effect(s) and --overwrite is false",
                            node.target.name, change.key);
       if (!change.remove)
-        kept.push_back(JsonObject{{"key", api::text(change.key)},
-                                  {"value", api::text(change.value)},
-                                  {"effect", api::text(change.effect)}});
-      removed = change.remove;
+        kept.insert(kept.begin(), JsonObject{{"key", api::text(change.key)},
+                                             {"value", api::text(change.value)},
+                                             {"effect", api::text(change.effect)}});
+      if (any) outcome = change.remove ? "untainted" : "modified";
       taints = std::move(kept);
     }
     Json patch;
     api::set(patch, "spec.taints", taints.empty() ? Json(nullptr) : Json(std::move(taints)));
     api::set(patch, "metadata.resourceVersion", api::text(api::str(node.object, "metadata.resourceVersion")));
     MK_ASSIGN(const Json result, patch_object(*session, node.target, patch, kMerge, flags));
-    MK_TRY(flags.report(call.io, result, removed ? "untainted" : "tainted"));
+    MK_TRY(flags.report(call.io, result, outcome));
   }
   return 0;
 }

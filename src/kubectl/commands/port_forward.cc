@@ -10,6 +10,7 @@
 #include "mk/net/datagram.h"
 #include "mk/net/spdy.h"
 #include "mk/rt/event.h"
+#include "stream/spdy_channels.h"
 
 namespace mk::kubectl {
 
@@ -88,10 +89,14 @@ class PortForwarder {
   rt::Task<Result<int>> run(std::string target, std::vector<std::string> addresses,
                             std::vector<PortPair> ports) {
     std::vector<std::string> protocols{"SPDY/3.1+portforward.k8s.io"};
-    auto socket =
-        co_await session_.http().websocket(session_.request("GET", std::move(target)), std::move(protocols));
-    if (!socket) co_return session_.explain(std::move(socket).error());
-    connection_ = net::connect_spdy(net::tunnel_in(std::move(*socket)));
+    auto socket = co_await session_.http().websocket(session_.request("GET", target), std::move(protocols));
+    if (socket.ok()) {
+      connection_ = net::connect_spdy(net::tunnel_in(std::move(*socket)));
+    } else {
+      auto plain = co_await upgrade_to_spdy(session_, std::move(target), "portforward.k8s.io");
+      if (!plain) co_return session_.explain(std::move(plain).error());
+      connection_ = std::move(*plain);
+    }
     auto listening = listen(addresses, ports);
     if (listening.ok()) {
       io_.out.flush();
@@ -195,7 +200,8 @@ class PortForwarder {
 
 Result<int> run_port_forward(Invocation& call) {
   std::vector<std::string> addresses;
-  call.flags.list("address", 0, addresses).ignored("pod-running-timeout", 0, true);
+  std::string pod_timeout = "1m";
+  call.flags.list("address", 0, addresses).text("pod-running-timeout", 0, pod_timeout);
   MK_TRY(call.parse());
   if (call.words.size() < 2)
     return usage_error(
@@ -205,6 +211,7 @@ Result<int> run_port_forward(Invocation& call) {
   if (addresses.empty()) addresses = {"localhost"};
   MK_ASSIGN(Session * session, call.connect());
   MK_ASSIGN(const Target target, resolve_one(*session, {call.words[0]}, "pods"));
+  MK_TRY(await_pods(*session, target, pod_timeout));
   MK_ASSIGN(const auto pods, pods_behind(*session, target));
   if (pods.empty()) return usage_error("no pods found for {}", target.label());
   const Json& pod = pods[0];

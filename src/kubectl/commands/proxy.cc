@@ -45,11 +45,12 @@ class PatternList {
 struct ProxyFilter {
   PatternList paths, hosts, refused_paths, refused_methods;
 
-  bool accepts(const net::Request& request) const {
+  // `path` is the encoded path on the API server, without the prefix of --api-prefix.
+  bool accepts(const net::Request& request, std::string path) const {
     std::string host(request.headers.get("Host"));
     const auto colon = host.rfind(':');
     if (colon != std::string::npos && host.find(']', colon) == std::string::npos) host.resize(colon);
-    const std::string path = url_decode(request.path(), false).value_or(std::string(request.path()));
+    path = url_decode(path, false).value_or(path);
     // Another spelling of a path must not lead around what is refused.
     for (const char* odd : {"//", "/./", "/../"})
       if (path.find(odd) != std::string::npos) return false;
@@ -65,7 +66,10 @@ class ApiProxy {
 
   rt::Task<> answer(ExchangePtr exchange) {
     const net::Request& from = exchange->request();
-    if (filter_ != nullptr && !filter_->accepts(from)) {
+    // "/api/" is both where the API is found here and where it is on the server.
+    const bool strips = from.target.starts_with(prefix_) && !prefix_.starts_with("/api");
+    const std::string target = strips ? "/" + from.target.substr(prefix_.size()) : from.target;
+    if (filter_ != nullptr && !filter_->accepts(from, target.substr(0, target.find('?')))) {
       net::Response refused(403, "text/plain; charset=utf-8", "Forbidden\n");
       (void)co_await exchange->respond(std::move(refused));
       co_return;
@@ -76,9 +80,7 @@ class ApiProxy {
       co_return;
     }
     const bool upgrades = from.headers.has("Upgrade");
-    // "/api/" is both where the API is found here and where it is on the server.
-    net::Request request = session_.request(
-        from.method, prefix_.starts_with("/api") ? from.target : "/" + from.target.substr(prefix_.size()));
+    net::Request request = session_.request(from.method, target);
     net::pass_fields(from.headers, request.headers, upgrades);
     request.body = from.body;
     const auto relayed = co_await net::relay(session_.http(), exchange, std::move(request));
@@ -102,7 +104,7 @@ rt::Task<> for_ever() {
 }  // namespace
 
 Result<int> run_proxy(Invocation& call) {
-  std::string address = "127.0.0.1", prefix = "/", folder, socket;
+  std::string address = "127.0.0.1", prefix = "/";
   std::string accept_hosts = R"(^localhost$,^127\.0\.0\.1$,^\[::1\]$)", accept_paths = "^.*";
   std::string reject_paths = "^/api/.*/pods/.*/exec,^/api/.*/pods/.*/attach", reject_methods = "^$";
   std::int64_t port = 8001;
@@ -115,12 +117,10 @@ Result<int> run_proxy(Invocation& call) {
       .text("reject-paths", 0, reject_paths)
       .text("reject-methods", 0, reject_methods)
       .boolean("disable-filter", 0, no_filter)
-      .text("www", 'w', folder)
-      .text("unix-socket", 'u', socket)
+      .ignored("www", 'w', true)
+      .ignored("unix-socket", 'u', true)
       .ignored("keepalive", 0, true);
   MK_TRY(call.parse());
-  if (!folder.empty()) return usage_error("--www is not supported: this proxy serves the API alone");
-  if (!socket.empty()) return usage_error("--unix-socket is not supported: use --port");
   if (port < 0 || port > 65535) return usage_error("invalid port {}", port);
   ProxyFilter filter;
   MK_ASSIGN(filter.hosts, PatternList::parse(accept_hosts));

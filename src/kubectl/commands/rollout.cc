@@ -9,6 +9,7 @@
 #include "commands/commands.h"
 #include "commands/rollout_status.h"
 #include "commands/write.h"
+#include "describe/describe.h"
 #include "mk/base/strings.h"
 #include "print/tab_writer.h"
 
@@ -56,15 +57,33 @@ Result<std::map<std::int64_t, Revision>> revisions(Session& session, const Targe
   return out;
 }
 
-Json template_of(const Revision& revision) {
+Json stored_template(const Revision& revision) {
   const Json* found =
       api::find(revision.source, revision.is_replica_set ? "spec.template" : "data.spec.template");
   Json out = found ? *found : Json(JsonObject());
   if (auto* object = out.if_object()) object->erase("$patch");
+  return out;
+}
+
+Json template_of(const Revision& revision) {
+  Json out = stored_template(revision);
   JsonObject labels = api::object(out, "metadata.labels");
   labels.erase("pod-template-hash");
   api::set(out, "metadata.labels", std::move(labels));
   return out;
+}
+
+// `wanted` is 0 for all revisions.
+Result<void> print_revisions(const std::map<std::int64_t, Revision>& all, std::int64_t wanted,
+                             ObjectPrinter& printer, std::ostream& out) {
+  for (const auto& [number, revision] : all) {
+    if (wanted > 0 && number != wanted) continue;
+    Json object = revision.source;
+    api::set(object, "apiVersion", "apps/v1");
+    api::set(object, "kind", revision.is_replica_set ? "ReplicaSet" : "ControllerRevision");
+    MK_TRY(printer.print(object, out));
+  }
+  return ok();
 }
 
 Result<int> change_template(Invocation& call, const char* verb,
@@ -76,8 +95,9 @@ Result<int> change_template(Invocation& call, const char* verb,
   Selectors selectors;
   call.flags.text("selector", 'l', selectors.labels);
   MK_TRY(call.parse());
+  MK_TRY(flags.check());
   MK_ASSIGN(Session * session, call.connect());
-  MK_ASSIGN(const auto targets, choose_targets(call, *session, files, {}));
+  MK_ASSIGN(const auto targets, choose_targets(call, *session, files, {}, selectors.labels));
   MK_ASSIGN(const auto found, fetch(*session, targets, selectors));
   for (const auto& entry : found) {
     MK_ASSIGN(const Json patch, make_patch(entry.target, entry.object));
@@ -137,13 +157,15 @@ Result<int> run_rollout_status(Invocation& call) {
   std::string timeout = "0s";
   std::int64_t revision = 0;
   files.bind(call.flags);
+  Selectors selectors;
+  call.flags.text("selector", 'l', selectors.labels);
   call.flags.boolean("watch", 'w', watch).text("timeout", 0, timeout).number("revision", 0, revision);
   MK_TRY(call.parse());
   MK_ASSIGN(Session * session, call.connect());
-  MK_ASSIGN(const auto targets, choose_targets(call, *session, files, {}));
+  MK_ASSIGN(const auto targets, choose_targets(call, *session, files, {}, selectors.labels));
   MK_ASSIGN(const auto limit, parse_duration(timeout));
   const auto deadline = deadline_after(*session, limit);
-  MK_ASSIGN(const auto found, fetch(*session, targets, {}));
+  MK_ASSIGN(const auto found, fetch(*session, targets, selectors));
   for (const auto& entry : found) {
     MK_ASSIGN(RolloutStatus status, rollout_status(entry.object, revision));
     call.io.out << status.message << std::flush;
@@ -168,18 +190,28 @@ Result<int> run_rollout_history(Invocation& call) {
   FileFlags files;
   std::int64_t wanted = 0;
   files.bind(call.flags);
-  call.flags.number("revision", 0, wanted).ignored("output", 'o', true);
+  Selectors selectors;
+  call.flags.text("selector", 'l', selectors.labels);
+  PrinterOptions options;
+  options.bind(call.flags);
+  call.flags.number("revision", 0, wanted);
   MK_TRY(call.parse());
+  MK_ASSIGN(const auto printer, make_printer(options));
   MK_ASSIGN(Session * session, call.connect());
-  MK_ASSIGN(const auto targets, choose_targets(call, *session, files, {}));
-  MK_ASSIGN(const auto found, fetch(*session, targets, {}));
+  MK_ASSIGN(const auto targets, choose_targets(call, *session, files, {}, selectors.labels));
+  MK_ASSIGN(const auto found, fetch(*session, targets, selectors));
   for (const auto& entry : found) {
     MK_ASSIGN(const auto all, revisions(*session, entry.target, entry.object));
+    if (wanted > 0 && !all.contains(wanted)) return usage_error("unable to find the specified revision");
+    if (printer) {
+      MK_TRY(print_revisions(all, wanted, *printer, call.io.out));
+      continue;
+    }
     call.io.out << entry.target.label() << " ";
     if (wanted > 0) {
-      const auto one = all.find(wanted);
-      if (one == all.end()) return usage_error("unable to find the specified revision");
-      call.io.out << fmt::format("with revision #{}\n{}", wanted, api::to_yaml(template_of(one->second)));
+      Page page(0);
+      page.pod_template(stored_template(all.at(wanted)));
+      call.io.out << fmt::format("with revision #{}\n{}\n", wanted, page.take());
       continue;
     }
     std::string text = "\nREVISION\tCHANGE-CAUSE\n";
@@ -197,12 +229,15 @@ Result<int> run_rollout_undo(Invocation& call) {
   WriteFlags flags;
   std::int64_t wanted = 0;
   files.bind(call.flags);
-  flags.bind(call.flags, "kubectl-rollout");
+  flags.bind(call.flags, "kubectl");
+  Selectors selectors;
+  call.flags.text("selector", 'l', selectors.labels);
   call.flags.number("to-revision", 0, wanted);
   MK_TRY(call.parse());
+  MK_TRY(flags.check());
   MK_ASSIGN(Session * session, call.connect());
-  MK_ASSIGN(const auto targets, choose_targets(call, *session, files, {}));
-  MK_ASSIGN(const auto found, fetch(*session, targets, {}));
+  MK_ASSIGN(const auto targets, choose_targets(call, *session, files, {}, selectors.labels));
+  MK_ASSIGN(const auto found, fetch(*session, targets, selectors));
   for (const auto& entry : found) {
     if (api::flag(entry.object, "spec.paused"))
       return usage_error(

@@ -32,14 +32,38 @@ struct Overrides {
   }
 };
 
+Result<void> check_policies(const std::string& restart, const std::string& pull) {
+  if (restart != "Always" && restart != "OnFailure" && restart != "Never")
+    return usage_error("invalid restart policy: {}, valid values are: Always, OnFailure, Never", restart);
+  if (!pull.empty() && pull != "Always" && pull != "IfNotPresent" && pull != "Never")
+    return usage_error("invalid image pull policy: {}, valid values are: Always, IfNotPresent, Never", pull);
+  return ok();
+}
+
+Result<void> annotate_pod(Json& pod, const std::vector<std::string>& words) {
+  MK_ASSIGN(const auto pairs, parse_pairs(words));
+  JsonObject annotations;
+  for (const auto& [key, value] : pairs) annotations[key] = api::text(value);
+  if (!annotations.empty()) api::set(pod, "metadata.annotations", std::move(annotations));
+  return ok();
+}
+
+Json service_of_pod(const Json& pod, std::int64_t port) {
+  Json service = named("v1", "Service", std::string(api::str(pod, "metadata.name")));
+  api::set(service, "spec.selector", api::object(pod, "metadata.labels"));
+  api::set(service, "spec.ports",
+           JsonArray{JsonObject{{"port", port}, {"protocol", "TCP"}, {"targetPort", port}}});
+  return service;
+}
+
 }  // namespace
 
 Result<int> run_run(Invocation& call) {
   WriteFlags flags;
-  std::string image, restart, labels, pull_policy, attach, limit = "1m";
-  std::vector<std::string> environment;
+  std::string image, restart = "Always", labels, pull_policy, attach, limit = "1m";
+  std::vector<std::string> environment, annotations;
   std::int64_t port = -1;
-  bool command = false, privileged = false;
+  bool command = false, privileged = false, expose = false;
   AttachedRun attached;
   Overrides overrides;
   flags.bind(call.flags, "kubectl-run");
@@ -49,6 +73,8 @@ Result<int> run_run(Invocation& call) {
       .text("labels", 'l', labels)
       .text("image-pull-policy", 0, pull_policy)
       .array("env", 0, environment)
+      .array("annotations", 0, annotations)
+      .boolean("expose", 0, expose)
       .number("port", 0, port)
       .boolean("command", 0, command)
       .boolean("tty", 't', attached.remote.tty)
@@ -71,13 +97,9 @@ Result<int> run_run(Invocation& call) {
   if (attaches && flags.dry_run != "none")
     return usage_error("--dry-run=" + flags.dry_run +
                        " can't be used with attached containers options (--attach, --stdin, or --tty)");
-  if (restart.empty()) restart = input ? "OnFailure" : "Always";
-  if (restart != "Always" && restart != "OnFailure" && restart != "Never")
-    return usage_error("invalid restart policy: {}, valid values are: Always, OnFailure, Never", restart);
-  if (!pull_policy.empty() && pull_policy != "Always" && pull_policy != "IfNotPresent" &&
-      pull_policy != "Never")
-    return usage_error("invalid image pull policy: {}, valid values are: Always, IfNotPresent, Never",
-                       pull_policy);
+
+  MK_TRY(check_policies(restart, pull_policy));
+  if (expose && port < 0) return usage_error("--port must be set when exposing a service");
   const std::string name = call.words[0];
   JsonArray arguments = api::texts({call.words.begin() + 1, call.words.end()}), variables;
   MK_ASSIGN(const auto pairs, parse_pairs(environment));
@@ -102,7 +124,9 @@ Result<int> run_run(Invocation& call) {
                       {"spec", JsonObject{{"containers", JsonArray{std::move(container)}},
                                           {"dnsPolicy", "ClusterFirst"},
                                           {"restartPolicy", api::text(restart)}}}});
+  MK_TRY(annotate_pod(pod, annotations));
   MK_ASSIGN(pod, overrides.apply(std::move(pod)));
+  if (expose) MK_TRY(create_and_report(call, flags, service_of_pod(pod, port)));
   if (!attaches) return create_and_report(call, flags, std::move(pod));
   MK_ASSIGN(attached.limit, parse_duration(limit));
   return run_attached(call, flags, std::move(pod), attached);
@@ -115,6 +139,7 @@ struct ExposeFlags {
   FileFlags files;
   Overrides overrides;
   std::string name, port, target_port, protocol = "TCP", type, selector, cluster_ip;
+  std::string labels, external_ip, balancer_ip, affinity;
 };
 
 Result<JsonArray> service_ports(const Json& object, const ExposeFlags& flags) {
@@ -176,7 +201,11 @@ Result<int> run_expose(Invocation& call) {
       .text("protocol", 0, flags.protocol)
       .text("type", 0, flags.type)
       .text("selector", 0, flags.selector)
-      .text("cluster-ip", 0, flags.cluster_ip);
+      .text("cluster-ip", 0, flags.cluster_ip)
+      .text("labels", 'l', flags.labels)
+      .text("external-ip", 0, flags.external_ip)
+      .text("load-balancer-ip", 0, flags.balancer_ip)
+      .text("session-affinity", 0, flags.affinity);
   MK_TRY(call.parse());
   MK_TRY(flags.write.check());
   MK_ASSIGN(Session * session, call.connect());
@@ -194,6 +223,15 @@ Result<int> run_expose(Invocation& call) {
   api::set(service, "status.loadBalancer", JsonObject());
   if (!flags.type.empty()) api::set(service, "spec.type", api::text(flags.type));
   if (!flags.cluster_ip.empty()) api::set(service, "spec.clusterIP", api::text(flags.cluster_ip));
+  if (!flags.labels.empty()) {
+    MK_ASSIGN(JsonObject labels, parse_map(flags.labels));
+    api::set(service, "metadata.labels", std::move(labels));
+  }
+  if (!flags.external_ip.empty())
+    api::set(service, "spec.externalIPs", JsonArray{api::text(flags.external_ip)});
+  if (flags.type == "LoadBalancer" && !flags.balancer_ip.empty())
+    api::set(service, "spec.loadBalancerIP", api::text(flags.balancer_ip));
+  if (!flags.affinity.empty()) api::set(service, "spec.sessionAffinity", api::text(flags.affinity));
   MK_ASSIGN(service, flags.overrides.apply(std::move(service)));
   return create_and_report(call, flags.write, std::move(service), "exposed");
 }

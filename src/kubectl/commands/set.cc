@@ -28,7 +28,7 @@ struct SetFlags {
   FileFlags files;
   WriteFlags write;
   Selectors selectors;
-  std::string containers = "*";
+  std::string containers = "*", resource_version;
   bool all = false, local = false;
   bool always = false;  // tells of objects that have the value already, too
 
@@ -39,8 +39,6 @@ struct SetFlags {
   }
   Result<void> check() const {
     MK_TRY(write.check());
-    if (local && write.dry_run == "server")
-      return usage_error("cannot specify --local and --dry-run=server - did you mean --dry-run=client?");
     if (all && !selectors.labels.empty())
       return usage_error("cannot set --all and --selector at the same time");
     return ok();
@@ -49,20 +47,13 @@ struct SetFlags {
 
 // What is to be changed: objects of the server, or with --local those of files as they are.
 Result<std::vector<Found>> objects_to_set(Invocation& call, const SetFlags& flags) {
-  std::vector<Found> out;
-  if (flags.local) {
-    if (!call.words.empty() || flags.files.empty())
-      return usage_error("you must specify --filename when --local is set.");
-    MK_ASSIGN(auto documents, read_documents(flags.files, call.io));
-    for (auto& document : documents) out.push_back({Target(), std::move(document.object)});
-    return out;
-  }
+  if (flags.local) return local_objects(call, flags.files, flags.write.dry_run);
   if (call.words.empty() && flags.files.empty())
     return usage_error("one or more resources must be specified as <resource> <name> or <resource>/<name>");
   MK_ASSIGN(Session * session, call.connect());
   TargetRules rules;
   rules.names_required = !flags.all && flags.selectors.labels.empty();
-  MK_ASSIGN(const auto targets, choose_targets(call, *session, flags.files, rules));
+  MK_ASSIGN(const auto targets, choose_targets(call, *session, flags.files, rules, flags.selectors.labels));
   return fetch(*session, targets, flags.selectors);
 }
 
@@ -78,7 +69,9 @@ Result<int> set_on_all(Invocation& call, const SetFlags& flags, const char* done
     if (after == entry.object && !flags.always) continue;
     if (!flags.local && !flags.write.client_only()) {
       const api::Type* type = api::builtin_schema().type(entry.target.resource->gvk());
-      const Json patch = three_way_patch(type, entry.object, after, entry.object);
+      Json patch = three_way_patch(type, entry.object, after, entry.object);
+      if (!flags.resource_version.empty())
+        api::set(patch, "metadata.resourceVersion", api::text(flags.resource_version));
       MK_ASSIGN(Session * session, call.connect());
       auto result = patch_object(*session, entry.target, patch, type ? kStrategic : kMerge, flags.write);
       if (!result.ok()) {
@@ -216,6 +209,7 @@ Result<int> run_set_service_account(Invocation& call) {
 
 Result<int> run_set_selector(Invocation& call) {
   SetFlags flags(call.flags);
+  call.flags.text("resource-version", 0, flags.resource_version);
   flags.always = true;
   MK_TRY(call.parse());
   MK_TRY(flags.check());

@@ -95,6 +95,12 @@ Result<std::string> one_name(const Invocation& call) {
   return call.words.empty() ? std::string() : call.words.front();
 }
 
+// kubectl pads the last column too.
+void add_row(TabWriter& table, std::vector<std::string> cells) {
+  cells.emplace_back();
+  table.row(std::move(cells));
+}
+
 std::string percent(std::int64_t part, std::int64_t whole) {
   return whole == 0 ? "<unknown>" : fmt::format("{}%", part * 100 / whole);
 }
@@ -106,7 +112,7 @@ void print_containers(const Row& pod, const TopFlags& flags, TabWriter& table) {
     std::vector<std::string> cells{pod.name, std::string(api::str(container, "name")), used.cpu(),
                                    used.mem()};
     if (flags.all_namespaces) cells.insert(cells.begin(), pod.ns);
-    table.row(std::move(cells));
+    add_row(table, std::move(cells));
   }
 }
 
@@ -115,7 +121,7 @@ void print_pods(const std::vector<Row>& rows, const TopFlags& flags, TabWriter& 
   if (flags.containers) head.insert(head.begin(), "POD");
   if (flags.all_namespaces) head.insert(head.begin(), "NAMESPACE");
   const auto columns = head.size();
-  if (!flags.no_headers) table.row(std::move(head));
+  if (!flags.no_headers) add_row(table, std::move(head));
   Amounts total;
   for (const Row& pod : rows) {
     total.cpu_milli += pod.used.cpu_milli;
@@ -126,20 +132,22 @@ void print_pods(const std::vector<Row>& rows, const TopFlags& flags, TabWriter& 
     }
     std::vector<std::string> cells{pod.name, pod.used.cpu(), pod.used.mem()};
     if (flags.all_namespaces) cells.insert(cells.begin(), pod.ns);
-    table.row(std::move(cells));
+    add_row(table, std::move(cells));
   }
   if (!flags.sum) return;
   std::vector<std::string> line(columns - 2), rule(columns - 2);
   rule.insert(rule.end(), {"________", "________"});
   line.insert(line.end(), {total.cpu(), total.mem()});
-  table.row(std::move(rule));
-  table.row(std::move(line));
+  add_row(table, std::move(rule));
+  add_row(table, std::move(line));
 }
 
 }  // namespace
 
 Result<int> run_top_node(Invocation& call) {
   TopFlags flags;
+  bool capacity = false;
+  call.flags.boolean("show-capacity", 0, capacity);
   call.flags.text("selector", 'l', flags.labels);
   call.flags.text("sort-by", 0, flags.sort_by);
   call.flags.boolean("no-headers", 0, flags.no_headers);
@@ -150,13 +158,14 @@ Result<int> run_top_node(Invocation& call) {
   MK_ASSIGN(const auto rows, fetch_metrics(*session, std::string(kBase) + "/nodes", flags, name));
   MK_ASSIGN(const Json nodes, session->get("/api/v1/nodes"));
   TabWriter table;
-  if (!flags.no_headers) table.row({"NAME", "CPU(cores)", "CPU(%)", "MEMORY(bytes)", "MEMORY(%)"});
+  if (!flags.no_headers) add_row(table, {"NAME", "CPU(cores)", "CPU(%)", "MEMORY(bytes)", "MEMORY(%)"});
   for (const Row& row : rows) {
     Amounts whole;
     for (const Json& node : api::list(nodes, "items"))
-      if (api::str(node, "metadata.name") == row.name) whole.add(api::object(node, "status.allocatable"));
-    table.row({row.name, row.used.cpu(), percent(row.used.cpu_milli, whole.cpu_milli), row.used.mem(),
-               percent(row.used.memory, whole.memory)});
+      if (api::str(node, "metadata.name") == row.name)
+        whole.add(api::object(node, capacity ? "status.capacity" : "status.allocatable"));
+    add_row(table, {row.name, row.used.cpu(), percent(row.used.cpu_milli, whole.cpu_milli), row.used.mem(),
+                    percent(row.used.memory, whole.memory)});
   }
   table.flush(call.io.out);
   return 0;

@@ -7,6 +7,7 @@
 #include "commands/commands.h"
 #include "commands/wait_condition.h"
 #include "mk/base/strings.h"
+#include "print/object_printer.h"
 
 namespace mk::kubectl {
 
@@ -117,9 +118,11 @@ Result<int> run_wait(Invocation& call) {
   call.flags.text("for", 0, condition_text)
       .text("timeout", 0, timeout)
       .boolean("all", 0, all)
-      .boolean("all-namespaces", 'A', all_namespaces)
-      .ignored("output", 'o', true);
+      .boolean("all-namespaces", 'A', all_namespaces);
+  PrinterOptions options;
+  options.bind(call.flags);
   MK_TRY(call.parse());
+  MK_ASSIGN(const auto printer, make_printer(options));
   MK_ASSIGN(const WaitCondition condition, WaitCondition::parse(condition_text));
   MK_ASSIGN(auto limit, parse_duration(timeout));
   if (limit.count() < 0) limit = std::chrono::hours(24 * 7);  // negative: a week
@@ -127,7 +130,7 @@ Result<int> run_wait(Invocation& call) {
   MK_ASSIGN(Session * session, call.connect());
   TargetRules rules;
   rules.all_namespaces = all_namespaces;
-  MK_ASSIGN(auto targets, choose_targets(call, *session, files, rules));
+  MK_ASSIGN(auto targets, choose_targets(call, *session, files, rules, selectors.labels));
   const auto deadline = deadline_after(*session, limit);
   std::vector<Target> each;
   for (const auto& target : targets) {
@@ -145,6 +148,12 @@ Result<int> run_wait(Invocation& call) {
     const bool deletion = condition.kind == WaitCondition::Kind::kDelete;
     auto done = deletion ? wait_until_gone(*session, target, "", deadline)
                          : wait_until(*session, target, condition, deadline);
+    if (done.ok() && printer) {
+      if (deletion) continue;
+      MK_ASSIGN(const Json object, session->get(target.path()));
+      MK_TRY(printer->print(object, call.io.out));
+      continue;
+    }
     if (done.ok()) {
       call.io.out << target.label() << (deletion ? " deleted" : " condition met") << std::endl;
       continue;

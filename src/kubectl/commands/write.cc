@@ -2,6 +2,10 @@
 
 #include <fmt/format.h>
 
+#include <iterator>
+
+#include "mk/api/patch.h"
+#include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "patch/three_way.h"
 
@@ -38,11 +42,19 @@ std::string bare_text(const Error& error) {
   return text.substr(text.starts_with("The ") ? 4 : 0);
 }
 
+void bind_dry_run(Flags& flags, std::string& target) {
+  flags.custom("dry-run", 0, "client", [&target](const std::string& value) -> Result<void> {
+    target = value == "true" ? "client" : value == "false" ? "none" : value;
+    if (target == "none" || target == "client" || target == "server") return ok();
+    return usage_error("Invalid dry-run value ({}). Must be \"none\", \"server\", or \"client\".", value);
+  });
+}
+
 void WriteFlags::bind(Flags& flags, std::string manager) {
   field_manager = std::move(manager);
   printer.bind(flags);
-  flags.optional_text("dry-run", 0, dry_run, "unchanged")
-      .text("field-manager", 0, field_manager)
+  bind_dry_run(flags, dry_run);
+  flags.text("field-manager", 0, field_manager)
       .optional_text("validate", 0, validation, "strict")
       .boolean("save-config", 0, save_config)
       .ignored("record", 0, false);
@@ -55,8 +67,8 @@ Result<void> WriteFlags::check() const {
     return usage_error(
         "invalid - validate option \"{}\"; must be one of: strict (or true), warn, ignore (or false)",
         validation);
-  if (dry_run == "none" || dry_run == "client" || dry_run == "server" || dry_run == "false") return ok();
-  return usage_error("Invalid dry-run value ({}). Must be \"none\", \"server\", or \"client\".", dry_run);
+  MK_TRY(make_printer(printer));  // A wrong --output must fail before anything is written.
+  return ok();
 }
 
 std::string WriteFlags::query() const {
@@ -74,7 +86,8 @@ Result<void> WriteFlags::report(Io& io, const Json& object, std::string_view ver
   MK_ASSIGN(auto chosen, make_printer(printer));
   if (chosen) return chosen->print(object, io.out);
   io.out << type_and_name(object) << " " << verb
-         << (dry_run == "client"   ? " (dry run)"
+         << (!marks_dry_run        ? ""
+             : dry_run == "client" ? " (dry run)"
              : dry_run == "server" ? " (server dry run)"
                                    : "")
          << "\n";
@@ -83,12 +96,11 @@ Result<void> WriteFlags::report(Io& io, const Json& object, std::string_view ver
 }
 
 Result<int> create_and_report(Invocation& call, const WriteFlags& flags, Json object, const char* done) {
-  const bool exposes = std::string_view(done) == "exposed";
   if (!call.globals.ns.empty() && has_namespace(object))
     api::set(object, "metadata.namespace", api::text(call.globals.ns));
   if (flags.save_config) object = with_last_applied(object);
   if (flags.client_only()) {
-    MK_TRY(flags.report(call.io, object, exposes ? done : "created"));
+    MK_TRY(flags.report(call.io, object, std::string_view(done) == "exposed" ? done : "created"));
     return 0;
   }
   MK_ASSIGN(Session * session, call.connect());
@@ -112,8 +124,40 @@ Result<void> Creation::parse(bool takes_command) {
   return ok();
 }
 
+Result<Json> patch_locally(const Json& object, const Json& patch, std::string_view kind) {
+  if (kind == kJsonPatch) return api::apply_json_patch(object, patch);
+  if (kind == kMerge) return api::apply_merge_patch(object, patch);
+  const api::Gvk gvk = api::parse_gvk(api::str(object, "apiVersion"), api::str(object, "kind"));
+  const api::Type* type = api::builtin_schema().type(gvk);
+  if (type == nullptr)
+    return usage_error("cannot apply strategic merge patch for {}, Kind={} locally, try --type merge",
+                       gvk.api_version(), gvk.kind);
+  return api::apply_strategic_merge_patch(*type, object, patch);
+}
+
+Result<int> send_raw(Invocation& call, const char* method, const std::string& path, const FileFlags& files,
+                     const std::string& dry_run) {
+  if (dry_run != "none") return usage_error("--raw and --dry-run are mutually exclusive");
+  if (files.files.size() > 1 || !files.kustomize.empty() || files.recursive)
+    return usage_error("--raw can only use a single local file or stdin");
+  std::string body;
+  if (!files.empty() && files.files[0] == "-") {
+    body.assign(std::istreambuf_iterator<char>(call.io.in), {});
+  } else if (!files.empty()) {
+    MK_ASSIGN(body, read_file(files.files[0]));
+  }
+  MK_ASSIGN(Session * session, call.connect());
+  MK_ASSIGN(const std::string answer, session->send_text(method, path, std::move(body)));
+  call.io.out << answer;
+  return 0;
+}
+
 Result<Json> patch_object(Session& session, const Target& target, const Json& patch, std::string_view kind,
                           const WriteFlags& flags, const std::string& subresource) {
+  if (flags.client_only()) {
+    MK_ASSIGN(const Json live, session.get(target.path(subresource)));
+    return patch_locally(live, patch, kind);
+  }
   return session.send("PATCH", target.path(subresource) + flags.query(), patch, std::string(kind));
 }
 

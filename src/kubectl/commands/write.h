@@ -7,12 +7,17 @@
 // What the commands that write have in common: --dry-run, -o, field managers and their messages.
 namespace mk::kubectl {
 
+// --dry-run: sets `target` to none, client or server, also for the deprecated boolean forms.
+void bind_dry_run(Flags& flags, std::string& target);
+
 struct WriteFlags {
   std::string dry_run = "none";       // none, client, server
   std::string validation = "strict";  // strict, warn, ignore (also true, false): what unknown fields are
   std::string field_manager;
   PrinterOptions printer;
   bool save_config = false;  // remembers the object for a later apply
+
+  bool marks_dry_run = true;  // kubectl's patch and taint report a dry run without "(dry run)"
 
   // `manager`: the field manager unless --field-manager names another.
   void bind(Flags& flags, std::string manager);
@@ -45,7 +50,14 @@ struct Creation {
 // The server's words without "Error from server (X): " and the like.
 std::string bare_text(const Error& error);
 
-// PATCHes one object.
+// Applies a patch of the content type `kind` as the server would.
+Result<api::Json> patch_locally(const api::Json& object, const api::Json& patch, std::string_view kind);
+
+// --raw of create, replace and delete: sends the one file, if any, to the path and prints the answer.
+Result<int> send_raw(Invocation& call, const char* method, const std::string& path, const FileFlags& files,
+                     const std::string& dry_run);
+
+// PATCHes one object. With --dry-run=client it only computes the result.
 Result<api::Json> patch_object(Session& session, const Target& target, const api::Json& patch,
                                std::string_view kind, const WriteFlags& flags,
                                const std::string& subresource = {});

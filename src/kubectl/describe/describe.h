@@ -48,10 +48,15 @@ class Page {
 void describe_pod(Page& page, const api::Json& pod);
 void describe_workload(Page& page, const api::Json& workload, const api::Json& related);
 void describe_service(Page& page, const api::Json& service, const api::Json& slices);
+// `services` maps the name of each backend Service to {service, slices} or to {error}.
+void describe_ingress(Page& page, const api::Json& ingress, const api::Json& services);
 void describe_node(Page& page, const api::Json& node, const api::Json& pods);
 void describe_config(Page& page, const api::Json& object);  // ConfigMap and Secret
 void describe_namespace(Page& page, const api::Json& object);
 void describe_generic(Page& page, const api::Json& object);
+// The sorted tolerations of a pod or a pod template.
+std::vector<std::string> tolerations_of(const api::Json& pod);
+
 // "Tue, 03 Feb 2026 10:00:00 +0000"
 std::string long_time(std::string_view rfc3339);
 

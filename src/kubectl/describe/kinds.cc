@@ -93,11 +93,15 @@ void describe_pod(Page& page, const Json& pod) {
   page.volumes(api::list(pod, "spec.volumes"), 0);
   page.field(0, "QoS Class", api::str(pod, "status.qosClass"));
   page.map(0, "Node-Selectors", api::object(pod, "spec.nodeSelector"));
-  std::vector<std::string> tolerations;
+  page.lines(0, "Tolerations", tolerations_of(pod));
+}
+
+std::vector<std::string> tolerations_of(const Json& pod) {
+  std::vector<std::string> out;
   for (const auto& toleration : api::list(pod, "spec.tolerations"))
-    tolerations.push_back(toleration_text(toleration));
-  std::sort(tolerations.begin(), tolerations.end());
-  page.lines(0, "Tolerations", tolerations);
+    out.push_back(toleration_text(toleration));
+  std::sort(out.begin(), out.end());
+  return out;
 }
 
 namespace {
@@ -425,6 +429,8 @@ std::string describe_object(const Json& object, const DescribeContext& context) 
     describe_pod(page, object);
   else if (core && kind.kind == "Service")
     describe_service(page, object, context.related);
+  else if (kind.group == "networking.k8s.io" && kind.kind == "Ingress")
+    describe_ingress(page, object, context.related);
   else if (core && kind.kind == "Node")
     describe_node(page, object, context.related);
   else if (core && kind.kind == "Namespace")

@@ -189,8 +189,10 @@ void Page::environment(const JsonArray& variables, int depth) {
 }
 
 void Page::container(const Json& container, const Json& status, int depth) {
-  line(depth, fmt::format("{}:", api::str(container, "name")));
-  const int d = depth + 1;
+  // In a pod template the name is indented by half a level.
+  const bool in_template = depth > 1;
+  line(1, fmt::format("{}{}:", in_template ? " " : "", api::str(container, "name")));
+  const int d = 2;
   if (!status.is_null()) field(d, "Container ID", api::str(status, "containerID"));
   field(d, "Image", api::str(container, "image"));
   if (!status.is_null()) field(d, "Image ID", api::str(status, "imageID"));
@@ -287,6 +289,7 @@ void Page::pod_template(const Json& pod_template) {
   containers("Containers", api::list(pod_template, "spec.containers"), {}, 1);
   volumes(api::list(pod_template, "spec.volumes"), 1);
   map(1, "Node-Selectors", api::object(pod_template, "spec.nodeSelector"));
+  lines(1, "Tolerations", tolerations_of(pod_template));
 }
 
 }  // namespace mk::kubectl

@@ -1,6 +1,7 @@
 #include "patch/three_way.h"
 
 #include "mk/base/strings.h"
+#include "print/go_json.h"
 #include "print/object_printer.h"
 
 namespace mk::kubectl {
@@ -53,11 +54,27 @@ const Type* child_type(const Type* type, std::string_view key, const Type::Field
 
 JsonObject diff_objects(const Type* type, const Json& original, const Json& modified, const Json& current);
 
-const Json& element_by(const JsonArray& items, const std::string& merge_key, const Json& value) {
+// A merge key can repeat, for example a port number with TCP and UDP. `skip` chooses among such elements.
+const Json& element_by(const JsonArray& items, const std::string& merge_key, const Json& value,
+                       std::size_t skip = 0) {
   for (const auto& item : items) {
-    if (same(at(item, merge_key), value)) return item;
+    if (same(at(item, merge_key), value) && skip-- == 0) return item;
   }
   return kNull;
+}
+
+// The number of earlier elements that have the same key as the element at `index`.
+std::size_t occurrence(const JsonArray& items, const std::string& merge_key, std::size_t index) {
+  std::size_t count = 0;
+  for (std::size_t i = 0; i < index; ++i)
+    count += same(at(items[i], merge_key), at(items[index], merge_key)) ? 1 : 0;
+  return count;
+}
+
+bool repeats_keys(const JsonArray& items, const std::string& merge_key) {
+  for (std::size_t i = 0; i < items.size(); ++i)
+    if (occurrence(items, merge_key, i) > 0) return true;
+  return false;
 }
 
 const JsonArray& as_list(const Json& value) {
@@ -65,33 +82,58 @@ const JsonArray& as_list(const Json& value) {
   return value.is_array() ? value.get_array() : none;
 }
 
+// A patch cannot address one of two elements with the same key, so it replaces the list. Elements that no
+// manifest names are kept.
+JsonArray replacement(const std::string& merge_key, const JsonArray& original, const JsonArray& modified,
+                      const JsonArray& current) {
+  JsonArray out = modified;
+  for (const auto& item : current) {
+    const Json& key = at(item, merge_key);
+    if (element_by(original, merge_key, key).is_null() && element_by(modified, merge_key, key).is_null())
+      out.push_back(item);
+  }
+  out.push_back(JsonObject{{"$patch", "replace"}});
+  return out;
+}
+
 // Lists of objects with a merge key: element by element.
-void diff_keyed_list(const Type* element, const Type::Field& field, const Json& original,
-                     const Json& modified, const Json& current, JsonObject& patch) {
+void diff_keyed_list(const Type* element, const Type::Field& field, const JsonArray& original,
+                     const JsonArray& modified, const JsonArray& current, JsonObject& patch) {
   const std::string& merge_key = field.patch_merge_key;
   JsonArray changes, order;
-  for (const auto& item : as_list(modified)) {
-    const Json& key = at(item, merge_key);
+  const Json* previous = nullptr;
+  bool reordered = false;
+  for (std::size_t i = 0; i < modified.size(); ++i) {
+    const Json& key = at(modified[i], merge_key);
+    const std::size_t skip = occurrence(modified, merge_key, i);
     order.push_back(JsonObject{{merge_key, key}});
-    const Json& live = element_by(as_list(current), merge_key, key);
+    const Json& live = element_by(current, merge_key, key, skip);
     if (live.is_null()) {
-      changes.push_back(item);
+      changes.push_back(modified[i]);
       continue;
     }
-    JsonObject change = diff_objects(element, element_by(as_list(original), merge_key, key), item, live);
+    reordered = reordered || (previous != nullptr && &live < previous);
+    previous = &live;
+    JsonObject change = diff_objects(element, element_by(original, merge_key, key, skip), modified[i], live);
     if (change.empty()) continue;
     change[merge_key] = key;
     changes.push_back(std::move(change));
   }
-  for (const auto& item : as_list(original)) {
-    const Json& key = at(item, merge_key);
-    if (!element_by(as_list(modified), merge_key, key).is_null()) continue;
-    if (element_by(as_list(current), merge_key, key).is_null()) continue;
+  for (std::size_t i = 0; i < original.size(); ++i) {
+    const Json& key = at(original[i], merge_key);
+    const std::size_t skip = occurrence(original, merge_key, i);
+    if (!element_by(modified, merge_key, key, skip).is_null()) continue;
+    if (element_by(current, merge_key, key, skip).is_null()) continue;
     changes.push_back(JsonObject{{"$patch", "delete"}, {merge_key, key}});
   }
-  if (changes.empty()) return;
+  if (changes.empty() && !reordered) return;
+  if (repeats_keys(modified, merge_key) ||
+      (repeats_keys(current, merge_key) && repeats_keys(original, merge_key))) {
+    patch[field.name] = replacement(merge_key, original, modified, current);
+    return;
+  }
   patch["$setElementOrder/" + field.name] = std::move(order);
-  patch[field.name] = std::move(changes);
+  if (!changes.empty()) patch[field.name] = std::move(changes);
 }
 
 bool contains(const JsonArray& items, const Json& value) {
@@ -139,7 +181,8 @@ void diff_field(const Type* type, std::string_view key, const Json& original, co
   if (same(modified, current)) return;
   if (field && field->patch_merge && modified.is_array() && current.is_array()) {
     if (!field->patch_merge_key.empty())
-      return diff_keyed_list(child ? child->element : nullptr, *field, original, modified, current, patch);
+      return diff_keyed_list(child ? child->element : nullptr, *field, as_list(original), as_list(modified),
+                             as_list(current), patch);
     return diff_set(*field, original, modified, current, patch);
   }
   patch[key] = modified;
@@ -177,12 +220,35 @@ Json three_way_patch(const Type* type, const Json& original, const Json& modifie
   return Json(diff_objects(type, original, modified, current));
 }
 
+bool overwrites_changes(const Type* type, const Json& original, const Json& current, const Json& patch) {
+  if (!patch.is_object()) return !current.is_null() && !same(original, current);
+  for (const auto& entry : patch.get_object()) {
+    const auto key = key_of(entry);
+    if (key.starts_with('$') || key == kLastApplied) continue;
+    const Type::Field* field = nullptr;
+    const Type* child = child_type(type, key, &field);
+    const Json &before = at(original, key), &live = at(current, key);
+    if (field == nullptr || field->patch_merge_key.empty() || !entry.value().is_array()) {
+      if (overwrites_changes(child, before, live, entry.value())) return true;
+      continue;
+    }
+    const std::string& merge_key = field->patch_merge_key;
+    for (const auto& item : entry.value().get_array()) {
+      const Json& name = at(item, merge_key);
+      if (overwrites_changes(child ? child->element : nullptr, element_by(as_list(before), merge_key, name),
+                             element_by(as_list(live), merge_key, name), item))
+        return true;
+    }
+  }
+  return false;
+}
+
 std::string last_applied_text(const Json& manifest) {
   Json copy = manifest;
   JsonObject annotations = annotations_of(copy);
   annotations.erase(kLastApplied);
   api::set(copy, "metadata.annotations", std::move(annotations));
-  return api::to_json(sort_keys(copy)) + "\n";
+  return spell_like_go(api::to_json(sort_keys(copy))) + "\n";
 }
 
 Json with_last_applied(const Json& manifest) {

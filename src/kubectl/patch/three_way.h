@@ -16,6 +16,10 @@ inline constexpr const char* kLastApplied = "kubectl.kubernetes.io/last-applied-
 api::Json three_way_patch(const api::Type* type, const api::Json& original, const api::Json& modified,
                           const api::Json& current);
 
+// Whether `patch` sets a field that has been changed on the server since `original` was applied.
+bool overwrites_changes(const api::Type* type, const api::Json& original, const api::Json& current,
+                        const api::Json& patch);
+
 // The manifest as it is remembered in the annotation: one line of JSON without the annotation itself.
 std::string last_applied_text(const api::Json& manifest);
 // The manifest with that annotation.

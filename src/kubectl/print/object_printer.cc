@@ -6,6 +6,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "print/go_json.h"
 #include "template/go_template.h"
 
 namespace mk::kubectl {
@@ -43,7 +44,9 @@ class JsonPrinter : public ObjectPrinter {
  public:
   explicit JsonPrinter(bool managed) : managed_(managed) {}
   Result<void> print(const Json& object, std::ostream& out) override {
-    out << trim(api::to_pretty_json(managed_ ? sort_keys(object) : without_managed_fields(object))) << "\n";
+    out << trim(spell_like_go(
+               api::to_pretty_json(managed_ ? sort_keys(object) : without_managed_fields(object))))
+        << "\n";
     return ok();
   }
 
@@ -75,9 +78,10 @@ class NamePrinter : public ObjectPrinter {
 
 class JsonPathPrinter : public ObjectPrinter {
  public:
-  JsonPathPrinter(JsonPath path, std::string source) : path_(std::move(path)), source_(std::move(source)) {}
+  JsonPathPrinter(JsonPath path, std::string source, bool allow_missing_keys)
+      : path_(std::move(path)), source_(std::move(source)), allow_missing_keys_(allow_missing_keys) {}
   Result<void> print(const Json& object, std::ostream& out) override {
-    auto text = path_.print(object);
+    auto text = path_.print(sort_keys(object), allow_missing_keys_);
     if (!text)
       return bad(fmt::format("error executing jsonpath \"{}\": Error executing template: {}", source_,
                              text.error().message()));
@@ -88,6 +92,7 @@ class JsonPathPrinter : public ObjectPrinter {
  private:
   JsonPath path_;
   std::string source_;
+  bool allow_missing_keys_;
 };
 
 class ColumnsPrinter : public ObjectPrinter {
@@ -191,10 +196,11 @@ Result<std::unique_ptr<ObjectPrinter>> make_go_template(const std::string& sourc
       std::make_unique<TemplateOfGoPrinter>(std::move(*parsed), options, source));
 }
 
-Result<std::unique_ptr<ObjectPrinter>> make_jsonpath(const std::string& source) {
+Result<std::unique_ptr<ObjectPrinter>> make_jsonpath(const std::string& source, bool allow_missing_keys) {
   if (source.empty()) return bad("template format specified but no template given");
   MK_ASSIGN(JsonPath path, JsonPath::parse(source));
-  return std::unique_ptr<ObjectPrinter>(std::make_unique<JsonPathPrinter>(std::move(path), source));
+  return std::unique_ptr<ObjectPrinter>(
+      std::make_unique<JsonPathPrinter>(std::move(path), source, allow_missing_keys));
 }
 
 }  // namespace
@@ -230,10 +236,10 @@ Result<std::unique_ptr<ObjectPrinter>> make_printer(const PrinterOptions& option
   if (format == "json") return Printer(std::make_unique<JsonPrinter>(options.show_managed_fields));
   if (format == "yaml") return Printer(std::make_unique<YamlPrinter>(options.show_managed_fields));
   if (format == "name") return Printer(std::make_unique<NamePrinter>());
-  if (format == "jsonpath") return make_jsonpath(argument);
+  if (format == "jsonpath") return make_jsonpath(argument, options.allow_missing_keys);
   if (format == "jsonpath-file") {
     MK_ASSIGN(const std::string text, read_file(argument));
-    return make_jsonpath(text);
+    return make_jsonpath(text, options.allow_missing_keys);
   }
   if (format == "go-template" || format == "template")
     return make_go_template(argument, options.allow_missing_keys);

@@ -1,5 +1,7 @@
 #include "print/table_printer.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "cluster/discovery.h"
@@ -24,9 +26,12 @@ std::string label_header(const std::string& key) {
 }
 
 std::string cell_text(const Json& cell) {
-  if (cell.is_null()) return "<none>";
-  // A table is lines: what would break one is written out.
-  return replace_all(plain_text(cell), "\n", "\\n");
+  if (cell.is_null()) return "";
+  if (cell.is_double()) return fmt::format("{}", cell.get_double());
+  // A cell ends at its first line break, and it cannot send commands to the terminal.
+  std::string text = replace_all(plain_text(cell), "\x1b", "^[");
+  const auto end = text.find_first_of("\f\n\r");
+  return end == std::string::npos ? text : text.substr(0, end) + "...";
 }
 
 std::string labels_text(const Json& object) {
@@ -77,7 +82,7 @@ void TablePrinter::print_row(const Json& row, std::string_view event) {
   const Json none(nullptr);
   const Json& object = found ? *found : none;
   std::vector<std::string> cells;
-  if (options_.output_event) cells.emplace_back(event.empty() ? "ADDED" : event);
+  if (options_.output_event) cells.push_back(fmt::format("{:<8}", event.empty() ? "ADDED" : event));
   if (options_.with_namespace && resource_.namespaced)
     cells.emplace_back(api::str(object, "metadata.namespace"));
   const auto& values = api::list(row, "cells");

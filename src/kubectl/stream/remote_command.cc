@@ -12,6 +12,7 @@
 #include "mk/net/websocket.h"
 #include "mk/rt/event.h"
 #include "mk/rt/fd.h"
+#include "stream/spdy_channels.h"
 #include "stream/terminal.h"
 
 namespace mk::kubectl {
@@ -21,8 +22,6 @@ using api::Json;
 namespace {
 
 constexpr std::size_t kInputMax = 32 << 10;
-
-enum Channel : unsigned char { kStdin = 0, kStdout = 1, kStderr = 2, kStatus = 3, kResize = 4, kClose = 255 };
 
 class RemoteSession {
  public:
@@ -140,13 +139,28 @@ class RemoteSession {
   rt::Event written_;
 };
 
-rt::Task<Result<int>> connect_and_run(net::HttpClient& http, net::Request request, RemoteOptions options,
-                                      Io& io) {
+rt::Task<> store_exit_code(RemoteSession& remote, Result<int>& code) {
+  code = co_await remote.run();
+}
+
+// Like kubectl, this tries a WebSocket first and then SPDY, which is all that older kubelets speak.
+rt::Task<Result<int>> connect_and_run(Session& session, std::string target, RemoteOptions options, Io& io) {
   std::vector<std::string> protocols{"v5.channel.k8s.io"};
-  auto socket = co_await http.websocket(std::move(request), std::move(protocols));
-  if (!socket) co_return std::move(socket).error();
-  RemoteSession session(std::move(*socket), options, io);
-  co_return co_await session.run();
+  auto socket = co_await session.http().websocket(session.request("GET", target), std::move(protocols));
+  if (socket.ok()) {
+    RemoteSession remote(std::move(*socket), options, io);
+    co_return co_await remote.run();
+  }
+  auto connection = co_await upgrade_to_spdy(session, std::move(target), "v4.channel.k8s.io");
+  if (!connection) co_return std::move(connection).error();
+  auto owned = std::make_unique<SpdyChannels>(std::move(*connection));
+  SpdyChannels& channels = *owned;
+  Result<int> code = 0;
+  auto opened = co_await channels.open(options.input, options.tty);
+  if (!opened.ok()) co_return std::move(opened).error();
+  RemoteSession remote(std::move(owned), options, io);
+  co_await rt::race(store_exit_code(remote, code), channels.receive());
+  co_return code;
 }
 
 // Where the input could not be opened anew, its flags are shared with whoever started us: they go back to
@@ -189,9 +203,7 @@ void check_terminal(RemoteOptions& options, Io& io) {
 Result<int> run_remote(Session& session, std::string target, RemoteOptions options, Io& io) {
   const KeptFlags kept;
   const RawTerminal raw(options.tty && options.input);
-  auto code =
-      wait_for(session.loop(),
-               connect_and_run(session.http(), session.request("GET", std::move(target)), options, io));
+  auto code = wait_for(session.loop(), connect_and_run(session, std::move(target), options, io));
   // The server, too, says "cannot connect to": to a kubelet. That is its answer, not its absence.
   if (code.ok() || !code.error().message().starts_with("cannot connect to " + session.server())) return code;
   return session.explain(std::move(code).error());

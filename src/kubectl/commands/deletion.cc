@@ -1,0 +1,42 @@
+#include "commands/deletion.h"
+
+#include "cli/duration.h"
+
+namespace mk::kubectl {
+
+void DeletionFlags::bind(Flags& flags) {
+  flags.optional_text("cascade", 0, cascade, "background")
+      .text("timeout", 0, timeout)
+      .number("grace-period", 0, grace_period)
+      .boolean("force", 0, force)
+      .boolean("wait", 0, wait);
+}
+
+Result<void> DeletionFlags::check() {
+  if (cascade == "true") cascade = "background";
+  if (cascade == "false") cascade = "orphan";
+  if (cascade != "background" && cascade != "foreground" && cascade != "orphan")
+    return usage_error("invalid cascade value ({}). Must be \"background\", \"foreground\", or \"orphan\"",
+                       cascade);
+  MK_TRY(parse_duration(timeout));
+  return ok();
+}
+
+api::Json DeletionFlags::options(bool server_dry_run) const {
+  const char* policy = cascade == "background"   ? "Background"
+                       : cascade == "foreground" ? "Foreground"
+                                                 : "Orphan";
+  api::JsonObject out{{"kind", "DeleteOptions"}, {"apiVersion", "v1"}, {"propagationPolicy", policy}};
+  if (grace_period >= 0) out["gracePeriodSeconds"] = grace_period;
+  if (server_dry_run) out["dryRun"] = api::JsonArray{"All"};
+  return api::Json(std::move(out));
+}
+
+Result<void> DeletionFlags::delete_and_wait(Session& session, const Target& target) const {
+  MK_ASSIGN(auto limit, parse_duration(timeout));
+  if (limit.count() == 0) limit = std::chrono::minutes(5);
+  MK_TRY(session.send("DELETE", target.path(), options(false)));
+  return wait_until_gone(session, target, "", deadline_after(session, limit));
+}
+
+}  // namespace mk::kubectl

@@ -1,0 +1,21 @@
+#pragma once
+
+#include "cluster/gone.h"
+#include "commands/command.h"
+
+namespace mk::kubectl {
+
+// How delete, replace --force and apply --force delete an object.
+struct DeletionFlags {
+  std::string cascade = "background", timeout = "0s";
+  std::int64_t grace_period = -1;
+  bool force = false, wait = false;
+
+  void bind(Flags& flags);
+  Result<void> check();  // Call it after parsing; it also normalizes the values.
+  api::Json options(bool server_dry_run) const;
+  // Deletes the object and waits until it is gone, by default for five minutes.
+  Result<void> delete_and_wait(Session& session, const Target& target) const;
+};
+
+}  // namespace mk::kubectl
