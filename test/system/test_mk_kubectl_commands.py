@@ -4,9 +4,12 @@ import http.client
 import json
 import os
 import subprocess
+from unittest import mock
 
 import test_kubectl_commands as real
+from kubectl_cases.bench import said
 from lab import fixture, programs
+from lab.wait import eventually
 
 IMAGE = real.IMAGE
 
@@ -32,6 +35,22 @@ class Applying(Mk, real.Applying):
         os.environ["PATH"] = self.folder + ":" + os.environ["PATH"]
 
 
+class ApplyingAlone(Mk, real.Kubectl):
+    def test_a_missing_kustomize_is_explained_in_one_line(self):
+        with mock.patch.dict(os.environ, PATH=self.folder):
+            done = self.kubectl("apply", "-k", self.folder, check=False)
+        self.assertRegex(done.stderr, r"\Aerror: building \S+ needs the program kustomize on PATH; install it from \S+\n\Z")
+
+    def test_one_of_two_ports_with_the_same_number_is_added_changed_and_removed(self):
+        """kubectl's patch addresses ports by number alone, so it changes or deletes the wrong one."""
+        tcp, udp = [{"name": name.lower(), "port": 53, "protocol": name, "targetPort": 53} for name in ("TCP", "UDP")]
+        for ports in ([tcp], [tcp, udp], [tcp, udp | {"targetPort": 5353}], [udp, tcp], [tcp]):
+            service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "dns"}, "spec": {"ports": ports}}
+            self.kubectl("apply", "-f", "-", stdin=json.dumps(service))
+            self.assertEqual(self.api.get(self.core + "/services/dns")["spec"]["ports"], ports)
+            self.says("unchanged", "apply", "-f", "-", stdin=json.dumps(service))
+
+
 class Cluster(Mk, real.Cluster):
     def test_a_dump_has_objects_and_logs(self):
         self.kubectl("run", "p", f"--image={IMAGE}")
@@ -45,16 +64,6 @@ class Cluster(Mk, real.Cluster):
 
 class Local(Mk, real.Local):
     DOORS = ("--port=0",)
-
-
-def said(value):
-    """An object without what says nothing: versions of kubectl differ in which empty fields they write."""
-    if isinstance(value, str) and value.startswith('{"'):
-        return said(json.loads(value))  # as the annotation of apply
-    if isinstance(value, dict):
-        fields = {key: said(field) for key, field in value.items()}
-        return {key: field for key, field in fields.items() if field not in (None, {}, [], "")}
-    return [said(item) for item in value] if isinstance(value, list) else value
 
 
 class SideBySide(real.Kubectl):
@@ -143,6 +152,31 @@ class SideBySide(real.Kubectl):
                 "firstTimestamp": "2026-01-01T00:00:00Z", "lastTimestamp": "2026-01-02T00:00:00Z", "count": 1 + (name == "a")})
         for words in ((), ("--for=pod/a",), ("--types=Warning",), ("--no-headers",), ("--for=pod/c",)):
             self.assert_same("events", "-n", self.namespace, *words)
+
+    def test_custom_resources_are_printed_and_remembered_alike(self):
+        group = self.namespace + ".example.com"
+        columns = [{"name": name, "type": kind, "jsonPath": ".spec." + name}
+                   for name, kind in (("absent", "string"), ("ready", "boolean"), ("ratio", "number"), ("text", "string"))]
+        path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+        self.addCleanup(self.api.request, "DELETE", f"{path}/things.{group}")
+        self.api.create(path, {"metadata": {"name": "things." + group}, "spec": {
+            "group": group, "scope": "Namespaced", "names": {"plural": "things", "kind": "Thing"},
+            "versions": [{"name": "v1", "served": True, "storage": True, "additionalPrinterColumns": columns, "schema": {
+                "openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}}]}})
+        things = f"/apis/{group}/v1/namespaces/{self.namespace}/things"
+        eventually(lambda: self.api.request("GET", things).status == 200, what="the custom resource")
+        manifest = json.dumps({"apiVersion": group + "/v1", "kind": "Thing", "metadata": {"name": "a"}, "spec": {
+            "ready": False, "ratio": 0.25, "text": "two\nlines",
+            "numbers": [1.0, 1e21, 1e20, 1e-7, -0.00001, 123456789.5, 2**53 + 1],
+            "escaped": "<a> & \u2028\u2029 \x1b\x7f\b\f\t/\\ \u00e9\U0001f600"}})
+        remembered = []
+        for program in self.programs():
+            self.api.request("DELETE", things + "/a")
+            self.cluster.run_tool(program, "apply", "-n", self.namespace, "-f", "-", stdin=manifest)
+            remembered.append(self.api.get(things + "/a")["metadata"]["annotations"])
+        self.assertEqual(*remembered)
+        for words in ((), ("-o", "json")):
+            self.assert_same("get", "-n", self.namespace, "things." + group, *words)
 
     def test_environments_are_set_alike(self):
         self.kubectl("create", "configmap", "c", "--from-literal=some.key=v")

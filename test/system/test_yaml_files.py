@@ -17,9 +17,32 @@ TAILS = [
     b"data:\n  a: \"it\\'s\"\n  b: it\\'s\n",
 ]
 
+YAML = HEAD.decode() + "data:\n  a: \u00e9 <&>\n"
+OBJECT = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}, "data": {"a": "\u00e9 } \" \U0001f600 /"}}
+JSON, PRETTY = json.dumps(OBJECT), json.dumps(OBJECT, indent="\t", ensure_ascii=False)
+LIST = {"apiVersion": "v1", "kind": "List", "items": [OBJECT, OBJECT | {"metadata": {"name": "b"}}]}
+TWO = YAML + "---\n" + YAML.replace("name: a", "name: b")
+SAVED = [text.encode() for text in (
+    "\ufeff" + YAML, "\ufeff---\n" + YAML, "\ufeff" + PRETTY, TWO.replace("\n", "\r\n"), YAML.replace("\n", "\r"),
+    YAML.replace(": ", ":\t"), YAML.replace("\n", " \t\n"), YAML.replace("  ", "\u00a0\u00a0"), YAML + "\n\n\n", YAML + "...\n",
+    "---\n---\n# nothing\n---\n" + TWO + "---\n\n---\n", TWO.replace("---", "--- # next"), YAML + "---\nnull\n",
+    "".join("  " + line for line in YAML.splitlines(True)), "", "# nothing\n", "---\n", YAML + "---\ntext\n",
+    PRETTY, PRETTY.replace("\n", "\r\n"), JSON.replace("/", "\\/"), JSON + JSON, f"{PRETTY}\n{PRETTY}\n",
+    f"{JSON}\n---\n{JSON}\n", JSON[:-1] + ",}", JSON[:-1], f"[{JSON}]", json.dumps(LIST), json.dumps(LIST | {"items": []}),
+    json.dumps(LIST | {"kind": "ConfigMapList"}), json.dumps(LIST) + "\n" + JSON,
+    json.dumps(LIST | {"kind": "ConfigMapList", "items": [{"metadata": {"name": "a"}}]}),
+)] + [("\ufeff" + text).encode(encoding) for text in (TWO.replace("\n", "\r\n"), PRETTY, f"{JSON}\r\n{JSON}\r\n")
+      for encoding in ("utf-16-le", "utf-16-be")]
+
 
 class YamlFiles(OnSharedCluster):
     def test_both_clients_agree(self):
+        self.compare([HEAD + tail for tail in TAILS] + [(HEAD.decode() + "data: {a: \u00e9}\r\n").encode("utf-16")])
+
+    def test_files_as_editors_and_other_tools_save_them(self):
+        self.compare(SAVED)
+
+    def compare(self, texts):
         need_kubectl()
         path = f"{self.cluster.host.folder}/{self.namespace}.yaml"
 
@@ -28,7 +51,7 @@ class YamlFiles(OnSharedCluster):
                           check=False)
             return json.loads(done.stdout) if done.returncode == 0 else "refused"
 
-        for text in [HEAD + tail for tail in TAILS] + [(HEAD.decode() + "data: {a: \u00e9}\r\n").encode("utf-16")]:
+        for text in texts:
             with self.subTest(text), open(path, "wb", buffering=0) as file:
                 file.write(text)
                 self.assertEqual(read(self.cluster.mk_kubectl), read(self.cluster.real_kubectl))
