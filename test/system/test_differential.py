@@ -1,0 +1,51 @@
+"""The real kube-apiserver judges mk's responses. differential/README.md describes the comparison."""
+
+import contextlib
+import unittest
+
+from differential import applies, authorization, kinds, scenarios, servers
+from differential.comparison import Comparison
+from lab import fixture
+
+
+class Sample(unittest.TestCase):
+    SHARE = 0.1  # of the generated cases; the scenarios always run whole
+
+    @classmethod
+    def setUpClass(cls):
+        stack = contextlib.ExitStack()
+        cls.addClassCleanup(stack.close)
+        cls.pair = stack.enter_context(servers.start(fixture.lab.mk))
+
+    def compare(self, suite):
+        comparison = Comparison(self.pair, self.SHARE)
+        suite.run(comparison)
+        self.assertGreater(comparison.counts.total(), 100)
+        return comparison
+
+    def assert_no_difference(self, suite):
+        comparison = self.compare(suite)
+        self.assertEqual(len(comparison.differences), 0, comparison.report())
+
+    def test_every_kind_that_both_serve_has_a_seed(self):
+        seeded = {(seed["apiVersion"], seed["kind"]) for _, _, seed in kinds.seeds()}
+        unseeded = {(version, kind) for version, kind in kinds.writable_kinds(self.pair) - seeded if ".test/" not in version}
+        self.assertEqual(unseeded, set())
+
+    def test_generated_writes_of_every_kind(self):
+        comparison = self.compare(kinds)
+        self.assertTrue(comparison.meets_goals(), comparison.report())
+
+    def test_patches_options_and_schemas(self):
+        self.assert_no_difference(scenarios)
+
+    def test_sequences_of_applies(self):
+        self.assert_no_difference(applies)
+
+    def test_authorization(self):
+        self.assert_no_difference(authorization)
+
+
+@fixture.long
+class Whole(Sample):
+    SHARE = 1.0
