@@ -49,9 +49,23 @@ std::vector<std::string> load_balancer_ips(IpFamily family, const api::Json& ser
   return out;
 }
 
+// The older form of spec.loadBalancerSourceRanges: an annotation with CIDRs between commas.
+api::JsonArray annotated_source_ranges(const api::Json& service) {
+  api::JsonArray ranges;
+  const auto* annotations = api::find(service, "metadata.annotations");
+  if (annotations == nullptr || !annotations->is_object()) return ranges;
+  const auto* value =
+      annotations->get_object().if_contains("service.beta.kubernetes.io/load-balancer-source-ranges");
+  const auto text = value ? trim(text_of(*value)) : std::string_view();
+  if (text.empty()) return ranges;
+  for (const auto range : split(text, ',')) ranges.emplace_back(range);
+  return ranges;
+}
+
 // A range list that holds none of the family lets nobody in, which is not the same as an absent one.
 std::vector<std::string> source_ranges(IpFamily family, const api::Json& service) {
-  const auto& list = api::list(service, "spec.loadBalancerSourceRanges");
+  auto list = api::list(service, "spec.loadBalancerSourceRanges");
+  if (list.empty()) list = annotated_source_ranges(service);
   const std::string any = words_of(family).any;
   auto ranges = strings(family, list, is_range_of);
   if (!list.empty() && ranges.empty()) ranges.push_back(any + "/" + std::to_string(words_of(family).bits));

@@ -4,6 +4,7 @@
 
 #include "conntrack.h"
 #include "iptables.h"
+#include "mk/base/strings.h"
 #include "rule_book.h"
 
 using namespace mk;
@@ -106,6 +107,21 @@ TEST_CASE("rules: a Service without endpoints is refused wherever it is asked", 
 filter -A MK-EXTERNAL -p tcp -m tcp --dport 30080 -m addrtype --dst-type LOCAL -m comment --comment "ns/web has no endpoints" -j REJECT
 filter -A MK-SERVICES -d 10.43.0.7/32 -p tcp -m tcp --dport 80 -m comment --comment "ns/web has no endpoints" -j REJECT
 )");
+}
+
+TEST_CASE("rules: the source ranges annotation applies unless the spec has ranges", "[proxy]") {
+  const auto ranges = [](const std::string& annotation, const std::string& spec) {
+    const auto annotated = object(
+        "{metadata: {namespace: ns, name: web, annotations: "
+        "{service.beta.kubernetes.io/load-balancer-source-ranges: '" +
+        annotation + "'}}, spec: {type: LoadBalancer, clusterIP: 10.43.0.7, ports: [{port: 80}]" + spec +
+        "}}");
+    return join(read(annotated, {slice(kOne)}).at(0).source_ranges, " ");
+  };
+  CHECK(ranges("192.0.2.0/24, 198.51.100.0/24", "") == "192.0.2.0/24 198.51.100.0/24");
+  CHECK(ranges("192.0.2.0/24", ", loadBalancerSourceRanges: [203.0.113.0/24]") == "203.0.113.0/24");
+  CHECK(ranges("office", "") == "0.0.0.0/32");
+  CHECK(ranges(" ", "").empty());
 }
 
 TEST_CASE("rules: a load balancer with local policies and source ranges", "[proxy]") {
