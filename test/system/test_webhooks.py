@@ -164,6 +164,18 @@ class Conversion(WithHooks):
         self.assertEqual(self.api.get(self.path("v2", "a"))["width"], "3")
 
 
+class Kubelets(WithHooks):
+    def test_a_refused_certificate_of_a_kubelet_is_not_the_clients_login_failure(self):
+        address, port = self.hooks.server.server_address
+        node = f"/api/v1/nodes/{self.namespace}"
+        self.addCleanup(self.api.request, "DELETE", node)
+        self.api.create("/api/v1/nodes", {"metadata": {"name": self.namespace}, "spec": {"unschedulable": True}, "status": {
+            "addresses": [{"type": "InternalIP", "address": address}], "daemonEndpoints": {"kubeletEndpoint": {"Port": port}}}})
+        response = self.api.request("GET", node + "/proxy/healthz")
+        self.assertEqual(response.status, 503)
+        self.assertIn("certificate", response.json["message"])
+
+
 class Aggregation(WithHooks):
     """Birds are another server's: this process'."""
 

@@ -44,6 +44,11 @@ net::Headers passed_back(const Call& call, const net::Response& head, const std:
   return out;
 }
 
+// A backend whose certificate is refused is unavailable. 401 would tell the client to log in again.
+Error backend_failure(Error error) {
+  return error.is(Reason::kUnauthorized) ? Error(Reason::kServiceUnavailable, error.message()) : error;
+}
+
 bool is_page(const net::Response& head) {
   return to_lower(head.headers.get("Content-Type")).starts_with("text/html") &&
          !head.headers.has("Content-Encoding");
@@ -78,7 +83,8 @@ rt::Task<> relay_request(Call& call, Relay relay) {
   const bool is_head = request.method == "HEAD";
   auto answer = co_await relay.backend.stream(std::move(request));
   if (!answer.ok()) {
-    co_await answer_error(call, std::move(answer).error().wrap("error trying to reach service"));
+    co_await answer_error(call,
+                          backend_failure(std::move(answer).error().wrap("error trying to reach service")));
     co_return;
   }
   const net::Response& head = (*answer)->head();
@@ -106,7 +112,7 @@ rt::Task<> relay_upgrade(Call& call, Relay relay) {
   for (const auto& [name, value] : relay.identity.all()) request.headers.add(name, value);
   auto upstream = co_await relay.backend.upgrade(std::move(request));
   if (!upstream.ok()) {
-    co_await answer_error(call, std::move(upstream).error());
+    co_await answer_error(call, backend_failure(std::move(upstream).error()));
     co_return;
   }
   net::Headers headers = upstream->head.headers;

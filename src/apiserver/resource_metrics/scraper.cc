@@ -54,9 +54,13 @@ rt::Task<bool> MetricsScraper::look_once(std::string name) {
   if (!kubelet.ok()) co_return false;
   net::Request request("GET", "/metrics/resource");
   auto asked = co_await rt::with_timeout(clock_, kPatience, (*kubelet)->request(std::move(request)));
-  const bool answered = asked && asked->ok() && (*asked)->status == 200;
-  auto readings = answered ? parse_readings((*asked)->body)
-                           : Result<NodeReadings>(Error(Reason::kServiceUnavailable, "no answer"));
+  auto readings = [&]() -> Result<NodeReadings> {
+    if (!asked) return Error(Reason::kServiceUnavailable, "the request timed out");
+    if (!asked->ok()) return asked->error();
+    if ((*asked)->status != 200)
+      return Error(Reason::kServiceUnavailable, "HTTP status " + std::to_string((*asked)->status));
+    return parse_readings((*asked)->body);
+  }();
   if (!readings.ok()) {
     kLog.warn("cannot read resource usage from a kubelet", "node", name, "error", readings.error().message());
     co_return false;
