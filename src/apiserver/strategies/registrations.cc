@@ -1,7 +1,6 @@
 #include <fmt/format.h>
 
-#include <algorithm>
-#include <cctype>
+#include <set>
 
 #include "mk/base/strings.h"
 #include "strategies/admission_rules.h"
@@ -9,6 +8,7 @@
 #include "strategies/label_selectors.h"
 #include "strategies/names.h"
 #include "strategies/simple.h"
+#include "strategies/webhook_clients.h"
 #include "strategies/workload.h"
 
 // What extends the API: admission webhooks and APIService.
@@ -39,88 +39,6 @@ void default_mutating(Json& object) {
 }
 void default_validating(Json& object) {
   default_webhooks(object, false);
-}
-
-// Segments of names, each as DNS has them.
-void validate_service_path(std::string_view text, const Path& path, Report& report) {
-  if (text.empty() || text == "/") return;
-  if (!text.starts_with('/')) report.invalid(path, text, "must start with a '/'");
-  auto rest = text.substr(1);
-  if (rest.ends_with('/')) rest.remove_suffix(1);
-  const auto segments = split(rest, '/');
-  for (std::size_t i = 0; i < segments.size(); ++i) {
-    if (segments[i].empty()) {
-      report.invalid(path, text, fmt::format("segment[{}] may not be empty", i));
-      continue;
-    }
-    for (const auto& mistake : api::check_dns1123_subdomain(segments[i]))
-      report.invalid(path, text, fmt::format("segment[{}]: {}", i, mistake));
-  }
-}
-
-void validate_service_port(const Json& service, const Path& path, Report& report) {
-  if (const auto port = api::num(service, "port", 443); !check_port_number(port).empty())
-    report.invalid(path.child("port"), port, "port is not valid: " + std::string(kPortRange));
-}
-
-void validate_service(const Json& service, const Path& path, Report& report) {
-  // Kubernetes reports each of these two fields under the name of the other.
-  if (api::str(service, "namespace").empty())
-    report.required(path.child("name"), "the Service's namespace is missing");
-  if (api::str(service, "name").empty())
-    report.required(path.child("namespace"), "the Service's name is missing");
-  validate_service_port(service, path, report);
-  validate_service_path(api::str(service, "path"), path.child("path"), report);
-}
-
-// The errors leave the URL out, because it may hold a password.
-void validate_webhook_url(std::string_view url, const Path& path, Report& report) {
-  constexpr std::string_view kScheme = "https://", kForm = "; desired format: https://host[/path]";
-  const auto refuse = [&](std::string_view why) {
-    report.invalid(path, "", fmt::format("{}{}", why, kForm));
-  };
-  if (to_lower(url.substr(0, kScheme.size())) != kScheme)
-    return refuse("'https' is the only allowed URL scheme");
-  const auto rest = url.substr(kScheme.size());
-  const auto host = rest.substr(0, rest.find_first_of("/?#"));
-  const auto fragment = std::min(rest.find('#'), rest.size());
-  if (host.empty()) return refuse("host must be specified");
-  if (host.find('@') != std::string_view::npos) return refuse("user information is not permitted in the URL");
-  if (fragment + 1 < rest.size()) refuse("fragments are not permitted in the URL");
-  if (const auto query = rest.find('?'); query < fragment - 1)
-    refuse("query parameters are not permitted in the URL");
-  const auto colon = host.rfind(':');
-  const bool bad_port = colon != std::string_view::npos && !host.ends_with(']') &&
-                        host.find_first_not_of("0123456789", colon + 1) != std::string_view::npos;
-  if (bad_port || host.find_first_of(" \\^`{|}") != std::string_view::npos ||
-      std::any_of(url.begin(), url.end(), [](unsigned char c) { return std::iscntrl(c) != 0; }))
-    refuse("url must be a valid URL");
-}
-
-void validate_client_config(const Json& hook, const Path& path, Report& report) {
-  const Json* service = api::find(hook, "clientConfig.service");
-  const Json* url = api::find(hook, "clientConfig.url");
-  const Path config = path.child("clientConfig");
-  if ((service != nullptr) == (url != nullptr))
-    return report.required(config, "exactly one of url or service is required");
-  if (url) return validate_webhook_url(text_of(*url), config.child("url"), report);
-  validate_service(*service, config.child("service"), report);
-}
-
-void validate_review_versions(const Json& hook, const Path& path, Report& report) {
-  const auto& versions = api::list(hook, "admissionReviewVersions");
-  if (versions.empty()) return report.required(path, "must specify one of v1, v1beta1");
-  std::set<std::string_view> seen;
-  for (std::size_t i = 0; i < versions.size(); ++i) {
-    const auto version = text_of(versions[i]);
-    if (seen.insert(version).second) {
-      report.check(path[i], version, api::check_dns1035_label(version));
-    } else {
-      report.invalid(path[i], version, "duplicate version");
-    }
-  }
-  if (!seen.contains("v1") && !seen.contains("v1beta1"))
-    report.invalid(path, Json(versions), "must include at least one of v1, v1beta1");
 }
 
 // A domain name of three parts or more.
@@ -155,9 +73,11 @@ void validate_webhooks(const Json& object, Report& report) {
     validate_label_selector(api::find(hooks[i], "namespaceSelector"), hook.child("namespaceSelector"),
                             report);
     validate_label_selector(api::find(hooks[i], "objectSelector"), hook.child("objectSelector"), report);
-    validate_client_config(hooks[i], hook, report);
+    const Json* client = api::find(hooks[i], "clientConfig");
+    validate_webhook_client(client ? *client : Json(api::JsonObject()), hook.child("clientConfig"), report);
     validate_match_conditions(hooks[i], hook, report);
-    validate_review_versions(hooks[i], hook.child("admissionReviewVersions"), report);
+    validate_webhook_versions(api::list(hooks[i], "admissionReviewVersions"),
+                              hook.child("admissionReviewVersions"), report);
     if (!name.empty() && !names.insert(name).second) report.duplicate(hook.child("name"), name);
     validate_expressions(hooks[i], hook, report);
   }
@@ -192,7 +112,7 @@ void validate_api_service(const Json& object, Report& report) {
   const auto authority = base64_decode(api::str(spec, "caBundle"));
   if (const Json* service = api::find(spec, "service")) {
     require_texts(*service, {"namespace", "name"}, path.child("service"), report);
-    validate_service_port(*service, path.child("service"), report);
+    validate_referenced_port(*service, path.child("service"), report);
     if (api::flag(spec, "insecureSkipTLSVerify") && authority && !authority->empty())
       report.invalid(path.child("insecureSkipTLSVerify"), Json(true),
                      "may not be true if caBundle is present");
