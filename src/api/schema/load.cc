@@ -27,6 +27,10 @@ class Loaded final : public Schema {
       index_kinds(type, definition.value());
     }
     scalars_.clear();
+    for (const auto& [copy, original] : granular_copies_) {
+      *copy = *original;
+      copy->map_atomic = false;
+    }
   }
 
   // Adds what the published schema does not tell: type -> names of its fields.
@@ -64,7 +68,9 @@ class Loaded final : public Schema {
   std::map<std::string, Type*, std::less<>> named_;
   std::map<Gvk, const Type*> kinds_;
   std::map<std::string, const Type*> scalars_;  // while loading: one Type for each (type, format)
-  std::map<std::string, Json> defaults_;        // by JSON text: most are "", {} and 0
+  // A reference may make an atomic type granular. The copy is filled when all named types are.
+  std::vector<std::pair<Type*, const Type*>> granular_copies_;
+  std::map<std::string, Json> defaults_;  // by JSON text: most are "", {} and 0
 };
 
 const Json* Loaded::keep_default(const Json& value) {
@@ -80,7 +86,10 @@ bool plain_scalar(const Json& node, std::string_view type) {
 
 const Type* Loaded::resolve(const Json& node) {
   if (const auto name = str(node, "$ref"); !name.empty()) {
-    if (const auto* known = type(name)) return known;
+    if (const auto* known = type(name)) {
+      if (str(node, "x-kubernetes-map-type") != "granular") return known;
+      return granular_copies_.emplace_back(&types_.emplace_back(), known).first;
+    }
   }
   const auto name = str(node, "type");
   if (!plain_scalar(node, name)) {
