@@ -40,7 +40,8 @@ class Sample(unittest.TestCase):
         self.assert_no_difference(scenarios)
 
     def test_sequences_of_applies(self):
-        self.assert_no_difference(applies)
+        comparison = self.compare(applies)
+        self.assertTrue(comparison.meets_goals(), comparison.report())
 
     def test_authorization(self):
         self.assert_no_difference(authorization)

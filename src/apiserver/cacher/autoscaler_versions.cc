@@ -210,6 +210,8 @@ Json autoscaler_for_view(const Json& stored) {
                api::num(metric, "resource.current.averageUtilization"));
     current.push_back(translated(metric, kStatusFields, &Field::v2, &Field::v1));
   }
+  if (api::find(out, "status"))  // v1 always has this field, v2 omits a zero
+    api::set(out, "status.currentReplicas", api::num(stored, "status.currentReplicas"));
   if (!metrics.empty()) note("metrics", std::move(metrics));
   if (!current.empty()) note("current-metrics", std::move(current));
   if (const Json* behavior = api::find(stored, "spec.behavior")) note("behavior", *behavior);
@@ -221,6 +223,7 @@ Json autoscaler_for_view(const Json& stored) {
 Json autoscaler_for_store(const Json& shown) {
   Json out = begin(shown, "autoscaling/v2");
   drop_version_annotations(out);
+  if (api::num(out, "status.currentReplicas") == 0) api::erase(out, "status.currentReplicas");
   JsonArray metrics, current;
   const Json other_metrics = annotation_value(shown, "metrics"),
              measurements = annotation_value(shown, "current-metrics");

@@ -370,6 +370,7 @@ rt::Task<Result<Written>> Registry::store_changed(WriteContext& context, Object 
     MK_CO_TRY(std::move(checked));
     if (!context.dry_run) co_return Written{current, false};
     MK_CO_TRY(quotas_.check(context, &current.json(), &object));
+    api::set(object, "metadata.resourceVersion", api::text(current.resource_version()));
     co_return Written{Object(std::move(object)), false};
   }
   auto written = co_await write_back(context, current, object);

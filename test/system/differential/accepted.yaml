@@ -18,7 +18,7 @@ all kinds:
   - reason: >-
       An agent's proxy, DNS and network policies use the node's certificate, so nodes may read pods, nodes and namespaces.
       k3s gives the same rights to further certificates on each agent.
-    case: ^authorization system:node:\w+ GET /api/v1/(pods\?|nodes/|namespaces$|namespaces/shop/nodes$)
+    case: ^authorization system:node:\w+ GET /api/v1/(pods\?|nodes/|namespaces$|namespaces/shop/(nodes|namespaces)$)
 
 # ---------------------------------------------------------------------------------------------------------------------------
 
@@ -67,7 +67,7 @@ core, apps and batch:
 
 network, storage and policy:
   - reason: Kubernetes 1.37 counts the generations of a HorizontalPodAutoscaler (HPAGeneration).
-    case: HorizontalPodAutoscaler\.
+    case: HorizontalPodAutoscaler\.|^applies autoscaler-
     place: ^\.metadata\.generation$
   - reason: Kubernetes 1.37 has more columns for CustomResourceDefinitions.
     case: CustomResourceDefinition\.
@@ -125,5 +125,8 @@ custom resources:
     mk: unrecognized format
   - reason: Kubernetes 1.34 does not enforce the formats that it introduced; later releases do.
     mk: must be of type k8s-(short|long)-name
+  - reason: When an apply removes the last entry of a map or list, kube-apiserver leaves null there and refuses its own result.
+    case: ^applies widget-
+    upstream: 'Invalid value: \\"null\\": \S+ in body must be of type (object|array)'
   - reason: A valid apply that fails inside kube-apiserver, which sends the webhook an object whose metadata it has pruned.
     upstream: failed to prune fields.*missing metadata in converted object

@@ -46,7 +46,9 @@ steps:
       - {spec: {resources: {requests: {storage: 1Gi}}}}
 
   - request: POST /apis/batch/v1/namespaces/n/jobs
-    body: {metadata: {name: changed}, spec: {template: *template, completionMode: Indexed, completions: 4, backoffLimitPerIndex: 1}}
+    body:
+      metadata: {name: changed, labels: {c: d}}
+      spec: {template: *template, completionMode: Indexed, completions: 4, backoffLimitPerIndex: 1}
   - request: PATCH /apis/batch/v1/namespaces/n/jobs/changed/status
     patch: merge
     bodies:
