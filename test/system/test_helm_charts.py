@@ -3,7 +3,6 @@
 import base64
 import os
 import subprocess
-import unittest
 
 from lab import fixture, programs
 from lab.fixture import OnSharedCluster
