@@ -37,7 +37,7 @@ void check_changes(std::string_view api_version, std::string_view kind, std::str
   TestCluster cluster;
   const Json valid = named_object(api_version, kind, body);
   const auto stored = cluster.create(valid);
-  REQUIRE(refused_fields(stored) == "");
+  REQUIRE(refused_fields(stored).empty());
   for (const auto& [write, patch, fields] : changes) {
     INFO(kind << " " << patch);
     const auto result = write == kCreate ? cluster.create(TestCluster::patched(valid, patch))
@@ -215,9 +215,9 @@ TEST_CASE("an allocation is immutable, and a claim that is being deleted gets no
   const Json allocated = *write(claim, kAllocated);
   CHECK(refused_fields(write(allocated, "{status: {allocation: {devices: {results: null}}}}")) ==
         "status.allocation");
-  CHECK(refused_fields(write(allocated, "{status: {allocation: null}}")) == "");
+  CHECK(refused_fields(write(allocated, "{status: {allocation: null}}")).empty());
   constexpr auto kReserved = "{status: {reservedFor: [{resource: pods, name: a, uid: u}]}}";
-  CHECK(refused_fields(write(allocated, kReserved)) == "");
+  CHECK(refused_fields(write(allocated, kReserved)).empty());
   const Json deleted =
       TestCluster::patched(allocated, "{metadata: {deletionTimestamp: '2020-01-01T00:00:00Z'}}");
   CHECK(refused_fields(write(deleted, kReserved)) == "status.reservedFor");

@@ -42,6 +42,7 @@ Result<std::vector<Found>> local_objects(Invocation& call, const FileFlags& file
     return usage_error("you must specify --filename when --local is set.");
   MK_ASSIGN(auto documents, read_documents(files, call.io));
   std::vector<Found> out;
+  out.reserve(documents.size());
   for (auto& document : documents) out.push_back({Target(), std::move(document.object)});
   return out;
 }
