@@ -108,8 +108,8 @@ Result<Json> prune_unapplied(const Type& type, const Json& merged, const FieldSe
     pruned = without_members(*its_type, std::move(all), unowned);
   }
 
-  // Fields that nobody owns, such as defaults, stay unless they were applied before or lie below such a
-  // field.
+  // Fields without a field manager, such as defaults, stay unless they were applied before or lie below
+  // such a field.
   MK_ASSIGN(pruned, object_in_version(pruned, last_version, options));
   const FieldSet lost = present_fields(*last_type, whole).minus(present_fields(*last_type, pruned));
   const FieldSet removed = lost.minus(lost.minus(applied_before));
