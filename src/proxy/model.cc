@@ -50,21 +50,17 @@ std::vector<std::string> load_balancer_ips(IpFamily family, const api::Json& ser
 }
 
 // The older form of spec.loadBalancerSourceRanges: an annotation with CIDRs between commas.
-api::JsonArray annotated_source_ranges(const api::Json& service) {
+api::JsonArray annotated_source_ranges(const api::Object& service) {
   api::JsonArray ranges;
-  const auto* annotations = api::find(service, "metadata.annotations");
-  if (annotations == nullptr || !annotations->is_object()) return ranges;
-  const auto* value =
-      annotations->get_object().if_contains("service.beta.kubernetes.io/load-balancer-source-ranges");
-  const auto text = value ? trim(text_of(*value)) : std::string_view();
+  const auto text = trim(service.annotation("service.beta.kubernetes.io/load-balancer-source-ranges"));
   if (text.empty()) return ranges;
   for (const auto range : split(text, ',')) ranges.emplace_back(range);
   return ranges;
 }
 
 // A range list that holds none of the family lets nobody in, which is not the same as an absent one.
-std::vector<std::string> source_ranges(IpFamily family, const api::Json& service) {
-  auto list = api::list(service, "spec.loadBalancerSourceRanges");
+std::vector<std::string> source_ranges(IpFamily family, const api::Object& service) {
+  auto list = api::list(service.json(), "spec.loadBalancerSourceRanges");
   if (list.empty()) list = annotated_source_ranges(service);
   const std::string any = words_of(family).any;
   auto ranges = strings(family, list, is_range_of);
@@ -138,7 +134,7 @@ ServicePort read_common(IpFamily family, const api::Object& service) {
   port.load_balancer_ips = load_balancer_ips(family, json);
   for (auto& address : api::pool_addresses(json))
     if (is_of(family, address)) port.pool_ips.push_back(std::move(address));
-  port.source_ranges = source_ranges(family, json);
+  port.source_ranges = source_ranges(family, service);
   port.internal_local = api::str(json, "spec.internalTrafficPolicy") == "Local";
   port.external_local = api::str(json, "spec.externalTrafficPolicy") == "Local";
   if (api::str(json, "spec.sessionAffinity") == "ClientIP") {

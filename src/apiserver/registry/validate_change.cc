@@ -42,7 +42,7 @@ std::vector<Cause> all_errors(const Strategy& strategy, const WriteContext& cont
   std::vector<Cause> causes;
   api::validate_metadata(*context.resource, object, causes);
   // The rules for a Service's name apply only when it is created.
-  if (context.resource->gvr.qualified() == "services")
+  if (!causes.empty() && context.resource->gvr.qualified() == "services")
     std::erase_if(causes, [](const Cause& cause) { return cause.field == "metadata.generateName"; });
   validate_metadata_change(object, old, causes);
   if (context.subresource == "status") {
