@@ -38,7 +38,6 @@ for architecture in "${architectures[@]}"; do
   echo "==> building mk-linux-$architecture"
   cmake --build "build/portable-$architecture" --target mk
   check "build/portable-$architecture/mk"
-  [ "$architecture" != arm64 ] || scripts/stack_in_frames.py build/portable-arm64/src/*/libmk_*.a
   install -m 755 "build/portable-$architecture/mk" "$folder/mk-linux-$architecture"
   for program in crun iptables; do
     check "build/sysroot-$debian/programs/$program"

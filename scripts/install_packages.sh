@@ -8,19 +8,18 @@ set -euo pipefail
 packages_of() {
   case "$1" in
     # ccache only saves time; everything else is needed. Boost is used from its headers.
-    build) echo clang lld ninja-build cmake git ccache libboost1.81-dev libsqlite3-dev libssl-dev \
+    build) echo clang-19 lld-19 ninja-build cmake git ccache libboost1.81-dev libsqlite3-dev libssl-dev \
                 libcurl4-openssl-dev libyaml-cpp-dev libspdlog-dev libfmt-dev catch2 libarchive-dev \
-                liblzma-dev libbz2-dev libnghttp2-dev zlib1g-dev libzstd-dev libre2-dev libyaml-dev
-           [ "$(uname -m)" = x86_64 ] || echo llvm-dev ;;  # scripts/cmake/coroutine_frames.cc
+                liblzma-dev libbz2-dev libnghttp2-dev zlib1g-dev libzstd-dev libre2-dev libyaml-dev ;;
     run) echo runc iptables iproute2 conntrack libcurl4 libnghttp2-14 zlib1g libre2-9 ca-certificates ;;
-    release) echo make pkgconf dpkg-dev python3 openssl llvm-dev ;;
+    release) echo make pkgconf dpkg-dev python3 openssl ;;
     guestbook) echo python3 busybox-static redis-server docker-registry curl ;;
     # Who has npm from elsewhere keeps it.
     test) echo python3 python3-cbor2 python3-grpcio python3-kubernetes python3-websocket prometheus ansible chromium util-linux iproute2 \
                openssl e2fsprogs crun containernetworking-plugins etcd-server python3-yaml \
                "$(command -v npm > /dev/null || echo nodejs npm)" ;;
     format) echo clang-format python3 python3-pyflakes ;;
-    lint) echo clang-tidy llvm-dev flake8 mypy shellcheck ;;
+    lint) echo clang-tidy-19 flake8 mypy shellcheck ;;
     machines) echo qemu-system-x86 qemu-system-arm qemu-utils debootstrap dpkg-dev e2fsprogs socat cpio kmod ;;
     *) echo "install_packages.sh: unknown group $1 (build, run, release, guestbook, test, format, lint, machines)" >&2; return 2 ;;
   esac

@@ -42,8 +42,6 @@ mapfile -t python < <(new_files '*.py')
 mapfile -t typed < <(new_files '*.py' ':!test/' ':!*_test.py')
 mapfile -t shell < <(new_files '*.sh' .ci/run)
 check clang-tidy "${#cpp[@]}" /usr/bin/python3 scripts/tidy_cpp.py "${cpp[@]}"
-check "clang-tidy, the compiler's pass" 1 clang-tidy --quiet scripts/cmake/coroutine_frames.cc -- -std=c++17 \
-  -isystem "$(llvm-config --includedir)" 2> /dev/null  # there it counts what it has left out
 check flake8 "${#python[@]}" /usr/bin/python3 -m flake8 --max-line-length 130 --extend-ignore E203,W503 "${python[@]}"
 check mypy "${#typed[@]}" mypy --strict --cache-dir build/mypy "${typed[@]}"
 check shellcheck "${#shell[@]}" shellcheck --severity warning "${shell[@]}"

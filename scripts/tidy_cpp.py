@@ -69,7 +69,7 @@ def read_commands() -> Commands:
 
 def tidy(file: Path, flags: list[str]) -> tuple[bool, str]:
     done = subprocess.run(
-        ["clang-tidy", "--quiet", "--header-filter=\\.cc$", CHECKS,
+        ["clang-tidy-19", "--quiet", "--header-filter=\\.cc$", CHECKS,
          *(f"--extra-arg=-W{warning}" for warning in WARNINGS), str(file), "--", *flags],
         stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, check=False)
     return done.returncode == 0, done.stdout

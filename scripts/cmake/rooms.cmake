@@ -1,4 +1,4 @@
-# mk_room(<name> FLOOR <n> USES <rooms...> [LINK <external libraries...>] [SMALL | FAST])
+# mk_room(<name> FLOOR <n> USES <rooms...> [LINK <external libraries...>] [SMALL])
 #
 # A room is one static library, one namespace mk::<name>, its doors in include/mk/<name>/ and its insides in
 # src/<name>/. What this function enforces, so that the floors of the house cannot rot:
@@ -7,8 +7,7 @@
 #   - USES must name rooms of strictly lower floors, so there are no cycles and wings never meet;
 #   - <room>_linktest links the whole archive against the declared rooms alone: a smuggled forward
 #     declaration is "undefined reference".
-# SMALL: what this room does is rare or waits for others, so a release is built for size: code is memory too.
-# FAST: every request passes through it, so more is inlined: a seventh less work for little more code.
+# SMALL: the module never runs in a server or an agent, so a release optimizes it for size.
 # *_test.cc beside the code become <room>_test. *_main.cc are programs and belong to their own CMakeLists.
 # *_fuzz.cc (test/fuzz/target.h) are part of <room>_test, where they run over their corpus; with -DMK_FUZZ=ON (clang)
 # each is a libFuzzer program of the same name too, in target `fuzzers`.
@@ -18,7 +17,7 @@ include(joined)
 set(MK_ROOTS "${CMAKE_BINARY_DIR}/doors")
 
 function(mk_room name)
-  cmake_parse_arguments(ROOM "SMALL;FAST" "FLOOR" "USES;LINK" ${ARGN})
+  cmake_parse_arguments(ROOM "SMALL" "FLOOR" "USES;LINK" ${ARGN})
   set(target mk_${name})
   set(dir ${CMAKE_CURRENT_SOURCE_DIR})
 
@@ -52,21 +51,12 @@ function(mk_room name)
   endforeach()
 
   target_precompile_headers(${target} REUSE_FROM mk_pch)
-  if(CMAKE_BUILD_TYPE STREQUAL Release AND CMAKE_CXX_COMPILER_ID MATCHES Clang)
-    if(ROOM_SMALL)
-      # The precompiled headers are those of -O2: the macro that tells of the difference is in none of them.
-      target_compile_options(${target} PRIVATE $<$<COMPILE_LANGUAGE:CXX>:-Oz -Xclang -fno-validate-pch>)
-    else()
-      # A third less code and time to compile. What headers define as inline is still inlined.
-      set(threshold 20)
-      if(ROOM_FAST)
-        set(threshold 60)
-      endif()
-      target_compile_options(${target} PRIVATE "$<$<COMPILE_LANGUAGE:CXX>:SHELL:-mllvm -inline-threshold=${threshold}>")
-    endif()
+  if(ROOM_SMALL AND CMAKE_BUILD_TYPE STREQUAL Release AND CMAKE_CXX_COMPILER_ID MATCHES Clang)
+    # The precompiled headers are those of -O2: the macro that tells of the difference is in none of them.
+    target_compile_options(${target} PRIVATE $<$<COMPILE_LANGUAGE:CXX>:-Oz -Xclang -fno-validate-pch>)
   endif()
   mk_link_test(${name})
-  if(tests)
+  if(tests AND MK_TESTS)
     mk_room_tests(${name} ${tests})
   endif()
   if(MK_FUZZ)

@@ -3,7 +3,22 @@
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_POSITION_INDEPENDENT_CODE OFF)
+if(NOT CMAKE_BUILD_TYPE)
+  set(CMAKE_BUILD_TYPE Release CACHE STRING "Release or Dev" FORCE)
+endif()
+
+if(CMAKE_CXX_COMPILER_ID MATCHES Clang)
+  # Before version 16, clang's optimizer leaves variables of a coroutine on the stack across a suspension on ARM.
+  if(CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
+    message(FATAL_ERROR "mk needs clang 16 or later, and is tested with clang 19; ${CMAKE_CXX_COMPILER} is "
+      "${CMAKE_CXX_COMPILER_VERSION}. Install clang 19 and configure again with --fresh.")
+  endif()
+  add_link_options(-fuse-ld=lld)
+  # libstdc++ 12 calls a function that it has deprecated itself, and clang 19 would warn at every std::stable_sort.
+  add_compile_options(-U__DEPRECATED)
+endif()
 
 # "Dev" is fast to build. Its back traces name functions; their lines would cost a tenth of the time, so only sanitizers
 # have them (for a debugger: -DCMAKE_CXX_FLAGS=-g). Asserts stay on in every type (MK_ASSERT). FORCE: project() has put
@@ -23,9 +38,6 @@ set(CMAKE_EXE_LINKER_FLAGS_RELEASE "${MK_RELEASE_LINK}" CACHE STRING "" FORCE)
 
 if(NOT CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|i.86")
   add_compile_options(-fsigned-char)  # as on x86; ARM's own has no sign
-  if(CMAKE_BUILD_TYPE STREQUAL Release AND CMAKE_CXX_COMPILER_ID MATCHES Clang AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
-    include(${CMAKE_CURRENT_LIST_DIR}/coroutine_frames.cmake)
-  endif()
 endif()
 
 option(MK_FUZZ "build the libFuzzer targets (*_fuzz.cc), everything instrumented; clang only" OFF)
@@ -43,10 +55,6 @@ if(MK_SANITIZE)
   add_link_options(-fsanitize=${MK_SANITIZE})
   # Asio would keep the frames of ended coroutines for the next ones, and nobody could see that they are used too late.
   add_compile_definitions(BOOST_ASIO_DISABLE_AWAITABLE_FRAME_RECYCLING BOOST_ASIO_DISABLE_SMALL_BLOCK_RECYCLING)
-  if(CMAKE_CXX_COMPILER_ID MATCHES Clang AND MK_SANITIZE MATCHES undefined)
-    # clang 14 cannot emit the function sanitizer's prologue for coroutines.
-    add_compile_options(-fno-sanitize=function)
-  endif()
 endif()
 
 find_program(MK_CCACHE ccache)
@@ -102,7 +110,13 @@ if(MK_STATIC)  # Debian has no static ones of these two, and a shared one only o
   set_target_properties(re2 PROPERTIES IMPORTED_LOCATION "${MK_RE2_LIBRARY}")
 endif()
 find_package(Boost 1.81 REQUIRED)
-find_package(Catch2 2.13 REQUIRED)
+
+# The unit tests take Catch2 2 or 3. Without it the build has mk alone.
+find_package(Catch2 QUIET)
+set(MK_TESTS ${Catch2_FOUND})
+if(NOT MK_TESTS)
+  message(STATUS "Catch2 is not installed: the unit tests are not built")
+endif()
 
 # Interface of everything that comes from Boost: compiled once in third_party/boost_impl.
 add_library(mk_flags INTERFACE)

@@ -1,5 +1,7 @@
-mk_room(controller FLOOR 4 SMALL USES base rt api cel pki client)
+mk_room(controller FLOOR 4 USES base rt api cel pki client)
 
 # Tests hold what controllers do against the roles that clusters start with.
-target_compile_definitions(controller_test PRIVATE
-  "MK_DEFAULT_POLICY=\"${CMAKE_SOURCE_DIR}/src/apiserver/bootstrap/policy.yaml\"")
+if(MK_TESTS)
+  target_compile_definitions(controller_test PRIVATE
+    "MK_DEFAULT_POLICY=\"${CMAKE_SOURCE_DIR}/src/apiserver/bootstrap/policy.yaml\"")
+endif()
