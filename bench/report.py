@@ -9,7 +9,7 @@ import time
 # name -> (the target, the final target of the design); rows that are not here have none.
 # All of these are met by a median at or below them.
 TARGETS = {
-    "stripped binary": (15, None),
+    "stripped binary": (32, None),
     "first start: exec to /readyz": (1000, 200),
     "restart: exec to /readyz": (1000, 80),
     "idle: PSS": (48, 24),

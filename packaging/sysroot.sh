@@ -3,6 +3,10 @@
 # of Debian: the libraries that a static mk is made of, and in programs/ static crun and iptables for machines without them.
 # From the machine's own mirror, with a state of apt's own: neither the packages of this machine nor its list of
 # architectures change. `contents` says which source package each file is from: "SOURCE VERSION /PATH".
+#
+# The compiled libraries are those of Debian 13: only that release builds them with stack-clash and branch protection, and
+# only its C library can start a static position-independent executable on ARMv7. curl, crun and iptables are compiled
+# here with the same protections, from the source packages of Debian 12.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/install_packages.sh
@@ -11,28 +15,32 @@ architecture=$1
 work=$PWD/build/packages-$architecture
 sysroot=$PWD/build/sysroot-$architecture
 new=$sysroot.new
-flags="-Os -ffunction-sections -fdata-sections"
+flags="-Os -ffunction-sections -fdata-sections -fPIE -fstack-protector-strong -D_FORTIFY_SOURCE=3"
+case $architecture in  # as scripts/cmake/hardening.cmake
+  amd64) flags+=" -fstack-clash-protection -fcf-protection=full" ;;
+  arm64) flags+=" -fstack-clash-protection -mbranch-protection=standard" ;;
+  armhf) flags+=" -D_TIME_BITS=64 -D_FILE_OFFSET_BITS=64" ;;
+esac
 from_source=(curl crun iptables)
-# Its libarchive has times of 32 bits in its interface there (static.cmake).
-if [ "$architecture" = armhf ]; then from_source+=(libarchive); fi
 
 configure_apt() {
-  local release later=trixie
+  local release
   release=$(codename)
-  rm -rf "$work/preferences"
   mkdir -p "$work"/{sources,preferences,lists/partial,archives/partial}
   : > "$work/status"
   {
-    debian_source "$release" "deb deb-src" "$release" "$release-updates"
+    debian_source "$release" "deb deb-src" bookworm bookworm-updates
     echo
-    debian_source "$release-security" "deb deb-src" "$release-security"
+    debian_source "$release" deb trixie trixie-updates
     echo
-    debian_source "$release" deb "$later"
+    debian_source "$release-security" "deb deb-src" bookworm-security
+    echo
+    debian_source "$release-security" deb trixie-security
   } > "$work/sources/debian.sources"
   {
-    # Of the later release libmnl alone, which has a static form only there.
-    printf 'Package: libmnl*\nPin: release n=%s\nPin-Priority: 990\n\n' "$later"
-    printf 'Package: *\nPin: release n=%s\nPin-Priority: -1\n' "$later"
+    # test/machines/boards.py boots these.
+    printf 'Package: linux-image-* busybox-static\nPin: release n=bookworm*\nPin-Priority: 990\n\n'
+    printf 'Package: *\nPin: release n=bookworm*\nPin-Priority: -1\n'
   } > "$work/preferences/release"
   cat > "$work/apt.conf" << END
 Dir::State "$work";
@@ -52,8 +60,8 @@ END
 
 # What mk, crun and iptables link, but for what is built below.
 packages() {
-  packages_of build | tr ' ' '\n' | grep -e '-dev$' -e catch2 | grep -v curl
-  printf '%s\n' libstdc++-12-dev libcap-dev libseccomp-dev libyajl-dev libmnl-dev libnftnl-dev
+  packages_of libraries trixie | tr ' ' '\n' | grep -v curl
+  printf '%s\n' libstdc++-14-dev libcap-dev libseccomp-dev libyajl-dev libmnl-dev libnftnl-dev
 }
 
 version_of() {
@@ -82,7 +90,7 @@ build_library() {
   source=$(source_of "$package")
   cmake -G Ninja -S "$source" -B "$folder" -DCMAKE_TOOLCHAIN_FILE="$PWD/scripts/cmake/static.cmake" \
     -DMK_ARCHITECTURE="$architecture" -DMK_SYSROOT="$new" -DCMAKE_BUILD_TYPE=MinSizeRel -DCMAKE_INSTALL_PREFIX=/usr \
-    -DCMAKE_C_COMPILER=clang -DCMAKE_C_FLAGS="$flags" -DBUILD_SHARED_LIBS=OFF "$@" > "$folder.log" 2>&1 &&
+    -DCMAKE_C_COMPILER=clang-19 -DCMAKE_C_FLAGS="$flags" -DBUILD_SHARED_LIBS=OFF "$@" > "$folder.log" 2>&1 &&
     cmake --build "$folder" --target "$target" >> "$folder.log" 2>&1 ||
     { tail -n 30 "$folder.log" | cut -c 1-300 >&2; return 1; }
   for library in "$folder"/lib*/lib*.a; do
@@ -102,9 +110,9 @@ build_program() {
   (
     cd "$source"
     export PKG_CONFIG_LIBDIR=$libraries/pkgconfig PKG_CONFIG_SYSROOT_DIR=$new
-    ./configure --host="$triple" --disable-shared --enable-static CC="clang --target=$triple --sysroot=$new" \
-      CFLAGS="$flags -fstack-protector-strong -D_FORTIFY_SOURCE=2 $wide" LDFLAGS=-fuse-ld=lld "$@"
-    make -j"$(nproc)" LDFLAGS='-fuse-ld=lld -all-static -Wl,--gc-sections,-s,--dependency-file=$(notdir $@).d'
+    ./configure --host="$triple" --disable-shared --enable-static CC="clang-19 --target=$triple --sysroot=$new" \
+      CFLAGS="$flags" LDFLAGS=-fuse-ld=lld "$@"
+    make -j"$(nproc)" LDFLAGS='-fuse-ld=lld -all-static -Wl,-z,relro,-z,now,--gc-sections,-s,--dependency-file=$(notdir $@).d'
   ) > "$log" 2>&1 || { grep -i error "$log" | tail -n 10 | cut -c 1-300 >&2; return 1; }
   cp "$source/$file" "$new/programs/$name"
   cp "$source/$file.d" "$new/programs/$name.d"
@@ -131,29 +139,18 @@ for package in "$work"/archives/*.deb; do
   from=$(dpkg-deb -W --showformat='${source:Package} ${source:Version}' "$package")
   dpkg-deb --fsys-tarfile "$package" | tar -t | sed -n "s|^\.\(/.*[^/]\)$|$from \1|p" >> "$new/contents"
 done
+for folder in lib lib64; do ln -s "usr/$folder" "$new/$folder"; done
 libraries=$(echo "$new"/usr/lib/*-linux-gnu*)
-wide=
-if [ "$architecture" = armhf ]; then wide="-D_TIME_BITS=64 -D_FILE_OFFSET_BITS=64"; fi
 
 # The distribution's static libcurl asks for libraries that have no static form.
 build_library curl libcurl -DHTTP_ONLY=ON -DBUILD_CURL_EXE=OFF -DBUILD_TESTING=OFF -DCURL_USE_OPENSSL=ON -DUSE_NGHTTP2=ON \
   -DCURL_USE_LIBSSH2=OFF -DCURL_DISABLE_{NETRC,NTLM,ALTSVC,HSTS}=ON -DCURL_CA_{BUNDLE,PATH}=none
 cp -r "$work"/source-curl/*/include/curl "$new/usr/include/"
-if [ "$architecture" = armhf ]; then
-  build_library libarchive archive_static -DENABLE_{TAR,CPIO,CAT,TEST,ACL,LIBXML2,EXPAT,NETTLE,OPENSSL,LZ4,ICONV}=OFF
-fi
 # The name that crun asks for.
 mv "$libraries/libyajl_s.a" "$libraries/libyajl.a"
 sed -i 's|/libyajl_s\.a$|/libyajl.a|' "$new/contents"
 build_program crun crun --disable-{systemd,criu,dl}
 build_program iptables iptables/xtables-nft-multi --disable-connlabel
-# The executable for x86-64 is the largest, so its libraries in C go without the tables that exceptions need: none passes
-# through them. For other architectures this machine has no objcopy.
-if [ "$architecture" = amd64 ]; then
-  for library in crypto ssl sqlite3 zstd nghttp2 archive lzma bz2 z; do
-    objcopy --remove-section=.eh_frame "$libraries/lib$library.a"
-  done
-fi
 cp "$work/wanted" "$new/packages"
 rm -rf "$sysroot"
 mv "$new" "$sysroot"

@@ -10,11 +10,15 @@ build() {
   shift
   [ $# -gt 0 ] || set -- mk
   install_missing build
+  [[ " $* " != *[_\ ]test* ]] || install_missing unit
+  [[ $preset != ?san ]] || install_missing sanitizers
   echo "==> configuring build/$preset"
+  # The second attempt is for a folder that was configured with a compiler that mk does not support.
   cmake --preset "$preset" > "build/$preset-configure.log" 2>&1 ||
+    cmake --preset "$preset" --fresh > "build/$preset-configure.log" 2>&1 ||
     { tail -n 30 "build/$preset-configure.log" >&2; return 1; }
   echo "==> building $* (build/$preset; minutes when cold)"
-  cmake --build "build/$preset" --target "$@"
+  NINJA_STATUS='[%f/%t, %e s] ' cmake --build "build/$preset" --target "$@"
 }
 
 mkdir -p build

@@ -23,7 +23,7 @@ check_format() {
 }
 
 mkdir -p build
-install_missing build format
+install_missing build unit format
 failed=()
 echo "==> format of changed files"
 check_format || failed+=(format)

@@ -25,7 +25,7 @@ all_targets() { find src -name '*_fuzz.cc' -printf '%f\n' | sed 's/_fuzz\.cc$//'
 if [ $# -gt 0 ]; then targets=("$@"); else mapfile -t targets < <(all_targets); fi
 
 build_targets() {
-  install_missing build
+  install_missing build sanitizers
   echo "==> building ${#targets[@]} fuzz targets (build/fuzz; many minutes when cold)"
   if [ ! -e build/fuzz/build.ninja ]; then
     cmake --preset asan -B build/fuzz -DMK_FUZZ=ON > build/fuzz-configure.log 2>&1 ||

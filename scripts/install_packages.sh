@@ -1,27 +1,33 @@
 #!/usr/bin/env bash
-# Installs the Debian packages (12; 13 has them too) that mk and its tests need and that are missing. A machine
-# that has them all is left alone: no apt-get, no network.
+# Installs the packages of Debian 12 or 13 that mk and its tests need and that are missing. A machine that has them all is
+# left alone: no apt-get, no network. On any other distribution the script prints what to install, and changes nothing.
 #
-#   scripts/install_packages.sh build|run|release|test|guestbook|format|lint|machines ...
+#   scripts/install_packages.sh build|unit|run|release|test|sanitizers|guestbook|format|lint|machines ...
 set -euo pipefail
 
+# packages_of GROUP [CODENAME]
 packages_of() {
+  local release=${2:-$(codename)}
   case "$1" in
-    # ccache only saves time; everything else is needed. Boost is used from its headers.
-    build) echo clang-19 lld-19 ninja-build cmake git ccache libboost1.81-dev libsqlite3-dev libssl-dev \
-                libcurl4-openssl-dev libyaml-cpp-dev libspdlog-dev libfmt-dev catch2 libarchive-dev \
-                liblzma-dev libbz2-dev libnghttp2-dev zlib1g-dev libzstd-dev libre2-dev libyaml-dev ;;
-    run) echo runc iptables iproute2 conntrack libcurl4 libnghttp2-14 zlib1g libre2-9 ca-certificates ;;
-    release) echo make pkgconf dpkg-dev python3 openssl ;;
+    # ccache only saves time; everything else is needed.
+    build) echo clang-19 lld-19 ninja-build cmake git ccache pkgconf "$(packages_of libraries "$release")" ;;
+    # Boost is used from its headers. The default one of Debian 12 is older than 1.81.
+    libraries) echo "$([ "$release" = bookworm ] && echo libboost1.81-dev || echo libboost-dev)" libsqlite3-dev libssl-dev \
+                    libcurl4-openssl-dev libyaml-cpp-dev libspdlog-dev libfmt-dev libarchive-dev liblzma-dev libbz2-dev \
+                    libnghttp2-dev zlib1g-dev libzstd-dev libre2-dev libyaml-dev ;;
+    unit) [ "$release" = bookworm ] && echo catch2 || echo libcatch2-dev ;;
+    run) echo runc iptables iproute2 conntrack ca-certificates ;;
+    release) echo make dpkg-dev python3 openssl binutils llvm-19 ;;
     guestbook) echo python3 busybox-static redis-server docker-registry curl ;;
     # Who has npm from elsewhere keeps it.
     test) echo python3 python3-cbor2 python3-grpcio python3-kubernetes python3-websocket prometheus ansible chromium util-linux iproute2 \
                openssl e2fsprogs crun containernetworking-plugins etcd-server python3-yaml \
                "$(command -v npm > /dev/null || echo nodejs npm)" ;;
+    sanitizers) echo libclang-rt-19-dev llvm-19 ;;
     format) echo clang-format python3 python3-pyflakes ;;
     lint) echo clang-tidy-19 flake8 mypy shellcheck ;;
     machines) echo qemu-system-x86 qemu-system-arm qemu-utils debootstrap dpkg-dev e2fsprogs socat cpio kmod ;;
-    *) echo "install_packages.sh: unknown group $1 (build, run, release, guestbook, test, format, lint, machines)" >&2; return 2 ;;
+    *) echo "install_packages.sh: unknown group $1; the first lines of this script list the groups" >&2; return 2 ;;
   esac
 }
 
@@ -52,7 +58,7 @@ field_of() {
 }
 
 codename() {
-  sed -n 's/^VERSION_CODENAME=//p' /etc/os-release
+  sed -n 's/^VERSION_CODENAME=//p' "${MK_OS_RELEASE:-/etc/os-release}" 2> /dev/null || true
 }
 
 # debian_source RELEASE TYPES SUITE...: the machine's own source of a release of Debian, its mirror and key, once more for
@@ -79,6 +85,15 @@ debian_source() {
 # install_missing GROUP...: nothing at all when nothing is missing.
 install_missing() {
   local group package packages missing=()
+  case $(codename) in
+    bookworm | trixie) ;;
+    *)
+      packages=$(for group in "$@"; do packages_of "$group" trixie || exit; done | xargs)
+      echo "This is not Debian 12 or 13, so nothing is installed. If the next step fails, install what your distribution" \
+        "has for these Debian packages (docs/building.md): $packages" >&2
+      return 0
+      ;;
+  esac
   for group in "$@"; do
     packages=$(packages_of "$group")
     for package in $packages; do
@@ -97,6 +112,6 @@ install_missing() {
 }
 
 if [ "${BASH_SOURCE[0]}" = "$0" ]; then
-  [ $# -gt 0 ] || { echo "usage: $0 build|run|release|guestbook|test|format|lint|machines ..." >&2; exit 2; }
+  [ $# -gt 0 ] || { echo "usage: $0 build|unit|run|release|test|sanitizers|guestbook|format|lint|machines ..." >&2; exit 2; }
   install_missing "$@"
 fi

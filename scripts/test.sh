@@ -14,7 +14,7 @@ esac
 source scripts/install_packages.sh
 source scripts/unit_tests.sh
 
-install_missing build run guestbook test lint
+install_missing build unit run guestbook test lint
 scripts/build.sh dev mk unit_tests linktests
 
 # Beside the tests, which mostly wait.

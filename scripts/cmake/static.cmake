@@ -2,7 +2,6 @@
 # armhf) in MK_SYSROOT, which packaging/sysroot.sh makes.
 
 set(MK_STATIC ON)
-set(MK_STATIC_LINK -static-pie)
 set(MK_ARCHITECTURE "amd64" CACHE STRING "as Debian calls it: amd64, arm64, armhf")
 set(MK_SYSROOT "${CMAKE_CURRENT_LIST_DIR}/../../build/sysroot-${MK_ARCHITECTURE}" CACHE PATH "libraries of that architecture")
 set(CMAKE_TRY_COMPILE_PLATFORM_VARIABLES MK_ARCHITECTURE MK_SYSROOT)
@@ -17,8 +16,7 @@ elseif(MK_ARCHITECTURE STREQUAL arm64)
 elseif(MK_ARCHITECTURE STREQUAL armhf)
   set(CMAKE_SYSTEM_PROCESSOR armv7l)
   set(MK_TRIPLE arm-linux-gnueabihf)
-  set(MK_STATIC_LINK -static)  # its C library has no start files for the other
-  # Dates after 2037 and large files. Only libraries without times and file sizes in their interface may be linked.
+  # Dates after 2037 and large files, as Debian 13 compiles its libraries.
   add_compile_definitions(_TIME_BITS=64 _FILE_OFFSET_BITS=64)
 else()
   message(FATAL_ERROR "no static executable for ${MK_ARCHITECTURE}")

@@ -1,4 +1,4 @@
-mk_room(api FLOOR 1 USES base LINK ${MK_LIBYAML_LIBRARY} re2 ZLIB::ZLIB)
+mk_room(api FLOOR 1 USES base LINK ${MK_LIBYAML_LIBRARY} mk_re2 ZLIB::ZLIB)
 
 # data/* are linked in by schema/embedded.S, the texts compressed to a fourteenth; the assembler sees no dependencies by itself.
 set(facts "${CMAKE_CURRENT_BINARY_DIR}/facts")

@@ -1,1 +1,1 @@
-mk_room(cel FLOOR 2 USES base api LINK re2)
+mk_room(cel FLOOR 2 USES base api LINK mk_re2)

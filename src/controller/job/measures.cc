@@ -44,7 +44,7 @@ void Measures::written(const api::Json& job, const api::Json& before) {
       metrics_->add(kPods, fmt::format("{},result=\"{}\"", mode, result), static_cast<double>(more));
   }
   for (const auto& [type, result] : {std::pair("Complete", "succeeded"), std::pair("Failed", "failed")}) {
-    const auto holds = [type = type](const api::Json& of) {
+    const auto holds = [&type](const api::Json& of) {
       const auto* condition = find_condition(of, type);
       return condition != nullptr && api::str(*condition, "status") == "True";
     };

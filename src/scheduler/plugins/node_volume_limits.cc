@@ -38,7 +38,7 @@ class NodeVolumeLimits : public Plugin {
     all.insert(wanted->begin(), wanted->end());
     if (all.size() == before) return Status::success();  // all of them are there
     for (const auto& [driver, most] : limits) {
-      const auto is_its = [&driver = driver](const DriverVolume& volume) { return volume.driver == driver; };
+      const auto is_its = [&driver](const DriverVolume& volume) { return volume.driver == driver; };
       if (std::any_of(wanted->begin(), wanted->end(), is_its) &&
           std::count_if(all.begin(), all.end(), is_its) > most)
         return Status::unschedulable("node(s) exceed max volume count");
