@@ -21,7 +21,7 @@ count_unit_tests() {
 run_unit_test_program() {
   local program=$1 log=$2 room began=$SECONDS result=0
   room=$(basename "$program" _test)
-  timeout 600 "$program" > "$log" 2>&1 || result=$?
+  timeout "${UNIT_SECONDS:-600}" "$program" > "$log" 2>&1 || result=$?
   {
     if [ "$result" -eq 0 ]; then
       printf 'unit %-12s ok   %3ss  %s\n' "$room" $((SECONDS - began)) "$(tail -n 2 "$log" | tr -d '\n')"
