@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# From a clone to a running application, on Debian 12, as root:
+# From a clone to a running application, on Debian 12 or 13, as root:
 #
 #   ./scripts/quickstart.sh              installs what is missing, builds, starts mk, runs examples/guestbook
-#   ./scripts/quickstart.sh --optimized  the same with an optimized build, which takes longer to make
+#   ./scripts/quickstart.sh --fast       the same without optimization: sooner built, but slower and larger
 #   ./scripts/quickstart.sh --down       stops it all: no process, mount, network namespace, interface or rule remains
 #
 # Each may be run again without harm. What it keeps: build/, the cluster's state in /var/lib/mk, the kubeconfig
@@ -128,7 +128,7 @@ get_program() {
     MK=$STATE/release/usr/local/bin/mk
     return
   fi
-  step "building mk; if somebody serves a release, INSTALL_MK_URL=URL $0 takes that instead"
+  step "building mk; $0 --fast builds sooner, and INSTALL_MK_URL=URL $0 takes a release instead"
   scripts/build.sh "$1" mk
   MK=$PWD/build/$1/mk
 }
@@ -154,7 +154,7 @@ up() {
   print_next_steps "$(node_address)"
   [ "$MK" != "$PWD/build/dev/mk" ] ||
     printf '\nThis mk is built without optimization: it is slower and larger than a release. To keep or measure it: %s\n' \
-      "./scripts/quickstart.sh --optimized"
+      "./scripts/quickstart.sh"
 }
 
 no_pods() { [ -z "$(kubectl_command get pods -l app=guestbook -o name)" ]; }
@@ -204,8 +204,8 @@ down() {
 
 [ "$(id -u)" -eq 0 ] || fail "run this as root: it makes containers and network rules"
 case "${1:-}" in
-  "") up dev ;;
-  --optimized) up release ;;
+  "" | --optimized) up release ;;
+  --fast) up dev ;;
   --down) down ;;
-  *) echo "usage: $0 [--optimized | --down]" >&2; exit 2 ;;
+  *) echo "usage: $0 [--fast | --down]" >&2; exit 2 ;;
 esac
