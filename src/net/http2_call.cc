@@ -37,7 +37,7 @@ class Http2Call final : public ForwardedCall {
     trailers_ = Headers();
     received_.clear();
     body_ = std::move(request.body);
-    body_sent_ = 0;
+    body_sent_ = header_bytes_ = 0;
     body_ends_ = !follows;
     head_done_ = ended_ = closed_ = wanted_ = begun_ = false;
     const std::string host(request.headers.get("Host"));
@@ -125,6 +125,9 @@ class Http2Call final : public ForwardedCall {
     Http2Call& call = self(data);
     if (frame->hd.type != NGHTTP2_HEADERS || frame->hd.stream_id != call.id_) return 0;
     const std::string_view key = text_of(name, name_size), text = text_of(value, value_size);
+    // HPACK repeats a field of 4 KiB for one byte.
+    call.header_bytes_ += key.size() + text.size() + kFieldOverhead;
+    if (call.header_bytes_ > kHeaderBytesMax) return NGHTTP2_ERR_CALLBACK_FAILURE;
     if (key == ":status") {
       call.answer_ = Response();
       call.answer_.status = static_cast<int>(parse_int(text).value_or(502));
@@ -217,11 +220,13 @@ class Http2Call final : public ForwardedCall {
   bool answer_begun() const override { return begun_; }
 
   static constexpr std::size_t kOutput = 64 << 10;
+  static constexpr std::size_t kHeaderBytesMax = 1 << 20, kFieldOverhead = 32;  // RFC 9113 section 6.5.2
   const std::shared_ptr<Stream> stream_;
   nghttp2_session* session_ = nullptr;
   std::int32_t id_ = 0;
   std::string body_;  // what is to be sent of it now
   std::size_t body_sent_ = 0;
+  std::size_t header_bytes_ = 0;  // of the response and its trailers
   std::string received_;
   Response answer_;
   Headers trailers_;

@@ -3,6 +3,7 @@
 #include <sys/socket.h>
 
 #include <cerrno>
+#include <climits>
 
 namespace mk::net {
 
@@ -51,14 +52,30 @@ int NetlinkSocket::transact(NetlinkMessage& message, std::vector<std::string>* a
     auto got = static_cast<int>(::recv(fd_.get(), buffer, sizeof buffer, 0));
     if (got < 0 && errno == EINTR) continue;
     if (got < 0) return errno;
-    for (auto* part = reinterpret_cast<nlmsghdr*>(buffer); NLMSG_OK(part, static_cast<unsigned>(got));
-         part = NLMSG_NEXT(part, got)) {
-      if (part->nlmsg_seq != sequence_) continue;
-      if (part->nlmsg_type == NLMSG_DONE) return 0;
-      if (part->nlmsg_type == NLMSG_ERROR) return -static_cast<const nlmsgerr*>(NLMSG_DATA(part))->error;
-      if (answers != nullptr) answers->emplace_back(reinterpret_cast<const char*>(part), part->nlmsg_len);
-    }
+    if (const auto code = split_netlink_answers({buffer, static_cast<std::size_t>(got)}, sequence_, answers))
+      return *code;
   }
+}
+
+std::optional<int> split_netlink_answers(std::string_view datagram, std::uint32_t sequence,
+                                         std::vector<std::string>* answers) {
+  constexpr std::size_t kShortestAnswer = 64;
+  for (nlmsghdr header{}; datagram.size() >= sizeof header;) {
+    std::memcpy(&header, datagram.data(), sizeof header);
+    if (header.nlmsg_len < sizeof header || header.nlmsg_len > datagram.size()) return EBADMSG;
+    std::string answer(datagram.substr(0, header.nlmsg_len));
+    datagram.remove_prefix(std::min<std::size_t>(NLMSG_ALIGN(header.nlmsg_len), datagram.size()));
+    if (header.nlmsg_seq != sequence) continue;
+    if (header.nlmsg_type == NLMSG_DONE) return 0;
+    answer.resize(std::max<std::size_t>(NLMSG_ALIGN(answer.size()), kShortestAnswer));
+    if (header.nlmsg_type == NLMSG_ERROR) {
+      int error = 0;
+      std::memcpy(&error, answer.data() + NLMSG_HDRLEN, sizeof error);
+      return error == INT_MIN ? EBADMSG : -error;
+    }
+    if (answers != nullptr) answers->push_back(std::move(answer));
+  }
+  return std::nullopt;
 }
 
 Result<void> NetlinkSocket::perform(NetlinkMessage& message, const std::string& what, int harmless) {

@@ -3,8 +3,10 @@
 #include <linux/netlink.h>
 #include <linux/rtnetlink.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <cstring>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -59,6 +61,11 @@ class NetlinkSocket {
   std::uint32_t sequence_ = 0;
 };
 
+// Appends the answers in one datagram that belong to request `sequence`, padded so that walk_answer() can
+// read their header. Returns the kernel's errno if the datagram ends the request.
+std::optional<int> split_netlink_answers(std::string_view datagram, std::uint32_t sequence,
+                                         std::vector<std::string>* answers);
+
 // Calls `take` with each attribute from `first` on.
 template <class F>
 void walk_attributes(const rtattr* first, int left, F take) {
@@ -84,8 +91,8 @@ const Header* walk_answer(const std::string& answer, F take) {
 
 template <class T>
 T number_of(const rtattr* attribute) {
-  T out;
-  std::memcpy(&out, RTA_DATA(attribute), sizeof out);
+  T out{};
+  std::memcpy(&out, RTA_DATA(attribute), std::min<std::size_t>(sizeof out, RTA_PAYLOAD(attribute)));
   return out;
 }
 

@@ -8,6 +8,7 @@
 #include "mk/base/strings.h"
 #include "mk/pki/certificate.h"
 #include "mk/pki/sha256.h"
+#include "snapshots/s3_xml.h"
 
 namespace mk::node {
 namespace {
@@ -25,35 +26,13 @@ std::string escape_path(std::string_view path) {
   return join(out, "/");
 }
 
-// The text of each <name>...</name> in S3's answers, which are flat enough for this.
-std::vector<std::string> elements(std::string_view xml, const std::string& name) {
-  const std::string begin = "<" + name + ">", end = "</" + name + ">";
-  std::vector<std::string> out;
-  for (;;) {
-    const auto from = xml.find(begin);
-    const auto to = from == std::string_view::npos ? from : xml.find(end, from);
-    if (to == std::string_view::npos) return out;
-    out.emplace_back(xml.substr(from + begin.size(), to - from - begin.size()));
-    xml.remove_prefix(to + end.size());
-  }
-}
-
-std::string element(std::string_view xml, const std::string& name) {
-  const auto found = elements(xml, name);
-  std::string text = found.empty() ? "" : found.front();
-  constexpr std::pair<const char*, const char*> kEntities[] = {
-      {"&lt;", "<"}, {"&gt;", ">"}, {"&quot;", "\""}, {"&#34;", "\""}, {"&apos;", "'"}, {"&amp;", "&"}};
-  for (const auto& [entity, character] : kEntities) text = replace_all(std::move(text), entity, character);
-  return text;
-}
-
 bool may_pass(const Result<net::CurlAnswer>& answer) {
   return answer.ok() ? answer->status >= 500 || answer->status == 429
                      : answer.error().is(Reason::kServiceUnavailable);
 }
 
 Error explain(const net::CurlAnswer& answer, const std::string& where) {
-  const std::string code = element(answer.body, "Code"), text = element(answer.body, "Message");
+  const std::string code = xml_element(answer.body, "Code"), text = xml_element(answer.body, "Message");
   std::string message = where + ": status " + std::to_string(answer.status);
   if (!code.empty()) message += ", " + code + ": " + text;
   if (answer.status == 403) message += " (check --s3-access-key, --s3-secret-key and --s3-region)";
@@ -140,7 +119,7 @@ Result<void> Bucket::put_in_parts(store::File& file, std::uint64_t size, const s
   net::CurlRequest begin = request("POST", key, {{"uploads", ""}});
   begin.headers = {nothing};
   MK_ASSIGN(const net::CurlAnswer begun, send(begin));
-  const std::string upload = element(begun.body, "UploadId");
+  const std::string upload = xml_element(begun.body, "UploadId");
   if (begun.status != 200 || upload.empty()) return explain(begun, "begin to put " + key);
   auto uploaded = upload_parts(file, size, key, upload);
   if (uploaded.ok()) return uploaded;
@@ -207,14 +186,8 @@ Result<std::vector<Bucket::Item>> Bucket::list() const {
     get.headers = {"x-amz-content-sha256: " + pki::sha256_hex("")};
     MK_ASSIGN(const net::CurlAnswer answer, send(get));
     if (answer.status != 200) return explain(answer, "list s3://" + settings_.bucket + "/" + prefix);
-    for (const auto& entry : elements(answer.body, "Contents")) {
-      Item item;
-      item.name = element(entry, "Key").substr(prefix.size());
-      item.size = static_cast<std::uint64_t>(parse_int(element(entry, "Size")).value_or(0));
-      item.modified = element(entry, "LastModified");
-      if (!item.name.empty() && item.name.find('/') == std::string::npos) out.push_back(std::move(item));
-    }
-    next = element(answer.body, "NextContinuationToken");
+    for (Item& item : listed_items(answer.body, prefix)) out.push_back(std::move(item));
+    next = xml_element(answer.body, "NextContinuationToken");
     if (next.empty()) return out;
   }
 }
