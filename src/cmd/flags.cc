@@ -137,6 +137,33 @@ std::string FlagSet::flag_of(const std::string& variable) const {
   return "";
 }
 
+const Flag* FlagSet::look_up_variable(const std::string& variable) const {
+  for (const Flag& flag : flags_)
+    if (variable_of(flag.name) == variable) return &flag;
+  return look_up(flag_of(variable));
+}
+
+FlagSet& FlagSet::secret(const std::string& name) {
+  Flag* flag = find(name);
+  MK_ASSERT(flag != nullptr);
+  flag->secret = true;
+  return *this;
+}
+
+bool FlagSet::is_secret(const std::string& spelling) const {
+  const Flag* flag = look_up(spelling.starts_with("--") ? spelling.substr(2) : spelling);
+  return flag != nullptr && flag->secret;
+}
+
+std::vector<std::string> FlagSet::secret_variables() const {
+  std::vector<std::string> out;
+  for (const Flag& flag : flags_)
+    if (flag.secret) out.push_back(variable_of(flag.name));
+  for (const auto& [variable, name] : variables_)
+    if (is_secret(name)) out.push_back(variable);
+  return out;
+}
+
 FlagSet& FlagSet::idle(std::string name, Flag::Kind kind, std::string advice, std::string usual) {
   auto set = [](const std::string&) { return ok(); };
   Flag flag{std::move(name), kind, "", "", std::move(set), nullptr};

@@ -215,6 +215,9 @@ NodeFlags::NodeFlags() {
       {"-o", "write-kubeconfig"}, {"-s", "join"},     {"-h", "help"}};
   for (const auto& [spelling, name] : aliases) flags_.alias(spelling, name);
   add_k3s_flags(flags_);  // a config file of k3s works as it is
+  for (const char* name : {"token", "agent-token", "s3-access-key", "s3-secret-key", "etcd-s3-session-token",
+                           "datastore-endpoint", "vpn-auth"})
+    flags_.secret(name);
 }
 
 // They need each other, and have their places in k3s.

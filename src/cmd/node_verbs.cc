@@ -57,9 +57,7 @@ int run_with_options(const Usage& usage, std::vector<std::string> arguments, Run
   }
   ::umask(022);
   // Programs that mk starts have no use for them.
-  for (const char* secret : {"MK_TOKEN", "MK_AGENT_TOKEN", "MK_S3_SECRET_KEY", "MK_S3_ACCESS_KEY",
-                             "K3S_TOKEN", "K3S_AGENT_TOKEN", "AWS_SECRET_ACCESS_KEY", "AWS_ACCESS_KEY_ID"})
-    ::unsetenv(secret);
+  for (const std::string& variable : flags.flags().secret_variables()) ::unsetenv(variable.c_str());
   if (run == node::run_server || run == node::run_agent) {
     if (const auto checked = check_protections(flags, run == node::run_server); !checked.ok()) {
       std::fprintf(stderr, "mk %s: %s\n", usage.verb, checked.error().message().c_str());

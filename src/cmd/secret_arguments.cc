@@ -4,16 +4,19 @@
 #include <cstring>
 #include <string_view>
 
+#include "node_flags.h"
+
 namespace mk::cmd {
 namespace {
 
-// Of mk's own verbs and of kubectl's.
-constexpr std::string_view kSecretFlags[] = {
-    "--token",         "--agent-token",        "--new-token", "--s3-secret-key",   "--etcd-s3-secret-key",
-    "--s3-access-key", "--etcd-s3-access-key", "--password",  "--docker-password", "--from-literal"};
+// Flags that are no settings of a node: those of `mk token` and of kubectl.
+constexpr std::string_view kOtherSecretFlags[] = {"--new-token", "--password", "--docker-password",
+                                                  "--from-literal"};
 
-bool is_secret(std::string_view flag) {
-  return std::find(std::begin(kSecretFlags), std::end(kSecretFlags), flag) != std::end(kSecretFlags);
+bool is_secret(const FlagSet& settings, std::string_view flag) {
+  return (flag.starts_with('-') && settings.is_secret(std::string(flag))) ||
+         std::find(std::begin(kOtherSecretFlags), std::end(kOtherSecretFlags), flag) !=
+             std::end(kOtherSecretFlags);
 }
 
 // What is left does not even tell how long it was.
@@ -29,11 +32,12 @@ void hide_secrets(int count, char** arguments) {
   // kubectl's -t is something else: --tty.
   const bool own = count > 1 && std::string_view(arguments[1]) != "kubectl" &&
                    !std::string_view(arguments[0]).ends_with("kubectl");
+  const NodeFlags node;
   for (int i = 1; i < count; ++i) {
     const std::string_view argument = arguments[i];
     const auto equals = argument.find('=');
     const std::string_view flag = argument.substr(0, equals);
-    if (!is_secret(flag) && !(own && flag == "-t")) continue;
+    if (!is_secret(node.flags(), flag) || (!own && flag == "-t")) continue;
     if (equals != std::string_view::npos)
       overwrite(arguments[i] + equals + 1);
     else if (i + 1 < count)

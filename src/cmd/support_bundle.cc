@@ -26,21 +26,27 @@ const Usage kUsage{
 
 class Collector {
  public:
-  Collector(std::string kubeconfig, Bundle& bundle) : kubeconfig_(std::move(kubeconfig)), bundle_(bundle) {}
+  Collector(const AdminFlags& flags, Bundle& bundle)
+      : flags_(flags), kubeconfig_(flags.kubeconfig()), bundle_(bundle), redactor_(flags.flags()) {}
 
   // What cannot be had is said in problems.txt: a cluster in trouble is why somebody collects.
   Result<void> collect() {
     MK_TRY(bundle_.add("version.txt", std::string(kVersion) + "\n"));
-    for (auto& [name, text] : describe_machine())
-      MK_TRY(bundle_.add("machine/" + name, redact_text(std::move(text))));
+    for (auto& [name, text] :
+         describe_machine(flags_.config_file(), flags_.options().private_registry, redactor_))
+      MK_TRY(add("machine/" + name, redact_text(std::move(text))));
     MK_TRY(collect_resources("/api/v1"));
     const api::Json groups = ask("/apis");
     for (const auto& group : api::list(groups, "groups"))
       MK_TRY(collect_resources("/apis/" + std::string(api::str(group, "preferredVersion.groupVersion"))));
-    return bundle_.add("problems.txt", problems_);
+    return add("problems.txt", problems_);
   }
 
  private:
+  Result<void> add(const std::string& name, std::string text) {
+    return bundle_.add(name, redactor_.remove_seen(std::move(text)));
+  }
+
   api::Json ask(const std::string& path) {
     auto answer = ask_server(kubeconfig_, Question{"GET", path});
     if (answer.ok()) return std::move(answer).value();
@@ -61,13 +67,15 @@ class Collector {
         redact_object(object);
         text += "---\n" + api::to_yaml(object);
       }
-      MK_TRY(bundle_.add("objects" + version.substr(version.find('/', 1)) + "/" + name + ".yaml", text));
+      MK_TRY(add("objects" + version.substr(version.find('/', 1)) + "/" + name + ".yaml", text));
     }
     return ok();
   }
 
+  const AdminFlags& flags_;
   const std::string kubeconfig_;
   Bundle& bundle_;
+  SettingsRedactor redactor_;
   std::string problems_;
 };
 
@@ -81,7 +89,7 @@ int support_bundle(std::vector<std::string> arguments) {
   const std::string path = words.empty() ? "mk-support.tar.gz" : words[0];
   auto bundle = Bundle::create(path);
   if (!bundle.ok()) return fail("support-bundle", bundle.error());
-  auto done = Collector(flags.kubeconfig(), *bundle).collect();
+  auto done = Collector(flags, *bundle).collect();
   if (done.ok()) done = bundle->finish();
   if (!done.ok()) return fail("support-bundle", done.error());
   std::printf("%s\n", path.c_str());

@@ -53,7 +53,12 @@ class SupportBundle(unittest.TestCase):
         cluster.api.create(f"/api/v1/namespaces/{space}/configmaps",
                            {"metadata": {"name": "settings"}, "data": {"url": "http://me:hunter2@db"}})
         path = f"{cluster.host.folder}/bundle.tar.gz"
-        words = [fixture.lab.mk, "support-bundle", "--kubeconfig", cluster.kubeconfig, path]
+        config = f"{cluster.host.folder}/bundled.yaml"
+        with open(config, "w", encoding="utf-16") as out:
+            out.write(f"etcd-s3-secret-key: hunter2\ns3-bucket: shop\nprivate-registry: {config}.registries\n")
+        with open(config + ".registries", "w", encoding="ascii") as out:
+            out.write("configs: {registry.example: {auth: {auth: hunter2, password: 'two hunter2'}}}\n")
+        words = [fixture.lab.mk, "support-bundle", "--kubeconfig", cluster.kubeconfig, "--config", config, path]
         self.assertEqual(cluster.host.run(*words).stdout, path + "\n")
         self.assertEqual(os.stat(path).st_mode & 0o777, 0o600)
         with tarfile.open(path) as opened:
@@ -62,6 +67,8 @@ class SupportBundle(unittest.TestCase):
         self.assertIn("name: pin", files["objects/v1/secrets.yaml"])
         self.assertIn("kind: ClusterRole", files["objects/rbac.authorization.k8s.io/v1/clusterroles.yaml"])
         self.assertIn("Linux", files["machine/kernel"])
+        self.assertIn("s3-bucket: shop", files["machine/config.yaml"])
+        self.assertIn("registry.example", files["machine/registries.yaml"])
         self.assertEqual(files["problems.txt"], "")
         encoded = base64.b64encode(b"hunter2").decode()
         with open(cluster.kubeconfig, encoding="ascii") as opened:

@@ -24,6 +24,7 @@ struct Flag {
   std::vector<std::string> given = {};  // by the strongest source that has it, as it was written
   // Of another program: taken from every source, and without effect, unless it asks for what mk does anyway.
   std::string advice = {}, usual = {};
+  bool secret = false;        // its value is kept out of process lists, child processes and support bundles
   bool asks_in_vain() const;  // is it one of these, and asks for something else?
 };
 
@@ -46,7 +47,11 @@ class FlagSet {
 
   // Also in this variable of the environment, where that of mk is not set.
   FlagSet& variable(std::string variable, std::string name);
-  std::string flag_of(const std::string& variable) const;  // of those; "": none
+  std::string flag_of(const std::string& variable) const;           // of those; "": none
+  const Flag* look_up_variable(const std::string& variable) const;  // mk's own variables too
+  FlagSet& secret(const std::string& name);                         // marks a flag that was added
+  bool is_secret(const std::string& spelling) const;                // "token", "--token" or "-t"
+  std::vector<std::string> secret_variables() const;
   // A flag that another program's users have: accepted, and named in the log with `advice` when it asks for
   // something else than `usual`.
   FlagSet& idle(std::string name, Flag::Kind kind, std::string advice, std::string usual = "");

@@ -28,7 +28,8 @@ std::string end_of(std::string text) {
 
 }  // namespace
 
-std::map<std::string, std::string> describe_machine() {
+std::map<std::string, std::string> describe_machine(const std::string& config, const std::string& registries,
+                                                    SettingsRedactor& redactor) {
   const Ask asks[] = {
       {"kernel", {"uname", "-a"}}, {"disks", {"df", "-h"}},      {"memory", {"free", "-m"}},
       {"mounts", {"mount"}},       {"processes", {"ps", "aux"}}, {"addresses", {"ip", "address"}},
@@ -36,11 +37,15 @@ std::map<std::string, std::string> describe_machine() {
   };
   std::map<std::string, std::string> out;
   for (const Ask& ask : asks) out[ask.name] = output_of(ask.words);
-  for (const char* path : {"/etc/os-release", "/etc/resolv.conf", "/etc/mk/config.yaml",
-                           "/etc/mk/service.args", "/etc/mk/service.env", "/etc/mk/registries.yaml"}) {
-    const std::string name = std::string(path).substr(std::string_view(path).rfind('/') + 1);
-    if (auto text = read_file(path); text.ok()) out[name] = std::move(text).value();
-  }
+  for (const char* name : {"os-release", "resolv.conf"})
+    if (auto text = read_file(std::string("/etc/") + name); text.ok()) out[name] = std::move(text).value();
+  if (const auto text = read_file(config); text.ok()) out["config.yaml"] = redactor.config(config, *text);
+  if (const auto text = read_file(registries); text.ok())
+    out["registries.yaml"] = redactor.registries(registries, *text);
+  if (const auto text = read_file("/etc/mk/service.args"); text.ok())
+    out["service.args"] = redactor.arguments(*text);
+  if (const auto text = read_file("/etc/mk/service.env"); text.ok())
+    out["service.env"] = redactor.variables(*text);
   out["mk.log"] =
       end_of(file_exists(kLogFile) ? read_file(kLogFile).value_or("")
                                    : output_of({"journalctl", "-u", "mk", "--no-pager", "-n", "5000"}));

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cctype>
 #include <span>
+#include <utility>
 
 namespace mk::cmd {
 
@@ -26,7 +27,8 @@ std::span<const Pattern> patterns() {
       {R"(eyJ[\w-]{8,}\.[\w-]+\.[\w-]*)", "(removed)"},             // JSON web tokens
       {R"((://[^/\s:@]*:)[^/\s@]+@)", R"(\1(removed)@)"},           // in URLs
       {R"((?i)(\bauthorization:\s*\w+\s+)\S+)", R"(\1(removed))"},  // in HTTP
-      {R"((?i)((?:password|passwd|secret|token|api[_-]?key)["']?\s*[=:]\s*["']?)[^\s"',;&]+)",
+      {R"re((?i)((?:password|passwd|secret|token|(?:api|secret|access)[_-]?key)["']?\s*[=:]\s*))re"
+       R"re((?:"(?:[^"\\\n]|\\.)*"|'[^'\n]*'|["']?[^\s"',;&]+))re",
        R"(\1(removed))"},
       {R"((?i)(--[\w-]*(?:password|secret|token|key)["']?\s+["']?)[^\s"']+)", R"(\1(removed))"},  // flags
   };
@@ -57,6 +59,13 @@ void redact_values(Json& object, std::string_view path) {
   api::set(object, path, std::move(values));
 }
 
+// Whether the next argument of a command is a secret, or a value of a Helm chart.
+bool is_flag_with_secret(const Json& argument) {
+  const std::string_view flag = argument.is_string() ? std::string_view(argument.get_string()) : "";
+  return flag.starts_with("--") && flag.find('=') == std::string_view::npos &&
+         (flag == "--set" || flag.starts_with("--set-") || is_secret_name(flag));
+}
+
 void redact(Json& value);
 
 void redact_member(std::string_view key, Json& value) {
@@ -64,7 +73,10 @@ void redact_member(std::string_view key, Json& value) {
     for (Json& variable : value.get_array()) {
       if (const Json* text = api::find(variable, "value")) api::set(variable, "value", removed(*text));
     }
-  } else if (value.is_string() && is_secret_name(key)) {
+  } else if (key == "set" && value.is_object()) {  // of a HelmChart
+    for (auto& member : value.get_object()) member.value() = removed(member.value());
+  } else if ((value.is_string() || value.is_number()) &&
+             (is_secret_name(key) || key == "valuesContent" || key == "chartContent")) {
     value = removed(value);
   } else {
     redact(value);
@@ -75,7 +87,12 @@ void redact(Json& value) {
   if (value.is_string()) {
     value = api::text(redact_text(std::string(value.get_string())));
   } else if (value.is_array()) {
-    for (Json& each : value.get_array()) redact(each);
+    bool secret = false;
+    for (Json& each : value.get_array()) {
+      const bool next_is_secret = is_flag_with_secret(each);
+      if (std::exchange(secret, next_is_secret)) each = removed(each);
+      redact(each);
+    }
   } else if (value.is_object()) {
     for (auto& [key, member] : value.get_object()) redact_member(key, member);
   }

@@ -35,6 +35,13 @@ TEST_CASE("Values of Secrets, ConfigMaps and variables are left out, their names
     CHECK(pod.find(kept) != std::string::npos);
 }
 
+TEST_CASE("Values of Helm charts and arguments after a secret's flag are left out", "[support]") {
+  for (const char* object :
+       {"spec: {valuesContent: 'pin: 4711', set: {pin: 4711, s3.id: '4711'}}",
+        "args: [--set-string, pin=4711, --db-password, '4711']", "spec: {password: 4711}"})
+    CHECK(redacted(object).find("4711") == std::string::npos);
+}
+
 TEST_CASE("Texts lose what looks like a secret, and nothing else", "[support]") {
   const std::pair<std::string, std::string> texts[] = {
       {"joined as van-2 in 3 s", "joined as van-2 in 3 s"},
@@ -43,6 +50,8 @@ TEST_CASE("Texts lose what looks like a secret, and nothing else", "[support]") 
       {"token: abc\nnode-name: a", "token: (removed)\nnode-name: a"},
       {"MK_TOKEN=abc\nPROXY=http://me:pw@proxy:80", "MK_TOKEN=(removed)\nPROXY=http://me:(removed)@proxy:80"},
       {"-----BEGIN EC PRIVATE KEY-----\nMHc\n-----END EC PRIVATE KEY-----\nmore", "(removed)\nmore"},
+      {"password: \"two words\" more", "password: (removed) more"},
+      {"secretKey: abc, S3_ACCESS_KEY='a b'", "secretKey: (removed), S3_ACCESS_KEY=(removed)"},
       {"Authorization: Bearer abc", "Authorization: Bearer (removed)"},
   };
   for (const auto& [text, expected] : texts) CHECK(cmd::redact_text(text) == expected);
