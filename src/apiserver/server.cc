@@ -79,7 +79,7 @@ class Server : public ApiServer {
     component_statuses_.add(std::move(name), std::move(check));
   }
   void add_metrics(std::function<std::string()> source) override { metrics_.add_source(std::move(source)); }
-  Result<void> listen_for(const MetricSet& component, int port) override;
+  Result<void> listen_for(const MetricSet& component, const std::string& address, int port) override;
 
  private:
   void build();
@@ -216,7 +216,8 @@ void Server::build() {
   metrics_.add_source([this] { return aggregator_->metrics(); });
   front_ = std::make_unique<Front>(Front::Parts{*authenticator_, *authorizer_, table_, *resources_, *paths_,
                                                 *join_, *nodes_, *server_paths_, *aggregator_, metrics_,
-                                                *fairness_, clock_, auditor_.get(), delegated_});
+                                                *fairness_, clock_, auditor_.get(), delegated_,
+                                                options_.access.request_timeout});
 }
 
 rt::Task<Result<Json>> Server::issue_token(WriteContext& context, Json request) const {
@@ -410,14 +411,14 @@ Result<void> Server::listen() {
   return ok();
 }
 
-Result<void> Server::listen_for(const MetricSet& component, int port) {
+Result<void> Server::listen_for(const MetricSet& component, const std::string& address, int port) {
   net::Handler handler = [this, &component](std::shared_ptr<net::Exchange> exchange) {
     return front_->handle_component(std::move(exchange), component);
   };
   net::ServerLimits limits;
   limits.tls = options_.access.tls;
-  MK_ASSIGN(auto listening, net::listen_http(loop_, clock_, options_.bind_address, port, options_.identity,
-                                             limits, std::move(handler)));
+  MK_ASSIGN(auto listening,
+            net::listen_http(loop_, clock_, address, port, options_.identity, limits, std::move(handler)));
   components_.push_back(std::move(listening));
   return ok();
 }

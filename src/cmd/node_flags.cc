@@ -10,6 +10,7 @@
 #include "mk/base/real_path.h"
 #include "mk/base/strings.h"
 #include "mk/kubelet/kubelet.h"
+#include "profile.h"
 
 namespace mk::cmd {
 
@@ -57,6 +58,8 @@ void NodeFlags::add_common_flags() {
   flags_.group("General")
       .text("config", config_, "config file; its keys are the names of these flags")
       .text("data-dir", o.data_dir, "folder of all state: cluster, images, volumes")
+      .text("profile", o.profile,
+            "cis: apply the settings of the CIS Kubernetes Benchmark; give it to every server and agent")
       .boolean("debug", o.debug, "write more to the log")
       .boolean("help", help_, "show this list");
   flags_.group("Joining a cluster")
@@ -163,7 +166,8 @@ void NodeFlags::add_server_flags() {
               "flag of Kubernetes' kube-controller-manager as NAME=VALUE, for example "
               "node-monitor-grace-period=20s")
       .values("kube-scheduler-arg", o.kube_scheduler_arg,
-              "accepted for configuration files of k3s: mk's scheduler has nothing to set, and says so");
+              "flag of Kubernetes' kube-scheduler as NAME=VALUE: bind-address; others are reported and have "
+              "no effect");
   flags_.group("Audit", kForServers)
       .text("audit-log-path", o.audit_log_path,
             "file for the audit log of API requests; - is standard output")
@@ -268,6 +272,7 @@ Result<void> NodeFlags::read(std::vector<std::string> arguments) {
   if (const auto known = wanted_pod_network(flags_); known.ok()) options_.flannel_backend = *known;
   // Every part of a node builds paths from it and compares them with those that the kernel names.
   options_.data_dir = real_path(options_.data_dir);
+  MK_TRY(apply_profile(options_));
   // A host that was renamed stays the node that its pods and volumes are bound to.
   if (options_.node_name.empty())
     options_.node_name = trim(read_file(node::node_name_file(options_)).value_or(""));

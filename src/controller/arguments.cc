@@ -59,6 +59,8 @@ struct KnownArgument {
 };
 
 constexpr KnownArgument kKnown[] = {
+    // The server that runs the controllers opens their port.
+    {"bind-address", [](auto, auto&) -> Result<void> { return ok(); }},
     {"cluster-signing-duration",
      [](auto value, auto& out) { return read_duration(value, out.certificates_last); }},
     {"horizontal-pod-autoscaler-cpu-initialization-period",

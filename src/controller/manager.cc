@@ -4,6 +4,7 @@
 #include "attachdetach/attach_detach_controller.h"
 #include "certificates/certificate_controllers.h"
 #include "certificates/pod_certificates.h"
+#include "cisprofile/namespace_defaults.h"
 #include "clusterroleaggregation/clusterroleaggregation_controller.h"
 #include "cronjob/cronjob_controller.h"
 #include "daemonset/daemonset_controller.h"
@@ -51,6 +52,7 @@ class ManagerImpl : public Manager {
     add<NamespaceController>();
     add<ServiceAccountController>();
     add<RootCaPublisher>();
+    if (context_.options.cis_profile) add<NamespaceDefaults>();
     add<TokenSecrets>();
     add<NodeIpamController>();
     add<NodeLifecycleController>();

@@ -1,6 +1,10 @@
 #include "components.h"
 
+#include <tuple>
+
+#include "host/network_settings.h"
 #include "mk/api/build_info.h"
+#include "mk/base/argument.h"
 #include "mk/base/log.h"
 #include "mk/client/measured_client.h"
 
@@ -9,6 +13,22 @@ namespace {
 
 constexpr Log kLog("node");
 constexpr int kControllersPort = 10257, kSchedulerPort = 10259;  // as Kubernetes' programs have them
+
+// A wildcard address stands for the API's, which knows the families of the cluster.
+Result<std::string> component_address(const std::vector<std::string>& arguments,
+                                      const std::string& api_address) {
+  std::string address = api_address;
+  for (const auto& text : arguments) {
+    const Argument argument(text);
+    if (argument.name != "bind-address") continue;
+    address = argument.value;
+    if (!is_address(address))
+      return Error(Reason::kInvalid,
+                   "the bind-address of the controllers or the scheduler must be an IP address, not \"" +
+                       address + "\"");
+  }
+  return is_every_address(address) ? api_address : address;
+}
 
 }  // namespace
 
@@ -26,14 +46,17 @@ client::Client& Components::measured(client::Client& client, MetricSet& metrics)
   return *made;
 }
 
-void Components::listen(apiserver::ApiServer& api) const {
-  for (const auto& [metrics, port] :
-       {std::pair(&controllers_, kControllersPort), std::pair(&scheduler_, kSchedulerPort)}) {
-    const auto listening = api.listen_for(*metrics, port);
+Result<void> Components::listen(apiserver::ApiServer& api, const Options& options) const {
+  for (const auto& [metrics, arguments, port] :
+       {std::tuple(&controllers_, &options.kube_controller_manager_arg, kControllersPort),
+        std::tuple(&scheduler_, &options.kube_scheduler_arg, kSchedulerPort)}) {
+    MK_ASSIGN(const std::string address, component_address(*arguments, options.bind_address));
+    const auto listening = api.listen_for(*metrics, address, port);
     if (!listening.ok())
       kLog.warn("metrics of controllers or scheduler cannot be read on their own port", "port", port, "error",
                 listening.error().message());
   }
+  return ok();
 }
 
 void Components::show(apiserver::ApiServer& api, bool has_scheduler, const std::function<bool()>& leads) {

@@ -8,6 +8,7 @@
 #include "mk/apiserver/server.h"
 #include "mk/base/metrics.h"
 #include "mk/client/client.h"
+#include "mk/node/options.h"
 #include "mk/rt/clock.h"
 
 namespace mk::node {
@@ -22,8 +23,9 @@ class Components {
   MetricSet& scheduler() { return scheduler_; }
   // The same client, counted among those metrics; lives as long as this.
   client::Client& measured(client::Client& client, MetricSet& metrics);
-  // A port that another program has is said in the log, and done without.
-  void listen(apiserver::ApiServer& api) const;
+  // Each listens on the bind-address among its arguments, or else on the API's. A port that another program
+  // has is said in the log, and done without. kInvalid: a bind-address is no IP address.
+  Result<void> listen(apiserver::ApiServer& api, const Options& options) const;
   // What componentstatuses tell. All parts work as long as a server `leads`, wherever that is.
   static void show(apiserver::ApiServer& api, bool has_scheduler, const std::function<bool()>& leads);
 

@@ -2,6 +2,7 @@
 #include <cstdlib>
 #include <set>
 
+#include "admin_kubeconfig.h"
 #include "authority_keeper.h"
 #include "closed_folders.h"
 #include "components.h"
@@ -25,7 +26,6 @@
 #include "mk/client/informer.h"
 #include "mk/gateway/gateway.h"
 #include "mk/node/options.h"
-#include "mk/pki/kubeconfig.h"
 #include "mk/quorum/replicated_store.h"
 #include "mk/rt/group.h"
 #include "process/process.h"
@@ -56,6 +56,13 @@ void end_at_once(Error why) {
   std::_Exit(1);
 }
 
+Result<void> read_api_arguments(const Options& options, apiserver::AuditOptions& audit,
+                                apiserver::AccessOptions& access) {
+  return apiserver::read_arguments(
+      options.kube_apiserver_arg, audit, access,
+      options.cis() ? apiserver::Defaults::kCisBenchmark : apiserver::Defaults::kKubernetes);
+}
+
 class ServerRole : public Role {
  public:
   ServerRole(Process& process, Options options) : process_(process), options_(std::move(options)) {}
@@ -70,7 +77,6 @@ class ServerRole : public Role {
   rt::Task<Result<void>> prepare_store();
   std::unique_ptr<controller::Manager> make_controllers();
   std::unique_ptr<scheduler::Scheduler> make_scheduler();
-  Result<void> write_admin_kubeconfig() const;
   apiserver::ServerOptions server_options();
   std::unique_ptr<Worker> make_worker();
   rt::Task<Result<void>> claim_node_name();
@@ -129,13 +135,15 @@ Result<void> ServerRole::prepare() {
   MK_ASSIGN(network_, check_network(options_));
   audit_ = {options_.audit_log_path, options_.audit_policy_file, options_.audit_log_maxsize,
             options_.audit_log_maxbackup, options_.audit_log_maxage};
-  MK_TRY(apiserver::read_arguments(options_.kube_apiserver_arg, audit_, access_));
+  MK_TRY(read_api_arguments(options_, audit_, access_));
+  controllers_.cis_profile = options_.cis();
   controllers_.cluster_cidr = network_.cluster;
   controllers_.load_balancer_pool = network_.load_balancer_pool;
   if (options_.flannel_backend == kubelet::kNetworkPlugins) controllers_.node_dns_port = kNodeDnsPort;
   MK_TRY(controller::read_arguments(options_.kube_controller_manager_arg, controllers_));
   for (const auto& argument : options_.kube_scheduler_arg)
-    kLog.warn("this flag of kube-scheduler has no effect in mk", "flag", Argument(argument).name);
+    if (Argument(argument).name != "bind-address")
+      kLog.warn("this flag of kube-scheduler has no effect in mk", "flag", Argument(argument).name);
   MK_ASSIGN(own_, choose_addresses(options_, network_));
   names_ = {"localhost",
             "kubernetes",
@@ -245,7 +253,7 @@ apiserver::ServerOptions ServerRole::server_options() {
   out.read_access = [this]() -> Result<apiserver::AccessOptions> {
     apiserver::AuditOptions audit;
     apiserver::AccessOptions access;
-    MK_TRY(apiserver::read_arguments(options_.kube_apiserver_arg, audit, access));
+    MK_TRY(read_api_arguments(options_, audit, access));
     return access;
   };
   out.service_account_keys = files_.older_service_account_keys;
@@ -269,25 +277,6 @@ apiserver::ServerOptions ServerRole::server_options() {
   };
   if (console_) out.console = console_->handler();
   return out;
-}
-
-Result<void> ServerRole::write_admin_kubeconfig() const {
-  pki::Kubeconfig config;
-  config.name = options_.write_kubeconfig_name;
-  config.server = "https://127.0.0.1:" + std::to_string(api_->port());
-  config.ca_pem = files_.ca.certificate_pem;
-  config.client_certificate_pem = files_.admin.certificate_pem;
-  config.client_key_pem = files_.admin.key_pem;
-  const auto& path = options_.write_kubeconfig;
-  const auto mode = parse_file_mode(options_.write_kubeconfig_mode);
-  if (!mode) return Error(Reason::kInvalid, "--write-kubeconfig-mode must be octal, like 600");
-  const std::string text = pki::write_kubeconfig(config);
-  MK_TRY(keep_file(own_kubeconfig(options_), text, 0600));
-  MK_TRY(make_dirs(path.substr(0, path.rfind('/'))));
-  MK_TRY(keep_file(path, text, *mode));
-  if (const auto given = give_to_group(path, options_.write_kubeconfig_group); !given.ok())
-    kLog.warn("the administrator's kubeconfig is for root alone", "why", given.error().message());
-  return ok();
 }
 
 // Kubernetes runs each controller as a service account of kube-system, so that RBAC limits what each may do.
@@ -420,7 +409,7 @@ Result<void> ServerRole::use_certificates() {
     MK_ASSIGN(auto client, node_certificate(pki::Usage::kClient));
     MK_TRY(worker_->set_identity(std::move(kubelet), std::move(client)));
   }
-  MK_TRY(write_admin_kubeconfig());
+  MK_TRY(write_admin_kubeconfigs(options_, files_, api_->port()));
   MK_ASSIGN(const auto info, pki::parse_certificate(files_.serving.certificate_pem));
   kLog.info("this server's certificates were renewed", "until", time_of(info.not_after));
   return ok();
@@ -507,9 +496,9 @@ rt::Task<Result<void>> ServerRole::start() {
   api_->add_metrics([this, store = store_dir(options_)] {
     return store_metrics(*store_, disk_, files_.server_id, state_size(store).value_or(0) + log_size(store));
   });
-  components_.listen(*api_);
+  MK_CO_TRY(components_.listen(*api_, options_));
   Components::show(*api_, !options_.disable_scheduler, [this] { return store_->status().leader != 0; });
-  MK_CO_TRY(write_admin_kubeconfig());
+  MK_CO_TRY(write_admin_kubeconfigs(options_, files_, api_->port()));
   leader_work_ = std::make_unique<LeaderWork>(
       process_.loop.executor(), [this] { return make_controllers(); }, [this] { return make_scheduler(); });
   store_->set_leading_changed([this](bool leading) {
@@ -565,10 +554,6 @@ rt::Task<> ServerRole::stop() {
 }
 
 }  // namespace
-
-std::string own_kubeconfig(const Options& options) {
-  return options.data_dir + "/server/admin.yaml";
-}
 
 int run_server(Options options) {
   if (options.cluster_reset) return reset_cluster(std::move(options));

@@ -15,11 +15,12 @@ namespace mk::apiserver {
 
 // The audit log; off without a path. Names are those of kube-apiserver's flags behind "audit-".
 struct AuditOptions {
-  std::string log_path;     // "-": standard output
-  std::string policy_file;  // audit.k8s.io/v1 Policy
-  int log_maxsize = 100;    // megabytes, before a new file is begun; 0: never
-  int log_maxbackup = 10;   // old files that are kept; 0: all
-  int log_maxage = 30;      // days that they are kept; 0: for ever
+  std::string log_path;             // "-": standard output
+  std::string policy_file;          // audit.k8s.io/v1 Policy
+  int log_maxsize = 100;            // megabytes, before a new file is begun; 0: never
+  int log_maxbackup = 10;           // old files that are kept; 0: all
+  int log_maxage = 30;              // days that they are kept; 0: for ever
+  std::string default_policy = {};  // as YAML; applies without a policy_file
 };
 
 // Of this room.
@@ -68,14 +69,17 @@ struct AccessOptions {
   // Asked about what Node and RBAC authorization do not allow.
   std::vector<std::shared_ptr<const AuthorizationWebhookOptions>> authorization_webhooks;
   AdmissionOptions admission;
-  net::TlsPolicy tls;  // of the API's port and the components' metrics ports
+  std::chrono::nanoseconds request_timeout{0};  // of requests that are not long-running; 0: none
+  net::TlsPolicy tls;                           // of the API's port and the components' metrics ports
   // Those of the files it was read from that may change while the server runs.
   std::vector<std::string> files;
 };
 
+enum class Defaults { kKubernetes, kCisBenchmark };
+
 // Takes Kubernetes' flags of kube-apiserver, as "oidc-client-id=mk", with dashes before them or without. One
 // that has no effect here is named in the log with what to do instead. kInvalid: a value that makes no sense.
 Result<void> read_arguments(const std::vector<std::string>& arguments, AuditOptions& audit,
-                            AccessOptions& access);
+                            AccessOptions& access, Defaults defaults = Defaults::kKubernetes);
 
 }  // namespace mk::apiserver

@@ -81,7 +81,7 @@ class ApiServer {
   virtual void add_metrics(std::function<std::string()> source) = 0;
   // A port of its own for a component that runs beside this server: health for everybody, and /metrics for
   // whom this server's own are for. The metrics outlive the server.
-  virtual Result<void> listen_for(const MetricSet& component, int port) = 0;
+  virtual Result<void> listen_for(const MetricSet& component, const std::string& address, int port) = 0;
 };
 
 std::unique_ptr<ApiServer> make_api_server(rt::Loop& loop, rt::Clock& clock, store::Store& store,

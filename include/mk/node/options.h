@@ -86,6 +86,8 @@ struct Options {
   std::vector<std::string> kube_proxy_arg;  // "metrics-bind-address=0.0.0.0": Kubernetes' kube-proxy flags
   std::vector<std::string> kubelet_arg;  // "eviction-hard=memory.available<200Mi": Kubernetes' kubelet flags
 
+  std::string profile;  // "" or "cis"
+  bool cis() const { return profile == "cis"; }
   bool debug = false;
   std::vector<std::string> given;  // the flags that somebody set, by name: what others say is a default
 };

@@ -182,6 +182,8 @@ Result<void> read_file_of_plugins(const std::string& file, AdmissionOptions& out
 Result<void> apply_admission(const AdmissionFlags& flags, AdmissionOptions& admission) {
   MK_TRY(of_flag("enable-admission-plugins", read_enabled(flags, admission)));
   MK_TRY(of_flag("disable-admission-plugins", read_disabled(flags, admission)));
+  for (const auto& name : flags.enable_by_default)
+    if (!admission.disabled.contains(name)) admission.enabled.insert(name);
   if (!flags.configuration_file.empty())
     MK_TRY(
         of_flag("admission-control-config-file", read_file_of_plugins(flags.configuration_file, admission)));

@@ -10,6 +10,7 @@ namespace mk::apiserver {
 // kube-apiserver's flags about admission plugins.
 struct AdmissionFlags {
   std::vector<std::string> enable, disable;
+  std::vector<std::string> enable_by_default;
   std::string configuration_file;  // AdmissionConfiguration
 };
 

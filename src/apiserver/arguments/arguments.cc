@@ -7,6 +7,7 @@
 #include "arguments/advice.h"
 #include "arguments/authentication.h"
 #include "arguments/authorization.h"
+#include "arguments/cis_profile.h"
 #include "configuration/fields.h"
 #include "mk/apiserver/access.h"
 #include "mk/base/argument.h"
@@ -171,6 +172,8 @@ constexpr KnownFlag kFlags[] = {
      [](auto value, Reading& out) { return read_text(value, out.oidc().username_claim); }},
     {"oidc-username-prefix",
      [](auto value, Reading& out) { return read_text(value, out.oidc().username_prefix); }},
+    {"request-timeout",
+     [](auto value, Reading& out) { return read_time(value, out.access.request_timeout); }},
     {"service-account-extend-token-expiration",
      [](auto value, Reading& out) { return read_flag(value, out.access.extend_pod_tokens); }},
     {"service-account-issuer",
@@ -186,8 +189,9 @@ constexpr KnownFlag kFlags[] = {
 }  // namespace
 
 Result<void> read_arguments(const std::vector<std::string>& arguments, AuditOptions& audit,
-                            AccessOptions& access) {
+                            AccessOptions& access, Defaults defaults) {
   Reading reading{audit, access, {}, {}, {}};
+  if (defaults == Defaults::kCisBenchmark) set_cis_defaults(audit, access, reading.admission);
   for (const auto& text : arguments) {
     const Argument argument(text);
     const auto name = argument.name;

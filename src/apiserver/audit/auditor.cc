@@ -23,11 +23,14 @@ api::JsonArray source_addresses(const net::Exchange& exchange) {
 
 Result<std::unique_ptr<Auditor>> Auditor::open(const AuditOptions& options, rt::Executor executor,
                                                rt::Clock& clock) {
-  if (options.log_path.empty() || options.policy_file.empty())
+  if (options.log_path.empty() || (options.policy_file.empty() && options.default_policy.empty()))
     return Error(
         Reason::kInvalid,
         "--audit-log-path and --audit-policy-file need each other: where the log goes, and what is in it");
-  MK_ASSIGN(const std::string text, read_file(options.policy_file));
+  std::string text = options.default_policy;
+  if (!options.policy_file.empty()) {
+    MK_ASSIGN(text, read_file(options.policy_file));
+  }
   auto policy = AuditPolicy::parse(text);
   if (!policy.ok()) return std::move(policy).error().wrap("--audit-policy-file " + options.policy_file);
   auto file = std::make_shared<AuditLogFile>(options);

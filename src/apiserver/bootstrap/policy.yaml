@@ -281,6 +281,9 @@ controllers:
     - {apiGroups: [certificates.k8s.io], resources: [signers], resourceNames: [kubernetes.io/kube-apiserver-serving], verbs: [attest]}
     - {apiGroups: [certificates.k8s.io], resources: [clustertrustbundles], verbs: [create, delete, list, update, watch]}
     - {apiGroups: ["", events.k8s.io], resources: [events], verbs: [create, patch, update]}
+  cis-profile-controller:
+    - {apiGroups: [""], resources: [serviceaccounts], resourceNames: [default], verbs: [update]}
+    - {apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [create]}
   clusterrole-aggregation-controller:
     # "escalate" is what lets it write rules that it does not hold itself.
     - {apiGroups: [rbac.authorization.k8s.io], resources: [clusterroles], verbs: [escalate, get, list, patch, update, watch]}
@@ -510,6 +513,8 @@ controllers:
 
 clusterBindings:
   cluster-admin: {role: cluster-admin, groups: [system:masters]}
+  # The administrator of --profile cis, who unlike system:masters is subject to RBAC.
+  mk:cluster-admins: {role: cluster-admin, groups: ["system:mk:cluster-admins"]}
   system:discovery: {role: system:discovery, groups: [system:authenticated]}
   system:basic-user: {role: system:basic-user, groups: [system:authenticated]}
   system:public-info-viewer: {role: system:public-info-viewer, groups: [system:authenticated, system:unauthenticated]}

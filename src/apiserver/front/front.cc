@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "auth/impersonation.h"
+#include "front/deadline.h"
 #include "front/routes.h"
 #include "mk/api/protobuf.h"
 #include "mk/base/ids.h"
@@ -198,7 +199,10 @@ rt::Task<> Front::answer(Call& call) {
       seats = std::move(waited).value();
     }
   }
-  co_await answer_in_turn(call, std::move(accepted));
+  rt::Task<> handler = answer_in_turn(call, std::move(accepted));
+  if (parts_.request_timeout > rt::Duration(0) && !Fairness::is_long_running(call.info))
+    handler = answer_within(parts_.clock, parts_.request_timeout, call, std::move(handler));
+  co_await std::move(handler);
 }
 
 rt::Task<> Front::answer_in_turn(Call& call, Result<Accepted> accepted) {

@@ -35,6 +35,7 @@ class Front {
     rt::Clock& clock;
     Auditor* auditor;  // nullptr: there is no audit log
     const DelegatedAccess& delegated;
+    rt::Duration request_timeout{0};  // 0: none
   };
   explicit Front(Parts parts) : parts_(parts) {}
 

@@ -59,6 +59,7 @@ api::Json configuration_of(const KubeletOptions& options) {
       {"resolvConf", settings.resolv_conf.empty() ? options.resolv_conf : settings.resolv_conf},
       {"protectKernelDefaults", settings.protect_kernel_defaults},
       {"seccompDefault", settings.seccomp_default},
+      {"streamingConnectionIdleTimeout", api::duration_text(settings.streaming_idle_timeout.count())},
       {"staticPodPath", options.static_pods_dir}};
   const auto& sysctls = settings.unsafe_sysctls;
   if (!sysctls.empty()) out["allowedUnsafeSysctls"] = JsonArray(sysctls.begin(), sysctls.end());

@@ -78,6 +78,7 @@ constexpr Work kWork[] = {
      [](const Options& options) { return named_if_disabled(options, "local-storage"); }},
     {"disableScheduler", "disable-scheduler",
      [](const Options& options) { return text_of(options.disable_scheduler); }},
+    {"profile", "profile", [](const Options& options) { return options.profile; }},
     {"apiPort", "https-listen-port",  // agents and pods know one for all servers
      [](const Options& options) { return std::to_string(options.https_listen_port); }},
     {"apiServerArguments", "kube-apiserver-arg",

@@ -268,6 +268,10 @@ Result<void> renew_certificates(ServerFiles& files, const Options& options,
   MK_ASSIGN(files.kubelet_client, folder.leaf("kubelet-client", files.ca,
                                               client("kube-apiserver-kubelet-client", {"system:masters"})));
   MK_ASSIGN(files.admin, folder.leaf("admin", files.ca, client("system:admin", {"system:masters"})));
+  if (options.cis()) {
+    MK_ASSIGN(files.rbac_admin,
+              folder.leaf("rbac-admin", files.ca, client("mk-admin", {"system:mk:cluster-admins"})));
+  }
   // The links between servers keep theirs while mk runs.
   MK_ASSIGN(files.peer,
             folder.leaf("peer", files.peer_ca, quorum::peer_certificate(files.server_id), kCaLife));

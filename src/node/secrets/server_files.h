@@ -17,7 +17,8 @@ struct ServerFiles {
   Authority ca;       // the cluster's: servers, nodes, clients
   Authority peer_ca;  // of servers' certificates for each other, and of nothing else
   pki::KeyPair serving, kubelet_client, admin;
-  pki::KeyPair peer;  // how this server shows itself to the others
+  pki::KeyPair rbac_admin;  // only with --profile cis: an administrator outside system:masters
+  pki::KeyPair peer;        // how this server shows itself to the others
   std::string cluster_id;
   bool joined = false;              // the cluster is another server's founding
   std::uint64_t server_id = 0;      // goes with this data directory and is never used again without it

@@ -1,0 +1,13 @@
+#pragma once
+
+#include "http/call.h"
+#include "mk/rt/clock.h"
+
+namespace mk::apiserver {
+
+// Runs `handler`, which answers `call`, and answers 504 in its place if it has not begun its response within
+// `limit`. As in kube-apiserver, a write may still take effect after that: the handler runs to its end, and
+// its response is discarded.
+rt::Task<> answer_within(rt::Clock& clock, rt::Duration limit, Call& call, rt::Task<> handler);
+
+}  // namespace mk::apiserver

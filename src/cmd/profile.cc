@@ -1,0 +1,29 @@
+#include "profile.h"
+
+#include <algorithm>
+
+namespace mk::cmd {
+namespace {
+
+// The last argument of a name counts.
+void add_defaults(std::vector<std::string>& arguments, std::initializer_list<const char*> defaults) {
+  arguments.insert(arguments.begin(), defaults.begin(), defaults.end());
+}
+
+}  // namespace
+
+Result<void> apply_profile(node::Options& options) {
+  if (options.profile.empty()) return ok();
+  if (!options.cis())
+    return Error(Reason::kInvalid, "--profile is \"" + options.profile + "\", but the only profile is cis");
+  if (std::count(options.given.begin(), options.given.end(), "secrets-encryption") == 0)
+    options.secrets_encryption = true;
+  if (options.audit_log_path.empty()) options.audit_log_path = options.data_dir + "/server/logs/audit.log";
+  add_defaults(options.kubelet_arg,
+               {"seccomp-default=true", "pod-max-pids=4096", "streaming-connection-idle-timeout=5m"});
+  add_defaults(options.kube_controller_manager_arg, {"bind-address=127.0.0.1"});
+  add_defaults(options.kube_scheduler_arg, {"bind-address=127.0.0.1"});
+  return ok();
+}
+
+}  // namespace mk::cmd

@@ -1,0 +1,41 @@
+#include "admin_kubeconfig.h"
+
+#include "host/host.h"
+#include "host/network_settings.h"
+#include "mk/base/files.h"
+#include "mk/base/log.h"
+#include "mk/pki/kubeconfig.h"
+
+namespace mk::node {
+namespace {
+
+constexpr Log kLog("node");
+
+}  // namespace
+
+std::string own_kubeconfig(const Options& options) {
+  return options.data_dir + "/server/admin.yaml";
+}
+
+Result<void> write_admin_kubeconfigs(const Options& options, const ServerFiles& files, int api_port) {
+  const auto kubeconfig_of = [&](const pki::KeyPair& user) {
+    pki::Kubeconfig config;
+    config.name = options.write_kubeconfig_name;
+    config.server = "https://127.0.0.1:" + std::to_string(api_port);
+    config.ca_pem = files.ca.certificate_pem;
+    config.client_certificate_pem = user.certificate_pem;
+    config.client_key_pem = user.key_pem;
+    return pki::write_kubeconfig(config);
+  };
+  const auto& path = options.write_kubeconfig;
+  const auto mode = parse_file_mode(options.write_kubeconfig_mode);
+  if (!mode) return Error(Reason::kInvalid, "--write-kubeconfig-mode must be octal, like 600");
+  MK_TRY(keep_file(own_kubeconfig(options), kubeconfig_of(files.admin), 0600));
+  MK_TRY(make_dirs(path.substr(0, path.rfind('/'))));
+  MK_TRY(keep_file(path, kubeconfig_of(options.cis() ? files.rbac_admin : files.admin), *mode));
+  if (const auto given = give_to_group(path, options.write_kubeconfig_group); !given.ok())
+    kLog.warn("the administrator's kubeconfig is for root alone", "why", given.error().message());
+  return ok();
+}
+
+}  // namespace mk::node

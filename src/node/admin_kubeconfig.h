@@ -1,0 +1,12 @@
+#pragma once
+
+#include "mk/node/options.h"
+#include "secrets/server_files.h"
+
+namespace mk::node {
+
+// Writes own_kubeconfig(), whose user is in system:masters, and the file of --write-kubeconfig. With
+// --profile cis the user of the second one has its rights from RBAC instead.
+Result<void> write_admin_kubeconfigs(const Options& options, const ServerFiles& files, int api_port);
+
+}  // namespace mk::node
