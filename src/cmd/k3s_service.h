@@ -17,7 +17,4 @@ struct K3sService {
 // `root`: the folder that has the machine's /etc. With a service for each role, the server's.
 K3sService find_k3s_service(const std::string& root);
 
-// The words of a command, as a shell and systemd read them: quotes, and a backslash before the end of a line.
-std::vector<std::string> words_of(std::string_view command);
-
 }  // namespace mk::cmd

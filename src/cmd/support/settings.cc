@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "k3s_service.h"
 #include "mk/base/strings.h"
+#include "mk/cmd/shell_words.h"
 
 namespace mk::cmd {
 namespace {
