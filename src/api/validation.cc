@@ -96,7 +96,7 @@ Cause invalid(std::string field, std::string_view value, std::string_view detail
 
 Cause not_supported(std::string field, std::string_view value, const std::vector<std::string>& supported) {
   std::vector<std::string> names;
-  for (const auto& name : supported) names.push_back(quoted(name));
+  for (const auto& name : supported) names.push_back(api::quoted(name));
   return {std::move(field), "FieldValueNotSupported",
           fmt::format("Unsupported value: {}: supported values: {}", value, join(names, ", "))};
 }
@@ -311,7 +311,7 @@ void validate_finalizers(const ResourceInfo& resource, const Json& metadata, std
   for (std::size_t i = 0; i < finalizers.size(); ++i) {
     const std::string_view name = str(finalizers[i], "");
     if (!is_known_finalizer(name))
-      causes.push_back(invalid(fmt::format("metadata.finalizers[{}]", i), quoted(name),
+      causes.push_back(invalid(fmt::format("metadata.finalizers[{}]", i), api::quoted(name),
                                "name is neither a standard finalizer name nor is it fully qualified"));
   }
 }

@@ -260,7 +260,7 @@ Result<void> merge_map(const Type* type, JsonObject& original, const JsonObject&
     for (const auto& field : patch) {
       if (!directive(field.key()) && !field.value().is_null() &&
           !contains(keep->get_array(), Json(field.key()))) {
-        return bad(fmt::format("{} is not in the $retainKeys list {}", field.key(), to_json(*keep)));
+        return bad(fmt::format("{} is not in the $retainKeys list {}", std::string_view(field.key()), to_json(*keep)));
       }
     }
     retain_keys(original, keep->get_array());

@@ -33,7 +33,7 @@ Result<void> check_claim(const Object& claim, const Object& storage_class) {
   if (api::str(claim.json(), "spec.volumeMode", "Filesystem") != "Filesystem")
     return never("block volumes are not supported");
   for (const auto& parameter : api::object(storage_class.json(), "parameters"))
-    return never(fmt::format("storage class parameter \"{}\" is not supported", parameter.key()));
+    return never(fmt::format("storage class parameter \"{}\" is not supported", std::string_view(parameter.key())));
   return ok();
 }
 
