@@ -1,8 +1,10 @@
 #include <cstdio>
 
 #include "admin.h"
+#include "mk/base/files.h"
 #include "mk/cmd/verbs.h"
 #include "mk/doctor/doctor.h"
+#include "protections.h"
 #include "usage.h"
 
 // `mk doctor`: what is wrong with the cluster, from its objects.
@@ -40,7 +42,10 @@ int doctor(std::vector<std::string> arguments) {
   if (!read.ok() || flags.wants_help() || !flags.positional().empty()) return show_usage(kUsage, flags, read);
   const auto cluster = read_cluster(flags.kubeconfig());
   if (!cluster.ok()) return fail("doctor", cluster.error());
-  const auto findings = doctor::examine(*cluster);
+  auto findings = doctor::examine(*cluster);
+  const std::string unapplied = read_file(unapplied_protections_file(flags.options())).value_or("");
+  for (auto& each : doctor::unapplied_protections("this server", unapplied))
+    findings.push_back(std::move(each));
   for (const auto& [about, what, cure] : findings)
     std::printf("%s: %s\n    %s\n", about.c_str(), what.c_str(), cure.c_str());
   if (findings.empty()) std::puts("nothing is wrong");

@@ -154,7 +154,8 @@ Result<node::Migration> plan(const MigrateFlags& asked, const std::vector<std::s
   MigrateFlags both;
   MK_TRY(both.flags().read_config_text("k3s' settings", out.config));
   MK_TRY(both.read(arguments));
-  MK_TRY(check_protections(both, !out.from.agent));  // before k3s is replaced by an mk that does not start
+  if (const auto unapplied = unapplied_protections(both, !out.from.agent); !unapplied.empty())
+    return Error(Reason::kInvalid, join(unapplied, "\n"));  // before k3s is replaced
   out.options = both.options();
   MK_TRY(read_joining(asked, k3s, out.options));
   out.config_file = asked.config_file() + ".d/from-k3s.yaml";

@@ -58,11 +58,14 @@ int run_with_options(const Usage& usage, std::vector<std::string> arguments, Run
   ::umask(022);
   // Programs that mk starts have no use for them.
   for (const std::string& variable : flags.flags().secret_variables()) ::unsetenv(variable.c_str());
+  node::Options options = flags.options();
   if (run == node::run_server || run == node::run_agent) {
-    if (const auto checked = check_protections(flags, run == node::run_server); !checked.ok()) {
+    auto checked = check_protections(flags, run == node::run_server);
+    if (!checked.ok()) {
       std::fprintf(stderr, "mk %s: %s\n", usage.verb, checked.error().message().c_str());
       return 2;
     }
+    options = std::move(checked).value();
     flags.report();
   }
   const bool ends_pods = run == node::clean_up || run == node::stop_pods;  // with what is there
@@ -72,7 +75,7 @@ int run_with_options(const Usage& usage, std::vector<std::string> arguments, Run
     std::fprintf(stderr, "mk %s: %s\n", usage.verb, offered.error().message().c_str());
     return 2;
   }
-  const int code = run(flags.options());
+  const int code = run(std::move(options));
   if (code != 0 && ends_pods)
     std::fprintf(stderr, "  (worked on %s; --data-dir names another data directory)\n",
                  flags.options().data_dir.c_str());

@@ -1,13 +1,20 @@
 #include "protections.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
 
 #include "mk/base/argument.h"
+#include "mk/base/files.h"
+#include "mk/base/log.h"
+#include "mk/base/strings.h"
+#include "mk/kubelet/kubelet.h"
 
 namespace mk::cmd {
 namespace {
+
+constexpr Log kLog("cmd");
 
 struct Refusal {
   std::string_view name, advice;
@@ -32,29 +39,29 @@ constexpr Refusal kRefusedApiArguments[] = {
     {"strict-transport-security-directives", "remove it; the API has no port without TLS"},
     {"tls-curve-preferences", "remove it; tls-min-version and tls-cipher-suites are supported"}};
 
-Error cannot_apply(std::string_view setting, std::string_view advice) {
-  return Error(Reason::kInvalid,
-               fmt::format("{} cannot be applied, and ignoring it is not safe: {}", setting, advice));
+using Messages = std::vector<std::string>;
+
+std::string cannot_apply(std::string_view setting, std::string_view advice) {
+  return fmt::format("{} cannot be applied, and ignoring it is not safe: {}", setting, advice);
 }
 
-Result<void> check_api_arguments(const node::Options& options) {
+void check_api_arguments(const node::Options& options, Messages& out) {
   for (const std::string& text : options.kube_apiserver_arg) {
     const Argument argument(text);
     if (argument.value.empty()) continue;
     const std::string setting = "--kube-apiserver-arg " + std::string(argument.name);
     for (const Refusal& each : kRefusedApiArguments)
       if (each.name == argument.name && (each.value.empty() || each.value == argument.value))
-        return cannot_apply(setting, each.advice);
+        out.push_back(cannot_apply(setting, each.advice));
     if (argument.name == "bind-address" && argument.value != options.bind_address &&
         argument.value != "0.0.0.0" && argument.value != "::")
-      return cannot_apply(setting, "use --bind-address");
+      out.push_back(cannot_apply(setting, "use --bind-address"));
   }
-  return ok();
 }
 
 // The ports of the controllers and of the scheduler have the API server's TLS settings.
-Result<void> check_component_tls(std::string_view flag, const std::vector<std::string>& arguments,
-                                 const node::Options& options) {
+void check_component_tls(std::string_view flag, const std::vector<std::string>& arguments,
+                         const node::Options& options, Messages& out) {
   for (const std::string& text : arguments) {
     const Argument argument(text);
     if (argument.name != "tls-cipher-suites" &&
@@ -64,10 +71,9 @@ Result<void> check_component_tls(std::string_view flag, const std::vector<std::s
       return Argument(other).name == argument.name && Argument(other).value == argument.value;
     };
     if (std::none_of(options.kube_apiserver_arg.begin(), options.kube_apiserver_arg.end(), is_same))
-      return cannot_apply(fmt::format("--{} {}", flag, argument.name),
-                          "give the same value as --kube-apiserver-arg, which covers this port too");
+      out.push_back(cannot_apply(fmt::format("--{} {}", flag, argument.name),
+                                 "give the same value as --kube-apiserver-arg, which covers this port too"));
   }
-  return ok();
 }
 
 }  // namespace
@@ -77,22 +83,46 @@ bool is_refused_flag(std::string_view name) {
                      [name](const Refusal& each) { return each.name == name; });
 }
 
-Result<void> check_protections(const NodeFlags& flags, bool is_server) {
+Messages unapplied_protections(const NodeFlags& flags, bool is_server) {
+  const node::Options& options = flags.options();
+  Messages out;
+  if (!is_server || !options.disable_agent) out = kubelet::unapplied_protections(options.kubelet_arg);
   for (const Refusal& each : kRefusedFlags) {
     const Flag& flag = *flags.flags().look_up(std::string(each.name));
     const bool concerns_role = is_server || each.name != "datastore-endpoint";
-    if (concerns_role && flag.asks_in_vain()) return cannot_apply("--" + flag.name, each.advice);
+    if (concerns_role && flag.asks_in_vain()) out.push_back(cannot_apply("--" + flag.name, each.advice));
   }
   const auto& runtime = flags.flags().look_up("default-runtime")->given;
   if (!runtime.empty() &&
       (runtime.back().starts_with("kata") || runtime.back() == "runsc" || runtime.back() == "gvisor"))
-    return cannot_apply("--default-runtime",
-                        "name the sandbox with --runtime-handler, and give pods its RuntimeClass");
-  if (!is_server) return ok();
-  const node::Options& options = flags.options();
-  MK_TRY(check_api_arguments(options));
-  MK_TRY(check_component_tls("kube-controller-manager-arg", options.kube_controller_manager_arg, options));
-  return check_component_tls("kube-scheduler-arg", options.kube_scheduler_arg, options);
+    out.push_back(cannot_apply("--default-runtime",
+                               "name the sandbox with --runtime-handler, and give pods its RuntimeClass"));
+  if (!is_server) return out;
+  check_api_arguments(options, out);
+  check_component_tls("kube-controller-manager-arg", options.kube_controller_manager_arg, options, out);
+  check_component_tls("kube-scheduler-arg", options.kube_scheduler_arg, options, out);
+  return out;
+}
+
+std::string unapplied_protections_file(const node::Options& options) {
+  return options.data_dir + "/server/unapplied-protections";
+}
+
+Result<node::Options> check_protections(const NodeFlags& flags, bool is_server) {
+  node::Options options = flags.options();
+  const Messages unapplied = unapplied_protections(flags, is_server);
+  const bool used = file_exists(options.data_dir + (is_server ? "/server/db" : "/agent/membership.json"));
+  if (!used && !unapplied.empty()) return Error(Reason::kInvalid, join(unapplied, "\n"));
+  for (const std::string& message : unapplied) kLog.error("a protection is not in force", "why", message);
+  options.unapplied_protections = join(unapplied, "\n");
+  const std::string file = unapplied_protections_file(options);
+  if (unapplied.empty() || !is_server || !options.disable_agent) {
+    ::unlink(file.c_str());
+  } else if (const auto written = write_file(file, options.unapplied_protections + "\n", 0600);
+             !written.ok()) {
+    kLog.warn("cannot record these settings for mk doctor", "error", written.error().message());
+  }
+  return options;
 }
 
 }  // namespace mk::cmd

@@ -6,11 +6,19 @@
 
 namespace mk::cmd {
 
-// kInvalid, with the alternative, if a flag of k3s or an argument of the control plane asks for protection
-// that mk cannot provide. The kubelet checks its own arguments. Messages contain no value.
-Result<void> check_protections(const NodeFlags& flags, bool is_server);
+// One message, with the alternative, for each setting that asks for protection which mk cannot provide.
+// Messages contain no value.
+std::vector<std::string> unapplied_protections(const NodeFlags& flags, bool is_server);
 
-// Whether mk refuses to start with this flag of k3s, instead of ignoring it.
+// Returns the options to run with. kInvalid: such a setting is given at the first start. A data directory
+// that was used before must still start, also after an upgrade, so there the settings are reported in the log
+// and to `mk doctor`.
+Result<node::Options> check_protections(const NodeFlags& flags, bool is_server);
+
+// Where a server without a node leaves these messages for `mk doctor`.
+std::string unapplied_protections_file(const node::Options& options);
+
+// Whether mk refuses a first start with this flag of k3s, instead of ignoring it.
 bool is_refused_flag(std::string_view name);
 
 }  // namespace mk::cmd

@@ -2,6 +2,8 @@
 
 #include <catch2/catch.hpp>
 
+#include "mk/base/strings.h"
+
 using namespace mk;
 
 namespace {
@@ -10,8 +12,7 @@ std::string refusal(std::vector<std::string> arguments, bool is_server = true) {
   arguments.emplace_back("--config=/none.yaml");
   cmd::NodeFlags flags;
   REQUIRE(flags.read(arguments).ok());
-  const auto checked = cmd::check_protections(flags, is_server);
-  return checked.ok() ? "" : checked.error().message();
+  return join(cmd::unapplied_protections(flags, is_server), "\n");
 }
 
 }  // namespace
@@ -19,6 +20,7 @@ std::string refusal(std::vector<std::string> arguments, bool is_server = true) {
 TEST_CASE("a setting that asks for protection which mk lacks is refused with the alternative") {
   const std::pair<const char*, const char*> cases[] = {
       {"--selinux", "seccomp-default"},
+      {"--kubelet-arg=enable-server=false", "firewall"},
       {"--rootless", "hostUsers"},
       {"--datastore-endpoint=mysql://me:winter@db", "three servers"},
       {"--default-runtime=runsc", "--runtime-handler"},

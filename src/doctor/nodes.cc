@@ -1,3 +1,5 @@
+#include "mk/api/node_annotations.h"
+#include "mk/base/strings.h"
 #include "rules.h"
 
 namespace mk::doctor {
@@ -21,9 +23,22 @@ Finding not_ready(const Cluster& cluster, const Json& node) {
 
 }  // namespace
 
+Findings unapplied_protections(const std::string& machine, std::string_view lines) {
+  Findings out;
+  for (const auto line : split(lines, '\n'))
+    if (!line.empty())
+      out.push_back({machine, std::string(line),
+                     "systemctl restart mk    # on that machine, after you changed the setting"});
+  return out;
+}
+
 Findings examine_nodes(const Cluster& cluster) {
   Findings out;
   for (const Json& node : items(cluster, "nodes")) {
+    const Json* unapplied = api::object(node, "metadata.annotations").if_contains(api::kUnappliedProtections);
+    if (unapplied != nullptr && unapplied->is_string())
+      for (Finding& each : unapplied_protections(about("node", node), unapplied->get_string()))
+        out.push_back(std::move(each));
     if (!api::condition_holds(node, "Ready")) {
       out.push_back(not_ready(cluster, node));
       continue;  // the rest is as old as its last word

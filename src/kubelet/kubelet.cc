@@ -21,7 +21,6 @@
 #include "pods/sysctls.h"
 #include "server/kubelet_server.h"
 #include "server/pod_resources.h"
-#include "settings/kernel_defaults.h"
 #include "static_pods/static_pods.h"
 #include "volumes/csi/csi_volumes.h"
 #include "volumes/local_path.h"
@@ -143,7 +142,6 @@ class NodeKubelet : public Kubelet {
     if (settings.fail_on_swap && node_swaps())
       return Error(Reason::kInvalid,
                    "swap is on, which kubelet-arg fail-swap-on=true forbids: turn it off with swapoff -a");
-    if (settings.protect_kernel_defaults) MK_TRY(check_kernel_defaults());
     if (!settings.address.empty()) options_.bind_address = settings.address;
     context_.seccomp_default = settings.seccomp_default;
     context_.server_limits.tls = settings.tls;

@@ -110,6 +110,7 @@ kubelet::KubeletOptions kubelet_options(const WorkerOptions& worker) {
   out.bind_address = every_address(worker.cluster.cluster_cidr);
   out.port = options.kubelet_port;
   out.arguments = options.kubelet_arg;
+  out.unapplied_protections = options.unapplied_protections;
   out.identity = worker.kubelet_identity;
   if (options.flannel_backend != "vxlan") out.pod_network = options.flannel_backend;
   out.share_images = options.embedded_registry;

@@ -1,7 +1,8 @@
-"""Settings that ask for protection are applied, or mk refuses to start."""
+"""Settings that ask for protection are applied, or mk refuses a first start."""
 
 import base64
 import ssl
+import unittest
 
 from lab import fixture
 from lab.cluster import PORT, Cluster
@@ -92,3 +93,32 @@ class Hardened(fixture.PodsOnSharedCluster):
                                       "--kube-apiserver-arg", "encryption-provider-config=/keys.yaml", check=False)
         self.assertEqual(ended.returncode, 2)
         self.assertIn("use --secrets-encryption", ended.stderr)
+
+
+class Upgraded(unittest.TestCase):
+    """Earlier releases ignored these settings, so a cluster may already run with them."""
+
+    def check(self, cluster, flags, findings):
+        def doctor():
+            return cluster.host.run(fixture.lab.mk, "doctor", "--data-dir", cluster.data, check=False).stdout
+
+        self.addCleanup(cluster.host.end)
+        cluster.start()
+        cluster.stop()
+        cluster.flags = flags
+        cluster.start()
+        eventually(lambda: all(each in doctor() for each in findings), 30, "the findings")
+        with open(cluster.log, encoding="utf-8") as log:
+            self.assertEqual(log.read().count("a protection is not in force"), len(findings))
+        cluster.stop()
+        cluster.flags = []
+        cluster.start()
+        eventually(lambda: doctor() == "nothing is wrong\n", 30, "the end of the findings")
+
+    def test_a_used_node_starts_and_reports_them(self):
+        self.check(Cluster(fixture.lab, "used"), ["--selinux", "--kubelet-arg", "enable-server=false"],
+                   ["node used", "kubelet-arg enable-server"])
+
+    def test_a_used_server_without_a_node_starts_and_reports_them(self):
+        self.check(Cluster(fixture.lab, "usedapi", agent=False), ["--kube-apiserver-arg", "encryption-provider-config=/a"],
+                   ["this server: --kube-apiserver-arg encryption-provider-config"])

@@ -30,6 +30,9 @@ struct Cluster {
   rt::WallTime now;
 };
 
+// One finding for each line, which names a setting that asks for protection and is not in force.
+std::vector<Finding> unapplied_protections(const std::string& machine, std::string_view lines);
+
 // Causes before what follows from them; the same trouble of several pods of one owner is told once.
 std::vector<Finding> examine(const Cluster& cluster);
 

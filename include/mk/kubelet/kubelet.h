@@ -37,6 +37,7 @@ struct KubeletOptions {
   // Kubernetes' kubelet flags, "eviction-hard=memory.available<200Mi"; src/kubelet/settings/settings.h says
   // which.
   std::vector<std::string> arguments;
+  std::string unapplied_protections;  // published as an annotation of the node
   std::string bind_address = "0.0.0.0";
   int port = 10250;  // of the kubelet's own API
   net::TlsIdentity
@@ -84,6 +85,10 @@ std::unique_ptr<Kubelet> make_kubelet(rt::Loop& loop, rt::Clock& clock, rt::Rand
 
 // Are its labels, taints and arguments well formed? kInvalid with the form that is wanted.
 Result<void> check_options(const KubeletOptions& options);
+
+// One message for each argument that asks for protection which is not in force. check_options() reports
+// malformed arguments.
+std::vector<std::string> unapplied_protections(const std::vector<std::string>& arguments);
 
 // For a node whose kubelet cannot start: registers it if need be, and says why in its Ready condition.
 rt::Task<Result<void>> report_failed_node(rt::Clock& clock, rt::BlockingPool& pool, client::Client& client,

@@ -88,6 +88,7 @@ struct Options {
 
   std::string profile;  // "" or "cis"
   bool cis() const { return profile == "cis"; }
+  std::string unapplied_protections;  // settings that ask for protection and are not in force, one to a line
   bool debug = false;
   std::vector<std::string> given;  // the flags that somebody set, by name: what others say is a default
 };

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "context/events.h"
+#include "mk/api/node_annotations.h"
 #include "mk/api/nodes.h"
 #include "mk/api/resource.h"
 #include "mk/base/log.h"
@@ -90,8 +91,10 @@ rt::Task<Result<void>> NodeAgent::register_once(Json wanted) {
   if (existing.ok()) {
     // Taken over: our labels and annotations are set again, taints are an administrator's matter once the
     // node exists.
+    JsonObject annotations = api::object(wanted, "metadata.annotations");
+    annotations.emplace(api::kUnappliedProtections, nullptr);  // removes one from an earlier start
     JsonObject metadata{{"labels", api::object(wanted, "metadata.labels")},
-                        {"annotations", api::object(wanted, "metadata.annotations")}};
+                        {"annotations", std::move(annotations)}};
     JsonObject change{{"metadata", std::move(metadata)}};
     auto patched = co_await context_.client.patch(api::resources::kNodes, key, "", client::PatchType::kMerge,
                                                   Json(std::move(change)), options);

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "mk/api/node_annotations.h"
 #include "mk/api/nodes.h"
 #include "mk/api/quantity.h"
 #include "mk/api/validation.h"
@@ -163,9 +164,12 @@ Result<Json> make_node(const KubeletOptions& options, const NodeFacts& facts) {
   MK_TRY(add_labels(labels, options));
   MK_ASSIGN(JsonArray taints, make_taints(options));
   JsonObject metadata{{"name", text(options.node_name)}, {"labels", std::move(labels)}};
+  JsonObject annotations;
   if (!options.local_path_folder.empty())
-    metadata["annotations"] =
-        JsonObject{{std::string(api::volume::kLocalPathFolder), text(options.local_path_folder)}};
+    annotations[api::volume::kLocalPathFolder] = text(options.local_path_folder);
+  if (!options.unapplied_protections.empty())
+    annotations[api::kUnappliedProtections] = text(options.unapplied_protections);
+  if (!annotations.empty()) metadata["annotations"] = std::move(annotations);
   JsonObject spec;
   if (!taints.empty()) spec["taints"] = std::move(taints);
   return Json(JsonObject{

@@ -173,7 +173,7 @@ class KubeletConfig {
     if (value.empty() || (field.form == FieldForm::kZeroIsUnset && (value == "0" || value == "0s"))) {
       values_.erase(flag);
     } else if (const std::string advice(unenforced_protection(flag, value)); !advice.empty()) {
-      return file.error(entry, "asks for protection that mk cannot provide: " + advice);
+      out_.unapplied.push_back(file.place(entry) + " asks for protection that mk cannot provide: " + advice);
     } else if (const std::string why = idle_argument(flag, value); !why.empty()) {
       file.warn(entry, "has no effect: " + why);
     } else {

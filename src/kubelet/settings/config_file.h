@@ -13,6 +13,7 @@ struct ExpandedArguments {
   std::vector<std::string> arguments;          // "max-pods=200", without config and config-dir
   std::map<std::string, std::string> origins;  // by flag: the file, line and field that set it
   std::vector<std::string> warnings;           // fields without effect
+  std::vector<std::string> unapplied;          // the same for those that ask for protection
 };
 
 // Reads the KubeletConfiguration of "config=FILE", then the *.conf files of "config-dir=DIR" by name. As in

@@ -22,8 +22,10 @@ struct ConfigFile {
   // The error, or else the notes.
   std::string reported() const {
     const auto settings = parse_kubelet_arguments({argument});
-    return replace_all(settings.ok() ? join(settings->notes, "\n") : "error " + settings.error().message(),
-                       path, "k");
+    if (!settings.ok()) return replace_all("error " + settings.error().message(), path, "k");
+    return replace_all(
+        settings->unapplied.empty() ? join(settings->notes, "\n") : "unapplied " + settings->unapplied[0],
+        path, "k");
   }
 
   TempDir dir;
@@ -77,7 +79,7 @@ TEST_CASE("fields of the kubelet's configuration file that are not applied are r
       {"systemReserved:\n  maxPods: 5", "k:4: \"maxPods\" is ignored"},
       {"maxPods: many", "error k:3: \"maxPods\" cannot be applied"},
       {"maxPods: 5\nevictionHard: {memory.available: much}", "error k:4: \"evictionHard\" cannot be applied"},
-      {"enableSystemLogHandler: no", "error k:3: \"enableSystemLogHandler\" asks for protection"},
+      {"enableSystemLogHandler: no", "unapplied k:3: \"enableSystemLogHandler\" asks for protection"},
       {"kind: Pod", "error k:3: \"kind\" must be KubeletConfiguration"},
       {"---\nmaxPods: 5", "error k:3: a second document"}};
   for (const auto& [fields, beginning] : cases) {

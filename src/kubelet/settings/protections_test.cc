@@ -19,9 +19,11 @@ TEST_CASE("a kubelet argument that asks for protection is applied or refused") {
   CHECK(settings.streaming_idle_timeout == std::chrono::minutes(5));
   CHECK(settings.address == "10.0.0.1");
   CHECK(settings.notes.empty());
+  for (const char* unapplied :
+       {"enable-debugging-handlers=false", "enable-server=false", "tls-curve-preferences=29"})
+    CHECK(parse_kubelet_arguments({unapplied}).value().unapplied.size() == 1);
   for (const char* refused :
-       {"enable-debugging-handlers=false", "enable-server=false", "tls-curve-preferences=29",
-        "tls-min-version=1.3", "tls-cipher-suites=HIGH", "seccomp-default=maybe", "address=here"}) {
+       {"tls-min-version=1.3", "tls-cipher-suites=HIGH", "seccomp-default=maybe", "address=here"}) {
     INFO(refused);
     CHECK_FALSE(parse_kubelet_arguments({refused}).ok());
   }

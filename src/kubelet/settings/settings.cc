@@ -14,6 +14,7 @@
 #include "mk/kubelet/resolv_conf.h"
 #include "settings/config_file.h"
 #include "settings/idle_arguments.h"
+#include "settings/kernel_defaults.h"
 
 namespace mk::kubelet {
 
@@ -99,6 +100,7 @@ Result<int> parse_percent(const std::string& text) {
 struct Arguments {
   std::map<std::string, std::string, std::less<>> values;
   std::vector<std::string> notes;  // of those without effect
+  std::vector<std::string> unapplied;
 
   const std::string* find(std::string_view name) const {
     const auto found = values.find(name);
@@ -157,10 +159,11 @@ Result<Arguments> split_arguments(const std::vector<std::string>& arguments) {
       out.values[name] = parts.value;
       continue;
     }
-    if (const std::string_view advice = unenforced_protection(name, parts.value); !advice.empty())
-      return Error(
-          Reason::kInvalid,
+    if (const std::string_view advice = unenforced_protection(name, parts.value); !advice.empty()) {
+      out.unapplied.push_back(
           fmt::format("kubelet-arg {} asks for protection that mk cannot provide: {}", name, advice));
+      continue;
+    }
     const std::string idle = is_known ? "" : idle_argument(name, parts.value);
     if (idle.empty())
       return Error(Reason::kInvalid,
@@ -252,6 +255,7 @@ Result<void> read_node_settings(const Arguments& arguments, KubeletSettings& out
   MK_TRY(add_reserved(arguments, "kube-reserved", out.reserved));
   if (const std::string* file = arguments.find("resolv-conf")) out.resolv_conf = *file;
   out.notes = arguments.notes;
+  out.unapplied = arguments.unapplied;
   return ok();
 }
 
@@ -382,8 +386,18 @@ Result<KubeletSettings> parse_kubelet_arguments(const std::vector<std::string>& 
     return out;
   }
   out->notes.insert(out->notes.end(), expanded.warnings.begin(), expanded.warnings.end());
+  out->unapplied.insert(out->unapplied.end(), expanded.unapplied.begin(), expanded.unapplied.end());
   out->arguments = std::move(expanded.arguments);
   return out;
+}
+
+std::vector<std::string> unapplied_protections(const std::vector<std::string>& arguments) {
+  auto settings = parse_kubelet_arguments(arguments);
+  if (!settings.ok()) return {};
+  if (settings->protect_kernel_defaults)
+    if (const auto checked = check_kernel_defaults(); !checked.ok())
+      settings->unapplied.push_back(checked.error().message());
+  return std::move(settings->unapplied);
 }
 
 std::string resolv_conf_of(const std::vector<std::string>& arguments) {

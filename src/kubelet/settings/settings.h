@@ -61,6 +61,7 @@ struct KubeletSettings {
   net::TlsPolicy tls;                                    // of the same
   rt::Duration streaming_idle_timeout{0};                // of exec, attach and port-forward; 0: none
   std::vector<std::string> notes;                        // arguments without effect, and why
+  std::vector<std::string> unapplied;                    // the same for those that ask for protection
   std::vector<std::string> arguments;                    // the same settings as flags alone, without files
 };
 
