@@ -109,4 +109,26 @@ UniqueFd open_below(int folder, const std::string& path, int flags, WayOut way_o
   return out;
 }
 
+UniqueFd open_regular_below(int folder, const std::string& path, WayOut way_out) {
+  const UniqueFd found = open_below(folder, path, O_PATH, way_out);
+  struct stat info {};
+  if (!found || ::fstat(found.get(), &info) != 0) return {};
+  if (!S_ISREG(info.st_mode)) {
+    errno = ENODEV;
+    return {};
+  }
+  // O_NONBLOCK: a lease that a container holds on the file must not delay the caller.
+  return UniqueFd(::open(descriptor_path(found.get()).c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+}
+
+UniqueFd open_regular(const std::string& path) {
+  const auto name = path.rfind('/') + 1;
+  const UniqueFd folder(::open(path.substr(0, name).c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+  return folder ? open_regular_below(folder.get(), path.substr(name), WayOut::kRefused) : UniqueFd();
+}
+
+std::string descriptor_path(int fd) {
+  return "/proc/self/fd/" + std::to_string(fd);
+}
+
 }  // namespace mk::kubelet

@@ -14,6 +14,7 @@
 #include "mk/base/strings.h"
 #include "pods/app_armor.h"
 #include "pods/sysctls.h"
+#include "runtime/mount_points.h"
 #include "runtime/users.h"
 #include "status/container_status.h"
 #include "volumes/etc_files.h"
@@ -102,15 +103,21 @@ rt::Task<Result<std::map<std::string, api::Object>>> read_references(Context& co
 }
 
 // What earlier containers of the pod have left in its volumes for this one's environment.
-rt::Task<std::map<std::string, std::string>> read_env_files(Context& context, const PodVolumes& volumes,
-                                                            const Json& container) {
+rt::Task<Result<std::map<std::string, std::string>>> read_env_files(Context& context,
+                                                                    const PodVolumes& volumes,
+                                                                    const Json& container) {
   std::map<std::string, std::string> out;
   for (const Json& variable : api::list(container, "env")) {
     const Json* ref = api::find(variable, "valueFrom.fileKeyRef");
     if (ref == nullptr) continue;
     const std::string volume(api::str(*ref, "volumeName")), path(api::str(*ref, "path"));
-    auto read = [root = volumes.place(volume), path] { return root.empty() ? "" : read_in_root(root, path); };
-    out[volume + "/" + path] = co_await context.pool.run(std::move(read));
+    auto read = [root = volumes.place(volume), path]() -> Result<std::string> {
+      if (root.empty()) return std::string();
+      return read_in_root(root, path);
+    };
+    auto content = co_await context.pool.run(std::move(read));
+    if (!content.ok()) co_return std::move(content).error().wrap("fileKeyRef of volume \"" + volume + "\"");
+    out[volume + "/" + path] = std::move(*content);
   }
   co_return out;
 }
@@ -173,6 +180,7 @@ Result<SecurityContext> make_security_context(const Json& pod, const Json& conta
   out.run_as_user = number(setting(pod, container, "runAsUser"));
   out.run_as_group = number(setting(pod, container, "runAsGroup"));
   if (!out.run_as_user && !image.user.empty()) set_image_user(out, image.user);
+  MK_TRY(check_id("user", out.run_as_user.value_or(0)));
   const Json* non_root = setting(pod, container, "runAsNonRoot");
   if (non_root != nullptr && non_root->is_bool() && non_root->get_bool()) {
     const auto name = api::str(container, "name");
@@ -290,7 +298,7 @@ rt::Task<Result<ContainerConfig>> make_container_config(PodContext& context, Pod
   inputs.services = context.services.all();
   inputs.image = split_variables(image.env);
   MK_CO_ASSIGN(inputs.objects, co_await read_references(context, pod, *spec));
-  inputs.files = co_await read_env_files(context, volumes, *spec);
+  MK_CO_ASSIGN(inputs.files, co_await read_env_files(context, volumes, *spec));
   MK_CO_ASSIGN(Variables variables, make_environment(*spec, inputs));
   variables.emplace("PATH", kDefaultPath);
   variables.emplace("HOSTNAME", pod_hostname(pod.json(), context.options));
@@ -313,6 +321,7 @@ rt::Task<Result<ContainerConfig>> make_container_config(PodContext& context, Pod
   MK_CO_TRY(co_await context.pool.run(std::move(prepare)));
   out.mounts.emplace_back(
       termination, std::string(api::str(*spec, "terminationMessagePath", "/dev/termination-log")), false);
+  MK_CO_TRY(check_mount_point(out.mounts.back().container_path, termination));
   co_return out;
 }
 

@@ -1,12 +1,12 @@
 #include "pods/termination_message.h"
 
-#include <fcntl.h>
 #include <glob.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
 
+#include "files/open_below.h"
 #include "mk/base/strings.h"
 
 namespace mk::kubelet {
@@ -16,11 +16,11 @@ namespace {
 constexpr std::size_t kFileMax = 4096, kLogMax = 2048, kLogLines = 80;
 
 std::string read_part(const std::string& path, std::size_t most, bool tail) {
-  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+  const int fd = open_regular(path).release();
   if (fd < 0) return {};
   struct stat info;
   std::string out;
-  if (::fstat(fd, &info) == 0 && S_ISREG(info.st_mode)) {
+  if (::fstat(fd, &info) == 0) {
     out.resize(std::min<std::uint64_t>(most, static_cast<std::uint64_t>(info.st_size)));
     const auto got =
         ::pread(fd, out.data(), out.size(), tail ? info.st_size - static_cast<off_t>(out.size()) : 0);

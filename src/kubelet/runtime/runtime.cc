@@ -13,6 +13,7 @@
 #include "mk/base/strings.h"
 #include "mk/rt/process.h"
 #include "runtime/image_volumes.h"
+#include "runtime/mount_points.h"
 #include "runtime/spec.h"
 
 namespace mk::kubelet {
@@ -54,6 +55,7 @@ struct BundleWork {
     MK_ASSIGN(const cdi::Edits edits, cdi::find_devices(cdi_folders, cdi_devices));
     cdi::edit_config(edits, pod, seen);
     MK_TRY(add_image_volumes(rootfs, volumes, pod.first_user, seen.mounts));
+    MK_TRY(check_mount_points(rootfs + "/rootfs", seen.mounts));
     if (pod.first_user != 0) MK_TRY(map_mounts(rootfs, seen.mounts, pod.first_user));
     SpecInputs inputs(seen, pod);
     inputs.host = host;
@@ -66,8 +68,9 @@ struct BundleWork {
     inputs.supervisor = supervisor;
     inputs.pid_namespace = pid_namespace;
     inputs.cgroup_v2 = cgroup_v2;
-    MK_ASSIGN(inputs.user, resolve_user(seen.security, read_in_root(inputs.rootfs, "etc/passwd"),
-                                        read_in_root(inputs.rootfs, "etc/group")));
+    MK_ASSIGN(const std::string passwd, read_in_root(inputs.rootfs, "/etc/passwd"));
+    MK_ASSIGN(const std::string group, read_in_root(inputs.rootfs, "/etc/group"));
+    MK_ASSIGN(inputs.user, resolve_user(seen.security, passwd, group));
     MK_ASSIGN(api::Json spec, build_spec(inputs));
     MK_TRY(cdi::edit_oci_spec(edits, pod, spec));
     MK_TRY(replace_file(bundle + "/config.json", api::to_json(spec)));

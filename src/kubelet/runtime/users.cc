@@ -1,8 +1,10 @@
 #include "runtime/users.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 
 #include <algorithm>
+#include <limits>
 
 #include "files/fs.h"
 #include "files/open_below.h"
@@ -11,7 +13,7 @@
 namespace mk::kubelet {
 namespace {
 
-constexpr std::size_t kFileMax = 1 << 20;
+constexpr std::size_t kRootFileMax = 1 << 20;
 
 // The first line whose field `index` is `value`, split.
 std::vector<std::string_view> find_line(std::string_view text, std::size_t index, std::string_view value) {
@@ -45,6 +47,15 @@ void add_memberships(std::vector<std::int64_t>& groups, std::string_view user, s
 
 }  // namespace
 
+Result<void> check_id(std::string_view kind, std::int64_t id) {
+  constexpr std::int64_t kIdMax = std::numeric_limits<std::int32_t>::max();
+  if (id >= 0 && id <= kIdMax) return ok();
+  return Error(Reason::kInvalid,
+               fmt::format("the container's {} ID {} is not between 0 and {}; correct the image or set "
+                           "runAsUser and runAsGroup",
+                           kind, id, kIdMax));
+}
+
 Result<ContainerUser> resolve_user(const SecurityContext& security, std::string_view passwd,
                                    std::string_view group) {
   ContainerUser out;
@@ -75,16 +86,20 @@ Result<ContainerUser> resolve_user(const SecurityContext& security, std::string_
   for (const auto extra : security.supplemental_groups) out.groups.push_back(extra);
   std::sort(out.groups.begin(), out.groups.end());
   out.groups.erase(std::unique(out.groups.begin(), out.groups.end()), out.groups.end());
+  MK_TRY(check_id("user", out.uid));
+  for (const auto id : out.groups) MK_TRY(check_id("group", id));
   return out;
 }
 
-std::string read_in_root(const std::string& root, const std::string& path) {
+Result<std::string> read_in_root(const std::string& root, const std::string& path) {
   const UniqueFd folder(::open(root.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
-  // O_NONBLOCK: a pipe in its place must not stop us.
-  const UniqueFd fd = open_below(folder.get(), path, O_RDONLY | O_NONBLOCK, WayOut::kTurnsBack);
+  if (!folder) return sys_error("open", root);
+  const UniqueFd fd = open_regular_below(folder.get(), path, WayOut::kTurnsBack);
+  if (!fd && errno == ENODEV) return Error(Reason::kInvalid, path + " is not a regular file");
+  if (!fd && errno != ENOENT && errno != ENOTDIR) return sys_error("open", path);
   std::string out;
   char buffer[8192];
-  while (fd && out.size() < kFileMax) {
+  while (fd && out.size() < kRootFileMax) {
     const ssize_t got = ::read(fd.get(), buffer, sizeof buffer);
     if (got <= 0) break;
     out.append(buffer, static_cast<std::size_t>(got));

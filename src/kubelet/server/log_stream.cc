@@ -10,6 +10,7 @@
 #include <cstring>
 #include <limits>
 
+#include "files/open_below.h"
 #include "mk/base/strings.h"
 #include "mk/rt/fd.h"
 
@@ -40,7 +41,7 @@ class OpenFile {
 };
 
 int open_log(const std::string& path) {
-  return ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+  return open_regular(path).release();
 }
 
 std::int64_t size_of(int fd) {

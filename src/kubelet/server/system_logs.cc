@@ -24,13 +24,13 @@ Result<Opened> open_system_log(const std::string& root, const std::string& path)
   const UniqueFd folder(::open(root.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
   if (!folder) return sys_error("open", root);
   Opened out;
-  // O_NONBLOCK: a pipe in there would hold this thread.
-  out.fd = open_below(folder.get(), path.empty() ? "." : path, O_RDONLY | O_NONBLOCK, WayOut::kTurnsBack);
+  out.fd = open_below(folder.get(), path.empty() ? "." : path, O_RDONLY | O_DIRECTORY, WayOut::kTurnsBack);
+  if (!out.fd && errno == ENOTDIR) out.fd = open_regular_below(folder.get(), path, WayOut::kTurnsBack);
+  if (!out.fd && errno == ENODEV) return Error(Reason::kNotFound, path + " is no file");
   struct stat info {};
   if (!out.fd || ::fstat(out.fd.get(), &info) != 0) return sys_error("open", path);
   out.folder = S_ISDIR(info.st_mode);
   out.size = info.st_size;
-  if (!out.folder && !S_ISREG(info.st_mode)) return Error(Reason::kNotFound, path + " is no file");
   return out;
 }
 

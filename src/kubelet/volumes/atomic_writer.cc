@@ -5,13 +5,18 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
+#include <climits>
 #include <cstring>
 #include <set>
 #include <vector>
 
+#include "files/fs.h"
+#include "files/open_below.h"
 #include "mk/base/files.h"
 #include "mk/base/ids.h"
+#include "mk/base/strings.h"
 
 namespace mk::kubelet {
 
@@ -19,111 +24,155 @@ namespace {
 
 constexpr std::string_view kData = "..data";
 
-Error failed(std::string_view what, const std::string& path) {
-  return Error(Reason::kInternalError, fmt::format("{} {}: {}", what, path, std::strerror(errno)));
-}
+// An open directory of the volume. A container may be able to write there: one that an earlier release
+// started, or one that remounts the volume in its user namespace. So the writer names only direct entries of
+// open directories, in calls that follow no link.
+class VolumeDirectory {
+ public:
+  VolumeDirectory(UniqueFd fd, std::string path) : fd_(std::move(fd)), path_(std::move(path)) {}
 
-std::string read_link(const std::string& path) {
-  char target[512];
-  const auto size = ::readlink(path.c_str(), target, sizeof target);
-  return size < 0 ? std::string() : std::string(target, static_cast<std::size_t>(size));
-}
+  int fd() const { return fd_.get(); }
+  std::vector<std::string> names() const { return names_in(descriptor_path(fd())); }
+
+  // Call it before anything else changes errno.
+  Error failed(std::string_view what, const std::string& name) const {
+    const int code = errno;
+    return Error(Reason::kInternalError, fmt::format("{} {}/{}: {}", what, path_, name, std::strerror(code)));
+  }
+
+  // Returns the file type bits of the entry, or 0 if there is none.
+  mode_t type_of(const std::string& name) const {
+    struct stat info {};
+    return ::fstatat(fd(), name.c_str(), &info, AT_SYMLINK_NOFOLLOW) == 0 ? info.st_mode & S_IFMT : 0;
+  }
+
+  std::string read_link(const std::string& name) const {
+    char target[512];
+    const auto size = ::readlinkat(fd(), name.c_str(), target, sizeof target);
+    return size < 0 ? std::string() : std::string(target, static_cast<std::size_t>(size));
+  }
+
+  Result<VolumeDirectory> open(const std::string& name) const {
+    UniqueFd child(::openat(fd(), name.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+    if (!child) return failed("open", name);
+    return VolumeDirectory(std::move(child), path_ + "/" + name);
+  }
+
+  // Creates the subdirectory if it is missing.
+  Result<VolumeDirectory> make(const std::string& name, std::optional<std::int64_t> gid) const {
+    if (::mkdirat(fd(), name.c_str(), 0755) != 0 && errno != EEXIST) return failed("create", name);
+    MK_ASSIGN(VolumeDirectory child, open(name));
+    if (::fchmod(child.fd(), 0755) != 0) return failed("chmod", name);
+    if (gid && ::fchown(child.fd(), static_cast<uid_t>(-1), static_cast<gid_t>(*gid)) != 0)
+      return failed("chown", name);
+    return child;
+  }
+
+  Result<void> remove(const std::string& name) const {
+    auto removed = remove_tree(descriptor_path(fd()) + "/./" + name);
+    if (!removed.ok()) return std::move(removed).error().wrap(path_);
+    return ok();
+  }
+
+  Result<void> replace_link(const std::string& name, const std::string& target) const {
+    const std::string temporary = name + "_tmp";
+    MK_TRY(remove(temporary));
+    if (type_of(name) == S_IFDIR) MK_TRY(remove(name));
+    if (::symlinkat(target.c_str(), fd(), temporary.c_str()) != 0) return failed("link", temporary);
+    if (::renameat(fd(), temporary.c_str(), fd(), name.c_str()) != 0) return failed("rename", temporary);
+    return ok();
+  }
+
+ private:
+  UniqueFd fd_;
+  std::string path_;  // for messages
+};
 
 unsigned effective_mode(const PayloadFile& file, bool grouped) {
   return grouped ? file.mode | 0440 : file.mode;
 }
 
-void collect(const std::string& root, const std::string& below, std::set<std::string>& out) {
-  for (const auto& name : names_in(root + (below.empty() ? "" : "/" + below))) {
-    const std::string path = below.empty() ? name : below + "/" + name;
-    struct stat info;
-    if (::lstat((root + "/" + path).c_str(), &info) != 0) continue;
-    if (S_ISDIR(info.st_mode))
-      collect(root, path, out);
-    else
-      out.insert(path);
-  }
+bool holds_file(const VolumeDirectory& directory, const std::string& name, const PayloadFile& file,
+                bool grouped) {
+  const UniqueFd fd = open_regular_below(directory.fd(), name, WayOut::kRefused);
+  struct stat info {};
+  if (!fd || ::fstat(fd.get(), &info) != 0 || (info.st_mode & 07777) != effective_mode(file, grouped))
+    return false;
+  std::string content(file.content.size() + 1, '\0');
+  const ssize_t size = ::read(fd.get(), content.data(), content.size());
+  return size >= 0 && std::string_view(content).substr(0, static_cast<std::size_t>(size)) == file.content;
 }
 
-bool holds(const std::string& data, const Payload& payload, bool grouped) {
-  std::set<std::string> present;
-  collect(data, "", present);
-  if (present.size() != payload.size()) return false;
-  for (const auto& [path, file] : payload) {
-    struct stat info;
-    const std::string full = data + "/" + path;
-    if (present.count(path) == 0 || ::stat(full.c_str(), &info) != 0) return false;
-    if ((info.st_mode & 07777) != effective_mode(file, grouped)) return false;
-    const auto content = read_file(full);
-    if (!content.ok() || *content != file.content) return false;
+// Counts the files below `directory`, whose path in the payload is `prefix`. Returns false at the first entry
+// that differs from the payload.
+bool count_matching(const VolumeDirectory& directory, const std::string& prefix, const Payload& payload,
+                    bool grouped, std::size_t& count) {
+  for (const auto& name : directory.names()) {
+    if (const auto file = payload.find(prefix + name); file != payload.end()) {
+      if (!holds_file(directory, name, file->second, grouped)) return false;
+      ++count;
+      continue;
+    }
+    const std::string below = prefix + name + "/";
+    const auto next = payload.lower_bound(below);
+    if (next == payload.end() || !next->first.starts_with(below)) return false;
+    const auto child = directory.open(name);
+    if (!child.ok() || !count_matching(*child, below, payload, grouped, count)) return false;
   }
   return true;
 }
 
-Result<void> make_parents(const std::string& root, const std::string& path, std::optional<std::int64_t> gid) {
-  for (auto slash = path.find('/'); slash != std::string::npos; slash = path.find('/', slash + 1)) {
-    const std::string dir = root + "/" + path.substr(0, slash);
-    if (::mkdir(dir.c_str(), 0755) != 0 && errno != EEXIST) return failed("create", dir);
-    if (::chmod(dir.c_str(), 0755) != 0) return failed("chmod", dir);
-    if (gid && ::chown(dir.c_str(), static_cast<uid_t>(-1), static_cast<gid_t>(*gid)) != 0)
-      return failed("chown", dir);
-  }
-  return ok();
+bool holds(const VolumeDirectory& volume, const Payload& payload, bool grouped) {
+  const std::string current = volume.read_link(std::string(kData));
+  if (current.size() <= 2 || current.find('/') != std::string::npos) return false;
+  const auto data = volume.open(current);
+  std::size_t count = 0;
+  return data.ok() && count_matching(*data, "", payload, grouped, count) && count == payload.size();
 }
 
-Result<void> write_one(const std::string& path, const PayloadFile& file, std::optional<std::int64_t> gid) {
-  const int fd = ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
-  if (fd < 0) return failed("create", path);
-  std::string_view rest = file.content;
-  bool good = true;
-  while (good && !rest.empty()) {
-    const auto put = ::write(fd, rest.data(), rest.size());
-    if (put < 0 && errno == EINTR) continue;
-    if (put <= 0)
-      good = false;
-    else
-      rest.remove_prefix(static_cast<std::size_t>(put));
+Result<void> write_one(const VolumeDirectory& directory, const std::string& path, const PayloadFile& file,
+                       std::optional<std::int64_t> gid) {
+  if (const auto slash = path.find('/'); slash != std::string::npos) {
+    MK_ASSIGN(const VolumeDirectory child, directory.make(path.substr(0, slash), gid));
+    return write_one(child, path.substr(slash + 1), file, gid);
   }
+  // O_EXCL never opens what a container has put there.
+  const UniqueFd fd(::openat(directory.fd(), path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  if (!fd) return directory.failed("create", path);
+  bool good = write_fully(fd.get(), file.content);
   if (good && (gid || file.uid))
-    good = ::fchown(fd, file.uid ? static_cast<uid_t>(*file.uid) : static_cast<uid_t>(-1),
+    good = ::fchown(fd.get(), file.uid ? static_cast<uid_t>(*file.uid) : static_cast<uid_t>(-1),
                     gid ? static_cast<gid_t>(*gid) : static_cast<gid_t>(-1)) == 0;
-  good = good && ::fchmod(fd, effective_mode(file, gid.has_value())) == 0;
-  Result<void> result;
-  if (!good) result = failed("write", path);
-  ::close(fd);
-  return result;
-}
-
-// A container that may write into the volume, as earlier versions let it, may have put a folder there.
-Result<void> remove_folder(const std::string& path) {
-  struct stat info;
-  const bool folder = ::lstat(path.c_str(), &info) == 0 && S_ISDIR(info.st_mode);
-  return folder ? remove_tree(path) : ok();
-}
-
-Result<void> replace_link(const std::string& target, const std::string& path) {
-  const std::string temporary = path + "_tmp";
-  for (const auto& place : {temporary, path}) MK_TRY(remove_folder(place));
-  ::unlink(temporary.c_str());
-  if (::symlink(target.c_str(), temporary.c_str()) != 0) return failed("link", temporary);
-  if (::rename(temporary.c_str(), path.c_str()) != 0) return failed("rename", temporary);
+  if (!good || ::fchmod(fd.get(), effective_mode(file, gid.has_value())) != 0)
+    return directory.failed("write", path);
   return ok();
+}
+
+// The limit of the length also bounds the depth to which the functions of this file recurse.
+Result<std::string> clean_volume_path(const std::string& path) {
+  std::vector<std::string> names;
+  for (const auto name : split(path, '/'))
+    if (!name.empty() && name != ".") names.emplace_back(name);
+  if (names.empty() || path.size() >= PATH_MAX || std::count(names.begin(), names.end(), "..") > 0)
+    return Error(Reason::kInvalid, fmt::format("\"{:.100}\" is not a valid path in a volume", path));
+  return join(names, "/");
 }
 
 // The visible names of a volume: links into "..data", and what nested mounts need.
 struct VisibleNames {
-  const std::string& dir;
+  const VolumeDirectory& data;  // the timestamped directory
+  const std::string& data_name;
   const Payload& payload;
   const std::set<std::string>& mount_points;
-  const std::string& current;  // the timestamped directory
 
   bool leads_to_mount_point(const std::string& path) const {
     const auto next = mount_points.lower_bound(path + "/");
     return next != mount_points.end() && next->starts_with(path + "/");
   }
 
-  // `prefix` is "" or a directory with its slash; `up` leads from there to the volume's root.
-  Result<void> update(const std::string& prefix, const std::string& up) const {
+  // `prefix` is "" or the path of `directory` with its slash; `up` leads from there to the volume's root.
+  Result<void> update(const VolumeDirectory& directory, const std::string& prefix,
+                      const std::string& up) const {
     const auto first_name = [&](const std::string& path) {
       return path.substr(prefix.size(), path.find('/', prefix.size()) - prefix.size());
     };
@@ -132,49 +181,51 @@ struct VisibleNames {
       if (path.starts_with(prefix)) names.insert(first_name(path));
     for (const auto& path : mount_points)
       if (path.starts_with(prefix)) names.insert(first_name(path));
-    for (const auto& name : names) MK_TRY(update_name(prefix + name, up));
+    for (const auto& name : names) MK_TRY(update_name(directory, name, prefix + name, up));
     // What no longer belongs: links of removed names, and the directories of earlier or broken writes.
-    for (const auto& name : names_in(dir + "/" + prefix)) {
-      if (prefix + name == kData || prefix + name == current || names.contains(name)) continue;
-      MK_TRY(remove_tree(dir + "/" + prefix + name));
+    for (const auto& name : directory.names()) {
+      if (prefix + name == kData || prefix + name == data_name || names.contains(name)) continue;
+      MK_TRY(directory.remove(name));
     }
     return ok();
   }
 
-  Result<void> update_name(const std::string& path, const std::string& up) const {
+  Result<void> update_name(const VolumeDirectory& directory, const std::string& name, const std::string& path,
+                           const std::string& up) const {
     if (path.starts_with("..")) return ok();  // a mount over the writer's own names
-    const std::string full = dir + "/" + path, wanted = up + std::string(kData) + "/" + path;
-    const std::string link = read_link(full);
+    const std::string wanted = up + std::string(kData) + "/" + path, link = directory.read_link(name);
     if (leads_to_mount_point(path) && !payload.contains(path)) {
-      if (!link.empty()) ::unlink(full.c_str());
-      MK_TRY(make_parents(dir, path + "/", std::nullopt));
-      return update(path + "/", up + "../");
+      if (!link.empty()) ::unlinkat(directory.fd(), name.c_str(), 0);
+      MK_ASSIGN(const VolumeDirectory child, directory.make(name, std::nullopt));
+      return update(child, path + "/", up + "../");
     }
     if (mount_points.contains(path)) {
-      if (link.empty() && file_exists(full)) return ok();
-      if (!file_exists(dir + "/" + current + "/" + path)) return remove_tree(full);
+      if (link.empty() && directory.type_of(name) != 0) return ok();
+      if (!open_below(data.fd(), path, O_PATH, WayOut::kRefused)) return directory.remove(name);
     }
-    return link == wanted ? ok() : replace_link(wanted, full);
+    return link == wanted ? ok() : directory.replace_link(name, wanted);
   }
 };
 
 }  // namespace
 
-Result<void> write_payload(const std::string& dir, const Payload& payload, std::optional<std::int64_t> gid,
+Result<void> write_payload(const std::string& dir, const Payload& files, std::optional<std::int64_t> gid,
                            const std::string& timestamp, const std::set<std::string>& mount_points) {
-  const std::string data = dir + "/" + std::string(kData);
-  const std::string old = read_link(data);
-  if (!old.empty() && holds(data, payload, gid.has_value())) return ok();
-  const std::string fresh = fmt::format("..{}.{}", timestamp, random_token(9));
-  const std::string root = dir + "/" + fresh;
-  if (::mkdir(root.c_str(), 0755) != 0) return failed("create", root);
-  if (::chmod(root.c_str(), 0755) != 0) return failed("chmod", root);
-  for (const auto& [path, file] : payload) {
-    MK_TRY(make_parents(root, path, gid));
-    MK_TRY(write_one(root + "/" + path, file, gid));
+  Payload payload;
+  for (const auto& [path, file] : files) {
+    MK_ASSIGN(const std::string clean, clean_volume_path(path));
+    payload[clean] = file;
   }
-  MK_TRY(replace_link(fresh, data));
-  return VisibleNames{dir, payload, mount_points, fresh}.update("", "");
+  for (const auto& path : mount_points) MK_TRY(clean_volume_path(path));
+  UniqueFd fd(::open(dir.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!fd) return sys_error("open", dir);
+  const VolumeDirectory volume(std::move(fd), dir);
+  if (holds(volume, payload, gid.has_value())) return ok();
+  const std::string fresh = fmt::format("..{}.{}", timestamp, random_token(9));
+  MK_ASSIGN(const VolumeDirectory data, volume.make(fresh, std::nullopt));
+  for (const auto& [path, file] : payload) MK_TRY(write_one(data, path, file, gid));
+  MK_TRY(volume.replace_link(std::string(kData), fresh));
+  return VisibleNames{data, fresh, payload, mount_points}.update(volume, "", "");
 }
 
 }  // namespace mk::kubelet

@@ -24,7 +24,7 @@ using Payload = std::map<std::string, PayloadFile>;
 // of the old state or all of the new. Does nothing when the directory holds exactly this payload. `gid`
 // (fsGroup) owns the files and may read them. `mount_points` (relative paths) are kept across updates, and
 // the directories above them are real ones that hold links. Blocking.
-Result<void> write_payload(const std::string& dir, const Payload& payload, std::optional<std::int64_t> gid,
+Result<void> write_payload(const std::string& dir, const Payload& files, std::optional<std::int64_t> gid,
                            const std::string& timestamp, const std::set<std::string>& mount_points = {});
 
 }  // namespace mk::kubelet

@@ -1,11 +1,15 @@
 #include "volumes/ownership.h"
 
-#include <fts.h>
+#include <fcntl.h>
+#include <fmt/core.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <cstring>
+
+#include "files/open_below.h"
+#include "files/walk_tree.h"
 
 namespace mk::kubelet {
 
@@ -31,21 +35,25 @@ bool owned_by_group(const std::string& path, std::int64_t gid) {
          (info.st_mode & kWanted) == kWanted;
 }
 
+// Running pods may share the volume, so every change goes through a descriptor that no link has led to.
 Result<void> own_tree_by_group(const std::string& path, std::int64_t gid) {
-  char* const roots[] = {const_cast<char*>(path.c_str()), nullptr};
-  FTS* walk = ::fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, nullptr);
-  if (walk == nullptr) return Error(Reason::kInternalError, "walk " + path + ": " + std::strerror(errno));
   Result<void> out = ok();
-  while (const FTSENT* entry = ::fts_read(walk)) {
-    if (entry->fts_info == FTS_DP) continue;  // seen on the way in
-    if (::lchown(entry->fts_path, static_cast<uid_t>(-1), static_cast<gid_t>(gid)) != 0)
-      out = Error(Reason::kInternalError,
-                  std::string("chown ") + entry->fts_path + ": " + std::strerror(errno));
-    if (entry->fts_info != FTS_D && entry->fts_info != FTS_F) continue;
-    const mode_t more = entry->fts_info == FTS_D ? 0070 | S_ISGID : 0060;
-    ::chmod(entry->fts_path, (entry->fts_statp->st_mode & 07777) | more);
-  }
-  ::fts_close(walk);
+  const auto own = [&](int directory, const char* name, const struct stat&) {
+    const UniqueFd entry(::openat(directory, name, O_PATH | O_NOFOLLOW | O_CLOEXEC));
+    if (!entry && errno == ENOENT) return;
+    struct stat info {};
+    if (!entry || ::fstat(entry.get(), &info) != 0 ||
+        ::fchownat(entry.get(), "", static_cast<uid_t>(-1), static_cast<gid_t>(gid), AT_EMPTY_PATH) != 0) {
+      out =
+          Error(Reason::kInternalError, fmt::format("chown {} in {}: {}", name, path, std::strerror(errno)));
+      return;
+    }
+    if (!S_ISDIR(info.st_mode) && !S_ISREG(info.st_mode)) return;
+    const mode_t more = S_ISDIR(info.st_mode) ? 0070 | S_ISGID : 0060;
+    ::chmod(descriptor_path(entry.get()).c_str(), (info.st_mode & 07777) | more);
+  };
+  const int code = walk_tree(path, own);
+  if (code != 0) return Error(Reason::kInternalError, "walk " + path + ": " + std::strerror(code));
   return out;
 }
 

@@ -16,7 +16,7 @@ Result<void> own_by_group(const std::string& path, std::int64_t gid);
 // Does the directory look as if all of it belonged to the group already?
 bool owned_by_group(const std::string& path, std::int64_t gid);
 
-// The same for everything below, files too; never leaves the file system. Blocking.
+// The same for everything below, files too; follows no link and never leaves the file system. Blocking.
 Result<void> own_tree_by_group(const std::string& path, std::int64_t gid);
 
 }  // namespace mk::kubelet

@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <filesystem>
 
 #include "devices/device_plugins.h"
 #include "files/mounter.h"
@@ -14,6 +13,7 @@
 #include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "runtime/mount_points.h"
 #include "volumes/csi/csi_volumes.h"
 #include "volumes/etc_files.h"
 #include "volumes/loop_device.h"
@@ -142,24 +142,6 @@ rt::Task<Result<void>> PodVolumes::write_etc(api::Object pod, std::vector<std::s
   co_return co_await site_.context.pool.run(std::move(work));
 }
 
-namespace {
-
-// A container that has its own files in /proc could deceive whoever looks there, the OCI runtime included.
-// runc refuses such mounts, and knows links of the image too; crun does not.
-Result<void> check_place(std::string_view mount_path, const std::string& source) {
-  static const std::set<std::string, std::less<>> kHarmless{
-      "/proc/cpuinfo",  "/proc/diskstats", "/proc/loadavg", "/proc/meminfo", "/proc/net/dev",
-      "/proc/slabinfo", "/proc/stat",      "/proc/swaps",   "/proc/uptime"};
-  std::string path = std::filesystem::path("/" + std::string(mount_path)).lexically_normal().string();
-  if (path.ends_with('/')) path.pop_back();
-  if (path.starts_with("//")) path.erase(0, 1);
-  const bool inside = path.starts_with("/proc/") || (path == "/proc" && source != "/proc");
-  if (!inside || kHarmless.contains(path)) return ok();
-  return Error(Reason::kInvalid, fmt::format("\"{}\" cannot be mounted because it is inside /proc", path));
-}
-
-}  // namespace
-
 rt::Task<Result<std::vector<Mount>>> PodVolumes::container_mounts(api::Object pod, std::string container,
                                                                   std::vector<std::string> pod_ips,
                                                                   Variables variables) {
@@ -195,7 +177,7 @@ rt::Task<Result<std::vector<Mount>>> PodVolumes::container_mounts(api::Object po
       const bool bidirectional = api::str(mount, "mountPropagation") == "Bidirectional";
       MK_CO_ASSIGN(source, co_await bind_sub_path(source, sub_path, target, bidirectional));
     }
-    MK_CO_TRY(check_place(api::str(mount, "mountPath"), source));
+    MK_CO_TRY(check_mount_point(api::str(mount, "mountPath"), source));
     // What the node writes, from an image or from the API, is not the container's to change.
     const bool is_image = !volume->image.empty(), node_writes = is_image || volume->written;
     const bool read_only = api::flag(mount, "readOnly") || volume->read_only || node_writes;
@@ -217,7 +199,9 @@ rt::Task<Result<std::vector<Mount>>> PodVolumes::container_mounts(api::Object po
     const std::string path = std::string("/etc/") + file;
     const bool own =
         std::any_of(out.begin(), out.end(), [&](const Mount& mount) { return mount.container_path == path; });
-    if (!own) out.emplace_back(paths().etc + "/" + file, path, false);
+    if (!own)
+      out.emplace_back(paths().etc + "/" + file, path,
+                       api::flag(*spec, "securityContext.readOnlyRootFilesystem"));
   }
   co_return out;
 }

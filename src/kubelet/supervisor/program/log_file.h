@@ -48,7 +48,7 @@ class LogFile {
   void reopen() {
     close_fd(fd_);
     if (path_[0] == '\0') return;
-    fd_ = open(path_, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
+    fd_ = open(path_, O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0640);
     struct stat info;
     size_ = fd_ >= 0 && fstat(fd_, &info) == 0 ? info.st_size : 0;
   }

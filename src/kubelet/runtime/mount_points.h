@@ -1,0 +1,21 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "mk/base/result.h"
+#include "mk/kubelet/runtime.h"
+
+// A container with files of its own in /proc could deceive programs that look there, the OCI runtime
+// included. runc refuses such mounts, but crun does not.
+namespace mk::kubelet {
+
+// Returns kInvalid if a bind mount of `source` on `mount_path` would lie in /proc. Pure.
+Result<void> check_mount_point(std::string_view mount_path, std::string_view source);
+
+// The same for all bind mounts of a container, also after following the links of its root file system.
+// Blocking.
+Result<void> check_mount_points(const std::string& rootfs, const std::vector<Mount>& mounts);
+
+}  // namespace mk::kubelet
