@@ -1,9 +1,14 @@
 #include "runtime/seccomp.h"
 
+#include <sched.h>
+#include <sys/socket.h>
+
 #include <algorithm>
+#include <cerrno>
 #include <string_view>
 
 #include "mk/base/files.h"
+#include "mk/base/strings.h"
 #include "runtime/capabilities.h"
 
 namespace mk::kubelet {
@@ -13,87 +18,105 @@ using api::Json;
 using api::JsonArray;
 using api::JsonObject;
 
-// System calls a container has no use for and that reach beyond it: refused with EPERM unless it was given
-// the capability that makes them its business. Everything else is allowed: unlike a list of what is allowed,
-// this one does not break programs when the kernel or libc gets newer.
-struct Refused {
-  std::string_view name, capability;
-};
-constexpr Refused kRefused[] = {{"acct", "CAP_SYS_PACCT"},
-                                {"add_key", ""},
-                                {"bpf", "CAP_BPF"},
-                                {"clock_adjtime", "CAP_SYS_TIME"},
-                                {"clock_settime", "CAP_SYS_TIME"},
-                                {"settimeofday", "CAP_SYS_TIME"},
-                                {"stime", "CAP_SYS_TIME"},
-                                {"adjtimex", "CAP_SYS_TIME"},
-                                {"create_module", "CAP_SYS_MODULE"},
-                                {"delete_module", "CAP_SYS_MODULE"},
-                                {"finit_module", "CAP_SYS_MODULE"},
-                                {"init_module", "CAP_SYS_MODULE"},
-                                {"get_kernel_syms", ""},
-                                {"query_module", ""},
-                                {"get_mempolicy", "CAP_SYS_NICE"},
-                                {"mbind", "CAP_SYS_NICE"},
-                                {"set_mempolicy", "CAP_SYS_NICE"},
-                                {"move_pages", "CAP_SYS_NICE"},
-                                {"ioperm", "CAP_SYS_RAWIO"},
-                                {"iopl", "CAP_SYS_RAWIO"},
-                                {"kcmp", "CAP_SYS_PTRACE"},
-                                {"process_vm_readv", "CAP_SYS_PTRACE"},
-                                {"process_vm_writev", "CAP_SYS_PTRACE"},
-                                {"pidfd_getfd", "CAP_SYS_PTRACE"},
-                                {"process_madvise", "CAP_SYS_PTRACE"},
-                                {"kexec_file_load", "CAP_SYS_BOOT"},
-                                {"kexec_load", "CAP_SYS_BOOT"},
-                                {"reboot", "CAP_SYS_BOOT"},
-                                {"keyctl", ""},
-                                {"request_key", ""},
-                                {"lookup_dcookie", "CAP_SYS_ADMIN"},
-                                {"mount", "CAP_SYS_ADMIN"},
-                                {"mount_setattr", "CAP_SYS_ADMIN"},
-                                {"move_mount", "CAP_SYS_ADMIN"},
-                                {"open_tree", "CAP_SYS_ADMIN"},
-                                {"fsopen", "CAP_SYS_ADMIN"},
-                                {"fsconfig", "CAP_SYS_ADMIN"},
-                                {"fsmount", "CAP_SYS_ADMIN"},
-                                {"fspick", "CAP_SYS_ADMIN"},
-                                {"umount", "CAP_SYS_ADMIN"},
-                                {"umount2", "CAP_SYS_ADMIN"},
-                                {"pivot_root", ""},
-                                {"name_to_handle_at", "CAP_SYS_ADMIN"},
-                                {"open_by_handle_at", "CAP_DAC_READ_SEARCH"},
-                                {"nfsservctl", ""},
-                                {"perf_event_open", "CAP_PERFMON"},
-                                {"quotactl", "CAP_SYS_ADMIN"},
-                                {"quotactl_fd", "CAP_SYS_ADMIN"},
-                                {"setns", "CAP_SYS_ADMIN"},
-                                {"unshare", "CAP_SYS_ADMIN"},
-                                {"setdomainname", "CAP_SYS_ADMIN"},
-                                {"sethostname", "CAP_SYS_ADMIN"},
-                                {"swapon", ""},
-                                {"swapoff", ""},
-                                {"_sysctl", ""},
-                                {"sysfs", ""},
-                                {"syslog", "CAP_SYSLOG"},
-                                {"uselib", ""},
-                                {"userfaultfd", ""},
-                                {"ustat", ""},
-                                {"vm86", ""},
-                                {"vm86old", ""},
-                                {"vhangup", "CAP_SYS_TTY_CONFIG"},
-                                {"fanotify_init", "CAP_SYS_ADMIN"},
-                                {"io_uring_enter", ""},
-                                {"io_uring_register", ""},
-                                {"io_uring_setup", ""}};
-constexpr std::int64_t kNamespaceFlags = 0x7E020000;  // CLONE_NEW*, mount to net
-constexpr int kEnosys = 38, kEperm = 1;
+// RuntimeDefault allows the same calls as containerd's default profile. The lists hold the names of all
+// architectures; the OCI runtime skips those that its libseccomp or an architecture does not have.
+constexpr std::string_view kAlwaysAllowed =
+    "_llseek _newselect accept accept4 access adjtimex alarm bind brk cachestat capget capset chdir chmod "
+    "chown chown32 clock_adjtime clock_adjtime64 clock_getres clock_getres_time64 clock_gettime "
+    "clock_gettime64 clock_nanosleep clock_nanosleep_time64 close close_range connect copy_file_range creat "
+    "dup dup2 dup3 epoll_create epoll_create1 epoll_ctl epoll_ctl_old epoll_pwait epoll_pwait2 epoll_wait "
+    "epoll_wait_old eventfd eventfd2 execve execveat exit exit_group faccessat faccessat2 fadvise64 "
+    "fadvise64_64 fallocate fanotify_mark fchdir fchmod fchmodat fchmodat2 fchown fchown32 fchownat fcntl "
+    "fcntl64 fdatasync fgetxattr flistxattr flock fork fremovexattr fsetxattr fstat fstat64 fstatat64 "
+    "fstatfs fstatfs64 fsync ftruncate ftruncate64 futex futex_requeue futex_time64 futex_wait futex_waitv "
+    "futex_wake futimesat get_robust_list get_thread_area getcpu getcwd getdents getdents64 getegid "
+    "getegid32 geteuid geteuid32 getgid getgid32 getgroups getgroups32 getitimer getpeername getpgid "
+    "getpgrp getpid getppid getpriority getrandom getresgid getresgid32 getresuid getresuid32 getrlimit "
+    "getrusage getsid getsockname getsockopt gettid gettimeofday getuid getuid32 getxattr getxattrat "
+    "inotify_add_watch inotify_init inotify_init1 inotify_rm_watch io_cancel io_destroy io_getevents "
+    "io_pgetevents io_pgetevents_time64 io_setup io_submit ioctl ioprio_get ioprio_set ipc kill "
+    "landlock_add_rule landlock_create_ruleset landlock_restrict_self lchown lchown32 lgetxattr link linkat "
+    "listen listmount listxattr listxattrat llistxattr lremovexattr lseek lsetxattr lsm_get_self_attr "
+    "lsm_list_modules lsm_set_self_attr lstat lstat64 madvise map_shadow_stack membarrier memfd_create "
+    "memfd_secret mincore mkdir mkdirat mknod mknodat mlock mlock2 mlockall mmap mmap2 mprotect "
+    "mq_getsetattr mq_notify mq_open mq_timedreceive mq_timedreceive_time64 mq_timedsend "
+    "mq_timedsend_time64 mq_unlink mremap mseal msgctl msgget msgrcv msgsnd msync munlock munlockall munmap "
+    "name_to_handle_at nanosleep newfstatat open openat openat2 pause pidfd_open pidfd_send_signal pipe "
+    "pipe2 pkey_alloc pkey_free pkey_mprotect poll ppoll ppoll_time64 prctl pread64 preadv preadv2 "
+    "prlimit64 process_mrelease process_vm_readv process_vm_writev pselect6 pselect6_time64 ptrace pwrite64 "
+    "pwritev pwritev2 read readahead readlink readlinkat readv recv recvfrom recvmmsg recvmmsg_time64 "
+    "recvmsg remap_file_pages removexattr removexattrat rename renameat renameat2 restart_syscall rmdir "
+    "rseq rt_sigaction rt_sigpending rt_sigprocmask rt_sigqueueinfo rt_sigreturn rt_sigsuspend "
+    "rt_sigtimedwait rt_sigtimedwait_time64 rt_tgsigqueueinfo sched_get_priority_max sched_get_priority_min "
+    "sched_getaffinity sched_getattr sched_getparam sched_getscheduler sched_rr_get_interval "
+    "sched_rr_get_interval_time64 sched_setaffinity sched_setattr sched_setparam sched_setscheduler "
+    "sched_yield seccomp select semctl semget semop semtimedop semtimedop_time64 send sendfile sendfile64 "
+    "sendmmsg sendmsg sendto set_robust_list set_thread_area set_tid_address setfsgid setfsgid32 setfsuid "
+    "setfsuid32 setgid setgid32 setgroups setgroups32 setitimer setpgid setpriority setregid setregid32 "
+    "setresgid setresgid32 setresuid setresuid32 setreuid setreuid32 setrlimit setsid setsockopt setuid "
+    "setuid32 setxattr setxattrat shmat shmctl shmdt shmget shutdown sigaltstack signalfd signalfd4 "
+    "sigprocmask sigreturn socketcall socketpair splice stat stat64 statfs statfs64 statmount statx symlink "
+    "symlinkat sync sync_file_range syncfs sysinfo tee tgkill time timer_create timer_delete "
+    "timer_getoverrun timer_gettime timer_gettime64 timer_settime timer_settime64 timerfd_create "
+    "timerfd_gettime timerfd_gettime64 timerfd_settime timerfd_settime64 times tkill truncate truncate64 "
+    "ugetrlimit umask uname unlink unlinkat uretprobe utime utimensat utimensat_time64 utimes vfork "
+    "vmsplice wait4 waitid waitpid write writev";
 
-JsonObject rule(JsonArray names, int error) {
-  JsonObject out;
-  out["names"] = std::move(names);
-  out["action"] = "SCMP_ACT_ERRNO";
-  out["errnoRet"] = error;
+#if defined(__x86_64__)
+constexpr std::string_view kSeccompArchitectures = "SCMP_ARCH_X86_64 SCMP_ARCH_X86 SCMP_ARCH_X32";
+constexpr std::string_view kArchitectureCalls = "arch_prctl modify_ldt";
+#elif defined(__aarch64__) || defined(__arm__)  // A 32-bit mk may run on a 64-bit kernel.
+constexpr std::string_view kSeccompArchitectures = "SCMP_ARCH_ARM SCMP_ARCH_AARCH64";
+constexpr std::string_view kArchitectureCalls =
+    "arm_fadvise64_64 arm_sync_file_range breakpoint cacheflush set_tls sync_file_range2";
+#else
+#error "RuntimeDefault needs the list of this architecture's own system calls"
+#endif
+
+struct CapabilityCalls {
+  std::string_view capability, calls;
+};
+constexpr CapabilityCalls kCapabilityCalls[] = {
+    {"CAP_BPF", "bpf"},
+    {"CAP_DAC_READ_SEARCH", "open_by_handle_at"},
+    {"CAP_PERFMON", "perf_event_open"},
+    {"CAP_SYSLOG", "syslog"},
+    {"CAP_SYS_ADMIN",
+     "bpf clone clone3 fanotify_init fsconfig fsmount fsopen fspick lookup_dcookie mount mount_setattr "
+     "move_mount open_tree perf_event_open quotactl quotactl_fd setdomainname sethostname setns syslog "
+     "umount umount2 unshare"},
+    {"CAP_SYS_BOOT", "reboot"},
+    {"CAP_SYS_CHROOT", "chroot"},
+    {"CAP_SYS_MODULE", "delete_module finit_module init_module"},
+    {"CAP_SYS_NICE", "get_mempolicy mbind set_mempolicy set_mempolicy_home_node"},
+    {"CAP_SYS_PACCT", "acct"},
+    {"CAP_SYS_PTRACE", "kcmp pidfd_getfd process_madvise"},
+    {"CAP_SYS_RAWIO", "ioperm iopl"},
+    {"CAP_SYS_TIME", "clock_settime clock_settime64 settimeofday stime"},
+    {"CAP_SYS_TTY_CONFIG", "vhangup"}};
+
+// PER_LINUX and PER_LINUX32, each also with UNAME26, and the query.
+constexpr std::int64_t kPersonalities[] = {0, 0x8, 0x20000, 0x20008, 0xffffffff};
+constexpr std::int64_t kNamespaceFlags =
+    CLONE_NEWNS | CLONE_NEWCGROUP | CLONE_NEWUTS | CLONE_NEWIPC | CLONE_NEWUSER | CLONE_NEWPID | CLONE_NEWNET;
+
+JsonArray seccomp_names(std::string_view words) {
+  JsonArray out;
+  for (const auto word : split(words, ' ')) out.emplace_back(word);
+  return out;
+}
+
+JsonObject allow_calls(std::string_view names) {
+  return {{"names", seccomp_names(names)}, {"action", "SCMP_ACT_ALLOW"}};
+}
+
+// Allows the call if its first argument passes the comparison. With SCMP_CMP_MASKED_EQ, `value` is a mask of
+// bits that must be clear.
+JsonObject allow_call_if(std::string_view name, const char* comparison, std::int64_t value) {
+  JsonObject out = allow_calls(name);
+  JsonArray arguments;
+  arguments.push_back(JsonObject{{"index", 0}, {"value", value}, {"valueTwo", 0}, {"op", comparison}});
+  out["args"] = std::move(arguments);
   return out;
 }
 
@@ -101,34 +124,27 @@ Json runtime_default(const std::vector<std::string>& capabilities) {
   const auto has = [&](std::string_view name) {
     return std::find(capabilities.begin(), capabilities.end(), name) != capabilities.end();
   };
-  JsonArray names, rules;
-  for (const auto& call : kRefused)
-    if (call.capability.empty() || !has(call.capability)) names.emplace_back(std::string(call.name));
-  rules.push_back(rule(std::move(names), kEperm));
+  JsonArray rules;
+  rules.push_back(allow_calls(kAlwaysAllowed));
+  rules.push_back(allow_calls(kArchitectureCalls));
+  // All families but AF_ALG and AF_VSOCK, as three ranges: runc joins two conditions on one argument by "or".
+  static_assert(AF_ALG + 2 == AF_VSOCK);
+  rules.push_back(allow_call_if("socket", "SCMP_CMP_LT", AF_ALG));
+  rules.push_back(allow_call_if("socket", "SCMP_CMP_EQ", AF_ALG + 1));
+  rules.push_back(allow_call_if("socket", "SCMP_CMP_GT", AF_VSOCK));
+  for (const auto personality : kPersonalities)
+    rules.push_back(allow_call_if("personality", "SCMP_CMP_EQ", personality));
+  for (const auto& [capability, calls] : kCapabilityCalls)
+    if (has(capability)) rules.push_back(allow_calls(calls));
   if (!has("CAP_SYS_ADMIN")) {
-    // No new namespaces: one rule a flag, since a rule can only ask whether masked bits equal a value.
-    for (std::int64_t flag = 1 << 17; flag <= 0x40000000; flag <<= 1) {
-      if ((kNamespaceFlags & flag) == 0) continue;
-      JsonObject clone = rule(JsonArray{Json("clone")}, kEperm), argument;
-      argument["index"] = 0;
-      argument["value"] = flag;
-      argument["valueTwo"] = flag;
-      argument["op"] = "SCMP_CMP_MASKED_EQ";
-      clone["args"] = JsonArray{Json(std::move(argument))};
-      rules.push_back(std::move(clone));
-    }
-    // Its flags lie in memory, out of a filter's sight; libc falls back to clone on ENOSYS.
-    rules.push_back(rule(JsonArray{Json("clone3")}, kEnosys));
+    rules.push_back(allow_call_if("clone", "SCMP_CMP_MASKED_EQ", kNamespaceFlags));
+    // A filter cannot read the flags of clone3, which are in memory. On ENOSYS, libc falls back to clone.
+    rules.push_back(
+        JsonObject{{"names", seccomp_names("clone3")}, {"action", "SCMP_ACT_ERRNO"}, {"errnoRet", ENOSYS}});
   }
-  JsonObject out;
-  out["defaultAction"] = "SCMP_ACT_ALLOW";
-#if defined(__x86_64__)
-  out["architectures"] = JsonArray{Json("SCMP_ARCH_X86_64"), Json("SCMP_ARCH_X86"), Json("SCMP_ARCH_X32")};
-#elif defined(__aarch64__) || defined(__arm__)  // a program of 32 bits may be on a kernel of 64
-  out["architectures"] = JsonArray{Json("SCMP_ARCH_AARCH64"), Json("SCMP_ARCH_ARM")};
-#endif
-  out["syscalls"] = std::move(rules);
-  return out;
+  return JsonObject{{"defaultAction", "SCMP_ACT_ERRNO"},
+                    {"architectures", seccomp_names(kSeccompArchitectures)},
+                    {"syscalls", std::move(rules)}};
 }
 
 }  // namespace
