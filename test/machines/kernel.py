@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs system tests and unit tests on the kernel of Debian 12, for what this machine's own kernel lacks: WireGuard, for example.
+"""Runs system tests and unit tests on the kernel of Debian 12, for what this machine's lacks: WireGuard or AppArmor.
 
   sudo test/machines/kernel.py [--mk build/dev/mk] WORD...
   sudo test/machines/kernel.py --unit build/dev/src/kubelet/kubelet_test PATTERN...
@@ -20,8 +20,8 @@ from lab import IMAGES, ROOT, USUAL, WEB, WEB_PORT, Story, enter_namespaces, ser
 from machine import CommandFailed, Machine
 
 PREPARED = "prepared"  # what QEMU calls the saved machine
-PACKAGES = "runc iptables iproute2 nftables conntrack python3 busybox-static redis-server curl procps"
-PREPARE = (f"apt-get -o Acquire::Check-Valid-Until=false update > /dev/null; "
+PACKAGES = "runc iptables iproute2 nftables conntrack python3 busybox-static redis-server curl procps apparmor crun"
+PREPARE = (f"set -o pipefail; apt-get -o Acquire::Check-Valid-Until=false update > /dev/null; "
            f"DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends {PACKAGES} 2>&1 | tail -3")
 
 
@@ -49,14 +49,14 @@ def prepare(machine: Machine, story: Story) -> None:
         return machine.run("uname -r")
 
     mark = machine.folder / "saved"
-    if mark.exists():
+    if mark.exists() and mark.read_text() == PACKAGES:
         return
     story.step("the machine boots", boot)
     story.step("it gets what tests need", lambda: machine.run(PREPARE))
     story.step("it is saved", lambda: machine.switch(f"savevm {PREPARED}"))
     machine.pull_the_plug()
     if not story.failed:
-        mark.touch()
+        mark.write_text(PACKAGES)
 
 
 def main() -> int:

@@ -2,7 +2,11 @@
 
 #include <fmt/core.h>
 
+#include <cstdlib>
+#include <mutex>
+
 #include "mk/base/files.h"
+#include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/rt/process.h"
 #include "view/pod_view.h"
@@ -16,25 +20,30 @@ constexpr std::string_view kAnnotation = "container.apparmor.security.beta.kuber
 constexpr const char* kLoaded = "/sys/kernel/security/apparmor/profiles";
 constexpr const char* kDefaultName = "mk-default";
 
-// What a container does without being asked: everything but mounting and changing the machine. Runtimes'
-// programs may have a profile of their own, and must be able to stop it.
-constexpr const char* kDefaultProfile = R"(
-profile mk-default flags=(attach_disconnected,mediate_deleted) {
+constexpr const char* kProfileParser = "apparmor_parser";
+
+// The default profile allows and denies what containerd's does. Distributions may confine runc and crun with
+// profiles of those names, which must still be able to signal a container.
+constexpr const char* kDefaultRules = R"(
   capability,
   file,
   network,
   umount,
   signal (receive) peer=unconfined,
   signal (receive) peer=runc,
+  signal (receive) peer=crun,
   signal (send,receive) peer=mk-default,
   ptrace (trace,read,tracedby,readby) peer=mk-default,
   deny mount,
-  deny /proc/{kcore,kmem,mem,sysrq-trigger} rwklx,
-  deny /proc/sys/** wklx,
-  deny /sys/{[^f]*,f[^s]*,fs/[^c]*,fs/c[^g]*}/** wklx,
-  deny /sys/firmware/** rwklx,
-  deny /sys/kernel/security/** rwklx,
-}
+  deny /proc/{kcore,sysrq-trigger} rwklx,
+  # In /proc, only the directories of processes and /proc/sys/kernel/shm* are writable.
+  deny /proc/* w,
+  deny /proc/{[^1-9/],[^1-9/][^0-9/],[^1-9s/][^0-9y/][^0-9s/],[^1-9/][^0-9/][^0-9/][^0-9/]*}/** w,
+  deny /proc/sys/[^k]** w,
+  deny /proc/sys/kernel/{?,??,[^s][^h][^m]**} w,
+  # In /sys, only /sys/fs/cgroup is writable.
+  deny /sys/{[^f]*,f[^s]*,fs/[^c]*,fs/c[^g]*,fs/cg[^r]*}/** wklx,
+  deny /sys/{firmware,devices/virtual/powercap,kernel/security}/** rwklx,
 )";
 
 std::string of_field(const Json& profile) {
@@ -61,17 +70,59 @@ bool is_loaded(const std::string& name) {
   return false;
 }
 
+// Uses the host's ABI file and base abstractions where it has them.
+std::string default_profile_text() {
+  const auto host_has = [](const char* file) { return file_exists(std::string("/etc/apparmor.d/") + file); };
+  std::string out;
+  if (host_has("abi/3.0")) out += "abi <abi/3.0>,\n";
+  const bool has_base = host_has("tunables/global") && host_has("abstractions/base");
+  if (has_base) out += "#include <tunables/global>\n";
+  out += fmt::format("profile {} flags=(attach_disconnected,mediate_deleted) {{\n", kDefaultName);
+  if (has_base) out += "  #include <abstractions/base>\n";
+  const std::string label = read_file("/proc/self/attr/current").value_or("");
+  if (const auto mode = label.rfind(" ("); mode != std::string::npos)  // mk itself is confined
+    out += fmt::format("  signal (receive) peer=\"{}\",\n", label.substr(0, mode));
+  return out + kDefaultRules + "}\n";
+}
+
+// The first call replaces a profile of this name that another release of mk may have loaded.
 Result<std::string> load_default() {
-  if (is_loaded(kDefaultName)) return std::string(kDefaultName);
-  rt::Command command({"apparmor_parser", "--skip-cache", "--replace"});
-  command.input = kDefaultProfile;
+  static std::mutex loading;
+  static bool replaced = false;
+  const std::lock_guard lock(loading);
+  if (replaced && is_loaded(kDefaultName)) return std::string(kDefaultName);
+  rt::Command command({kProfileParser, "--skip-cache", "--replace"});
+  command.input = default_profile_text();
   const auto done = rt::run_process_blocking(command);
   if (!done.ok())
-    return Error(Reason::kInvalid,
-                 "AppArmor profile RuntimeDefault: the node has no program apparmor_parser to load it with");
+    return Error(Reason::kInvalid, "cannot load the default AppArmor profile: " + done.error().message() +
+                                       "; install apparmor_parser on the node");
   if (!done->success())
-    return Error(Reason::kInvalid, "AppArmor profile RuntimeDefault: " + std::string(trim(done->err)));
+    return Error(Reason::kInvalid,
+                 "cannot load the default AppArmor profile: " + std::string(trim(done->err)));
+  replaced = true;
   return std::string(kDefaultName);
+}
+
+// Returns why containers that name no profile stay unconfined although the kernel has AppArmor, or "".
+std::string_view default_profile_obstacle() {
+  if (rt::find_program(kProfileParser).empty())
+    return "apparmor_parser is missing; install the apparmor package";
+  const char* container = std::getenv("container");
+  if ((container != nullptr && *container != '\0') || !read_file(kLoaded).ok())
+    return "mk runs in a container or may not manage profiles";
+  return "";
+}
+
+// A host that cannot load profiles runs such containers unconfined, as it does with containerd.
+Result<std::string> implicit_profile() {
+  const auto obstacle = default_profile_obstacle();
+  if (obstacle.empty()) return load_default();
+  static std::once_flag warned;
+  std::call_once(warned, [obstacle] {
+    Log("kubelet").warn("containers run without the default AppArmor profile", "cause", obstacle);
+  });
+  return std::string();
 }
 
 }  // namespace
@@ -119,8 +170,8 @@ rt::Task<Result<std::string>> app_armor_profile(rt::BlockingPool& pool, std::str
     if (there) co_return name;
     co_return Error(Reason::kInvalid, fmt::format("AppArmor profile \"{}\" is not loaded on the node", name));
   }
-  if (asked != "RuntimeDefault" || privileged) co_return std::string();
-  co_return co_await pool.run(load_default);
+  if (asked == "Unconfined" || privileged) co_return std::string();
+  co_return co_await pool.run(asked.empty() ? implicit_profile : load_default);
 }
 
 }  // namespace mk::kubelet

@@ -18,8 +18,8 @@ std::string asked_app_armor(const Json& pod, const Json& container);
 // Why a pod cannot run on a node whose kernel has AppArmor or not; nullopt: it can. Pure.
 std::optional<ReasonMessage> refuse_app_armor(const Json& pod, bool host_has_it);
 
-// The name of the profile that the container starts under, "" for none. Loads mk's own profile into the
-// kernel when it is asked for (RuntimeDefault) and not there; other profiles are the node's owner's to load.
+// The name of the profile that the container starts under, "" for none. An unprivileged container that
+// names none, or RuntimeDefault, gets mk's own, which this loads. The node's operator loads all others.
 rt::Task<Result<std::string>> app_armor_profile(rt::BlockingPool& pool, std::string asked, bool privileged);
 
 }  // namespace mk::kubelet
