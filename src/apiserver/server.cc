@@ -1,4 +1,5 @@
 #include "mk/apiserver/server.h"
+#include "mk/api/node_removal.h"
 
 #include <fmt/format.h>
 
@@ -256,6 +257,8 @@ void Server::add_virtual_resources() {
                          co_return component_statuses_.read(query);
                        });
   virtuals_.add("subjectaccessreviews.authorization.k8s.io", [this](WriteContext&, Json body) {
+    if (reviews_removed_node(cacher_, body))
+      return ready(reviewed_access(body, Decision{false, std::string(api::kNodeRemovedReason)}));
     return ask_webhooks(review_subject_access(*authorizer_, body));
   });
   virtuals_.add("selfsubjectaccessreviews.authorization.k8s.io", [this](WriteContext& context, Json body) {

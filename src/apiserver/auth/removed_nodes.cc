@@ -1,5 +1,6 @@
 #include "auth/removed_nodes.h"
 
+#include "mk/api/node_removal.h"
 #include "mk/api/resource.h"
 #include "mk/api/secrets.h"
 #include "mk/base/strings.h"
@@ -21,6 +22,16 @@ bool is_refused(Cacher& cacher, const pki::CertificateInfo& certificate) {
   if (!name.starts_with(kNodeUser)) return false;
   const std::int64_t until = refused_until(cacher, std::string(name.substr(kNodeUser.size())));
   return until != 0 && certificate.not_after <= until;
+}
+
+bool reviews_removed_node(Cacher& cacher, const api::Json& review) {
+  const api::Json* expiry = api::object(review, "spec.extra").if_contains(api::kCertificateExpiryExtra);
+  if (expiry == nullptr || !expiry->is_array() || expiry->get_array().empty()) return false;
+  const auto* seconds = expiry->get_array().front().if_string();
+  pki::CertificateInfo certificate;
+  certificate.common_name = api::str(review, "spec.user");
+  certificate.not_after = seconds == nullptr ? 0 : parse_int(*seconds).value_or(0);
+  return is_refused(cacher, certificate);
 }
 
 std::string node_of(Cacher& cacher, const std::optional<pki::CertificateInfo>& certificate) {

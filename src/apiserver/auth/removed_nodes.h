@@ -17,6 +17,8 @@ std::int64_t refused_until(Cacher& cacher, const std::string& node);
 
 // Is it one of a node that was removed?
 bool is_refused(Cacher& cacher, const pki::CertificateInfo& certificate);
+// Is a kubelet's SubjectAccessReview about such a certificate (mk/api/node_removal.h)?
+bool reviews_removed_node(Cacher& cacher, const api::Json& review);
 // The node that a client shows the certificate of; "": none, or one that was removed.
 std::string node_of(Cacher& cacher, const std::optional<pki::CertificateInfo>& certificate);
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "mk/api/node_removal.h"
 #include "mk/base/strings.h"
 
 namespace mk::kubelet {
@@ -18,6 +19,7 @@ namespace {
 constexpr std::chrono::seconds kTokenTime = 2min, kAllowedTime = 5min;
 constexpr std::chrono::seconds kForbiddenTime =
     5s;  // whoever was refused waits for a role that somebody writes
+constexpr std::chrono::seconds kNodeCertificateTime = 5s;  // how late a node's removal may take effect
 constexpr std::size_t kRememberedMost = 4096;
 
 const api::Gvr kTokenReviews{"authentication.k8s.io", "v1", "tokenreviews"};
@@ -35,7 +37,10 @@ bool is_node_for_images(const std::vector<std::string>& groups, std::string_view
   return path.starts_with("/v2/") && std::find(groups.begin(), groups.end(), "system:nodes") != groups.end();
 }
 
-std::string verb_of(std::string_view method) {
+// A WebSocket begins with GET, so the method alone would let a reader run commands.
+std::string verb_of(std::string_view method, std::string_view path) {
+  for (const auto root : {"/exec/", "/attach/", "/portForward/"})
+    if (path.starts_with(root)) return "create";
   if (method == "POST") return "create";
   if (method == "GET") return "get";
   if (method == "PUT") return "update";
@@ -90,14 +95,19 @@ rt::Task<Result<void>> Access::check(std::optional<pki::CertificateInfo> certifi
   if (certificate) {
     user.name = certificate->common_name;
     user.groups = certificate->organizations;
-    if (always_may(user.name, user.groups) || is_node_for_images(user.groups, path)) co_return ok();
+    if (always_may(user.name, user.groups)) co_return ok();
+    if (user.name.starts_with("system:node:")) {
+      MK_CO_ASSIGN(const bool removed, co_await is_removed_node(*certificate));
+      if (removed) co_return Error(Reason::kUnauthorized, "Unauthorized");
+    }
+    if (is_node_for_images(user.groups, path)) co_return ok();
     user.groups.emplace_back("system:authenticated");
   } else {
     std::string token = token_in(authorization);
     if (token.empty()) co_return Error(Reason::kUnauthorized, "Unauthorized");
     MK_CO_ASSIGN(user, co_await user_of_token(std::move(token)));
   }
-  const std::string verb = verb_of(method);
+  const std::string verb = verb_of(method, path);
   const auto subresources = node_subresources(path);
   for (const auto& subresource : subresources) {
     MK_CO_ASSIGN(const bool allowed, co_await may(user, verb, subresource));
@@ -137,6 +147,34 @@ rt::Task<Result<Access::User>> Access::user_of_token(std::string token) {
   co_return std::move(*user);
 }
 
+rt::Task<Result<bool>> Access::is_removed_node(pki::CertificateInfo certificate) {
+  JsonObject extra;
+  extra[api::kCertificateExpiryExtra] = api::texts({std::to_string(certificate.not_after)});
+  Json spec = JsonObject{{"user", certificate.common_name},
+                         {"groups", api::texts(certificate.organizations)},
+                         {"extra", std::move(extra)},
+                         {"nonResourceAttributes", JsonObject{{"verb", "get"}, {"path", "/healthz"}}}};
+  const std::string question = api::to_json(spec);
+  if (const auto known = decisions_.find(question);
+      known != decisions_.end() && known->second.until > clock_.mono())
+    co_return known->second.value;
+  const auto answer = co_await review_access(std::move(spec));
+  if (!answer.ok())
+    co_return Error(Reason::kInternalError,
+                    fmt::format("Authentication error (user={})", certificate.common_name));
+  const bool removed = api::str(answer->json(), "status.reason") == api::kNodeRemovedReason;
+  keep_small(decisions_, clock_.mono());
+  decisions_.insert_or_assign(question, Remembered<bool>{removed, clock_.mono() + kNodeCertificateTime});
+  co_return removed;
+}
+
+rt::Task<Result<api::Object>> Access::review_access(Json spec) {
+  Json review = JsonObject{{"apiVersion", "authorization.k8s.io/v1"}, {"kind", "SubjectAccessReview"}};
+  api::set(review, "spec", std::move(spec));
+  co_return co_await client_.create(kAccessReviews, "", api::Object(std::move(review)),
+                                    client::WriteOptions());
+}
+
 rt::Task<Result<bool>> Access::may(User user, std::string verb, std::string subresource) {
   Json spec = JsonObject{{"user", user.name},
                          {"groups", api::texts(user.groups)},
@@ -151,10 +189,7 @@ rt::Task<Result<bool>> Access::may(User user, std::string verb, std::string subr
   if (const auto known = decisions_.find(question);
       known != decisions_.end() && known->second.until > clock_.mono())
     co_return known->second.value;
-  Json review = JsonObject{{"apiVersion", "authorization.k8s.io/v1"}, {"kind", "SubjectAccessReview"}};
-  api::set(review, "spec", std::move(spec));
-  auto answer =
-      co_await client_.create(kAccessReviews, "", api::Object(std::move(review)), client::WriteOptions());
+  auto answer = co_await review_access(std::move(spec));
   if (!answer.ok())
     co_return Error(Reason::kInternalError,
                     fmt::format("Authorization error (user={}, verb={}, resource=nodes, subresource={})",

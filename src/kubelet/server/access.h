@@ -22,7 +22,8 @@ class Access {
   Access(client::Client& client, rt::Clock& clock, std::string node_name);
 
   // kUnauthorized: nobody known; kForbidden: known, and may not; kInternalError: the API server cannot be
-  // asked. `authorization`: the header.
+  // asked. `authorization`: the header. `path` is decoded and has no empty segments, as the router sees it.
+  // exec, attach and portForward need "create" with any method. The certificate of a removed node is unknown.
   rt::Task<Result<void>> check(std::optional<pki::CertificateInfo> certificate, std::string authorization,
                                std::string method, std::string path);
 
@@ -39,6 +40,8 @@ class Access {
   };
 
   rt::Task<Result<User>> user_of_token(std::string token);
+  rt::Task<Result<bool>> is_removed_node(pki::CertificateInfo certificate);
+  rt::Task<Result<api::Object>> review_access(api::Json spec);
   rt::Task<Result<bool>> may(User user, std::string verb, std::string subresource);
 
   client::Client& client_;

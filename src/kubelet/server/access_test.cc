@@ -2,6 +2,7 @@
 
 #include <catch2/catch.hpp>
 
+#include "mk/api/node_removal.h"
 #include "mk/client/fake_client.h"
 #include "mk/rt/loop.h"
 
@@ -30,6 +31,8 @@ class Server : public client::FakeClient {
     } else {
       ++access_reviews;
       last = api::to_json(*api::find(answer, "spec"));
+      if (api::find(answer, "spec.extra") != nullptr && api::str(answer, "spec.user") == removed)
+        api::set(answer, "status.reason", api::text(api::kNodeRemovedReason));
       const auto subresource = api::str(answer, "spec.resourceAttributes.subresource");
       api::set(answer, "status.allowed", subresource == allowed);
     }
@@ -38,7 +41,7 @@ class Server : public client::FakeClient {
 
   bool down = false;
   int token_reviews = 0, access_reviews = 0;
-  std::string allowed = "metrics", last;
+  std::string allowed = "metrics", last, removed;
 };
 
 struct World {
@@ -139,4 +142,28 @@ TEST_CASE("nodes may have each other's images and nothing else") {
   node.organizations = {"shop"};
   CHECK(world.ask(node, "", "/v2/docker.io/library/redis/manifests/7") == "Forbidden");
   CHECK(world.ask({}, "", "/v2/docker.io/library/redis/manifests/7") == "Unauthorized");
+}
+
+TEST_CASE("exec, attach and portForward need the verb create with every method") {
+  World world;
+  for (const char* path : {"/exec/a/b/c", "/attach/a/b/c", "/portForward/a/b", "/containerLogs/a/b/c"}) {
+    INFO(path);
+    CHECK(world.ask(somebody(path), "", path) == "Forbidden");
+    const bool creates = world.server.last.find(R"("verb":"create")") != std::string::npos;
+    CHECK(creates == !std::string_view(path).starts_with("/containerLogs"));
+  }
+}
+
+TEST_CASE("the certificate of a removed node is unauthorized") {
+  World world;
+  const auto node = somebody("system:node:n2", "system:nodes");
+  const std::string image = "/v2/docker.io/library/redis/manifests/7";
+  CHECK(world.ask(node, "", image).empty());
+  world.server.removed = "system:node:n2";
+  world.clock.advance(6s);
+  CHECK(world.ask(node, "", image) == "Unauthorized");
+  CHECK(world.ask(node, "", "/metrics") == "Unauthorized");
+  world.server.down = true;
+  world.clock.advance(6s);
+  CHECK(world.ask(node, "", image) == "InternalError");
 }

@@ -101,6 +101,8 @@ rt::Task<> KubeletServer::stop() {
 rt::Task<> KubeletServer::handle(std::shared_ptr<net::Exchange> exchange) {
   const net::Request& request = exchange->request();
   std::string authorization(request.headers.get("Authorization")), path(request.path());
+  // The path that is authorized is the one that route() serves. route() refuses a malformed one.
+  if (const auto parts = path_parts(path); parts.ok()) path = "/" + join(*parts, "/");
   Result<void> result = co_await access_.check(exchange->client_certificate(), std::move(authorization),
                                                request.method, std::move(path));
   if (result.ok()) result = co_await route(exchange);
