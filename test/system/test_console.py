@@ -137,6 +137,24 @@ class Console(unittest.TestCase):
         asked = f"performance.getEntriesByType('resource').find(({{ name }}) => name.endsWith('{path}'))?.responseStatus"
         self.assertEqual(page.run(asked), 200)
 
+    def test_the_plots_need_no_right_to_the_node_proxy(self):
+        group = "rbac.authorization.k8s.io"
+        self.cluster.api.create(self.core + "/serviceaccounts", {"metadata": {"name": "plots"}})
+        self.cluster.api.create(f"/apis/{group}/v1/clusterroles", {"metadata": {"name": "plots"}, "rules": [
+            {"apiGroups": ["", "metrics.k8s.io"], "resources": ["nodes"], "verbs": ["get", "list", "watch"]}]})
+        self.cluster.api.create(f"/apis/{group}/v1/clusterrolebindings", {
+            "metadata": {"name": "plots"}, "roleRef": {"apiGroup": group, "kind": "ClusterRole", "name": "plots"},
+            "subjects": [{"kind": "ServiceAccount", "name": "plots", "namespace": self.space}]})
+        token = self.cluster.api.create(f"{self.core}/serviceaccounts/plots/token", {"spec": {}})["status"]["token"]
+        page = self.open_server()
+        page.sees("Sign in")
+        page.run("document.querySelector('input').focus()")
+        page.type(token + "\n")
+        page.sees("Not looked at")
+        page.run(f"location.hash = '/api/v1/nodes/{self.cluster.host.name}'")
+        eventually(lambda: re.search(r"Processor \d+ %.*Memory [1-9]?\d %.*at most", page.text(), re.S), 60, "both plots")
+        self.assertNotIn("nodes/proxy", page.text())
+
     def test_a_nodes_last_hours_come_from_a_prometheus(self):
         """Here a file that answers as one, with the same numbers for everything."""
         end = int(time.time())

@@ -1,5 +1,5 @@
 // What a node uses, as plots of the last hours: from a Prometheus where there is one, else from the node itself, which remembers
-// them since somebody first looked.
+// them since somebody first looked. A user without nodes/proxy gets processor and memory from the metrics API.
 
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
@@ -44,12 +44,39 @@ function valuesOf(text: string): Map<string, number> {
   return out;
 }
 
-async function look(node: string, signal: AbortSignal): Promise<void> {
-  const text = await ask(`/api/v1/nodes/${node}/proxy/metrics/cadvisor`, { accept: '*/*', signal });
+/** A quantity as nodes and the metrics API write it: "250m", "1024Ki". */
+function quantity(text: string): number {
+  const [, digits = '0', unit = ''] = /^([\d.]+)(\w*)$/.exec(text) ?? [];
+  const power = 'KMGTPE'.indexOf(unit.charAt(0).toUpperCase()) + 1;
+  const fraction = ({ '': 1, m: 1e-3, u: 1e-6, n: 1e-9 } as Record<string, number | undefined>)[unit];
+  return Number(digits) * (fraction ?? (unit.endsWith('i') ? 1024 : 1000) ** power);
+}
+
+/** Processor and memory under cAdvisor's names. The metrics API gives a rate, from which this continues the counter. */
+async function askMetricsApi(node: Thing, signal: AbortSignal): Promise<Map<string, number>> {
+  const { name } = node.metadata;
+  const path = `/apis/metrics.k8s.io/v1beta1/nodes/${name}`;
+  const { usage } = await get<{ usage: { cpu: string; memory: string } }>(path, undefined, signal);
+  const capacity = node.status.capacity as { cpu: string; memory: string };
+  const now = Date.now() / 1000;
+  const [before, total] = samples.get(name)?.get('container_cpu_usage_seconds_total')?.at(-1) ?? [now, 0];
+  return new Map([
+    ['container_cpu_usage_seconds_total', total + quantity(usage.cpu) * (now - before)],
+    ['machine_cpu_cores', quantity(capacity.cpu)],
+    ['container_memory_working_set_bytes', quantity(usage.memory)],
+    ['machine_memory_bytes', quantity(capacity.memory)],
+  ]);
+}
+
+async function askKubelet(node: Thing, signal: AbortSignal): Promise<Map<string, number>> {
+  return valuesOf(await ask(`/api/v1/nodes/${node.metadata.name}/proxy/metrics/cadvisor`, { accept: '*/*', signal }));
+}
+
+function record(node: string, values: Map<string, number>): void {
   const kept = samples.get(node) ?? new Map<string, Series>();
   samples.set(node, kept);
   const time = Date.now() / 1000;
-  for (const [name, value] of valuesOf(text)) {
+  for (const [name, value] of values) {
     const series = kept.get(name) ?? [];
     series.push([time, value]);
     if (series[0]![0] < time - HOURS * 3600) series.shift();
@@ -162,15 +189,26 @@ export function Usage({ node }: { node: Thing }): JSX.Element {
   const { name } = node.metadata;
   const [, setTurn] = useState(0);
   const [error, setError] = useState<unknown>();
+  const [limited, setLimited] = useState(false); // to the metrics API
   useEffect(() => {
     const end = new AbortController();
     const { signal } = end;
     const run = async () => {
       await recall(node, signal).catch(() => undefined); // then it begins now, or goes on
+      let source = askKubelet;
       while (!signal.aborted) {
-        await look(name, signal).catch((problem: unknown) => {
-          if (problem instanceof Refusal && problem.status < 500) throw problem; // else it comes back
-        });
+        try {
+          record(name, await source(node, signal));
+        } catch (problem) {
+          const status = problem instanceof Refusal ? problem.status : 503;
+          if (status === 403 && source === askKubelet) {
+            source = askMetricsApi;
+            setLimited(true);
+            continue;
+          }
+          // The metrics API answers 404 until it has measured the node.
+          if (status < 500 && !(status === 404 && source === askMetricsApi)) throw problem;
+        }
         setTurn((turn) => turn + 1);
         await pause((samples.get(name)?.get(MEASURES[0]!.metric)?.length ?? 0) < 2 ? 2000 : EVERY * 1000, signal);
       }
@@ -182,7 +220,7 @@ export function Usage({ node }: { node: Thing }): JSX.Element {
     <Section title="Use">
       {error ? <Problem error={error} /> : null}
       <ul class="cards plots">
-        {MEASURES.map((measure) => (
+        {MEASURES.filter(({ metric }) => !limited || samples.get(name)?.has(metric)).map((measure) => (
           <Plot key={measure.title} measure={measure} series={curve(measure, samples.get(name))} />
         ))}
       </ul>
