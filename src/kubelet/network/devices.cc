@@ -48,15 +48,15 @@ void set_sysctls(bool ipv6, bool tell) {
   // For pods of an mk that did not yet lead them through the gateway to their neighbours (connect_pod).
   // Absent without br_netfilter, which nothing else needs.
   set_sysctl("net/bridge/bridge-nf-call-iptables", "1", false);
-  set_sysctl("net/ipv4/conf/all/rp_filter", "0", tell);
   set_sysctl("net/ipv4/conf/all/route_localnet", "1", tell);  // NodePorts on 127.0.0.1
-  for (const char* name : {"all", kBridge}) {
-    const std::string device = std::string("net/ipv4/conf/") + name;
-    set_sysctl(device + "/send_redirects", "0", tell);  // they would use up the ICMP rate that REJECT needs
-    set_sysctl(device + "/rp_filter", "0", tell);
-  }
-  set_sysctl(std::string("net/ipv4/conf/") + kVxlan + "/rp_filter", "0", false);
-  set_sysctl(std::string("net/ipv4/conf/") + kWireGuardDevice + "/rp_filter", "0", false);
+  for (const char* name : {"all", kBridge})  // redirects would use up the ICMP rate that REJECT needs
+    set_sysctl(std::string("net/ipv4/conf/") + name + "/send_redirects", "0", tell);
+  // A node's packets may arrive through a tunnel although the route back to it is the plain network. The
+  // kernel applies the greater of a device's value and "all", so loose mode (2) also holds on a strict host
+  // (1).
+  for (const char* name : {kBridge, kVxlan, kWireGuardDevice})
+    set_sysctl(std::string("net/ipv4/conf/") + name + "/rp_filter", "2",
+               tell && std::string_view(name) == kBridge);
   // No pod is this node's router.
   set_sysctl(std::string("net/ipv6/conf/") + kBridge + "/accept_ra", "0", false);
   if (ipv6) forward_ipv6(tell);
