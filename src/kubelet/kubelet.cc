@@ -144,6 +144,7 @@ class NodeKubelet : public Kubelet {
                    "swap is on, which kubelet-arg fail-swap-on=true forbids: turn it off with swapoff -a");
     if (!settings.address.empty()) options_.bind_address = settings.address;
     context_.seccomp_default = settings.seccomp_default;
+    context_.verify_pull_credentials = settings.verify_pull_credentials;
     context_.server_limits.tls = settings.tls;
     context_.server_limits.upgraded_idle_timeout = settings.streaming_idle_timeout;
     if (settings.max_pods > 0) options_.max_pods = settings.max_pods;

@@ -114,6 +114,7 @@ kubelet::KubeletOptions kubelet_options(const WorkerOptions& worker) {
   out.identity = worker.kubelet_identity;
   if (options.flannel_backend != "vxlan") out.pod_network = options.flannel_backend;
   out.share_images = options.embedded_registry;
+  out.on_server = !worker.alone;
   out.client_certificate = worker.client_certificate;
   out.resolv_conf = resolv_conf(options);
   out.version = kVersion;

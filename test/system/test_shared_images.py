@@ -15,6 +15,7 @@ from lab.wait import eventually
 from oci_image import write_tarball
 
 SHARED = "registry.example/test/shared:v1"
+OF_SERVER = "registry.example/test/of-server:v1"
 PRIVATE = "closed.example/test/private:v1"
 
 
@@ -55,8 +56,9 @@ class SharedImages(unittest.TestCase):
         folder = os.path.join(cls.agent.data, "agent", "images")
         # Images come to a machine without a registry this way.
         subprocess.run(["cp", cls.tarball, os.path.join(folder, "shared.tar")], check=True)
-        images = lambda: json.dumps(cls.cluster.api.get(f"/api/v1/nodes/{cls.agent.host.name}")["status"]["images"])  # noqa: E731
-        eventually(lambda: SHARED in images() and PRIVATE in images(), 60, "the images in the node's status")
+        write_tarball(os.path.join(cls.cluster.data, "agent", "images", "own.tar"), [tools_image(OF_SERVER, b"own")])
+        images = lambda: json.dumps([node["status"]["images"] for node in cls.cluster.api.get("/api/v1/nodes")["items"]])  # noqa: E731
+        eventually(lambda: all(name in images() for name in (SHARED, PRIVATE, OF_SERVER)), 60, "the images in the nodes' status")
 
     def setUp(self):
         self.space = self.cluster.namespace()
@@ -65,17 +67,24 @@ class SharedImages(unittest.TestCase):
     def images(self, host, data):
         return host.run(fixture.lab.mk, "images", "list", "--data-dir", data, "--config", "/nonexistent").stdout
 
-    def create(self, name, image):
+    def create(self, name, image, node=None):
         body = pod(name, ["/bin/sh", "-c", "cat /extra; exec /bin/serve"])
-        body["spec"]["nodeName"] = self.cluster.host.name
+        body["spec"]["nodeName"] = node or self.cluster.host.name
         body["spec"]["containers"][0].update(image=image, imagePullPolicy="IfNotPresent")
         self.cluster.api.create(f"/api/v1/namespaces/{self.space}/pods", body)
 
     def test_what_one_node_has_another_gets_from_it(self):
-        self.assertNotIn(SHARED, self.images(self.cluster.host, self.cluster.data))
-        self.create("far", SHARED)
+        self.assertNotIn(OF_SERVER, self.images(self.agent.host, self.agent.data))
+        self.create("far", OF_SERVER, self.agent.host.name)
         eventually(lambda: must_be_ready(self.cluster.pod(self.space, "far")), 90, "the pod on the other node")
-        self.assertIn(SHARED, self.images(self.cluster.host, self.cluster.data))
+        self.assertIn(OF_SERVER, self.images(self.agent.host, self.agent.data))
+
+    def test_a_server_takes_an_agents_image_by_digest_but_not_by_tag(self):
+        self.create("by-tag", SHARED)
+        state = lambda: self.cluster.pod(self.space, "by-tag")["status"]["containerStatuses"][0]["state"]  # noqa: E731
+        eventually(lambda: state()["waiting"]["reason"] in ("ErrImagePull", "ImagePullBackOff"), 30, "the failed pull")
+        self.create("by-digest", SHARED.replace(":v1", "@" + tools_image(SHARED, SHARED.encode()).digest))
+        eventually(lambda: must_be_ready(self.cluster.pod(self.space, "by-digest")), 90, "the pod that names a digest")
 
     def test_whom_the_registry_refuses_gets_nothing_from_nodes_either(self):
         self.create("refused", PRIVATE)

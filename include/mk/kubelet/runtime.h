@@ -262,6 +262,8 @@ struct ImageInfo {
 
 struct RegistryAuth {
   std::string username, password, identity_token;
+  // Identifies the Secret or service account that these come from. Empty: they are the node's, for all pods.
+  std::string source = {};
 };
 
 // Bytes of a pull's layers, packed: those that are here and all.
@@ -273,6 +275,7 @@ struct PullProgress {
 struct ImagePeer {
   std::string address;  // "10.0.0.2:10250"
   net::CurlTls tls;
+  bool resolves_tags = false;  // is trusted to say what a tag means when the registry cannot be reached
 };
 
 // A manifest or a blob in the form in which it came to this node.
@@ -287,8 +290,10 @@ class ImageStore {
   // it. Set by the kubelet where nodes share images.
   std::function<std::vector<ImagePeer>(const std::vector<std::string>& names)> peers;
   // For other nodes: the manifest of "docker.io/library/redis" with this tag or digest; any part of an image
-  // by its digest. kNotFound: not here, or not kept in that form.
-  virtual Result<PackedFile> packed_manifest(const std::string& name, const std::string& version) const {
+  // by its digest. kNotFound: not here, or not kept in that form. A private image is found only if the
+  // registry has `authorized` the other node's pull.
+  virtual Result<PackedFile> packed_manifest(const std::string& name, const std::string& version,
+                                             bool /*authorized*/) const {
     return Error(Reason::kNotFound, name + ":" + version + " is not here");
   }
   virtual Result<PackedFile> packed_blob(const std::string& digest) const {
@@ -296,8 +301,13 @@ class ImageStore {
   }
   // A reference as a pod spells it ("busybox", "redis:7", "reg:5000/a/b@sha256:..."); nullopt when not here.
   virtual std::optional<ImageInfo> find(const std::string& reference) const = 0;
+  // The same for a pod with these credentials; nullopt also if they give no access to the stored image.
+  virtual std::optional<ImageInfo> find_for_pod(const std::string& reference,
+                                                const std::vector<RegistryAuth>& /*credentials*/) {
+    return find(reference);
+  }
   virtual std::vector<ImageInfo> list() const = 0;
-  // Pulls and unpacks unless all of it is here. Tries the credentials in order. Errors tell what to do:
+  // Asks the registry, then pulls and unpacks what is missing. Tries the credentials in order. Errors:
   // kNotFound (no such image or tag), kForbidden, kServiceUnavailable, kInvalid (digest does not match).
   virtual rt::Task<Result<ImageInfo>> pull(std::string reference, std::vector<RegistryAuth> credentials) = 0;
   // How far that pull is; nullopt: none is under way, or the registry has not said yet how much it is.

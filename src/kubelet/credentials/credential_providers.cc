@@ -55,7 +55,8 @@ rt::Task<Result<CredentialProviders::Caller>> CredentialProviders::caller_for(
   }
   MK_CO_ASSIGN(const api::Object account, co_await accounts_.account(pod));
   out.has_account = true;
-  out.key += fmt::format("\n{}/{}/{}", account.ns(), account.name(), account.uid());
+  out.source = fmt::format("serviceaccount {}/{}/{}", account.ns(), account.name(), account.uid());
+  out.key += "\n" + out.source;
   if (provider.account->per_pod) out.key += "\n" + std::string(pod.uid());
   const auto& annotations = api::object(account.json(), "metadata.annotations");
   for (const auto& key : provider.account->required_annotations)
@@ -108,7 +109,7 @@ rt::Task<std::vector<RegistryAuth>> CredentialProviders::find(std::string image,
       failed(provider, caller.error());
       continue;
     }
-    const std::string key = caller->key;
+    const std::string key = caller->key, source = caller->source;
     const auto* known = remembered(key, image);
     if (known == nullptr) {
       auto answer = co_await ask(provider, std::move(*caller), image, pod);
@@ -119,7 +120,7 @@ rt::Task<std::vector<RegistryAuth>> CredentialProviders::find(std::string image,
       known = remember(key, std::move(*answer));
     }
     for (const auto& [pattern, auth] : known->auths)
-      if (fits_image(pattern, image)) out.push_back(auth);
+      if (fits_image(pattern, image)) out.emplace_back(auth).source = source;
   }
   co_return out;
 }

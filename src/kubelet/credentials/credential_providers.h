@@ -34,6 +34,7 @@ class CredentialProviders {
   struct Caller {
     std::string key;
     bool has_account = false;
+    std::string source;  // of its credentials (RegistryAuth)
     api::JsonObject annotations;
   };
   struct Answer {

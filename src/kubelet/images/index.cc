@@ -6,6 +6,7 @@
 
 #include "files/digest.h"
 #include "files/fs.h"
+#include "images/pull_access.h"
 #include "mk/api/json.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
@@ -38,6 +39,9 @@ api::Json encode(const StoredImage& image) {
   out["chain"] = to_array(image.chain);
   out["manifest"] = image.manifest;
   if (image.volumes) out["volumes"] = to_array(*image.volumes);
+  api::JsonObject pullers;
+  for (const auto& [repository, hashes] : image.pullers) pullers[repository] = to_array(hashes);
+  if (!pullers.empty()) out["pullers"] = std::move(pullers);
   return out;
 }
 
@@ -59,6 +63,12 @@ Result<StoredImage> decode(std::string_view text) {
   out.chain = api::strings(json, "chain");
   out.manifest = api::str(json, "manifest");
   if (api::member(json, "volumes") != nullptr) out.volumes = api::strings(json, "volumes");
+  for (const auto& [repository, hashes] : api::object(json, "pullers")) {
+    auto& recorded = out.pullers[std::string(repository)];
+    if (!hashes.is_array()) continue;
+    for (const auto& hash : hashes.get_array())
+      if (hash.is_string()) recorded.emplace_back(hash.get_string());
+  }
   const bool sound = valid_digest(info.id) && std::all_of(out.chain.begin(), out.chain.end(), valid_digest);
   if (!sound) return Error(Reason::kInvalid, "no image record");
   return out;
@@ -128,13 +138,14 @@ const StoredImage* ImageIndex::by_name(const std::string& name) const {
 }
 
 Result<void> ImageIndex::save(const StoredImage& image) const {
-  return write_file(path(image.info.id), api::to_json(encode(image)));
+  return write_file(path(image.info.id), api::to_json(encode(image)), 0600);
 }
 
 Result<void> ImageIndex::add(StoredImage image) {
   const auto names = image.info.names;
   const std::string id = image.info.id;
   if (const auto* known = by_id(id)) {
+    merge_pull_access(image, *known);
     merge_into(image.info.names, known->info.names);
     merge_into(image.info.digests, known->info.digests);
     image.info.pinned = image.info.pinned || known->info.pinned;

@@ -17,6 +17,8 @@ struct StoredImage {
   std::vector<std::string> chain;                   // chain ids of its layers, lowest first
   std::string manifest;                             // digest
   std::optional<std::vector<std::string>> volumes;  // paths; nullopt: stored by an mk that did not note them
+  // By repository, the hashes of the credentials that give access (pull_access.h).
+  std::map<std::string, std::vector<std::string>> pullers;
 };
 
 // Which images are here and under which names: one small file per image, replaced atomically. A name belongs

@@ -60,9 +60,14 @@ using FetchLayer = std::function<Result<std::string>(std::size_t index)>;
 Result<StoredImage> install_image(ImageParts& parts, const ImageConfig& config,
                                   const std::string& config_digest, const FetchLayer& fetch);
 
-// Which manifest the registry has for the reference now; nullopt: it does not say without a pull.
-std::optional<std::string> current_digest(ImageParts& parts, const Reference& reference,
-                                          const std::vector<RegistryAuth>& credentials);
+struct RegistryAnswer {
+  std::string digest;                    // of the manifest; "": the registry does not say
+  std::optional<RegistryAuth> accepted;  // nullopt: it needed no credentials
+};
+// Asks the registry, through any mirror, whether these credentials may pull the reference and what it names
+// now. A refusal (kForbidden) outweighs endpoints that cannot be reached (kServiceUnavailable).
+Result<RegistryAnswer> ask_registry(ImageParts& parts, const Reference& reference,
+                                    const std::vector<RegistryAuth>& credentials);
 
 // The whole of a pull; see ImageStore::pull. Names are set, nothing is entered into the index. `peers`: other
 // nodes that may have the image.

@@ -5,6 +5,7 @@
 
 #include "images/install.h"
 #include "images/packed.h"
+#include "images/pull_access.h"
 #include "mk/base/log.h"
 
 namespace mk::kubelet {
@@ -99,6 +100,7 @@ Result<StoredImage> fetch_image(ImageParts& parts, RegistryClient& client, const
   image.manifest = fetched.digest;
   if (reference.digest.empty()) image.info.names.push_back(reference.tagged());
   image.info.digests.push_back(reference.name() + "@" + named_digest);
+  restrict_to_puller(image, reference.name(), client.used_credentials());
   return image;
 }
 
@@ -124,43 +126,30 @@ Result<StoredImage> pull_from(ImageParts& parts, const Endpoint& endpoint, const
   return std::move(*refused);
 }
 
-// The registry's answer for these credentials, through any mirror. One that refuses them counts also when the
-// others cannot be reached.
-Result<std::string> look_up(ImageParts& parts, const Reference& reference,
-                            const std::vector<RegistryAuth>& credentials) {
-  std::optional<Error> refused;
-  Result<std::string> out = Error(Reason::kServiceUnavailable, "no registry to ask");
-  for (const auto& endpoint : parts.registries.endpoints(reference)) {
-    for (const auto& auth : attempts_at(endpoint, credentials)) {
-      RegistryClient client(parts.transport, endpoint, auth, reference.registry);
-      out = client.look_up(reference.version());
-      if (out.ok()) return out;
-      if (out.error().is(Reason::kForbidden)) refused = out.error();
-    }
-  }
-  if (refused) return std::move(*refused);
-  return out;
-}
-
-// Other nodes give what they have to everybody, so the registry says first whether these credentials may
-// pull, and what is under a tag now. Where it cannot be reached, what another node has under the tag is good
-// enough.
+// The registry decides whether these credentials may pull, and what a tag means. If it cannot be reached,
+// peers give only images that are open to all pods, and only trusted peers resolve a tag.
 std::optional<StoredImage> pull_from_peers(ImageParts& parts, const Reference& reference,
                                            const std::vector<RegistryAuth>& credentials,
                                            const std::vector<ImagePeer>& peers, PullCounter& counter) {
   Reference wanted = reference;
-  const auto known = look_up(parts, reference, credentials);
-  if (!known.ok() && !known.error().is(Reason::kServiceUnavailable)) return std::nullopt;
-  if (wanted.digest.empty()) wanted.digest = known.value_or("");
+  const auto answer = ask_registry(parts, reference, credentials);
+  if (!answer.ok() && !answer.error().is(Reason::kServiceUnavailable)) return std::nullopt;
+  if (answer.ok() && wanted.digest.empty()) {
+    if (answer->digest.empty()) return std::nullopt;
+    wanted.digest = answer->digest;
+  }
   for (const ImagePeer& peer : peers) {
+    if (wanted.digest.empty() && !peer.resolves_tags) continue;
     Endpoint endpoint;
     endpoint.base = "https://" + peer.address + "/v2";
     endpoint.host = peer.address;
     endpoint.repository = reference.name();
     endpoint.tls = peer.tls;
+    if (answer.ok()) endpoint.query = "authorized=true";
     auto image = pull_from(parts, endpoint, wanted, {}, counter);
     if (image.ok()) {
       if (reference.digest.empty() && !wanted.digest.empty()) image->info.names.push_back(reference.tagged());
+      if (answer.ok()) restrict_to_puller(*image, reference.name(), answer->accepted);
       return std::move(*image);
     }
     kLog.debug("another node does not give an image", "image", reference.str(), "node", peer.address, "error",
@@ -206,15 +195,21 @@ Result<StoredImage> install_image(ImageParts& parts, const ImageConfig& config,
   return out;
 }
 
-std::optional<std::string> current_digest(ImageParts& parts, const Reference& reference,
-                                          const std::vector<RegistryAuth>& credentials) {
+Result<RegistryAnswer> ask_registry(ImageParts& parts, const Reference& reference,
+                                    const std::vector<RegistryAuth>& credentials) {
+  std::optional<Error> refused;
+  Error last(Reason::kServiceUnavailable, "no registry to ask");
   for (const auto& endpoint : parts.registries.endpoints(reference)) {
     for (const auto& auth : attempts_at(endpoint, credentials)) {
       RegistryClient client(parts.transport, endpoint, auth, reference.registry);
-      if (auto digest = client.current_digest(reference.version())) return digest;
+      auto digest = client.look_up(reference.version());
+      if (digest.ok()) return RegistryAnswer{std::move(*digest), client.used_credentials()};
+      last = std::move(digest).error();
+      if (!last.is(Reason::kForbidden)) break;  // other credentials would not help
+      refused = last;
     }
   }
-  return std::nullopt;
+  return refused.value_or(last);
 }
 
 Result<StoredImage> pull_image(ImageParts& parts, const Reference& reference,

@@ -20,6 +20,7 @@ struct Endpoint {
   std::string host;        // "registry-1.docker.io", for messages and configs
   std::string repository;  // after the mirror's rewrite
   bool mirror = false;
+  std::string query;  // of every request, without "?"; not for mirrors
   net::CurlTls tls;
   std::vector<RegistryAuth> auth;  // of registries.yaml, to try after the pod's own
 };

@@ -70,6 +70,7 @@ std::string RegistryClient::url(const std::string& kind, const std::string& what
   std::string out = endpoint_.base + "/" + endpoint_.repository + "/" + kind + "/" + what;
   if (endpoint_.mirror)
     out += "?ns=" + url_encode(registry_);  // tells a mirror of many registries which one is meant
+  if (!endpoint_.query.empty()) out += "?" + endpoint_.query;
   return out;
 }
 
@@ -181,10 +182,9 @@ Result<FetchedManifest> RegistryClient::manifest(const std::string& version) {
   return out;
 }
 
-std::optional<std::string> RegistryClient::current_digest(const std::string& version) {
-  auto digest = look_up(version);
-  if (!digest.ok() || digest->empty()) return std::nullopt;
-  return std::move(*digest);
+std::optional<RegistryAuth> RegistryClient::used_credentials() {
+  const std::lock_guard lock(mutex_);
+  return authorization_.empty() ? std::nullopt : auth_;
 }
 
 Result<std::string> RegistryClient::look_up(const std::string& version) {

@@ -33,13 +33,13 @@ class RegistryClient {
 
   // `version`: a tag or a digest; the body is checked against the latter.
   Result<FetchedManifest> manifest(const std::string& version);
-  // Only asks which one it is, which registries do not count as a pull; nullopt: no, or no such answer.
-  std::optional<std::string> current_digest(const std::string& version);
-  // The same with the reason why not; "": it does not say which one it is.
+  // Only asks for its digest, which registries do not count as a pull; "": the registry does not say.
   Result<std::string> look_up(const std::string& version);
   // Into the store, continuing where an earlier attempt ended. kInvalid when the registry lies about the
   // content.
   Result<void> blob(const Descriptor& descriptor, const BlobStore& store, PullCounter& counter);
+  // The credentials, if the registry has asked for any so far.
+  std::optional<RegistryAuth> used_credentials();
 
  private:
   net::CurlRequest request_to(std::string url) const;

@@ -5,6 +5,7 @@
 
 #include "files/fs.h"
 #include "images/packed.h"
+#include "images/pull_access.h"
 #include "images/rootfs.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
@@ -81,6 +82,20 @@ std::optional<ImageInfo> LocalImages::find(const std::string& reference) const {
   return image->info;
 }
 
+std::optional<ImageInfo> LocalImages::find_for_pod(const std::string& reference,
+                                                   const std::vector<RegistryAuth>& credentials) {
+  const auto* stored = lookup(reference);
+  if (stored == nullptr) return std::nullopt;
+  const std::string repository = stored->info.id == reference ? "" : parse_reference(reference)->name();
+  if (!may_use_image(*stored, repository, credentials)) return std::nullopt;
+  StoredImage image = *stored;
+  if (extend_pull_access(image, repository, credentials))
+    if (const auto saved = index_.add(image); !saved.ok())
+      kLog.warn("cannot record a pull secret of an image", "image", reference, "error",
+                saved.error().message());
+  return image.info;
+}
+
 std::vector<ImageInfo> LocalImages::list() const {
   index_.refresh();
   std::vector<ImageInfo> out;
@@ -106,10 +121,12 @@ std::vector<std::string> LocalImages::volumes(const std::string& id) const {
   return config.ok() ? std::move(config->volumes) : std::vector<std::string>();
 }
 
-Result<PackedFile> LocalImages::packed_manifest(const std::string& name, const std::string& version) const {
+Result<PackedFile> LocalImages::packed_manifest(const std::string& name, const std::string& version,
+                                                bool authorized) const {
   const bool by_digest = valid_digest(version);
   const auto* image = lookup(name + (by_digest ? "@" : ":") + version);
-  if (image != nullptr && parts_->share) {
+  if (image != nullptr && parts_->share &&
+      (authorized || image->pullers.empty() || is_open_to_all(*image, name))) {
     // Under a tag, what the image was pulled by: a list for several processors, if it was one.
     for (const std::string& digest :
          by_digest ? std::vector<std::string>{version} : manifests_of(*image, name)) {
@@ -156,18 +173,39 @@ rt::Task<> LocalImages::sweep() {
   idle_.notify_all();
 }
 
+rt::Task<std::optional<StoredImage>> LocalImages::confirm(Reference reference,
+                                                          std::vector<RegistryAuth> credentials) {
+  if (lookup(reference.str()) == nullptr) co_return std::nullopt;
+  auto ask = [parts = parts_, reference, credentials] {
+    return ask_registry(*parts, reference, credentials);
+  };
+  const auto answer = co_await pool_.run(std::move(ask));
+  const auto* stored = lookup(reference.str());
+  if (stored == nullptr) co_return std::nullopt;
+  const std::string repository = reference.name();
+  if (!answer.ok()) {
+    // A digest's content cannot change, so a pod that has access need not wait for the registry's return.
+    const bool refused = answer.error().is(Reason::kForbidden) || answer.error().is(Reason::kNotFound);
+    const bool usable =
+        !refused && !reference.digest.empty() && may_use_image(*stored, repository, credentials);
+    co_return usable ? std::optional(*stored) : std::nullopt;
+  }
+  const auto& digests = stored->info.digests;
+  const std::string name = repository + "@" + (reference.digest.empty() ? answer->digest : reference.digest);
+  if (std::find(digests.begin(), digests.end(), name) == digests.end()) co_return std::nullopt;
+  StoredImage out = *stored;
+  out.pullers.erase(repository);
+  restrict_to_puller(out, repository, answer->accepted);
+  merge_pull_access(out, *stored);
+  co_return out;
+}
+
 rt::Task<Result<ImageInfo>> LocalImages::fetch(Reference reference, std::vector<RegistryAuth> credentials,
                                                std::shared_ptr<PullCounter> counter) {
-  if (const auto* known = lookup(reference.str())) {
-    auto look = [parts = parts_, reference, credentials] {
-      return current_digest(*parts, reference, credentials);
-    };
-    const ImageInfo here = known->info;
-    const auto digest = co_await pool_.run(std::move(look));
-    const std::string name = reference.name() + "@" + digest.value_or("");
-    if (std::find(here.digests.begin(), here.digests.end(), name) != here.digests.end() &&
-        lookup(reference.str()))
-      co_return here;
+  if (const auto confirmed = co_await confirm(reference, credentials)) {
+    const auto* stored = index_.by_id(confirmed->info.id);
+    if (stored != nullptr && stored->pullers != confirmed->pullers) MK_CO_TRY(index_.add(*confirmed));
+    co_return confirmed->info;
   }
   std::vector<ImagePeer> others;
   if (peers) others = peers(names_of(reference));
@@ -199,13 +237,10 @@ rt::Task<> LocalImages::run_pull(std::string key, Reference reference,
 
 rt::Task<Result<ImageInfo>> LocalImages::pull(std::string reference, std::vector<RegistryAuth> credentials) {
   MK_CO_ASSIGN(const Reference parsed, parse_reference(reference));
-  // Content never changes under a digest. A tag may have moved: ask the registry.
-  if (!parsed.digest.empty())
-    if (const auto* image = lookup(reference)) co_return image->info;
   // Only who shows the same credentials may share a pull.
   std::string key = parsed.str();
   for (const auto& auth : credentials)
-    key += "\n" + auth.username + "\n" + auth.password + "\n" + auth.identity_token;
+    key += "\n" + auth.username + "\n" + auth.password + "\n" + auth.identity_token + "\n" + auth.source;
   auto& entry = pulls_[key];
   auto pull = entry;
   if (!pull) {

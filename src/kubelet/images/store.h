@@ -35,6 +35,8 @@ class LocalImages final : public ImageStore, public ImageLayers {
   Result<void> open();  // reads the index
 
   std::optional<ImageInfo> find(const std::string& reference) const override;
+  std::optional<ImageInfo> find_for_pod(const std::string& reference,
+                                        const std::vector<RegistryAuth>& credentials) override;
   std::vector<ImageInfo> list() const override;
   rt::Task<Result<ImageInfo>> pull(std::string reference, std::vector<RegistryAuth> credentials) override;
   std::optional<PullProgress> progress(const std::string& reference) const override;
@@ -42,7 +44,8 @@ class LocalImages final : public ImageStore, public ImageLayers {
   rt::Task<Result<void>> remove(std::string id) override;
   rt::Task<Result<void>> mount(std::string id, std::string path, std::int64_t first_user) override;
 
-  Result<PackedFile> packed_manifest(const std::string& name, const std::string& version) const override;
+  Result<PackedFile> packed_manifest(const std::string& name, const std::string& version,
+                                     bool authorized) const override;
   Result<PackedFile> packed_blob(const std::string& digest) const override;
 
   std::optional<std::vector<std::string>> layer_folders(const std::string& id) const override;
@@ -63,6 +66,8 @@ class LocalImages final : public ImageStore, public ImageLayers {
 
   const StoredImage* lookup(const std::string& reference) const;
   rt::Task<> run_pull(std::string key, Reference reference, std::vector<RegistryAuth> credentials);
+  // Returns the stored image if the registry confirms it for these credentials; nullopt: it must be pulled.
+  rt::Task<std::optional<StoredImage>> confirm(Reference reference, std::vector<RegistryAuth> credentials);
   rt::Task<Result<ImageInfo>> fetch(Reference reference, std::vector<RegistryAuth> credentials,
                                     std::shared_ptr<PullCounter> counter);
   // Counts as active until destroyed, also when its task is cancelled.

@@ -213,6 +213,78 @@ TEST_CASE("tokens and passwords are given to who asks", "[root]") {
   CHECK(configured.pull(name).ok());
 }
 
+namespace {
+
+// Serves the image to me:secret only, and fails with 503 while `down` is set.
+TestRegistry::Handler serve_privately(const TestImage& image, const std::atomic<bool>& down) {
+  return serve(image, [digest = image.manifest, &down](const TestRequest& request, TestReply& reply) {
+    reply.headers = "Docker-Content-Digest: " + digest + "\r\n";
+    if (down || request.header("Authorization") != "Basic " + base64_encode("me:secret")) {
+      reply = TestReply();
+      reply.status = down ? 503 : 401;
+      reply.headers = "WWW-Authenticate: Basic realm=\"r\"\r\n";
+    }
+    if (request.method == "HEAD") reply.cut = 0;
+  });
+}
+
+}  // namespace
+
+TEST_CASE("a private image is used only with the credentials that pulled it", "[root]") {
+  if (skip_without_root()) return;
+  const auto image = small_image();
+  std::atomic<bool> down = false;
+  TestRegistry registry(serve_privately(image, down));
+  Store store;
+  const std::string tag = registry.host() + "/a:v1", digest = registry.host() + "/a@" + image.manifest;
+  const RegistryAuth owner{"me", "secret", "", "secret shop/pull/1"},
+      stranger{"me", "guess", "", "secret x/y/2"};
+  REQUIRE(store.pull(tag, {stranger, owner}).ok());
+  CHECK(store.pull(digest).error().is(Reason::kForbidden));
+  CHECK(store.pull(digest, {stranger}).error().is(Reason::kForbidden));
+  CHECK(store.pull(digest, {owner}).ok());
+  down = true;
+  CHECK(store.pull(digest, {owner}).ok());
+  CHECK_FALSE(store.pull(digest).ok());
+
+  // A copy of the Secret has access, and keeps it when its password changes.
+  CHECK(store.images.find_for_pod(tag, {{"me", "secret", "", "secret other/copy/3"}}));
+  LocalImages restarted(store.loop, store.dir.path(), Registries());
+  REQUIRE(restarted.open().ok());
+  for (const auto& reference : {tag, digest, image.config}) {
+    INFO(reference);
+    CHECK_FALSE(restarted.find_for_pod(reference, {}));
+    CHECK_FALSE(restarted.find_for_pod(reference, {stranger}));
+    CHECK(restarted.find_for_pod(reference, {owner}));
+    CHECK(restarted.find_for_pod(reference, {{"me", "rotated", "", "secret other/copy/3"}}));
+  }
+  const std::string record =
+      store.dir.path() + "/images/index/" + std::string(digest_hex(image.config)) + ".json";
+  CHECK(read_file(record)->find("secret") == std::string::npos);
+
+  // The node's own credentials open the image to all its pods.
+  down = false;
+  REQUIRE(store.pull(tag, {{"me", "secret", ""}}).ok());
+  CHECK(store.images.find_for_pod(tag, {}));
+}
+
+TEST_CASE("an image that has no record of credentials stays open to all pods", "[root]") {
+  if (skip_without_root()) return;
+  const auto image = small_image();
+  const std::atomic<bool> down = false;
+  TestRegistry closed(serve_privately(image, down)), open(serve(image));
+  const RegistryAuth owner{"me", "secret", "", "secret shop/pull/1"};
+  Store store;
+  write_oci_archive(store.dir.path() + "/image.tar", image, closed.host() + "/imported:v1");
+  REQUIRE(store.import(store.dir.path() + "/image.tar").ok());
+  for (const auto& name : {closed.host() + "/imported:v1", open.host() + "/public:v1"}) {
+    REQUIRE(store.pull(name, {owner}).ok());
+    CHECK(store.images.find_for_pod(name, {}));
+  }
+  REQUIRE(store.pull(closed.host() + "/private:v1", {owner}).ok());
+  CHECK_FALSE(store.images.find_for_pod(closed.host() + "/private:v1", {}));
+}
+
 TEST_CASE("mirrors are asked first, with rewritten names", "[root]") {
   if (skip_without_root()) return;
   const auto image = small_image();

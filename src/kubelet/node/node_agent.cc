@@ -45,23 +45,12 @@ NodeAgent::NodeAgent(Context& context, std::function<void()> news_for_pods)
   });
   if (context.options.share_images)
     context.runtime.images->peers = [this](const std::vector<std::string>& names) {
-      return image_peers(names);
+      return nodes_with_image(nodes_.all(), context_.options, names);
     };
 }
 
 NodeAgent::~NodeAgent() {
   context_.runtime.images->peers = nullptr;
-}
-
-std::vector<ImagePeer> NodeAgent::image_peers(const std::vector<std::string>& names) const {
-  net::CurlTls tls;
-  tls.ca_pem = context_.options.identity.client_ca_pem;
-  tls.cert_pem = context_.options.client_certificate.certificate_pem;
-  tls.key_pem = context_.options.client_certificate.key_pem;
-  std::vector<ImagePeer> out;
-  for (auto& address : nodes_with_image(nodes_.all(), context_.options.node_name, names))
-    out.push_back({std::move(address), tls});
-  return out;
 }
 
 rt::Task<Result<void>> NodeAgent::register_node() {

@@ -35,7 +35,6 @@ class NodeAgent {
   std::function<std::set<std::string>()> volumes_in_use;
 
  private:
-  std::vector<ImagePeer> image_peers(const std::vector<std::string>& names) const;
   rt::Task<Result<void>> register_once(Json wanted);
   rt::Task<> run_trial();
   std::string not_ready() const;  // why; "": it is

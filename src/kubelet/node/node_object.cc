@@ -246,22 +246,30 @@ bool node_status_changed(const Json& before, const Json& after) {
   return false;
 }
 
-std::vector<std::string> nodes_with_image(const std::vector<api::Object>& nodes, const std::string& own_name,
-                                          const std::vector<std::string>& names) {
-  std::vector<std::string> out;
+std::vector<ImagePeer> nodes_with_image(const std::vector<api::Object>& nodes, const KubeletOptions& own,
+                                        const std::vector<std::string>& names) {
+  std::vector<ImagePeer> servers, agents;
   for (const auto& node : nodes) {
     const Json& json = node.json();
     const auto& images = api::list(json, "status.images");
     const bool has = std::any_of(images.begin(), images.end(), [&names](const Json& image) {
-      const auto own = api::strings(image, "names");
-      return std::find_first_of(own.begin(), own.end(), names.begin(), names.end()) != own.end();
+      const auto listed = api::strings(image, "names");
+      return std::find_first_of(listed.begin(), listed.end(), names.begin(), names.end()) != listed.end();
     });
     const auto address = api::node_address(json, "InternalIP");
-    if (!has || node.name() == own_name || address.empty()) continue;
-    out.push_back(
-        endpoint_text(address, api::num(json, "status.daemonEndpoints.kubeletEndpoint.Port", 10250)));
+    if (!has || node.name() == own.node_name || address.empty()) continue;
+    // NodeRestriction keeps a node from giving itself this label.
+    const bool is_server = !node.label("node-role.kubernetes.io/control-plane").empty();
+    ImagePeer& peer = (is_server ? servers : agents).emplace_back();
+    peer.address =
+        endpoint_text(address, api::num(json, "status.daemonEndpoints.kubeletEndpoint.Port", 10250));
+    peer.tls.ca_pem = own.identity.client_ca_pem;
+    peer.tls.cert_pem = own.client_certificate.certificate_pem;
+    peer.tls.key_pem = own.client_certificate.key_pem;
+    peer.resolves_tags = is_server || !own.on_server;
   }
-  return out;
+  servers.insert(servers.end(), agents.begin(), agents.end());
+  return servers;
 }
 
 JsonObject network_annotations(const api::Object& current, std::string_view pod_network,

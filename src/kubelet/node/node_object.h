@@ -49,10 +49,10 @@ bool is_own_condition(std::string_view type);
 // Do two statuses differ in more than heartbeat times?
 bool node_status_changed(const Json& before, const Json& after);
 
-// Where the kubelets of other nodes are that have an image of one of these names, as their Nodes say:
-// "10.0.0.2:10250".
-std::vector<std::string> nodes_with_image(const std::vector<api::Object>& nodes, const std::string& own_name,
-                                          const std::vector<std::string>& names);
+// The other nodes whose status lists an image of one of these names, servers first. A server does not trust
+// agents to resolve tags.
+std::vector<ImagePeer> nodes_with_image(const std::vector<api::Object>& nodes, const KubeletOptions& own,
+                                        const std::vector<std::string>& names);
 
 // The other nodes whose pods can be reached.
 std::vector<PeerNode> make_peers(const std::vector<api::Object>& nodes, const std::string& own_name);

@@ -77,7 +77,8 @@ std::vector<RegistryAuth> registry_auths(const api::Object& secret, std::string_
   const std::string registry = registry_of(image);
   for (const auto& entry : auths)
     if (normal_registry(std::string_view(entry.key().data(), entry.key().size())) == registry)
-      out.push_back(parse_auth(entry.value()));
+      out.emplace_back(parse_auth(entry.value())).source =
+          fmt::format("secret {}/{}/{}", secret.ns(), secret.name(), secret.uid());
   return out;
 }
 
@@ -102,6 +103,20 @@ rt::Task<std::vector<RegistryAuth>> ImagePuller::credentials(api::Object pod, st
   co_return out;
 }
 
+rt::Task<std::optional<ImageInfo>> ImagePuller::find_accessible(api::Object pod, std::string image) {
+  ImageStore& images = *context_.runtime.images;
+  if (!context_.verify_pull_credentials) co_return images.find(image);
+  if (auto open = images.find_for_pod(image, {})) co_return open;
+  const auto stored = images.find(image);
+  if (!stored) co_return std::nullopt;
+  // A pod that already runs the image restarts without its Secret, which may be out of reach with the API.
+  if (const auto running = co_await context_.runtime.containers->pod(std::string(pod.uid())))
+    for (const auto& container : running->containers)
+      if (container.image_id == stored->id) co_return stored;
+  const auto auths = co_await credentials(std::move(pod), image);
+  co_return images.find_for_pod(image, auths);
+}
+
 rt::Task<ImageAnswer> ImagePuller::ensure(api::Object pod, std::string container) {
   const Json* spec = nullptr;
   for (const auto& candidate : all_containers(pod.json()))
@@ -121,8 +136,9 @@ rt::Task<ImageAnswer> ImagePuller::ensure_image(api::Object pod, std::string ima
     context_.events.pod(pod.json(), "Warning", "InspectFailed", message, container);
     co_return ImageWait{{"InvalidImageName", message}, now + std::chrono::minutes(5)};
   }
-  auto present = context_.runtime.images->find(image);
-  if (present && policy != "Always") {
+  std::optional<ImageInfo> present;
+  if (policy != "Always") present = co_await find_accessible(pod, image);
+  if (present) {
     context_.events.pod(
         pod.json(), "Normal", "Pulled",
         fmt::format("Container image \"{}\" already present on machine and can be accessed by the pod",

@@ -11,6 +11,7 @@ class DynamicResources;
 struct PodContext : VolumeContext {
   DynamicResources* claims = nullptr;
   CredentialProviders* credentials = nullptr;  // nullptr: none
+  bool verify_pull_credentials = true;         // of pods that use a stored private image
 };
 
 }  // namespace mk::kubelet

@@ -24,11 +24,12 @@ Result<OpenedBlob> open_blob(const std::string& path) {
   return out;
 }
 
-Result<PackedFile> find_file(const ImageStore& images, const std::vector<std::string>& parts) {
+Result<PackedFile> find_file(const ImageStore& images, const std::vector<std::string>& parts,
+                             bool authorized) {
   if (parts.size() < 4) return Error(Reason::kNotFound, "404 page not found");
   const std::string& kind = parts[parts.size() - 2];
   const std::string name = join({parts.begin(), parts.end() - 2}, "/");
-  if (kind == "manifests") return images.packed_manifest(name, parts.back());
+  if (kind == "manifests") return images.packed_manifest(name, parts.back(), authorized);
   if (kind == "blobs") return images.packed_blob(parts.back());
   return Error(Reason::kNotFound, "404 page not found");
 }
@@ -46,7 +47,8 @@ std::int64_t begin_of(const net::Request& request, std::int64_t size) {
 
 rt::Task<Result<void>> serve_image(rt::BlockingPool& pool, std::shared_ptr<net::Exchange> exchange,
                                    const ImageStore& images, std::vector<std::string> parts) {
-  MK_CO_ASSIGN(const PackedFile found, find_file(images, parts));
+  const bool authorized = net::Query(exchange->request().query()).get("authorized") == "true";
+  MK_CO_ASSIGN(const PackedFile found, find_file(images, parts, authorized));
   auto open = [path = found.path] { return open_blob(path); };
   MK_CO_ASSIGN(const OpenedBlob file, co_await pool.run(std::move(open)));
   const std::int64_t begin = begin_of(exchange->request(), file.size);

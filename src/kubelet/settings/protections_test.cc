@@ -29,6 +29,17 @@ TEST_CASE("a kubelet argument that asks for protection is applied or refused") {
   }
 }
 
+TEST_CASE("pull credentials are verified unless the policy is NeverVerify") {
+  const auto with = [](const std::string& policy) {
+    return parse_kubelet_arguments({"image-pull-credentials-verification-policy=" + policy});
+  };
+  CHECK(parse_kubelet_arguments({})->verify_pull_credentials);
+  CHECK(with("NeverVerifyPreloadedImages")->notes.empty());
+  CHECK_FALSE(with("NeverVerify")->verify_pull_credentials);
+  CHECK(with("NeverVerifyAllowlistedImages")->notes.size() == 1);
+  CHECK(with("AlwaysVerify")->unapplied.size() == 1);
+}
+
 TEST_CASE("protect-kernel-defaults names the kernel settings that differ") {
   TempDir dir;
   REQUIRE((make_dirs(dir.path() + "/vm").ok() && make_dirs(dir.path() + "/kernel/keys").ok()));

@@ -132,6 +132,7 @@ constexpr std::string_view kKnown[] = {"address",
                                        "image-credential-provider-config",
                                        "image-gc-high-threshold",
                                        "image-gc-low-threshold",
+                                       "image-pull-credentials-verification-policy",
                                        "kube-reserved",
                                        "max-pods",
                                        "minimum-image-ttl-duration",
@@ -155,13 +156,13 @@ Result<Arguments> split_arguments(const std::vector<std::string>& arguments) {
     const bool is_known = std::count(std::begin(kKnown), std::end(kKnown), name) > 0;
     const bool has_value = argument.find('=') != std::string::npos ||
                            std::count(std::begin(kSwitches), std::end(kSwitches), name) > 0;
-    if (is_known && has_value) {
-      out.values[name] = parts.value;
-      continue;
-    }
     if (const std::string_view advice = unenforced_protection(name, parts.value); !advice.empty()) {
       out.unapplied.push_back(
           fmt::format("kubelet-arg {} asks for protection that mk cannot provide: {}", name, advice));
+      continue;
+    }
+    if (is_known && has_value) {
+      out.values[name] = parts.value;
       continue;
     }
     const std::string idle = is_known ? "" : idle_argument(name, parts.value);
@@ -265,6 +266,18 @@ Result<std::string> parse_listen_address(const std::string& text) {
   return text == "0.0.0.0" || text == "::" ? std::string() : text;
 }
 
+void read_pull_verification(const Arguments& arguments, KubeletSettings& out) {
+  constexpr std::string_view kName = "image-pull-credentials-verification-policy";
+  const std::string* policy = arguments.find(kName);
+  if (policy == nullptr || policy->empty() || *policy == "NeverVerifyPreloadedImages") return;
+  if (*policy == "NeverVerify")
+    out.verify_pull_credentials = false;
+  else
+    out.notes.push_back(fmt::format(
+        "kubelet-arg {}={} has no effect: mk applies NeverVerifyPreloadedImages, or NeverVerify on request",
+        kName, *policy));
+}
+
 Result<void> read_protections(const Arguments& arguments, KubeletSettings& out) {
   const auto tls_with = [&out](Result<void> (net::TlsPolicy::*read)(std::string_view)) {
     return [&out, read](const std::string& text) -> Result<net::TlsPolicy> {
@@ -277,6 +290,7 @@ Result<void> read_protections(const Arguments& arguments, KubeletSettings& out) 
   MK_TRY(arguments.read("tls-cipher-suites", tls_with(&net::TlsPolicy::read_cipher_suites), out.tls));
   MK_TRY(arguments.read("address", parse_listen_address, out.address));
   MK_TRY(arguments.read("protect-kernel-defaults", parse_bool, out.protect_kernel_defaults));
+  read_pull_verification(arguments, out);
   MK_TRY(arguments.read("seccomp-default", parse_bool, out.seccomp_default));
   return arguments.read("streaming-connection-idle-timeout", parse_go_duration, out.streaming_idle_timeout);
 }

@@ -57,6 +57,7 @@ struct KubeletSettings {
   bool fail_on_swap = false;                             // refuse to run with swap, as the user asks
   bool protect_kernel_defaults = false;                  // see check_kernel_defaults()
   bool seccomp_default = false;                          // RuntimeDefault for containers that name no profile
+  bool verify_pull_credentials = true;                   // of pods that use a stored private image
   std::string address;                                   // of the kubelet's API; "": all
   net::TlsPolicy tls;                                    // of the same
   rt::Duration streaming_idle_timeout{0};                // of exec, attach and port-forward; 0: none
