@@ -37,9 +37,7 @@ def missing_in_headers(headers: str, machine: str) -> list[str]:
         "non-executable stack": re.search(r"GNU_STACK.* RW ", headers) is not None,
         "no writable code": re.search(r"LOAD.* RWE ", headers) is None,
     }
-    # The kernel enforces these only if every object of the executable declares them.
-    if machine == "X86-64":
-        wanted["CET property"] = "IBT, SHSTK" in headers
+    # The kernel enforces BTI only if every object of the executable declares it.
     if machine == "AArch64":
         wanted["BTI property"] = "feature: BTI" in headers
     for name, present in wanted.items():

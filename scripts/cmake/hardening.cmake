@@ -13,10 +13,10 @@ if(NOT CMAKE_BUILD_TYPE STREQUAL Release)
 endif()
 
 set(flags -fPIE -fstack-protector-strong -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3)
-# The kernel enforces CET or BTI only if every object declares it, so the assembler files, which hold only data, do too.
+# The kernel enforces BTI only if every object declares it, so the assembler files, which hold only data, do too.
 # clang has neither stack-clash protection nor branch protection for 32-bit ARM.
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64")
-  list(APPEND flags -fstack-clash-protection -fcf-protection=full "$<$<COMPILE_LANGUAGE:ASM>:SHELL:-include cet.h>")
+  list(APPEND flags -fstack-clash-protection -fcf-protection=full)
 elseif(CMAKE_SYSTEM_PROCESSOR MATCHES "aarch64")
   list(APPEND flags -fstack-clash-protection -mbranch-protection=standard $<$<COMPILE_LANGUAGE:ASM>:-mmark-bti-property>)
 endif()
