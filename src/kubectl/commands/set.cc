@@ -143,7 +143,7 @@ Result<int> run_set_image(Invocation& call) {
   if (images.empty()) return usage_error("at least one image update is required");
   return set_on_all(call, flags, "image updated", [&](Json& object) -> Result<void> {
     for (const auto& [name, image] : images) {
-      const auto change = [&image = image](JsonObject& container) {
+      const auto change = [&image](JsonObject& container) {
         container["image"] = api::text(image);
         return ok();
       };
