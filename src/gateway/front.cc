@@ -6,6 +6,7 @@
 #include "changes.h"
 #include "cors.h"
 #include "mk/base/strings.h"
+#include "normalize.h"
 
 namespace mk::gateway {
 namespace {
@@ -13,22 +14,39 @@ namespace {
 constexpr std::size_t kTries = 3;                        // endpoints that a request is tried on
 constexpr auto kContinueTime = std::chrono::seconds(1);  // for pods that do not know "Expect: 100-continue"
 
-// Between two neighbours only, or said anew here.
+// Hop-by-hop headers, and those that backends trust because only a proxy sets them. CGI and its descendants
+// read "_" in a name as "-", and take "Proxy" for the variable HTTP_PROXY.
 bool stays_here(std::string_view name) {
-  static constexpr std::string_view kSaidAnew[] = {
-      "x-forwarded-for",    "x-forwarded-host", "x-forwarded-port", "x-forwarded-proto",
-      "x-forwarded-server", "x-real-ip",        "forwarded"};
+  static constexpr std::string_view kOfProxies[] = {"forwarded",
+                                                    "proxy",
+                                                    "proxy-authorization",
+                                                    "x-forwarded-for",
+                                                    "x-forwarded-host",
+                                                    "x-forwarded-method",
+                                                    "x-forwarded-port",
+                                                    "x-forwarded-prefix",
+                                                    "x-forwarded-proto",
+                                                    "x-forwarded-scheme",
+                                                    "x-forwarded-server",
+                                                    "x-forwarded-tls-client-cert",
+                                                    "x-forwarded-tls-client-cert-info",
+                                                    "x-forwarded-uri",
+                                                    "x-real-ip",
+                                                    "x-scheme"};
   if (std::string_view("ckptufxCKPTUFX").find(name[0]) == std::string_view::npos ||
       name.starts_with("Content-") || name == "User-Agent")
     return false;  // most are none
-  const std::string lower = to_lower(name);
+  std::string lower = to_lower(name);
+  std::replace(lower.begin(), lower.end(), '_', '-');
   return net::is_hop_by_hop(lower) ||
-         std::find(std::begin(kSaidAnew), std::end(kSaidAnew), lower) != std::end(kSaidAnew);
+         std::find(std::begin(kOfProxies), std::end(kOfProxies), lower) != std::end(kOfProxies);
 }
 
 void leave_out_own(net::Headers& headers) {
-  // What the neighbour has named is meant for us alone.
-  const std::string named(headers.get("Connection"));
+  std::string named;  // by Connection headers, as hop-by-hop
+  for (const auto& [name, value] : headers.all())
+    if (name.size() == 10 && value != "keep-alive" && to_lower(name) == "connection")
+      named.append(to_lower(value)).append(",");
   for (std::size_t at = 0; at < headers.all().size();) {
     const std::string& name = headers.all()[at].first;
     if (name.empty() || stays_here(name)) {
@@ -37,8 +55,10 @@ void leave_out_own(net::Headers& headers) {
       ++at;
     }
   }
-  if (named.empty() || named == "keep-alive") return;
-  for (const auto word : split(named, ',')) headers.remove(trim(word));
+  if (named.empty()) return;
+  // The route was chosen by the host, and the body is read by its length.
+  for (const auto word : split(named, ','))
+    if (trim(word) != "host" && trim(word) != "content-length") headers.remove(trim(word));
 }
 
 std::string host_of(const net::Request& request) {
@@ -54,7 +74,7 @@ bool expects_continue(const net::Request& request) {
 
 // What the pod sees. Who asks is told in headers that clients cannot set.
 net::Request forwarded(const net::Exchange& exchange, const Way& way) {
-  const net::Request& from = exchange.request();
+  const net::Request& from = way.normalized ? *way.normalized : exchange.request();
   net::Request out(from.method, from.target);
   for (const auto& [name, value] : from.headers.all()) out.headers.add(name, value);  // with room for more
   leave_out_own(out.headers);
@@ -74,7 +94,7 @@ net::Request forwarded(const net::Exchange& exchange, const Way& way) {
     out.headers.set("TE", "trailers");
   change_request(out, *way.route, way.route->filters);
   change_request(out, *way.route, way.backend->filters);
-  out.body = from.body;
+  out.body = exchange.request().body;
   return out;
 }
 
@@ -193,6 +213,7 @@ const Backend* choose(const std::vector<Backend>& backends, std::uint32_t turn) 
 }  // namespace
 
 void Front::use(Table table) {
+  normalize_routes(table.routes);
   table_ = std::make_shared<Table>(std::move(table));
   std::set<std::string> known;
   const auto know = [&known](const Backend& one) {
@@ -242,7 +263,11 @@ rt::Task<> Front::pass_whole(std::unique_ptr<net::RawStream> client, Way way) {
 // Says who answers. Every coroutine costs, so this is none.
 rt::Task<> Front::answer(ExchangePtr exchange, Door door) {
   Way way{table_, nullptr, nullptr, door};
-  const Asked asked{host_of(exchange->request()), exchange->request(), door};
+  auto normalized = normalize_request(exchange->request());
+  if (!normalized.ok()) return refuse(std::move(exchange), 400, normalized.error().message());
+  if (normalized->has_value()) way.normalized = std::make_shared<net::Request>(std::move(**normalized));
+  const net::Request& request = way.normalized ? *way.normalized : exchange->request();
+  const Asked asked{host_of(request), request, door};
   if (!way.table->are_together(exchange->asked_host(), asked.host, door.port))
     return refuse(std::move(exchange), 421, "this host needs a connection of its own");
   way.route = way.table->find(asked);

@@ -16,6 +16,7 @@ struct Way {
   const Route* route = nullptr;
   const Backend* backend = nullptr;
   Door door;
+  std::shared_ptr<const net::Request> normalized = nullptr;  // without a body; nullptr: as it was sent
 };
 
 // Answers requests by the table: passes them on to a pod, and its answer back, both as they come.

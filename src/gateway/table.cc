@@ -6,6 +6,7 @@
 #include <tuple>
 
 #include "mk/base/strings.h"
+#include "normalize.h"
 
 namespace mk::gateway {
 namespace {
@@ -113,7 +114,7 @@ const Route* Table::find(const Asked& asked) const {
   if (has_forbidden) {
     std::string host = asked.host;
     if (host.ends_with('.')) host.pop_back();
-    net::Request resolved(asked.request.method, resolved_path(asked.request.path()));
+    net::Request resolved(asked.request.method, normalize_escapes(resolved_path(asked.request.path())));
     if (host != asked.host || resolved.target != asked.request.path()) {
       resolved.target.append("?").append(asked.request.query());
       resolved.headers = asked.request.headers;
@@ -157,6 +158,17 @@ bool Table::are_together(const std::string& asked, const std::string& host, int 
     return out == nullptr ? std::string_view() : std::string_view(out->host);
   };
   return owner(asked) == owner(host);
+}
+
+void normalize_routes(std::vector<Route>& routes) {
+  bool changed = false;
+  for (Route& route : routes) {
+    if (route.type == Route::Path::kPattern) continue;
+    std::string path = normalize_escapes(route.path);
+    changed |= path != route.path;
+    route.path = std::move(path);
+  }
+  if (changed) sort_routes(routes);
 }
 
 void sort_routes(std::vector<Route>& routes) {

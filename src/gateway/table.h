@@ -118,6 +118,8 @@ struct Table {
 // The more exactly a host is named, the earlier, then the same of paths, then what else they ask for;
 // otherwise they keep their order. Those of one host stand together, by its name, for find() to look it up.
 void sort_routes(std::vector<Route>& routes);
+// Spells the paths of sorted routes as normalized requests spell theirs, and keeps the routes sorted.
+void normalize_routes(std::vector<Route>& routes);
 
 // One line of JSON, between the two processes.
 std::string write_table(const Table& table);

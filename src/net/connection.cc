@@ -312,7 +312,9 @@ rt::Task<> Connection::refuse(Error error) {
   if (error.is(Reason::kRequestEntityTooLarge)) code = 413;
   if (error.name == "header_limit") code = 431;
   if (error.is(Reason::kTooManyRequests)) code = 503;
-  Response response = code == 400 ? status_response(400, "BadRequest", error.message()) : refusal(code);
+  if (error.name == "transfer_encoding") code = 501;
+  Response response =
+      code == 400 || code == 501 ? status_response(code, "BadRequest", error.message()) : refusal(code);
   auto exchange = std::make_shared<HttpExchange>(shared_from_this(), Request(), 11);
   exchange->refuse_keep_alive();
   auto sent = co_await exchange->respond(std::move(response));

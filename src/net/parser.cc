@@ -2,6 +2,8 @@
 
 #include <boost/beast/http/error.hpp>
 
+#include "http_text.h"
+
 namespace mk::net {
 namespace {
 
@@ -23,7 +25,7 @@ constexpr std::size_t kLastChunkSize = 5;
 // justifies kFramingPerChunk bytes of framing plus twice its data; the remainder adds up over the body.
 constexpr std::size_t kChunkLineMax = 4096, kFramingPerChunk = 16, kFramingExcessMax = 16 << 10;
 
-Error chunk_error(std::string_view what) {
+Error framing_error(std::string_view what) {
   return Error(Reason::kBadRequest, "malformed HTTP message: " + std::string(what));
 }
 
@@ -62,14 +64,14 @@ Result<std::size_t> ParserBase<kIsRequest>::feed_chunk_header(std::string_view d
   const std::size_t begin = data.starts_with("\r\n") ? 2 : 0;  // the end of the previous chunk
   const std::size_t line = data.substr(begin, kChunkLineMax).find('\n');
   if (line == std::string_view::npos && data.size() - begin >= kChunkLineMax)
-    return chunk_error("a chunk size line exceeds " + std::to_string(kChunkLineMax) + " bytes");
+    return framing_error("a chunk size line exceeds " + std::to_string(kChunkLineMax) + " bytes");
   if (line == std::string_view::npos) return 0;
   const std::size_t allowed = begin + line + 1 + trailers_max_;
   Code code;
   const std::size_t count =
       this->put(boost::asio::const_buffer(data.data(), std::min(data.size(), allowed)), code);
   if (code == http::error::need_more && data.size() >= allowed)
-    return chunk_error("the trailers exceed " + std::to_string(trailers_max_) + " bytes");
+    return framing_error("the trailers exceed " + std::to_string(trailers_max_) + " bytes");
   if (code == http::error::need_more) return 0;
   if (code) return parse_error(code);
   if (this->is_done()) return count;
@@ -77,7 +79,7 @@ Result<std::size_t> ParserBase<kIsRequest>::feed_chunk_header(std::string_view d
                                                            left_of_chunk_, kFramingExcessMax));
   framing_excess_ = std::max(framing_excess_ + count, justified) - justified;
   if (framing_excess_ > kFramingExcessMax)
-    return chunk_error("the chunk size lines are much larger than the data");
+    return framing_error("the chunk size lines are much larger than the data");
   return count;
 }
 
@@ -92,11 +94,13 @@ Result<std::size_t> ParserBase<kIsRequest>::feed(std::string_view data) {
       continue;
     }
     Code code;
+    const bool had_header = is_header_done_;
     const std::size_t count =
         this->put(boost::asio::const_buffer(data.data() + used, data.size() - used), code);
     used += count;
     if (code == http::error::need_more) break;
     if (code) return parse_error(code);
+    if (is_header_done_ && !had_header) MK_TRY(check_header());
   }
   return used;
 }
@@ -129,6 +133,30 @@ void RequestParser::on_request_impl(http::verb, Text method, Text target, int ht
   version = http_version;
   request.method.assign(method.data(), method.size());
   request.target.assign(target.data(), target.size());
+}
+
+// Refuses what a proxy in front of this server could read as another host or another length. The rules are
+// those of Go's net/http, which however ignores the Transfer-Encoding of an HTTP/1.0 request.
+Result<void> RequestParser::check_header() {
+  Headers& headers = request.headers;
+  int hosts = 0, lengths = 0, codings = 0;
+  for (const auto& [name, value] : headers.all()) {
+    hosts += same_name(name, "Host");
+    codings += same_name(name, "Transfer-Encoding");
+    if (!same_name(name, "Content-Length")) continue;
+    ++lengths;
+    if (value.find_first_not_of("0123456789") != std::string::npos || value != headers.get("Content-Length"))
+      return framing_error("Content-Length is not one number");
+  }
+  if (hosts > 1) return framing_error("there is more than one Host header");
+  if (codings > 0 && version < 11) return framing_error("HTTP/1.0 has no Transfer-Encoding");
+  if (codings > 1 || (codings == 1 && !same_name(headers.get("Transfer-Encoding"), "chunked"))) {
+    Error error(Reason::kBadRequest, "the only supported Transfer-Encoding is chunked");
+    error.name = "transfer_encoding";  // 501 has no StatusReason either
+    return error;
+  }
+  if (lengths > 1) headers.set("Content-Length", std::string(headers.get("Content-Length")));
+  return ok();
 }
 
 Result<void> ResponseParser::feed_end() {

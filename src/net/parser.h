@@ -29,6 +29,7 @@ class ParserBase : public boost::beast::http::basic_parser<kIsRequest> {
   using Code = boost::beast::error_code;
   using Text = boost::beast::string_view;
   virtual Headers& fields() = 0;
+  virtual Result<void> check_header() { return ok(); }  // called once, when the header is complete
 
  private:
   void on_field_impl(boost::beast::http::field, Text name, Text value, Code&) override {
@@ -65,6 +66,7 @@ class RequestParser : public ParserBase<true> {
 
  private:
   Headers& fields() override { return request.headers; }
+  Result<void> check_header() override;
   void on_request_impl(boost::beast::http::verb, Text method, Text target, int, Code&) override;
   void on_response_impl(int, Text, int, Code&) override {}
 };
