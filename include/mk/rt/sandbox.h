@@ -1,0 +1,79 @@
+#pragma once
+
+#include <sys/types.h>
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "mk/base/result.h"
+#include "mk/base/unique_fd.h"
+
+// Confinement for the processes of this executable that parse untrusted bytes.
+namespace mk::rt {
+
+enum class NetworkAccess {
+  kNone,     // only the descriptors that the process has
+  kConnect,  // also new TCP and UDP sockets, and accept on the listeners that it has
+  kListen,   // also new listeners, on unprivileged ports
+};
+
+struct Sandbox {
+  const char* name;  // "dns": the process is started as `mk dns` and is called mk-dns
+  std::uint64_t memory_bytes;
+  NetworkAccess network;
+};
+
+// Confines this process, which must have one thread, for the rest of its life: user 65534 if it was root, no
+// capabilities, no_new_privs, not dumpable, an empty read-only root in its own mount namespace, a limit on
+// its address space, and a seccomp filter under which unlisted system calls fail with ENOSYS. The process is
+// killed when the thread that started it ends. After an error it must exit without reading any input.
+//
+// A process that lacks CAP_SYS_ADMIN and may not create a user namespace keeps its root directory and logs
+// that; the filter allows no call that takes a path. Sanitizers map terabytes, so their builds have no memory
+// limit. The process must end with _exit(), because LeakSanitizer needs ptrace.
+Result<void> enter_sandbox(const Sandbox& sandbox);
+
+// The environment for such a process: the settings of the C library, OpenSSL and sanitizers, and no secrets.
+std::vector<std::string> sandbox_environment();
+
+// Returns the pages of the executable that only the start needed. Pages that are used again are mapped again.
+void release_startup_memory();
+
+// A function that runs in a sandbox and talks to its parent over a stream socket.
+struct SandboxedProgram {
+  Sandbox sandbox;
+  // Must return when `channel` ends. `descriptors` are copies of those that start() was given.
+  void (*run)(UniqueFd channel, std::vector<UniqueFd> descriptors);
+};
+
+// The first frame (mk/rt/frames.h) from a program. It is empty, or says why the program does not run.
+inline constexpr std::uint8_t kSandboxStatusFrame = 0;
+
+// For main(): declares that this executable calls run_sandboxed() for `mk NAME`. Unit tests and fuzz targets
+// do not, and run each program on a thread instead.
+void enable_sandboxed_processes();
+[[noreturn]] void run_sandboxed(const SandboxedProgram& program);
+
+// A running program, as its parent has it. Everything that comes from channel() is untrusted.
+class SandboxedProcess {
+ public:
+  static Result<std::unique_ptr<SandboxedProcess>> start(const SandboxedProgram& program,
+                                                         const std::vector<int>& descriptors);
+  ~SandboxedProcess();  // kills the process and waits for it
+  SandboxedProcess(const SandboxedProcess&) = delete;
+  SandboxedProcess& operator=(const SandboxedProcess&) = delete;
+
+  int channel() const { return channel_.get(); }
+
+ private:
+  explicit SandboxedProcess(UniqueFd channel) : channel_(std::move(channel)) {}
+
+  UniqueFd channel_;
+  pid_t pid_ = 0;
+  std::thread thread_;
+};
+
+}  // namespace mk::rt
