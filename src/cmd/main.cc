@@ -82,7 +82,7 @@ int main(std::vector<std::string> arguments) {
   const std::vector<std::string> words = own_words({arguments.begin() + 1, arguments.end()});
   const std::string& name = words[0];
   if (name == "gateway" && words.size() == 4)  // started by a server, not by people
-    return gateway::run_front(words[1], std::atoi(words[2].c_str()), std::atoi(words[3].c_str()));
+    gateway::run_front(words[1], std::atoi(words[2].c_str()), std::atoi(words[3].c_str()));
   if (name == "help" || name == "--help" || name == "-h") return usage(stdout);
   if (name == "--version") return version({words.begin() + 1, words.end()});
   for (const Verb& verb : kVerbs) {

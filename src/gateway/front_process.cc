@@ -11,10 +11,17 @@
 #include <cstring>
 
 #include "mk/base/strings.h"
+#include "mk/rt/frames.h"
 #include "mk/rt/process.h"
+#include "mk/rt/sandbox.h"
 #include "table.h"
 
 namespace mk::gateway {
+namespace {
+
+constexpr std::size_t kReplyMax = 512 << 10;  // enough for a list of all ports
+
+}  // namespace
 
 rt::Task<Result<std::unique_ptr<FrontProcess>>> FrontProcess::start(std::string bind_address) {
   std::array<int, 2> ends{};
@@ -24,17 +31,18 @@ rt::Task<Result<std::unique_ptr<FrontProcess>>> FrontProcess::start(std::string 
   rt::Command command(
       {"mk", "gateway", std::move(bind_address), std::to_string(kHttpPort), std::to_string(kHttpsPort)});
   command.program = "/proc/self/exe";  // this very program, also when its file has been replaced
+  command.env = rt::sandbox_environment();
   // malloc has a quick way for seven blocks of a size, and many requests that begin and end together need
   // more: a twentieth of their time. It is told otherwise only by the environment; who has set that knows
   // better.
   if (std::getenv("GLIBC_TUNABLES") == nullptr)
-    command.env = rt::environment_with({"GLIBC_TUNABLES=glibc.malloc.tcache_count=256"});
+    command.env->emplace_back("GLIBC_TUNABLES=glibc.malloc.tcache_count=256");
   const auto pid = rt::start_process(command, ends[1]);
   ::close(ends[1]);
   if (!pid.ok()) co_return Error(pid.error());
   std::unique_ptr<FrontProcess> out(new FrontProcess(std::move(ours), *pid));
   MK_CO_ASSIGN(const std::string said, co_await out->hear());
-  if (!said.empty()) co_return Error(Reason::kConflict, said);
+  if (!said.empty()) co_return Error(Reason::kConflict, rt::printable_text(said));
   co_return out;
 }
 
@@ -50,6 +58,7 @@ rt::Task<Result<std::string>> FrontProcess::hear() {
     MK_CO_ASSIGN(const std::string more, co_await socket_.read_some(4096));
     if (more.empty()) co_return Error(Reason::kInternalError, "the gateway's process has ended");
     said += more;
+    if (said.size() > kReplyMax) co_return Error(Reason::kInternalError, "the gateway's reply is too long");
   }
   said.pop_back();
   co_return said;

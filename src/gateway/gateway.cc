@@ -15,6 +15,7 @@
 #include "mk/api/resource.h"
 #include "mk/base/log.h"
 #include "mk/client/informer.h"
+#include "mk/net/machine_roots.h"
 #include "mk/rt/event.h"
 #include "mk/rt/group.h"
 
@@ -25,6 +26,7 @@ using api::Object;
 namespace {
 
 constexpr Log kLog("gateway");
+constexpr auto kMachineRootsAge = std::chrono::seconds(10);  // they are not read for each change of a burst
 const api::Gvr kIngresses{"networking.k8s.io", "v1", "ingresses"};
 const api::Gvr kClasses{"networking.k8s.io", "v1", "ingressclasses"};
 const api::Gvr kDefinitions{"apiextensions.k8s.io", "v1", "customresourcedefinitions"};
@@ -137,6 +139,8 @@ class GatewayImpl final : public Gateway {
   rt::Event news_;
   std::unique_ptr<FrontProcess> front_;
   std::string told_, failure_;
+  std::string machine_roots_;
+  rt::MonoTime machine_roots_read_;
   std::set<int> taken_;  // ports that another program has
   rt::Group group_;
   AnnotationEvents annotation_events_;
@@ -295,6 +299,13 @@ rt::Task<Result<void>> GatewayImpl::open_front() {
 
 rt::Task<Result<void>> GatewayImpl::lead(std::vector<Object> ingresses, const World& world, Table table) {
   add_ingresses(std::move(ingresses), world, table);
+  if (!table.needs_machine_roots()) {
+    machine_roots_.clear();
+  } else if (machine_roots_.empty() || clock_.mono() - machine_roots_read_ >= kMachineRootsAge) {
+    machine_roots_ = net::read_machine_roots();
+    machine_roots_read_ = clock_.mono();
+  }
+  table.machine_roots = machine_roots_;
   std::string line = write_table(table);
   if (line == told_) co_return ok();
   told_.clear();

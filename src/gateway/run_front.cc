@@ -1,7 +1,3 @@
-#include <grp.h>
-#include <sys/mman.h>
-#include <sys/prctl.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -12,34 +8,20 @@
 #include "mk/base/heap.h"
 #include "mk/base/log.h"
 #include "mk/gateway/gateway.h"
+#include "mk/net/machine_roots.h"
 #include "mk/pki/sha256.h"
 #include "mk/rt/event.h"
 #include "mk/rt/fd.h"
 #include "mk/rt/group.h"
-
-// By the linker: what is between them is never written.
-extern char program_begin asm("__executable_start");
-extern char program_end asm("etext");
+#include "mk/rt/sandbox.h"
 
 namespace mk::gateway {
 namespace {
 
 constexpr Log kLog("gateway");
-constexpr uid_t kNobody = 65534;
-constexpr rlim_t kDescriptors = 65536;
+constexpr rt::Sandbox kGatewaySandbox{"gateway", 2ULL << 30, rt::NetworkAccess::kListen};
 constexpr auto kTidyTime = std::chrono::seconds(10);
 constexpr std::size_t kPiece = 16 << 10;  // of a table; as much memory waits for the next one
-
-// For good: whoever takes this process over finds nothing that he could not do as any user of the machine.
-Result<void> give_up_rights() {
-  if (::geteuid() != 0) return ok();
-  const rlimit files{kDescriptors, kDescriptors};
-  ::setrlimit(RLIMIT_NOFILE, &files);
-  if (::setgroups(0, nullptr) == 0 && ::setresgid(kNobody, kNobody, kNobody) == 0 &&
-      ::setresuid(kNobody, kNobody, kNobody) == 0 && ::prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0)
-    return ok();
-  return Error(Reason::kInternalError, "the gateway cannot give up root's rights");
-}
 
 // For hosts that have no certificate of their own.
 Result<pki::KeyPair> make_own_certificate() {
@@ -50,14 +32,6 @@ Result<pki::KeyPair> make_own_certificate() {
   request.not_before = pki::kEarliest;
   request.not_after = pki::kEarliest + kYears;
   return pki::issue(pki::make_ca("mk gateway", request.not_before, request.not_after), request);
-}
-
-// Linux has mapped much more of the program for the start than requests need. What they need comes back with
-// the first of them.
-void unmap_start() {
-  const auto page = static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
-  const auto size = static_cast<std::size_t>(&program_end - &program_begin);
-  ::madvise(&program_begin, size / page * page, MADV_DONTNEED);
 }
 
 std::string digest_of(const net::TlsIdentity& identity) {
@@ -81,7 +55,7 @@ class Answering {
     MK_ASSIGN(own_, make_own_certificate());
     usual_ = {{http_port, false}, {https_port, true}};
     for (const Door& each : usual_) MK_TRY(open(each));
-    return give_up_rights();
+    return rt::enter_sandbox(kGatewaySandbox);
   }
 
   // Until the socket ends. Each table is answered by a line with the ports that cannot be had for it.
@@ -101,7 +75,7 @@ class Answering {
       std::string taken = co_await use(std::move(line));
       if (!(co_await tables.write_all(taken + "\n")).ok()) co_return;
       return_unused_memory();  // reading a table takes ten times its size
-      if (std::exchange(starting, false)) unmap_start();
+      if (std::exchange(starting, false)) rt::release_startup_memory();
     }
   }
 
@@ -178,6 +152,7 @@ class Answering {
       if (door.encrypted) set_certificates(*table, door.port, opened);
     }
     for (Certificate& each : table->certificates) each.pair = {};  // only their hosts matter from here on
+    net::use_machine_roots(std::move(table->machine_roots));
     front_.use(std::move(*table));
     co_return taken;
   }
@@ -223,8 +198,7 @@ class Answering {
 
 }  // namespace
 
-int run_front(const std::string& bind_address, int http_port, int https_port) {
-  ::prctl(PR_SET_NAME, "mk-gateway");
+void run_front(const std::string& bind_address, int http_port, int https_port) {
   Answering answering(bind_address);
   const auto listening = answering.listen(http_port, https_port);
   rt::AsyncFd tables(answering.loop().executor(), 0);
@@ -235,7 +209,7 @@ int run_front(const std::string& bind_address, int http_port, int https_port) {
     co_await answering.stop();
   };
   rt::run_until_done(answering.loop(), work());
-  return listening.ok() ? 0 : 1;
+  ::_exit(listening.ok() ? 0 : 1);
 }
 
 }  // namespace mk::gateway

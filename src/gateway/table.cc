@@ -65,6 +65,18 @@ const Route* first_that_fits(const std::vector<Route>& routes, const Asked& aske
   return nullptr;
 }
 
+bool uses_machine_roots(const Route& route) {
+  const auto uses = [](const Backend& to) {
+    return to.proof && !to.proof->anybody && to.proof->ca_pem.empty();
+  };
+  const auto mirror_uses = [&](const std::vector<Mirror>& mirrors) {
+    return std::any_of(mirrors.begin(), mirrors.end(), [&](const Mirror& each) { return uses(each.to); });
+  };
+  return mirror_uses(route.mirrors) ||
+         std::any_of(route.backends.begin(), route.backends.end(),
+                     [&](const Backend& each) { return uses(each) || mirror_uses(each.mirrors); });
+}
+
 // The path as a lenient backend reads it: decoded, without dot segments, empty segments and ";parameters".
 std::string resolved_path(std::string_view path) {
   std::string decoded;
@@ -136,6 +148,11 @@ const Route* Table::find_tunnel(const std::string& host, int port) const {
       if (each.for_http && each.port == port && fits_host(name, host) && rank_of_host(name) < rank)
         return nullptr;
   return &*found;
+}
+
+bool Table::needs_machine_roots() const {
+  return std::any_of(routes.begin(), routes.end(), uses_machine_roots) ||
+         std::any_of(tunnels.begin(), tunnels.end(), uses_machine_roots);
 }
 
 bool Table::speaks_http(const std::string& host, int port) const {

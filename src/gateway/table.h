@@ -105,11 +105,14 @@ struct Table {
   std::vector<OwnHost> own_hosts;
   std::vector<Door> doors;  // beside those of Ingresses
 
+  std::string machine_roots;  // in PEM, if needs_machine_roots(): the process cannot open files
+
   bool has_forbidden = false;  // whether any route is forbidden
 
   // nullptr: nobody. A forbidden route also takes the other spellings of its host and path.
   const Route* find(const Asked& asked) const;
   const Route* find_tunnel(const std::string& host, int port) const;
+  bool needs_machine_roots() const;  // whether a backend is verified by the CAs that the machine trusts
   bool speaks_http(const std::string& host, int port) const;
   // May a request for `host` come by a connection that was made for `asked`?
   bool are_together(const std::string& asked, const std::string& host, int port) const;

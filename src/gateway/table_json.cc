@@ -152,12 +152,14 @@ std::string write_table(const Table& table) {
                                  {"tunnels", to_objects(table.tunnels)},
                                  {"certificates", to_objects(table.certificates)},
                                  {"own", to_objects(table.own_hosts)},
-                                 {"doors", to_objects(table.doors)}});
+                                 {"doors", to_objects(table.doors)},
+                                 {"roots", api::text(table.machine_roots)}});
 }
 
 Result<Table> read_table(std::string_view line) {
   MK_ASSIGN(const Json json, api::parse_json(line));
   Table out;
+  out.machine_roots = text_of(json, "roots");
   for (const Json& each : api::list(json, "routes")) out.routes.push_back(read_route(each));
   for (const Route& route : out.routes) out.has_forbidden |= route.forbidden;
   for (const Json& each : api::list(json, "tunnels")) out.tunnels.push_back(read_route(each));

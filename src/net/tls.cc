@@ -211,6 +211,7 @@ Result<void> trust(SSL_CTX* context, const std::string& ca_pem) {
 // What this machine trusts. OpenSSL looks where the distribution has it that it was built for, into a folder
 // from which it reads only what it needs.
 void trust_as_machine(SSL_CTX* context) {
+  if (!given_machine_roots().empty() && trust(context, given_machine_roots()).ok()) return;
   SSL_CTX_set_default_verify_paths(context);
   if (::access(X509_get_default_cert_dir(), R_OK) == 0) return;
   if (const std::string roots = trusted_roots(); !roots.empty())

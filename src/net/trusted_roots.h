@@ -9,4 +9,7 @@ namespace mk::net {
 // one of them. `root` is for tests.
 std::string trusted_roots(const std::string& root = "");
 
+// What use_machine_roots() was given; "" if this process reads the files itself.
+const std::string& given_machine_roots();
+
 }  // namespace mk::net

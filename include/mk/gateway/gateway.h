@@ -31,7 +31,7 @@ class Gateway {
 std::unique_ptr<Gateway> make_gateway(rt::Loop& loop, rt::Clock& clock, rt::Random& random,
                                       client::Client& client, GatewayOptions options);
 
-// That process (`mk gateway`): its standard input is a socket to the one that started it. The exit code.
-int run_front(const std::string& bind_address, int http_port, int https_port);
+// That process (`mk gateway`): its standard input is a socket to the one that started it.
+[[noreturn]] void run_front(const std::string& bind_address, int http_port, int https_port);
 
 }  // namespace mk::gateway
