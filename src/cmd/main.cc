@@ -9,6 +9,7 @@
 #include "mk/cmd/verbs.h"
 #include "mk/gateway/gateway.h"
 #include "mk/kubectl/kubectl.h"
+#include "mk/node/sandboxed_programs.h"
 #include "usage.h"
 
 namespace mk::cmd {
@@ -74,7 +75,9 @@ std::vector<std::string> verb_names() {
 
 int main(std::vector<std::string> arguments) {
   std::signal(SIGPIPE, SIG_IGN);  // a peer that goes away is an error code, not an end
+  // flag.
   share_heap();
+  rt::enable_sandboxed_processes();
   // Called by another name (a symlink), mk is that program.
   const std::string self = arguments.empty() ? "mk" : arguments[0].substr(arguments[0].rfind('/') + 1);
   if (self == "kubectl") return mk::kubectl::run_kubectl({arguments.begin() + 1, arguments.end()});
@@ -83,6 +86,8 @@ int main(std::vector<std::string> arguments) {
   const std::string& name = words[0];
   if (name == "gateway" && words.size() == 4)  // started by a server, not by people
     gateway::run_front(words[1], std::atoi(words[2].c_str()), std::atoi(words[3].c_str()));
+  for (const rt::SandboxedProgram* program : node::sandboxed_programs())
+    if (name == program->sandbox.name && words.size() == 1) rt::run_sandboxed(*program);
   if (name == "help" || name == "--help" || name == "-h") return usage(stdout);
   if (name == "--version") return version({words.begin() + 1, words.end()});
   for (const Verb& verb : kVerbs) {

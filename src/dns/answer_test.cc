@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <catch2/catch.hpp>
 
+#include "mk/api/endpoints.h"
+
 using namespace mk;
 using namespace mk::dns;
 
@@ -47,8 +49,11 @@ struct Fixture {
         "{addresses: [10.42.0.9], hostname: db-9, conditions: {ready: false}}]}");
   }
 
-  void service(std::string_view yaml) { zone.put_service(object(yaml)); }
-  void slice(std::string_view yaml) { zone.put_slice(object(yaml)); }
+  void service(std::string_view yaml) { zone.put_service(object(yaml).key(), read_service(object(yaml))); }
+  void slice(std::string_view yaml) {
+    const api::Object made = object(yaml);
+    zone.put_slice(api::service_of_slice(made), std::string(made.name()), read_slice(made));
+  }
 
   Answer ask(std::string_view name, std::uint16_t type = kA) const {
     return answerer.answer(Question{name_from_text(name).value(), type, kClassIn});
@@ -177,8 +182,7 @@ TEST_CASE("the zone follows changes", "[dns]") {
       "{metadata: {namespace: default, name: db-2, labels: {kubernetes.io/service-name: db}},"
       " endpoints: [{addresses: [10.42.0.8], hostname: db-0}]}");
   CHECK(f.show("db.default.svc.cluster.local") == "NOERROR 10.42.0.8");  // once, though in two slices
-  f.zone.erase_slice(
-      object("{metadata: {namespace: default, name: db-1, labels: {kubernetes.io/service-name: db}}}"));
+  f.zone.erase_slice(api::Key("default", "db"), "db-1");
   CHECK(f.show("8.0.42.10.in-addr.arpa", kPtr) == "NOERROR db-0.db.default.svc.cluster.local");
 
   f.service(

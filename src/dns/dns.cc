@@ -1,106 +1,87 @@
 #include "mk/dns/dns.h"
 
-#include <algorithm>
+#include <fcntl.h>
 
-#include "mk/api/endpoints.h"
+#include <algorithm>
+#include <cstring>
+
 #include "mk/base/files.h"
 #include "mk/base/ip.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
-#include "mk/client/informer.h"
 #include "mk/net/datagram.h"
-#include "query.h"
-#include "upstream.h"
-#include "zone.h"
+#include "mk/rt/fd.h"
+#include "updates.h"
+#include "zone_feed.h"
 
 namespace mk::dns {
 
 namespace {
 
 constexpr Log kLog("dns");
-constexpr auto kTcpIdle = std::chrono::seconds(10);
-constexpr std::size_t kConnectionsMax = 256;  // connections
-constexpr std::size_t kWaitingMax = 2048;     // UDP questions that wait for upstream
-constexpr int kPacketsPerTurn = 32;
-constexpr std::string_view kServiceIndex = "service";
+constexpr auto kResolvConfPeriod = std::chrono::seconds(30);
+constexpr auto kChildTimeout = std::chrono::seconds(60);  // to start, or to read an update
+constexpr rt::Duration kFirstRestart = std::chrono::milliseconds(50), kLastRestart = std::chrono::seconds(5);
+constexpr std::size_t kStatusMax = 4096;
 
-std::vector<std::string> service_index(const api::Object& slice) {
-  return {api::service_of_slice(slice).str()};
-}
-
+// Holds the sockets and the informers, and keeps a query server running. It reads no packet.
 class DnsImpl : public Dns {
  public:
-  DnsImpl(rt::Loop& loop, rt::Clock& clock, rt::Random& random, client::Client& client, DnsOptions options);
+  DnsImpl(rt::Loop& loop, rt::Clock& clock, rt::Random& random, client::Client& client, DnsOptions options)
+      : loop_(loop),
+        clock_(clock),
+        options_(std::move(options)),
+        feed_(client, clock, random, [this] { changed_.notify_all(); }),
+        group_(loop.executor()) {}
 
   rt::Task<Result<void>> start() override;
   rt::Task<> stop() override;
-  int port() const override { return doors_.empty() ? 0 : doors_.front().udp->port(); }
+  int port() const override { return ports_.empty() ? 0 : ports_.front().port; }
 
  private:
-  struct Door {
-    std::unique_ptr<net::UdpSocket> udp;
-    std::unique_ptr<net::TcpListener> tcp;
-  };
-  Result<Door> open(const std::string& address, int port);
-  std::vector<Server> servers() const;
-  bool is_self(const Server& server) const;
-  bool may_ask(const net::Peer& peer) const;
-  void on_service(const api::Object& before, const api::Object& after);
-  void on_slice(const api::Object& before, const api::Object& after);
+  rt::Task<Result<void>> start_child();
+  rt::Task<Result<void>> read_child_status();
+  void end_child();
+  rt::Task<> supervise();
+  rt::Task<> wait_for_child_end();
+  rt::Task<> send_updates();
+  std::string state_frame() const;
 
-  rt::Task<> udp_loop(net::UdpSocket& socket);
-  rt::Task<> serve_udp(net::UdpSocket& socket, net::Peer peer, Query query);
-  rt::Task<> serve_tcp(std::shared_ptr<net::RawStream> stream, bool welcome);
-  rt::Task<Result<std::string>> read_tcp(std::shared_ptr<net::RawStream> stream,
-                                         std::shared_ptr<std::string> buffer);
+  rt::Task<> follow_resolv_conf();
+  void set_upstreams(std::vector<Server> found);
+  std::vector<Server> servers_of_resolv_conf() const;
+  bool is_self(const Server& server) const;
 
   rt::Loop& loop_;
   rt::Clock& clock_;
   DnsOptions options_;
-  std::vector<Server> configured_;
-  Zone zone_;
-  Answerer answerer_;
-  Forwarder forwarder_;
-  Responder responder_;
-  client::Informer services_, slices_;
+  std::vector<Server> named_upstreams_, upstreams_;  // with and without this server itself
+  rt::Event changed_;
+  ZoneFeed feed_;
+  std::vector<net::BoundPort> ports_;  // one for each address; they stay bound while the child restarts
+  std::unique_ptr<rt::SandboxedProcess> child_;
+  std::optional<rt::AsyncFd> channel_;
   rt::Group group_;
-  std::vector<Door> doors_;  // one for each address, on one port
-  std::size_t tcp_connections_ = 0;
 };
-
-DnsImpl::DnsImpl(rt::Loop& loop, rt::Clock& clock, rt::Random& random, client::Client& client,
-                 DnsOptions options)
-    : loop_(loop),
-      clock_(clock),
-      options_(std::move(options)),
-      answerer_(zone_, random, options_.cluster_domain),
-      forwarder_(loop, clock, [this] { return servers(); }),
-      responder_(answerer_, forwarder_, [this] { return services_.synced() && slices_.synced(); }),
-      services_(client, clock, random, api::Gvr{"", "v1", "services"}, "", client::ListOptions{}),
-      slices_(client, clock, random, api::Gvr{"discovery.k8s.io", "v1", "endpointslices"}, "",
-              client::ListOptions{}),
-      group_(loop.executor()) {
-  services_.on_change(
-      [this](const api::Object& before, const api::Object& after) { on_service(before, after); });
-  slices_.on_change([this](const api::Object& before, const api::Object& after) { on_slice(before, after); });
-  slices_.add_index(std::string(kServiceIndex), service_index);
-}
 
 rt::Task<Result<void>> DnsImpl::start() {
   if (!name_from_text(options_.cluster_domain) || options_.cluster_domain.empty())
     co_return Error(Reason::kInvalid, "cluster domain \"" + options_.cluster_domain + "\" is no DNS name");
+  std::vector<Server> configured;
   for (const auto& text : options_.upstreams) {
     MK_CO_ASSIGN(Server server, parse_server(text));
-    configured_.push_back(std::move(server));
+    configured.push_back(std::move(server));
   }
   for (const auto& address : options_.listen_addresses) {
-    MK_CO_ASSIGN(Door door, open(address, doors_.empty() ? options_.port : port()));
-    doors_.push_back(std::move(door));
+    MK_CO_ASSIGN(auto bound, net::bind_port(loop_, address, ports_.empty() ? options_.port : port()));
+    ports_.push_back(std::move(bound));
   }
-  services_.start(group_);
-  slices_.start(group_);
-  for (const Door& door : doors_) group_.spawn("dns udp", udp_loop(*door.udp));
-  if (!forwarder_.available())
+  set_upstreams(configured.empty() ? servers_of_resolv_conf() : configured);
+  MK_CO_TRY(co_await start_child());
+  feed_.start(group_);
+  group_.spawn("dns process", supervise());
+  if (configured.empty()) group_.spawn("dns resolv.conf", follow_resolv_conf());
+  if (upstreams_.empty())
     kLog.warn("no upstream DNS server: only names of the cluster resolve", "resolv_conf",
               options_.resolv_conf);
   kLog.info("DNS started", "addresses", join(options_.listen_addresses, ", "), "port", port(), "domain",
@@ -108,39 +89,122 @@ rt::Task<Result<void>> DnsImpl::start() {
   co_return ok();
 }
 
-// UDP and TCP on one port; of port 0, one that is free for both.
-Result<DnsImpl::Door> DnsImpl::open(const std::string& address, int port) {
-  for (int tries = 0;; ++tries) {
-    Door out;
-    MK_ASSIGN(out.udp, net::bind_udp(loop_, address, port));
-    auto serve = [this](std::shared_ptr<net::RawStream> stream, net::Peer peer) {
-      return serve_tcp(std::move(stream), may_ask(peer));
-    };
-    auto listener = net::listen_tcp(loop_, address, out.udp->port(), serve);
-    if (listener.ok()) return out.tcp = std::move(listener).value(), std::move(out);
-    if (port != 0 || tries == 8) return std::move(listener).error();
-  }
-}
-
 rt::Task<> DnsImpl::stop() {
-  for (const Door& door : doors_) co_await door.tcp->stop();
   co_await group_.stop();
-  co_await forwarder_.stop();
-  doors_.clear();
+  end_child();
+  ports_.clear();
 }
 
-// The configured servers, else those of resolv.conf, without ourselves.
-std::vector<Server> DnsImpl::servers() const {
-  std::vector<Server> found = configured_;
-  if (options_.upstreams.empty()) {
-    if (const auto text = read_file(options_.resolv_conf); text.ok()) found = servers_of(*text);
+rt::Task<Result<void>> DnsImpl::start_child() {
+  std::vector<int> sockets;
+  for (const net::BoundPort& each : ports_) sockets.insert(sockets.end(), {each.udp.get(), each.tcp.get()});
+  MK_CO_ASSIGN(child_, rt::SandboxedProcess::start(kQueryServer, sockets));
+  const int channel = ::fcntl(child_->channel(), F_DUPFD_CLOEXEC, 0);
+  if (channel < 0)
+    co_return Error(Reason::kInternalError, std::string("cannot talk to mk-dns: ") + std::strerror(errno));
+  channel_.emplace(loop_.executor(), channel);
+  auto status = co_await rt::with_timeout(clock_, kChildTimeout, read_child_status());
+  if (!status) co_return Error(Reason::kTimeout, "mk-dns did not start within a minute");
+  co_return std::move(*status);
+}
+
+rt::Task<Result<void>> DnsImpl::read_child_status() {
+  rt::FrameBuffer buffer(kStatusMax);
+  for (;;) {
+    MK_CO_ASSIGN(const std::string more, co_await channel_->read_some(kStatusMax));
+    if (more.empty()) co_return Error(Reason::kInternalError, "mk-dns ended while it started");
+    buffer.append(more);
+    MK_CO_ASSIGN(const auto status, buffer.next());
+    if (status && status->payload.empty()) co_return ok();
+    if (status) co_return Error(Reason::kInternalError, rt::printable_text(status->payload));
   }
-  std::erase_if(found, [&](const Server& server) {
+}
+
+void DnsImpl::end_child() {
+  channel_.reset();
+  child_.reset();
+}
+
+rt::Task<> DnsImpl::supervise() {
+  for (rt::Duration delay = kFirstRestart;;) {
+    const auto began = clock_.mono();
+    co_await rt::race(send_updates(), wait_for_child_end());
+    co_await rt::yield();  // throws if both ended because this task was cancelled
+    kLog.error("the DNS process has ended or does not respond; restarting it");
+    if (clock_.mono() - began > kLastRestart) delay = kFirstRestart;
+    for (;;) {
+      end_child();
+      co_await clock_.sleep_for(delay);
+      delay = std::min(2 * delay, kLastRestart);
+      const auto started = co_await start_child();
+      if (started.ok()) break;
+      kLog.error("cannot restart the DNS process, will retry", "error", started.error().message());
+    }
+  }
+}
+
+// The child sends nothing after its status. If it does, it is replaced.
+rt::Task<> DnsImpl::wait_for_child_end() {
+  (void)co_await channel_->read_some(1);
+}
+
+// Sends the whole zone once and then its changes. A state follows the updates that it describes.
+rt::Task<> DnsImpl::send_updates() {
+  feed_.rewind();
+  for (std::string sent_state;;) {
+    std::string frames = feed_.take_updates();
+    if (!feed_.has_updates()) {
+      if (std::string state = state_frame(); state != sent_state) frames += sent_state = std::move(state);
+    }
+    if (frames.empty()) {
+      co_await changed_.wait();
+      continue;
+    }
+    const auto sent =
+        co_await rt::with_timeout(clock_, kChildTimeout, channel_->write_all(std::move(frames)));
+    if (!sent || !sent->ok()) co_return;
+  }
+}
+
+std::string DnsImpl::state_frame() const {
+  ServerState state;
+  state.cluster_domain = options_.cluster_domain;
+  state.is_synced = feed_.is_synced();
+  state.logs_debug = Log::enabled(LogLevel::kDebug);
+  state.upstreams = upstreams_;
+  state.answers_everyone = options_.clients.empty();
+  if (!state.answers_everyone) {
+    state.client_ranges = options_.clients;
+    auto& addresses = state.client_addresses;
+    addresses = feed_.dns_nodes();  // a pod of another node may come under that node's address
+    addresses.insert(addresses.end(), options_.listen_addresses.begin(), options_.listen_addresses.end());
+    std::sort(addresses.begin(), addresses.end());
+  }
+  std::string out;
+  append_state(out, state);
+  return out;
+}
+
+rt::Task<> DnsImpl::follow_resolv_conf() {
+  for (;;) {
+    co_await clock_.sleep_for(kResolvConfPeriod);
+    set_upstreams(servers_of_resolv_conf());
+  }
+}
+
+std::vector<Server> DnsImpl::servers_of_resolv_conf() const {
+  return servers_of(read_file(options_.resolv_conf).value_or(""));
+}
+
+void DnsImpl::set_upstreams(std::vector<Server> found) {
+  if (found == named_upstreams_) return;
+  upstreams_ = named_upstreams_ = std::move(found);
+  std::erase_if(upstreams_, [&](const Server& server) {
     if (!is_self(server)) return false;
     kLog.warn("an upstream DNS server is this server itself and is not asked", "address", server.address);
     return true;
   });
-  return found;
+  changed_.notify_all();
 }
 
 bool DnsImpl::is_self(const Server& server) const {
@@ -152,103 +216,6 @@ bool DnsImpl::is_self(const Server& server) const {
                                  return IpAddress::parse(text) == theirs ||
                                         (everywhere && theirs->is_loopback());
                                });
-}
-
-bool DnsImpl::may_ask(const net::Peer& peer) const {
-  const auto address = IpAddress::parse(peer.address);
-  const auto contains = [&address](const IpRange& range) { return range.contains(*address); };
-  const auto& own = options_.listen_addresses;
-  if (options_.clients.empty()) return true;
-  if (!address) return false;
-  if (address->is_loopback() || std::find(own.begin(), own.end(), address->str()) != own.end() ||
-      std::any_of(options_.clients.begin(), options_.clients.end(), contains))
-    return true;
-  // A pod of another node may come under that node's address.
-  for (const auto& slice : slices_.by_index(std::string(kServiceIndex), "kube-system/kube-dns"))
-    for (const auto& endpoint : api::list(slice.json(), "endpoints"))
-      for (const auto& node : api::strings(endpoint, "addresses"))
-        if (node == address->str()) return true;
-  return false;
-}
-
-void DnsImpl::on_service(const api::Object& before, const api::Object& after) {
-  if (!after) return zone_.erase_service(before.key());
-  zone_.put_service(after);
-  const auto key = after.key();
-  const Service* service = zone_.service(key.ns, key.name);
-  if (service == nullptr || !service->headless || !service->slices.empty()) return;
-  for (const auto& slice : slices_.by_index(std::string(kServiceIndex), key.str())) zone_.put_slice(slice);
-}
-
-void DnsImpl::on_slice(const api::Object& before, const api::Object& after) {
-  if (before && (!after || api::service_of_slice(before) != api::service_of_slice(after)))
-    zone_.erase_slice(before);
-  if (after) zone_.put_slice(after);
-}
-
-rt::Task<> DnsImpl::udp_loop(net::UdpSocket& socket) {
-  for (int packets = 1;; ++packets) {
-    if (packets % kPacketsPerTurn == 0) co_await rt::yield();
-    auto datagram = co_await socket.receive();
-    if (!datagram.ok()) {
-      kLog.error("DNS over UDP has failed", "error", datagram.error().message());
-      co_return;
-    }
-    if (!may_ask(datagram->from)) continue;
-    Query query = responder_.read(datagram->data, true);
-    if (query.ready) {
-      if (!query.reply.empty()) (void)co_await socket.send(std::move(datagram->from), std::move(query.reply));
-    } else if (group_.size() < kWaitingMax) {
-      group_.spawn("dns question", serve_udp(socket, std::move(datagram->from), std::move(query)));
-    }
-  }
-}
-
-rt::Task<> DnsImpl::serve_udp(net::UdpSocket& socket, net::Peer peer, Query query) {
-  std::string reply = co_await responder_.finish(std::move(query));
-  (void)co_await socket.send(std::move(peer), std::move(reply));
-}
-
-rt::Task<> DnsImpl::serve_tcp(std::shared_ptr<net::RawStream> stream, bool welcome) {
-  struct Count {
-    explicit Count(std::size_t& count_) : count(count_) { ++count; }
-    ~Count() { --count; }
-    std::size_t& count;
-  } held(tcp_connections_);
-  if (!welcome || tcp_connections_ > kConnectionsMax) co_return stream->close();
-  const auto buffer = std::make_shared<std::string>();
-  for (;;) {
-    auto packet = co_await rt::with_timeout(clock_, kTcpIdle, read_tcp(stream, buffer));
-    if (!packet || !packet->ok()) break;
-    Query query = responder_.read(**packet, false);
-    std::string reply = std::move(query.reply);
-    if (!query.ready) reply = co_await responder_.finish(std::move(query));
-    if (reply.empty()) break;
-    std::string framed{static_cast<char>(reply.size() >> 8), static_cast<char>(reply.size())};
-    auto written = co_await rt::with_timeout(clock_, kTcpIdle, stream->write_all(framed + reply));
-    if (!written || !written->ok()) break;
-  }
-  stream->close();
-}
-
-// The next message of the connection; bytes behind it stay in the buffer.
-rt::Task<Result<std::string>> DnsImpl::read_tcp(std::shared_ptr<net::RawStream> stream,
-                                                std::shared_ptr<std::string> buffer) {
-  for (;;) {
-    if (buffer->size() >= 2) {
-      const auto high = static_cast<std::uint8_t>((*buffer)[0]),
-                 low = static_cast<std::uint8_t>((*buffer)[1]);
-      const std::size_t size = static_cast<std::size_t>(high) << 8 | low;
-      if (buffer->size() >= 2 + size) {
-        std::string packet = buffer->substr(2, size);
-        buffer->erase(0, 2 + size);
-        co_return packet;
-      }
-    }
-    MK_CO_ASSIGN(std::string part, co_await stream->read_some(4096));
-    if (part.empty()) co_return Error(Reason::kGone, "the client closed the connection");
-    *buffer += part;
-  }
 }
 
 }  // namespace

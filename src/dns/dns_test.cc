@@ -200,6 +200,42 @@ TEST_CASE("the server follows Services and EndpointSlices", "[dns]") {
   rt::run_until_done(f.loop, body());
 }
 
+TEST_CASE("the server follows a Service that becomes headless and a slice that moves", "[dns]") {
+  Fixture f;
+  const auto put_service = [&](const std::string& name, const std::string& address) {
+    f.put(kServices, "{apiVersion: v1, kind: Service, metadata: {namespace: default, name: " + name +
+                         "}, spec: {clusterIP: " + address + "}}");
+  };
+  const auto put_slice = [&](const std::string& service) {
+    f.put(kSlices,
+          "{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, metadata: {namespace: default, name: s,"
+          " labels: {kubernetes.io/service-name: " +
+              service + "}}, endpoints: [{addresses: [10.42.0.5], hostname: pod}]}");
+  };
+  // Their updates need more than one write.
+  for (int i = 0; i < 1000; ++i) put_service("service-" + std::to_string(i), "10.43.0.9");
+  put_service("a", "10.43.0.7");
+  put_service("b", "None");
+  put_slice("a");
+  f.make({});
+  auto body = [&]() -> rt::Task<> {
+    REQUIRE((co_await f.dns->start()).ok());
+    co_await f.wait_for("a.default.svc.cluster.local", kNoError);
+    CHECK(address_in(co_await f.ask("service-999.default.svc.cluster.local")) == "10.43.0.9");
+    put_service("a", "None");
+    co_await f.wait_for("pod.a.default.svc.cluster.local", kNoError);
+    put_slice("b");
+    co_await f.wait_for("pod.b.default.svc.cluster.local", kNoError);
+    CHECK((co_await f.ask("pod.a.default.svc.cluster.local")).rcode == kNxDomain);
+    f.client.erase(kServices, api::Key("default", "b"));
+    co_await f.wait_for("pod.b.default.svc.cluster.local", kNxDomain);
+    put_service("b", "None");
+    co_await f.wait_for("pod.b.default.svc.cluster.local", kNoError);
+    co_await f.dns->stop();
+  };
+  rt::run_until_done(f.loop, body());
+}
+
 TEST_CASE("before the cache is complete the cluster's names are a server failure, not absent", "[dns]") {
   Fixture f;
   f.put_web();

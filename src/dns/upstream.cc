@@ -22,7 +22,6 @@ constexpr auto kTryTimeout = std::chrono::seconds(2);
 constexpr std::size_t kTriesMax = 4;  // clients give up after five seconds or so
 constexpr std::size_t kPendingMax = 1024;
 constexpr std::size_t kCacheMax = 2000;
-constexpr auto kRefreshEvery = std::chrono::seconds(30);
 constexpr std::uint16_t kUdpSize = 1232;  // does not fragment anywhere
 
 // Unpredictable to whoever would forge an answer; the source port, chosen by the kernel, is too.
@@ -107,26 +106,11 @@ std::vector<Server> servers_of(std::string_view resolv_conf) {
   return servers;
 }
 
-Forwarder::Forwarder(rt::Loop& loop, rt::Clock& clock, std::function<std::vector<Server>()> servers)
-    : loop_(loop),
-      clock_(clock),
-      find_servers_(std::move(servers)),
-      cache_(clock, kCacheMax),
-      group_(loop.executor()) {}
+Forwarder::Forwarder(rt::Loop& loop, rt::Clock& clock)
+    : loop_(loop), clock_(clock), cache_(clock, kCacheMax), group_(loop.executor()) {}
 
 rt::Task<> Forwarder::stop() {
   co_await group_.stop();
-}
-
-void Forwarder::refresh() {
-  if (refreshed_ && clock_.mono() - *refreshed_ < kRefreshEvery) return;
-  refreshed_ = clock_.mono();
-  servers_ = find_servers_();
-}
-
-bool Forwarder::available() {
-  refresh();
-  return !servers_.empty();
 }
 
 rt::Task<Result<Shared>> Forwarder::ask(UpstreamQuestion question) {

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <functional>
 #include <list>
 #include <memory>
 #include <string>
@@ -63,13 +62,13 @@ std::uint32_t cache_seconds(const Message& message);
 // itself and ends as an error after the timeout instead of multiplying.
 class Forwarder {
  public:
-  // `servers` is asked again now and then, so that it may follow a changed resolv.conf. References must
-  // outlive it.
-  Forwarder(rt::Loop& loop, rt::Clock& clock, std::function<std::vector<Server>()> servers);
+  // References must outlive it.
+  Forwarder(rt::Loop& loop, rt::Clock& clock);
 
+  void set_servers(const std::vector<Server>& servers) { servers_ = servers; }
   rt::Task<Result<Shared>> ask(UpstreamQuestion question);
   rt::Task<> stop();
-  bool available();  // has a server to ask
+  bool available() const { return !servers_.empty(); }
 
  private:
   struct Pending {
@@ -83,13 +82,10 @@ class Forwarder {
   rt::Task<Result<Message>> exchange(Server server, UpstreamQuestion question, bool edns, bool tcp);
   rt::Task<Result<Message>> over_udp(Server server, Message query);
   rt::Task<Result<Message>> over_tcp(Server server, Message query);
-  void refresh();
 
   rt::Loop& loop_;
   rt::Clock& clock_;
-  std::function<std::vector<Server>()> find_servers_;
   std::vector<Server> servers_;
-  std::optional<rt::MonoTime> refreshed_;
   std::size_t preferred_ = 0;  // the server that answered last
   std::unordered_map<std::string, std::shared_ptr<Pending>> pending_;
   AnswerCache cache_;

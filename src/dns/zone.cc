@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "message.h"
-#include "mk/api/endpoints.h"
 #include "mk/base/strings.h"
 
 namespace mk::dns {
@@ -21,6 +20,16 @@ std::vector<ServicePort> read_ports(const api::JsonArray& list) {
   }
   return ports;
 }
+
+// "10-0-0-7", "fd00--7": what names an endpoint that has no hostname.
+std::string dashed(std::string_view address) {
+  std::string text = address_text(address);
+  std::replace_if(
+      text.begin(), text.end(), [](char c) { return c == '.' || c == ':'; }, '-');
+  return text;
+}
+
+}  // namespace
 
 Service read_service(const api::Object& object) {
   const auto& json = object.json();
@@ -44,14 +53,6 @@ Service read_service(const api::Object& object) {
   return service;
 }
 
-// "10-0-0-7", "fd00--7": what names an endpoint that has no hostname.
-std::string dashed(std::string_view address) {
-  std::string text = address_text(address);
-  std::replace_if(
-      text.begin(), text.end(), [](char c) { return c == '.' || c == ':'; }, '-');
-  return text;
-}
-
 // An absent `ready` counts as ready; publishNotReadyAddresses is already in it, by the slice's maker.
 Slice read_slice(const api::Object& object) {
   Slice slice;
@@ -72,11 +73,7 @@ Slice read_slice(const api::Object& object) {
   return slice;
 }
 
-}  // namespace
-
-void Zone::put_service(const api::Object& object) {
-  const api::Key key = object.key();
-  Service fresh = read_service(object);
+void Zone::put_service(const api::Key& key, Service fresh) {
   auto [it, added] = services_.try_emplace(key);
   if (added)
     ++namespaces_[key.ns];
@@ -96,21 +93,19 @@ void Zone::erase_service(const api::Key& key) {
   if (ns != namespaces_.end() && --ns->second == 0) namespaces_.erase(ns);
 }
 
-void Zone::put_slice(const api::Object& object) {
-  const api::Key key = api::service_of_slice(object);
+void Zone::put_slice(const api::Key& key, const std::string& name, Slice fresh) {
   const auto it = services_.find(key);
   if (it == services_.end() || !it->second.headless) return;
-  Slice& slice = it->second.slices[std::string(object.name())];
+  Slice& slice = it->second.slices[name];
   unindex_slice(key, slice);
-  slice = read_slice(object);
+  slice = std::move(fresh);
   index_slice(key, slice);
 }
 
-void Zone::erase_slice(const api::Object& object) {
-  const api::Key key = api::service_of_slice(object);
+void Zone::erase_slice(const api::Key& key, const std::string& name) {
   const auto it = services_.find(key);
   if (it == services_.end()) return;
-  const auto slice = it->second.slices.find(std::string(object.name()));
+  const auto slice = it->second.slices.find(name);
   if (slice == it->second.slices.end()) return;
   unindex_slice(key, slice->second);
   it->second.slices.erase(slice);

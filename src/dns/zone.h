@@ -43,15 +43,18 @@ struct AddressName {
   std::string label;
 };
 
+Service read_service(const api::Object& object);
+Slice read_slice(const api::Object& object);
+
 class Zone {
  public:
-  void put_service(const api::Object& object);
+  void put_service(const api::Key& key, Service fresh);
   void erase_service(const api::Key& key);
 
   // Slices of services that are not headless (or not known yet) are ignored: when put_service() makes a
-  // service headless, the caller puts its slices again.
-  void put_slice(const api::Object& object);
-  void erase_slice(const api::Object& object);
+  // service headless, the caller puts its slices again. `key` is the service's.
+  void put_slice(const api::Key& key, const std::string& name, Slice fresh);
+  void erase_slice(const api::Key& key, const std::string& name);
 
   const Service* service(const std::string& ns, const std::string& name) const;
   bool has_namespace(const std::string& ns) const { return namespaces_.contains(ns); }  // has a Service in it

@@ -124,9 +124,7 @@ class TcpListenerImpl : public TcpListener {
   rt::Group group_;
 };
 
-}  // namespace
-
-Result<std::unique_ptr<UdpSocket>> bind_udp(rt::Loop& loop, const std::string& address, int port) {
+Result<std::shared_ptr<Udp::socket>> open_udp(rt::Loop& loop, const std::string& address, int port) {
   MK_ASSIGN(const auto ip, parse_address(address));
   const Udp::endpoint endpoint(ip, static_cast<unsigned short>(port));
   auto socket = std::make_shared<Udp::socket>(loop.executor());
@@ -136,7 +134,55 @@ Result<std::unique_ptr<UdpSocket>> bind_udp(rt::Loop& loop, const std::string& a
   if (!code) socket->bind(endpoint, code);
   if (!code) socket->non_blocking(true, code);
   if (code) return bind_error(address, port, code, "");
+  return socket;
+}
+
+// Gives `descriptor` to an Asio socket or acceptor that is not open.
+template <class AsioSocket>
+Result<void> assign_descriptor(AsioSocket& socket, UniqueFd descriptor) {
+  using Protocol = typename AsioSocket::protocol_type;
+  int family = AF_UNSPEC;
+  socklen_t size = sizeof family;
+  ::getsockopt(descriptor.get(), SOL_SOCKET, SO_DOMAIN, &family, &size);
+  if (family != AF_INET && family != AF_INET6)
+    return Error(Reason::kInvalid, "the descriptor is no IP socket");
+  boost::system::error_code code;
+  socket.assign(family == AF_INET ? Protocol::v4() : Protocol::v6(), descriptor.get(), code);
+  if (!code) descriptor.release();
+  if (!code) socket.non_blocking(true, code);
+  if (code) return Error(Reason::kInternalError, "cannot use an inherited socket: " + code.message());
+  return ok();
+}
+
+}  // namespace
+
+Result<std::unique_ptr<UdpSocket>> bind_udp(rt::Loop& loop, const std::string& address, int port) {
+  MK_ASSIGN(auto socket, open_udp(loop, address, port));
   return std::unique_ptr<UdpSocket>(std::make_unique<UdpSocketImpl>(std::move(socket)));
+}
+
+Result<BoundPort> bind_port(rt::Loop& loop, const std::string& address, int port) {
+  constexpr int kTriesMax = 8;
+  for (int tries = 0;; ++tries) {
+    MK_ASSIGN(const auto udp, open_udp(loop, address, port));
+    const int bound = udp->local_endpoint().port();
+    auto tcp = open_listener(loop.executor(), address, bound, "");
+    if (tcp.ok()) return BoundPort{UniqueFd(udp->release()), UniqueFd((*tcp)->release()), bound};
+    if (port != 0 || tries == kTriesMax) return std::move(tcp).error();
+  }
+}
+
+Result<std::unique_ptr<UdpSocket>> adopt_udp(rt::Loop& loop, UniqueFd socket) {
+  auto adopted = std::make_shared<Udp::socket>(loop.executor());
+  MK_TRY(assign_descriptor(*adopted, std::move(socket)));
+  return std::unique_ptr<UdpSocket>(std::make_unique<UdpSocketImpl>(std::move(adopted)));
+}
+
+Result<std::unique_ptr<TcpListener>> adopt_tcp(rt::Loop& loop, UniqueFd listener, TcpHandler handler) {
+  auto acceptor = std::make_unique<Acceptor>(loop.executor());
+  MK_TRY(assign_descriptor(*acceptor, std::move(listener)));
+  return std::unique_ptr<TcpListener>(
+      std::make_unique<TcpListenerImpl>(loop, std::move(acceptor), std::move(handler)));
 }
 
 Result<std::unique_ptr<TcpListener>> listen_tcp(rt::Loop& loop, const std::string& address, int port,

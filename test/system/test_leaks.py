@@ -96,7 +96,8 @@ class Leaks(unittest.TestCase):
         tops = [host.cgroup.join(("/sys/fs/cgroup", "")), "/sys/fs/cgroup/*" + host.cgroup]
         return {
             "processes": sorted(line for line in run("busybox ps -o stat,ppid,args")[1:]
-                                if not any(word in line for word in ("ps -o", "mk server", "host_init"))),
+                                if not any(word in line for word in ("ps -o", "mk server", "mk dns", "host_init"))),
+            "DNS processes": sum("mk dns" in line for line in run("busybox ps -o args")),
             "namespaces": len(set(run("readlink /proc/[0-9]*/ns/net 2>/dev/null || true"))),
             "interfaces": sorted(line.split()[0].split("@")[0] for line in run("ip -br link")),
             "mounts": sorted(line.split()[4] for line in run("cat /proc/self/mountinfo")),
@@ -156,5 +157,6 @@ class Leaks(unittest.TestCase):
         state = self.state()
         busy = {name: state[name] for name in ("folders", "addresses", "processes") if state[name]}
         assert not busy and state["namespaces"] == 1, f"{busy}, {state['namespaces']} namespaces"
+        assert state["DNS processes"] == 1, state["DNS processes"]
         assert state == self.state(), "something went while it was looked at"
         return state

@@ -9,6 +9,7 @@
 #include "mk/rt/clock.h"
 #include "mk/rt/loop.h"
 #include "mk/rt/random.h"
+#include "mk/rt/sandbox.h"
 
 namespace mk::dns {
 
@@ -37,5 +38,8 @@ class Dns {
 
 std::unique_ptr<Dns> make_dns(rt::Loop& loop, rt::Clock& clock, rt::Random& random, client::Client& client,
                               DnsOptions options);
+
+// The process that a Dns starts to parse and answer packets (`mk dns`).
+extern const rt::SandboxedProgram kQueryServer;
 
 }  // namespace mk::dns

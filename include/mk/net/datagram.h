@@ -5,6 +5,7 @@
 #include <string>
 
 #include "mk/base/result.h"
+#include "mk/base/unique_fd.h"
 #include "mk/net/server.h"
 #include "mk/rt/loop.h"
 
@@ -41,5 +42,15 @@ class TcpListener {
 using TcpHandler = std::function<rt::Task<>(std::shared_ptr<RawStream>, Peer)>;
 Result<std::unique_ptr<TcpListener>> listen_tcp(rt::Loop& loop, const std::string& address, int port,
                                                 TcpHandler handler);
+
+// A UDP socket and a TCP listener on one port that no event loop watches, for another process to serve.
+struct BoundPort {
+  UniqueFd udp, tcp;
+  int port = 0;
+};
+// Port 0 chooses a port that is free for both protocols.
+Result<BoundPort> bind_port(rt::Loop& loop, const std::string& address, int port);
+Result<std::unique_ptr<UdpSocket>> adopt_udp(rt::Loop& loop, UniqueFd socket);
+Result<std::unique_ptr<TcpListener>> adopt_tcp(rt::Loop& loop, UniqueFd listener, TcpHandler handler);
 
 }  // namespace mk::net

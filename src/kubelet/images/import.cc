@@ -15,6 +15,7 @@ namespace mk::kubelet {
 namespace {
 
 constexpr int kLinksMax = 8;
+constexpr int kArchiveEntriesMax = 100'000;  // their names stay in memory; an image has a few for each layer
 constexpr std::size_t kJsonMax = 8 << 20;
 
 // The files of a tarball, unpacked under numbers (names inside are never used as paths); or of a folder with
@@ -32,25 +33,26 @@ class Archive {
       return ok();
     }
     TarReader tar;
+    DiskReserve reserve;
     MK_TRY(tar.open(tarball));
-    for (;;) {
-      MK_ASSIGN(archive_entry * entry, tar.next());
-      if (entry == nullptr) return ok();
-      const char* raw = archive_entry_pathname(entry);
-      if (raw == nullptr) continue;
-      const std::string name = normal(raw);
-      const char* hard = archive_entry_hardlink(entry);
-      if (hard != nullptr) {
-        links_[name] = normal(hard);
-      } else if (archive_entry_filetype(entry) == AE_IFLNK) {
+    for (int count = 0;; ++count) {
+      MK_ASSIGN(const auto entry, tar.next());
+      if (!entry) return ok();
+      if (count == kArchiveEntriesMax)
+        return Error(Reason::kInvalid, "the archive has more than " + std::to_string(count) + " entries");
+      const std::string name = normal(entry->path);
+      if (entry->hard_link) {
+        links_[name] = normal(*entry->hard_link);
+      } else if (entry->type == S_IFLNK) {
         const auto slash = name.rfind('/');
         links_[name] = normal((slash == std::string::npos ? "" : name.substr(0, slash + 1)) +
-                              archive_entry_symlink(entry));
-      } else if (archive_entry_filetype(entry) == AE_IFREG) {
-        const std::string path = folder_ + "/" + std::to_string(files_.size());
+                              entry->symlink.value_or(""));
+      } else if (entry->type == S_IFREG) {
+        const std::string path = folder_ + "/" + std::to_string(count);
         const UniqueFd fd(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
         if (!fd) return sys_error("create", path);
-        MK_TRY(tar.copy_to(fd.get()));
+        MK_TRY(reserve.admit(fd.get(), 0));
+        MK_TRY(tar.copy_to(fd.get(), reserve));
         files_[name] = path;
       }
     }

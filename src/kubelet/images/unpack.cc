@@ -5,6 +5,9 @@
 #include <sys/sysmacros.h>
 #include <sys/xattr.h>
 
+#include <array>
+#include <limits>
+#include <map>
 #include <string_view>
 
 #include "files/fs.h"
@@ -37,30 +40,26 @@ class Unpacker {
   Result<Place> locate(std::string_view path);
   Result<UniqueFd> open_folder(const std::string& path);
   Result<void> make_implied(int at, const std::string& name, const std::string& path);
-  Result<void> add(archive_entry* entry);
+  Result<void> add(const TarHeader& entry);
   Result<void> make_whiteout(const Place& place, const std::string& hidden);
   Result<void> make_folder(const Place& place);
-  Result<void> make_file(const Place& place);
-  Result<void> make_link(const Place& place, const char* source);
-  Result<void> make_special(const Place& place, archive_entry* entry);
-  Result<void> set_attributes(const Place& place, archive_entry* entry);
+  Result<void> make_file(const Place& place, std::int64_t size);
+  Result<void> make_link(const Place& place, const std::string& source);
+  Result<void> make_special(const Place& place, const TarHeader& entry);
+  Result<void> set_attributes(const Place& place, const TarHeader& entry);
   void set_folder_times();
 
   static Error invalid(std::string_view path, std::string_view why) {
     return Error(Reason::kInvalid, "layer entry \"" + std::string(path) + "\": " + std::string(why));
   }
 
-  struct FolderTimes {
-    std::string path;
-    timespec times[2];
-  };
-
   std::string target_;
   std::vector<std::string> parents_;
   UniqueFd root_;
   TarReader tar_;
   std::int64_t size_ = 0;
-  std::vector<FolderTimes> folder_times_;
+  DiskReserve reserve_;
+  std::map<std::string, std::array<timespec, 2>> folder_times_;  // by path
 };
 
 // "./a//b/" as {"a", "b"}; nothing may climb.
@@ -87,10 +86,15 @@ Result<UniqueFd> Unpacker::open_folder(const std::string& path) {
 
 // Mode and owner as the nearest layer below has them.
 Result<void> Unpacker::make_implied(int at, const std::string& name, const std::string& path) {
+  MK_TRY(reserve_.admit(at, 0));
   if (::mkdirat(at, name.c_str(), 0755) != 0 && errno != EEXIST) return sys_error("create in layer", path);
+  const std::string above = "./" + path.substr(0, path.size() - name.size());
   for (const auto& parent : parents_) {
+    // A link in a layer below must not lead to the host's directories.
+    const UniqueFd layer(::open(parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    const UniqueFd folder = open_below(layer.get(), above, O_RDONLY | O_DIRECTORY, WayOut::kTurnsBack);
     struct stat info;
-    if (::lstat((parent + "/" + path).c_str(), &info) != 0) continue;
+    if (!folder || ::fstatat(folder.get(), name.c_str(), &info, AT_SYMLINK_NOFOLLOW) != 0) continue;
     if (S_ISDIR(info.st_mode) &&
         (::fchownat(at, name.c_str(), info.st_uid, info.st_gid, AT_SYMLINK_NOFOLLOW) != 0 ||
          ::fchmodat(at, name.c_str(), info.st_mode & 07777, 0) != 0))
@@ -162,19 +166,16 @@ Result<void> Unpacker::make_folder(const Place& place) {
   return ok();
 }
 
-Result<void> Unpacker::make_file(const Place& place) {
+Result<void> Unpacker::make_file(const Place& place, std::int64_t size) {
   const UniqueFd fd(::openat(place.folder.get(), place.name.c_str(),
                              O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600));
   if (!fd) return sys_error("create in layer", place.path);
-  MK_ASSIGN(const std::int64_t bytes, tar_.copy_to(fd.get()));
-  struct stat info;
-  if (::fstat(fd.get(), &info) == 0 && info.st_size < bytes && ::ftruncate(fd.get(), bytes) != 0)
-    return sys_error("size", place.path);
-  size_ += bytes;
+  MK_TRY(tar_.copy_to(fd.get(), reserve_));
+  size_ += std::min(size, std::numeric_limits<std::int64_t>::max() - size_);  // sparse files can add up
   return ok();
 }
 
-Result<void> Unpacker::make_link(const Place& place, const char* source) {
+Result<void> Unpacker::make_link(const Place& place, const std::string& source) {
   MK_ASSIGN(const auto from, locate(source));
   if (::linkat(from.folder.get(), from.name.c_str(), place.folder.get(), place.name.c_str(), 0) != 0) {
     if (errno == ENOENT)
@@ -184,76 +185,70 @@ Result<void> Unpacker::make_link(const Place& place, const char* source) {
   return ok();
 }
 
-Result<void> Unpacker::make_special(const Place& place, archive_entry* entry) {
-  const mode_t mode = archive_entry_filetype(entry) | 0600;
-  const dev_t device = S_ISFIFO(mode) ? 0 : archive_entry_rdev(entry);
+Result<void> Unpacker::make_special(const Place& place, const TarHeader& entry) {
+  const mode_t mode = entry.type | 0600;
+  const dev_t device = S_ISFIFO(mode) ? 0 : entry.device;
   if (::mknodat(place.folder.get(), place.name.c_str(), mode, device) != 0)
     return sys_error("mknod", place.path);
   return ok();
 }
 
 // Owner before mode (a change of owner clears setuid) and before capabilities, times last.
-Result<void> Unpacker::set_attributes(const Place& place, archive_entry* entry) {
+Result<void> Unpacker::set_attributes(const Place& place, const TarHeader& entry) {
   const std::string name = place.name.empty() ? "." : place.name;
   const int at = place.folder.get();
-  const bool link = archive_entry_filetype(entry) == AE_IFLNK;
-  if (::fchownat(at, name.c_str(), static_cast<uid_t>(archive_entry_uid(entry)),
-                 static_cast<gid_t>(archive_entry_gid(entry)), AT_SYMLINK_NOFOLLOW) != 0)
+  const bool link = entry.type == S_IFLNK;
+  if (::fchownat(at, name.c_str(), entry.uid, entry.gid, AT_SYMLINK_NOFOLLOW) != 0)
     return sys_error("chown", place.path);
-  if (!link && ::fchmodat(at, name.c_str(), archive_entry_perm(entry), 0) != 0)
-    return sys_error("chmod", place.path);
+  if (!link && ::fchmodat(at, name.c_str(), entry.permissions, 0) != 0) return sys_error("chmod", place.path);
   const std::string through = "/proc/self/fd/" + std::to_string(at) + "/" + name;
-  const char* key = nullptr;
-  const void* value = nullptr;
-  std::size_t size = 0;
-  archive_entry_xattr_reset(entry);
-  while (archive_entry_xattr_next(entry, &key, &value, &size) == ARCHIVE_OK) {
+  for (const auto& [key, value] : entry.xattrs) {
     // Never trusted.overlay.*, with which a layer could redirect reads to other folders.
-    const std::string_view kind = key;
-    if (kind != "security.capability" && !kind.starts_with("user.")) continue;
-    if (::lsetxattr(through.c_str(), key, value, size, 0) != 0 && errno != ENOTSUP && errno != EPERM)
+    if (key != "security.capability" && !key.starts_with("user.")) continue;
+    MK_TRY(reserve_.admit(at, value.size()));
+    if (::lsetxattr(through.c_str(), key.c_str(), value.data(), value.size(), 0) != 0 && errno != ENOTSUP &&
+        errno != EPERM)
       return sys_error("set extended attribute of", place.path);
   }
-  timespec times[2] = {
-      {archive_entry_atime_is_set(entry) ? archive_entry_atime(entry) : archive_entry_mtime(entry), 0},
-      {archive_entry_mtime(entry), archive_entry_mtime_nsec(entry)}};
-  if (archive_entry_filetype(entry) == AE_IFDIR)
-    folder_times_.push_back({place.path, {times[0], times[1]}});
-  else if (::utimensat(at, name.c_str(), times, AT_SYMLINK_NOFOLLOW) != 0)
+  std::array<timespec, 2> times{};
+  times[0].tv_sec = static_cast<time_t>(entry.atime);
+  times[1].tv_sec = static_cast<time_t>(entry.mtime);
+  times[1].tv_nsec = static_cast<long>(entry.mtime_nanoseconds);
+  if (entry.type == S_IFDIR)
+    folder_times_[place.path] = times;
+  else if (::utimensat(at, name.c_str(), times.data(), AT_SYMLINK_NOFOLLOW) != 0)
     return sys_error("set times of", place.path);
   return ok();
 }
 
-Result<void> Unpacker::add(archive_entry* entry) {
-  const char* path = archive_entry_pathname(entry);
-  if (path == nullptr) return Error(Reason::kInvalid, "a layer entry has no readable name");
+Result<void> Unpacker::add(const TarHeader& entry) {
+  const std::string& path = entry.path;
+  MK_TRY(reserve_.admit(root_.get(), 0));
   MK_ASSIGN(const Place place, locate(path));
   if (place.name.starts_with(kWhiteout)) return make_whiteout(place, place.name.substr(kWhiteout.size()));
-  const auto type = archive_entry_filetype(entry);
-  const char* hard_link = archive_entry_hardlink(entry);
-  if (place.name.empty() && type != AE_IFDIR) return invalid(path, "names the root but is no folder");
-  if (type != AE_IFDIR || hard_link != nullptr) {
+  const auto type = entry.type;
+  if (place.name.empty() && type != S_IFDIR) return invalid(path, "names the root but is no folder");
+  if (type != S_IFDIR || entry.hard_link) {
     // The last entry of a name wins, and is never written through an earlier one.
     if (::unlinkat(place.folder.get(), place.name.c_str(), 0) != 0 && errno == EISDIR)
       MK_TRY(remove_tree("/proc/self/fd/" + std::to_string(place.folder.get()) + "/" + place.name));
   }
-  if (hard_link != nullptr) return make_link(place, hard_link);
+  if (entry.hard_link) return make_link(place, *entry.hard_link);
   switch (type) {
-    case AE_IFDIR:
+    case S_IFDIR:
       MK_TRY(make_folder(place));
       break;
-    case AE_IFREG:
-      MK_TRY(make_file(place));
+    case S_IFREG:
+      MK_TRY(make_file(place, entry.size));
       break;
-    case AE_IFLNK:
-      if (archive_entry_symlink(entry) == nullptr)
-        return invalid(path, "is a symbolic link to nothing readable");
-      if (::symlinkat(archive_entry_symlink(entry), place.folder.get(), place.name.c_str()) != 0)
+    case S_IFLNK:
+      if (!entry.symlink) return invalid(path, "is a symbolic link to nothing readable");
+      if (::symlinkat(entry.symlink->c_str(), place.folder.get(), place.name.c_str()) != 0)
         return sys_error("symlink", place.path);
       break;
-    case AE_IFCHR:
-    case AE_IFBLK:
-    case AE_IFIFO:
+    case S_IFCHR:
+    case S_IFBLK:
+    case S_IFIFO:
       MK_TRY(make_special(place, entry));
       break;
     default:
@@ -264,8 +259,8 @@ Result<void> Unpacker::add(archive_entry* entry) {
 
 // After all else: creating an entry changes its folder's times.
 void Unpacker::set_folder_times() {
-  for (auto folder = folder_times_.rbegin(); folder != folder_times_.rend(); ++folder)
-    if (auto fd = open_folder(folder->path); fd.ok()) ::futimens(fd->get(), folder->times);
+  for (const auto& [path, times] : folder_times_)
+    if (auto fd = open_folder(path); fd.ok()) ::futimens(fd->get(), times.data());
 }
 
 Result<UnpackedLayer> Unpacker::run(const std::string& tar_path) {
@@ -273,9 +268,9 @@ Result<UnpackedLayer> Unpacker::run(const std::string& tar_path) {
   if (!root_) return sys_error("open", target_);
   MK_TRY(tar_.open(tar_path));
   for (;;) {
-    MK_ASSIGN(archive_entry * entry, tar_.next());
-    if (entry == nullptr) break;
-    MK_TRY(add(entry));
+    MK_ASSIGN(const auto entry, tar_.next());
+    if (!entry) break;
+    MK_TRY(add(*entry));
   }
   set_folder_times();
   UnpackedLayer out;

@@ -13,7 +13,7 @@ namespace mk::kubelet {
 
 namespace {
 
-constexpr std::size_t kFileMax = 4096, kLogMax = 2048, kLogLines = 80;
+constexpr std::size_t kTerminationFileMax = 4096, kLogMax = 2048, kLogLines = 80;
 
 std::string read_part(const std::string& path, std::size_t most, bool tail) {
   const int fd = open_regular(path).release();
@@ -66,7 +66,7 @@ std::vector<std::pair<std::string, std::string>> read_messages(
     const std::vector<TerminationSource>& sources) {
   std::vector<std::pair<std::string, std::string>> out;
   for (const auto& source : sources) {
-    std::string message = read_part(source.file, kFileMax, false);
+    std::string message = read_part(source.file, kTerminationFileMax, false);
     if (message.empty() && !source.log.empty()) message = log_tail(source.log);
     out.emplace_back(source.id, std::move(message));
   }

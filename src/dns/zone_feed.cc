@@ -1,0 +1,104 @@
+#include "zone_feed.h"
+
+#include "mk/api/endpoints.h"
+#include "updates.h"
+
+namespace mk::dns {
+namespace {
+
+constexpr const char* kServiceIndex = "service";
+constexpr std::size_t kBatchBytes = 64 << 10;
+
+std::vector<std::string> service_index(const api::Object& slice) {
+  return {api::service_of_slice(slice).str()};
+}
+
+bool is_headless(const api::Object& service) {
+  return service && read_service(service).headless;
+}
+
+}  // namespace
+
+ZoneFeed::ZoneFeed(client::Client& client, rt::Clock& clock, rt::Random& random,
+                   std::function<void()> changed)
+    : services_(client, clock, random, api::Gvr{"", "v1", "services"}, "", client::ListOptions{}),
+      slices_(client, clock, random, api::Gvr{"discovery.k8s.io", "v1", "endpointslices"}, "",
+              client::ListOptions{}),
+      changed_(std::move(changed)) {
+  services_.on_change(
+      [this](const api::Object& before, const api::Object& after) { on_service(before, after); });
+  slices_.on_change([this](const api::Object& before, const api::Object& after) { on_slice(before, after); });
+  slices_.add_index(kServiceIndex, service_index);
+}
+
+void ZoneFeed::start(rt::Group& group) {
+  services_.start(group);
+  slices_.start(group);
+  group.spawn("dns sync", report_sync());
+}
+
+rt::Task<> ZoneFeed::report_sync() {
+  co_await services_.wait_synced();
+  co_await slices_.wait_synced();
+  changed_();
+}
+
+std::vector<std::string> ZoneFeed::dns_nodes() const {
+  std::vector<std::string> out;
+  for (const auto& slice : slices_.by_index(kServiceIndex, "kube-system/kube-dns"))
+    for (const auto& endpoint : api::list(slice.json(), "endpoints"))
+      for (auto& address : api::strings(endpoint, "addresses")) out.push_back(std::move(address));
+  return out;
+}
+
+// A zone keeps slices only while their Service is headless.
+void ZoneFeed::mark_service(const api::Object& service, bool was_headless) {
+  const api::Key key = service.key();
+  changed_services_.insert(key);
+  if (was_headless || !is_headless(service)) return;
+  for (const auto& slice : slices_.by_index(kServiceIndex, key.str()))
+    changed_slices_.emplace(key, slice.name());
+}
+
+void ZoneFeed::on_service(const api::Object& before, const api::Object& after) {
+  if (after) {
+    mark_service(after, is_headless(before));
+  } else {
+    changed_services_.insert(before.key());
+  }
+  changed_();
+}
+
+void ZoneFeed::on_slice(const api::Object& before, const api::Object& after) {
+  for (const api::Object* slice : {&before, &after})
+    if (*slice) changed_slices_.emplace(api::service_of_slice(*slice), slice->name());
+  changed_();
+}
+
+void ZoneFeed::rewind() {
+  changed_services_.clear();
+  changed_slices_.clear();
+  for (const auto& service : services_.all()) mark_service(service, false);
+}
+
+// Services go first, because a zone ignores the slices of a Service that it does not know.
+std::string ZoneFeed::take_updates() {
+  std::string out;
+  while (!changed_services_.empty() && out.size() < kBatchBytes) {
+    const api::Key key = std::move(changed_services_.extract(changed_services_.begin()).value());
+    const api::Object object = services_.get(key);
+    const Service service = object ? read_service(object) : Service();
+    append_service(out, key, object ? &service : nullptr);
+  }
+  while (!changed_slices_.empty() && out.size() < kBatchBytes) {
+    const auto [key, name] = std::move(changed_slices_.extract(changed_slices_.begin()).value());
+    if (!is_headless(services_.get(key))) continue;
+    const api::Object object = slices_.get(api::Key(key.ns, name));
+    const bool belongs = object && api::service_of_slice(object) == key;
+    const Slice slice = belongs ? read_slice(object) : Slice();
+    append_slice(out, key, name, belongs ? &slice : nullptr);
+  }
+  return out;
+}
+
+}  // namespace mk::dns

@@ -1,0 +1,39 @@
+#pragma once
+
+#include <set>
+#include <string>
+#include <utility>
+
+#include "mk/client/informer.h"
+
+namespace mk::dns {
+
+// Turns the changes of Services and EndpointSlices into updates of a Zone in another process. It keeps only
+// the names of changed objects, so a slow reader costs at most one entry for each object.
+class ZoneFeed {
+ public:
+  // `changed` is called when there is something new to take, and when the zone has become complete.
+  ZoneFeed(client::Client& client, rt::Clock& clock, rt::Random& random, std::function<void()> changed);
+
+  void start(rt::Group& group);
+  bool is_synced() const { return services_.synced() && slices_.synced(); }
+  // The addresses of the endpoints of kube-system/kube-dns, which are nodes.
+  std::vector<std::string> dns_nodes() const;
+
+  void rewind();  // the reader has an empty zone again
+  bool has_updates() const { return !changed_services_.empty() || !changed_slices_.empty(); }
+  std::string take_updates();  // some of them, as frames of updates.h
+
+ private:
+  void on_service(const api::Object& before, const api::Object& after);
+  void on_slice(const api::Object& before, const api::Object& after);
+  void mark_service(const api::Object& service, bool was_headless);
+  rt::Task<> report_sync();
+
+  client::Informer services_, slices_;
+  std::function<void()> changed_;
+  std::set<api::Key> changed_services_;
+  std::set<std::pair<api::Key, std::string>> changed_slices_;  // the Service, and the slice's name
+};
+
+}  // namespace mk::dns
