@@ -1,5 +1,7 @@
 #include "mk/cmd/main.h"
 
+#include <sys/prctl.h>
+
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
@@ -75,7 +77,9 @@ std::vector<std::string> verb_names() {
 
 int main(std::vector<std::string> arguments) {
   std::signal(SIGPIPE, SIG_IGN);  // a peer that goes away is an error code, not an end
+  // A core dump would hold keys and Secrets. Containers would inherit RLIMIT_CORE, but execve resets this
   // flag.
+  ::prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
   share_heap();
   rt::enable_sandboxed_processes();
   // Called by another name (a symlink), mk is that program.
