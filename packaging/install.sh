@@ -9,8 +9,9 @@
 # that is there keeps its own. Running containers are not disturbed.
 #
 #   INSTALL_MK_URL            where the files of a release are: a URL or a folder
-#   INSTALL_MK_KEY            file with the public key that their checksums must be signed with
-#   INSTALL_MK_SKIP           "packages" (crun and iptables for machines without them), "start" or both: what is not to be done
+#   INSTALL_MK_KEY            file with the public key that their checksums must be signed with; it is kept for later runs
+#   INSTALL_MK_SKIP           what is not to be done: "packages" (crun and iptables for machines without them), "start",
+#                             "signature" (the check with the kept key)
 #   INSTALL_MK_WAIT           how many seconds the script waits for the node to be Ready (120)
 #   INSTALL_MK_GO_BACK        a file: if mk has not made it by then, the release that was here comes back
 #   INSTALL_MK_ROOT           another root directory than /, to make an image: starts nothing
@@ -31,6 +32,7 @@ UNIT=/etc/systemd/system/mk.service
 INIT=/etc/init.d/mk
 WORDS=/etc/mk/service.args
 VARIABLES=/etc/mk/service.env
+KEY=/etc/mk/release.pub  # mk verifies Plans with it too
 LOG=/var/log/mk.log  # with OpenRC
 SECRETS="token agent-token s3-access-key s3-secret-key"
 changed=
@@ -60,11 +62,20 @@ download() {
 # Whoever can change the files of a release can change their checksums too, but not sign them.
 get_checksums() {
   download sha256sums "$folder/sha256sums"
-  [ -n "${INSTALL_MK_KEY:-}" ] || return 0
-  has openssl || fail "INSTALL_MK_KEY: openssl, which checks signatures, is not installed"
+  key=${INSTALL_MK_KEY:-}
+  if [ -z "$key" ] && [ -e "$ROOT$KEY" ] && ! skips signature; then key=$ROOT$KEY; fi
+  [ -n "$key" ] || return 0
+  has openssl || fail "openssl, which checks the signature with the key in $key, is not installed"
+  cat "$key" > "$folder/key" || fail "cannot read the key in $key"  # it may be a pipe
+  say "checking the signature with the key in $key"
   download sha256sums.sig "$folder/sha256sums.sig"
-  openssl dgst -sha256 -verify "$INSTALL_MK_KEY" -signature "$folder/sha256sums.sig" "$folder/sha256sums" > /dev/null 2>&1 ||
-    fail "the checksums at $URL are not signed with the key in $INSTALL_MK_KEY"
+  openssl dgst -sha256 -verify "$folder/key" -signature "$folder/sha256sums.sig" "$folder/sha256sums" > /dev/null 2>&1 ||
+    fail "the checksums at $URL are not signed with the key in $key; INSTALL_MK_KEY names another key"
+}
+
+# A key that has verified a release is required of later ones. In a subshell, because a new key needs no restart.
+keep_key() {
+  [ -z "${INSTALL_MK_KEY:-}" ] || (replace "$KEY" 644 < "$folder/key")
 }
 
 # get NAME FILE: as FILE.new, unless FILE is the same already.
@@ -340,6 +351,7 @@ start_service() {
 [ -n "$ROOT" ] || [ "$(id -u)" -eq 0 ] || fail "run this as root"
 [ -n "$ROOT" ] || [ ! -e /usr/lib/systemd/system/mk.service ] || fail "the package mk is installed here; bring that up to date"
 install_programs
+keep_key
 link_kubectl
 write_words "$@"
 if [ -n "$ROOT" ] || [ -d /run/systemd/system ]; then write_unit; else write_init; fi

@@ -6,6 +6,7 @@
 
 #include "mk/api/build_info.h"
 #include "mk/api/conditions.h"
+#include "mk/api/selector.h"
 #include "mk/api/upgrade_plan.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
@@ -25,7 +26,8 @@ constexpr auto kTryUpgradeAgain = std::chrono::minutes(1), kScriptMax = std::chr
                kScriptEnd = std::chrono::minutes(1);
 constexpr const char *kScript = "/install.sh", *kSums = "/sha256sums", *kAttempt = "/attempt",
                      *kResult = "/result", *kOutput = "/output", *kReady = "/ready";
-constexpr std::string_view kProgram = "/bin/mk";  // where the script puts it, below its prefix
+constexpr std::string_view kProgram = "/bin/mk";         // where the script puts it, below its prefix
+constexpr const char* kKeptKey = "/etc/mk/release.pub";  // the install script keeps INSTALL_MK_KEY there
 
 // What differs from all other errors: trying again does not help.
 Error hopeless(std::string why) {
@@ -41,6 +43,8 @@ Result<void> download(const std::string& url, const std::string& path) {
     return Error(Reason::kInternalError, "cannot write " + path);
   };
   MK_ASSIGN(const auto answer, net::Curl().perform(request));
+  if (answer.status == 404 && url.ends_with(".sig"))
+    return hopeless("the release is not signed: " + url + " does not exist");
   if (answer.status != 200)
     return Error(Reason::kServiceUnavailable, url + " answers " + std::to_string(answer.status));
   if (file.flush()) return ok();
@@ -84,11 +88,16 @@ Result<void> get_release(const Release& release) {
   const std::string machine = machine_suffix();
   MK_TRY(download(release.url + kSums, release.folder + kSums));
   MK_ASSIGN(const std::string sums, read_file(release.folder + kSums));
-  if (!release.public_key.empty()) {
+  const bool uses_kept_key = release.public_key.empty() && file_exists(kKeptKey);
+  if (uses_kept_key || !release.public_key.empty()) {
+    MK_ASSIGN(const std::string key,
+              uses_kept_key ? read_file(kKeptKey) : Result<std::string>(release.public_key));
     MK_TRY(download(release.url + kSums + ".sig", release.folder + kSums + ".sig"));
     MK_ASSIGN(const std::string signature, read_file(release.folder + kSums + ".sig"));
-    if (!pki::is_signed(sums, signature, release.public_key))
-      return hopeless("the checksums at " + release.url + " are not signed with the plan's publicKey");
+    if (!pki::is_signed(sums, signature, key))
+      return hopeless(
+          "the checksums at " + release.url + " are not signed with " +
+          (uses_kept_key ? std::string("this node's key in ") + kKeptKey : "the plan's publicKey"));
   }
   for (const auto& name : {std::string(kScript), "/mk" + machine, "/crun" + machine, "/iptables" + machine}) {
     MK_TRY(download(release.url + name, release.folder + name));
@@ -113,7 +122,11 @@ Result<void> start_script(const std::string& folder) {
        folder});
   const char* const path = std::getenv("PATH");
   command.env = {std::string("PATH=") + (path == nullptr ? "/usr/sbin:/usr/bin:/sbin:/bin" : path),
-                 "INSTALL_MK_URL=" + folder, "INSTALL_MK_GO_BACK=" + folder + kReady, "INSTALL_MK_WAIT=60",
+                 "INSTALL_MK_URL=" + folder,
+                 "INSTALL_MK_GO_BACK=" + folder + kReady,
+                 "INSTALL_MK_WAIT=60",
+                 "INSTALL_MK_SKIP=signature",  // get_release() has verified it, and the node may lack openssl
+
                  "INSTALL_MK_PREFIX=" + self.substr(0, self.size() - kProgram.size())};
   MK_ASSIGN(const auto done, rt::run_process_blocking(command));
   return done.success() ? ok() : hopeless("cannot start a shell: " + done.err);
@@ -177,12 +190,31 @@ rt::Task<> NodeUpgrade::take_turn(api::Object node) {
   }
 }
 
+// The right to annotate Nodes must not be enough to apply a plan that was written for other nodes. A refusal
+// is no failure of the plan, so it is an event: the plan still applies to this node once it selects it.
+bool NodeUpgrade::refuses(const api::Object& node, const api::Object& plan) {
+  std::string why = api::upgrade_plan_refusal(plan);
+  if (const api::Json* const chosen = api::find(plan.json(), "spec.nodeSelector")) {
+    const auto selector = api::LabelSelector::from_json(chosen);
+    if (!selector.ok() || !selector->matches(node)) why = "its nodeSelector does not select this node";
+  }
+  if (why.empty()) return false;
+  const std::string message =
+      "node " + std::string(node.name()) + " refuses the Plan " + std::string(plan.name()) + ": " + why;
+  if (const std::string entry = api::upgrade_plan_id(plan) + why; std::exchange(refused_, entry) != entry) {
+    kLog.warn("this node is not upgraded", "plan", plan.name(), "why", why);
+    if (!events_) events_.emplace(client_, clock_, tasks_, "kubelet", std::string(node.name()));
+    events_->warning(plan, "PlanRefused", message);
+  }
+  return true;
+}
+
 rt::Task<Result<void>> NodeUpgrade::upgrade(const api::Object& node, const api::Object& plan) {
   const std::string id = api::upgrade_plan_id(plan);
   const Release release{std::string(plan.text_at("spec.url")), std::string(plan.text_at("spec.version")),
                         std::string(plan.text_at("spec.publicKey")), folder_};
   const bool was_told = node.annotation(api::kUpgradeFailed).starts_with(id + ": ");
-  if (release.version == kVersion || was_told) co_return ok();
+  if (release.version == kVersion || was_told || refuses(node, plan)) co_return ok();
   const bool came_back = read_file(folder_ + kAttempt).value_or("") == id;
   if (!came_back) {
     kLog.info("upgrading this node", "from", std::string(kVersion), "to", release.version, "url",

@@ -1,8 +1,10 @@
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "mk/client/client.h"
+#include "mk/client/event_recorder.h"
 #include "mk/rt/blocking.h"
 #include "mk/rt/clock.h"
 #include "mk/rt/group.h"
@@ -25,6 +27,7 @@ class NodeUpgrade {
   rt::Task<> follow();
   rt::Task<> confirm();
   rt::Task<> take_turn(api::Object node);
+  bool refuses(const api::Object& node, const api::Object& plan);
   rt::Task<Result<void>> upgrade(const api::Object& node, const api::Object& plan);
   rt::Task<std::string> result(rt::Duration patience);
   rt::Task<Result<void>> report(const api::Object& node, const std::string& plan_id, const std::string& why);
@@ -35,7 +38,9 @@ class NodeUpgrade {
   const std::string folder_;
   api::Object node_;  // as last seen
   bool busy_ = false, news_ = false, clean_ = false, confirmed_ = false;
+  std::string refused_;  // the last refusal that was recorded
   rt::Group tasks_;
+  std::optional<client::EventRecorder> events_;
 };
 
 }  // namespace mk::node

@@ -144,6 +144,15 @@ class Install(Release):
         self.assertEqual(refused.returncode, 1)
         self.assertIn("not signed with the key", refused.stderr)
         self.assertFalse(os.path.exists(self.root + "/usr/local/bin/mk"))
+        # The key is kept, and only a key that verifies the release replaces it.
+        self.assertIn(f"not signed with the key in {self.root}/etc/mk/release.pub", self.install(check=False).stderr)
+        self.assertEqual(self.install(check=False, INSTALL_MK_KEY=sums).returncode, 1)
+        self.assertEqual(os.stat(self.root + "/etc/mk/release.pub").st_mode & 0o777, 0o644)
+        run(["openssl", "dgst", "-sha256", "-sign", key, "-out", sums + ".sig", sums])
+        self.install()
+        os.remove(sums + ".sig")
+        self.assertEqual(self.install(check=False).returncode, 1)
+        self.install(INSTALL_MK_SKIP="signature")
 
     def test_a_damaged_file_replaces_nothing(self):
         self.install()

@@ -65,6 +65,10 @@ class UpgradePlans(unittest.TestCase):
         public = subprocess.run(["openssl", "pkey", "-in", path, "-pubout"], capture_output=True, text=True, check=True)
         return path, public.stdout
 
+    def sign(self, version, key):
+        sums = os.path.join(self.releases, version, "sha256sums")
+        subprocess.run(["openssl", "dgst", "-sha256", "-sign", key, "-out", sums + ".sig", sums], check=True)
+
     def serve(self, folder):
         server = http.server.ThreadingHTTPServer(("0.0.0.0", 0), functools.partial(Quiet, directory=folder))
         threading.Thread(target=server.serve_forever, daemon=True).start()
@@ -111,15 +115,30 @@ class UpgradePlans(unittest.TestCase):
         bad, good = self.version[:-1] + "8", self.version[:-1] + "9"
         spec = {"version": bad, "url": self.release(bad, lambda path: self.broken(path, bad))}
         cluster.api.create(PLANS, {"apiVersion": "upgrade.mk.io/v1", "kind": "Plan", "metadata": {"name": "all"}, "spec": spec})
+        eventually(lambda: said()["reason"] == "InsecureURL", 60, "the refusal of http:// without a key")
+        (key, public), (_, other) = self.keys("a"), self.keys("b")
+        self.sign(bad, key)
+        # A node's annotation does not override the selector.
+        cluster.api.create(PLANS, {"apiVersion": "upgrade.mk.io/v1", "kind": "Plan", "metadata": {"name": "others"},
+                                   "spec": {**spec, "publicKey": public, "nodeSelector": {"matchLabels": {"pool": "other"}}}})
+
+        def refusal():
+            cluster.api.patch("merge", node, {"metadata": {"annotations": {"upgrade.mk.io/plan": "others"}}})
+            return cluster.api.get("/api/v1/namespaces/default/events?fieldSelector=reason%3DPlanRefused")["items"]
+
+        self.assertIn("its nodeSelector does not select this node", eventually(refusal, 30, "the event")[0]["message"])
+        self.assertFalse(os.path.exists(os.path.join(host.folder, "data/agent/upgrade")))
+        cluster.api.delete(PLANS + "/others")
+        # The plan's key takes precedence over the one that the install script has kept.
+        host.run("sh", "-c", 'printf %s "$0" > /etc/mk/release.pub', other)
+        cluster.api.patch("merge", PLANS + "/all", {"spec": {"publicKey": public}})
         eventually(lambda: said()["reason"] == "WentBack", 60, "the end of the plan")
         self.assertRegex(said()["message"], f"^{host.name} went back to .*: .*the one before is back; change the plan")
         cluster.wait_ready(host.name)
         self.assertEqual(runs(), self.version)
 
         spec = {"version": good, "url": self.release(good, lambda path: self.program(path, good))}
-        sums = os.path.join(self.releases, good, "sha256sums")
-        (key, public), (_, other) = self.keys("a"), self.keys("b")
-        subprocess.run(["openssl", "dgst", "-sha256", "-sign", key, "-out", sums + ".sig", sums], check=True)
+        self.sign(good, key)
         cluster.api.patch("merge", PLANS + "/all", {"spec": {**spec, "publicKey": other}})
         eventually(lambda: "not signed with the plan's publicKey" in said()["message"], 60, "the refusal")
         program, marker = os.path.join(self.releases, good, "mk-linux-" + ARCHITECTURE), os.path.join(host.folder, "marker")

@@ -18,4 +18,7 @@ inline constexpr const char* kUpgradeFailed = "upgrade.mk.io/failed";
 // Another one after each change of the plan, which is then tried again.
 std::string upgrade_plan_id(const Object& plan);
 
+// Why no node may install the plan's release, with the next step; "" if nodes may.
+std::string upgrade_plan_refusal(const Object& plan);
+
 }  // namespace mk::api

@@ -40,6 +40,7 @@ Progress next_step(const api::Object& plan, std::vector<api::Object> nodes) {
     return std::pair(!is_server(a), a.name()) < std::pair(!is_server(b), b.name());
   });
   const std::string version(plan.text_at("spec.version")), id = api::upgrade_plan_id(plan);
+  const std::string refusal = api::upgrade_plan_refusal(plan);
   const bool servers_ready = std::all_of(
       nodes.begin(), nodes.end(), [](const api::Object& node) { return !is_server(node) || is_ready(node); });
   std::size_t all = 0, done = 0;
@@ -54,7 +55,7 @@ Progress next_step(const api::Object& plan, std::vector<api::Object> nodes) {
     const bool counts = selector->matches(node);
     all += counts;
     done += counts && is_there;
-    if (has_turn && (!counts || is_there || !why.empty())) out.end.push_back(node.key());
+    if (has_turn && (!counts || is_there || !why.empty() || !refusal.empty())) out.end.push_back(node.key());
     if (!counts || is_there) continue;
     if (!why.empty())
       failed = fmt::format("{} went back to {}: {}; change the plan to try again", node.name(),
@@ -65,6 +66,10 @@ Progress next_step(const api::Object& plan, std::vector<api::Object> nodes) {
       waiting.push_back(&node);
     else
       away.emplace_back(node.name());
+  }
+  if (!refusal.empty() && done < all) {
+    out.complete = {"Complete", "False", "InsecureURL", refusal};
+    return out;
   }
   const auto at_once = static_cast<std::size_t>(api::num(plan.json(), "spec.concurrency", 1));
   for (const auto* node : waiting) {

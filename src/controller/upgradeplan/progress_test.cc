@@ -16,7 +16,7 @@ api::Object parsed(const std::string& yaml) {
 
 api::Object plan(const std::string& more = "", int generation = 1) {
   return parsed(fmt::format(
-      "{{metadata: {{name: all, uid: u, generation: {}}}, spec: {{url: http://r, version: {}, {}}}}}",
+      "{{metadata: {{name: all, uid: u, generation: {}}}, spec: {{url: https://r, version: {}, {}}}}}",
       generation, kNew, more));
 }
 
@@ -91,4 +91,16 @@ TEST_CASE("a plan waits for servers and nodes that are away, and knows whom it i
   CHECK((others.begin.empty() && names(others.end) == Names{"a"} && others.complete.status == "True"));
   CHECK(step(plan("nodeSelector: {matchExpressions: [{key: a, operator: Near}]}"), {{"a"}}).complete.reason ==
         "InvalidSelector");
+}
+
+TEST_CASE("a plan without TLS needs a key", "[upgradeplan]") {
+  const auto by_http = [](const std::string& more) {
+    return plan(more).with([](api::Json& json) { api::set(json, "spec.url", "http://r"); });
+  };
+  const auto refused = step(by_http(""), {{"a"}, {"b", kOld, true, false, kTurn}});
+  CHECK(refused.begin.empty());
+  CHECK(names(refused.end) == Names{"b"});
+  CHECK(refused.complete.reason == "InsecureURL");
+  CHECK(step(by_http(""), {{"a", kNew}}).complete.status == "True");
+  CHECK(names(step(by_http("publicKey: k"), {{"a"}}).begin) == Names{"a"});
 }
