@@ -104,6 +104,16 @@ TEST_CASE("a folder the layer only implies looks as it does below", "[root]") {
   CHECK((stat_of(layer.target + "/tmp").st_mode & 07777) == 01777);
 }
 
+TEST_CASE("an implied folder takes nothing from the host through a link in a layer below", "[root]") {
+  if (skip_without_root("chown")) return;
+  TempDir below, host;
+  REQUIRE(make_dirs(host.path() + "/private", 0700).ok());
+  REQUIRE(::symlink(host.path().c_str(), (below.path() + "/link").c_str()) == 0);
+  Layer layer;
+  REQUIRE(layer.unpack({{"link/private/file", AE_IFREG, "1"}}, Packing::kPlain, {below.path()}).ok());
+  CHECK(stat_of(layer.target + "/link/private").st_mode == stat_of(layer.target + "/link").st_mode);
+}
+
 TEST_CASE("no layer writes outside its folder") {
   const std::vector<std::vector<TarEntry>> attacks = {
       {{"../escaped", AE_IFREG, "x"}},
