@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <catch2/catch.hpp>
 
+#include "files/fs.h"
 #include "images/testing.h"
 #include "mk/rt/random.h"
 
