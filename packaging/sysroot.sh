@@ -38,8 +38,8 @@ configure_apt() {
     debian_source "$release-security" deb trixie-security
   } > "$work/sources/debian.sources"
   {
-    # test/machines/boards.py boots these.
-    printf 'Package: linux-image-* busybox-static\nPin: release n=bookworm*\nPin-Priority: 990\n\n'
+    # Boost has only headers, and stays at the version that CI's unit tests use. test/machines/boards.py boots the others.
+    printf 'Package: libboost1.81-dev linux-image-* busybox-static\nPin: release n=bookworm*\nPin-Priority: 990\n\n'
     printf 'Package: *\nPin: release n=bookworm*\nPin-Priority: -1\n'
   } > "$work/preferences/release"
   cat > "$work/apt.conf" << END
@@ -60,7 +60,7 @@ END
 
 # What mk, crun and iptables link, but for what is built below.
 packages() {
-  packages_of libraries trixie | tr ' ' '\n' | grep -v curl
+  packages_of libraries bookworm | tr ' ' '\n' | grep -v curl
   printf '%s\n' libstdc++-14-dev libcap-dev libseccomp-dev libyajl-dev libmnl-dev libnftnl-dev
 }
 

@@ -81,7 +81,7 @@ end() { echo "board: end"; sync; sleep 1; poweroff -f; }
 node_is_ready() { kubectl get nodes -o wide | grep -w Ready; }
 pod_runs() { kubectl get pods -o wide | grep -w Running; }
 service_answers() { wget -q -O - "http://$(kubectl get service web -o 'jsonpath={.spec.clusterIP}')/machine"; }
-memory() { free -m | sed -n 2p; grep -h VmRSS /proc/$(pidof mk | cut -d' ' -f1)/status; }
+memory() { free -m | sed -n 2p; grep -h VmRSS /proc/$(grep -lx mk /proc/[0-9]*/comm | cut -d/ -f3 | sed -n 1p)/status; }
 
 try "the machine" uname -a
 try "mk version" mk version
