@@ -126,7 +126,7 @@ rt::Task<> Aggregator::handle(Call& call) {
     co_await answer_error(call, std::move(client).error());
     co_return;
   }
-  Relay relay(**client, call.exchange->request().target, "", identity_headers(call.user));
+  Relay relay(**client, forwarded_target(call.info), "", identity_headers(call.user));
   if (call.exchange->request().headers.has("Upgrade")) {
     co_await relay_upgrade(call, std::move(relay));
   } else {

@@ -49,7 +49,7 @@ rt::Task<std::unique_ptr<AuditRecord>> Auditor::begin(AuditedRequest request) {
 rt::Task<> Auditor::follow(Call& call) {
   const net::Request& sent = call.exchange->request();
   AuditedRequest request;
-  request.asked = attributes_of(call);
+  request.asked = attributes_of(call.info, call.user);
   if (call.impersonator) request.impersonated = std::exchange(request.asked.user, *call.impersonator);
   request.audit_id = call.audit_id;
   request.uri = sent.target;

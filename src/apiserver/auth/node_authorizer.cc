@@ -52,17 +52,6 @@ std::string unrelated(const std::string& node) {
   return fmt::format("no relationship found between node '{}' and this object", node);
 }
 
-// The one object a request is about: by name, or as a list or watch of that name alone.
-std::string single_name(const Attributes& attributes) {
-  if (!attributes.name.empty()) return attributes.name;
-  auto terms = api::parse_field_selector(attributes.field_selector);
-  if (!terms.ok()) return "";
-  for (const auto& term : *terms) {
-    if (term.equal && term.path == "metadata.name") return term.value;
-  }
-  return "";
-}
-
 }  // namespace
 
 std::string_view node_identity(const UserInfo& user) {
@@ -138,7 +127,7 @@ Decision NodeAuthorizer::read_one(const Attributes& attributes, const std::strin
                            : "can only get individual resources of this type");
   if (!attributes.subresource.empty()) return refuse("cannot read subresource");
   if (attributes.ns.empty()) return refuse("can only read namespaced object of this type");
-  const std::string name = single_name(attributes);
+  const std::string& name = attributes.name;
   if (name.empty()) return refuse("No Object name found");
   if (graph_->needs(node, kind, attributes.ns, name)) return allow();
   if (kind == "secret" && graph_->needs_volume_secret(node, attributes.ns, name)) return allow();
@@ -251,7 +240,7 @@ Decision NodeAuthorizer::use_node(const Attributes& attributes, const std::strin
   // Which node is written is NodeRestriction's business: a create names it only in the body.
   if (any_of(verb, {"create", "update", "patch"})) return allow();
   if (!reads(verb)) return refuse("");
-  const std::string name = single_name(attributes);
+  const std::string& name = attributes.name;
   if (name == node) return allow();
   return refuse(fmt::format("node '{}' cannot read '{}', only its own Node object", node, name));
 }
@@ -264,7 +253,7 @@ Decision NodeAuthorizer::use_pod(const Attributes& attributes, const std::string
   if (any_of(verb, {"create", "delete"})) return allow();
   if (!reads(verb)) return refuse("");
   if (verb != "get" && selects_field(attributes.field_selector, "spec.nodeName", node)) return allow();
-  const std::string name = single_name(attributes);
+  const std::string& name = attributes.name;
   if (name.empty() || attributes.ns.empty()) {
     return refuse(verb == "get" ? "can only get individual resources of this type"
                                 : "can only list/watch pods with spec.nodeName field selector");

@@ -104,7 +104,7 @@ TEST_CASE("seats that one level does not need are lent to one that does, and com
   const auto level_of = [&](const std::string& user) {
     UserInfo who;
     who.name = user;
-    return fairness.classify(who, parse_request("GET", "/api/v1/pods", false)).level;
+    return fairness.classify(who, parse_request("GET", "/api/v1/pods")).level;
   };
   const auto busy = level_of("jane"), idle = level_of("john");
   REQUIRE((busy->name() == "busy" && idle->name() == "idle"));
@@ -133,11 +133,10 @@ TEST_CASE("what was classified is remembered until a schema or a level changes")
   UserInfo jane, john;
   jane.name = "jane";
   john.name = "john";
-  const auto list = parse_request("GET", "/api/v1/namespaces/a/configmaps", false);
+  const auto list = parse_request("GET", "/api/v1/namespaces/a/configmaps");
   const auto level = [&](const UserInfo& user) { return fairness.classify(user, list).level->name(); };
   for (int i = 0; i < 2; ++i) CHECK((level(jane) == "large" && level(john) == "catch-all"));
-  for (int i = 0; i < 5000; ++i)
-    fairness.classify(jane, parse_request("GET", "/path/" + std::to_string(i), false));
+  for (int i = 0; i < 5000; ++i) fairness.classify(jane, parse_request("GET", "/path/" + std::to_string(i)));
   CHECK((level(jane) == "large" && level(john) == "catch-all"));
   REQUIRE(api.try_remove(schema).ok());
   CHECK(level(jane) == "catch-all");
@@ -152,11 +151,10 @@ TEST_CASE("a list takes more seats the more there is to list, but never a whole 
   Fairness fairness(api.cacher(), api.clock, 600);
   UserInfo jane;
   jane.name = "jane";
-  const auto list = parse_request("GET", "/api/v1/configmaps", false);
+  const auto list = parse_request("GET", "/api/v1/configmaps");
   const auto level = fairness.classify(jane, list).level;
   CHECK(fairness.seats_of(list, *level) == 3);
-  CHECK(fairness.seats_of(parse_request("GET", "/api/v1/namespaces/default/configmaps/m1", false), *level) ==
-        1);
+  CHECK(fairness.seats_of(parse_request("GET", "/api/v1/namespaces/default/configmaps/m1"), *level) == 1);
   PriorityLevel small("small", api.clock);
   small.configure(PriorityLevel::Config(), 10);
   CHECK(fairness.seats_of(list, small) == 1);
@@ -165,8 +163,8 @@ TEST_CASE("a list takes more seats the more there is to list, but never a whole 
 TEST_CASE("watches and other long requests hold no seat") {
   for (const char* path : {"/api/v1/namespaces/a/pods/b/log", "/api/v1/namespaces/a/pods/b/exec",
                            "/api/v1/namespaces/a/services/b/proxy/c"})
-    CHECK(Fairness::is_long_running(parse_request("GET", path, false)));
-  CHECK(Fairness::is_long_running(parse_request("GET", "/api/v1/pods", true)));
-  CHECK(!Fairness::is_long_running(parse_request("GET", "/api/v1/pods", false)));
-  CHECK(!Fairness::is_long_running(parse_request("GET", "/version", true)));
+    CHECK(Fairness::is_long_running(parse_request("GET", path)));
+  CHECK(Fairness::is_long_running(parse_request("GET", "/api/v1/pods?watch=true")));
+  CHECK(!Fairness::is_long_running(parse_request("GET", "/api/v1/pods")));
+  CHECK(!Fairness::is_long_running(parse_request("GET", "/version?watch=true")));
 }

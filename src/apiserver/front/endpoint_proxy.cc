@@ -9,14 +9,6 @@ namespace mk::apiserver {
 
 using api::Object;
 
-std::size_t proxy_prefix_size(std::string_view path, bool namespaced) {
-  const int parts = namespaced ? 7 : 5;
-  std::size_t at = 0;
-  for (int part = 0; part < parts && at < path.size(); ++part)
-    at = std::min(path.find('/', at + 1), path.size());
-  return at;
-}
-
 bool EndpointProxy::handles(const RequestInfo& info) {
   return info.group.empty() && info.subresource == "proxy" &&
          (info.resource == "pods" || info.resource == "services");
@@ -46,16 +38,12 @@ rt::Task<> EndpointProxy::handle(Call& call) {
     co_await answer_error(call, std::move(where).error());
     co_return;
   }
-  const net::Request& request = call.exchange->request();
-  const auto cut = proxy_prefix_size(request.path(), !call.info.ns.empty());
-  const std::string prefix(request.path().substr(0, cut));
-  const bool bare = cut == request.path().size();
-  std::string query(request.query());
-  if (!query.empty()) query.insert(0, "?");
+  const RequestInfo& info = call.info;
+  const std::string prefix = proxy_prefix(info);
   // Without the slash, links relative to the page would lead elsewhere.
-  if (bare && (request.method == "GET" || request.method == "HEAD")) {
+  if (info.escaped_rest.empty() && info.reads()) {
     net::Response moved(301, "text/html; charset=utf-8", "");
-    moved.headers.set("Location", prefix + "/" + query);
+    moved.headers.set("Location", prefix + proxied_target(info));
     call.status = 301;
     (void)co_await call.exchange->respond(std::move(moved));
     co_return;
@@ -68,8 +56,8 @@ rt::Task<> EndpointProxy::handle(Call& call) {
     co_await answer_error(call, std::move(backend).error());
     co_return;
   }
-  Relay relay(**backend, bare ? "/" + query : std::string(request.target.substr(cut)), prefix);
-  if (request.headers.has("Upgrade"))
+  Relay relay(**backend, proxied_target(info), prefix);
+  if (call.exchange->request().headers.has("Upgrade"))
     co_await relay_upgrade(call, std::move(relay));
   else
     co_await relay_request(call, std::move(relay));

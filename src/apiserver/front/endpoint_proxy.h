@@ -7,10 +7,6 @@
 
 namespace mk::apiserver {
 
-// How long "/api/v1/namespaces/<ns>/pods/<name>/proxy" or "/api/v1/nodes/<name>/proxy" is, at the beginning
-// of a path as the client sent it.
-std::size_t proxy_prefix_size(std::string_view path, bool namespaced);
-
 // pods/proxy and services/proxy: any HTTP request, passed on to a pod; and that part of nodes/proxy that does
 // not mean the kubelet.
 class EndpointProxy {

@@ -51,6 +51,7 @@ Metrics::Request countable(const Call& call) {
                                          "update", "patch", "delete", "deletecollection",
                                          "post",   "put",   "head",   "options"};
   RequestInfo out = call.info;
+  if (call.resource != nullptr) out.ns = out.storage_namespace();
   if (std::find(std::begin(kVerbs), std::end(kVerbs), out.verb) == std::end(kVerbs)) out.verb = "other";
   if (call.resource == nullptr) out.group = out.resource = out.subresource = "";
   if (!out.subresource.empty() && call.resource->subresource(out.subresource) == nullptr)
@@ -87,7 +88,7 @@ rt::Task<> Front::handle(std::shared_ptr<net::Exchange> exchange) {
 
 rt::Task<> Front::handle_component(std::shared_ptr<net::Exchange> exchange, const MetricSet& component) {
   const net::Request& request = exchange->request();
-  Call call(exchange, parse_request(request.method, std::string(request.path()), false));
+  Call call(exchange);
   call.audit_id = audit_id(request);
   const std::string& path = call.info.path;
   if (path == "/healthz" || path == "/livez" || path == "/readyz") {
@@ -107,9 +108,7 @@ rt::Task<> Front::handle_component(std::shared_ptr<net::Exchange> exchange, cons
 
 rt::Task<Front::Answered> Front::answer_whole(std::shared_ptr<net::Exchange> exchange) {
   const net::Request& request = exchange->request();
-  const auto path = url_decode(request.path(), false).value_or(std::string(request.path()));
-  const net::Query query(request.query());
-  Call call(exchange, parse_request(request.method, path, query.flag("watch") && query.has("watch")));
+  Call call(exchange);
   call.audit_id = audit_id(request);
   co_await answer(call);
   const Metrics::Request counted = countable(call);
@@ -146,7 +145,7 @@ rt::Task<Result<void>> Front::identify(Call& call) {
 }
 
 Result<void> Front::authorize(Call& call) {
-  Attributes asked = attributes_of(call);
+  Attributes asked = attributes_of(call.info, call.user);
   Decision decision = parts_.authorizer.authorize(asked);
   if (decision.allowed && creates_stream(call.info)) {
     asked.verb = "create";
@@ -160,7 +159,7 @@ Result<void> Front::authorize(Call& call) {
 // What no role allows, somebody else may.
 rt::Task<Result<void>> Front::appeal(Call& call) {
   const auto services = parts_.delegated.now();
-  Attributes asked = attributes_of(call);
+  Attributes asked = attributes_of(call.info, call.user);
   for (const bool stream : {false, true}) {
     if (stream && !creates_stream(call.info)) break;
     if (stream) asked.verb = "create";
@@ -223,7 +222,8 @@ rt::Task<> Front::answer_in_turn(Call& call, Result<Accepted> accepted) {
     co_return;
   }
   if (parts_.aggregator.handles(call.info)) {
-    co_await parts_.aggregator.handle(call);
+    auto routed = check_forwarded_route(call.info);
+    co_await (routed.ok() ? parts_.aggregator.handle(call) : answer_error(call, std::move(routed).error()));
     co_return;
   }
   const bool streams_text = call.info.resource_request && NodeProxy::handles(call.info);
@@ -240,12 +240,10 @@ rt::Task<> Front::answer_in_turn(Call& call, Result<Accepted> accepted) {
     co_return;
   }
   call.resource = parts_.table.find(api::Gvr{call.info.group, call.info.version, call.info.resource});
-  if (auto routed = check_route(call.resource, call.info, call.exchange->request().method); !routed.ok()) {
+  if (auto routed = check_route(call.resource, call.info); !routed.ok()) {
     co_await answer_error(call, std::move(routed).error());
     co_return;
   }
-  // A namespace is its own namespace for authorization only.
-  if (!call.resource->namespaced) call.info.ns.clear();
   if (call.accepted.encoding == Encoding::kProtobuf && !api::has_protobuf(call.resource->gvk())) {
     if (!call.accepted.otherwise) {
       co_await answer_error(call, not_acceptable());

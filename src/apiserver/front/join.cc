@@ -52,7 +52,7 @@ rt::Task<> Join::handle(Call& call) {
   }
   const std::string from = call.exchange->remote_address();
   if (call.info.path == "/v1-mk/server") {
-    auto secrets = admit_server(call.exchange->request());
+    auto secrets = admit_server(call);
     if (secrets.ok()) {
       kLog.info("sending the cluster's keys to a server that joins", "from", from);
       co_await answer_text(call, 200, "application/json", std::move(secrets).value());
@@ -80,8 +80,9 @@ std::string Join::authorities(const net::Query& query) const {
   return options_.ca.certificate_pem;
 }
 
-Result<std::string> Join::admit_server(const net::Request& request) const {
-  if (request.method != "POST") return Error(Reason::kMethodNotAllowed, "a server joins with POST");
+Result<std::string> Join::admit_server(const Call& call) const {
+  const net::Request& request = call.exchange->request();
+  if (call.info.method != "POST") return Error(Reason::kMethodNotAllowed, "a server joins with POST");
   if (!options_.join_tokens->known) return Error(Reason::kServiceUnavailable, "this server is starting");
   if (!is_password(password_of(request.headers.get("Authorization")), options_.join_tokens->server))
     return Error(
@@ -144,8 +145,7 @@ bool Join::is_foreign(const std::string& address, const std::string& node) const
 
 rt::Task<Result<Json>> Join::admit(Call& call) {
   const net::Exchange& exchange = *call.exchange;
-  if (exchange.request().method != "POST")
-    co_return Error(Reason::kMethodNotAllowed, "a node joins with POST");
+  if (call.info.method != "POST") co_return Error(Reason::kMethodNotAllowed, "a node joins with POST");
   MK_CO_ASSIGN(const std::string own, check_credentials(exchange));
   MK_CO_ASSIGN(const Json body, api::parse_json(exchange.request().body, 16));
   Applicant applicant;

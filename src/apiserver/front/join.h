@@ -47,7 +47,7 @@ class Join {
   std::string authorities(const net::Query& query) const;
   // Is it another machine's address?
   bool is_foreign(const std::string& address, const std::string& node) const;
-  Result<std::string> admit_server(const net::Request& request) const;
+  Result<std::string> admit_server(const Call& call) const;
   Result<std::string> sign(const std::string& csr, const Applicant& applicant, pki::Usage usage) const;
 
   const ServerOptions& options_;

@@ -174,11 +174,8 @@ Result<NodeProxy::Target> NodeProxy::target(const Call& call) {
   if (call.info.resource == "nodes") {
     MK_ASSIGN(const ProxyName name, parse_proxy_name(call.info.name));
     MK_ASSIGN(out.kubelet, kubelet_of(name.name));
-    out.prefix = "/api/v1/nodes/" + call.info.name + "/proxy";
-    // As the client wrote it: what it has escaped stays so.
-    const net::Request& request = call.exchange->request();
-    out.path = request.target.substr(proxy_prefix_size(request.path(), false));
-    if (!out.path.starts_with('/')) out.path.insert(0, "/");
+    out.prefix = proxy_prefix(call.info);
+    out.path = proxied_target(call.info);
     return out;
   }
   const Object pod = cacher_.get(api::resources::kPods, api::Key(call.info.ns, call.info.name));

@@ -1,3 +1,5 @@
+#include "front/routes.h"
+
 #include "testing/test_server.h"
 
 using namespace mk;
@@ -88,4 +90,28 @@ TEST_CASE("a selector cannot widen the watch of one object") {
   CHECK(plain.text.find("mine") != std::string::npos);
   CHECK(plain.text.find("other") == std::string::npos);
   CHECK(jane.send("GET", watch + "&fieldSelector=metadata.name!=x%5C").status == 400);
+}
+
+TEST_CASE(
+    "a list that is authorized for one name returns only that object of a resource that is not stored") {
+  TestServer server;
+  for (const char* name : {"scheduler", "etcd-0"})
+    server.server().add_component(name, [] { return std::string(); });
+  const auto answer = server.get("/api/v1/componentstatuses?fieldSelector=metadata.name=scheduler");
+  CHECK(api::list(answer.json(), "items").size() == 1);
+}
+
+TEST_CASE("an aggregated server gets no request that it could take for another one") {
+  const auto routed = [](const char* method, const std::string& path) {
+    return apiserver::check_forwarded_route(apiserver::parse_request(method, "/apis/g/v" + path)).ok();
+  };
+  for (const char* path :
+       {"", "/", "/things", "/things/", "/namespaces/a/things/x/proxy//y", "/watch/things"})
+    CHECK(routed("GET", path));
+  for (const char* path : {"/namespaces/a/things/../../b/things", "/things/x/%2e%2e", "/things//x",
+                           "/things/x//status", "/namespaces//things"})
+    CHECK_FALSE(routed("GET", path));
+  CHECK_FALSE(routed("LIST", "/things/x"));
+  CHECK_FALSE(routed("DELETE", "/watch/things/x"));
+  CHECK(routed("OPTIONS", "/things/x/proxy"));
 }

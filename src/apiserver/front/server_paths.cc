@@ -65,7 +65,7 @@ rt::Task<Result<Json>> ServerPaths::answer(Call& call) {
   if (found == operations_.end()) co_return Error(Reason::kNotFound, "no such path");
   const net::Request& request = call.exchange->request();
   OperationCall asked;
-  asked.method = request.method;
+  asked.method = call.info.method;
   if (path.size() > name.size()) asked.rest = path.substr(name.size() + 1);
   if (!request.body.empty()) {
     MK_CO_ASSIGN(asked.body, api::parse_json(request.body, 8));
@@ -76,7 +76,7 @@ rt::Task<Result<Json>> ServerPaths::answer(Call& call) {
 rt::Task<Result<Json>> ServerPaths::answer_for_servers(Call& call) {
   if (servers_ == nullptr) co_return Error(Reason::kNotFound, "this server cannot have others beside it");
   const net::Request& request = call.exchange->request();
-  const std::string& method = request.method;
+  const std::string& method = call.info.method;
   if (call.info.path == kPath) {
     if (method == "GET") co_return listed();
     if (method != "POST")

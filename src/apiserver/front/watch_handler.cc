@@ -96,17 +96,6 @@ std::string_view type_name(WatchItem::Type type) {
 
 client::WatchOptions watch_options(const Call& call) {
   client::WatchOptions options;
-  options.label_selector = call.query.get("labelSelector");
-  // The authorized name comes first and escaped: a backslash in the client's selector must not absorb it.
-  if (!call.info.name.empty()) {
-    options.field_selector = "metadata.name=";
-    for (const char c : call.info.name) {
-      if (c == '\\' || c == ',' || c == '=') options.field_selector.push_back('\\');
-      options.field_selector.push_back(c);
-    }
-    options.field_selector.push_back(',');
-  }
-  options.field_selector.append(call.query.get("fieldSelector"));
   options.resource_version = call.query.get("resourceVersion");
   options.allow_bookmarks = call.query.flag("allowWatchBookmarks");
   options.send_initial_events = call.query.flag("sendInitialEvents");
@@ -220,7 +209,7 @@ rt::Task<Result<void>> ResourceHandlers::watch(Call& call) {
       MK_CO_TRY(co_await registry_.cacher().catch_up(*call.resource, ""));
     options.resource_version = std::to_string(registry_.cacher().revision());  // what is new from now on
   }
-  auto start = co_await verbs_.watch(call.resource, call.info.ns, options);
+  auto start = co_await verbs_.watch(call.info, call.resource, options);
   if (!start.ok() && !start.error().is(Reason::kExpired)) co_return std::move(start).error();
   call.status = 200;
   auto body = co_await call.exchange->start(200, answer_headers(call, stream_type(call)));

@@ -1,12 +1,9 @@
 #include "http/call.h"
 
-#include <algorithm>
-
 #include "errors/status.h"
 #include "http/presentation.h"
 #include "mk/api/cbor.h"
 #include "mk/api/protobuf.h"
-#include "mk/api/selector.h"
 #include "mk/net/gzip.h"
 
 namespace mk::apiserver {
@@ -24,43 +21,7 @@ std::string quote_warning(const std::string& text) {
   return out + "\"";
 }
 
-// A list or watch of one name is about that name. No other verb is narrowed to a name by its selector.
-std::string name_asked(const Call& call) {
-  const RequestInfo& info = call.info;
-  if (!info.name.empty() || (info.verb != "list" && info.verb != "watch")) return info.name;
-  const auto terms = api::parse_field_selector(call.query.get("fieldSelector"));
-  if (!terms.ok()) return "";
-  const auto named = std::find_if(terms->begin(), terms->end(), [](const api::FieldTerm& term) {
-    return term.path == "metadata.name" && term.equal;
-  });
-  return named == terms->end() ? "" : named->value;
-}
-
-// The verbs whose handlers apply selectors. For any other verb a selector must not influence authorization.
-bool applies_selectors(std::string_view verb) {
-  return verb == "list" || verb == "watch" || verb == "deletecollection";
-}
-
 }  // namespace
-
-Attributes attributes_of(const Call& call) {
-  Attributes out;
-  out.user = call.user;
-  out.verb = call.info.verb;
-  out.resource_request = call.info.resource_request;
-  out.group = call.info.group;
-  out.version = call.info.version;
-  out.resource = call.info.resource;
-  out.subresource = call.info.subresource;
-  out.ns = call.info.ns;
-  out.name = name_asked(call);
-  out.path = call.info.path;
-  if (applies_selectors(out.verb)) {
-    out.field_selector = call.query.get("fieldSelector");
-    out.label_selector = call.query.get("labelSelector");
-  }
-  return out;
-}
 
 net::Headers answer_headers(const Call& call, std::string_view content_type) {
   net::Headers headers;
@@ -120,7 +81,7 @@ rt::Task<Result<void>> send_body(Call& call, int status, net::Headers headers,
   for (const SharedBytes& chunk : chunks) size += chunk.size();
   call.sent = size;
   const net::Request& request = call.exchange->request();
-  if (size < kGzipFrom || request.method != "GET" ||
+  if (size < kGzipFrom || call.info.method != "GET" ||
       !net::accepts_gzip(request.headers.get("Accept-Encoding")))
     return call.exchange->respond(status, std::move(headers), std::move(chunks));
   return send_gzipped(call.exchange, status, std::move(headers), std::move(chunks));

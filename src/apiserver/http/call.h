@@ -20,15 +20,20 @@ namespace mk::apiserver {
 
 // One authenticated and authorized HTTP request being answered.
 struct Call {
+  explicit Call(std::shared_ptr<net::Exchange> exchange_)
+      : exchange(std::move(exchange_)),
+        info(parse_request(exchange->request().method, exchange->request().target)),
+        query(remaining_query(info)) {}
+  // For a second answer to a request that is already parsed.
   Call(std::shared_ptr<net::Exchange> exchange_, RequestInfo info_)
-      : exchange(std::move(exchange_)), info(std::move(info_)), query(exchange->request().query()) {}
+      : exchange(std::move(exchange_)), info(std::move(info_)), query(remaining_query(info)) {}
 
   // Who is there, even if it speaks as somebody else.
   const UserInfo& requester() const { return impersonator ? *impersonator : user; }
 
   std::shared_ptr<net::Exchange> exchange;
-  RequestInfo info;
-  net::Query query;
+  const RequestInfo info;
+  const net::Query query;  // the options; selectors and `watch` are only in `info`
   UserInfo user;
   std::optional<UserInfo> impersonator;
   ResourceRef resource;
@@ -46,9 +51,6 @@ struct Call {
   rt::Task<> afterwards;
   Fairness::Class flow;  // how it was classified; none before that
 };
-
-// What the authorizer is asked about a call.
-Attributes attributes_of(const Call& call);
 
 // Headers every answer carries: content type, audit id, warnings (RFC 9111 section 5.5).
 net::Headers answer_headers(const Call& call, std::string_view content_type);

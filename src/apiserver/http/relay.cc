@@ -21,14 +21,14 @@ bool stays_here(std::string_view lower_name) {
 
 net::Request forwarded(const Call& call, const Relay& relay) {
   const net::Request& from = call.exchange->request();
-  net::Request out(from.method, relay.path);
+  net::Request out(call.info.method, relay.path);
   for (const auto& [name, value] : from.headers.all())
     if (!stays_here(to_lower(name))) out.headers.add(name, value);
   for (const auto& [name, value] : relay.identity.all()) out.headers.add(name, value);
   out.headers.add("X-Forwarded-For", call.exchange->remote_address());
   out.headers.set("X-Forwarded-Host", std::string(from.headers.get("Host")));
   out.headers.set("X-Forwarded-Proto", "https");
-  out.headers.set("X-Forwarded-Uri", std::string(from.path()));
+  out.headers.set("X-Forwarded-Uri", call.info.escaped_path);
   out.body = from.body;
   return out;
 }
@@ -100,7 +100,7 @@ rt::Task<> relay_request(Call& call, Relay relay) {
 }
 
 rt::Task<> relay_upgrade(Call& call, Relay relay) {
-  net::Request request(call.exchange->request().method, relay.path);
+  net::Request request(call.info.method, relay.path);
   for (const auto& [name, value] : call.exchange->request().headers.all()) {
     const std::string lower = to_lower(name);
     if (lower == "authorization" || lower == "host" || lower == "content-length" ||

@@ -59,8 +59,6 @@ Result<client::ListOptions> list_options(const Call& call) {
     return invalid_options("list",
                            {api::forbidden("sendInitialEvents", "sendInitialEvents is forbidden for list")});
   client::ListOptions options;
-  options.label_selector = call.query.get("labelSelector");
-  options.field_selector = call.query.get("fieldSelector");
   options.resource_version = call.query.get("resourceVersion");
   options.resource_version_match = call.query.get("resourceVersionMatch");
   options.limit = parse_int(call.query.get("limit")).value_or(0);
@@ -125,14 +123,9 @@ Result<void> read_patch(const Call& call, ResourceRequest& out) {
 }  // namespace
 
 Result<WriteContext> write_context_of(const Call& call) {
-  WriteContext context;
-  context.resource = call.resource;
+  WriteContext context = context_of(call.info, call.resource, call.user);
   context.warnings = call.warnings;
-  context.user = call.user;
   context.annotations = call.annotations;
-  context.ns = call.resource->namespaced ? call.info.ns : "";
-  context.name = call.info.name;
-  context.subresource = call.info.subresource;
   std::vector<Cause> causes;
   context.validation = field_validation(call.query.get("fieldValidation"), causes);
   context.field_manager = call.query.get("fieldManager");
@@ -146,33 +139,30 @@ Result<WriteContext> write_context_of(const Call& call) {
 }
 
 Result<ResourceRequest> resource_request_of(const Call& call) {
-  ResourceRequest out;
-  out.verb = call.info.verb;
+  const std::string& verb = call.info.verb;
   if (const auto include = call.query.get("includeObject"); call.accepted.transform == Transform::kTable &&
                                                             !include.empty() && include != "Metadata" &&
                                                             include != "Object" && include != "None")
     return Error(Reason::kBadRequest, "includeObject: must be 'Metadata', 'Object', 'None', or empty");
-  if (out.verb == "get" || out.verb == "list") {
-    out.context.resource = call.resource;
-    out.context.ns = call.info.ns;
-    out.context.name = call.info.name;
-    out.context.subresource = call.info.subresource;
+  if (verb == "get" || verb == "list") {
+    ResourceRequest out(call.info, context_of(call.info, call.resource, UserInfo()));
     if (call.resource->gvr.group == "apiregistration.k8s.io")  // see hidden_from_client()
       out.context.field_manager = default_manager(call.exchange->request().headers.get("User-Agent"));
     out.which.resource_version = call.query.get("resourceVersion");
-    if (out.verb == "list") {
+    if (verb == "list") {
       MK_ASSIGN(out.which, list_options(call));
     }
     return out;
   }
-  MK_ASSIGN(out.context, write_context_of(call));
-  if (out.verb == "create" || out.verb == "update") {
+  MK_ASSIGN(WriteContext context, write_context_of(call));
+  ResourceRequest out(call.info, std::move(context));
+  if (verb == "create" || verb == "update") {
     MK_TRY(read_object(call, out));
-  } else if (out.verb == "patch") {
+  } else if (verb == "patch") {
     MK_TRY(read_patch(call, out));
   } else {
     MK_TRY(read_deletion(call, out));
-    if (out.verb == "deletecollection") {
+    if (verb == "deletecollection") {
       MK_ASSIGN(out.which, list_options(call));
     }
   }

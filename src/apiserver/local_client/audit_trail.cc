@@ -21,12 +21,13 @@ Json document(const ResourceRequest& request, const ResourceReply& reply) {
 
 }  // namespace
 
-AuditedRequest local_request(const Attributes& asked, const std::string& query, const std::string& manager) {
+AuditedRequest local_request(const RequestInfo& info, const UserInfo& user, const std::string& query,
+                             const std::string& manager) {
   AuditedRequest out;
-  out.asked = asked;
+  out.asked = attributes_of(info, user);
   out.audit_id = new_uid();
-  out.uri = client::resource_path(api::Gvr{asked.group, asked.version, asked.resource}, asked.ns, asked.name,
-                                  asked.subresource) +
+  out.uri = client::resource_path(api::Gvr{info.group, info.version, info.resource}, info.storage_namespace(),
+                                  info.name, info.subresource) +
             query;
   out.user_agent = "mk/" + manager;
   out.source_addresses = {"127.0.0.1"};

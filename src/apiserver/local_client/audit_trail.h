@@ -7,7 +7,8 @@
 namespace mk::apiserver {
 
 // `query`: "?dryRun=All", as it would have been in a URL; `manager` is who asks, by a short name.
-AuditedRequest local_request(const Attributes& asked, const std::string& query, const std::string& manager);
+AuditedRequest local_request(const RequestInfo& info, const UserInfo& user, const std::string& query,
+                             const std::string& manager);
 
 void tell_answer(AuditRecord& record, const ResourceRequest& request, const Result<ResourceReply>& reply);
 void tell_error(AuditRecord& record, const Error& error);

@@ -59,18 +59,22 @@ class LocalClient : public client::Client {
       : server_(server), user_(std::move(user)), manager_(std::move(manager)) {}
 
   rt::Task<Result<Object>> get(Gvr gvr, Key key) override {
-    return object(gvr, request("get", gvr, key, ""), "");
+    return get_subresource(std::move(gvr), std::move(key), "");
   }
 
   rt::Task<Result<Object>> get_subresource(Gvr gvr, Key key, std::string subresource) override {
-    return object(gvr, request("get", gvr, key, subresource), "");
+    const RequestInfo info = describe("get", gvr, std::move(key), std::move(subresource));
+    ResourceRequest asked = request(gvr, info);
+    MK_CO_ASSIGN(ResourceReply reply, co_await ask(asked, ""));
+    co_return std::move(reply.object);
   }
 
   rt::Task<Result<client::ObjectList>> list(Gvr gvr, std::string ns, client::ListOptions options) override {
-    ResourceRequest asked = request("list", gvr, Key(ns, ""), "");
+    const RequestInfo info = describe("list", gvr, Key(ns, ""), "", selectors_of(options));
+    ResourceRequest asked = request(gvr, info);
     std::string query = query_of(options);
     asked.which = std::move(options);
-    MK_CO_ASSIGN(ResourceReply reply, co_await ask(gvr, std::move(asked), std::move(query)));
+    MK_CO_ASSIGN(ResourceReply reply, co_await ask(asked, std::move(query)));
     client::ObjectList out;
     out.items = std::move(reply.list.items);
     if (reply.list.revision != 0) out.resource_version = std::to_string(reply.list.revision);
@@ -80,12 +84,10 @@ class LocalClient : public client::Client {
 
   rt::Task<Result<std::unique_ptr<client::Watch>>> watch(Gvr gvr, std::string ns,
                                                          client::WatchOptions options) override {
-    Attributes asked = attributes("watch", gvr, Key(ns, ""), "");
-    asked.field_selector = options.field_selector;
-    asked.label_selector = options.label_selector;
+    const RequestInfo info = describe("watch", gvr, Key(ns, ""), "", selectors_of(options));
     std::unique_ptr<AuditRecord> record;
-    if (server_.auditor != nullptr) record = co_await begin_audit(asked, query_of(options));
-    auto started = co_await start(gvr, asked, std::move(options), record.get());
+    if (server_.auditor != nullptr) record = co_await begin_audit(info, query_of(options));
+    auto started = co_await start(info, server_.table.find(gvr), std::move(options), record.get());
     if (!started.ok()) {
       if (record) tell_error(*record, started.error());
       co_return std::move(started).error();
@@ -101,39 +103,41 @@ class LocalClient : public client::Client {
 
   rt::Task<Result<Object>> create(Gvr gvr, std::string ns, Object object_,
                                   client::WriteOptions options) override {
-    return write(gvr, request("create", gvr, Key(ns, ""), ""), object_.json(), std::move(options));
+    return write(gvr, describe("create", gvr, Key(ns, ""), ""), object_.json(), std::move(options));
   }
 
   rt::Task<Result<Object>> create_subresource(Gvr gvr, Key key, std::string subresource,
                                               Object object_) override {
-    return write(gvr, request("create", gvr, key, subresource), object_.json(), client::WriteOptions());
+    return write(gvr, describe("create", gvr, key, subresource), object_.json(), client::WriteOptions());
   }
 
   rt::Task<Result<Object>> update(Gvr gvr, Object object_, std::string subresource,
                                   client::WriteOptions options) override {
-    return write(gvr, request("update", gvr, object_.key(), subresource), object_.json(), std::move(options));
+    return write(gvr, describe("update", gvr, object_.key(), subresource), object_.json(),
+                 std::move(options));
   }
 
   rt::Task<Result<Object>> patch(Gvr gvr, Key key, std::string subresource, client::PatchType type,
                                  api::Json patch, client::WriteOptions options) override {
-    ResourceRequest asked = request("patch", gvr, key, subresource);
-    asked.patch_type = type;
-    return write(gvr, std::move(asked), std::move(patch), std::move(options));
+    return write(gvr, describe("patch", gvr, key, subresource), std::move(patch), std::move(options), type);
   }
 
   rt::Task<Result<Object>> remove(Gvr gvr, Key key, client::DeleteOptions options) override {
-    ResourceRequest asked = request("delete", gvr, key, "");
+    const RequestInfo info = describe("delete", gvr, std::move(key), "");
+    ResourceRequest asked = request(gvr, info);
     asked.deletion = std::move(options);
-    return object(gvr, std::move(asked), "");
+    MK_CO_ASSIGN(ResourceReply reply, co_await ask(asked, ""));
+    co_return std::move(reply.object);
   }
 
   rt::Task<Result<void>> remove_collection(Gvr gvr, std::string ns, client::ListOptions which,
                                            client::DeleteOptions options) override {
-    ResourceRequest asked = request("deletecollection", gvr, Key(ns, ""), "");
+    const RequestInfo info = describe("deletecollection", gvr, Key(ns, ""), "", selectors_of(which));
+    ResourceRequest asked = request(gvr, info);
     std::string query = query_of(which);
     asked.which = std::move(which);
     asked.deletion = std::move(options);
-    MK_CO_TRY(co_await ask(gvr, std::move(asked), std::move(query)));
+    MK_CO_TRY(co_await ask(asked, std::move(query)));
     co_return ok();
   }
 
@@ -143,48 +147,48 @@ class LocalClient : public client::Client {
     return server_.auditor == nullptr ? "" : client::query_of(options);
   }
 
-  ResourceRequest request(const char* verb, const Gvr& gvr, const Key& key,
-                          const std::string& subresource) const {
-    ResourceRequest out;
-    out.verb = verb;
-    out.context.resource = server_.table.find(gvr);
-    out.context.user = user_;
-    out.context.ns = key.ns;
-    out.context.name = key.name;
-    out.context.subresource = subresource;
+  template <class Options>
+  static Selectors selectors_of(const Options& options) {
+    return {options.field_selector, options.label_selector};
+  }
+
+  // A cluster-scoped resource has no namespace, so rights in a namespace must not be consulted for it.
+  RequestInfo describe(const char* verb, const Gvr& gvr, Key key, std::string subresource,
+                       Selectors selectors = {}) const {
+    if (const ResourceRef resource = server_.table.find(gvr); resource != nullptr && !resource->namespaced)
+      key.ns.clear();
+    return describe_request(verb, gvr, std::move(key), std::move(subresource), std::move(selectors));
+  }
+
+  ResourceRequest request(const Gvr& gvr, const RequestInfo& info) const {
+    ResourceRequest out(info, context_of(info, server_.table.find(gvr), user_));
     out.context.field_manager = manager_;
     return out;
   }
 
-  rt::Task<Result<Object>> write(Gvr gvr, ResourceRequest asked, api::Json body,
-                                 client::WriteOptions options) {
+  rt::Task<Result<Object>> write(Gvr gvr, RequestInfo info, api::Json body, client::WriteOptions options,
+                                 client::PatchType patch_type = client::PatchType::kMerge) {
+    ResourceRequest asked = request(gvr, info);
     std::string query = query_of(options);
     asked.body = std::move(body);
+    asked.patch_type = patch_type;
     asked.context.dry_run = options.dry_run;
     asked.context.force = options.force;
     if (!options.field_manager.empty()) asked.context.field_manager = std::move(options.field_manager);
-    return object(std::move(gvr), std::move(asked), std::move(query));
-  }
-
-  rt::Task<Result<Object>> object(Gvr gvr, ResourceRequest asked, std::string query) {
-    MK_CO_ASSIGN(ResourceReply reply, co_await ask(std::move(gvr), std::move(asked), std::move(query)));
+    MK_CO_ASSIGN(ResourceReply reply, co_await ask(asked, std::move(query)));
     co_return std::move(reply.object);
   }
 
   // As Front does it for HTTP: who asks is known, so it is written down, authorized and answered.
-  rt::Task<Result<ResourceReply>> ask(Gvr gvr, ResourceRequest request, std::string query) {
-    Attributes asked = attributes(request.verb, gvr, Key(request.context.ns, request.context.name),
-                                  request.context.subresource);
-    asked.field_selector = request.which.field_selector;
-    asked.label_selector = request.which.label_selector;
+  rt::Task<Result<ResourceReply>> ask(ResourceRequest& request, std::string query) {
     std::unique_ptr<AuditRecord> record;
-    if (server_.auditor != nullptr) record = co_await begin_audit(asked, std::move(query));
+    if (server_.auditor != nullptr) record = co_await begin_audit(request.info, std::move(query));
     if (record) {
       request.context.annotations = &record->event.annotations;
       if (!request.body.is_null() && record->event.wants_sent()) record->event.set_sent(request.body);
     }
     Result<ResourceReply> reply = ResourceReply();
-    if (auto allowed = authorize(gvr, asked, record.get()); allowed.ok()) {
+    if (auto allowed = authorize(request.info, request.context.resource, record.get()); allowed.ok()) {
       reply = co_await server_.verbs.answer(request);
     } else {
       reply = std::move(allowed).error();
@@ -193,34 +197,21 @@ class LocalClient : public client::Client {
     co_return reply;
   }
 
-  rt::Task<Result<WatchStart>> start(const Gvr& gvr, const Attributes& asked, client::WatchOptions options,
-                                     AuditRecord* record) {
-    MK_CO_TRY(authorize(gvr, asked, record));
-    co_return co_await server_.verbs.watch(server_.table.find(gvr), asked.ns, std::move(options));
+  rt::Task<Result<WatchStart>> start(const RequestInfo& info, ResourceRef resource,
+                                     client::WatchOptions options, AuditRecord* record) {
+    MK_CO_TRY(authorize(info, resource, record));
+    co_return co_await server_.verbs.watch(info, std::move(resource), std::move(options));
   }
 
-  rt::Task<std::unique_ptr<AuditRecord>> begin_audit(const Attributes& asked, std::string query) {
-    AuditedRequest request = local_request(asked, query, manager_);
+  rt::Task<std::unique_ptr<AuditRecord>> begin_audit(const RequestInfo& info, std::string query) {
+    AuditedRequest request = local_request(info, user_, query, manager_);
     co_return co_await server_.auditor->begin(std::move(request));
   }
 
-  Attributes attributes(const std::string& verb, const Gvr& gvr, const Key& key,
-                        const std::string& subresource) const {
-    Attributes out;
-    out.user = user_;
-    out.verb = verb;
-    out.group = gvr.group;
-    out.version = gvr.version;
-    out.resource = gvr.resource;
-    out.subresource = subresource;
-    out.ns = key.ns;
-    out.name = key.name;
-    return out;
-  }
-
-  Result<void> authorize(const Gvr& gvr, const Attributes& asked, AuditRecord* record) const {
-    if (server_.table.find(gvr) == nullptr)
+  Result<void> authorize(const RequestInfo& info, const ResourceRef& resource, AuditRecord* record) const {
+    if (resource == nullptr)
       return Error(Reason::kNotFound, "the server could not find the requested resource");
+    const Attributes asked = attributes_of(info, user_);
     const Decision decision = server_.authorizer.authorize(asked);
     if (record != nullptr) note(decision, record->event.annotations);
     return decision.allowed ? ok() : Result<void>(forbidden_error(asked, decision));

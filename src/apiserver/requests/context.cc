@@ -2,6 +2,16 @@
 
 namespace mk::apiserver {
 
+WriteContext context_of(const RequestInfo& info, ResourceRef resource, UserInfo user) {
+  WriteContext context;
+  context.resource = std::move(resource);
+  context.user = std::move(user);
+  context.ns = info.storage_namespace();
+  context.name = info.name;
+  context.subresource = info.subresource;
+  return context;
+}
+
 WriteContext own_write(ResourceRef resource, const api::Key& key, rt::Clock& clock) {
   WriteContext out;
   out.resource = std::move(resource);

@@ -8,6 +8,7 @@
 #include "cacher/cacher.h"
 #include "mk/api/schema.h"
 #include "mk/rt/clock.h"
+#include "requests/request_info.h"
 #include "requests/user.h"
 #include "resources/resource_ref.h"
 
@@ -41,6 +42,9 @@ struct WriteContext {
   // Asked before an apply or update makes an object that is not there: that takes the right to create.
   std::function<Result<void>()> may_create;
 };
+
+// The context of an authorized request, with its target taken from `info`.
+WriteContext context_of(const RequestInfo& info, ResourceRef resource, UserInfo user);
 
 // A write of this server's own.
 WriteContext own_write(ResourceRef resource, const api::Key& key, rt::Clock& clock);

@@ -10,10 +10,14 @@ namespace mk::apiserver {
 
 // What somebody who is known and allowed asks of a resource, over HTTP or as a part of mk.
 struct ResourceRequest {
-  std::string verb;           // get list create update patch delete deletecollection
-  WriteContext context;       // reads need its resource and names alone
-  client::ListOptions which;  // get: its resource_version alone; list, deletecollection
-  api::Json body;             // create, update, patch
+  ResourceRequest(const RequestInfo& info_, WriteContext context_)
+      : info(info_), context(std::move(context_)) {}
+
+  const RequestInfo& info;  // what was authorized; outlives the request
+  WriteContext context;     // made by context_of(info, ...)
+  // Revision and paging of get, list and deletecollection. The selectors that count are those of `info`.
+  client::ListOptions which;
+  api::Json body;  // create, update, patch
   client::PatchType patch_type = client::PatchType::kMerge;
   client::DeleteOptions deletion;
 };

@@ -48,7 +48,7 @@ Result<void> Verbs::check(const api::ResourceInfo& resource, const std::string& 
 
 rt::Task<Result<ResourceReply>> Verbs::answer(ResourceRequest& request) {
   WriteContext& context = request.context;
-  const std::string& verb = request.verb;
+  const std::string& verb = request.info.verb;
   const api::Gvr& gvr = context.resource->gvr;
   MK_CO_TRY(check(*context.resource, verb, context.name, context.subresource));
   const bool reads = verb == "get" || verb == "list";
@@ -89,10 +89,13 @@ Result<void> Verbs::may_create(const WriteContext& context) const {
 
 Verbs::Answer Verbs::read(ResourceRequest& request, const VirtualResources::Read& read) {
   const WriteContext& context = request.context;
-  VirtualResources::Query query{context.ns, context.name, request.which.label_selector,
-                                request.which.field_selector};
+  VirtualResources::Query query{context.ns, context.name, request.info.label_selector,
+                                request.info.field_selector};
   MK_CO_ASSIGN(auto found, co_await read(std::move(query)));
-  if (request.verb == "get") {
+  // A reader may ignore selectors, but the request may have been authorized for the selected name alone.
+  if (const std::string& name = request.info.only_name; !name.empty())
+    std::erase_if(found, [&name](const Object& object) { return object.name() != name; });
+  if (request.info.verb == "get") {
     if (found.empty()) co_return not_found(context.resource->gvr, context.name);
     co_return object_reply(std::move(found.front()));
   }
@@ -138,6 +141,8 @@ Verbs::Answer Verbs::get(ResourceRequest& request) {
 
 Verbs::Answer Verbs::list(ResourceRequest& request) {
   const WriteContext& context = request.context;
+  request.which.label_selector = request.info.label_selector;
+  request.which.field_selector = request.info.field_selector;
   MK_CO_ASSIGN(ListResult list, co_await list_objects(registry_.cacher(), *context.resource, context.ns,
                                                       std::move(request.which)));
   co_return list_reply(std::move(list));
@@ -145,12 +150,12 @@ Verbs::Answer Verbs::list(ResourceRequest& request) {
 
 Verbs::Answer Verbs::write(ResourceRequest& request) {
   WriteContext& context = request.context;
-  Result<Written> written = method_not_supported(context.resource->gvr, request.verb);
-  if (request.verb == "create") {
+  Result<Written> written = method_not_supported(context.resource->gvr, request.info.verb);
+  if (request.info.verb == "create") {
     written = co_await create_or_take_over(registry_, context, std::move(request.body));
-  } else if (request.verb == "update") {
+  } else if (request.info.verb == "update") {
     written = co_await registry_.update(context, std::move(request.body));
-  } else if (request.verb == "patch") {
+  } else if (request.info.verb == "patch") {
     // An apply's are told together with what the schema does not know.
     if (request.patch_type != client::PatchType::kApply)
       MK_CO_TRY(report_problems(context, std::exchange(context.repeated, {})));
@@ -164,13 +169,13 @@ Verbs::Answer Verbs::write(ResourceRequest& request) {
 
 Verbs::Answer Verbs::scale(ResourceRequest& request) {
   WriteContext& context = request.context;
-  if (request.verb == "get") {
+  if (request.info.verb == "get") {
     MK_CO_ASSIGN(const ResourceReply whole, co_await get(request));
     MK_CO_ASSIGN(Json scale, scale_of(*context.resource, whole.object));
     co_return object_reply(Object(std::move(scale)));
   }
   MK_CO_TRY(report_problems(context, std::exchange(context.repeated, {})));
-  auto scaled = request.verb == "patch"
+  auto scaled = request.info.verb == "patch"
                     ? co_await patch_scale(registry_, context, request.patch_type, std::move(request.body))
                     : co_await update_scale(registry_, context, std::move(request.body));
   if (!scaled.ok()) co_return std::move(scaled).error();
@@ -192,11 +197,13 @@ Verbs::Answer Verbs::remove_collection(ResourceRequest& request) {
   co_return found;
 }
 
-rt::Task<Result<WatchStart>> Verbs::watch(ResourceRef resource, std::string ns,
+rt::Task<Result<WatchStart>> Verbs::watch(const RequestInfo& info, ResourceRef resource,
                                           client::WatchOptions options) {
+  options.label_selector = info.label_selector;
+  options.field_selector = info.field_selector;
   if (registry_.cacher().may_be_behind(*resource, options.resource_version))
     MK_CO_TRY(co_await registry_.cacher().catch_up(*resource, options.resource_version));
-  co_return start_watch(registry_.cacher(), *resource, ns, options);
+  co_return start_watch(registry_.cacher(), *resource, info.storage_namespace(), options);
 }
 
 }  // namespace mk::apiserver

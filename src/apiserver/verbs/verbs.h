@@ -20,8 +20,10 @@ class Verbs {
 
   // What there is to warn of is in the request's context afterwards, whatever came of it.
   rt::Task<Result<ResourceReply>> answer(ResourceRequest& request);
-  // As start_watch(), no earlier than everything that was written before.
-  rt::Task<Result<WatchStart>> watch(ResourceRef resource, std::string ns, client::WatchOptions options);
+  // As start_watch(), no earlier than everything that was written before. The selectors that count are
+  // those of `info`.
+  rt::Task<Result<WatchStart>> watch(const RequestInfo& info, ResourceRef resource,
+                                     client::WatchOptions options);
 
  private:
   using Answer = rt::Task<Result<ResourceReply>>;
