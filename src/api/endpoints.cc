@@ -1,11 +1,22 @@
 #include "mk/api/endpoints.h"
 
 #include "mk/base/ip.h"
+#include "mk/base/strings.h"
 
 namespace mk::api {
 
 Key service_of_slice(const Object& slice) {
   return Key(std::string(slice.ns()), std::string(slice.label("kubernetes.io/service-name")));
+}
+
+std::vector<int> peer_ports(const Object& api_slice) {
+  constexpr int kDefault = 2380;
+  std::vector<int> out;
+  for (const auto text : split(api_slice.annotation(kPeerPortsAnnotation), ','))
+    if (const auto port = parse_int(text); port && *port > 0 && *port <= 65535)
+      out.push_back(static_cast<int>(*port));
+  if (out.empty()) out.push_back(kDefault);
+  return out;
 }
 
 std::vector<std::string> ready_endpoints(const std::vector<Object>& slices, std::string_view port_name) {

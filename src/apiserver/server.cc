@@ -357,8 +357,11 @@ BootstrapOptions Server::bootstrap_options() const {
   out.pod_network = options_.pod_network;
   // Once a start: whoever deletes the Service to make another one is not hindered.
   if (!in_place_) out.cluster_dns = options_.cluster_dns;
-  if (options_.servers != nullptr)
-    for (const auto& server : options_.servers->list()) out.addresses.push_back(host_of(server.api_address));
+  for (const auto& server :
+       options_.servers != nullptr ? options_.servers->list() : std::vector<ServerInfo>()) {
+    out.addresses.push_back(host_of(server.api_address));
+    out.peer_ports.insert(server.peer_address.substr(server.peer_address.rfind(':') + 1));
+  }
   if (out.addresses.empty()) out.addresses = {options_.advertise_address};
   std::sort(out.addresses.begin(), out.addresses.end());
   return out;

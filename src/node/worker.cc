@@ -301,6 +301,8 @@ rt::Task<Result<void>> Worker::start_parts() {
   proxy::ProxyOptions proxy;
   proxy.node_name = options_.node_name;
   proxy.cluster_cidr = options_.cluster.cluster_cidr;
+  proxy.service_cidr = options_.cluster.service_cidr;
+  proxy.kubelet_port = options_.options.kubelet_port;
   proxy.bind_address = every_address(options_.cluster.cluster_cidr);
   proxy.local_redirects = local_redirects(options_);
   proxy.metrics = &proxy_metrics_;

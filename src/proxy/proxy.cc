@@ -14,9 +14,11 @@
 #include "mk/api/endpoints.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/client/event_recorder.h"
 #include "mk/client/informer.h"
 #include "mk/net/firewall.h"
 #include "programming_times.h"
+#include "reservations.h"
 
 namespace mk::proxy {
 
@@ -75,7 +77,9 @@ class ProxyImpl : public Proxy {
   Result<void> check_options() const;
   void touch(const std::string& key);
   std::unique_ptr<FamilyRules> make_rules_of(IpFamily family);
-  std::vector<ServicePort> read(IpFamily family, const std::string& key) const;
+  std::vector<ServicePort> read(IpFamily family, const std::string& key);
+  void update_reservations();
+  void report(const api::Object& service, const std::string& refusal);
   void rebuild(const std::string& key);
   bool has_work() const;
   rt::Task<Result<void>> apply();
@@ -87,9 +91,13 @@ class ProxyImpl : public Proxy {
   rt::BlockingPool& pool_;
   ProxyOptions options_;
   std::vector<std::unique_ptr<FamilyRules>> families_;
-  client::Informer services_, slices_;
+  client::Client& client_;
+  client::Informer services_, slices_, servers_;
+  api::Object api_slice_;  // the last one seen: its deletion releases nothing
+  Reservations reservations_{options_, {}, {}};
   rt::Group group_;
-  std::set<std::string> dirty_;  // Services to look at again
+  std::unique_ptr<client::EventRecorder> events_;  // made for the first event
+  std::set<std::string> dirty_;                    // Services to look at again
   ProgrammingTimes programming_times_;
   HealthPorts health_ports_;
   Announcer announcer_;
@@ -103,10 +111,13 @@ ProxyImpl::ProxyImpl(rt::Loop& loop, rt::Clock& clock, rt::Random& random, rt::B
     : clock_(clock),
       pool_(pool),
       options_(std::move(options)),
+      client_(client),
       services_(client, clock, random, api::Gvr{"", "v1", "services"}, "",
                 selecting("!service.kubernetes.io/service-proxy-name,!service.kubernetes.io/headless")),
       slices_(client, clock, random, api::Gvr{"discovery.k8s.io", "v1", "endpointslices"}, "",
               selecting("!service.kubernetes.io/service-proxy-name,!service.kubernetes.io/headless")),
+      servers_(client, clock, random, api::Gvr{"", "v1", "nodes"}, "",
+               selecting("node-role.kubernetes.io/control-plane")),
       group_(loop.executor()),
       programming_times_(clock.now()),
       health_ports_(loop, clock, options_.bind_address),
@@ -116,7 +127,12 @@ ProxyImpl::ProxyImpl(rt::Loop& loop, rt::Clock& clock, rt::Random& random, rt::B
   services_.on_change([this](const api::Object& before, const api::Object& after) {
     touch((after ? after : before).key().str());
   });
+  servers_.on_change([this](const api::Object&, const api::Object&) { update_reservations(); });
   slices_.on_change([this](const api::Object& before, const api::Object& after) {
+    if (after && after.ns() == "default" && after.name() == "kubernetes") {
+      api_slice_ = after;
+      update_reservations();
+    }
     if (before) touch(api::service_of_slice(before).str());
     if (after) touch(api::service_of_slice(after).str());
     if (after && options_.metrics != nullptr)
@@ -147,6 +163,8 @@ rt::Task<Result<void>> ProxyImpl::start() {
   allow_loopback_node_ports();
   services_.start(group_);
   slices_.start(group_);
+  servers_.start(group_);
+  co_await servers_.wait_synced();
   co_await services_.wait_synced();
   co_await slices_.wait_synced();
   MK_CO_TRY(co_await apply());
@@ -169,11 +187,28 @@ std::unique_ptr<FamilyRules> ProxyImpl::make_rules_of(IpFamily family) {
   return std::make_unique<FamilyRules>(family, pool_, options_, std::move(read_again));
 }
 
-std::vector<ServicePort> ProxyImpl::read(IpFamily family, const std::string& key) const {
+std::vector<ServicePort> ProxyImpl::read(IpFamily family, const std::string& key) {
   const auto slash = key.find('/');
   const api::Object service = services_.get(api::Key(key.substr(0, slash), key.substr(slash + 1)));
   if (!service) return {};
-  return read_service(family, service, slices_.by_index(kServiceIndex, key), options_.node_name);
+  auto ports = read_service(family, service, slices_.by_index(kServiceIndex, key), options_.node_name);
+  for (const auto& refusal : reservations_.enforce(ports)) report(service, refusal);
+  return ports;
+}
+
+void ProxyImpl::update_reservations() {
+  Reservations next(options_, api_slice_, servers_.all());
+  if (next == reservations_) return;
+  reservations_ = std::move(next);
+  for (const api::Object& service : services_.all()) touch(service.key().str());
+}
+
+// The recorder limits the rate of events about one Service.
+void ProxyImpl::report(const api::Object& service, const std::string& refusal) {
+  if (!events_)
+    events_ =
+        std::make_unique<client::EventRecorder>(client_, clock_, group_, "kube-proxy", options_.node_name);
+  events_->warning(service, "FrontendReserved", refusal);
 }
 
 // One Service's rules anew, from the caches.
@@ -188,8 +223,19 @@ void ProxyImpl::rebuild(const std::string& key) {
   }
   const api::Key name(key.substr(0, slash), key.substr(slash + 1));
   const api::Object service = services_.get(name);
-  health_ports_.update(name, service, shown);
-  announcer_.see(name, service, slices_.by_index(kServiceIndex, key));
+  const auto health_port =
+      service ? static_cast<int>(api::num(service.json(), "spec.healthCheckNodePort")) : 0;
+  const bool takes_port = health_port != 0 && reservations_.has_port(health_port);
+  if (takes_port)
+    report(service,
+           "healthCheckNodePort " + std::to_string(health_port) + " is not served: the port is reserved");
+  health_ports_.update(name, takes_port ? api::Object() : service, shown);
+  const auto pooled = service ? api::pool_addresses(service.json()) : std::vector<std::string>();
+  const bool takes_address = std::any_of(
+      pooled.begin(), pooled.end(), [this](const std::string& ip) { return reservations_.is_server(ip); });
+  if (takes_address)
+    report(service, "the pool address is not announced: it belongs to a server; remove it from the pool");
+  announcer_.see(name, takes_address ? api::Object() : service, slices_.by_index(kServiceIndex, key));
 }
 
 rt::Task<Result<void>> ProxyImpl::apply() {

@@ -13,6 +13,11 @@ namespace mk::api {
 // Of the API server's own slice: the pod network that agents shall have as the servers do.
 inline constexpr std::string_view kPodNetworkLabel = "mk.io/pod-network";
 
+// Of the same slice: the ports on which servers accept other servers, separated by commas.
+inline constexpr std::string_view kPeerPortsAnnotation = "mk.io/peer-ports";
+// Those ports, or the default port if the slice was written by a release without the annotation.
+std::vector<int> peer_ports(const Object& api_slice);
+
 // The Service that a slice belongs to; the name is "" when it has none.
 Key service_of_slice(const Object& slice);
 

@@ -32,6 +32,8 @@ struct LocalRedirect {
 struct ProxyOptions {
   std::string node_name;
   std::vector<IpRange> cluster_cidr;     // where pods live: one range of each family that Services have
+  std::vector<IpRange> service_cidr;     // of cluster IPs
+  int kubelet_port = 10250;              // of this node
   std::string bind_address = "0.0.0.0";  // of what it listens on itself
   std::vector<LocalRedirect> local_redirects;
   MetricSet* metrics = nullptr;  // where it counts; outlives the proxy

@@ -4,6 +4,7 @@
 #include "bootstrap/policy.h"
 #include "mk/api/endpoints.h"
 #include "mk/base/log.h"
+#include "mk/base/strings.h"
 #include "mk/rt/all.h"
 #include "strategies/service_allocator.h"
 
@@ -189,6 +190,8 @@ Json kubernetes_slice(const BootstrapOptions& options) {
   labels["kubernetes.io/service-name"] = "kubernetes";
   if (!options.pod_network.empty()) labels[api::kPodNetworkLabel] = api::text(options.pod_network);
   JsonObject meta = metadata("kubernetes", "default");
+  if (const std::vector ports(options.peer_ports.begin(), options.peer_ports.end()); !ports.empty())
+    meta["annotations"] = JsonObject{{api::kPeerPortsAnnotation, api::text(join(ports, ","))}};
   meta["labels"] = std::move(labels);
   JsonObject port;
   JsonArray endpoints;

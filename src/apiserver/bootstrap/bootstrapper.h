@@ -1,5 +1,7 @@
 #pragma once
 
+#include <set>
+
 #include "mk/base/ip.h"
 #include "registry/registry.h"
 
@@ -9,6 +11,7 @@ struct BootstrapOptions {
   std::vector<IpRange> service_cidr;   // one of each family that Services have
   std::vector<std::string> addresses;  // of the servers, sorted: endpoints of the kubernetes Service
   int port = 6443;
+  std::set<std::string> peer_ports;      // of the servers; published so that no Service gets rules for them
   std::string pod_network;               // label of these endpoints, for agents; "": none
   std::vector<std::string> cluster_dns;  // addresses of the Service kube-dns; none: it is not made
 };

@@ -226,3 +226,22 @@ TEST_CASE("load balancers follow the flag, from the nodes' addresses to the pool
   add_service(pool, "metal", "80", ", loadBalancerClass: metallb.io/metallb");
   CHECK(why_not(pool, "metal") == "absent");
 }
+
+TEST_CASE("a load balancer on the peer port gets the addresses of agents only") {
+  World world;
+  add_node(world, "advertised", "10.0.0.1");
+  add_node(world, "labelled", "10.0.0.2", "node-role.kubernetes.io/control-plane: 'true'");
+  add_node(world, "agent", "10.0.0.3");
+  const std::string rest = "}, endpoints: [{addresses: [10.0.0.1]}], ports: [{port: 6443}]}";
+  world.put(kEndpointSlices, ("{metadata: {namespace: default, name: kubernetes" + rest).c_str());
+  add_service(world, "default-port", "2380");
+  add_service(world, "other-port", "2390");
+  CHECK(addresses(world, "default-port") == "10.0.0.3 ");
+  CHECK(addresses(world, "other-port") == "10.0.0.1 10.0.0.2 10.0.0.3 ");
+  world.put(
+      kEndpointSlices,
+      ("{metadata: {namespace: default, name: kubernetes, annotations: {mk.io/peer-ports: '2380,2390'}" +
+       rest)
+          .c_str());
+  CHECK(addresses(world, "other-port") == "10.0.0.3 ");
+}

@@ -39,16 +39,28 @@ std::vector<Place> usable(const std::vector<Object>& nodes) {
   return out;
 }
 
+// A server's node need not have the address that the server advertises, so its label counts too.
+bool is_server(const Place& place, const Object& api_slice) {
+  if (api::object(place.node.json(), "metadata.labels").contains("node-role.kubernetes.io/control-plane"))
+    return true;
+  for (const auto& endpoint : api::list(api_slice.json(), "endpoints"))
+    for (const auto& address : api::strings(endpoint, "addresses"))
+      if (std::find(place.addresses.begin(), place.addresses.end(), address) != place.addresses.end())
+        return true;
+  return false;
+}
+
 // A Service there would cut the cluster off from itself.
-void keep_api_ports(const std::vector<Object>& slices, std::vector<Place>& places) {
+void keep_server_ports(const std::vector<Object>& slices, std::vector<Place>& places) {
   for (const Object& slice : slices) {
-    if (api::service_of_slice(slice).str() != kApi) continue;
-    for (const auto& endpoint : api::list(slice.json(), "endpoints"))
-      for (const auto& address : api::strings(endpoint, "addresses"))
-        for (Place& place : places)
-          if (std::find(place.addresses.begin(), place.addresses.end(), address) != place.addresses.end())
-            for (const auto& port : api::list(slice.json(), "ports"))
-              place.ports[port_text("TCP", api::num(port, "port"))] = "the API server";
+    if (slice.key().str() != kApi) continue;
+    for (Place& place : places) {
+      if (!is_server(place, slice)) continue;
+      for (const auto& port : api::list(slice.json(), "ports"))
+        place.ports[port_text("TCP", api::num(port, "port"))] = "the API server";
+      for (const int port : api::peer_ports(slice))
+        place.ports[port_text("TCP", port)] = "the servers' peer connections";
+    }
   }
 }
 
@@ -93,7 +105,7 @@ std::map<std::string, Assignment> assign(std::vector<Object> services, const std
   std::map<std::string, Assignment> out;
   put_in_turn(services);
   auto places = usable(nodes);
-  keep_api_ports(slices, places);
+  keep_server_ports(slices, places);
   for (const Object& service : services) {
     const std::string key = service.key().str();
     const api::WantedNodes wanted(service, slices);

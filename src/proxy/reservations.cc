@@ -1,0 +1,102 @@
+#include "reservations.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "mk/api/endpoints.h"
+#include "mk/api/nodes.h"
+
+namespace mk::proxy {
+namespace {
+
+constexpr int kDefaultKubeletPort = 10250;
+constexpr const char* kPortReserved =
+    "the port is reserved for the cluster's servers and kubelets; choose another port";
+
+}  // namespace
+
+Reservations::Reservations(const ProxyOptions& options, const api::Object& api_slice,
+                           const api::Objects& servers)
+    : kubelet_ports_{kDefaultKubeletPort, options.kubelet_port} {
+  for (const auto* ranges : {&options.cluster_cidr, &options.service_cidr})
+    for (const IpRange& range : *ranges) ranges_.emplace_back(range.address, range.prefix);
+  const auto add_servers = [this](const std::vector<std::string>& addresses) {
+    for (const auto& text : addresses)
+      if (const auto address = IpAddress::parse(text)) servers_.insert(*address);
+  };
+  // An agent's Node is not consulted: an agent could reserve any address and port by reporting them.
+  for (const api::Object& node : servers) {
+    add_servers(api::node_addresses(node.json(), "InternalIP"));
+    add_servers(api::node_addresses(node.json(), "ExternalIP"));
+    kubelet_ports_.insert(static_cast<int>(
+        api::num(node.json(), "status.daemonEndpoints.kubeletEndpoint.Port", kDefaultKubeletPort)));
+  }
+  if (!api_slice) return;
+  for (const auto& endpoint : api::list(api_slice.json(), "endpoints"))
+    add_servers(api::strings(endpoint, "addresses"));
+  for (const auto& port : api::list(api_slice.json(), "ports"))
+    server_ports_.insert(static_cast<int>(api::num(port, "port")));
+  for (const int port : api::peer_ports(api_slice)) server_ports_.insert(port);
+}
+
+bool Reservations::is_server(const std::string& address) const {
+  const auto parsed = IpAddress::parse(address);
+  return parsed && servers_.contains(*parsed);
+}
+
+// A load balancer's addresses need this check too: they may be those that an agent reports for its Node.
+std::string Reservations::refuse_address(const std::string& ip) const {
+  const auto address = IpAddress::parse(ip);
+  if (!address || !address->names_one_machine())
+    return "it is a loopback, link-local, multicast or unspecified address";
+  for (const auto& [first, prefix] : ranges_)
+    if (IpRange{first, prefix}.contains(*address))
+      return "the address is in the range of pods or of cluster IPs";
+  return "";
+}
+
+// Any editor of a namespace chooses these addresses, and a server may be reached at addresses that no object
+// names (a second interface, NAT, a virtual IP). The ports are therefore reserved at every address. Only an
+// API server on a port of ordinary websites is an exception, which is reserved at the known addresses.
+std::string Reservations::refuse_external_ip(const ServicePort& port, const std::string& ip) const {
+  if (auto why = refuse_address(ip); !why.empty()) return why;
+  const bool web = port.port == 80 || port.port == 443;
+  return is_reserved(port, port.port) && (!web || is_server(ip)) ? kPortReserved : "";
+}
+
+// A load balancer with an address of its own may use the servers' ports, for example in front of the API.
+std::string Reservations::refuse_load_balancer_ip(const ServicePort& port, const std::string& ip) const {
+  if (auto why = refuse_address(ip); !why.empty()) return why;
+  if (!is_reserved(port, port.port)) return "";
+  const bool own_address = std::find(port.pool_ips.begin(), port.pool_ips.end(), ip) != port.pool_ips.end();
+  return is_server(ip) || (kubelet_ports_.contains(port.port) && !own_address) ? kPortReserved : "";
+}
+
+std::vector<std::string> Reservations::enforce(std::vector<ServicePort>& ports) const {
+  std::vector<std::string> refusals;
+  const auto refuses = [&refusals](const char* what, const std::string& frontend, const std::string& why) {
+    if (!why.empty()) refusals.push_back(fmt::format("{} {} is not served: {}", what, frontend, why));
+    return !why.empty();
+  };
+  std::erase_if(ports, [&](const ServicePort& port) {
+    const bool taken = is_server(port.cluster_ip) && is_reserved(port, port.port);
+    return taken && refuses("cluster IP", endpoint_text(port.cluster_ip, port.port), kPortReserved);
+  });
+  for (ServicePort& port : ports) {
+    // All other ports of a pool address are rejected, which must never happen at a server's address.
+    std::erase_if(port.pool_ips,
+                  [this](const std::string& ip) { return is_server(ip) || !refuse_address(ip).empty(); });
+    std::erase_if(port.external_ips, [&](const std::string& ip) {
+      return refuses("external IP", endpoint_text(ip, port.port), refuse_external_ip(port, ip));
+    });
+    std::erase_if(port.load_balancer_ips, [&](const std::string& ip) {
+      return refuses("load balancer IP", endpoint_text(ip, port.port), refuse_load_balancer_ip(port, ip));
+    });
+    if (port.node_port != 0 && is_reserved(port, port.node_port))
+      refuses("node port", std::to_string(std::exchange(port.node_port, 0)), kPortReserved);
+  }
+  return refusals;
+}
+
+}  // namespace mk::proxy
