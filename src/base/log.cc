@@ -47,12 +47,20 @@ bool Log::enabled(LogLevel level) {
 
 void Log::append_pair(std::string& line, std::string_view key, std::string_view value) {
   line.append(" ").append(key).append("=\"");
-  for (char c : value) {
-    if (c == '"' || c == '\\') line.push_back('\\');
-    if (c == '\n') {
-      line.append("\\n");
+  // Values come from clients. A control character could forge a line or drive the reader's terminal.
+  for (std::size_t i = 0; i < value.size(); ++i) {
+    const auto byte = static_cast<unsigned char>(value[i]);
+    const auto next = static_cast<unsigned char>(i + 1 < value.size() ? value[i + 1] : 0);
+    if (byte == '"' || byte == '\\') line.push_back('\\');
+    if (byte == '\n' || byte == '\r' || byte == '\t') {
+      line.append(byte == '\n' ? "\\n" : byte == '\r' ? "\\r" : "\\t");
+    } else if (byte < 0x20 || byte == 0x7f) {
+      line.append(fmt::format("\\x{:02x}", byte));
+    } else if (byte == 0xc2 && next >= 0x80 && next < 0xa0) {  // a C1 control in UTF-8
+      line.append(fmt::format("\\u{:04x}", next));
+      ++i;
     } else {
-      line.push_back(c);
+      line.push_back(value[i]);
     }
   }
   line.push_back('"');

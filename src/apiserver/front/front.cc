@@ -174,6 +174,10 @@ rt::Task<Result<void>> Front::appeal(Call& call) {
 rt::Task<> Front::answer(Call& call) {
   // A node that joins has no credentials that the API knows yet.
   if (Join::handles(call.info)) {
+    if (parts_.auditor != nullptr && Join::is_join(call.info)) {
+      call.user = parts_.join.identify(*call.exchange);
+      co_await parts_.auditor->follow(call);
+    }
     co_await parts_.join.handle(call);
     co_return;
   }

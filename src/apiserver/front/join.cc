@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "auth/authenticator.h"
 #include "auth/bootstrap_tokens.h"
 #include "auth/removed_nodes.h"
-#include "mk/api/validation.h"
 #include "mk/base/ip.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
@@ -38,9 +38,27 @@ bool is_within(const IpAddress& address, const std::vector<IpRange>& ranges) {
                      [&address](const IpRange& range) { return range.contains(address); });
 }
 
-template <class List, class Item>
-bool is_among(const List& list, const Item& item) {
-  return std::find(list.begin(), list.end(), item) != list.end();
+// Clients take an IPv4-mapped address in a certificate for the IPv4 address.
+std::optional<IpAddress> plain_address(std::string_view text) {
+  constexpr std::string_view kMapped("\0\0\0\0\0\0\0\0\0\0\xff\xff", 12);
+  const auto address = IpAddress::parse(text);
+  if (!address || !address->bytes().starts_with(kMapped)) return address;
+  return IpAddress::from_bytes(address->bytes().substr(kMapped.size()));
+}
+
+bool has_address(const pki::CertificateInfo& certificate, const std::optional<IpAddress>& address) {
+  return std::any_of(certificate.ip_addresses.begin(), certificate.ip_addresses.end(),
+                     [&address](const std::string& each) { return plain_address(each) == address; });
+}
+
+bool has_dns_name(const pki::CertificateInfo& certificate, const std::string& name) {
+  return std::any_of(certificate.dns_names.begin(), certificate.dns_names.end(),
+                     [&name](const std::string& each) { return to_lower(each) == name; });
+}
+
+void annotate_join(Call& call, const char* key, std::string_view value) {
+  constexpr std::size_t kLongest = 512;
+  if (call.annotations != nullptr) (*call.annotations)[key] = value.substr(0, kLongest);
 }
 
 }  // namespace
@@ -55,20 +73,42 @@ rt::Task<> Join::handle(Call& call) {
     auto secrets = admit_server(call);
     if (secrets.ok()) {
       kLog.info("sending the cluster's keys to a server that joins", "from", from);
+      annotate_join(call, "authorization.k8s.io/decision", "allow");
       co_await answer_text(call, 200, "application/json", std::move(secrets).value());
       co_return;
     }
-    kLog.warn("a server was refused", "from", from, "why", secrets.error().message());
-    co_await answer_error(call, std::move(secrets).error());
+    co_await refuse(call, "a server was refused", std::move(secrets).error());
     co_return;
   }
   auto answer = co_await admit(call);
   if (answer.ok()) {
+    annotate_join(call, "authorization.k8s.io/decision", "allow");
     co_await answer_json(call, 200, *answer);
     co_return;
   }
-  kLog.warn("a node was refused", "from", from, "why", answer.error().message());
-  co_await answer_error(call, std::move(answer).error());
+  co_await refuse(call, "a node was refused", std::move(answer).error());
+}
+
+rt::Task<> Join::refuse(Call& call, const char* message, Error error) {
+  const std::string why = error.message().substr(0, 512);
+  if (const auto suppressed = refusals_.admit(registry_.clock().mono()))
+    kLog.warn(message, "from", call.exchange->remote_address(), "why", why, "suppressed", *suppressed);
+  annotate_join(call, "authorization.k8s.io/decision", "forbid");
+  annotate_join(call, "authorization.k8s.io/reason", why);
+  co_await answer_error(call, std::move(error));
+}
+
+UserInfo Join::identify(const net::Exchange& exchange) const {
+  if (const auto node = node_of(registry_.cacher(), exchange.client_certificate()); !node.empty())
+    return authenticated({"system:node:" + node, "", {"system:nodes"}, {}});
+  const std::string offered = password_of(exchange.request().headers.get("Authorization"));
+  if (is_password(offered, options_.join_tokens->server))
+    return authenticated({"mk:server-token", "", {}, {}});
+  if (is_password(offered, options_.join_tokens->agent)) return authenticated({"mk:agent-token", "", {}, {}});
+  if (is_bootstrap_token(offered))
+    if (auto user = authenticate_bootstrap_token(registry_.cacher(), registry_.clock(), offered); user.ok())
+      return authenticated(std::move(user).value());
+  return {"system:anonymous", "", {"system:unauthenticated"}, {}};
 }
 
 // The CA's certificate. For who has an earlier token: the one with this `hash`, if it still counts. With
@@ -114,30 +154,40 @@ Result<std::string> Join::check_credentials(const net::Exchange& exchange) const
 // another, or for the API itself.
 Result<void> Join::check_names(const net::Exchange& exchange, const Applicant& applicant) const {
   const std::string& name = applicant.name;
-  const std::string from = exchange.remote_address();
-  const auto own = pki::parse_certificate(options_.identity.certificate.certificate_pem);
+  const auto from = plain_address(exchange.remote_address());
+  MK_ASSIGN(const auto own, pki::parse_certificate(options_.identity.certificate.certificate_pem));
   // An agent may run beside a server, and then has its name.
-  const bool beside = own.ok() && is_among(own->ip_addresses, from);
+  const bool beside = has_address(own, from);
   if (name == "localhost" || name == "kubernetes" || name.starts_with("kubernetes.default") ||
-      (own.ok() && !beside && is_among(own->dns_names, name)))
+      (!beside && has_dns_name(own, name)))
     return Error(Reason::kForbidden,
                  "node name " + name + " is a name of this server; choose another with --node-name");
-  for (const auto& address : applicant.addresses)
-    if (address != from && is_foreign(address, name))
+  if (name.ends_with(".svc") || name.ends_with(".svc." + options_.cluster_domain))
+    return Error(Reason::kForbidden,
+                 "node name " + name + " is a name of a Service; choose another with --node-name");
+  // Some clients compare an address with the DNS names of a certificate.
+  std::vector<std::string> addresses = applicant.addresses;
+  addresses.push_back(name);
+  for (const auto& text : addresses)
+    if (const auto address = plain_address(text);
+        address && address != from && is_foreign(*address, name, own))
       return Error(Reason::kForbidden,
-                   "address " + address + " is not node " + name + "'s own; choose another with --node-ip");
+                   "address " + text + " is not node " + name + "'s own; choose another with --node-ip");
   return ok();
 }
 
-bool Join::is_foreign(const std::string& address, const std::string& node) const {
-  const auto ip = IpAddress::parse(address);
-  if (ip && (ip->is_loopback() || is_within(*ip, options_.service_cidr))) return true;
-  if (address == options_.advertise_address) return true;
+bool Join::is_foreign(const IpAddress& address, const std::string& node,
+                      const pki::CertificateInfo& own) const {
+  if (address.is_loopback() || is_within(address, options_.service_cidr)) return true;
+  if (address == plain_address(options_.advertise_address) || has_address(own, address)) return true;
+  if (options_.servers != nullptr)
+    for (const auto& server : options_.servers->list())
+      if (address == plain_address(host_of(server.api_address))) return true;
   bool found = false;
   registry_.cacher().resource(api::resources::kNodes).for_each("", [&](const api::Object& other) {
     if (other.name() != node)
       for (const auto& each : api::list(other.json(), "status.addresses"))
-        found |= api::str(each, "address") == address;
+        found |= plain_address(api::str(each, "address")) == address;
     return !found;
   });
   return found;
@@ -150,13 +200,14 @@ rt::Task<Result<Json>> Join::admit(Call& call) {
   MK_CO_ASSIGN(const Json body, api::parse_json(exchange.request().body, 16));
   Applicant applicant;
   applicant.name = api::str(body, "nodeName");
+  annotate_join(call, "mk.io/node", applicant.name);
   if (!own.empty() && own != applicant.name)
     co_return Error(Reason::kForbidden, "the certificate of node " + own + " gives no certificate to node " +
                                             applicant.name + "; a join token does");
   for (const auto& address : api::list(body, "addresses")) {
     const auto* text = address.if_string();
     const std::string given(text == nullptr ? "" : std::string(text->data(), text->size()));
-    if (api::check_ip(given).empty()) applicant.addresses.push_back(given);
+    if (const auto plain = plain_address(given)) applicant.addresses.push_back(plain->str());
   }
   MK_CO_TRY(check_names(exchange, applicant));
   NodeClaim claim(applicant.name, std::string(api::str(body, "nodePassword")));

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "front/refusal_log.h"
 #include "http/call.h"
 #include "mk/apiserver/node_names.h"
 #include "mk/apiserver/server.h"
@@ -32,6 +33,10 @@ class Join {
   static bool handles(const RequestInfo& info) {
     return info.path == "/cacerts" || info.path == "/v1-mk/node" || info.path == "/v1-mk/server";
   }
+  // Is it a join, and not a request for the public CA certificates?
+  static bool is_join(const RequestInfo& info) { return handles(info) && info.path != "/cacerts"; }
+  // The credential that a join presents, as a user for the audit log. It grants nothing.
+  UserInfo identify(const net::Exchange& exchange) const;
   rt::Task<> handle(Call& call);
 
  private:
@@ -41,18 +46,20 @@ class Join {
   };
 
   rt::Task<Result<api::Json>> admit(Call& call);
+  rt::Task<> refuse(Call& call, const char* message, Error error);
   // The one node that may be renewed with these credentials; "": any may join.
   Result<std::string> check_credentials(const net::Exchange& exchange) const;
   Result<void> check_names(const net::Exchange& exchange, const Applicant& applicant) const;
   std::string authorities(const net::Query& query) const;
-  // Is it another machine's address?
-  bool is_foreign(const std::string& address, const std::string& node) const;
+  // Is it an address of a server, of a Service or of another node?
+  bool is_foreign(const IpAddress& address, const std::string& node, const pki::CertificateInfo& own) const;
   Result<std::string> admit_server(const Call& call) const;
   Result<std::string> sign(const std::string& csr, const Applicant& applicant, pki::Usage usage) const;
 
   const ServerOptions& options_;
   Registry& registry_;
   NodeNames names_;
+  RefusalLogLimit refusals_;
 };
 
 }  // namespace mk::apiserver

@@ -1,4 +1,9 @@
+#include <fmt/format.h>
+
+#include "front/refusal_log.h"
 #include "mk/apiserver/node_names.h"
+#include "mk/base/files.h"
+#include "mk/base/strings.h"
 #include "testing/test_server.h"
 
 using namespace mk;
@@ -134,4 +139,62 @@ TEST_CASE("a bootstrap token gives a node while it lasts") {
   const auto late = join(server, "fedcba.0123456789abcdef", application("two", kPassword, "192.0.2.2"));
   CHECK(late.status == 401);
   CHECK(late.message().find("expired") != std::string::npos);
+}
+
+TEST_CASE("a node gets no certificate for an address of the server's certificate or for a Service's name") {
+  TestServer server;
+  for (const char* address : {"192.0.2.11", "::ffff:192.0.2.11", "::ffff:10.43.0.1", "2001:DB8:0::11"}) {
+    INFO(address);
+    CHECK(join(server, "agents-secret", application("one", kPassword, address)).status == 403);
+  }
+  for (const char* name : {"webhook.shop.svc", "webhook.shop.svc.cluster.local", "192.0.2.11"}) {
+    INFO(name);
+    CHECK(join(server, "agents-secret", application(name, kPassword, "192.0.2.1")).status == 403);
+  }
+  CHECK(join(server, "agents-secret", application("one.cluster.local", kPassword, "127.0.0.1")).status ==
+        200);
+}
+
+TEST_CASE("the audit log has granted and refused joins, without their secrets") {
+  const testing::TestDir dir;
+  AuditOptions audit;
+  audit.policy_file = dir.path() + "/policy.yaml";
+  audit.log_path = dir.path() + "/audit.log";
+  REQUIRE(write_file(audit.policy_file,
+                     "{apiVersion: audit.k8s.io/v1, kind: Policy, omitStages: [RequestReceived], "
+                     "rules: [{level: RequestResponse, nonResourceURLs: ['/v1-mk/*']}]}")
+              .ok());
+  {
+    TestServer server(audit);
+    join(server, "agents-secret", application("one", kPassword, "192.0.2.1"));
+    join(server, "wrong-secret", application("two", kPassword, "192.0.2.2"));
+    auto request = TestServer::request("POST", "/v1-mk/server");
+    request.headers.set("Authorization", "Bearer agents-secret");
+    server.send(server.anonymous(), std::move(request));
+  }
+  const std::string log = read_file(audit.log_path).value();
+  std::vector<std::string> events;
+  for (const auto line : split(trim(log), '\n')) {
+    const api::Json event = api::parse_json(line).value();
+    const api::Object annotated(api::JsonObject{{"metadata", event}});
+    events.push_back(fmt::format("{} {} {} {} {}", api::str(event, "requestURI"),
+                                 api::str(event, "user.username"), api::num(event, "responseStatus.code"),
+                                 annotated.annotation("authorization.k8s.io/decision"),
+                                 annotated.annotation("mk.io/node")));
+  }
+  CHECK(events == std::vector<std::string>{"/v1-mk/node mk:agent-token 200 allow one",
+                                           "/v1-mk/node system:anonymous 401 forbid ",
+                                           "/v1-mk/server mk:agent-token 401 forbid "});
+  for (const std::string& secret : {std::string("-secret"), kPassword, std::string("BEGIN")})
+    CHECK(log.find(secret) == std::string::npos);
+}
+
+TEST_CASE("refused joins are logged ten times a minute, and the next line counts the others") {
+  RefusalLogLimit limit;
+  const rt::MonoTime start;
+  int lines = 0;
+  for (int i = 0; i < 50; ++i) lines += limit.admit(start + std::chrono::seconds(i)).has_value() ? 1 : 0;
+  CHECK(lines == 10);
+  CHECK(limit.admit(start + std::chrono::seconds(60)).value() == 40);
+  CHECK(limit.admit(start + std::chrono::seconds(61)).value() == 0);
 }

@@ -119,6 +119,17 @@ class TestServer {
   rt::Clock& clock() { return *clock_; }
   store::Store& store() { return *store_; }
 
+  pki::KeyPair issue(const std::string& name, std::vector<std::string> groups, pki::Usage usage) {
+    pki::CertificateRequest request;
+    request.common_name = name;
+    request.organizations = std::move(groups);
+    request.usage = usage;
+    if (usage == pki::Usage::kServer) request.ip_addresses = {"127.0.0.1", "192.0.2.11", "2001:db8::11"};
+    request.not_before = from_;
+    request.not_after = until_;
+    return pki::issue(ca_, request).value();
+  }
+
  private:
   // The kubernetes Service is written before the server listens, so its port must be known by then.
   static int free_port() {
@@ -131,17 +142,6 @@ class TestServer {
     REQUIRE(::getsockname(fd, reinterpret_cast<sockaddr*>(&address), &size) == 0);
     ::close(fd);
     return ntohs(address.sin_port);
-  }
-
-  pki::KeyPair issue(const std::string& name, std::vector<std::string> groups, pki::Usage usage) {
-    pki::CertificateRequest request;
-    request.common_name = name;
-    request.organizations = std::move(groups);
-    request.usage = usage;
-    if (usage == pki::Usage::kServer) request.ip_addresses = {"127.0.0.1"};
-    request.not_before = from_;
-    request.not_after = until_;
-    return pki::issue(ca_, request).value();
   }
 
   std::unique_ptr<net::HttpClient> client(pki::KeyPair certificate, std::string token = "") {
