@@ -208,7 +208,8 @@ void Server::build() {
                     [this] { return std::string(in_place_ ? "" : "not finished"); });
   join_ = std::make_unique<Join>(options_, *registry_, client_as(std::string(kOwnUser), {"system:masters"}));
   cacher_.resource(api::resources::kSecrets).on_change([this](const CacheEvent& event) {
-    if (!event.removed && event.after.name().ends_with(kNodeRemovedSuffix)) cacher_.end_watches();
+    if (event.removed || event.after.ns() != "kube-system") return;
+    if (event.after.name().ends_with(kNodeRemovedSuffix)) cacher_.end_watches();
   });
   server_paths_ = std::make_unique<ServerPaths>(options_.servers, options_.operations);
   aggregator_ = std::make_unique<Aggregator>(cacher_, table_, *backends_);

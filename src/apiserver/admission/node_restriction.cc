@@ -6,6 +6,7 @@
 #include <set>
 
 #include "auth/node_authorizer.h"
+#include "mk/api/volume_matching.h"
 #include "mk/base/strings.h"
 #include "mk/pki/certificate.h"
 
@@ -71,6 +72,16 @@ bool same(const Json& a, const Json& b, std::string_view path) {
   return (left == nullptr) == (right == nullptr) && (left == nullptr || *left == *right);
 }
 
+// Are the two equal except for the listed fields and for what every write changes?
+bool same_except(Json a, Json b, std::initializer_list<std::string_view> paths) {
+  for (Json* each : {&a, &b}) {
+    for (const auto path : paths) api::erase(*each, path);
+    for (const char* path : {"metadata.resourceVersion", "metadata.managedFields", "metadata.generation"})
+      api::erase(*each, path);
+  }
+  return a == b;
+}
+
 // What a mirror pod must not name: the node could read it then.
 std::string_view forbidden_reference(const Json& pod) {
   if (!api::str(pod, "spec.serviceAccountName").empty()) return "a service account";
@@ -80,6 +91,9 @@ std::string_view forbidden_reference(const Json& pod) {
     if (api::member(volume, "persistentVolumeClaim") != nullptr) return "persistentvolumeclaims";
     if (api::member(volume, "projected") != nullptr) return "projected volumes";
     if (api::member(volume, "ephemeral") != nullptr) return "ephemeral volumes";
+    for (const auto& [type, source] : volume.as_object())
+      for (const char* field : {"secretRef", "secretName", "nodePublishSecretRef"})
+        if (api::member(source, field) != nullptr) return "secrets";
   }
   if (!api::list(pod, "spec.imagePullSecrets").empty()) return "secrets";
   if (!api::list(pod, "spec.resourceClaims").empty()) return "resourceclaims";
@@ -121,6 +135,7 @@ class NodeWrite {
     if (group.empty() && resource == "pods") return check_pods();
     if (group.empty() && resource == "nodes") return check_node();
     if (group.empty() && resource == "persistentvolumeclaims") return check_claim();
+    if (group.empty() && resource == "persistentvolumes") return check_volume();
     if (group.empty() && resource == "serviceaccounts" && context_.subresource == "token")
       return check_token();
     if (group == "coordination.k8s.io" && resource == "leases") return check_lease();
@@ -162,6 +177,12 @@ class NodeWrite {
                       node_);
       if (object_ != nullptr && old_ != nullptr && !same(*object_, *old_, "metadata.labels"))
         return refuse("node \"{}\" cannot update labels through pod status", node_);
+      // The node authorizer lets the node read the claims that these fields name.
+      if (object_ != nullptr && old_ != nullptr &&
+          (api::list(*object_, "status.resourceClaimStatuses") !=
+               api::list(*old_, "status.resourceClaimStatuses") ||
+           !same(*object_, *old_, "status.extendedResourceClaimStatus")))
+        return refuse("node \"{}\" cannot update resource claim statuses", node_);
       return ok();
     }
     if (!context_.subresource.empty())
@@ -232,9 +253,26 @@ class NodeWrite {
 
   Result<void> check_claim() {
     if (context_.subresource != "status") return refuse("may only update PVC status");
-    if (object_ != nullptr && old_ != nullptr && !same(*object_, *old_, "spec"))
-      return refuse("node \"{}\" may not update fields other than status of a persistentvolumeclaim", node_);
+    if (object_ != nullptr && old_ != nullptr &&
+        !same_except(*object_, *old_,
+                     {"status.capacity", "status.conditions", "status.allocatedResources",
+                      "status.allocatedResourceStatuses"}))
+      return refuse("node \"{}\" may update only the capacity, conditions and allocated resources of a claim",
+                    node_);
     return ok();
+  }
+
+  // A node reports that it has removed a local volume's directory by removing mk's finalizer.
+  Result<void> check_volume() {
+    if (object_ != nullptr && old_ != nullptr && context_.subresource.empty()) {
+      const auto finalizers = api::strings(*object_, "metadata.finalizers");
+      auto remaining = api::strings(*old_, "metadata.finalizers");
+      if (finalizers != remaining) std::erase(remaining, api::volume::kLocalPathFinalizer);
+      if (finalizers == remaining && same_except(*object_, *old_, {"metadata.finalizers", "status"}))
+        return ok();
+    }
+    return refuse("node \"{}\" may only remove the finalizer {} from a volume", node_,
+                  api::volume::kLocalPathFinalizer);
   }
 
   Result<void> check_token() {

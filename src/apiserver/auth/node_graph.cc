@@ -69,9 +69,10 @@ void add_resource_claims(References& out, const api::Json& pod) {
 std::set<std::string> references(const api::Object& pod) {
   References out(pod.ns());
   out.add("pod", pod.name());
-  // A mirror pod is made by the node itself: what it claims to need proves nothing.
-  if (!pod.annotation(kMirrorAnnotation).empty()) return out.keys;
   const api::Json& json = pod.json();
+  // A mirror pod is made by the node itself: what it claims to need proves nothing. Admission takes a pod
+  // with an empty annotation for a mirror pod too.
+  if (api::object(json, "metadata.annotations").contains(kMirrorAnnotation)) return out.keys;
   out.add("serviceaccount", json, "spec.serviceAccountName");
   for (const auto& secret : api::list(json, "spec.imagePullSecrets")) out.add("secret", secret, "name");
   for (const std::string_view containers :

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "mk/api/endpoints.h"
 #include "mk/api/nodes.h"
 #include "mk/base/ip.h"
@@ -51,6 +53,27 @@ const Json* service_port(const Object& service, const std::string& wanted) {
   for (const Json& port : ports)
     if (api::str(port, "name") == wanted || (number && api::num(port, "port") == *number)) return &port;
   return nullptr;
+}
+
+std::vector<Object> slices_of(Cacher& cacher, const Object& service) {
+  std::vector<Object> slices;
+  cacher.resource(kSlices).for_each(std::string(service.ns()), [&](const Object& slice) {
+    if (api::service_of_slice(slice).name == service.name()) slices.push_back(slice);
+    return true;
+  });
+  return slices;
+}
+
+bool is_pod_endpoint(Cacher& cacher, std::string_view ns, const Json& endpoint) {
+  const auto addresses = api::strings(endpoint, "addresses");
+  if (addresses.empty() || api::str(endpoint, "targetRef.namespace") != ns) return false;
+  const Object pod = cacher.get(api::resources::kPods,
+                                api::Key(std::string(ns), std::string(api::str(endpoint, "targetRef.name"))));
+  if (!pod) return false;
+  const auto& ips = api::list(pod.json(), "status.podIPs");
+  return std::any_of(ips.begin(), ips.end(), [&](const Json& ip) {
+    return IpAddress::parse(api::str(ip, "ip")) == IpAddress::parse(addresses[0]);
+  });
 }
 
 }  // namespace
@@ -112,11 +135,18 @@ Result<std::string> service_address(const Object& service, const std::vector<Obj
 
 Result<std::string> find_service_address(Cacher& cacher, const Object& service, const ProxyName& name,
                                          std::size_t turn) {
-  std::vector<Object> slices;
-  cacher.resource(kSlices).for_each(std::string(service.ns()), [&](const Object& slice) {
-    if (api::service_of_slice(slice).name == service.name()) slices.push_back(slice);
-    return true;
-  });
+  return service_address(service, slices_of(cacher, service), name, turn);
+}
+
+Result<std::string> find_service_pod_address(Cacher& cacher, const Object& service, const ProxyName& name,
+                                             std::size_t turn) {
+  std::vector<Object> slices = slices_of(cacher, service);
+  for (Object& slice : slices) {
+    api::JsonArray pods;
+    for (const Json& endpoint : api::list(slice.json(), "endpoints"))
+      if (is_pod_endpoint(cacher, service.ns(), endpoint)) pods.push_back(endpoint);
+    slice = slice.with([&pods](Json& json) { api::set(json, "endpoints", std::move(pods)); });
+  }
   return service_address(service, slices, name, turn);
 }
 

@@ -23,5 +23,9 @@ Result<std::string> service_address(const api::Object& service, const std::vecto
 // The same, with the slices that the cache has of it.
 Result<std::string> find_service_address(Cacher& cacher, const api::Object& service, const ProxyName& name,
                                          std::size_t turn);
+// The same for services/proxy, which connects only to endpoints that are pods of the Service's namespace.
+// Otherwise an author of endpoints could use the server to reach any host of the server's network.
+Result<std::string> find_service_pod_address(Cacher& cacher, const api::Object& service,
+                                             const ProxyName& name, std::size_t turn);
 
 }  // namespace mk::apiserver

@@ -29,7 +29,7 @@ Result<std::string> EndpointProxy::address(const Call& call) {
   }
   const Object service = cacher_.get(api::resources::kServices, key);
   if (!service) return not_found(api::resources::kServices, name.name);
-  return find_service_address(cacher_, service, name, turn_++);
+  return find_service_pod_address(cacher_, service, name, turn_++);
 }
 
 rt::Task<> EndpointProxy::handle(Call& call) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "errors/status.h"
 #include "http/html_links.h"
 #include "mk/base/strings.h"
 #include "mk/client/socket_token.h"
@@ -49,6 +50,15 @@ Error backend_failure(Error error) {
   return error.is(Reason::kUnauthorized) ? Error(Reason::kServiceUnavailable, error.message()) : error;
 }
 
+// A client may follow a redirect with its credentials, and only proxied websites need redirects.
+rt::Task<> refuse_redirect(Call& call) {
+  constexpr int kBadGateway = 502;
+  api::Json status = status_of(Error(
+      Reason::kInternalError, "the backend attempted to redirect this request, which is not permitted"));
+  api::set(status, "code", kBadGateway);
+  co_await answer_json(call, kBadGateway, status);
+}
+
 bool is_page(const net::Response& head) {
   return to_lower(head.headers.get("Content-Type")).starts_with("text/html") &&
          !head.headers.has("Content-Encoding");
@@ -88,6 +98,10 @@ rt::Task<> relay_request(Call& call, Relay relay) {
     co_return;
   }
   const net::Response& head = (*answer)->head();
+  if (relay.prefix.empty() && head.status / 100 == 3 && !head.headers.get("Location").empty()) {
+    co_await refuse_redirect(call);
+    co_return;
+  }
   call.status = head.status;
   net::Headers headers = passed_back(call, head, relay.prefix);
   if (!relay.prefix.empty() && !is_head && is_page(head)) {

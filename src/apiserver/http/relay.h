@@ -18,7 +18,7 @@ struct Relay {
   net::HttpClient& backend;
   std::string path;  // with query, as the backend sees it
   // Where the backend's "/" is to the client ("/api/v1/.../proxy"): links of HTML pages and redirects are
-  // moved below it. "": the answer goes back as it is.
+  // moved below it. "": the answer goes back as it is, but a redirect becomes 502.
   std::string prefix;
   net::Headers identity;  // X-Remote-*, for a backend that is told who asks
 };

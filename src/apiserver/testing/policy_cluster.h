@@ -8,6 +8,7 @@
 #include "mk/base/files.h"
 #include "mk/rt/clock.h"
 #include "mk/rt/group.h"
+#include "requests/user.h"
 #include "run_task.h"
 #include "testing/test_store.h"
 
