@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 
 #include "admission/admission.h"
 #include "admission/certificate_admission.h"
@@ -75,6 +76,7 @@ class Server : public ApiServer {
   rt::Task<> stop() override;
   int port() const override { return http_->port(); }
   Result<void> set_certificates(Certificates certificates) override;
+  void set_service_account_keys(std::vector<std::string> keys) override;
   client::Client& client_as(const std::string& user, const std::vector<std::string>& groups) override;
   void add_component(std::string name, std::function<std::string()> check) override {
     component_statuses_.add(std::move(name), std::move(check));
@@ -398,11 +400,26 @@ rt::Task<> Server::keep_bootstrapped() {
 }
 
 Result<void> Server::set_certificates(Certificates certificates) {
+  if (certificates.identity.client_ca_pem != options_.identity.client_ca_pem) cacher_.end_watches();
   static_cast<Certificates&>(options_) = std::move(certificates);
   nodes_->set_certificates(options_);
   own_changed_.notify_all();
   for (const auto& component : components_) MK_TRY(component->set_identity(options_.identity));
   return http_->set_identity(options_.identity);
+}
+
+void Server::set_service_account_keys(std::vector<std::string> keys) {
+  std::set<std::string> kept;
+  for (const auto& key : keys) kept.insert(pki::jwks_json({key}));  // the same for both halves of a key
+  const auto& before = options_.service_account_keys;
+  const bool withdraws = std::any_of(before.begin(), before.end(), [&kept](const std::string& key) {
+    return !kept.contains(pki::jwks_json({key}));
+  });
+  options_.service_account_keys = keys;
+  tokens_->set_key(keys.front());
+  paths_->set_jwks(pki::jwks_json(keys));
+  authenticator_->set_service_account_keys(std::move(keys));
+  if (withdraws) cacher_.end_watches();
 }
 
 Result<void> Server::listen() {

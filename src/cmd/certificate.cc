@@ -18,7 +18,11 @@ const Usage kUsage{
     "       mk certificate rotate    has new ones made when mk starts the next time\n"
     "       mk certificate rotate-ca gives the running cluster new CAs; the earlier ones still "
     "count\n"
-    "       mk certificate retire-ca ends that\n"
+    "       mk certificate retire-ca ends that, and the trust in the client CA of a migrated k3s\n"
+    "       mk certificate rotate-service-account-key\n"
+    "                                signs service account tokens with a new key; earlier tokens stay valid\n"
+    "       mk certificate retire-service-account-keys\n"
+    "                                makes the tokens of all earlier keys invalid\n"
     "\n"
     "mk renews certificates while it runs, when a third of their time is left, and replaces the CAs "
     "two years\n"
@@ -67,17 +71,45 @@ int rotate_certificates(const std::string& folder) {
   return 0;
 }
 
+Result<api::Json> change_keys(const std::string& kubeconfig, const char* path, bool retire) {
+  return ask_server(kubeconfig, Question{"POST", path, api::to_json(api::JsonObject{{"retire", retire}})});
+}
+
 int replace_authorities(const std::string& kubeconfig, bool retire) {
-  api::JsonObject body;
-  body["retire"] = retire;
-  const auto done = ask_server(
-      kubeconfig, Question{"POST", "/mk/v1/authorities", api::to_json(api::Json(std::move(body)))});
+  const auto done = change_keys(kubeconfig, "/mk/v1/authorities", retire);
   if (!done.ok()) return fail("certificate", done.error());
   std::puts(
       retire
-          ? "The earlier CAs count no longer. Whoever has a kubeconfig or a token of before needs a new one."
+          ? "The earlier CAs are retired. Servers close the connections that use their certificates now, "
+            "and\n"
+            "the kubelets of agents within ten minutes. "
+            "Users with an earlier kubeconfig need a new one."
           : "The cluster has new CAs. Agents follow within ten minutes, pods hear of them in their ca.crt.\n"
             "Kubeconfigs and tokens of before go on, until `mk certificate retire-ca`.");
+  std::puts(
+      "The passwords of the join tokens have not changed, and the server token gives access to the new CAs' "
+      "keys.\n"
+      "If a token may have leaked, run `mk token rotate`, and then `mk certificate rotate-ca` and "
+      "`retire-ca` again.\n"
+      "Service account tokens are not affected; see `mk certificate rotate-service-account-key`.");
+  return 0;
+}
+
+int replace_account_keys(const std::string& kubeconfig, bool retire) {
+  const auto done = change_keys(kubeconfig, "/mk/v1/service-account-keys", retire);
+  if (!done.ok()) return fail("certificate", done.error());
+  if (!retire) {
+    std::puts(
+        "A new key signs service account tokens. Earlier tokens stay valid until\n"
+        "`mk certificate retire-service-account-keys`. Pods get new tokens within an hour, or within a day\n"
+        "if they ask for long-lived ones.");
+    return 0;
+  }
+  std::puts("Tokens of the earlier keys are invalid. Restart the pods that still use one.");
+  const auto stale = api::strings(*done, "staleSecrets");
+  if (stale.empty()) return 0;
+  std::puts("These Secrets hold an invalid token. Remove their data.token, and mk writes a new one:");
+  for (const auto& secret : stale) std::printf("  %s\n", secret.c_str());
   return 0;
 }
 
@@ -93,6 +125,8 @@ int certificate(std::vector<std::string> arguments) {
     if (words[0] == "rotate") return rotate_certificates(folder);
     if (words[0] == "rotate-ca" || words[0] == "retire-ca")
       return replace_authorities(flags.kubeconfig(), words[0] == "retire-ca");
+    if (words[0] == "rotate-service-account-key") return replace_account_keys(flags.kubeconfig(), false);
+    if (words[0] == "retire-service-account-keys") return replace_account_keys(flags.kubeconfig(), true);
   }
   return show_usage(kUsage, flags, read);
 }

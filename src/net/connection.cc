@@ -16,6 +16,8 @@ namespace {
 
 constexpr Log kLog("net");
 constexpr auto kLinger = std::chrono::seconds(2);
+// The request that retires a CA may itself have come with a certificate of that CA, and gets its answer.
+constexpr auto kRevokedGrace = std::chrono::milliseconds(250);
 constexpr std::size_t kLingerBytes = 4 << 20;
 constexpr int kReadsPerTurn = 8;  // a client that sends without pause must not starve the others
 
@@ -72,6 +74,10 @@ void Connection::shut_down() {
 }
 
 void Connection::sweep(rt::MonoTime now) {
+  if (revoked_at_ && now - *revoked_at_ >= kRevokedGrace) {
+    stream_.close();
+    return;
+  }
   if (http2_) {
     http2_->sweep(now);
     return;
@@ -113,20 +119,20 @@ rt::Task<Result<std::optional<Passage>>> Connection::choose_passage() {
 rt::Task<bool> Connection::handshake() {
   if (!stream_.ssl()) co_return true;
   set_deadline(shared_->limits.header_timeout);
-  const std::string client_ca_pem = shared_->client_ca_pem;  // of the context this handshake uses
   auto done = co_await stream_.accept_tls();
   if (!done.ok()) {
     kLog.debug("TLS handshake failed", "client", stream_.remote_address(), "error", done.error().message());
     co_return false;
   }
-  if (!client_ca_pem.empty()) check_client(client_ca_pem);
+  handshake_second_ = unix_seconds(shared_->clock);
+  if (!shared_->client_ca_pem.empty()) check_client(shared_->client_ca_pem);
   co_return true;
 }
 
 void Connection::check_client(const std::string& ca_pem) {
   const std::string chain = peer_certificates(stream_.ssl());
   if (chain.empty()) return;
-  auto verified = pki::verify_certificate(chain, ca_pem, unix_seconds(shared_->clock));
+  auto verified = pki::verify_certificate(chain, ca_pem, handshake_second_);
   auto info = pki::parse_certificate(chain);
   if (!verified.ok()) {
     client_certificate_error_ = verified.error().message();
@@ -137,6 +143,13 @@ void Connection::check_client(const std::string& ca_pem) {
   } else {
     client_certificate_ = std::move(*info);
   }
+}
+
+void Connection::recheck_client() {
+  if (!client_certificate_) return;
+  client_certificate_.reset();
+  check_client(shared_->client_ca_pem);
+  if (!client_certificate_) revoked_at_ = shared_->clock.mono();
 }
 
 // By ALPN; without TLS by its first words (RFC 9113, section 3.3).

@@ -66,6 +66,9 @@ class Connection : public std::enable_shared_from_this<Connection> {
 
   // Closes the connection if it is late; a write that makes progress gets more time.
   void sweep(rt::MonoTime now);
+  // Verifies the client's certificate against the server's present CAs. If it fails, further requests carry
+  // no certificate, and a sweep soon closes the connection with its watches and streams.
+  void recheck_client();
   void close() { stream_.close(); }
   // Tells a client that the connection ends, where its protocol can say so.
   void shut_down();
@@ -117,6 +120,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   std::unique_ptr<Http2Connection> http2_;
   std::optional<pki::CertificateInfo> client_certificate_;
   std::string client_certificate_error_;
+  std::int64_t handshake_second_ = 0;
+  std::optional<rt::MonoTime> revoked_at_;
   Kept kept_;
   std::string input_;  // the part of a message that the parser wants to see again with more behind it
   rt::MonoTime deadline_ = rt::MonoTime::max();

@@ -37,7 +37,8 @@ class HttpServerImpl : public HttpServer {
 
   Result<void> set_identity(TlsIdentity identity) override {
     MK_ASSIGN(shared_->tls, make_server_context(identity, shared_->limits.tls));
-    shared_->client_ca_pem = identity.client_ca_pem;
+    if (std::exchange(shared_->client_ca_pem, identity.client_ca_pem) == identity.client_ca_pem) return ok();
+    for (auto* connection : shared_->connections) connection->recheck_client();
     return ok();
   }
 

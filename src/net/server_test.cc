@@ -297,3 +297,34 @@ TEST_CASE("an overlong chunk size line gets 400 before it ends") {
   };
   fixture.run(body());
 }
+
+TEST_CASE("a certificate of a CA that is no longer trusted stops counting on open connections") {
+  net::Fixture fixture;
+  fixture.listen([](ExchangePtr exchange) -> rt::Task<> {
+    if (exchange->request().path() != "/watch") co_return co_await answer(std::move(exchange));
+    auto writer = (co_await exchange->start(200, {})).value();
+    std::vector<SharedBytes> first{SharedBytes(std::string("first"))};
+    (void)co_await writer->write(std::move(first));
+    co_await exchange->client_gone();
+  });
+  auto body = [&]() -> rt::Task<> {
+    auto options = fixture.options();
+    options.client_certificate = fixture.issue("alice", pki::Usage::kClient, fixture.now() + 3600);
+    const auto client = fixture.client(options), watcher = fixture.client(options);
+    const auto watch = (co_await watcher->stream(net::Request("GET", "/watch"))).value();
+    CHECK((co_await watch->read_some()).value() == "first");
+    CHECK((co_await client->request(net::Request("GET", "/who"))).value().body == "alice/group-a");
+    const auto next = pki::make_ca("next", fixture.now() - 60, fixture.now() + 3600);
+    net::TlsIdentity identity = fixture.server_identity;
+    identity.client_ca_pem = next.certificate_pem + fixture.ca.certificate_pem;
+    REQUIRE(fixture.server->set_identity(identity).ok());
+    CHECK((co_await client->request(net::Request("GET", "/who"))).value().body == "alice/group-a");
+    identity.client_ca_pem = next.certificate_pem;
+    REQUIRE(fixture.server->set_identity(identity).ok());
+    const auto after = co_await client->request(net::Request("GET", "/who"));
+    CHECK((!after.ok() || has(after->body, "anonymous: certificate signed by an unknown authority")));
+    const auto end = co_await rt::with_timeout(*fixture.clock, 60s, watch->read_some());
+    CHECK((end && !end->ok()));
+  };
+  fixture.run(body());
+}

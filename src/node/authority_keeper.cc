@@ -1,9 +1,8 @@
 #include "authority_keeper.h"
 
 #include "mk/api/json.h"
-#include "mk/api/resource.h"
 #include "mk/base/log.h"
-#include "mk/base/version.h"
+#include "node_versions.h"
 
 namespace mk::node {
 
@@ -32,7 +31,7 @@ void AuthorityKeeper::start(client::Client& admin, std::function<bool()> leads) 
   admin_ = &admin;
   secret_ = std::make_unique<SharedSecret>(process_, admin, kAuthoritiesSecret, files_.encryption_key());
   secret_->follow(group_, [this](const api::Json& json) { take(json); });
-  if (!files_.ca.former.empty()) group_.spawn("agree on the CAs", agree());
+  if (files_.ca.has_history()) group_.spawn("agree on the CAs", agree());
   group_.spawn("replace CAs in time", replace_in_time(std::move(leads)));
 }
 
@@ -65,21 +64,9 @@ void AuthorityKeeper::take(const api::Json& json) {
   changed_();
 }
 
-// Nodes of earlier versions would keep to the CA that they joined with, and be shut out.
-rt::Task<Result<void>> AuthorityKeeper::check_versions() {
-  MK_CO_ASSIGN(const auto nodes, co_await admin_->list(api::resources::kNodes, "", client::ListOptions()));
-  for (const auto& node : nodes.items) {
-    const auto version = api::str(node.json(), "status.nodeInfo.kubeletVersion");
-    if (!version.empty() && version != kVersion)
-      co_return Error(Reason::kConflict, "node " + std::string(node.name()) + " runs " +
-                                             std::string(version) + "; CAs are replaced when all nodes run " +
-                                             std::string(kVersion));
-  }
-  co_return ok();
-}
-
 rt::Task<Result<void>> AuthorityKeeper::replace(bool retire) {
-  MK_CO_TRY(co_await check_versions());
+  // Nodes of earlier versions would keep to the CA that they joined with, and be shut out.
+  MK_CO_TRY(co_await check_node_versions(*admin_, "CAs are replaced"));
   MK_CO_ASSIGN(auto found, co_await secret_->read());
   if (!found.json.is_null()) take(found.json);
   ServerFiles next;
@@ -112,7 +99,8 @@ rt::Task<Result<api::Json>> AuthorityKeeper::operate(apiserver::OperationCall ca
   if (call.method != "POST" || !call.rest.empty())
     co_return Error(Reason::kMethodNotAllowed, "CAs are replaced with POST");
   const bool retire = api::flag(call.body, "retire");
-  if (retire && files_.ca.older.empty()) co_return Error(Reason::kConflict, "no earlier CA counts any more");
+  if (retire && files_.ca.older.empty() && !files_.trusts_imported_cas())
+    co_return Error(Reason::kConflict, "no earlier CA counts any more");
   MK_CO_TRY(co_await replace(retire));
   co_return api::Json(api::JsonObject());
 }

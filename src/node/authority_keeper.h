@@ -25,13 +25,12 @@ class AuthorityKeeper {
   rt::Task<> stop() { return group_.stop(); }
 
   // POST /mk/v1/authorities: new CAs, which those before them vouch for. With {"retire": true}: those before
-  // count no longer.
+  // count no longer, and neither do the client CAs of a migration.
   rt::Task<Result<api::Json>> operate(apiserver::OperationCall call);
 
  private:
   rt::Task<> agree();
   rt::Task<> replace_in_time(std::function<bool()> leads);
-  rt::Task<Result<void>> check_versions();
   rt::Task<Result<void>> replace(bool retire);
   void take(const api::Json& json);
 

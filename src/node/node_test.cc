@@ -196,7 +196,7 @@ TEST_CASE("a server's keys are made once and kept") {
   REQUIRE(second.ok());
   CHECK(first->ca.certificate_pem == second->ca.certificate_pem);
   CHECK(first->serving.certificate_pem == second->serving.certificate_pem);
-  CHECK(first->service_account_key == second->service_account_key);
+  CHECK(first->account_keys.signing == second->account_keys.signing);
   CHECK(first->token == second->token);
   const auto join = pki::parse_join_token(second->node_token());
   REQUIRE(join.ok());

@@ -2,6 +2,7 @@
 #include <cstdlib>
 #include <set>
 
+#include "account_key_keeper.h"
 #include "admin_kubeconfig.h"
 #include "authority_keeper.h"
 #include "closed_folders.h"
@@ -117,6 +118,7 @@ class ServerRole : public Role {
   std::unique_ptr<ServerFlags> flags_;
   TokenKeeper tokens_{process_, files_, options_.data_dir};
   AuthorityKeeper authorities_{process_, files_, options_.data_dir, [this] { use_authorities(); }};
+  AccountKeyKeeper account_keys_{process_, files_.account_keys, options_.data_dir};
   std::unique_ptr<ServerConsole> console_;  // nullptr: there is none
   std::unique_ptr<apiserver::ApiServer> api_;
   std::unique_ptr<apiserver::NodeNames> node_names_;
@@ -256,8 +258,8 @@ apiserver::ServerOptions ServerRole::server_options() {
     MK_TRY(read_api_arguments(options_, audit, access));
     return access;
   };
-  out.service_account_keys = files_.older_service_account_keys;
-  out.service_account_keys.insert(out.service_account_keys.begin(), files_.service_account_key);
+  out.service_account_keys = files_.account_keys.all();
+  out.sealing_secret = files_.encryption_secret;
   out.join_tokens = &tokens_.tokens();
   out.servers = group_.get();
   out.operations["snapshots"] = [keeper = snapshots_.get()](apiserver::OperationCall call) {
@@ -271,6 +273,9 @@ apiserver::ServerOptions ServerRole::server_options() {
   };
   out.operations["authorities"] = [this](apiserver::OperationCall call) {
     return authorities_.operate(std::move(call));
+  };
+  out.operations["service-account-keys"] = [this](apiserver::OperationCall call) {
+    return account_keys_.operate(std::move(call));
   };
   out.operations["nodes"] = [this](apiserver::OperationCall call) {
     return operate_on_nodes(std::move(call));
@@ -488,6 +493,7 @@ rt::Task<Result<void>> ServerRole::start() {
   api_ = apiserver::make_api_server(process_.loop, *process_.clock, *encrypted_, server_options());
   MK_CO_TRY(co_await api_->start());
   client::Client& admin = api_->client_as("system:mk", {"system:masters"});
+  co_await account_keys_.start(*api_, admin, files_.encryption_key());
   node_names_ = std::make_unique<apiserver::NodeNames>(admin, *process_.clock);
   co_await tokens_.start(admin);
   flags_ = std::make_unique<ServerFlags>(process_, options_, files_, *group_);
@@ -541,6 +547,7 @@ rt::Task<> ServerRole::settle() const {
 rt::Task<> ServerRole::stop() {
   co_await tasks_.stop();
   co_await authorities_.stop();
+  co_await account_keys_.stop();
   co_await tokens_.stop();
   if (flags_) co_await flags_->stop();
   if (gateway_) co_await gateway_->stop();

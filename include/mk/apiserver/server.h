@@ -53,8 +53,9 @@ struct ServerOptions : Certificates {
   std::function<Result<AccessOptions>()> read_access;  // anew, when its files have changed; none: never
 
   std::vector<std::string> service_account_keys;  // PEM; the first signs
-  const JoinTokens* join_tokens = nullptr;        // outlives the server
-  Servers* servers = nullptr;                     // beside this one; none: it stays alone
+  std::string sealing_secret;  // the same on all servers; seals the keys that the API keeps in Secrets
+  const JoinTokens* join_tokens = nullptr;  // outlives the server
+  Servers* servers = nullptr;               // beside this one; none: it stays alone
   Operations operations;
   net::Handler console;  // answers what is below /console/, for everybody; none: there is no such path
 };
@@ -70,8 +71,11 @@ class ApiServer {
   virtual rt::Task<> stop() = 0;
   // The port in use.
   virtual int port() const = 0;
-  // New connections see them.
+  // New connections see them. Open connections end if their client's CA is no longer trusted.
   virtual Result<void> set_certificates(Certificates certificates) = 0;
+  // As ServerOptions::service_account_keys. Watches end if a key is withdrawn, so that clients authenticate
+  // again.
+  virtual void set_service_account_keys(std::vector<std::string> keys) = 0;
   // The in-process way in for parts of mk, as that user; lives as long as the server. After start().
   virtual client::Client& client_as(const std::string& user, const std::vector<std::string>& groups) = 0;
   // Shown by `kubectl get componentstatuses`: "" when healthy, else what is wrong. "etcd-0" is a check of

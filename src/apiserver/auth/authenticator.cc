@@ -86,6 +86,11 @@ class ClusterAuthenticator : public Authenticator {
     return Error(Reason::kUnauthorized, "invalid bearer token");
   }
 
+  void set_service_account_keys(std::vector<std::string> key_pems) override {
+    options_.key_pems = std::move(key_pems);
+    service_accounts_.forget_verified();
+  }
+
  private:
   // Looks at every token, so that the time taken does not tell how much of one was right.
   const UserInfo* static_user(std::string_view token) const {

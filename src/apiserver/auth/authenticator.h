@@ -33,6 +33,8 @@ class Authenticator {
   virtual Result<UserInfo> authenticate_token(const std::string& token,
                                               const std::vector<std::string>& audiences,
                                               std::vector<std::string>& accepted) = 0;
+  // Tokens of other keys are refused from now on, even if they were verified before.
+  virtual void set_service_account_keys(std::vector<std::string> key_pems) = 0;
 };
 
 }  // namespace mk::apiserver

@@ -23,6 +23,11 @@ class ServiceAccountTokens {
   std::optional<Result<UserInfo>> authenticate(const std::string& token,
                                                const std::vector<std::string>& audiences,
                                                std::vector<std::string>& accepted);
+  // After the keys have changed.
+  void forget_verified() {
+    remembered_.clear();
+    order_.clear();
+  }
 
  private:
   // An object whose end is the token's end.

@@ -30,6 +30,7 @@ class TokenIssuer {
   // `request` is an authentication.k8s.io/v1 TokenRequest; the answer is the same with its defaults and its
   // status. kInvalid, kBadRequest, kNotFound and kConflict as Kubernetes answers.
   Result<api::Json> issue(const std::string& ns, const std::string& account, const api::Json& request) const;
+  void set_key(std::string key_pem) { options_.key_pem = std::move(key_pem); }
 
  private:
   Result<void> bind(const api::Object& account, const api::Json& reference, api::JsonObject& claims) const;

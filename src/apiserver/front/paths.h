@@ -30,6 +30,7 @@ class Paths {
   void add_check(std::string name, bool live, HealthCheck check) {
     checks_.push_back({std::move(name), live, std::move(check)});
   }
+  void set_jwks(std::string jwks) { options_.jwks = std::move(jwks); }
   rt::Task<> handle(Call& call);
 
  private:

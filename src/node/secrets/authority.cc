@@ -22,7 +22,9 @@ std::string Authority::trusted() const {
 
 bool Authority::follows(const Authority& other) const {
   const std::string hash = hash_of(other);
-  if (hash == hash_of(*this)) return older.size() < other.older.size();
+  if (hash == hash_of(*this))
+    return older.size() < other.older.size() ||
+           (older.size() == other.older.size() && imported_retired && !other.imported_retired);
   return std::find(former.begin(), former.end(), hash) != former.end();
 }
 
@@ -35,6 +37,7 @@ Result<Authority> make_successor(const Authority& authority, const std::string& 
   static_cast<pki::KeyPair&>(out) = pki::make_lasting_ca(authority_name(what, now), now);
   MK_ASSIGN(out.links, pki::vouch_for(out.certificate_pem, authority));
   out.links += authority.links;
+  out.imported_retired = authority.imported_retired;
   out.older = {authority.certificate_pem};
   out.older.insert(out.older.end(), authority.older.begin(), authority.older.end());
   out.former = {hash_of(authority)};
@@ -45,6 +48,7 @@ Result<Authority> make_successor(const Authority& authority, const std::string& 
 Authority alone(Authority authority) {
   authority.links.clear();
   authority.older.clear();
+  authority.imported_retired = true;
   return authority;
 }
 
@@ -55,6 +59,8 @@ api::Json to_json(const Authority& authority) {
   out["links"] = api::text(authority.links);
   out["older"] = api::texts(authority.older);
   out["former"] = api::texts(authority.former);
+  // Omitted when false: descriptions are compared as text with those of earlier releases.
+  if (authority.imported_retired) out["importedRetired"] = true;
   return api::Json(std::move(out));
 }
 
@@ -66,6 +72,7 @@ Result<Authority> parse_authority(const api::Json* json) {
     out.links = api::str(*json, "links");
     out.older = api::strings(*json, "older");
     out.former = api::strings(*json, "former");
+    out.imported_retired = api::flag(*json, "importedRetired");
   }
   if (pki::key_matches(out)) return out;
   return Error(Reason::kInvalid, "a CA and its key do not belong together");

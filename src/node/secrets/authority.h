@@ -17,7 +17,11 @@ struct Authority : pki::KeyPair {
   std::vector<std::string> older;  // certificates
   std::vector<std::string>
       former;  // hashes of all that ever were before it: how it is known for their successor
+  // The client CAs that a migration brought along have been retired.
+  bool imported_retired = false;
 
+  // Is there more to it than the files ca.crt and ca.key say?
+  bool has_history() const { return !former.empty() || imported_retired; }
   std::string trusted() const;  // certificates; its own first
   // Is `other` one that came before this one, or this one with more of those before it?
   bool follows(const Authority& other) const;
@@ -26,7 +30,7 @@ struct Authority : pki::KeyPair {
 // What a CA of the cluster is called that is made now; `what`: "ca" or "peer-ca".
 std::string authority_name(const std::string& what, std::int64_t now);
 Result<Authority> make_successor(const Authority& authority, const std::string& what, std::int64_t now);
-// Those before it count no longer.
+// Those before it count no longer, and neither do the client CAs of a migration.
 Authority alone(Authority authority);
 
 api::Json to_json(const Authority& authority);

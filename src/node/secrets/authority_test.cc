@@ -98,3 +98,26 @@ TEST_CASE("a CA is known for the successor of those before it, and for nobody el
   const auto read = node::parse_authority(std::make_unique<api::Json>(node::to_json(third)).get());
   CHECK((read->trusted() == third.trusted() && read->former == third.former && read->links == third.links));
 }
+
+TEST_CASE("the client CA of a migration is retired for good, on servers that join too") {
+  const Server server;
+  server.load();
+  const auto imported = pki::make_ca("k3s-client-ca", kNow - 60, kNow + 60);
+  REQUIRE(write_file(server.dir.path() + "/server/" + node::kOlderClientCas, imported.certificate_pem).ok());
+  const auto trusts = [&](const node::ServerFiles& files) {
+    return pki::verify_certificate(imported.certificate_pem, files.client_cas(), kNow).ok();
+  };
+  auto files = server.load();
+  CHECK(trusts(files));
+  const std::string before = node::share_secrets(files, server.options);
+  files.ca = node::alone(files.ca);
+  CHECK(files.ca.follows(server.load().ca));
+  REQUIRE(node::keep_authorities(files, server.options.data_dir).ok());
+  REQUIRE(node::restore_secrets(before, server.options).ok());
+  CHECK(!trusts(server.load()));
+  Server joining;
+  REQUIRE(node::take_secrets(node::share_secrets(files, server.options), joining.options).ok());
+  CHECK(!trusts(joining.load()));
+  replace(files);
+  CHECK(!trusts(files));
+}

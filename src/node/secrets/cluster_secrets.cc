@@ -1,7 +1,6 @@
 #include "secrets/cluster_secrets.h"
 
-#include <algorithm>
-#include <optional>
+#include <map>
 
 #include "mk/api/json.h"
 #include "mk/base/files.h"
@@ -33,7 +32,8 @@ constexpr SharedFile kShared[] = {
     {"tls/ca.crt", 0644},
     {"tls/peer-ca.key", 0600},
     {"tls/peer-ca.crt", 0644},
-    {"tls/service-account.key", 0600},
+    {kAccountKeys, 0600, false, true},
+    {kServiceAccountKey, 0600},
     {"tls/encryption.key", 0600},
     {kOlderClientCas, 0644, false, true},
     {kOlderServiceAccountKeys, 0644, false, true},
@@ -43,6 +43,7 @@ constexpr SharedFile kShared[] = {
 };
 constexpr std::string_view kAuthorityFiles[] = {"tls/ca.key", "tls/ca.crt", "tls/peer-ca.key",
                                                 "tls/peer-ca.crt", kAuthorities};
+constexpr std::string_view kAccountKeyFiles[] = {kAccountKeys, kServiceAccountKey, kOlderServiceAccountKeys};
 
 // Earlier versions know the agents' token as a setting, if it was given by a flag, and have no file of it.
 constexpr const char* kAgentTokenSetting = "agentToken";
@@ -67,31 +68,43 @@ Authority authority_of(Read read) {
   return files.ca;
 }
 
-// The CAs may have been replaced since one of the two was written. True: those that are given are the later
-// ones; false: those that are there.
-std::optional<bool> are_later(const Shared& shared, const std::string& server) {
-  const Authority given = authority_of([&](const char* name) {
+template <class Read>
+AccountKeys account_keys_of(Read read) {
+  return read_account_keys(read(kAccountKeys), read(kServiceAccountKey), read(kOlderServiceAccountKeys))
+      .value_or(AccountKeys());
+}
+
+enum class Later { kNeither, kGiven, kPresent };
+
+template <class Keys>
+Later later_of(const Keys& given, const Keys& present) {
+  return given.follows(present) ? Later::kGiven : present.follows(given) ? Later::kPresent : Later::kNeither;
+}
+
+// CAs and service account keys may have been replaced since one of the two states was written. The later
+// ones stay, so that a restore brings back no retired key. By the name of the file.
+std::map<std::string_view, Later> find_later(const Shared& shared, const std::string& server) {
+  const auto given = [&](const char* name) {
     const auto* found = shared.files->as_object().if_contains(name);
     return std::string(found != nullptr && found->is_string() ? std::string_view(found->get_string()) : "");
-  });
-  const Authority there =
-      authority_of([&](const char* name) { return read_file(server + "/" + name).value_or(""); });
-  if (given.follows(there)) return true;
-  if (there.follows(given)) return false;
-  return std::nullopt;
+  };
+  const auto present = [&](const char* name) { return read_file(server + "/" + name).value_or(""); };
+  const Later authorities = later_of(authority_of(given), authority_of(present));
+  const Later account_keys = later_of(account_keys_of(given), account_keys_of(present));
+  std::map<std::string_view, Later> out;
+  for (const auto name : kAuthorityFiles) out[name] = authorities;
+  for (const auto name : kAccountKeyFiles) out[name] = account_keys;
+  return out;
 }
 
 // All of them or, when one is another cluster's, none.
 Result<void> keep_files(const Shared& shared, const Options& options, bool joins) {
   const std::string server = options.data_dir + "/server";
   std::vector<std::pair<SharedFile, std::string>> missing;
-  const auto later = are_later(shared, server);
+  auto later = find_later(shared, server);
   for (SharedFile file : kShared) {
-    if (later && std::find(std::begin(kAuthorityFiles), std::end(kAuthorityFiles), file.name) !=
-                     std::end(kAuthorityFiles)) {
-      if (!*later) continue;
-      file.changes = true;
-    }
+    if (later[file.name] == Later::kPresent) continue;
+    if (later[file.name] == Later::kGiven) file.changes = true;
     const auto* found = shared.files->as_object().if_contains(file.name);
     if (file.optional && found == nullptr) continue;
     if (found == nullptr || !found->is_string())
@@ -138,16 +151,18 @@ std::string share_secrets(const ServerFiles& files, const Options& options) {
   contents["tls/ca.crt"] = api::text(files.ca.certificate_pem);
   contents["tls/peer-ca.key"] = api::text(files.peer_ca.key_pem);
   contents["tls/peer-ca.crt"] = api::text(files.peer_ca.certificate_pem);
-  contents["tls/service-account.key"] = api::text(files.service_account_key);
+  contents[kServiceAccountKey] = api::text(files.account_keys.signing);
   contents["tls/encryption.key"] = api::text(files.encryption_secret);
   contents["token"] = api::text(files.token);
   contents[kAgentToken] = api::text(files.agent_token);
   contents["cluster-id"] = api::text(files.cluster_id);
-  if (!files.ca.former.empty())
+  if (files.ca.has_history())
     contents[kAuthorities] = api::text(describe_authorities(files.ca, files.peer_ca));
   if (!files.older_client_cas.empty()) contents[kOlderClientCas] = api::text(files.older_client_cas);
-  if (!files.older_service_account_keys.empty())
-    contents[kOlderServiceAccountKeys] = api::text(join(files.older_service_account_keys, "\n"));
+  if (files.account_keys.changed)
+    contents[kAccountKeys] = api::text(api::to_json(to_json(files.account_keys)));
+  if (!files.account_keys.older.empty())
+    contents[kOlderServiceAccountKeys] = api::text(join(files.account_keys.older, "\n"));
   settings[kAgentTokenSetting] = api::text(options.agent_token.empty() ? "" : files.agent_token);
   out["files"] = std::move(contents);
   out["settings"] = std::move(settings);

@@ -10,7 +10,6 @@
 #include "mk/base/ids.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
-#include "mk/pki/foreign.h"
 #include "mk/pki/token.h"
 #include "mk/quorum/peer_links.h"
 
@@ -314,11 +313,8 @@ Result<ServerFiles> load_server_files(const Options& options, const std::vector<
     MK_ASSIGN(out.ca, folder.authority("ca"));
     MK_ASSIGN(out.peer_ca, folder.authority("peer-ca"));
   }
-  MK_ASSIGN(out.service_account_key,
-            folder.secret("service-account.key", [] { return pki::make_private_key(); }));
+  MK_ASSIGN(out.account_keys, load_account_keys(options.data_dir));
   out.older_client_cas = read_file(server + "/" + kOlderClientCas).value_or("");
-  out.older_service_account_keys =
-      pki::public_keys(read_file(server + "/" + kOlderServiceAccountKeys).value_or(""));
   MK_ASSIGN(out.encryption_secret, folder.secret("encryption.key", [] { return random_token(64); }));
   Folder tokens(server, now);
   MK_ASSIGN(out.cluster_id, tokens.secret("cluster-id", [] { return random_token(16); }));

@@ -6,6 +6,7 @@
 
 #include "mk/base/result.h"
 #include "mk/node/options.h"
+#include "secrets/account_keys.h"
 #include "secrets/authority.h"
 
 namespace mk::node {
@@ -20,14 +21,15 @@ struct ServerFiles {
   pki::KeyPair rbac_admin;  // only with --profile cis: an administrator outside system:masters
   pki::KeyPair peer;        // how this server shows itself to the others
   std::string cluster_id;
-  bool joined = false;              // the cluster is another server's founding
-  std::uint64_t server_id = 0;      // goes with this data directory and is never used again without it
-  std::string service_account_key;  // PEM
-  // Of a cluster that mk took over: CAs of the client certificates that it had given out, and public keys of
-  // its service accounts' tokens.
+  bool joined = false;          // the cluster is another server's founding
+  std::uint64_t server_id = 0;  // goes with this data directory and is never used again without it
+  AccountKeys account_keys;
+  // Of a cluster that mk took over: CAs of the client certificates that it had given out.
   std::string older_client_cas;
-  std::vector<std::string> older_service_account_keys;
-  std::string client_cas() const { return ca.trusted() + "\n" + older_client_cas; }
+  bool trusts_imported_cas() const { return !older_client_cas.empty() && !ca.imported_retired; }
+  std::string client_cas() const {
+    return ca.trusted() + "\n" + (trusts_imported_cas() ? older_client_cas : "");
+  }
   std::string encryption_secret;  // in hex; opens the keys that objects are encrypted with
   std::string encryption_key() const;
   // Passwords of the join tokens, of servers and of agents. New: given by flags, and unknown to the cluster.
@@ -39,8 +41,7 @@ struct ServerFiles {
 };
 
 // Below <data-dir>/server; there only in a cluster that mk took over.
-inline constexpr const char *kOlderClientCas = "tls/older-client-ca.crt",
-                            *kOlderServiceAccountKeys = "tls/older-service-account.pub";
+inline constexpr const char* kOlderClientCas = "tls/older-client-ca.crt";
 
 // Below <data-dir>/server; there only in a cluster whose CAs were replaced, and then what tls/ca.crt and its
 // like are copies of.

@@ -1,0 +1,46 @@
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "mk/apiserver/operations.h"
+#include "mk/apiserver/server.h"
+#include "mk/rt/group.h"
+#include "process/process.h"
+#include "secrets/account_keys.h"
+#include "secrets/shared_secret.h"
+
+namespace mk::node {
+
+// Keeps the keys of service account tokens the same on all servers. A change goes through a sealed Secret,
+// and each server copies it to its data directory. A server only ever moves to later keys.
+class AccountKeyKeeper {
+ public:
+  // Keeps `keys` as the cluster has them.
+  AccountKeyKeeper(Process& process, AccountKeys& keys, std::string data_dir);
+
+  // Call it as soon as the API serves: a server that was away uses outdated keys until then.
+  rt::Task<> start(apiserver::ApiServer& api, client::Client& admin, std::string sealing_key);
+  rt::Task<> stop() { return group_.stop(); }
+
+  // POST /mk/v1/service-account-keys: a new key signs, and the earlier ones still verify. With
+  // {"retire": true} they stop verifying, and "staleSecrets" in the answer names the Secrets whose token is
+  // invalid now.
+  rt::Task<Result<api::Json>> operate(apiserver::OperationCall call);
+
+ private:
+  rt::Task<Result<void>> agree();
+  rt::Task<> keep_trying();
+  void take(const api::Json& json);
+  rt::Task<Result<std::vector<std::string>>> find_stale_secrets(AccountKeys keys);
+
+  Process& process_;
+  AccountKeys& keys_;
+  const std::string data_dir_;
+  apiserver::ApiServer* api_ = nullptr;
+  client::Client* admin_ = nullptr;
+  std::unique_ptr<SharedSecret> secret_;
+  rt::Group group_;
+};
+
+}  // namespace mk::node
