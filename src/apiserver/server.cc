@@ -214,7 +214,7 @@ void Server::build() {
     if (event.after.name().ends_with(kNodeRemovedSuffix)) cacher_.end_watches();
   });
   server_paths_ = std::make_unique<ServerPaths>(options_.servers, options_.operations);
-  aggregator_ = std::make_unique<Aggregator>(cacher_, table_, *backends_);
+  aggregator_ = std::make_unique<Aggregator>(cacher_, table_, *backends_, options_.sealing_secret);
   fairness_ = std::make_unique<Fairness>(cacher_, clock_);
   metrics_.add_source([this] { return fairness_->metrics(); });
   metrics_.add_source([this] { return aggregator_->metrics(); });
@@ -387,9 +387,16 @@ rt::Task<> Server::keep_bootstrapped() {
   cacher_.resource(api::resources::kIpAddresses).on_change([this](const CacheEvent& event) {
     if (event.removed && address_in_use(cacher_, event.after.json())) own_changed_.notify_all();
   });
+  cacher_.resource(api::resources::kSecrets).on_change([this](const CacheEvent& event) {
+    if (event.after.ns() != "kube-system" || event.after.name() != kFrontProxySecret) return;
+    aggregator_->forget_identity();
+    if (event.removed) own_changed_.notify_all();
+  });
   if (options_.servers != nullptr) options_.servers->set_changed([this] { own_changed_.notify_all(); });
   for (;;) {
-    while (!(co_await publish_front_proxy(*registry_, options_.identity.client_ca_pem)).ok())
+    while (
+        !(co_await publish_front_proxy(*registry_, options_.identity.client_ca_pem, options_.sealing_secret))
+             .ok())
       co_await clock_.sleep_for(std::chrono::seconds(1));
     co_await own_changed_.wait();
     co_await clock_.sleep_for(std::chrono::seconds(1));  // a deletion of many settles first

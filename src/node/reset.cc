@@ -13,6 +13,7 @@
 #include "process/process.h"
 #include "secrets/cluster_secrets.h"
 #include "secrets/server_files.h"
+#include "snapshots/authentication.h"
 #include "snapshots/places.h"
 #include "snapshots/snapshot_file.h"
 
@@ -66,12 +67,25 @@ Result<Unpacked> unpack(const Options& options) {
   const auto disk = store::make_real_disk();
   MK_ASSIGN(const SnapshotFacts facts, read_snapshot_facts(*disk, path));
   MK_ASSIGN(const std::string password, password_here(options));
-  MK_ASSIGN(out.secrets, unseal_secrets(facts.secrets, password));
+  MK_ASSIGN(OpenedSnapshot opened, open_snapshot(facts, password));
+  out.secrets = std::move(opened.secrets);
+  if (!opened.authenticated)
+    std::fprintf(stderr,
+                 "mk: warning: %s is not authenticated. Earlier releases of mk saved snapshots without "
+                 "authentication, so "
+                 "anyone who could write the file could have changed its state. If the present release saved "
+                 "it, it has been "
+                 "tampered with: do not start the server, and restore another snapshot.\n",
+                 path.c_str());
   std::printf("restoring %s: saved %s on %s, revision %lld\n", path.c_str(), facts.created.c_str(),
               facts.node.c_str(), static_cast<long long>(facts.revision));
   MK_TRY(disk->make_dirs(store_dir(options) + "/snapshots"));
   out.state = store_dir(options) + "/snapshots/restored.db";
-  MK_TRY(extract_state(*disk, path, out.state));
+  MK_ASSIGN(const SnapshotFacts extracted, extract_state(*disk, path, out.state));
+  if (extracted.sha256 != facts.sha256 || extracted.compressed != facts.compressed) {
+    MK_TRY(disk->remove(out.state));
+    return Error(Reason::kInvalid, path + " changed while it was read; copy it to a private directory first");
+  }
   if (path.ends_with(kFetched)) MK_TRY(disk->remove(path));
   return out;
 }

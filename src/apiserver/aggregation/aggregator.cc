@@ -67,8 +67,8 @@ bool set_available(Json& service, const std::string& reason, const std::string& 
 
 }  // namespace
 
-Aggregator::Aggregator(Cacher& cacher, ResourceTable& table, Backends& backends)
-    : cacher_(cacher), table_(table), backends_(backends) {
+Aggregator::Aggregator(Cacher& cacher, ResourceTable& table, Backends& backends, std::string sealing_secret)
+    : cacher_(cacher), table_(table), backends_(backends), sealing_secret_(std::move(sealing_secret)) {
   ResourceCache& services = cacher_.resource(kApiServices);
   services.for_each("", [this](const Object& service) {
     follow(service, false);
@@ -105,10 +105,10 @@ bool Aggregator::handles(const RequestInfo& info) const {
   return find(info.path) != nullptr;
 }
 
-// One for as long as this process runs.
+// One for as long as its CA stays.
 Result<pki::KeyPair> Aggregator::identity() {
   if (identity_.key_pem.empty()) {
-    MK_ASSIGN(identity_, issue_front_proxy(*registry_));
+    MK_ASSIGN(identity_, issue_front_proxy(*registry_, sealing_secret_));
   }
   return identity_;
 }

@@ -18,7 +18,10 @@ namespace mk::apiserver {
 // tells.
 class Aggregator {
  public:
-  Aggregator(Cacher& cacher, ResourceTable& table, Backends& backends);
+  Aggregator(Cacher& cacher, ResourceTable& table, Backends& backends, std::string sealing_secret);
+
+  // After the front proxy's CA has changed.
+  void forget_identity() { identity_ = {}; }
 
   // Is this path another server's? Costs nothing while there are none.
   bool handles(const RequestInfo& info) const;
@@ -52,6 +55,7 @@ class Aggregator {
   Cacher& cacher_;
   ResourceTable& table_;
   Backends& backends_;
+  const std::string sealing_secret_;
   Registry* registry_ = nullptr;
   rt::Clock* clock_ = nullptr;
   std::map<std::string, Remote, std::less<>> remotes_;  // by group version

@@ -7,6 +7,7 @@
 #include "mk/base/version.h"
 #include "mk/store/state_machine.h"
 #include "secrets/cluster_secrets.h"
+#include "snapshots/authentication.h"
 #include "snapshots/damage_report.h"
 #include "snapshots/save_request.h"
 
@@ -179,7 +180,6 @@ Result<Snapshot> SnapshotKeeper::finish(Job job, const std::string& copy, std::i
   const Places& places = job.places;
   store::Disk& disk = places.disk();
   ::chmod(copy.c_str(), 0600);  // SQLite makes its files readable
-  job.facts.secrets = seal_secrets(job.secrets, job.password);
   job.facts.created = rt::format_time(rt::WallTime(std::chrono::seconds(now)));
   const std::string prefix = job.kind + "-" + job.facts.node + "-";
   std::string path;
@@ -187,7 +187,10 @@ Result<Snapshot> SnapshotKeeper::finish(Job job, const std::string& copy, std::i
     path = places.folder() + "/" + prefix + std::to_string(now);
     MK_ASSIGN(taken, disk.exists(path));
   }
-  if (auto written = write_snapshot(disk, copy, path, job.facts); !written.ok())
+  const auto seal = [&job](const SnapshotFacts& facts) {
+    return seal_snapshot(facts, job.secrets, job.password);
+  };
+  if (auto written = write_snapshot(disk, copy, path, job.facts, seal); !written.ok())
     return std::move(written).error().wrap("no snapshot was saved in " + places.folder());
   Snapshot out;
   out.name = path.substr(places.folder().size() + 1);

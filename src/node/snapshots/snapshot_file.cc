@@ -142,7 +142,7 @@ std::string parent_of(const std::string& path) {
 }
 
 Result<void> finish(store::Disk& disk, const std::string& copy, const std::string& packed,
-                    const std::string& path, SnapshotFacts facts) {
+                    const std::string& path, SnapshotFacts facts, const SealSnapshot& seal) {
   MK_ASSIGN(auto file, disk.open(copy, store::Disk::Open::kExisting));
   if (facts.compressed) {
     MK_ASSIGN(auto smaller, disk.open(packed, store::Disk::Open::kCreate));
@@ -151,6 +151,7 @@ Result<void> finish(store::Disk& disk, const std::string& copy, const std::strin
   } else {
     MK_TRY(measure(*file, facts));
   }
+  if (seal) facts.secrets = seal(facts);
   MK_TRY(file->write(facts.size, encode_facts(facts)));
   MK_TRY(file->sync());
   MK_TRY(disk.rename(facts.compressed ? packed : copy, path));
@@ -183,9 +184,9 @@ Result<SnapshotFacts> extract(store::Disk& disk, const std::string& path, const 
 }  // namespace
 
 Result<void> write_snapshot(store::Disk& disk, const std::string& copy, const std::string& path,
-                            SnapshotFacts facts) {
+                            SnapshotFacts facts, const SealSnapshot& seal) {
   const std::string packed = copy + ".gz";
-  auto finished = finish(disk, copy, packed, path, std::move(facts));
+  auto finished = finish(disk, copy, packed, path, std::move(facts), seal);
   (void)disk.remove(copy);
   (void)disk.remove(packed);
   return finished;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 
 #include "mk/base/result.h"
@@ -22,10 +23,13 @@ struct SnapshotFacts {
   std::string sha256;
 };
 
+// Gives `secrets` for facts whose size and checksum are filled in.
+using SealSnapshot = std::function<std::string(const SnapshotFacts&)>;
+
 // Makes `copy`, a state's file, the snapshot `path`: whole and synced under that name, or not there at all.
 // The copy is gone afterwards, whatever happened. Both are in one file system.
 Result<void> write_snapshot(store::Disk& disk, const std::string& copy, const std::string& path,
-                            SnapshotFacts facts);
+                            SnapshotFacts facts, const SealSnapshot& seal = {});
 
 // kInvalid: not a snapshot, cut short, or of a newer mk.
 Result<SnapshotFacts> read_snapshot_facts(store::Disk& disk, const std::string& path);

@@ -7,6 +7,7 @@
 #include "mk/rt/random.h"
 #include "mk/store/sim_disk.h"
 #include "secrets/cluster_secrets.h"
+#include "snapshots/authentication.h"
 #include "snapshots/save_request.h"
 #include "snapshots/snapshot_file.h"
 
@@ -174,4 +175,26 @@ TEST_CASE("what a snapshot is asked for reaches the server") {
   CHECK(has.s3.secret_key == "k");
   CHECK(has.s3.insecure);
   CHECK(!has.snapshot_compress);
+}
+
+TEST_CASE("the token authenticates a snapshot's state and facts") {
+  Folder folder;
+  const auto write = [&](const std::string& state, const SnapshotFacts& facts,
+                         const node::SealSnapshot& seal) {
+    REQUIRE(write_file(folder.path("copy"), state).ok());
+    REQUIRE(node::write_snapshot(*folder.disk, folder.path("copy"), folder.path("s"), facts, seal).ok());
+    return node::read_snapshot_facts(*folder.disk, folder.path("s")).value();
+  };
+  SnapshotFacts facts;
+  facts.compressed = GENERATE(false, true);
+  facts = write("state", facts, [](const SnapshotFacts& measured) {
+    return node::seal_snapshot(measured, R"({"files":{}})", "token");
+  });
+  CHECK(node::open_snapshot(facts, "token").value().authenticated);
+  // Both files have valid checksums and the original's sealed secrets.
+  CHECK(node::open_snapshot(write("other", facts, {}), "token").error().is(Reason::kInvalid));
+  facts.version = "an earlier release";
+  CHECK(node::open_snapshot(write("state", facts, {}), "token").error().is(Reason::kInvalid));
+  facts.secrets = node::seal_secrets(R"({"files":{}})", "token");  // as earlier releases seal them
+  CHECK_FALSE(node::open_snapshot(write("state", facts, {}), "token").value().authenticated);
 }
