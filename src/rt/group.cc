@@ -1,6 +1,7 @@
 #include "mk/rt/group.h"
 
 #include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/bind_executor.hpp>
 #include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
@@ -55,8 +56,11 @@ void Group::spawn(std::string_view name, Task<> task) {
     state->signals.erase(signal);
     state->changed.notify_all();
   };
-  asio::co_spawn(state->executor, guard(state, std::string(name), std::move(task)),
-                 asio::bind_cancellation_slot(signal->slot(), std::move(done)));
+  // With an executor bound, a cancellation from outside the loop is queued behind the task's start. Without
+  // one, Boost 1.83 delivers it first, and its exception leaves the loop.
+  asio::co_spawn(
+      state->executor, guard(state, std::string(name), std::move(task)),
+      asio::bind_cancellation_slot(signal->slot(), asio::bind_executor(state->executor, std::move(done))));
   // A task that is born while the group ends gets its cancellation as soon as it can receive one.
   if (state->stopping) signal->emit(asio::cancellation_type::terminal);
 }

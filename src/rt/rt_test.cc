@@ -106,6 +106,16 @@ TEST_CASE("stopping a group cancels its tasks and waits for them") {
   CHECK(group.size() == 0);
 }
 
+TEST_CASE("a task can be cancelled before the loop has started it") {
+  rt::Loop loop;
+  rt::Event never;
+  rt::Group group(loop.executor());
+  group.spawn("waits", never.wait());
+  group.cancel();
+  CHECK_NOTHROW(loop.poll());
+  CHECK(group.size() == 0);
+}
+
 TEST_CASE("cancelling a race cancels both sides and is an ordinary cancellation") {
   rt::Loop loop;
   auto clock = rt::make_real_clock();
