@@ -40,8 +40,8 @@ class Profile(fixture.PodsOnSharedCluster):
 
     def test_an_agent_joins_and_limits_its_pods(self):
         agent = self.cluster.join("cisagent", flags=["--profile", "cis"])
-        self.addCleanup(agent.host.end)
         self.addCleanup(self.api.request, "DELETE", "/api/v1/nodes/" + agent.host.name)
+        self.addCleanup(agent.host.end)
         for node in (self.cluster.host.name, agent.host.name):
             settings = self.api.get(f"/api/v1/nodes/{node}/proxy/configz")["kubeletconfig"]
             self.assertEqual((settings["seccompDefault"], settings["podPidsLimit"], settings["streamingConnectionIdleTimeout"]),

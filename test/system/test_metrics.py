@@ -35,6 +35,13 @@ class Metrics(unittest.TestCase):
         self.api.create(self.core + "/pods", pod(name, command, spec={"nodeName": node}, **more))
         eventually(lambda: is_ready(self.cluster.pod(self.space, name)), 30, "pod " + name)
 
+    def test_kubectl_top_lists_a_node_without_metrics(self):
+        need_kubectl()
+        self.api.create("/api/v1/nodes", {"metadata": {"name": "silent"}, "spec": {"unschedulable": True}})
+        self.addCleanup(self.api.request, "DELETE", "/api/v1/nodes/silent")
+        for kubectl in (self.cluster.real_kubectl, self.cluster.mk_kubectl):
+            self.assertEqual(kubectl("top", "node").stdout.splitlines()[-1].split(), ["silent"] + ["<unknown>"] * 4)
+
     def test_kubectl_top_tells_of_both_nodes(self):
         need_kubectl()
         nodes = {self.cluster.host.name, self.agent.host.name}

@@ -203,6 +203,8 @@ class TwoNetworks(unittest.TestCase):
 
     def test_a_node_has_the_address_of_the_interface_that_is_named(self):
         cluster, host = fixture.shared_cluster(), fixture.lab.host("vagrant")
+        # Cleanups run in reverse: an agent that still runs would register its node again.
+        self.addCleanup(cluster.api.request, "DELETE", f"/api/v1/nodes/{host.name}")
         self.addCleanup(host.end)
         for words in ("link add nat0 type veth peer name world", "link set world up", "link set nat0 up",
                       "addr add 10.0.2.15/24 dev nat0", "route replace default dev nat0"):
@@ -212,7 +214,6 @@ class TwoNetworks(unittest.TestCase):
         del words[chosen:chosen + 2]
         host.start(os.path.join(host.folder, "mk.log"), fixture.lab.mk, "agent", "--flannel-iface", "eth0",
                    "--join", f"https://{cluster.host.address}:6443", "--token", cluster.token(), *words)
-        self.addCleanup(cluster.api.request, "DELETE", f"/api/v1/nodes/{host.name}")
         eventually(lambda: cluster.api.request("GET", f"/api/v1/nodes/{host.name}").status == 200, 30, "the node")
         addresses = cluster.api.get(f"/api/v1/nodes/{host.name}")["status"]["addresses"]
         self.assertIn({"type": "InternalIP", "address": host.address}, addresses)

@@ -156,7 +156,7 @@ Result<int> run_top_node(Invocation& call) {
   MK_ASSIGN(const std::string name, one_name(call));
   MK_ASSIGN(Session * session, call.connect());
   MK_ASSIGN(const auto rows, fetch_metrics(*session, std::string(kBase) + "/nodes", flags, name));
-  MK_ASSIGN(const Json nodes, session->get("/api/v1/nodes"));
+  MK_ASSIGN(const Json nodes, session->get("/api/v1/nodes" + flags.query()));
   TabWriter table;
   if (!flags.no_headers) add_row(table, {"NAME", "CPU(cores)", "CPU(%)", "MEMORY(bytes)", "MEMORY(%)"});
   for (const Row& row : rows) {
@@ -166,6 +166,12 @@ Result<int> run_top_node(Invocation& call) {
         whole.add(api::object(node, capacity ? "status.capacity" : "status.allocatable"));
     add_row(table, {row.name, row.used.cpu(), percent(row.used.cpu_milli, whole.cpu_milli), row.used.mem(),
                     percent(row.used.memory, whole.memory)});
+  }
+  for (const Json& node : api::list(nodes, "items")) {
+    const std::string listed(api::str(node, "metadata.name"));
+    if (name.empty() &&
+        std::none_of(rows.begin(), rows.end(), [&](const Row& row) { return row.name == listed; }))
+      add_row(table, {listed, "<unknown>", "<unknown>", "<unknown>", "<unknown>"});
   }
   table.flush(call.io.out);
   return 0;
