@@ -93,7 +93,6 @@ class ServerRole : public Role {
   Result<void> use_certificates();
   void use_authorities();
   apiserver::Certificates certificates() const;
-  rt::Task<> settle() const;
   client::Client& controller_client(const std::string& controller);
   Result<net::TlsIdentity> kubelet_identity() const;
   Result<pki::KeyPair> node_certificate(pki::Usage usage) const;
@@ -525,7 +524,6 @@ rt::Task<Result<void>> ServerRole::start() {
   authorities_.start(admin, [this] { return store_->status().leading; });
   MK_CO_TRY(apply_manifests(admin));
   kLog.info("mk started", "kubeconfig", options_.write_kubeconfig);
-  tasks_.spawn("settle", settle());
   co_return ok();
 }
 
@@ -536,12 +534,6 @@ Result<void> ServerRole::apply_manifests(client::Client& admin) {
   manifests_ = std::make_unique<ManifestFolder>(*process_.clock, process_.pool, admin, folder);
   tasks_.spawn("apply manifests", manifests_->run());
   return ok();
-}
-
-// A start needs more than what comes after it.
-rt::Task<> ServerRole::settle() const {
-  co_await process_.clock->sleep_for(std::chrono::seconds(5));
-  return_unused_memory();
 }
 
 rt::Task<> ServerRole::stop() {

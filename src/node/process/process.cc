@@ -6,9 +6,11 @@
 #include <csignal>
 #include <cstdio>
 
+#include "mk/base/heap.h"
 #include "mk/base/log.h"
 #include "mk/rt/fd.h"
 #include "mk/rt/group.h"
+#include "mk/rt/sandbox.h"
 
 namespace mk::node {
 namespace {
@@ -26,6 +28,13 @@ rt::Task<> stop_in_time(Process& process, Role& role) {
   if (winner == 1) kLog.warn("some tasks did not stop in time");
 }
 
+// A start needs more heap, and more of the executable, than what comes after it.
+rt::Task<> release_memory_of_start(rt::Clock& clock) {
+  co_await clock.sleep_for(std::chrono::seconds(5));
+  return_unused_memory();
+  rt::release_startup_memory();
+}
+
 rt::Task<> start_and_wait(Process& process, Role& role, int& exit_code) {
   const ServiceManager& manager = process.manager;
   rt::Group life(process.loop.executor());
@@ -36,6 +45,7 @@ rt::Task<> start_and_wait(Process& process, Role& role, int& exit_code) {
     manager.show(started.error().message());
   } else {
     manager.tell("READY=1");
+    life.spawn("release memory", release_memory_of_start(*process.clock));
     std::vector<int> ends{SIGTERM, SIGINT};
     const int signal = co_await rt::wait_signal(std::move(ends));
     kLog.info("stopping", "signal", signal);
