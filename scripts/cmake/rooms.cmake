@@ -1,4 +1,4 @@
-# mk_room(<name> FLOOR <n> USES <rooms...> [LINK <external libraries...>] [SMALL])
+# mk_room(<name> FLOOR <n> USES <rooms...> [LINK <external libraries...>] [SMALL | SMALL_PATHS <regex>])
 #
 # A room is one static library, one namespace mk::<name>, its doors in include/mk/<name>/ and its insides in
 # src/<name>/. What this function enforces, so that the floors of the house cannot rot:
@@ -8,6 +8,7 @@
 #   - <room>_linktest links the whole archive against the declared rooms alone: a smuggled forward
 #     declaration is "undefined reference".
 # SMALL: the module holds commands, and no work of a running server or agent, so a release optimizes it for size.
+# SMALL_PATHS: the same for those of its files whose path below src/ begins like the expression.
 # *_test.cc beside the code become <room>_test. *_main.cc are programs and belong to their own CMakeLists.
 # *_fuzz.cc (test/fuzz/target.h) are part of <room>_test, where they run over their corpus; with -DMK_FUZZ=ON (clang)
 # each is a libFuzzer program of the same name too, in target `fuzzers`.
@@ -16,8 +17,13 @@ include(joined)
 
 set(MK_ROOTS "${CMAKE_BINARY_DIR}/doors")
 
+if(CMAKE_BUILD_TYPE STREQUAL Release AND CMAKE_CXX_COMPILER_ID MATCHES Clang)
+  # The precompiled headers are those of -O2: the macro that tells of the difference is in none of them.
+  set(MK_SMALL_FLAGS -Oz -Xclang -fno-validate-pch)
+endif()
+
 function(mk_room name)
-  cmake_parse_arguments(ROOM "SMALL" "FLOOR" "USES;LINK" ${ARGN})
+  cmake_parse_arguments(ROOM "SMALL" "FLOOR;SMALL_PATHS" "USES;LINK" ${ARGN})
   set(target mk_${name})
   set(dir ${CMAKE_CURRENT_SOURCE_DIR})
 
@@ -51,9 +57,8 @@ function(mk_room name)
   endforeach()
 
   target_precompile_headers(${target} REUSE_FROM mk_pch)
-  if(ROOM_SMALL AND CMAKE_BUILD_TYPE STREQUAL Release AND CMAKE_CXX_COMPILER_ID MATCHES Clang)
-    # The precompiled headers are those of -O2: the macro that tells of the difference is in none of them.
-    target_compile_options(${target} PRIVATE $<$<COMPILE_LANGUAGE:CXX>:-Oz -Xclang -fno-validate-pch>)
+  if(ROOM_SMALL)
+    target_compile_options(${target} PRIVATE "$<$<COMPILE_LANGUAGE:CXX>:${MK_SMALL_FLAGS}>")
   endif()
   mk_link_test(${name})
   if(tests AND MK_TESTS)
