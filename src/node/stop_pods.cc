@@ -48,6 +48,7 @@ class Stopping : public OneOff {
  private:
   rt::Task<> stop(kubelet::ContainerRuntime& containers, kubelet::PodSnapshot pod) {
     std::vector<rt::Task<Result<void>>> ends;
+    ends.reserve(pod.containers.size());
     for (const auto& container : pod.containers)
       ends.push_back(containers.stop_container(container.id, grace_of(container)));
     if (auto done = co_await rt::all(std::move(ends)); !done.ok()) note(pod.sandbox.id, done.error());

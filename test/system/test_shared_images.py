@@ -57,7 +57,10 @@ class SharedImages(unittest.TestCase):
         # Images come to a machine without a registry this way.
         subprocess.run(["cp", cls.tarball, os.path.join(folder, "shared.tar")], check=True)
         write_tarball(os.path.join(cls.cluster.data, "agent", "images", "own.tar"), [tools_image(OF_SERVER, b"own")])
-        images = lambda: json.dumps([node["status"]["images"] for node in cls.cluster.api.get("/api/v1/nodes")["items"]])  # noqa: E731
+
+        def images():
+            return json.dumps([node["status"]["images"] for node in cls.cluster.api.get("/api/v1/nodes")["items"]])
+
         eventually(lambda: all(name in images() for name in (SHARED, PRIVATE, OF_SERVER)), 60, "the images in the nodes' status")
 
     def setUp(self):

@@ -192,6 +192,7 @@ bool Selection::take(K3sObject& object) {
 
 std::vector<std::string> Selection::idle() const {
   std::vector<std::string> out;
+  out.reserve(routes_.size());
   for (const auto& [kind, count] : routes_)
     out.push_back(std::to_string(count) + " " + kind + (count == 1 ? " of Traefik" : "s of Traefik") +
                   ": write Ingresses or HTTPRoutes instead, or install Traefik with helm");

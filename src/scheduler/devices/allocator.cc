@@ -60,6 +60,7 @@ class Search {
       return std::vector<Json>();
     }
     std::vector<Json> out;
+    out.reserve(claims_.size());
     for (const auto& claim : claims_)
       out.push_back(make_allocation(claim.claim->json(), claim.chosen, node_.name));
     return out;
