@@ -4,9 +4,8 @@
 # From the machine's own mirror, with a state of apt's own: neither the packages of this machine nor its list of
 # architectures change. `contents` says which source package each file is from: "SOURCE VERSION /PATH".
 #
-# The compiled libraries are those of Debian 13: only that release builds them with stack-clash and branch protection, and
-# only its C library can start a static position-independent executable on ARMv7. curl, crun and iptables are compiled
-# here with the same protections, from the source packages of Debian 12.
+# The compiled libraries are those of Debian 13, because only that release builds them with stack-clash and branch
+# protection. curl, crun and iptables are compiled here with the same protections, from the source packages of Debian 12.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/install_packages.sh

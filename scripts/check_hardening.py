@@ -32,11 +32,12 @@ IN_EVERY_PART = ("stack protector", "CET", "BTI and PAC")
 def missing_in_headers(headers: str, machine: str) -> list[str]:
     wanted = {
         "static": "INTERP" not in headers and "(NEEDED)" not in headers,
-        "PIE": re.search(r"Type:\s+DYN", headers) is not None,
         "full RELRO": "GNU_RELRO" in headers and "BIND_NOW" in headers,
         "non-executable stack": re.search(r"GNU_STACK.* RW ", headers) is not None,
         "no writable code": re.search(r"LOAD.* RWE ", headers) is None,
     }
+    if machine != "ARM":  # glibc cannot start a static PIE there
+        wanted["PIE"] = re.search(r"Type:\s+DYN", headers) is not None
     # The kernel enforces BTI only if every object of the executable declares it.
     if machine == "AArch64":
         wanted["BTI property"] = "feature: BTI" in headers

@@ -2,6 +2,7 @@
 # armhf) in MK_SYSROOT, which packaging/sysroot.sh makes.
 
 set(MK_STATIC ON)
+set(MK_STATIC_LINK -static-pie)
 set(MK_ARCHITECTURE "amd64" CACHE STRING "as Debian calls it: amd64, arm64, armhf")
 set(MK_SYSROOT "${CMAKE_CURRENT_LIST_DIR}/../../build/sysroot-${MK_ARCHITECTURE}" CACHE PATH "libraries of that architecture")
 set(CMAKE_TRY_COMPILE_PLATFORM_VARIABLES MK_ARCHITECTURE MK_SYSROOT)
@@ -16,6 +17,7 @@ elseif(MK_ARCHITECTURE STREQUAL arm64)
 elseif(MK_ARCHITECTURE STREQUAL armhf)
   set(CMAKE_SYSTEM_PROCESSOR armv7l)
   set(MK_TRIPLE arm-linux-gnueabihf)
+  set(MK_STATIC_LINK -static)  # glibc has no start code for a static PIE on this processor
   # Dates after 2037 and large files, as Debian 13 compiles its libraries.
   add_compile_definitions(_TIME_BITS=64 _FILE_OFFSET_BITS=64)
 else()

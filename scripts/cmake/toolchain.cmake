@@ -75,7 +75,7 @@ set_property(GLOBAL PROPERTY JOB_POOLS heavy=1)
 
 if(MK_STATIC)  # static.cmake
   set(CMAKE_FIND_LIBRARY_SUFFIXES .a)
-  add_link_options(-static-pie -Wl,--pack-dyn-relocs=relr)
+  add_link_options(${MK_STATIC_LINK} -Wl,--pack-dyn-relocs=relr)
 endif()
 find_package(Threads REQUIRED)
 find_package(OpenSSL 3 REQUIRED)
