@@ -20,7 +20,7 @@ CALLS = {
     "FORTIFY": r"<__[a-z]+_chk>",
     "C++ library assertions": r"glibcxx_assert_fail",
 }
-INSTRUCTIONS = {
+INSTRUCTIONS: dict[str, dict[str, str]] = {
     "X86-64": {"CET": r"endbr64", "stack-clash protection": r"subq\s+\$0x1000, %rsp"},
     "AArch64": {"BTI and PAC": r"paciasp|bti\s", "stack-clash protection": r"str\s+xzr, \[sp\]$"},
     "ARM": {},
