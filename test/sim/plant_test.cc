@@ -100,13 +100,13 @@ TEST_CASE("a revision that names two changes is found") {
 TEST_CASE(
     "a server whose state differs is found, ends with advice, does not come back, and the others go on") {
   auto quiet = std::make_unique<Quiet>();
+  bool flipped = false, sending = false;  // the world's destructor still calls the filter
   World world(1, calm(3));
   Server* leader = world.leader();
   REQUIRE(leader != nullptr);
   const ServerId odd = leader->id() == 3 ? 2 : 3;
   // One bit of each frame with values, in the memory of one server.
-  bool flipped = false, sending = false;
-  world.house().network->set_filter([&](ServerId from, ServerId to, SharedBytes frame) {
+  world.house().network->set_filter([&, odd](ServerId from, ServerId to, SharedBytes frame) {
     const auto at = frame.view().find(R"("v":")");
     if (sending || to != odd || at == std::string_view::npos) return true;
     std::string changed(frame.view());
