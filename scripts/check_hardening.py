@@ -32,7 +32,8 @@ IN_EVERY_PART = ("stack protector", "CET", "BTI and PAC")
 def missing_in_headers(headers: str, machine: str) -> list[str]:
     wanted = {
         "static": "INTERP" not in headers and "(NEEDED)" not in headers,
-        "full RELRO": "GNU_RELRO" in headers and "BIND_NOW" in headers,
+        # Without a dynamic section nothing is bound lazily.
+        "full RELRO": "GNU_RELRO" in headers and ("BIND_NOW" in headers or "DYNAMIC" not in headers),
         "non-executable stack": re.search(r"GNU_STACK.* RW ", headers) is not None,
         "no writable code": re.search(r"LOAD.* RWE ", headers) is None,
     }
