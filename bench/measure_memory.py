@@ -6,7 +6,7 @@ import time
 from cluster import ready_cluster
 from lab.cluster import is_ready
 from lab.wait import eventually
-from processes import MIB, memory, pss_by_kind, running_program
+from processes import MIB, memory, program_of, pss_by_kind, running_program
 
 EXAMPLE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "examples", "guestbook")
 PODS_OF_EXAMPLE = 4  # three front ends and redis
@@ -47,5 +47,5 @@ def note(bench, cluster, state):
         bench.report.add(f"{state}: PSS of the server, {kind}", "MiB", size / MIB)
     pods = len(cluster.pods("default"))
     if pods:
-        supervisors = sum(pss for pid, (_, pss) in sizes.items() if pid != server)
+        supervisors = sum(pss for pid, (_, pss) in sizes.items() if program_of(pid).startswith("mk-supervisor-"))
         bench.report.add(f"{state}: PSS of supervisors, each pod's", "KiB", supervisors / pods / 1024)
