@@ -22,11 +22,11 @@ CALLS = {
 }
 INSTRUCTIONS: dict[str, dict[str, str]] = {
     "X86-64": {"CET": r"endbr64", "stack-clash protection": r"subq\s+\$0x1000, %rsp"},
-    "AArch64": {"BTI and PAC": r"paciasp|bti\s", "stack-clash protection": r"str\s+xzr, \[sp\]$"},
+    "AArch64": {"PAC": r"paciasp", "stack-clash protection": r"str\s+xzr, \[sp\]$"},
     "ARM": {},
 }
 # The other protections show only in functions with large frames or buffers of a known size, which a library may not have.
-IN_EVERY_PART = ("stack protector", "CET", "BTI and PAC")
+IN_EVERY_PART = ("stack protector", "CET", "PAC")
 
 
 def missing_in_headers(headers: str, machine: str) -> list[str]:
@@ -39,9 +39,8 @@ def missing_in_headers(headers: str, machine: str) -> list[str]:
     }
     if machine != "ARM":  # glibc cannot start a static PIE there
         wanted["PIE"] = re.search(r"Type:\s+DYN", headers) is not None
-    # The kernel enforces BTI only if every object of the executable declares it.
-    if machine == "AArch64":
-        wanted["BTI property"] = "feature: BTI" in headers
+    if machine == "AArch64":  # cmake/hardening.cmake has the reason
+        wanted["BTI is off"] = "feature: BTI" not in headers
     for name, present in wanted.items():
         print(f"{name}: {'yes' if present else 'MISSING'}")
     return [name for name, present in wanted.items() if not present]

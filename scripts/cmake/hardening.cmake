@@ -13,12 +13,13 @@ if(NOT CMAKE_BUILD_TYPE STREQUAL Release)
 endif()
 
 set(flags -fPIE -fstack-protector-strong -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3)
-# The kernel enforces BTI only if every object declares it, so the assembler files, which hold only data, do too.
+# ARM64 has no BTI: clang 19 does not mark landing pads, to which libgcc's unwinder branches indirectly, so the first
+# exception would end the process on a processor that enforces BTI.
 # clang has neither stack-clash protection nor branch protection for 32-bit ARM.
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64")
   list(APPEND flags -fstack-clash-protection -fcf-protection=full)
 elseif(CMAKE_SYSTEM_PROCESSOR MATCHES "aarch64")
-  list(APPEND flags -fstack-clash-protection -mbranch-protection=standard $<$<COMPILE_LANGUAGE:ASM>:-mmark-bti-property>)
+  list(APPEND flags -fstack-clash-protection -mbranch-protection=pac-ret)
 endif()
 add_compile_options(${flags})
 add_link_options(-Wl,-z,relro,-z,now,-z,noexecstack)
