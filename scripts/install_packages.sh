@@ -58,7 +58,7 @@ field_of() {
 }
 
 codename() {
-  sed -n 's/^VERSION_CODENAME=//p' "${MK_OS_RELEASE:-/etc/os-release}" 2> /dev/null || true
+  sed -n 's/^VERSION_CODENAME=//p' /etc/os-release 2> /dev/null || true
 }
 
 # debian_source RELEASE TYPES SUITE...: the machine's own source of a release of Debian, its mirror and key, once more for

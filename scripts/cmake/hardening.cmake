@@ -24,5 +24,5 @@ endif()
 add_compile_options(${flags})
 add_link_options(-Wl,-z,relro,-z,now,-z,noexecstack)
 if(NOT MK_STATIC)
-  add_link_options(-pie)
+  add_link_options($<$<LINK_LANGUAGE:CXX>:-pie>)  # not the static supervisor
 endif()
