@@ -116,6 +116,8 @@ def _run_seed(comparison, label, resource, seed, explored):
 
 def _settle(pair, kind, path):
     """The API servers themselves write the status of these kinds, shortly after creation."""
+    if kind == "ResourceQuota":  # only mk does
+        eventually(lambda: pair.mk.get(path)["status"]["used"], 30, f"the status of {path}")
     conditions = {"CustomResourceDefinition": "Established", "APIService": "Available", "FlowSchema": "Dangling"}
     if kind in conditions:
         for server in pair:
