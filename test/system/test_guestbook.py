@@ -130,7 +130,8 @@ class Guestbook(unittest.TestCase):
         eventually(lambda: not any(ready()), 20, "no endpoint ready")
         self.cluster.api.patch("merge", scale, {"spec": {"replicas": 1}})
         eventually(lambda: self.cluster.api.get(front)["status"].get("readyReplicas") == 3, 60, "all ready again")
-        self.assertEqual(self.sign("after"), 303)
+        # The proxy's rules follow the Deployment's status.
+        eventually(lambda: self.sign("after") == 303, 10, "a new entry")
 
     def test_cluster_dns_answers_in_a_pod(self):
         pod = next(each["metadata"]["name"] for each in self.pods("front") if is_ready(each))
