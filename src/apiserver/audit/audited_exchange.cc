@@ -1,5 +1,6 @@
 #include "audit/audited_exchange.h"
 
+#include "http/forwarding_exchange.h"
 #include "http/negotiate.h"
 #include "mk/base/strings.h"
 
@@ -13,60 +14,56 @@ Result<api::Json> sent_object(std::string_view verb, const net::Request& request
   return parse_patch(content_type, request.body, repeated);
 }
 
-class AuditedExchange final : public net::Exchange {
+class AuditedExchange final : public ForwardingExchange {
  public:
-  AuditedExchange(std::shared_ptr<net::Exchange> inner, std::unique_ptr<AuditRecord> record, std::string verb,
-                  bool is_long)
-      : inner_(std::move(inner)), record_(std::move(record)), verb_(std::move(verb)), is_long_(is_long) {
-    if (!record_->whole_answer() || !inner_->request().headers.has("Accept-Encoding")) return;
-    unpacked_.emplace(inner_->request().method, inner_->request().target);
-    for (const auto& [name, value] : inner_->request().headers.all())
+  AuditedExchange(std::shared_ptr<net::Exchange> wrapped, std::unique_ptr<AuditRecord> record,
+                  std::string verb, bool is_long)
+      : ForwardingExchange(std::move(wrapped)),
+        record_(std::move(record)),
+        verb_(std::move(verb)),
+        is_long_(is_long) {
+    if (!record_->whole_answer() || !inner().request().headers.has("Accept-Encoding")) return;
+    unpacked_.emplace(inner().request().method, inner().request().target);
+    for (const auto& [name, value] : inner().request().headers.all())
       if (to_lower(name) != "accept-encoding") unpacked_->headers.add(name, value);
-    unpacked_->body = inner_->request().body;
+    unpacked_->body = inner().request().body;
   }
   ~AuditedExchange() override { read_request(); }
   AuditedExchange(const AuditedExchange&) = delete;
 
   // An answer that is written down whole must come unpacked.
-  const net::Request& request() const override { return unpacked_ ? *unpacked_ : inner_->request(); }
+  const net::Request& request() const override { return unpacked_ ? *unpacked_ : inner().request(); }
   void forget_request() override {
     read_request();
     unpacked_.reset();
-    inner_->forget_request();
+    inner().forget_request();
   }
-  std::string remote_address() const override { return inner_->remote_address(); }
-  const std::optional<pki::CertificateInfo>& client_certificate() const override {
-    return inner_->client_certificate();
-  }
-  std::string client_certificate_error() const override { return inner_->client_certificate_error(); }
 
   rt::Task<Result<void>> respond(net::Response response) override {
     read_answer(response.status, response.headers.get("Content-Type"), response.body);
-    return inner_->respond(std::move(response));
+    return inner().respond(std::move(response));
   }
   rt::Task<Result<void>> respond(int status, net::Headers headers, std::vector<SharedBytes> body) override {
     std::string whole;
     if (record_->event.wants_answer(status))
       for (const SharedBytes& chunk : body) whole.append(chunk.view());
     read_answer(status, headers.get("Content-Type"), whole);
-    return inner_->respond(status, std::move(headers), std::move(body));
+    return inner().respond(status, std::move(headers), std::move(body));
   }
   rt::Task<Result<std::unique_ptr<net::BodyWriter>>> start(int status, net::Headers headers) override {
     started(status);
-    return inner_->start(status, std::move(headers));
+    return inner().start(status, std::move(headers));
   }
-  bool wants_websocket() const override { return inner_->wants_websocket(); }
   rt::Task<Result<std::unique_ptr<net::WebSocket>>> accept_websocket(
       std::vector<std::string> protocols) override {
     started(101);
-    return inner_->accept_websocket(std::move(protocols));
+    return inner().accept_websocket(std::move(protocols));
   }
   rt::Task<Result<std::unique_ptr<net::RawStream>>> upgrade(std::string protocol,
                                                             net::Headers headers) override {
     started(101);
-    return inner_->upgrade(std::move(protocol), std::move(headers));
+    return inner().upgrade(std::move(protocol), std::move(headers));
   }
-  void on_client_gone(std::function<void()> told) override { inner_->on_client_gone(std::move(told)); }
 
  private:
   // Once, and not before something else is told of it: the first stage has none of it.
@@ -91,7 +88,6 @@ class AuditedExchange final : public net::Exchange {
     record_->write(audit_stages::kResponseStarted);
   }
 
-  const std::shared_ptr<net::Exchange> inner_;
   const std::unique_ptr<AuditRecord> record_;
   const std::string verb_;
   const bool is_long_;

@@ -1,5 +1,6 @@
 #include "front/deadline.h"
 
+#include "http/forwarding_exchange.h"
 #include "mk/rt/event.h"
 
 namespace mk::apiserver {
@@ -15,9 +16,10 @@ rt::Task<Result<T>> discard_response() {
 }
 
 // Passes the handler's response on, unless the deadline came first.
-class DeadlineExchange final : public net::Exchange {
+class DeadlineExchange final : public ForwardingExchange {
  public:
-  explicit DeadlineExchange(std::shared_ptr<net::Exchange> inner) : inner_(std::move(inner)) {}
+  explicit DeadlineExchange(std::shared_ptr<net::Exchange> wrapped)
+      : ForwardingExchange(std::move(wrapped)) {}
 
   // Returns false if the response has begun.
   bool expire() {
@@ -26,35 +28,25 @@ class DeadlineExchange final : public net::Exchange {
   }
   bool expired() const { return expired_; }
 
-  const net::Request& request() const override { return inner_->request(); }
-  void forget_request() override { inner_->forget_request(); }
-  std::string remote_address() const override { return inner_->remote_address(); }
-  const std::optional<pki::CertificateInfo>& client_certificate() const override {
-    return inner_->client_certificate();
-  }
-  std::string client_certificate_error() const override { return inner_->client_certificate_error(); }
-  bool wants_websocket() const override { return inner_->wants_websocket(); }
-  void on_client_gone(std::function<void()> told) override { inner_->on_client_gone(std::move(told)); }
-
   rt::Task<Result<void>> respond(net::Response response) override {
-    return may_respond() ? inner_->respond(std::move(response)) : discard_response<void>();
+    return may_respond() ? inner().respond(std::move(response)) : discard_response<void>();
   }
   rt::Task<Result<void>> respond(int status, net::Headers headers, std::vector<SharedBytes> body) override {
-    return may_respond() ? inner_->respond(status, std::move(headers), std::move(body))
+    return may_respond() ? inner().respond(status, std::move(headers), std::move(body))
                          : discard_response<void>();
   }
   rt::Task<Result<std::unique_ptr<net::BodyWriter>>> start(int status, net::Headers headers) override {
-    return may_respond() ? inner_->start(status, std::move(headers))
+    return may_respond() ? inner().start(status, std::move(headers))
                          : discard_response<std::unique_ptr<net::BodyWriter>>();
   }
   rt::Task<Result<std::unique_ptr<net::WebSocket>>> accept_websocket(
       std::vector<std::string> protocols) override {
-    return may_respond() ? inner_->accept_websocket(std::move(protocols))
+    return may_respond() ? inner().accept_websocket(std::move(protocols))
                          : discard_response<std::unique_ptr<net::WebSocket>>();
   }
   rt::Task<Result<std::unique_ptr<net::RawStream>>> upgrade(std::string protocol,
                                                             net::Headers headers) override {
-    return may_respond() ? inner_->upgrade(std::move(protocol), std::move(headers))
+    return may_respond() ? inner().upgrade(std::move(protocol), std::move(headers))
                          : discard_response<std::unique_ptr<net::RawStream>>();
   }
 
@@ -64,7 +56,6 @@ class DeadlineExchange final : public net::Exchange {
     return responding_;
   }
 
-  const std::shared_ptr<net::Exchange> inner_;
   bool responding_ = false, expired_ = false;
 };
 
