@@ -109,7 +109,7 @@ class Api(unittest.TestCase):
                 "objectSelector": {"matchLabels": {"slow": "yes"}},
                 "rules": [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["configmaps"]}]}]})
             slow = {"metadata": {"name": "slow", "labels": {"slow": "yes"}}}
-            answer = self.cluster.client().request("POST", self.core + "/configmaps", slow, timeout=30)
+            answer = self.cluster.client().request("POST", self.core + "/configmaps?timeout=1h", slow, timeout=30)
             self.assertEqual((answer.status, answer.json["reason"]), (504, "Timeout"))
         eventually(lambda: self.api.request("GET", self.core + "/configmaps/slow").status == 200)
 

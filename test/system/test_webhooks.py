@@ -3,6 +3,7 @@
 import base64
 import json
 import shutil
+import socket
 import unittest
 
 from lab import fixture
@@ -50,6 +51,12 @@ class Admission(WithHooks):
         made = self.put("b", good="1")
         self.assertEqual(made.json["data"], {"good": "1", "more": "x"})
         self.assertIn("seen", str(made.headers))
+
+    def test_a_request_gets_504_after_its_own_timeout(self):
+        with socket.create_server((fixture.lab.NETWORK + ".1", 0)) as silent:
+            self.register("validating", {"url": "https://%s:%d" % silent.getsockname()}, timeoutSeconds=30)
+            answer = self.api.request("POST", self.core + "/configmaps?timeout=100ms", {"metadata": {"name": "a"}})
+        self.assertEqual((answer.status, answer.json["reason"]), (504, "Timeout"))
 
     def test_a_refusal_as_a_conflict_is_a_refusal(self):
         """The server repeats a change that met another one, but not one that somebody refused in the same words."""

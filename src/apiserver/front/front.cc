@@ -15,13 +15,22 @@ namespace mk::apiserver {
 
 namespace {
 
-// How long a client is ready to wait, as Go spells durations. Answers do not take long enough for it to
-// matter, but a mistake is told.
+// The parameter `timeout` is a duration as Go spells it.
 Result<void> check_timeout(const Call& call) {
   const auto timeout = call.query.get("timeout");
   if (timeout.empty() || Fairness::is_long_running(call.info) || cel::parse_duration(timeout)) return ok();
   return Error(Reason::kBadRequest, "invalid timeout specified in the request URL: \"" +
                                         std::string(timeout) + "\" is no duration like 30s");
+}
+
+// The shorter of the client's timeout and the server's. Zero means no timeout.
+rt::Duration timeout_of(const Call& call, rt::Duration most) {
+  const auto parameter = call.query.get("timeout");
+  if (parameter.empty()) return most;
+  constexpr rt::Duration kLongest = std::chrono::hours(24 * 365);  // a deadline must not overflow
+  const rt::Duration asked =
+      std::min(rt::Duration(cel::parse_duration(parameter).value_or(cel::Duration()).nanos), kLongest);
+  return asked > rt::Duration(0) && (most <= rt::Duration(0) || asked < most) ? asked : most;
 }
 
 // A client may bring an id to find its request again in the log.
@@ -209,8 +218,9 @@ rt::Task<> Front::answer(Call& call) {
     }
   }
   rt::Task<> handler = answer_in_turn(call, std::move(accepted));
-  if (parts_.request_timeout > rt::Duration(0) && !Fairness::is_long_running(call.info))
-    handler = answer_within(parts_.clock, parts_.request_timeout, call, std::move(handler));
+  const rt::Duration timeout = timeout_of(call, parts_.request_timeout);
+  if (timeout > rt::Duration(0) && !Fairness::is_long_running(call.info))
+    handler = answer_within(parts_.clock, timeout, call, std::move(handler));
   co_await std::move(handler);
 }
 

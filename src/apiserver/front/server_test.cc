@@ -81,6 +81,7 @@ TEST_CASE("errors are Status objects in Kubernetes' words") {
   CHECK(server.get(kMaps, "text/html").reason() == "NotAcceptable");
   CHECK(server.get(kMaps + "?timeout=3m").status == 200);
   CHECK(server.get(kMaps + "?timeout=0s").status == 200);
+  CHECK(server.get(kMaps + "?timeout=2562047h47m16s").status == 200);
   CHECK(server.get(kMaps + "?timeout=soon").status == 400);
   const auto huge = server.send(server.admin(), post(kMaps, std::string(4 << 20, ' ')));
   CHECK(huge.status == 413);
