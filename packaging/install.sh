@@ -53,9 +53,10 @@ architecture() {
 
 # download NAME FILE
 download() {
+  case "$URL" in https://*) redirects="=https" ;; *) redirects="=http,https" ;; esac
   case "$URL" in
     /*) cp "$URL/$1" "$2" ;;
-    *) if has curl; then curl -fsSL -o "$2" "$URL/$1"; else wget -q -O "$2" "$URL/$1"; fi ;;
+    *) if has curl; then curl -fsSL --proto-redir "$redirects" -o "$2" "$URL/$1"; else wget -q -O "$2" "$URL/$1"; fi ;;
   esac || fail "cannot get $URL/$1"
 }
 

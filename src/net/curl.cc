@@ -138,13 +138,25 @@ std::string environment(const char* name) {
   return value == nullptr ? "" : value;
 }
 
+bool is_https(std::string_view url) {
+  return to_lower(url).starts_with("https://");
+}
+
+bool must_stay_on_tls(const CurlRequest& request) {
+  return request.tls.refuse_downgrade && is_https(request.url);
+}
+
+Error downgrade_refused(const CurlRequest& request) {
+  return Error(Reason::kInvalid, request.url + ": the server redirects to an address without TLS");
+}
+
 void set_options(Transfer& transfer, const CurlLimits& limits, curl_slist* headers, char* error,
                  bool follow) {
   CURL* handle = transfer.handle;
   const auto set = [&](CURLoption option, auto value) { curl().setopt(handle, option, value); };
   set(CURLOPT_URL, transfer.request.url.c_str());
   set(CURLOPT_PROTOCOLS_STR, "http,https");
-  set(CURLOPT_REDIR_PROTOCOLS_STR, "http,https");
+  set(CURLOPT_REDIR_PROTOCOLS_STR, must_stay_on_tls(transfer.request) ? "https" : "http,https");
   set(CURLOPT_NOSIGNAL, 1L);
   set(CURLOPT_FOLLOWLOCATION, follow ? 1L : 0L);  // libcurl keeps Authorization from other hosts
   set(CURLOPT_MAXREDIRS, static_cast<long>(kRedirectsMax));
@@ -206,6 +218,7 @@ Result<CurlAnswer> Curl::perform(const CurlRequest& request) const {
     if (!plain || hop.next.empty()) return std::move(hop.answer);
     if (redirects == kRedirectsMax)
       return Error(Reason::kServiceUnavailable, request.url + ": is redirected again and again");
+    if (must_stay_on_tls(now) && !is_https(hop.next)) return downgrade_refused(now);
     if (origin_of(hop.next) != origin_of(now.url))
       std::erase_if(now.headers,
                     [](const std::string& header) { return to_lower(header).starts_with("authorization:"); });
@@ -233,6 +246,7 @@ Result<Curl::Hop> Curl::transfer(const CurlRequest& request, bool follow) const 
   if (transfer.failure) return std::move(*transfer.failure);
   if (code == CURLE_ABORTED_BY_CALLBACK)
     return Error(Reason::kServiceUnavailable, request.url + ": given up, mk stops");
+  if (code == CURLE_UNSUPPORTED_PROTOCOL && must_stay_on_tls(request)) return downgrade_refused(request);
   if (code != CURLE_OK) return explain(code, request, limits_, detail);
   hop.answer = std::move(transfer.answer);
   return hop;

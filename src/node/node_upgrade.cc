@@ -38,6 +38,7 @@ Result<void> download(const std::string& url, const std::string& path) {
   std::ofstream file(path, std::ios::binary | std::ios::trunc);
   net::CurlRequest request;
   request.url = url;
+  request.tls.refuse_downgrade = true;
   request.sink = [&](int, std::string_view bytes) -> Result<void> {
     if (file.write(bytes.data(), static_cast<std::streamsize>(bytes.size()))) return ok();
     return Error(Reason::kInternalError, "cannot write " + path);

@@ -15,6 +15,7 @@ import unittest
 from lab import fixture
 from lab.cluster import Cluster, must_be_ready
 from lab.fixture import pod
+from lab.redirector import Redirector
 from lab.wait import eventually
 
 PACKAGING = os.path.join(os.path.dirname(__file__), "..", "..", "packaging")
@@ -127,6 +128,12 @@ class Install(Release):
             self.assertRegex(log.read(), "node started.*/usr/local/lib/mk/crun.*/usr/local/lib/mk/xtables/iptables")
         rules = cluster.host.run(self.root + "/usr/local/lib/mk/xtables/iptables-save", "-t", "nat").stdout
         self.assertIn("default/kubernetes", rules)
+
+    def test_a_redirect_from_https_to_http_is_refused(self):
+        front = Redirector(self, "127.0.0.1", self.url)
+        refused = self.install(check=False, INSTALL_MK_URL=front.url, CURL_CA_BUNDLE=front.certificate)
+        self.assertRegex(refused.stderr, 'Protocol "http" (not supported or )?disabled')
+        self.assertFalse(os.path.exists(self.root + "/usr/local/bin/mk"))
 
     def test_checksums_are_those_of_who_has_the_key(self):
         key, public = self.root + ".key", self.root + ".pem"

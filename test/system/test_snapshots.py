@@ -9,6 +9,7 @@ import unittest
 from lab import fixture, s3
 from lab.cluster import Cluster, is_ready, tail
 from lab.fixture import deployment
+from lab.redirector import Redirector
 from lab.wait import eventually
 
 MAPS = "/api/v1/namespaces/default/configmaps"
@@ -176,6 +177,14 @@ class InABucket(unittest.TestCase):
     def flags(self, secret="secret"):
         return ["--s3", "--s3-endpoint", self.store.address + ":4568", "--s3-insecure", "--s3-bucket", "backups",
                 "--s3-folder", "edge/one two", "--s3-access-key", "it-is-me", "--s3-secret-key", secret]
+
+    def test_a_redirect_from_https_to_http_is_refused(self):
+        front = Redirector(self, f"{fixture.lab.NETWORK}.1", f"http://{self.store.address}:4568")
+        flags = ["--s3", "--s3-endpoint", front.endpoint, "--s3-endpoint-ca", front.certificate, "--s3-bucket", "backups",
+                 "--s3-access-key", "it-is-me", "--s3-secret-key", "secret"]
+        cluster = Cluster(fixture.lab, "lister", agent=False)
+        self.addCleanup(cluster.host.end)
+        self.assertIn("redirects to an address without TLS", run(cluster, "snapshot", "list", *flags, check=False).stderr)
 
     def test_a_snapshot_goes_there_and_comes_back_to_another_machine(self):
         cluster = Cluster(fixture.lab, "first", agent=False, flags=["--disable-snapshots", "--secrets-encryption"])

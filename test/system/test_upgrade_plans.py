@@ -12,6 +12,7 @@ import unittest
 
 from lab import fixture
 from lab.cluster import PORT, Cluster
+from lab.redirector import Redirector
 from lab.wait import eventually
 from test_install import ARCHITECTURE, SCRIPT, Quiet, programs
 
@@ -115,6 +116,12 @@ class UpgradePlans(unittest.TestCase):
         bad, good = self.version[:-1] + "8", self.version[:-1] + "9"
         spec = {"version": bad, "url": self.release(bad, lambda path: self.broken(path, bad))}
         cluster.api.create(PLANS, {"apiVersion": "upgrade.mk.io/v1", "kind": "Plan", "metadata": {"name": "all"}, "spec": spec})
+        eventually(lambda: said()["reason"] == "InsecureURL", 60, "the refusal of http:// without a key")
+        front = Redirector(self, f"{fixture.lab.NETWORK}.1", self.url)
+        host.run("sh", "-c", f"cat {front.certificate} >> /etc/ssl/certs/ca-certificates.crt")
+        cluster.api.patch("merge", PLANS + "/all", {"spec": {"url": f"{front.url}/{bad}"}})
+        eventually(lambda: "redirects to an address without TLS" in said()["message"], 60, "the refusal of the redirect")
+        cluster.api.patch("merge", PLANS + "/all", {"spec": spec})
         eventually(lambda: said()["reason"] == "InsecureURL", 60, "the refusal of http:// without a key")
         (key, public), (_, other) = self.keys("a"), self.keys("b")
         self.sign(bad, key)

@@ -21,6 +21,7 @@ struct CurlTls {
   std::string ca_file, cert_file, key_file;
   bool insecure_skip_verify = false;
   std::string ca_pem = {}, cert_pem = {}, key_pem = {};  // the same, not in files; these count
+  bool refuse_downgrade = false;                         // a redirect from https:// to http:// is an error
 };
 
 struct CurlLimits {

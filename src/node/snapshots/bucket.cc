@@ -69,6 +69,7 @@ net::CurlRequest Bucket::request(std::string method, const std::string& key, con
     out.url += (&name == &query.front().first ? "?" : "&") + name + "=" + url_encode(value);
   out.tls.ca_file = settings_.endpoint_ca;
   out.tls.insecure_skip_verify = settings_.skip_ssl_verify;
+  out.tls.refuse_downgrade = true;
   out.trust_hint = "give its CA with --s3-endpoint-ca";
   out.signature = net::AwsSignature{settings_.access_key, settings_.secret_key, settings_.region, "s3"};
   return out;
