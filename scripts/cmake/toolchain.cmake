@@ -31,6 +31,8 @@ set(MK_RELEASE_LINK "-Wl,--gc-sections -Wl,-O2")  # O2: strings that end alike a
 if(CMAKE_CXX_COMPILER_ID MATCHES Clang)
   # Its optimizer looks up to four times for calls that have become direct. That takes a tenth of the time and finds none.
   add_compile_options("$<$<AND:$<CONFIG:Release>,$<COMPILE_LANGUAGE:CXX>>:SHELL:-mllvm -max-devirt-iterations=0>")
+  # free() needs no size, and computing one at every delete is 3 % of the code.
+  add_compile_options("$<$<AND:$<CONFIG:Release>,$<COMPILE_LANGUAGE:CXX>>:-fno-sized-deallocation>")
   # Equal functions once (only where nobody compares their addresses): 4 % of the binary, which is memory too. lld.
   string(APPEND MK_RELEASE_LINK " -Wl,--icf=safe")
 endif()
