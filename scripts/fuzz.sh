@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # scripts/fuzz.sh [SECONDS] [TARGET...]: builds the fuzz targets into build/fuzz (address and undefined behaviour
-# sanitizers) and runs each for SECONDS (60), two at a time. Without names: all of them.
+# sanitizers) and runs each for SECONDS (60), FUZZ_JOBS (2) at a time. Without names: all of them.
 #
 # Inputs begin at test/fuzz/corpus/TARGET; new ones stay in build/fuzz/corpus/TARGET. The same program meets the same
 # inputs again wherever it runs, so that CI repeats: one seed, the first inputs in one order, nothing that depends on the
@@ -13,7 +13,7 @@ source scripts/install_packages.sh
 
 RSS_MB=${FUZZ_RSS_MB:-1024}
 INPUT_SECONDS=30
-JOBS=2
+JOBS=${FUZZ_JOBS:-2}
 seconds=60
 if [[ "${1:-}" =~ ^[0-9]+$ ]]; then
   seconds=$1

@@ -1,6 +1,3 @@
-// Fuzzes: strategies/definition_strategy.cc strategies/definition_validation.cc strategies/cel_rules.cc
-// Fuzzes: custom_resources/custom_resource.cc custom_resources/custom_strategy.cc
-// Fuzzes: strategies/strategy.cc strategies/fields.cc strategies/metadata.cc
 #include "strategies/definition_strategy.h"
 
 #include "custom_resources/custom_resource.h"
