@@ -1,6 +1,7 @@
 """Volumes of the node itself: what is in them, who may do what with them, and who sees whose mounts."""
 
 import os
+import re
 
 from lab.fixture import PodsOnSharedCluster, container, pod
 from lab.laboratory import TOOLS
@@ -62,6 +63,17 @@ class Volumes(PodsOnSharedCluster):
     def test_a_source_that_cannot_be_mounted_is_refused(self):
         self.create(with_volume("p", {"iscsi": {"targetPortal": "192.0.2.1", "iqn": "iqn.2001-04.com.example:disk", "lun": 0}}))
         eventually(lambda: "not supported by mk" in self.events("p").get("FailedMount", ""), 20, "the refusal")
+
+    def test_the_files_from_the_api_have_one_limit_for_the_pod(self):
+        self.api.create(self.core + "/configmaps", {"metadata": {"name": "large"}, "data": {"k": "x" * 1_000_000}})
+        source = {"name": "large", "items": [{"key": "k", "path": f"copy-{number}"} for number in range(40)]}
+        self.create(pod("copies", spec={"volumes": [{"name": name, "configMap": source} for name in "ab"]},
+                        volumeMounts=[{"name": name, "mountPath": "/" + name} for name in "ab"]))
+        eventually(lambda: re.search('volume "b": .* exceeds the limit of 64 MiB', self.events("copies")["FailedMount"]))
+
+    def test_variables_that_double_each_other_are_refused(self):
+        self.create(pod("doubled", env=[{"name": f"V{number + 1}", "value": f"$(V{number})" * 2} for number in range(22)]))
+        eventually(lambda: "environment exceeds the limit of 8 MiB" in self.events("doubled")["Failed"])
 
     def test_memory_volumes_have_their_size(self):
         self.start(with_volume("p", {"emptyDir": {"medium": "Memory", "sizeLimit": "4Mi"}}))

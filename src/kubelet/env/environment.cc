@@ -11,6 +11,9 @@ namespace mk::kubelet {
 
 namespace {
 
+// Linux starts no program whose arguments and environment have more than 6 MiB together.
+constexpr std::size_t kExecMebibytes = 8;
+
 std::string upper_name(std::string_view name) {
   std::string out(name);
   for (char& c : out) {
@@ -59,7 +62,8 @@ void add_services(Variables& out, const EnvironmentInputs& in) {
   if (kubernetes != nullptr) add_service(out, kubernetes->json());
 }
 
-Result<void> add_env_from(Variables& out, const Json& container, const EnvironmentInputs& in) {
+Result<void> add_env_from(Variables& out, const Json& container, const EnvironmentInputs& in,
+                          ByteBudget& budget) {
   for (const Json& source : api::list(container, "envFrom")) {
     const auto prefix = api::str(source, "prefix");
     for (const auto& [field, kind] :
@@ -72,7 +76,10 @@ Result<void> add_env_from(Variables& out, const Json& container, const Environme
         if (api::flag(*ref, "optional")) continue;
         return Error(Reason::kInvalid, fmt::format("{} \"{}\" not found", kind, name));
       }
-      for (const auto& [key, value] : object_data(found->second)) out[std::string(prefix) + key] = value;
+      for (const auto& [key, value] : object_data(found->second)) {
+        MK_TRY(budget.take(prefix.size() + key.size() + value.size()));
+        out[std::string(prefix) + key] = value;
+      }
     }
   }
   return ok();
@@ -88,16 +95,15 @@ Result<std::optional<std::string>> key_value(const Json& ref, std::string_view k
     if (optional) return std::optional<std::string>();
     return Error(Reason::kInvalid, fmt::format("{} \"{}\" not found", kind, name));
   }
-  const auto data = object_data(found->second);
-  const auto value = data.find(key);
-  if (value == data.end()) {
+  auto value = object_value(found->second, key);
+  if (!value) {
     if (optional) return std::optional<std::string>();
     const auto& object = found->second;
     return Error(Reason::kInvalid,
                  fmt::format("couldn't find key {} in {} {}/{}", key,
                              kind == "secret" ? "Secret" : "ConfigMap", object.ns(), object.name()));
   }
-  return std::optional<std::string>(value->second);
+  return value;
 }
 
 Result<std::optional<std::string>> file_value(const Json& ref, const EnvironmentInputs& in) {
@@ -129,24 +135,34 @@ Result<std::optional<std::string>> value_from(const Json& source, const Json& co
 
 }  // namespace
 
-std::string expand(std::string_view text, const Variables& variables) {
+Result<std::string> expand(std::string_view text, const Variables& variables, ByteBudget& budget) {
+  const auto last_close = text.rfind(')');
   std::string out;
   for (std::size_t i = 0; i < text.size(); ++i) {
-    if (text[i] != '$' || i + 1 == text.size()) {
-      out += text[i];
-    } else if (text[i + 1] == '$') {
-      out += '$';
+    const auto rest = text.substr(i);
+    std::string_view piece = rest.substr(0, 1);
+    if (rest.starts_with("$$")) {
       ++i;
-    } else if (const auto end = text[i + 1] == '(' ? text.find(')', i) : std::string_view::npos;
-               end != std::string_view::npos) {
-      const auto found = variables.find(std::string(text.substr(i + 2, end - i - 2)));
-      out += found != variables.end() ? std::string_view(found->second) : text.substr(i, end - i + 1);
-      i = end;
-    } else {
-      out += text[i];
+    } else if (rest.starts_with("$(") && last_close != std::string_view::npos && i < last_close) {
+      const auto end = rest.find(')');
+      const auto found = variables.find(std::string(rest.substr(2, end - 2)));
+      piece = found != variables.end() ? std::string_view(found->second) : rest.substr(0, end + 1);
+      i += end;
     }
+    MK_TRY(budget.take(piece.size()));
+    out += piece;
   }
   return out;
+}
+
+std::optional<std::string> object_value(const api::Object& object, std::string_view key) {
+  for (const std::string_view field : {"binaryData", "data"}) {
+    const Json* value = api::object(object.json(), field).if_contains(key);
+    if (value == nullptr) continue;
+    const bool encoded = field == "binaryData" || object.kind() == "Secret";
+    return encoded ? base64_decode(text_of(value)).value_or("") : text_of(value);
+  }
+  return std::nullopt;
 }
 
 std::map<std::string, std::string> object_data(const api::Object& object) {
@@ -182,7 +198,8 @@ std::vector<std::string> referenced_objects(const Json& container) {
 Result<Variables> make_environment(const Json& container, const EnvironmentInputs& in) {
   Variables services, out;
   add_services(services, in);
-  MK_TRY(add_env_from(out, container, in));
+  ByteBudget budget("the container's environment", kExecMebibytes);
+  MK_TRY(add_env_from(out, container, in, budget));
   // Service variables serve "$(...)" references, but never replace what the container defines itself.
   Variables known = services;
   for (const auto& [name, value] : out) known[name] = value;
@@ -192,9 +209,10 @@ Result<Variables> make_environment(const Json& container, const EnvironmentInput
     if (const Json* source = api::find(variable, "valueFrom")) {
       MK_ASSIGN(auto found, value_from(*source, container, in));
       if (!found) continue;
+      MK_TRY(budget.take(found->size()));
       value = std::move(*found);
     } else {
-      value = expand(api::str(variable, "value"), known);
+      MK_ASSIGN(value, expand(api::str(variable, "value"), known, budget));
     }
     known[name] = value;
     out[name] = std::move(value);
@@ -204,15 +222,20 @@ Result<Variables> make_environment(const Json& container, const EnvironmentInput
   return out;
 }
 
-std::vector<std::string> make_argv(const Json& container, const ImageInfo& image,
-                                   const Variables& variables) {
+Result<std::vector<std::string>> make_argv(const Json& container, const ImageInfo& image,
+                                           const Variables& variables) {
+  ByteBudget budget("the container's command and arguments", kExecMebibytes);
   std::vector<std::string> out;
   const auto& command = api::list(container, "command");
   const auto& args = api::list(container, "args");
   if (command.empty()) out = image.entrypoint;
-  for (const Json& word : command) out.push_back(expand(text_of(&word), variables));
   if (args.empty() && command.empty()) out.insert(out.end(), image.command.begin(), image.command.end());
-  for (const Json& word : args) out.push_back(expand(text_of(&word), variables));
+  for (const auto* words : {&command, &args}) {
+    for (const Json& word : *words) {
+      MK_ASSIGN(std::string expanded, expand(text_of(&word), variables, budget));
+      out.push_back(std::move(expanded));
+    }
+  }
   return out;
 }
 

@@ -2,9 +2,11 @@
 
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "env/byte_budget.h"
 #include "env/downward.h"
 #include "mk/api/object.h"
 #include "mk/kubelet/runtime.h"
@@ -14,7 +16,7 @@ namespace mk::kubelet {
 using Variables = std::map<std::string, std::string>;
 
 // "$(NAME)" by the variable's value, "$$" by "$"; unknown names are left as they stand.
-std::string expand(std::string_view text, const Variables& variables);
+Result<std::string> expand(std::string_view text, const Variables& variables, ByteBudget& budget);
 
 struct EnvironmentInputs {
   DownwardInputs downward;
@@ -34,8 +36,11 @@ Result<Variables> make_environment(const Json& container, const EnvironmentInput
 
 // A ConfigMap's or Secret's data decoded: text, binaryData and base64 alike.
 std::map<std::string, std::string> object_data(const api::Object& object);
+// One value of it; nullopt if the key is absent.
+std::optional<std::string> object_value(const api::Object& object, std::string_view key);
 
 // Entrypoint and arguments: `command` replaces the image's both, `args` its arguments alone.
-std::vector<std::string> make_argv(const Json& container, const ImageInfo& image, const Variables& variables);
+Result<std::vector<std::string>> make_argv(const Json& container, const ImageInfo& image,
+                                           const Variables& variables);
 
 }  // namespace mk::kubelet

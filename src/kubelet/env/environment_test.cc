@@ -38,9 +38,10 @@ TEST_CASE("a file's variables are read as a shell reads quoted ones, and nothing
 
 TEST_CASE("expansion of $(NAME)") {
   const Variables variables{{"A", "1"}, {"B", "two"}};
-  CHECK(expand("x-$(A)-$(B)", variables) == "x-1-two");
-  CHECK(expand("$$(A) $(UNKNOWN) $(A", variables) == "$(A) $(UNKNOWN) $(A");
-  CHECK(expand("cost $5 $", variables) == "cost $5 $");
+  ByteBudget budget("the text", 1);
+  CHECK(*expand("x-$(A)-$(B)", variables, budget) == "x-1-two");
+  CHECK(*expand("$$(A) $(UNKNOWN) $(A", variables, budget) == "$(A) $(UNKNOWN) $(A");
+  CHECK(*expand("cost $5 $", variables, budget) == "cost $5 $");
 }
 
 TEST_CASE("the downward API") {
@@ -112,8 +113,32 @@ TEST_CASE("command and args against the image's") {
   image.command = {"default"};
   const Variables variables{{"V", "x"}};
   using Words = std::vector<std::string>;
-  CHECK(make_argv(parse("{}"), image, variables) == Words{"/entry", "default"});
-  CHECK(make_argv(parse(R"J({"args":["a$(V)"]})J"), image, variables) == Words{"/entry", "ax"});
-  CHECK(make_argv(parse(R"({"command":["c"]})"), image, variables) == Words{"c"});
-  CHECK(make_argv(parse(R"({"command":["c"],"args":["d"]})"), image, variables) == Words{"c", "d"});
+  CHECK(*make_argv(parse("{}"), image, variables) == Words{"/entry", "default"});
+  CHECK(*make_argv(parse(R"J({"args":["a$(V)"]})J"), image, variables) == Words{"/entry", "ax"});
+  CHECK(*make_argv(parse(R"({"command":["c"]})"), image, variables) == Words{"c"});
+  CHECK(*make_argv(parse(R"({"command":["c"],"args":["d"]})"), image, variables) == Words{"c", "d"});
+}
+
+TEST_CASE("references cannot multiply an environment or arguments without limit") {
+  EnvironmentInputs in;
+  in.downward = inputs();
+  const std::string value(100 << 10, 'x');
+  in.objects["configmaps/c"] =
+      api::Object(parse((R"({"kind":"ConfigMap","data":{"k":")" + value + "\"}}").c_str()));
+  const auto container = [](const std::string& field, const std::string& entry, int count) {
+    std::string list = entry;
+    for (int more = 1; more < count; ++more) list += "," + entry;
+    return parse(("{\"" + field + "\":[" + list + "]}").c_str());
+  };
+  const std::string refused = "the size of the container's environment exceeds the limit of 8 MiB";
+  for (const auto& [field, entry] : std::vector<std::pair<std::string, std::string>>{
+           {"env", R"J({"name":"A","value":"x$(A)$(A)"})J"},
+           {"env", R"({"name":"A","valueFrom":{"configMapKeyRef":{"name":"c","key":"k"}}})"},
+           {"envFrom", R"({"configMapRef":{"name":"c"}})"}}) {
+    CHECK(make_environment(container(field, entry, 15), in).ok());
+    const auto large = make_environment(container(field, entry, 100), in);
+    CHECK((large.ok() ? "" : large.error().message()) == refused);
+  }
+  CHECK(make_argv(container("args", R"J("$(A)")J", 15), {}, {{"A", value}}).ok());
+  CHECK(!make_argv(container("args", R"J("$(A)")J", 100), {}, {{"A", value}}).ok());
 }

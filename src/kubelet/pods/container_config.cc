@@ -107,16 +107,19 @@ rt::Task<Result<std::map<std::string, std::string>>> read_env_files(Context& con
                                                                     const PodVolumes& volumes,
                                                                     const Json& container) {
   std::map<std::string, std::string> out;
+  ByteBudget budget("the files of the container's fileKeyRef variables", 64);
   for (const Json& variable : api::list(container, "env")) {
     const Json* ref = api::find(variable, "valueFrom.fileKeyRef");
     if (ref == nullptr) continue;
     const std::string volume(api::str(*ref, "volumeName")), path(api::str(*ref, "path"));
+    if (out.contains(volume + "/" + path)) continue;
     auto read = [root = volumes.place(volume), path]() -> Result<std::string> {
       if (root.empty()) return std::string();
       return read_in_root(root, path);
     };
     auto content = co_await context.pool.run(std::move(read));
     if (!content.ok()) co_return std::move(content).error().wrap("fileKeyRef of volume \"" + volume + "\"");
+    MK_CO_TRY(budget.take(content->size()));
     out[volume + "/" + path] = std::move(*content);
   }
   co_return out;
@@ -303,7 +306,7 @@ rt::Task<Result<ContainerConfig>> make_container_config(PodContext& context, Pod
   variables.emplace("PATH", kDefaultPath);
   variables.emplace("HOSTNAME", pod_hostname(pod.json(), context.options));
   for (const auto& [name, value] : variables) out.env.push_back(name + "=" + value);
-  out.argv = make_argv(*spec, image, variables);
+  MK_CO_ASSIGN(out.argv, make_argv(*spec, image, variables));
   if (out.argv.empty())
     co_return Error(Reason::kInvalid, "no command specified: neither the container nor its image names one");
   MK_CO_ASSIGN(out.mounts, co_await volumes.container_mounts(pod, container, std::move(pod_ips), variables));

@@ -57,7 +57,7 @@ Result<void> add_object(PodSite& site, Payload& payload, const Json& pod, std::s
       object.kind().empty()
           ? object.with([&](Json& json) { json.as_object()["kind"] = secret ? "Secret" : "ConfigMap"; })
           : object;
-  return add_object_files(payload, source, typed, mode);
+  return add_object_files(payload, source, typed, mode, site.files);
 }
 
 rt::Task<Result<void>> add_token(PodSite& site, Volume& volume, Payload& payload, api::Object pod,
@@ -91,9 +91,28 @@ Result<void> add_files(PodSite& site, Payload& payload, const VolumeSource& from
   if (const Json* source = api::find(entry, "downwardAPI")) {
     const Context& context = site.context;
     const DownwardInputs downward{&pod, context.allocatable, context.options.node_ips, from.pod_ips};
-    MK_TRY(add_downward_files(payload, *source, downward, mode));
+    MK_TRY(add_downward_files(payload, *source, downward, mode, site.files));
   }
   return ok();
+}
+
+rt::Task<Result<Payload>> collect_files(PodSite& site, Volume& volume, VolumeSource source, unsigned mode) {
+  const Json& spec = source.spec;
+  Payload payload;
+  MK_CO_TRY(add_files(site, payload, source, spec, mode));
+  std::size_t index = 0;
+  for (const Json& entry : api::list(spec, "projected.sources")) {
+    if (const Json* bundle = api::find(entry, "clusterTrustBundle"))
+      MK_CO_TRY(add_trust_bundle(site, payload, source.pod.json(), *bundle, mode));
+    if (const Json* certificate = api::find(entry, "podCertificate"))
+      MK_CO_TRY(co_await add_pod_certificate(site, volume.certificates[index], payload, source.pod,
+                                             *certificate, mode));
+    ++index;
+    MK_CO_TRY(add_files(site, payload, source, entry, mode));
+    if (const Json* token = api::find(entry, "serviceAccountToken"))
+      MK_CO_TRY(co_await add_token(site, volume, payload, source.pod, *token, mode));
+  }
+  co_return payload;
 }
 
 }  // namespace
@@ -109,20 +128,12 @@ rt::Task<Result<void>> sync_api_files(PodSite& site, Volume& volume, VolumeSourc
       std::find_if(std::begin(kFileSources), std::end(kFileSources),
                    [&](const FileSource& each) { return api::find(spec, each.field) != nullptr; });
   const auto mode = static_cast<unsigned>(api::num(*api::find(spec, type->field), "defaultMode", 0644));
-  Payload payload;
-  MK_CO_TRY(add_files(site, payload, source, spec, mode));
-  std::size_t index = 0;
-  for (const Json& entry : api::list(spec, "projected.sources")) {
-    if (const Json* bundle = api::find(entry, "clusterTrustBundle"))
-      MK_CO_TRY(add_trust_bundle(site, payload, source.pod.json(), *bundle, mode));
-    if (const Json* certificate = api::find(entry, "podCertificate"))
-      MK_CO_TRY(co_await add_pod_certificate(site, volume.certificates[index], payload, source.pod,
-                                             *certificate, mode));
-    ++index;
-    MK_CO_TRY(add_files(site, payload, source, entry, mode));
-    if (const Json* token = api::find(entry, "serviceAccountToken"))
-      MK_CO_TRY(co_await add_token(site, volume, payload, source.pod, *token, mode));
-  }
+  // A volume that fails keeps what it took, so that the next ones cannot each repeat as much work.
+  site.files.release(std::exchange(volume.file_bytes, 0));
+  const std::size_t others = site.files.used();
+  auto collected = co_await collect_files(site, volume, source, mode);
+  volume.file_bytes = site.files.used() - others;
+  MK_CO_ASSIGN(Payload payload, std::move(collected));
   if (volume.written == payload) co_return ok();
   const std::string dir = site.paths.volume(type->plugin, api::str(spec, "name"));
   const bool memory = api::find(spec, "configMap") == nullptr;  // may hold secrets: never to disk

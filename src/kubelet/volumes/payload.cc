@@ -12,38 +12,40 @@ unsigned mode_of(const Json& item, unsigned fallback) {
   return static_cast<unsigned>(api::num(item, "mode", fallback));
 }
 
-void put(Payload& out, std::string path, std::string content, unsigned mode) {
+Result<void> put(Payload& out, std::string path, std::string content, unsigned mode, ByteBudget& budget) {
+  MK_TRY(budget.take(path.size() + content.size()));
   PayloadFile file;
   file.content = std::move(content);
   file.mode = mode;
   out[std::move(path)] = std::move(file);
+  return ok();
 }
 
 }  // namespace
 
 Result<void> add_object_files(Payload& out, const Json& source, const api::Object& object,
-                              unsigned default_mode) {
-  const auto data = object_data(object);
+                              unsigned default_mode, ByteBudget& budget) {
   const auto& items = api::list(source, "items");
   if (items.empty()) {
-    for (const auto& [key, value] : data) put(out, key, value, default_mode);
+    for (const auto& [key, value] : object_data(object)) MK_TRY(put(out, key, value, default_mode, budget));
     return ok();
   }
   for (const Json& item : items) {
-    const auto found = data.find(std::string(api::str(item, "key")));
-    if (found == data.end()) {
+    auto value = object_value(object, api::str(item, "key"));
+    if (!value) {
       if (api::flag(source, "optional")) continue;
       return Error(Reason::kNotFound,
                    fmt::format("references non-existent {} key: {}",
                                object.kind() == "Secret" ? "secret" : "config", api::str(item, "key")));
     }
-    put(out, std::string(api::str(item, "path")), found->second, mode_of(item, default_mode));
+    MK_TRY(put(out, std::string(api::str(item, "path")), std::move(*value), mode_of(item, default_mode),
+               budget));
   }
   return ok();
 }
 
 Result<void> add_downward_files(Payload& out, const Json& source, const DownwardInputs& in,
-                                unsigned default_mode) {
+                                unsigned default_mode, ByteBudget& budget) {
   for (const Json& item : api::list(source, "items")) {
     Result<std::string> value = std::string();
     if (const Json* field = api::find(item, "fieldRef"))
@@ -51,7 +53,8 @@ Result<void> add_downward_files(Payload& out, const Json& source, const Downward
     else if (const Json* resource = api::find(item, "resourceFieldRef"))
       value = resource_value(in, *resource, "");
     if (!value.ok()) return std::move(value).error();
-    put(out, std::string(api::str(item, "path")), std::move(*value), mode_of(item, default_mode));
+    MK_TRY(put(out, std::string(api::str(item, "path")), std::move(*value), mode_of(item, default_mode),
+               budget));
   }
   return ok();
 }

@@ -151,6 +151,7 @@ rt::Task<Result<std::vector<Mount>>> PodVolumes::container_mounts(api::Object po
   for (const auto& candidate : all_containers(pod.json()))
     if (candidate.name() == container) spec = candidate.spec;
   MK_ASSERT(spec != nullptr);
+  ByteBudget sub_paths("the container's subPathExpr values", 1);
   int index = -1;
   for (const Json& mount : api::list(*spec, "volumeMounts")) {
     ++index;
@@ -164,7 +165,7 @@ rt::Task<Result<std::vector<Mount>>> PodVolumes::container_mounts(api::Object po
     std::string source = volume->path;
     std::string sub_path(api::str(mount, "subPath"));
     if (const auto expression = api::str(mount, "subPathExpr"); !expression.empty()) {
-      sub_path = expand(expression, variables);
+      MK_CO_ASSIGN(sub_path, expand(expression, variables, sub_paths));
       if (sub_path.find("$(") != std::string::npos)
         co_return Error(Reason::kInvalid, fmt::format("missing value for subPathExpr \"{}\"", expression));
     }

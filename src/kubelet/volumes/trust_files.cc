@@ -150,7 +150,9 @@ Result<void> add_trust_bundle(PodSite& site, Payload& payload, const Json& pod, 
     return Error(Reason::kNotFound,
                  "combination of signerName and labelSelector matched zero ClusterTrustBundles");
   }
-  payload[std::string(api::str(source, "path"))] = credential_file(pod, anchors(bundles), mode);
+  const std::string content = anchors(bundles);
+  MK_TRY(site.files.take(content.size()));
+  payload[std::string(api::str(source, "path"))] = credential_file(pod, content, mode);
   return ok();
 }
 

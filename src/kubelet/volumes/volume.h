@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "context/object_watcher.h"
+#include "env/byte_budget.h"
 #include "volumes/atomic_writer.h"
 #include "volumes/volume_context.h"
 
@@ -32,6 +33,7 @@ struct PodSite {
   const std::function<void()> changed;  // runs when a ConfigMap or Secret of the pod was delivered
   std::int64_t first_user = 0;          // of a pod with users of its own, as in SandboxConfig
   std::map<std::string, std::unique_ptr<ObjectWatcher::Lease>> leases = {};  // by kind and name
+  ByteBudget files = {"the pod's configMap, secret, downwardAPI and projected volumes", 64};
 };
 
 // A token that was written into a volume.
@@ -61,6 +63,7 @@ struct Volume {
   bool remote = false;                                 // its server may stop answering
   bool republished = false;                            // its driver wants to be asked again and again
   std::optional<Payload> written;                      // by the node
+  std::size_t file_bytes = 0;                          // its part of PodSite::files
   std::map<std::string, VolumeToken> tokens;           // by their place in the volume
   std::map<std::size_t, PodCertificate> certificates;  // by their place among the sources
   std::optional<rt::WallTime> look_again;
