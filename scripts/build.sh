@@ -13,10 +13,11 @@ build() {
   [[ " $* " != *[_\ ]test* ]] || install_missing unit
   [[ $preset != ?san ]] || install_missing sanitizers
   echo "==> configuring build/$preset"
+  local log=build/$preset-configure.log
   # The second attempt is for a folder that was configured with a compiler that mk does not support.
-  cmake --preset "$preset" > "build/$preset-configure.log" 2>&1 ||
-    cmake --preset "$preset" --fresh > "build/$preset-configure.log" 2>&1 ||
-    { tail -n 30 "build/$preset-configure.log" >&2; return 1; }
+  cmake --preset "$preset" > "$log" 2>&1 ||
+    { grep -q "mk needs clang" "$log" && cmake --preset "$preset" --fresh > "$log" 2>&1; } ||
+    { tail -n 30 "$log" >&2; return 1; }
   echo "==> building $* (build/$preset; minutes when cold)"
   NINJA_STATUS='[%f/%t, %e s] ' cmake --build "build/$preset" --target "$@"
 }
