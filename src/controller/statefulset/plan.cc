@@ -5,6 +5,7 @@
 #include <map>
 
 #include "kit/objects.h"
+#include "kit/pod_owner.h"
 #include "statefulset/identity.h"
 
 namespace mk::controller::statefulset {
@@ -25,10 +26,16 @@ View::View(const api::Object& set, const std::vector<api::Object>& pods, std::st
   for (const auto& pod : pods) {
     if (const auto ordinal = ordinal_of(set, pod)) by_ordinal.emplace(*ordinal, pod);
   }
-  for (auto ordinal = first; ordinal < first + replicas; ++ordinal) {
-    const auto found = by_ordinal.find(ordinal);
-    slots.push_back(Slot{ordinal, found == by_ordinal.end() ? api::Object() : found->second});
+  auto next = by_ordinal.lower_bound(first);
+  auto ordinal = first;
+  for (int missing = 0; ordinal < first + replicas && missing < kBurst; ++ordinal) {
+    const bool exists = next != by_ordinal.end() && next->first == ordinal;
+    slots.push_back(Slot{ordinal, exists ? (next++)->second : api::Object()});
+    missing += !exists;
   }
+  for (; next != by_ordinal.end() && next->first < first + replicas; ++next)
+    slots.push_back(Slot{next->first, next->second});
+  complete = static_cast<std::int64_t>(slots.size()) == replicas;
   for (auto at = by_ordinal.rbegin(); at != by_ordinal.rend(); ++at) {
     if (at->first < first || at->first >= first + replicas) condemned.push_back(Slot{at->first, at->second});
   }
@@ -119,7 +126,7 @@ void plan_update(const View& view, Todo& todo) {
 Todo plan(const View& view) {
   Todo todo;
   if (plan_slots(view, todo) || plan_condemned(view, todo)) return todo;
-  if (view.rolling && todo.remove.empty()) plan_update(view, todo);
+  if (view.rolling && view.complete && todo.remove.empty()) plan_update(view, todo);
   return todo;
 }
 
@@ -140,7 +147,7 @@ api::Json status_of(const api::Object& set, const View& view) {
     }
   }
   auto current_name = view.current;
-  if (view.current != view.update && updated == replicas && ready == replicas &&
+  if (view.current != view.update && view.complete && updated == replicas && ready == replicas &&
       replicas == static_cast<std::int64_t>(view.slots.size())) {
     current_name = view.update;
     current = updated;

@@ -25,6 +25,9 @@ struct View {
   std::string current, update;  // names of revisions
   std::vector<Slot> slots;      // those the set wants, ascending
   std::vector<Slot> condemned;  // those it does not want, descending
+  // False if `slots` omits missing pods: it lists only as many as one step creates, because `replicas` can be
+  // two billion. A rolling update waits meanwhile.
+  bool complete = true;
   rt::WallTime now;
 
   // Runs, is ready, has been for long enough, and stays.

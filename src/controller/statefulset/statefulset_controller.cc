@@ -80,7 +80,6 @@ rt::Task<Result<void>> StatefulSetController::act(api::Object set, View view,
                                                   std::vector<api::Object> revisions) {
   MK_CO_TRY(co_await keep_identities(set, view));
   auto todo = statefulset::plan(view);
-  if (todo.create.size() > kBurst) todo.create.resize(kBurst);
   for (const auto ordinal : todo.create) {
     const auto kept = co_await keep_claims(set, ordinal, api::Object(), false);
     if (kept.ok()) continue;

@@ -238,3 +238,15 @@ TEST_CASE("a StatefulSet keeps as many old revisions as it is told") {
   }
   CHECK(world.server.all(kControllerRevisions).size() == 2);
 }
+
+TEST_CASE("statefulset: the work of a step does not grow with replicas") {
+  const std::string most = "replicas: 2147483647";
+  CHECK(plan(most, {"0 ready new"}) == " +1");
+  const View view(set(kParallel + most), pods_of({"1 ready old", "2147483646 ready old"}), "old", "new",
+                  kNow);
+  const auto todo = statefulset::plan(view);
+  CHECK(todo.create.size() == 500);
+  CHECK(todo.create.back() == 500);
+  CHECK(todo.remove.empty());
+  CHECK(api::num(statefulset::status_of(set(most), view), "replicas") == 2);
+}

@@ -1,0 +1,58 @@
+"""The largest numbers that the API accepts in a tenant's workloads do not exhaust or stop the server."""
+
+import resource
+
+from lab import fixture
+from lab.cluster import Cluster
+from lab.fixture import deployment, pod
+from lab.wait import eventually
+
+INT32, INT64 = 2**31 - 1, 2**63 - 1
+TIMES = {"minReadySeconds": INT32 - 1, "revisionHistoryLimit": INT32}
+POD = {"terminationGracePeriodSeconds": INT64, "tolerations": [
+    {"operator": "Exists", "effect": "NoExecute", "tolerationSeconds": INT64}]}
+PROBE = {"exec": {"command": ["true"]}, "initialDelaySeconds": INT32, "periodSeconds": INT32, "timeoutSeconds": INT32,
+         "failureThreshold": INT32}
+
+
+def workload(kind, name, **more):
+    spec = deployment(name, INT32, spec=POD, livenessProbe=PROBE)["spec"]
+    return {"apiVersion": "apps/v1", "kind": kind, "metadata": {"name": name}, "spec": spec | more}
+
+
+def job(name, **more):
+    template = {"spec": pod(name, spec={"restartPolicy": "Never", "activeDeadlineSeconds": INT32})["spec"]}
+    spec = {"template": template, "completions": INT32, "parallelism": INT32, "backoffLimit": INT32,
+            "activeDeadlineSeconds": INT32, "ttlSecondsAfterFinished": INT32}
+    return {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": name}, "spec": spec | more}
+
+
+WORKLOADS = [
+    workload("Deployment", "rolling", **TIMES, progressDeadlineSeconds=INT32,
+             strategy={"rollingUpdate": {"maxSurge": INT32, "maxUnavailable": INT32}}),
+    workload("ReplicaSet", "plain", minReadySeconds=INT32),
+    workload("StatefulSet", "ordered", **TIMES, ordinals={"start": INT32}),
+    workload("StatefulSet", "parallel", podManagementPolicy="Parallel", updateStrategy={"rollingUpdate": {"partition": INT32}}),
+    job("counted"),
+    job("indexed", completionMode="Indexed", parallelism=100_000),
+]
+
+
+class LargestNumbers(fixture.PodsOnSharedCluster):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = Cluster(fixture.lab, "largest")
+        cls.addClassCleanup(cls.cluster.host.end)
+        cls.cluster.start().with_node()
+        resource.prlimit(cls.cluster.server.find(), resource.RLIMIT_DATA, (2 << 30, 2 << 30))
+
+    def test_each_workload_fills_its_quota_and_the_server_keeps_working(self):
+        for body in WORKLOADS:
+            with self.subTest(name=body["metadata"]["name"]):
+                namespace = self.cluster.namespace()
+                self.api.create(f"/api/v1/namespaces/{namespace}/resourcequotas",
+                                {"metadata": {"name": "one"}, "spec": {"hard": {"pods": "1"}}})
+                self.api.create(f"/apis/{body['apiVersion']}/namespaces/{namespace}/{body['kind'].lower()}s", body)
+                eventually(lambda namespace=namespace: [each["status"]["phase"] for each in self.cluster.pods(namespace)]
+                           == ["Running"], 20, "its one pod")
+        self.start(pod("ordinary"))
