@@ -3,23 +3,13 @@
 import base64
 import http.server
 import json
-import ssl
-import subprocess
-import tempfile
-import threading
+
+from lab.https import HttpsServer
 
 
 class Hooks:
     def __init__(self, address):
         """`address`: one of this machine that API servers reach."""
-        with tempfile.TemporaryDirectory() as folder:
-            subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
-                            "-days", "1", "-subj", "/CN=hooks", "-addext", f"subjectAltName=IP:{address}",
-                            "-keyout", folder + "/key", "-out", folder + "/certificate"], check=True, capture_output=True)
-            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-            context.load_cert_chain(folder + "/certificate", folder + "/key")
-            with open(folder + "/certificate", "rb") as file:
-                self.authority = base64.b64encode(file.read()).decode()
         self.answers, self.asked = {}, []
         hooks = self
 
@@ -51,11 +41,10 @@ class Hooks:
                 self.end_headers()
                 self.wfile.write(body)
 
-        self.server = http.server.ThreadingHTTPServer((address, 0), Handler)
-        self.server.daemon_threads = True
-        self.server.socket = context.wrap_socket(self.server.socket, server_side=True)
-        self.url = f"https://{address}:{self.server.server_address[1]}"
-        threading.Thread(target=self.server.serve_forever, daemon=True).start()
+        self.server = HttpsServer(address, Handler)
+        self.url = self.server.url
+        with open(self.server.certificate, "rb") as file:
+            self.authority = base64.b64encode(file.read()).decode()
 
     def answer(self, path, function):
         """The clientConfig of a webhook that answers so."""
@@ -63,5 +52,4 @@ class Hooks:
         return {"url": self.url + path, "caBundle": self.authority}
 
     def close(self):
-        self.server.shutdown()
-        self.server.server_close()
+        self.server.close()
