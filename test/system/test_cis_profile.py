@@ -108,9 +108,10 @@ class Api(unittest.TestCase):
                 "failurePolicy": "Ignore", "clientConfig": {"url": "https://%s:%d" % silent.getsockname()},
                 "objectSelector": {"matchLabels": {"slow": "yes"}},
                 "rules": [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["configmaps"]}]}]})
-            slow = {"metadata": {"name": "slow", "labels": {"slow": "yes"}}}
-            answer = self.cluster.client().request("POST", self.core + "/configmaps?timeout=1h", slow, timeout=30)
-            self.assertEqual((answer.status, answer.json["reason"]), (504, "Timeout"))
+            for name, query in (("slow", ""), ("patient", "?timeout=1h")):
+                slow = {"metadata": {"name": name, "labels": {"slow": "yes"}}}
+                answer = self.cluster.client().request("POST", self.core + "/configmaps" + query, slow, timeout=30)
+                self.assertEqual((answer.status, answer.json["reason"]), (504, "Timeout"))
         eventually(lambda: self.api.request("GET", self.core + "/configmaps/slow").status == 200)
 
     def test_an_unknown_profile_is_refused(self):

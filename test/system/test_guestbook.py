@@ -131,7 +131,8 @@ class Guestbook(unittest.TestCase):
         self.cluster.api.patch("merge", scale, {"spec": {"replicas": 1}})
         eventually(lambda: self.cluster.api.get(front)["status"].get("readyReplicas") == 3, 60, "all ready again")
         # The proxy's rules follow the Deployment's status.
-        eventually(lambda: self.sign("after") == 303, 10, "a new entry")
+        eventually(lambda: self.http("GET", "/cgi-bin/title")[0] == 200, 10, "the node port")
+        self.assertEqual(self.sign("after"), 303)
 
     def test_cluster_dns_answers_in_a_pod(self):
         pod = next(each["metadata"]["name"] for each in self.pods("front") if is_ready(each))
