@@ -252,8 +252,10 @@ class SandboxWithoutRoot(unittest.TestCase):
         self.as_user = ["prlimit", "--core=4096", "setpriv", f"--reuid={USER}", f"--regid={USER}", "--clear-groups"]
 
     def start(self, *words):
-        return self.host.start(os.path.join(self.host.folder, "mk.log"), *self.as_user, self.mk, *words,
-                               "--data-dir", self.folder + "/data", "--config", "/nonexistent").find()
+        process = self.host.start(os.path.join(self.host.folder, "mk.log"), *self.as_user, self.mk, *words,
+                                  "--data-dir", self.folder + "/data", "--config", "/nonexistent")
+        self.addCleanup(process.kill)  # unlike the host's end, this waits, so nothing writes while the folder is removed
+        return process.find()
 
     def test_a_server_is_not_dumpable_and_keeps_its_core_limit(self):
         kubeconfig = self.folder + "/kubeconfig"
