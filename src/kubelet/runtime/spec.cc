@@ -116,8 +116,10 @@ JsonArray namespaces(const SpecInputs& in) {
     out.push_back(std::move(item));
   };
   add("mount", "");
+  // runc 1.1.11 and later read the ID mapping of PID for every path that starts with "/proc/PID". The
+  // supervisor is outside the namespace, so the "." makes runc read the namespace itself.
   if (in.pod.first_user != 0)
-    add("user", fmt::format("/proc/{}/fd/{}", in.supervisor, supervisor::kUsersDescriptor));
+    add("user", fmt::format("/proc/./{}/fd/{}", in.supervisor, supervisor::kUsersDescriptor));
   if (!in.pod.host_network) {
     add("network", own + "net");
     add("uts", own + "uts");
