@@ -202,7 +202,7 @@ rt::Task<bool> PodWorker::sync_volumes() {
   if (volumes_ready_) co_return true;
   if (!co_await pull_volume_images()) co_return false;
   auto result = co_await volumes_.sync(pod(), pod_ips());
-  if (result.ok()) {
+  if (result.done()) {
     volumes_ready_ = true;
     mount_failures_ = 0;
     mount_problem_.clear();
@@ -210,13 +210,13 @@ rt::Task<bool> PodWorker::sync_volumes() {
     co_return true;
   }
   // What a watch will deliver wakes us by itself.
-  if (result.error().is(Reason::kTimeout)) co_return false;
+  if (result.state == SetUp::kAwaitsWatch) co_return false;
   const rt::Duration pause =
       std::min<rt::Duration>(kFirstRetry * (1 << std::min(mount_failures_++, 10)), kRetry);
   // What others are still busy with (attaching, starting a driver) is worth a word only when it lasts.
-  const bool early = result.error().is(Reason::kServiceUnavailable) && pause < kRetry;
-  if (!early && mount_problem_ != result.error().message()) {
-    mount_problem_ = result.error().message();
+  const bool early = result.state == SetUp::kPending && pause < kRetry;
+  if (!early && mount_problem_ != result.message) {
+    mount_problem_ = result.message;
     context_.events.pod(spec(), "Warning", "FailedMount", mount_problem_);
   }
   wake_at(context_.clock.now() + pause);
@@ -271,8 +271,8 @@ rt::Task<> PodWorker::run_volume_updates() {
     }
     volumes_dirty_ = false;
     auto result = co_await volumes_.sync(pod(), pod_ips());
-    if (result.ok() || result.error().is(Reason::kTimeout)) continue;
-    kLog.warn("volumes not updated", "pod", pod_key(spec()), "error", result.error().message());
+    if (result.done() || result.state == SetUp::kAwaitsWatch) continue;
+    kLog.warn("volumes not updated", "pod", pod_key(spec()), "error", result.message);
     co_await rt::race(volumes_changed_.wait(), context_.clock.sleep_for(kRetry));
     volumes_dirty_ = true;
   }

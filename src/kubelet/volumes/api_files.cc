@@ -38,15 +38,15 @@ std::string timestamp(rt::WallTime now) {
   return out;
 }
 
-Result<void> add_object(PodSite& site, Payload& payload, const Json& pod, std::string_view kind,
-                        std::string_view name, const Json& source, unsigned mode) {
+SetUp add_object(PodSite& site, Payload& payload, const Json& pod, std::string_view kind,
+                 std::string_view name, const Json& source, unsigned mode) {
   const bool secret = kind == "secret";
   const auto& resource = secret ? api::resources::kSecrets : api::resources::kConfigMaps;
   const api::Key key(std::string(api::str(pod, "metadata.namespace")), std::string(name));
   auto& lease = site.leases[fmt::format("{}/{}", kind, name)];
   if (lease == nullptr) lease = site.context.objects.watch(resource, key, site.changed);
   if (!lease->known())
-    return Error(Reason::kTimeout, fmt::format("{} \"{}\" has not been read yet", kind, name));
+    return SetUp(SetUp::kAwaitsWatch, fmt::format("{} \"{}\" has not been read yet", kind, name));
   const api::Object object = lease->object();
   if (!object) {
     if (api::flag(source, "optional")) return ok();
@@ -78,15 +78,14 @@ rt::Task<Result<void>> add_token(PodSite& site, Volume& volume, Payload& payload
   co_return ok();
 }
 
-// `entry`: the volume itself, or one source of a projected volume.
-Result<void> add_files(PodSite& site, Payload& payload, const VolumeSource& from, const Json& entry,
-                       unsigned mode) {
+// `entry`: the volume itself, or one source of a projected volume. Validation allows one type in each.
+SetUp add_files(PodSite& site, Payload& payload, const VolumeSource& from, const Json& entry, unsigned mode) {
   const Json& pod = from.pod.json();
   if (const Json* source = api::find(entry, "configMap"))
-    MK_TRY(add_object(site, payload, pod, "configmap", api::str(*source, "name"), *source, mode));
+    return add_object(site, payload, pod, "configmap", api::str(*source, "name"), *source, mode);
   if (const Json* source = api::find(entry, "secret")) {
     const auto name = api::str(*source, "secretName", api::str(*source, "name"));
-    MK_TRY(add_object(site, payload, pod, "secret", name, *source, mode));
+    return add_object(site, payload, pod, "secret", name, *source, mode);
   }
   if (const Json* source = api::find(entry, "downwardAPI")) {
     const Context& context = site.context;
@@ -96,23 +95,24 @@ Result<void> add_files(PodSite& site, Payload& payload, const VolumeSource& from
   return ok();
 }
 
-rt::Task<Result<Payload>> collect_files(PodSite& site, Volume& volume, VolumeSource source, unsigned mode) {
-  const Json& spec = source.spec;
-  Payload payload;
-  MK_CO_TRY(add_files(site, payload, source, spec, mode));
+rt::Task<SetUp> collect_files(PodSite& site, Volume& volume, Payload& payload, VolumeSource source,
+                              unsigned mode) {
+  SetUp added = add_files(site, payload, source, source.spec, mode);
   std::size_t index = 0;
-  for (const Json& entry : api::list(spec, "projected.sources")) {
+  for (const Json& entry : api::list(source.spec, "projected.sources")) {
+    if (!added.done()) break;
     if (const Json* bundle = api::find(entry, "clusterTrustBundle"))
-      MK_CO_TRY(add_trust_bundle(site, payload, source.pod.json(), *bundle, mode));
-    if (const Json* certificate = api::find(entry, "podCertificate"))
-      MK_CO_TRY(co_await add_pod_certificate(site, volume.certificates[index], payload, source.pod,
-                                             *certificate, mode));
+      added = add_trust_bundle(site, payload, source.pod.json(), *bundle, mode);
+    else if (const Json* certificate = api::find(entry, "podCertificate"))
+      added = co_await add_pod_certificate(site, volume.certificates[index], payload, source.pod,
+                                           *certificate, mode);
+    else if (const Json* token = api::find(entry, "serviceAccountToken"))
+      added = co_await add_token(site, volume, payload, source.pod, *token, mode);
+    else
+      added = add_files(site, payload, source, entry, mode);
     ++index;
-    MK_CO_TRY(add_files(site, payload, source, entry, mode));
-    if (const Json* token = api::find(entry, "serviceAccountToken"))
-      MK_CO_TRY(co_await add_token(site, volume, payload, source.pod, *token, mode));
   }
-  co_return payload;
+  co_return added;
 }
 
 }  // namespace
@@ -122,7 +122,7 @@ bool VolumeToken::due(rt::WallTime now) const {
   return refresh <= now || refresh > now + kLongestTokenUse;
 }
 
-rt::Task<Result<void>> sync_api_files(PodSite& site, Volume& volume, VolumeSource source) {
+rt::Task<SetUp> sync_api_files(PodSite& site, Volume& volume, VolumeSource source) {
   const Json& spec = source.spec;
   const auto* type =
       std::find_if(std::begin(kFileSources), std::end(kFileSources),
@@ -131,9 +131,10 @@ rt::Task<Result<void>> sync_api_files(PodSite& site, Volume& volume, VolumeSourc
   // A volume that fails keeps what it took, so that the next ones cannot each repeat as much work.
   site.files.release(std::exchange(volume.file_bytes, 0));
   const std::size_t others = site.files.used();
-  auto collected = co_await collect_files(site, volume, source, mode);
+  Payload payload;
+  const SetUp collected = co_await collect_files(site, volume, payload, source, mode);
   volume.file_bytes = site.files.used() - others;
-  MK_CO_ASSIGN(Payload payload, std::move(collected));
+  if (!collected.done()) co_return collected;
   if (volume.written == payload) co_return ok();
   const std::string dir = site.paths.volume(type->plugin, api::str(spec, "name"));
   const bool memory = api::find(spec, "configMap") == nullptr;  // may hold secrets: never to disk

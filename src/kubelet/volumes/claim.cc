@@ -8,7 +8,7 @@ namespace mk::kubelet {
 
 using namespace api::volume;
 
-rt::Task<Result<void>> sync_claim(PodSite& site, Volume& volume, VolumeSource source) {
+rt::Task<SetUp> sync_claim(PodSite& site, Volume& volume, VolumeSource source) {
   const api::Object& pod = source.pod;
   client::Client& client = site.context.client;
   const api::Key key(std::string(pod.ns()), claim_of_volume(pod.name(), source.spec));
@@ -21,8 +21,7 @@ rt::Task<Result<void>> sync_claim(PodSite& site, Volume& volume, VolumeSource so
                                                    key.str(), pod.key().str()));
   const std::string bound(api::str(claim, "spec.volumeName"));
   if (bound.empty() || api::str(claim, "status.phase") != "Bound")
-    co_return Error(Reason::kServiceUnavailable,
-                    fmt::format("persistentvolumeclaim \"{}\" is not bound", key.name));
+    co_return SetUp(SetUp::kPending, fmt::format("persistentvolumeclaim \"{}\" is not bound", key.name));
   const api::Key volume_key("", bound);
   MK_CO_ASSIGN(source.persistent, co_await client.get(kVolumes, volume_key));
   volume.persistent = bound;

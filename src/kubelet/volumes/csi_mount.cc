@@ -9,16 +9,19 @@ namespace {
 constexpr auto kLookAgain = std::chrono::seconds(60);  // as often as Kubernetes' kubelet looks at a quiet pod
 }  // namespace
 
-rt::Task<Result<void>> sync_csi(PodSite& site, Volume& volume, VolumeSource source) {
+rt::Task<SetUp> sync_csi(PodSite& site, Volume& volume, VolumeSource source) {
   VolumeContext& context = site.context;
   if (context.csi == nullptr) co_return Error(Reason::kInvalid, "this node has no CSI drivers");
   MK_CO_ASSIGN(CsiVolume wanted, csi_volume(source.pod, source.spec, source.persistent));
   volume.read_only = wanted.read_only;
   if (volume.path.empty() || volume.republished) {
-    MK_CO_ASSIGN(const auto mounted, co_await context.csi->set_up(source.pod, wanted));
-    volume.path = mounted.path;
+    const auto mounted = co_await context.csi->set_up(source.pod, wanted);
+    if (!mounted.ok() && mounted.error().is(Reason::kServiceUnavailable))
+      co_return SetUp(SetUp::kPending, mounted.error().message());
+    if (!mounted.ok()) co_return mounted.error();
+    volume.path = mounted->path;
     volume.device = volume.device || wanted.block;
-    volume.republished = volume.republished || mounted.republish;
+    volume.republished = volume.republished || mounted->republish;
   }
   volume.look_again.reset();
   const bool may_grow = source.claim && context.csi->expands(wanted.driver);

@@ -73,7 +73,7 @@ Result<void> make_empty_dir(Mounter& mounter, const EmptyDir& plan, const std::s
   return ok();
 }
 
-rt::Task<Result<void>> sync_empty_dir(PodSite& site, Volume& volume, VolumeSource source) {
+rt::Task<SetUp> sync_empty_dir(PodSite& site, Volume& volume, VolumeSource source) {
   const Json& pod = source.pod.json();
   MK_CO_ASSIGN(const EmptyDir plan, plan_empty_dir(pod, *api::find(source.spec, "emptyDir")));
   const std::string dir = site.paths.volume("kubernetes.io~empty-dir", api::str(source.spec, "name"));

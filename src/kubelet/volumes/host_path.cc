@@ -30,7 +30,7 @@ Result<void> prepare_host_path(const std::string& path, const std::string& type)
   return Error(Reason::kInvalid, fmt::format("unknown hostPath type \"{}\"", type));
 }
 
-rt::Task<Result<void>> sync_host_path(PodSite& site, Volume& volume, VolumeSource source) {
+rt::Task<SetUp> sync_host_path(PodSite& site, Volume& volume, VolumeSource source) {
   const std::string path(api::str(source.spec, "hostPath.path")),
       type(api::str(source.spec, "hostPath.type"));
   auto work = [path, type] { return prepare_host_path(path, type); };

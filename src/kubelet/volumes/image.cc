@@ -3,7 +3,7 @@
 // image volumes: the files of an image, which the pod's worker has pulled.
 namespace mk::kubelet {
 
-rt::Task<Result<void>> sync_image(PodSite& site, Volume& volume, VolumeSource source) {
+rt::Task<SetUp> sync_image(PodSite& site, Volume& volume, VolumeSource source) {
   if (volume.image.empty()) co_return Error(Reason::kServiceUnavailable, "its image is not on the node yet");
   const std::string dir = site.paths.volume("kubernetes.io~image", api::str(source.spec, "name"));
   MK_CO_TRY(co_await site.context.runtime.images->mount(volume.image, dir, site.first_user));

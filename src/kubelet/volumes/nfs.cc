@@ -4,7 +4,7 @@
 // nfs volumes, of pods and of claims.
 namespace mk::kubelet {
 
-rt::Task<Result<void>> sync_nfs(PodSite& site, Volume& volume, VolumeSource source) {
+rt::Task<SetUp> sync_nfs(PodSite& site, Volume& volume, VolumeSource source) {
   Json nfs =
       source.persistent ? *api::find(source.persistent.json(), "spec.nfs") : *api::find(source.spec, "nfs");
   if (api::flag(source.spec, "persistentVolumeClaim.readOnly")) nfs.as_object()["readOnly"] = true;

@@ -58,7 +58,7 @@ rt::Task<Result<std::string>> mount_for_pod(PodSite& site, VolumeSource source, 
 
 }  // namespace
 
-rt::Task<Result<void>> sync_node_storage(PodSite& site, Volume& volume, VolumeSource source) {
+rt::Task<SetUp> sync_node_storage(PodSite& site, Volume& volume, VolumeSource source) {
   const Json& persistent = source.persistent.json();
   const std::string path(api::str(persistent, "spec.hostPath.path", api::str(persistent, "spec.local.path")));
   if (api::str(persistent, "spec.volumeMode") == "Block") {

@@ -42,7 +42,7 @@ bool is_used(const Json& pod, std::string_view volume) {
 PodVolumes::PodVolumes(VolumeContext& context, const Json& pod, std::function<void()> changed)
     : site_{context, PodPaths(context.options, pod), std::move(changed)} {}
 
-rt::Task<Result<void>> PodVolumes::sync(api::Object pod, std::vector<std::string> pod_ips) {
+rt::Task<SetUp> PodVolumes::sync(api::Object pod, std::vector<std::string> pod_ips) {
   VolumeContext& context = site_.context;
   if (site_.first_user == 0 && !api::flag(pod.json(), "spec.hostUsers", true)) {
     auto take = [pods = context.options.data_dir + "/pods", uid = paths().uid] {
@@ -50,7 +50,7 @@ rt::Task<Result<void>> PodVolumes::sync(api::Object pod, std::vector<std::string
     };
     MK_CO_ASSIGN(site_.first_user, co_await context.pool.run(std::move(take)));
   }
-  std::optional<Error> problem;
+  SetUp worst = ok();
   for (const Json& spec : api::list(pod.json(), "spec.volumes")) {
     const std::string name(api::str(spec, "name"));
     if (!is_used(pod.json(), name)) continue;
@@ -59,19 +59,17 @@ rt::Task<Result<void>> PodVolumes::sync(api::Object pod, std::vector<std::string
     const rt::MonoTime start = context.clock.mono();
     VolumeSource source{pod, spec, pod_ips};
     auto result = co_await sync_one(volume, std::move(source));
-    // Without what waits for the API to be read.
-    if (context.options.metrics != nullptr && !was_there &&
-        (result.ok() || !result.error().is(Reason::kTimeout)))
-      measure_mount(*context.options.metrics, volume_plugin(spec), context.clock.mono() - start, result.ok());
-    if (!result.ok() && !problem)
-      problem =
-          std::move(result).error().wrap(fmt::format("MountVolume.SetUp failed for volume \"{}\"", name));
+    if (context.options.metrics != nullptr && !was_there && result.state != SetUp::kAwaitsWatch)
+      measure_mount(*context.options.metrics, volume_plugin(spec), context.clock.mono() - start,
+                    result.done());
+    if (result.state > worst.state)
+      worst = {result.state,
+               fmt::format("MountVolume.SetUp failed for volume \"{}\": {}", name, result.message)};
   }
-  if (problem) co_return std::move(*problem);
-  co_return ok();
+  co_return worst;
 }
 
-rt::Task<Result<void>> PodVolumes::sync_one(Volume& volume, VolumeSource source) {
+rt::Task<SetUp> PodVolumes::sync_one(Volume& volume, VolumeSource source) {
   MK_CO_ASSIGN(const VolumeType* type, type_of_volume(source.spec));
   const bool again = volume.look_again && *volume.look_again <= site_.context.clock.now();
   if (!volume.path.empty() && !type->changes && !again) co_return ok();

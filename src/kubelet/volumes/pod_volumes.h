@@ -20,8 +20,8 @@ class PodVolumes {
   // `changed` runs when a ConfigMap or Secret of the pod was delivered: sync() again.
   PodVolumes(VolumeContext& context, const Json& pod, std::function<void()> changed);
 
-  // An error says which volume cannot be set up and why; sync() again later or on `changed`.
-  rt::Task<Result<void>> sync(api::Object pod, std::vector<std::string> pod_ips);
+  // The result names the volume that is not set up, and the cause.
+  rt::Task<SetUp> sync(api::Object pod, std::vector<std::string> pod_ips);
   // The image (its id) of an image volume; sync() mounts it.
   void set_image(const std::string& volume, std::string id) { volumes_[volume].image = std::move(id); }
   bool has_image(const std::string& volume) const;
@@ -45,7 +45,7 @@ class PodVolumes {
   std::int64_t first_user() const { return site_.first_user; }
 
  private:
-  rt::Task<Result<void>> sync_one(Volume& volume, VolumeSource source);
+  rt::Task<SetUp> sync_one(Volume& volume, VolumeSource source);
   const Volume* mounted(const std::string& name) const;  // nullptr: it is not set up
   rt::Task<Result<std::string>> bind_sub_path(std::string root, std::string sub_path, std::string target,
                                               bool bidirectional);

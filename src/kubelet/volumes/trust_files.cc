@@ -46,7 +46,7 @@ std::string anchors(const std::vector<api::Object>& bundles) {
   return out;
 }
 
-Result<std::vector<api::Object>> bundles_of(PodSite& site, const Json& source) {
+const ObjectWatcher::Lease& watch_bundles(PodSite& site, const Json& source) {
   const std::string name(api::str(source, "name")), signer(api::str(source, "signerName"));
   auto& lease = site.leases[fmt::format("clustertrustbundle/{}/{}", name, signer)];
   if (lease == nullptr) {
@@ -55,9 +55,11 @@ Result<std::vector<api::Object>> bundles_of(PodSite& site, const Json& source) {
                 ? objects.watch_selected(kTrustBundles, "", "spec.signerName=" + signer, site.changed)
                 : objects.watch(kTrustBundles, api::Key("", name), site.changed);
   }
-  if (!lease->known()) return Error(Reason::kTimeout, "ClusterTrustBundles have not been read yet");
-  std::vector<api::Object> out = lease->objects();
-  if (!name.empty()) return out;
+  return *lease;
+}
+
+Result<std::vector<api::Object>> select_bundles(std::vector<api::Object> out, const Json& source) {
+  if (!api::str(source, "name").empty()) return out;
   MK_ASSIGN(const auto labels, api::LabelSelector::from_json(api::find(source, "labelSelector")));
   std::erase_if(out, [&](const api::Object& bundle) { return !labels.matches(bundle); });
   return out;
@@ -140,9 +142,10 @@ PayloadFile credential_file(const Json& pod, std::string content, unsigned mode)
   return file;
 }
 
-Result<void> add_trust_bundle(PodSite& site, Payload& payload, const Json& pod, const Json& source,
-                              unsigned mode) {
-  MK_ASSIGN(const auto bundles, bundles_of(site, source));
+SetUp add_trust_bundle(PodSite& site, Payload& payload, const Json& pod, const Json& source, unsigned mode) {
+  const ObjectWatcher::Lease& watch = watch_bundles(site, source);
+  if (!watch.known()) return SetUp(SetUp::kAwaitsWatch, "ClusterTrustBundles have not been read yet");
+  MK_ASSIGN(const auto bundles, select_bundles(watch.objects(), source));
   if (bundles.empty() && !api::flag(source, "optional")) {
     const auto name = api::str(source, "name");
     if (!name.empty())
@@ -156,8 +159,8 @@ Result<void> add_trust_bundle(PodSite& site, Payload& payload, const Json& pod, 
   return ok();
 }
 
-rt::Task<Result<void>> add_pod_certificate(PodSite& site, PodCertificate& certificate, Payload& payload,
-                                           api::Object pod, const Json& source, unsigned mode) {
+rt::Task<SetUp> add_pod_certificate(PodSite& site, PodCertificate& certificate, Payload& payload,
+                                    api::Object pod, const Json& source, unsigned mode) {
   const auto now = site.context.clock.now();
   if (certificate.answer != nullptr && certificate.answer->known()) {
     auto answered = read_answer(certificate, now);
@@ -168,7 +171,7 @@ rt::Task<Result<void>> add_pod_certificate(PodSite& site, PodCertificate& certif
     if (!asked.ok() && certificate.chain.empty()) co_return asked;
   }
   if (certificate.chain.empty())
-    co_return Error(Reason::kTimeout, "the pod's certificate has not been issued yet");
+    co_return SetUp(SetUp::kPending, "the pod's certificate has not been issued yet");
   const auto add = [&](std::string_view field, const std::string& content) {
     if (const auto path = api::str(source, field); !path.empty())
       payload[std::string(path)] = credential_file(pod.json(), content, mode);

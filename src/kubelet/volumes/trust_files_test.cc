@@ -37,13 +37,13 @@ struct Site {
     for (int i = 0; i < 2; ++i) {  // the first look starts the watch
       const auto added = add_trust_bundle(site, payload, pod.json(), yaml(source), 0644);
       settle();
-      if (i == 1 && !added.ok()) return added.error().message();
+      if (i == 1 && !added.done()) return added.message;
     }
     return payload["ca.pem"].content;
   }
 
-  Result<void> certify(Payload& payload) {
-    Result<void> out = ok();
+  SetUp certify(Payload& payload) {
+    SetUp out = ok();
     const Json source =
         yaml("{signerName: a.b/c, keyType: ECDSAP256, keyPath: key.pem, certificateChainPath: chain.pem}");
     const auto look = [&]() -> rt::Task<> {
@@ -99,7 +99,7 @@ TEST_CASE("a pod gets the anchors of a bundle by its name, or of all that a sign
 TEST_CASE("a pod's certificate is asked for, waited for, and renewed in time") {
   Site pod;
   Payload payload;
-  CHECK(pod.certify(payload).error().is(Reason::kTimeout));
+  CHECK(pod.certify(payload).state == SetUp::kPending);
   const auto asked = pod.node.api.all(kRequestsHere);
   REQUIRE(asked.size() == 1);
   const Json& spec = *api::find(asked.front().json(), "spec");
@@ -114,17 +114,17 @@ TEST_CASE("a pod's certificate is asked for, waited for, and renewed in time") {
            "', conditions: [{type: Issued, status: 'True'}]}";
   };
   pod.answer(issued("first"));
-  REQUIRE(pod.certify(payload).ok());
+  REQUIRE(pod.certify(payload).done());
   CHECK(payload["chain.pem"].content == "first");
   const std::string key = payload["key.pem"].content;
   CHECK(key.find("PRIVATE KEY") != std::string::npos);
 
   pod.node.clock.advance(std::chrono::hours(2));
-  REQUIRE(pod.certify(payload).ok());  // the old one, until there is another
+  REQUIRE(pod.certify(payload).done());  // the old one, until there is another
   CHECK(payload["chain.pem"].content == "first");
   CHECK(pod.node.api.all(kRequestsHere).size() == 2);
   pod.answer(issued("second"));
-  REQUIRE(pod.certify(payload).ok());
+  REQUIRE(pod.certify(payload).done());
   CHECK(payload["chain.pem"].content == "second");
   CHECK(payload["key.pem"].content != key);
 }
@@ -132,9 +132,9 @@ TEST_CASE("a pod's certificate is asked for, waited for, and renewed in time") {
 TEST_CASE("a pod whose certificate is denied does not start, and is told why") {
   Site pod;
   Payload payload;
-  CHECK_FALSE(pod.certify(payload).ok());
+  CHECK_FALSE(pod.certify(payload).done());
   pod.answer("{conditions: [{type: Denied, status: 'True', reason: Unknown, message: who is this}]}");
   const auto denied = pod.certify(payload);
-  REQUIRE_FALSE(denied.ok());
-  CHECK(denied.error().message().ends_with("was denied: Unknown: who is this"));
+  REQUIRE(denied.state == SetUp::kFailed);
+  CHECK(denied.message.ends_with("was denied: Unknown: who is this"));
 }

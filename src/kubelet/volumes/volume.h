@@ -12,6 +12,7 @@
 #include "context/object_watcher.h"
 #include "env/byte_budget.h"
 #include "volumes/atomic_writer.h"
+#include "volumes/set_up.h"
 #include "volumes/volume_context.h"
 
 namespace mk::kubelet {
@@ -80,7 +81,7 @@ struct VolumeSource {
 // A type of volume. sync() is level-triggered: it sets up what is missing and rewrites what changed since.
 struct VolumeType {
   const char* field;  // that names it in a pod's volume, or in the spec of a PersistentVolume
-  rt::Task<Result<void>> (*sync)(PodSite& site, Volume& volume, VolumeSource source);
+  rt::Task<SetUp> (*sync)(PodSite& site, Volume& volume, VolumeSource source);
   bool changes = false;  // what is in it follows the API: sync() has something to do once it is there, too
 };
 
@@ -89,14 +90,14 @@ Result<const VolumeType*> type_of_volume(const Json& volume);
 Result<const VolumeType*> type_of_persistent(const api::Object& persistent);
 
 // The types, one file each.
-rt::Task<Result<void>> sync_api_files(PodSite& site, Volume& volume, VolumeSource source);
-rt::Task<Result<void>> sync_empty_dir(PodSite& site, Volume& volume, VolumeSource source);
-rt::Task<Result<void>> sync_host_path(PodSite& site, Volume& volume, VolumeSource source);
-rt::Task<Result<void>> sync_image(PodSite& site, Volume& volume, VolumeSource source);
-rt::Task<Result<void>> sync_nfs(PodSite& site, Volume& volume, VolumeSource source);
-rt::Task<Result<void>> sync_csi(PodSite& site, Volume& volume, VolumeSource source);
-rt::Task<Result<void>> sync_claim(PodSite& site, Volume& volume, VolumeSource source);
-rt::Task<Result<void>> sync_node_storage(PodSite& site, Volume& volume, VolumeSource source);
+rt::Task<SetUp> sync_api_files(PodSite& site, Volume& volume, VolumeSource source);
+rt::Task<SetUp> sync_empty_dir(PodSite& site, Volume& volume, VolumeSource source);
+rt::Task<SetUp> sync_host_path(PodSite& site, Volume& volume, VolumeSource source);
+rt::Task<SetUp> sync_image(PodSite& site, Volume& volume, VolumeSource source);
+rt::Task<SetUp> sync_nfs(PodSite& site, Volume& volume, VolumeSource source);
+rt::Task<SetUp> sync_csi(PodSite& site, Volume& volume, VolumeSource source);
+rt::Task<SetUp> sync_claim(PodSite& site, Volume& volume, VolumeSource source);
+rt::Task<SetUp> sync_node_storage(PodSite& site, Volume& volume, VolumeSource source);
 
 // What they have in common.
 std::vector<std::string> mount_options(const api::Object& persistent);

@@ -192,7 +192,7 @@ TEST_CASE("a volume of a type that mk cannot mount is refused") {
     std::string out;
     const auto sync = [&]() -> rt::Task<> {
       const auto synced = co_await volumes.sync(pod, {});
-      out = synced.ok() ? "" : synced.error().message();
+      out = synced.message;
     };
     rt::run_until_done(node.loop, sync());
     return out;

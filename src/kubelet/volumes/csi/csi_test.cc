@@ -415,7 +415,7 @@ TEST_CASE("a claim tells how its volume grows on the node") {
   const auto sync = [&] {
     PodVolumes volumes(node.context, user.json(), [] {});
     const auto run = [](PodVolumes& of, api::Object its) -> rt::Task<> {
-      CHECK((co_await of.sync(std::move(its), {})).ok());
+      CHECK((co_await of.sync(std::move(its), {})).done());
     };
     rt::run_until_done(node.loop, run(volumes, user));
     return node.api.find(api::volume::kClaims, api::Key("ns", "c")).json();
