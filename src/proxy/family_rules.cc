@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kernel_settings.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 
@@ -36,6 +37,7 @@ rt::Task<Result<void>> FamilyRules::start() {
   facts.family = family_;
   facts.cluster_cidr = cluster_cidr_;
   facts.random_fully = iptables_.random_fully();
+  facts.drop_invalid = !conntrack_is_liberal();
   if (family_ == IpFamily::kV6) {
     std::set<std::string> own;
     for (const auto& redirect : redirects_) own.insert(redirect.local_address + "/128");

@@ -32,13 +32,12 @@ void HealthPorts::update(const api::Key& key, const api::Object& service,
   const int port = port_of(service);
   const std::string name = key.str();
   if (const auto found = doors_.find(name); found != doors_.end() && found->second.port != port) close(name);
-  if (port == 0) return;
-  if (!doors_.contains(name)) open(key, port);
+  if (port != 0 && !doors_.contains(name)) open(key, port);
+  if (port == 0 || doors_.contains(name)) unserved_.erase(name);
   if (const auto found = doors_.find(name); found != doors_.end())
     found->second.endpoints = ready_here(ports);
 }
 
-// Where another program has the port it is tried again with the next change of the Service.
 void HealthPorts::open(const api::Key& key, int port) {
   net::Handler handler = [this, key](std::shared_ptr<net::Exchange> exchange) {
     return answer(std::move(exchange), key);
@@ -47,7 +46,7 @@ void HealthPorts::open(const api::Key& key, int port) {
       net::listen_http(loop_, clock_, address_, port, std::nullopt, net::ServerLimits(), std::move(handler));
   if (server.ok())
     doors_[key.str()] = {std::move(*server), port, 0};
-  else
+  else if (unserved_.insert(key.str()).second)
     kLog.warn("load balancers cannot ask for the health of a Service here", "service", key.str(), "port",
               port, "error", server.error().message());
 }
@@ -64,8 +63,8 @@ rt::Task<> HealthPorts::answer(std::shared_ptr<net::Exchange> exchange, api::Key
   const std::size_t endpoints = door == doors_.end() ? 0 : door->second.endpoints;
   const api::JsonObject told{{"service", {{"namespace", service.ns}, {"name", service.name}}},
                              {"localEndpoints", endpoints},
-                             {"serviceProxyHealthy", true}};
-  net::Response response(endpoints > 0 ? 200 : 503, "application/json", api::to_json(told));
+                             {"serviceProxyHealthy", proxy_healthy_}};
+  net::Response response(endpoints > 0 && proxy_healthy_ ? 200 : 503, "application/json", api::to_json(told));
   response.headers.set("X-Load-Balancing-Endpoint-Weight", std::to_string(endpoints));
   (void)co_await exchange->respond(std::move(response));
 }

@@ -20,6 +20,10 @@ class HealthPorts {
 
   // What a Service, which may be gone, wants now; `ports`: as read_service has them.
   void update(const api::Key& key, const api::Object& service, const std::vector<ServicePort>& ports);
+  // While the rules cannot be written, load balancers are told to use other nodes.
+  void set_proxy_healthy(bool healthy) { proxy_healthy_ = healthy; }
+  // The Services whose ports could not be opened. update() tries again.
+  const std::set<std::string>& unserved() const { return unserved_; }
   rt::Task<> stop();
 
  private:
@@ -37,6 +41,8 @@ class HealthPorts {
   rt::Clock& clock_;
   std::string address_;
   std::map<std::string, Door> doors_;  // by Service
+  std::set<std::string> unserved_;
+  bool proxy_healthy_ = true;
   rt::Group closing_;
 };
 

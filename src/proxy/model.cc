@@ -76,22 +76,22 @@ bool is_plain(std::string_view name) {
   });
 }
 
-bool hints_allow(const api::Json& endpoint, const std::string& node_name) {
-  const auto& nodes = api::list(endpoint, "hints.forNodes");
-  if (nodes.empty()) return true;
-  return std::any_of(nodes.begin(), nodes.end(),
-                     [&](const api::Json& n) { return api::str(n, "name") == node_name; });
+Hint read_hint(const api::JsonArray& hints, const std::string& own) {
+  for (const api::Json& hint : hints)
+    if (api::str(hint, "name") == own) return Hint::kHere;
+  return hints.empty() ? Hint::kNone : Hint::kElsewhere;
 }
 
-Endpoint read_endpoint(const api::Json& json, std::string_view ip, int port, const std::string& node_name) {
+Endpoint read_endpoint(const api::Json& json, std::string_view ip, int port, const Locality& here) {
   Endpoint endpoint;
   endpoint.ip = ip;
   endpoint.port = port;
   endpoint.ready = api::flag(json, "conditions.ready", true);
-  endpoint.serving = api::flag(json, "conditions.serving", endpoint.ready);
+  endpoint.serving = api::flag(json, "conditions.serving", true);
   endpoint.terminating = api::flag(json, "conditions.terminating", false);
-  endpoint.local = !node_name.empty() && api::str(json, "nodeName") == node_name;
-  endpoint.for_node = hints_allow(json, node_name);
+  endpoint.local = !here.node_name.empty() && api::str(json, "nodeName") == here.node_name;
+  endpoint.node_hint = read_hint(api::list(json, "hints.forNodes"), here.node_name);
+  endpoint.zone_hint = read_hint(api::list(json, "hints.forZones"), here.zone);
   return endpoint;
 }
 
@@ -104,7 +104,7 @@ void merge(std::map<std::string, Endpoint>& found, Endpoint endpoint) {
 
 std::vector<Endpoint> read_endpoints(IpFamily family, const std::vector<api::Object>& slices,
                                      std::string_view port_name, const std::string& protocol,
-                                     const std::string& node_name) {
+                                     const Locality& here) {
   std::map<std::string, Endpoint> found;
   for (const auto& slice : slices) {
     const auto& json = slice.json();
@@ -117,7 +117,7 @@ std::vector<Endpoint> read_endpoints(IpFamily family, const std::vector<api::Obj
       for (const auto& endpoint : api::list(json, "endpoints")) {
         const auto& addresses = api::list(endpoint, "addresses");
         if (addresses.empty() || !is_of(family, text_of(addresses[0]))) continue;  // the others mean nothing
-        merge(found, read_endpoint(endpoint, text_of(addresses[0]), static_cast<int>(number), node_name));
+        merge(found, read_endpoint(endpoint, text_of(addresses[0]), static_cast<int>(number), here));
       }
     }
   }
@@ -147,7 +147,7 @@ ServicePort read_common(IpFamily family, const api::Object& service) {
 }  // namespace
 
 std::vector<ServicePort> read_service(IpFamily family, const api::Object& service,
-                                      const std::vector<api::Object>& slices, const std::string& node_name) {
+                                      const std::vector<api::Object>& slices, const Locality& here) {
   std::vector<ServicePort> ports;
   if (!service || api::str(service.json(), "spec.type") == "ExternalName") return ports;
   const ServicePort common = read_common(family, service);
@@ -162,14 +162,14 @@ std::vector<ServicePort> read_service(IpFamily family, const api::Object& servic
     if (!is_plain(port.name)) continue;
     if (port.port < 1 || port.port > 65535 || port.node_port < 0 || port.node_port > 65535) continue;
     if (port.protocol != "tcp" && port.protocol != "udp" && port.protocol != "sctp") continue;
-    port.endpoints = read_endpoints(family, slices, name, port.protocol, node_name);
+    port.endpoints = read_endpoints(family, slices, name, port.protocol, here);
     ports.push_back(std::move(port));
   }
   return ports;
 }
 
 std::vector<Endpoint> usable(const std::vector<Endpoint>& endpoints, bool local_only) {
-  std::vector<Endpoint> ready, fallback, hinted;
+  std::vector<Endpoint> ready, fallback;
   for (const auto& endpoint : endpoints) {
     if (local_only && !endpoint.local) continue;
     if (endpoint.ready)
@@ -179,10 +179,18 @@ std::vector<Endpoint> usable(const std::vector<Endpoint>& endpoints, bool local_
   }
   if (ready.empty()) return fallback;
   // Hints are a preference among what is ready, and none for traffic that stays on the node anyway.
-  if (!local_only)
-    std::copy_if(ready.begin(), ready.end(), std::back_inserter(hinted),
-                 [](const Endpoint& e) { return e.for_node; });
-  return hinted.empty() ? ready : hinted;
+  if (local_only) return ready;
+  // A kind of hints counts only if every endpoint has it, or a part of the endpoints would get all traffic.
+  for (const auto hint : {&Endpoint::node_hint, &Endpoint::zone_hint}) {
+    const auto any_is = [&](Hint value) {
+      return std::any_of(ready.begin(), ready.end(),
+                         [&](const Endpoint& each) { return each.*hint == value; });
+    };
+    if (any_is(Hint::kNone) || !any_is(Hint::kHere)) continue;
+    std::erase_if(ready, [hint](const Endpoint& each) { return each.*hint != Hint::kHere; });
+    break;
+  }
+  return ready;
 }
 
 }  // namespace mk::proxy

@@ -11,12 +11,21 @@
 // What the proxy needs of a Service and its EndpointSlices, for one family of addresses.
 namespace mk::proxy {
 
+// Whether an endpoint's hints name this node, or its zone.
+enum class Hint { kNone, kHere, kElsewhere };
+
+// The node that the proxy runs on.
+struct Locality {
+  std::string node_name;
+  std::string zone = {};
+};
+
 struct Endpoint {
   std::string ip;
   int port = 0;
   bool ready = false, serving = false, terminating = false;
-  bool local = false;    // on this node
-  bool for_node = true;  // hints do not send this node elsewhere
+  bool local = false;  // on this node
+  Hint node_hint = Hint::kNone, zone_hint = Hint::kNone;
   std::string target() const { return endpoint_text(ip, port); }
   auto operator<=>(const Endpoint&) const = default;
 };
@@ -37,7 +46,7 @@ struct ServicePort {
 // The ports of a Service that rules are made for: none for headless ones, ExternalName, or without an address
 // of the family.
 std::vector<ServicePort> read_service(IpFamily family, const api::Object& service,
-                                      const std::vector<api::Object>& slices, const std::string& node_name);
+                                      const std::vector<api::Object>& slices, const Locality& here);
 
 // Which endpoints traffic may go to: the ready ones; when there is none, those that still serve while they
 // terminate.

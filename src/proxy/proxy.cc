@@ -1,16 +1,12 @@
 #include "mk/proxy/proxy.h"
 
-#include <fcntl.h>
-#include <unistd.h>
-
 #include <algorithm>
-#include <cerrno>
-#include <cstring>
 #include <set>
 
 #include "announcer.h"
 #include "family_rules.h"
 #include "health_ports.h"
+#include "kernel_settings.h"
 #include "mk/api/endpoints.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
@@ -47,15 +43,10 @@ client::ListOptions selecting(const char* labels) {
   return options;
 }
 
-// Node ports answer on 127.0.0.1 too, which the kernel must be told; its neighbours are kept out by a rule of
-// ours.
-void allow_loopback_node_ports() {
-  const char* path = "/proc/sys/net/ipv4/conf/all/route_localnet";
-  const int fd = open(path, O_WRONLY | O_CLOEXEC);
-  const bool written = fd >= 0 && write(fd, "1", 1) == 1;
-  if (!written)
-    kLog.warn("node ports will not answer on 127.0.0.1", "path", path, "error", std::strerror(errno));
-  if (fd >= 0) close(fd);
+client::ListOptions named(const std::string& name) {
+  client::ListOptions options;
+  options.field_selector = "metadata.name=" + name;
+  return options;
 }
 
 class ProxyImpl : public Proxy {
@@ -92,7 +83,8 @@ class ProxyImpl : public Proxy {
   ProxyOptions options_;
   std::vector<std::unique_ptr<FamilyRules>> families_;
   client::Client& client_;
-  client::Informer services_, slices_, servers_;
+  client::Informer services_, slices_, servers_, own_node_;
+  Locality here_{options_.node_name};
   api::Object api_slice_;  // the last one seen: its deletion releases nothing
   Reservations reservations_{options_, {}, {}};
   rt::Group group_;
@@ -118,6 +110,7 @@ ProxyImpl::ProxyImpl(rt::Loop& loop, rt::Clock& clock, rt::Random& random, rt::B
               selecting("!service.kubernetes.io/service-proxy-name,!service.kubernetes.io/headless")),
       servers_(client, clock, random, api::Gvr{"", "v1", "nodes"}, "",
                selecting("node-role.kubernetes.io/control-plane")),
+      own_node_(client, clock, random, api::Gvr{"", "v1", "nodes"}, "", named(options_.node_name)),
       group_(loop.executor()),
       programming_times_(clock.now()),
       health_ports_(loop, clock, options_.bind_address),
@@ -128,6 +121,12 @@ ProxyImpl::ProxyImpl(rt::Loop& loop, rt::Clock& clock, rt::Random& random, rt::B
     touch((after ? after : before).key().str());
   });
   servers_.on_change([this](const api::Object&, const api::Object&) { update_reservations(); });
+  own_node_.on_change([this](const api::Object&, const api::Object& after) {
+    if (!after) return;
+    const std::string zone(after.label("topology.kubernetes.io/zone"));
+    if (std::exchange(here_.zone, zone) == zone) return;
+    for (const api::Object& service : services_.all()) touch(service.key().str());
+  });
   slices_.on_change([this](const api::Object& before, const api::Object& after) {
     if (after && after.ns() == "default" && after.name() == "kubernetes") {
       api_slice_ = after;
@@ -164,10 +163,12 @@ rt::Task<Result<void>> ProxyImpl::start() {
   services_.start(group_);
   slices_.start(group_);
   servers_.start(group_);
+  own_node_.start(group_);
   co_await servers_.wait_synced();
   co_await services_.wait_synced();
   co_await slices_.wait_synced();
   MK_CO_TRY(co_await apply());
+  raise_conntrack_limits();  // the first rules have loaded the module
   group_.spawn("proxy", run());
   group_.spawn("proxy check", watch_rules());
   kLog.info("Service rules written", "services", services_.size());
@@ -191,7 +192,7 @@ std::vector<ServicePort> ProxyImpl::read(IpFamily family, const std::string& key
   const auto slash = key.find('/');
   const api::Object service = services_.get(api::Key(key.substr(0, slash), key.substr(slash + 1)));
   if (!service) return {};
-  auto ports = read_service(family, service, slices_.by_index(kServiceIndex, key), options_.node_name);
+  auto ports = read_service(family, service, slices_.by_index(kServiceIndex, key), here_);
   for (const auto& refusal : reservations_.enforce(ports)) report(service, refusal);
   return ports;
 }
@@ -246,6 +247,7 @@ rt::Task<Result<void>> ProxyImpl::apply() {
   for (const auto& rules : families_)
     if (auto done = co_await apply(*rules); !done.ok()) all = std::move(done);
   failing_ = !all.ok();
+  health_ports_.set_proxy_healthy(!failing_);
   if (!all.ok()) co_return all;
   announcer_.after_rules();
   updated_at_ = clock_.now();
@@ -290,6 +292,7 @@ rt::Task<> ProxyImpl::watch_rules() {
   std::string seen;
   for (int checks = 1;; ++checks) {
     co_await clock_.sleep_for(kCheckEvery);
+    for (const auto& service : health_ports_.unserved()) touch(service);
     const std::string stamp = net::firewall_stamp();
     if (stamp == seen && checks % kLookEvery != 0) continue;
     seen = stamp;

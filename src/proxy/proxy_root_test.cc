@@ -400,3 +400,45 @@ TEST_CASE("Services of both families, and of IPv6 alone", "[proxy][root]") {
     rt::run_until_done(node.loop, body());
   }
 }
+
+TEST_CASE("the proxy keeps half-closed connections, and drops no INVALID packets on a liberal host",
+          "[proxy][root]") {
+  if (skipped()) return;
+  Node node;
+  node.add_ipv6();
+  node.cluster = ip_ranges("10.42.0.0/16,fd42::/56");
+  const std::string folder = "/proc/sys/net/netfilter/";
+  sh("echo 1 > " + folder + "nf_conntrack_tcp_be_liberal");
+  node.make();
+  auto body = [&]() -> rt::Task<> {
+    CHECK((co_await node.proxy->start()).ok());
+    CHECK(output_of("cat " + folder + "nf_conntrack_tcp_timeout_close_wait").starts_with("3600"));
+    CHECK(saved().find("INVALID") == std::string::npos);
+    CHECK(output_of("ip6tables-save").find("-A MK-SERVICES ! -d ::1/128") != std::string::npos);
+    co_await node.proxy->stop();
+  };
+  rt::run_until_done(node.loop, body());
+}
+
+TEST_CASE("the proxy follows zone hints once its node has a zone", "[proxy][root]") {
+  if (skipped()) return;
+  Node node;
+  node.service("web", "{clusterIP: 10.43.0.7, ports: [{port: 80, protocol: TCP}]}");
+  node.endpoints("web",
+                 "{addresses: [10.42.0.11], hints: {forZones: [{name: east}]}},"
+                 "{addresses: [10.42.0.12], hints: {forZones: [{name: west}]}}");
+  node.make();
+  const auto has_west = [] {
+    return std::string(saved().find("10.42.0.12:8080") == std::string::npos ? "no" : "yes");
+  };
+  auto body = [&]() -> rt::Task<> {
+    CHECK((co_await node.proxy->start()).ok());
+    CHECK(has_west() == "yes");
+    node.put({"", "v1", "nodes"}, "{metadata: {name: n1, labels: {topology.kubernetes.io/zone: east}}}");
+    const std::string after = co_await node.soon(has_west, "no");
+    CHECK(after == "no");
+    CHECK(saved().find("10.42.0.11:8080") != std::string::npos);
+    co_await node.proxy->stop();
+  };
+  rt::run_until_done(node.loop, body());
+}

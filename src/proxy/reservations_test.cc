@@ -35,7 +35,7 @@ bool gets_rules(const std::string& spec, const std::string& status = "{}",
   const auto service =
       object("{metadata: {namespace: ns, name: s}, spec: {type: LoadBalancer, clusterIP: 10.43.0.7, " + spec +
              "}, status: " + status + "}");
-  auto ports = read_service(IpFamily::kV4, service, {}, "n1");
+  auto ports = read_service(IpFamily::kV4, service, {}, {"n1"});
   const bool refused = !cluster(api_port).enforce(ports).empty();
   const Chain external{Table::kFilter, "MK-EXTERNAL"};
   const bool ruled =

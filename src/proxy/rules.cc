@@ -241,10 +241,17 @@ std::vector<FixedChain> fixed_chains(const Facts& facts) {
                     "! --ctstate RELATED,ESTABLISHED,DNAT -j DROP",
                     range));
   const std::string masquerade = facts.random_fully ? "-j MASQUERADE --random-fully" : "-j MASQUERADE";
+  // IPv6 has no route_localnet, so a connection to [::1] would hang instead of being refused.
+  const std::string not_loopback = facts.family == IpFamily::kV6 ? "! -d ::1/128 " : "";
+  Rules forward{
+      fmt::format("-m comment --comment \"service traffic\" -m mark --mark {0}/{0} -j ACCEPT", kMark),
+      "-m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT"};
+  if (facts.drop_invalid) forward.insert(forward.begin(), "-m conntrack --ctstate INVALID -j DROP");
   return {
       {kServices,
        {},
-       {"-m comment --comment \"node ports; this must be the last rule\" -m addrtype --dst-type LOCAL -j "
+       {not_loopback +
+        "-m comment --comment \"node ports; this must be the last rule\" -m addrtype --dst-type LOCAL -j "
         "MK-NODEPORTS"}},
       {kNodePorts, {}, {}},
       {kMarkMasq, {fmt::format("-j MARK --or-mark {}", kMark)}, {}},
@@ -252,11 +259,7 @@ std::vector<FixedChain> fixed_chains(const Facts& facts) {
        {fmt::format("-m mark ! --mark {0}/{0} -j RETURN", kMark), fmt::format("-j MARK --xor-mark {}", kMark),
         "-m comment --comment \"service traffic requiring masquerade\" " + masquerade},
        {}},
-      {kForward,
-       {"-m conntrack --ctstate INVALID -j DROP",
-        fmt::format("-m comment --comment \"service traffic\" -m mark --mark {0}/{0} -j ACCEPT", kMark),
-        "-m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT"},
-       {}},
+      {kForward, std::move(forward), {}},
       // route_localnet opens 127.0.0.0/8 to neighbours on the network; this closes it again.
       {kLoopbackGuard, std::move(guards), {}},
       {kNoCluster, {}, {}},

@@ -30,6 +30,8 @@ struct Facts {
   IpFamily family = IpFamily::kV4;
   std::string cluster_cidr;  // where pods live; "": unknown, then only hairpins are masqueraded
   bool random_fully = true;  // this iptables knows MASQUERADE --random-fully
+  // A host with nf_conntrack_tcp_be_liberal has asymmetric routes, whose packets are INVALID.
+  bool drop_invalid = true;
   // Ranges in which nobody else reaches this node, though it answers there.
   std::vector<std::string> closed = {words_of(IpFamily::kV4).loopback};
 };

@@ -34,7 +34,7 @@ Facts facts() {
 }
 
 std::vector<ServicePort> read(const api::Object& object, const std::vector<api::Object>& slices) {
-  return read_service(IpFamily::kV4, object, slices, "n1");
+  return read_service(IpFamily::kV4, object, slices, {"n1", "east"});
 }
 
 // The chains of one Service as restore text, hashes cut to their first two letters.
@@ -244,6 +244,14 @@ TEST_CASE("which endpoints serve", "[proxy]") {
                     there = "{addresses: [10.42.0.16], hints: {forNodes: [{name: n2}]}}";
   CHECK(targets(here + "," + there, false) == "10.42.0.15 ");
   CHECK(targets(there, false) == "10.42.0.16 ");
+  CHECK(targets(kOne + "," + here + "," + there, false) == "10.42.0.11 10.42.0.15 10.42.0.16 ");
+  const std::string
+      east = "{addresses: [10.42.0.17], hints: {forNodes: [{name: n3}], forZones: [{name: east}]}}",
+      west = "{addresses: [10.42.0.18], hints: {forNodes: [{name: n4}], forZones: [{name: west}]}}";
+  CHECK(targets(east + "," + west, false) == "10.42.0.17 ");
+  CHECK(targets(west, false) == "10.42.0.18 ");
+  CHECK(targets(east + "," + west + "," + here, false) == "10.42.0.15 ");
+  CHECK(targets(east + "," + west + "," + there, false) == "10.42.0.16 10.42.0.17 10.42.0.18 ");
 }
 
 TEST_CASE("an address that a Service has alone is closed to all but its ports and pings", "[proxy]") {
