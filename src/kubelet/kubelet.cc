@@ -17,6 +17,7 @@
 #include "node/node_agent.h"
 #include "plugins/registry.h"
 #include "plugins/shown_dir.h"
+#include "pods/node_cgroups.h"
 #include "pods/pod_manager.h"
 #include "pods/sysctls.h"
 #include "server/kubelet_server.h"
@@ -104,7 +105,11 @@ class NodeKubelet : public Kubelet {
       return refused ? refused : refuse_under_pressure(pod, context_.pressure);
     };
     image_folder_.start(group_);
+    const Observations signals = read_signals(options_.data_dir);
+    const std::int64_t max_pids = signals.contains(Signal::kPids) ? signals.at(Signal::kPids).capacity : 0;
+    cgroups_.emplace(context_, pods_, limits_of_all_pods(settings, context_.capacity, max_pids));
     co_await start_pods();
+    group_.spawn("cgroups of pods", cgroups_->run());
     claims_.take_back_unless(group_, [this](const std::string& uid) { return pods_.by_uid(uid) != nullptr; });
     MK_CO_TRY(pod_resources_.start());
     if (!options_.cri_socket.empty()) MK_CO_TRY(cri_.start());
@@ -151,8 +156,16 @@ class NodeKubelet : public Kubelet {
     if (!settings.resolv_conf.empty()) options_.resolv_conf = settings.resolv_conf;
     runtime_.containers->limit_logs(settings.log_size, settings.log_files);
     context_.pod_pids_max = settings.pod_pids_max;
-    context_.reserved = settings.reserved;
+    context_.capacity = read_node_facts(options_.data_dir, options_.max_pods).capacity;
+    context_.reserved = withheld_from_pods(settings, context_.capacity);
+    context_.resource_policy = settings.resource_policy;
     context_.status_every = settings.status_every;
+    if (!settings.static_cpus) return ok();
+    auto cpus = CpuAssignments::make(CpuTopology::read(), *settings.static_cpus);
+    if (cpus.ok())
+      context_.cpus = &cpus_.emplace(*std::move(cpus));
+    else
+      kLog.warn("kubelet-arg cpu-manager-policy=static has no effect", "error", cpus.error().message());
     return ok();
   }
 
@@ -187,7 +200,9 @@ class NodeKubelet : public Kubelet {
   CsiVolumes csi_;
   DevicePlugins devices_;
   DynamicResources claims_;
+  std::optional<CpuAssignments> cpus_;
   PodManager pods_;
+  std::optional<NodeCgroups> cgroups_;
   NodeAgent node_;
   KubeletServer server_;
   PodResourcesServer pod_resources_;

@@ -217,7 +217,8 @@ rt::Task<Result<void>> Mover::found() {
   co_return co_await take_over(process_, options, std::move(state));
 }
 
-// Unpacked, they take up to three times the room.
+// Unpacked, they take up to three times the room. 15 % of the disk stays free, or the kubelet would collect
+// the images again and then evict pods.
 bool has_room_for(const std::string& content, const std::string& data_dir) {
   std::uint64_t size = 0;
   std::error_code code;
@@ -226,7 +227,9 @@ bool has_room_for(const std::string& content, const std::string& data_dir) {
     if (at->is_regular_file(code)) size += at->file_size(code);
   struct statvfs disk {};
   return ::statvfs(data_dir.c_str(), &disk) == 0 &&
-         std::uint64_t{disk.f_bavail} * disk.f_frsize > 3 * size + (std::uint64_t{1} << 30);
+         std::uint64_t{disk.f_bavail} * disk.f_frsize >
+             3 * size +
+                 std::max(std::uint64_t{1} << 30, std::uint64_t{disk.f_blocks} * disk.f_frsize / 100 * 15);
 }
 
 rt::Task<> Mover::take_images() {

@@ -1,27 +1,13 @@
-#include <algorithm>
-
-#include "mk/base/strings.h"
 #include "mk/kubelet/node_runtime.h"
+#include "mk/kubelet/shutdown.h"
 #include "mk/node/options.h"
 #include "mk/node/runtime_options.h"
 #include "mk/proxy/proxy.h"
-#include "mk/rt/all.h"
 #include "process/one_off.h"
 
 // `mk stop-pods`: pods outlive mk on purpose, and so nobody else asks them to end when the machine goes down.
 namespace mk::node {
 namespace {
-
-// Service managers kill what is left after 90 s, mk's own store included.
-constexpr auto kGraceMax = std::chrono::seconds(60);
-constexpr auto kGraceUsual = std::chrono::seconds(30);
-
-rt::Duration grace_of(const kubelet::ContainerStatus& container) {
-  const auto found = container.annotations.find("io.kubernetes.pod.terminationGracePeriod");
-  const auto given = found == container.annotations.end() ? std::nullopt : parse_int(found->second);
-  if (!given) return kGraceUsual;  // a container of an earlier version
-  return std::chrono::seconds(std::clamp<std::int64_t>(*given, 0, kGraceMax.count()));
-}
 
 class Stopping : public OneOff {
  public:
@@ -40,20 +26,9 @@ class Stopping : public OneOff {
       note("containers", started.error());
       co_return;
     }
-    std::vector<rt::Task<>> pods;
-    for (const auto& pod : co_await containers.snapshot()) pods.push_back(stop(containers, pod));
-    co_await rt::all(std::move(pods));
-  }
-
- private:
-  rt::Task<> stop(kubelet::ContainerRuntime& containers, kubelet::PodSnapshot pod) {
-    std::vector<rt::Task<Result<void>>> ends;
-    ends.reserve(pod.containers.size());
-    for (const auto& container : pod.containers)
-      ends.push_back(containers.stop_container(container.id, grace_of(container)));
-    if (auto done = co_await rt::all(std::move(ends)); !done.ok()) note(pod.sandbox.id, done.error());
-    if (auto done = co_await containers.stop_sandbox(pod.sandbox.id); !done.ok())
-      note(pod.sandbox.id, done.error());
+    for (const auto& [sandbox, error] :
+         co_await kubelet::shut_down_pods(process_.loop, *process_.clock, containers))
+      note(sandbox, error);
   }
 };
 

@@ -50,7 +50,8 @@ class Service(unittest.TestCase):
         volume = {"volumes": [{"name": "out", "hostPath": {"path": folder}}]}
         polite = "trap 'sleep 1; echo ended > /out/polite; exit' TERM; env > /out/environment; while :; do sleep 0.1; done"
         stubborn = "trap '' TERM; while :; do sleep 0.1; done"
-        made = pod("polite", ["/bin/sh", "-c", polite], spec=volume, volumeMounts=[{"name": "out", "mountPath": "/out"}])
+        made = pod("polite", ["/bin/sh", "-c", polite], spec=volume, volumeMounts=[{"name": "out", "mountPath": "/out"}],
+                   lifecycle={"preStop": {"exec": {"command": ["touch", "/out/hook"]}}})
         self.cluster.api.create(f"/api/v1/namespaces/{self.space}/pods", made)
         self.run_pod("stubborn", stubborn, terminationGracePeriodSeconds=2)
         eventually(lambda: is_ready(self.cluster.pod(self.space, "polite")), 40, "the polite pod ready")
@@ -61,6 +62,7 @@ class Service(unittest.TestCase):
         self.assertFalse(os.path.exists(folder + "/polite"), "a stopped mk leaves its pods running")
         self.stop_pods()
         self.assertTrue(os.path.exists(folder + "/polite"))
+        self.assertTrue(os.path.exists(folder + "/hook"))
         running = self.cluster.host.run("busybox", "ps", "-o", "args").stdout
         self.assertNotIn("trap", running)
         self.assertNotIn("mk-supervisor", running)

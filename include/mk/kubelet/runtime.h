@@ -41,6 +41,10 @@ struct LinuxResources {
   std::int64_t memory_limit = 0;  // bytes; 0: none
   std::int64_t pids_limit = 0;
   std::map<std::string, std::int64_t> huge_pages;  // bytes, by the size of a page: "2Mi"
+  // The rest applies to containers only.
+  std::int64_t swap_limit = 0;  // bytes besides the memory limit; -1: not limited
+  bool oom_group = false;       // an OOM kill ends all processes; needs cgroup v2
+  std::string cpus;             // the cpuset, such as "0-1,4"; "": all
 };
 
 // A port of the pod on the node's addresses.
@@ -232,10 +236,16 @@ class ContainerRuntime {
   // Of the pod as a whole; limits of 0 are lifted. A limit must not be below those of its containers.
   virtual rt::Task<Result<void>> update_sandbox_resources(std::string sandbox_id,
                                                           LinuxResources resources) = 0;
+  // Creates or changes a cgroup above those of pods, such as "kubepods/burstable". Limits of 0 are lifted.
+  // kConflict: the group uses more memory than the new limit, which was not applied.
+  virtual rt::Task<Result<void>> update_group(std::string cgroup, LinuxResources resources) = 0;
+  // Moves a running container to these CPUs. update_resources() undoes it, unless it names the same CPUs.
+  virtual rt::Task<Result<void>> set_cpus(std::string id, std::string cpus) = 0;
 
   // After somebody has moved the log away.
   virtual rt::Task<Result<void>> reopen_log(std::string id) = 0;
 
+  // The timeout counts from the start of the process, so a slow OCI runtime does not use it up.
   virtual rt::Task<Result<ExecResult>> exec_sync(std::string id, std::vector<std::string> argv,
                                                  rt::Duration timeout,
                                                  std::size_t output_max = kExecOutputMax) = 0;

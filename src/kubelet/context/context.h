@@ -32,10 +32,12 @@ struct Context {
   ObjectWatcher& objects;
   Mounter& mounter;
   const client::Informer& services;  // of all namespaces
-  NodeCapacity allocatable = {};     // capacity without what is reserved
-  NodePressure pressure = {};        // as the eviction manager saw it last
-  std::int64_t pod_pids_max = 0;     // 0: no limit
-  NodeCapacity reserved = {};        // for the system
+  NodeCapacity capacity = {};
+  ResourcePolicy resource_policy = {};
+  NodeCapacity allocatable = {};  // capacity without what is reserved
+  NodePressure pressure = {};     // as the eviction manager saw it last
+  std::int64_t pod_pids_max = 0;  // 0: no limit
+  NodeCapacity reserved = {};     // for the system
   rt::Duration status_every = std::chrono::seconds(10);
   rt::BlockingPool* mounts = nullptr;    // for file systems whose mounting may take long; nullptr: `pool`
   bool seccomp_default = false;          // RuntimeDefault for containers that name no profile

@@ -73,7 +73,16 @@ rt::Task<> EvictionManager::run() {
 
 rt::Task<Verdict> EvictionManager::observe() {
   auto read = [dir = context_.options.data_dir] { return read_signals(dir); };
-  const Observations seen = co_await context_.pool.run(std::move(read));
+  Observations seen = co_await context_.pool.run(std::move(read));
+  // The pods reach the limit of their cgroup before the node runs out, and an eviction is better than an OOM
+  // kill.
+  if (settings_.enforce_allocatable && settings_.reserved.memory > 0 && seen.contains(Signal::kMemory)) {
+    Observation& memory = seen[Signal::kMemory];
+    std::int64_t left = memory.capacity - settings_.reserved.memory;
+    for (const PodUsage& pod : co_await context_.runtime.containers->usage())
+      left -= std::max<std::int64_t>(0, pod.usage.working_set);
+    memory.available = std::min(memory.available, std::max<std::int64_t>(0, left));
+  }
   Verdict verdict = tracker_.look(seen, context_.clock.mono());
   tell(verdict.pressure);
   co_return verdict;

@@ -70,12 +70,13 @@ struct ShortNode : PodsOnNode {
 
 }  // namespace
 
-TEST_CASE("the eviction settings have Kubernetes' defaults and read its flags") {
+TEST_CASE("the eviction settings have k3s' defaults for disks and read the kubelet's flags") {
   const auto defaults = *parse_kubelet_arguments({});
-  CHECK(defaults.thresholds.size() == 5);
+  CHECK(defaults.thresholds.size() == 3);
   CHECK(threshold_of(defaults, Signal::kMemory).least.value == 100 * kMi);
-  CHECK(threshold_of(defaults, Signal::kNodeFs).least.of(200) == 20);
-  CHECK(threshold_of(defaults, Signal::kImageFs).least.of(200) == 30);
+  CHECK(threshold_of(defaults, Signal::kNodeFs).least.of(200) == 10);
+  CHECK(threshold_of(defaults, Signal::kImageFs).least.of(200) == 10);
+  CHECK(threshold_of(defaults, Signal::kImageFs).reclaim.of(200) == 20);
   CHECK(defaults.pressure_transition == 5min);
   const auto own = *parse_kubelet_arguments(
       {"--eviction-hard=memory.available<1Gi,nodefs.available<0%", "eviction-soft=memory.available<2Gi",

@@ -28,12 +28,6 @@ std::string amount_text(std::int64_t amount, Signal signal) {
   return in_bytes(signal) ? binary_text(amount) : std::to_string(amount);
 }
 
-const Json* container_named(const Json& pod, std::string_view name) {
-  for (const auto& container : all_containers(pod))
-    if (container.name() == name) return container.spec;
-  return nullptr;
-}
-
 std::optional<std::int64_t> empty_dir_limit(const Json& volume) {
   const Json* source = api::find(volume, "emptyDir");
   const Json* limit = source == nullptr ? nullptr : api::find(*source, "sizeLimit");
@@ -81,7 +75,7 @@ std::string eviction_message(const PodUse& use, const Breach& breach) {
                   resource_of(signal), amount_text(breach.threshold.least.of(breach.seen.capacity), signal),
                   amount_text(breach.seen.available, signal));
   for (const auto& container : use.containers) {
-    const Json* spec = container_named(use.pod.json(), container.name);
+    const Json* spec = find_container_spec(use.pod.json(), container.name);
     const auto request = spec == nullptr ? 0 : request_of(*spec, signal);
     if (container.usage <= request) continue;
     out += fmt::format("Container {} was using {}, request is {}, has larger consumption of {}. ",
@@ -113,7 +107,7 @@ std::optional<std::string> storage_excess(const Json& pod, const StorageUse& use
     return fmt::format("Pod ephemeral local storage usage exceeds the total limit of containers {}. ",
                        binary_text(most));
   for (const auto& container : use.containers) {
-    const Json* spec = container_named(pod, container.name);
+    const Json* spec = find_container_spec(pod, container.name);
     const auto limit = spec == nullptr ? 0 : container_amount(*spec, "limits", kStorage);
     if (limit > 0 && container.usage > limit)
       return fmt::format("Container {} exceeded its local ephemeral storage limit \"{}\". ", container.name,

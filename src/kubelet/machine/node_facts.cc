@@ -69,7 +69,9 @@ NodeFacts read_node_facts(const std::string& data_dir, int max_pods, const NodeC
   NodeFacts out;
   const long cpus = ::sysconf(_SC_NPROCESSORS_ONLN);
   out.capacity.cpu_milli = (cpus > 0 ? cpus : 1) * 1000;
-  out.capacity.memory = meminfo(read_file("/proc/meminfo").value_or(""), "MemTotal");
+  const std::string memory = read_file("/proc/meminfo").value_or("");
+  out.capacity.memory = meminfo(memory, "MemTotal");
+  out.capacity.swap = meminfo(memory, "SwapTotal");
   out.capacity.pods = max_pods;
   struct statvfs volume;
   if (stat_volume(data_dir, volume))
@@ -82,6 +84,7 @@ NodeFacts read_node_facts(const std::string& data_dir, int max_pods, const NodeC
   keep(out.allocatable.memory, reserved.memory);
   keep(out.allocatable.ephemeral_storage, reserved.ephemeral_storage);
   out.huge_pages = read_huge_pages();
+  for (const auto& [size, bytes] : out.huge_pages) keep(out.allocatable.memory, bytes);
   out.machine_id = line_of("/etc/machine-id");
   if (out.machine_id.empty()) out.machine_id = line_of("/var/lib/dbus/machine-id");
   out.system_uuid = line_of("/sys/class/dmi/id/product_uuid");

@@ -22,7 +22,8 @@ class Planner {
       out_.finished = true;
       return std::move(out_);
     }
-    if (plan_init()) plan_regular();
+    if (plan_init()) plan_kind(ContainerKind::kRegular);
+    plan_kind(ContainerKind::kEphemeral);  // also beside an init container that does not end
     return std::move(out_);
   }
 
@@ -65,7 +66,7 @@ class Planner {
 
   // Containers that ran in an earlier sandbox and may not run again do not need a new one.
   void plan_sandbox() {
-    if (in_.snapshot != nullptr && !in_.snapshot->containers.empty() && nothing_left_to_run()) {
+    if (nothing_left_to_run()) {
       out_.finished = true;
       return;
     }
@@ -77,23 +78,41 @@ class Planner {
     out_.create_sandbox = true;
   }
 
-  bool nothing_left_to_run() const {
-    for (const auto& container : regular_containers(pod_)) {
-      const auto* status = latest(*in_.snapshot, container.name());
-      if (status == nullptr) {
-        if (!init_failed_for_good({})) return false;
-        continue;
-      }
-      const int code = ended(*status) ? status->exit_code : 137;
-      if (restarts_after(pod_, container, code)) return false;
+  // The exit code of the container's newest run, counting a run that is lost with its sandbox as killed.
+  // After a reboot only the pod's status tells of it. nullopt: the container has not run.
+  std::optional<int> last_exit(std::string_view name) const {
+    constexpr int kKilled = 137;
+    if (const auto* status = in_.snapshot == nullptr ? nullptr : latest(*in_.snapshot, name)) {
+      if (status->state == ContainerState::kCreated || in_.must_restart.count(status->id) != 0)
+        return std::nullopt;
+      return ended(*status) ? status->exit_code : kKilled;
     }
-    return true;
+    const Json* reported = reported_status(pod_, name);
+    if (reported == nullptr) return std::nullopt;
+    if (api::find(*reported, "state.running") != nullptr) return kKilled;
+    if (api::find(*reported, "state.terminated") == nullptr) return std::nullopt;
+    return static_cast<int>(api::num(*reported, "state.terminated.exitCode"));
   }
 
-  bool init_failed_for_good(std::string_view sandbox) const {
+  // Whether a container that is not in the current sandbox has had its last run. Init containers that
+  // succeeded run again in each sandbox.
+  bool ran_for_good(const ContainerRef& container) const {
+    if (beginning_ && container.kind != ContainerKind::kEphemeral) return false;
+    const auto code = last_exit(container.name());
+    return code && !restarts_after(pod_, container, *code) &&
+           (container.kind != ContainerKind::kInit || *code != 0);
+  }
+
+  bool nothing_left_to_run() const {
+    const auto over = [this](const ContainerRef& container) { return ran_for_good(container); };
+    const auto init = init_containers(pod_), regular = regular_containers(pod_);
+    return std::any_of(init.begin(), init.end(), over) || std::all_of(regular.begin(), regular.end(), over);
+  }
+
+  bool init_failed_for_good() const {
     for (const auto& container : init_containers(pod_)) {
       if (container.kind != ContainerKind::kInit) continue;
-      const auto* status = latest(*in_.snapshot, container.name(), sandbox);
+      const auto* status = latest(*in_.snapshot, container.name(), in_.snapshot->sandbox.id);
       if (status != nullptr && ended(*status) && status->exit_code != 0 &&
           !restarts_after(pod_, container, status->exit_code))
         return true;
@@ -102,15 +121,23 @@ class Planner {
   }
 
   bool all_regular_done() const {
-    const auto& sandbox = in_.snapshot->sandbox.id;
-    if (init_failed_for_good(sandbox)) return true;
+    if (init_failed_for_good()) return true;
     for (const auto& container : regular_containers(pod_)) {
       const auto* status = current(container.name());
-      if (status == nullptr || !ended(*status) || in_.must_restart.count(status->id) != 0 ||
-          restarts_after(pod_, container, status->exit_code))
+      if ((status != nullptr && !ended(*status)) || (status == nullptr && !ran_for_good(container)))
+        return false;
+      if (status != nullptr &&
+          (in_.must_restart.count(status->id) != 0 || restarts_after(pod_, container, status->exit_code)))
         return false;
     }
     return true;
+  }
+
+  static bool image_changed(const ContainerRef& container, const ContainerStatus& status) {
+    const auto started_with = status.annotations.find(kImageNameAnnotation);
+    return (container.kind == ContainerKind::kRegular || container.kind == ContainerKind::kSidecar) &&
+           started_with != status.annotations.end() &&
+           started_with->second != api::str(*container.spec, "image");
   }
 
   bool initialized() const {
@@ -138,21 +165,24 @@ class Planner {
     return true;
   }
 
-  void plan_regular() {
+  void plan_kind(ContainerKind kind) {
     for (const auto& container : all_containers(pod_))
-      if (container.kind == ContainerKind::kRegular || container.kind == ContainerKind::kEphemeral)
-        plan_one(container);
+      if (container.kind == kind) plan_one(container);
   }
 
   void plan_one(const ContainerRef& container) {
     const auto* status = current(container.name());
     const std::string name(container.name());
     if (status == nullptr) {
+      if (ran_for_good(container)) return;
       out_.starts.push_back({name, container.kind, next_attempt(pod_, in_.snapshot, name), ""});
     } else if (status->state == ContainerState::kCreated) {
       out_.starts.push_back({name, container.kind, status->attempt, status->id});
     } else if (status->state == ContainerState::kRunning) {
-      if (in_.unhealthy.count(status->id) != 0)
+      if (image_changed(container, *status))
+        out_.kills.push_back(
+            {status->id, name, "Container " + name + " definition changed, will be restarted", true});
+      else if (in_.unhealthy.count(status->id) != 0)
         out_.kills.push_back(
             {status->id, name, "Container " + name + " failed liveness probe, will be restarted"});
     } else if (in_.must_restart.count(status->id) != 0) {

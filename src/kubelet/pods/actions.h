@@ -14,6 +14,9 @@
 // looks again and asks again, until there is nothing to do or something to wait for.
 namespace mk::kubelet {
 
+// A container's annotation with the image as its spec named it at the start.
+inline constexpr const char* kImageNameAnnotation = "io.kubernetes.cri.image-name";
+
 struct StartAction {
   std::string name;
   ContainerKind kind = ContainerKind::kRegular;
@@ -23,6 +26,7 @@ struct StartAction {
 
 struct KillAction {
   std::string id, name, message;
+  bool restart = false;  // whatever the restart policy says
 };
 
 struct BackoffAction {

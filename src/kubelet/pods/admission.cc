@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "mk/api/node_selector.h"
+#include "view/static_pod.h"
 
 namespace mk::kubelet {
 
@@ -47,6 +48,16 @@ bool ports_taken(const Json& pod, const std::vector<const Json*>& others) {
   });
 }
 
+bool has_untolerated_no_execute_taint(const Json& pod, const Json& node) {
+  const JsonArray& tolerations = api::list(pod, "spec.tolerations");
+  for (const Json& taint : api::list(node, "spec.taints"))
+    if (api::str(taint, "effect") == "NoExecute" &&
+        std::none_of(tolerations.begin(), tolerations.end(),
+                     [&taint](const Json& toleration) { return api::tolerates(toleration, taint); }))
+      return true;
+  return false;
+}
+
 }  // namespace
 
 bool matches_node(const Json& pod, const Json& node) {
@@ -75,6 +86,10 @@ std::optional<ReasonMessage> admit(const Json& pod, const std::vector<const Json
         "NodePorts",
         "Pod was rejected: Predicate NodePorts failed: node(s) didn't have free ports for the "
         "requested pod ports"};
+  if (!is_static(pod) && has_untolerated_no_execute_taint(pod, node_object))
+    return ReasonMessage{"TaintToleration",
+                         "Pod was rejected: Predicate TaintToleration failed: node(s) had taints that the "
+                         "pod didn't tolerate"};
   if (static_cast<std::int64_t>(others.size()) >= node.pods)
     return ReasonMessage{
         "OutOfpods",

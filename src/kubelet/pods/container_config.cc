@@ -3,16 +3,19 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <csignal>
 
 #include "context/events.h"
+#include "cpus/cpu_assignments.h"
 #include "devices/device_plugins.h"
 #include "dra/dynamic_resources.h"
 #include "files/plain_file.h"
 #include "mk/api/resource.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "pods/actions.h"
 #include "pods/app_armor.h"
+#include "pods/applied_resources.h"
+#include "pods/shutdown_plan.h"
 #include "pods/sysctls.h"
 #include "runtime/mount_points.h"
 #include "runtime/users.h"
@@ -78,12 +81,6 @@ Result<void> make_termination_file(const std::string& path) {
   return write_plain_file(path, "", 0666);
 }
 
-const Json* container_spec(const Json& pod, std::string_view name) {
-  for (const auto& candidate : all_containers(pod))
-    if (candidate.name() == name) return candidate.spec;
-  return nullptr;
-}
-
 rt::Task<Result<std::map<std::string, api::Object>>> read_references(Context& context, api::Object pod,
                                                                      const Json& container) {
   std::map<std::string, api::Object> out;
@@ -139,14 +136,18 @@ std::vector<PortMapping> mapped_ports(const Json& pod) {
 }
 
 void apply_basics(ContainerConfig& out, const Json& pod, const Json& spec, const ImageInfo& image,
-                  const NodeCapacity& node) {
+                  const PodContext& context) {
   out.image_id = image.id;
   out.working_dir = std::string(api::str(spec, "workingDir", image.working_dir));
   out.stdin = api::flag(spec, "stdin");
   out.stdin_once = api::flag(spec, "stdinOnce");
   out.tty = api::flag(spec, "tty");
-  out.resources = container_resources(pod, spec);
-  out.oom_score_adj = oom_score_adj(pod, spec, node);
+  out.resources = applied_container_resources(context, pod, spec);
+  out.oom_score_adj = oom_score_adj(pod, spec, context.capacity);
+  out.annotations[kImageNameAnnotation] = api::str(spec, "image");
+  if (context.cpus != nullptr &&
+      !context.cpus->exclusive(std::string(api::str(pod, "metadata.uid")), out.name).empty())
+    out.annotations[kExclusiveCpusAnnotation] = out.resources.cpus;
   const auto signal = signal_number(api::str(spec, "lifecycle.stopSignal", image.stop_signal));
   if (signal != 0) out.stop_signal = signal;
 }
@@ -165,16 +166,24 @@ std::map<std::string, std::string> standard_labels(const Json& pod) {
 }  // namespace
 
 int signal_number(std::string_view name) {
-  if (const auto number = parse_int(name)) return static_cast<int>(*number);
-  if (name.substr(0, 3) == "SIG") name.remove_prefix(3);
-  static const std::map<std::string_view, int> kSignals{
-      {"HUP", SIGHUP},   {"INT", SIGINT},   {"QUIT", SIGQUIT}, {"KILL", SIGKILL},
-      {"USR1", SIGUSR1}, {"USR2", SIGUSR2}, {"TERM", SIGTERM}, {"WINCH", SIGWINCH},
-      {"ABRT", SIGABRT}, {"ALRM", SIGALRM}, {"CONT", SIGCONT}, {"STOP", SIGSTOP}};
-  if (const auto found = kSignals.find(name); found != kSignals.end()) return found->second;
-  if (name.substr(0, 6) == "RTMIN+")
-    if (const auto offset = parse_int(name.substr(6))) return 34 + static_cast<int>(*offset);
-  return 0;
+  // The numbers from 1 to 31 are the same on all architectures that mk runs on.
+  constexpr std::string_view kNames =
+      "hup int quit ill trap abrt bus fpe kill usr1 segv usr2 pipe alrm term stkflt chld cont stop tstp ttin "
+      "ttou urg xcpu xfsz vtalrm prof winch io pwr sys";
+  constexpr int kFirstRealTime = 34, kLastRealTime = 64;
+  const std::string lower = to_lower(name);
+  name = std::string_view(lower).substr(lower.starts_with("sig") ? 3 : 0);
+  name = name == "iot" ? "abrt" : name == "cld" ? "chld" : name == "poll" ? "io" : name;
+  const auto names = split(kNames, ' ');
+  std::int64_t number = parse_int(lower).value_or(0);
+  if (const auto found = std::find(names.begin(), names.end(), name); found != names.end())
+    number = found - names.begin() + 1;
+  else if (name == "rtmin" || name == "rtmax")
+    number = name == "rtmin" ? kFirstRealTime : kLastRealTime;
+  else if (name.starts_with("rtmin+") || name.starts_with("rtmax-"))
+    if (const auto offset = parse_int(name.substr(6)); offset && *offset > 0 && *offset <= 15)
+      number = name[5] == '+' ? kFirstRealTime + *offset : kLastRealTime - *offset;
+  return number >= 1 && number <= kLastRealTime ? static_cast<int>(number) : 0;
 }
 
 Result<SecurityContext> make_security_context(const Json& pod, const Json& container,
@@ -266,12 +275,12 @@ rt::Task<Result<ContainerConfig>> make_container_config(PodContext& context, Pod
                                                         api::Object pod, std::string container,
                                                         std::uint32_t attempt, ImageInfo image,
                                                         std::vector<std::string> pod_ips) {
-  const Json* spec = container_spec(pod.json(), container);
+  const Json* spec = find_container_spec(pod.json(), container);
   MK_ASSERT(spec != nullptr);
   ContainerConfig out;
   out.name = container;
   out.attempt = attempt;
-  apply_basics(out, pod.json(), *spec, image, context.allocatable);
+  apply_basics(out, pod.json(), *spec, image, context);
   MK_CO_ASSIGN(out.security, make_security_context(pod.json(), *spec, image));
   if (context.seccomp_default && !out.security.privileged &&
       setting(pod.json(), *spec, "seccompProfile") == nullptr)
@@ -294,8 +303,7 @@ rt::Task<Result<ContainerConfig>> make_container_config(PodContext& context, Pod
       co_await app_armor_profile(context.pool, asked_app_armor(pod.json(), *spec), out.security.privileged));
   out.labels = standard_labels(pod.json());
   out.labels["io.kubernetes.container.name"] = container;
-  out.annotations["io.kubernetes.pod.terminationGracePeriod"] =
-      std::to_string(api::num(pod.json(), "spec.terminationGracePeriodSeconds", 30));
+  out.annotations.merge(shutdown_annotations(pod.json(), *spec, pod_ips.empty() ? "" : pod_ips.front()));
   EnvironmentInputs inputs;
   inputs.downward = DownwardInputs{&pod.json(), context.allocatable, context.options.node_ips, pod_ips};
   inputs.services = context.services.all();
@@ -324,6 +332,8 @@ rt::Task<Result<ContainerConfig>> make_container_config(PodContext& context, Pod
   MK_CO_TRY(co_await context.pool.run(std::move(prepare)));
   out.mounts.emplace_back(
       termination, std::string(api::str(*spec, "terminationMessagePath", "/dev/termination-log")), false);
+  for (Mount& mount : out.mounts)
+    if (!mount.container_path.starts_with('/')) mount.container_path.insert(0, "/");
   MK_CO_TRY(check_mount_point(out.mounts.back().container_path, termination));
   co_return out;
 }

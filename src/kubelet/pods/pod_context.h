@@ -4,6 +4,7 @@
 
 namespace mk::kubelet {
 
+class CpuAssignments;
 class CredentialProviders;
 class DynamicResources;
 
@@ -11,7 +12,10 @@ class DynamicResources;
 struct PodContext : VolumeContext {
   DynamicResources* claims = nullptr;
   CredentialProviders* credentials = nullptr;  // nullptr: none
-  bool verify_pull_credentials = true;         // of pods that use a stored private image
+  CpuAssignments* cpus = nullptr;              // nullptr: the CPU manager's policy is "none"
+  // Called when pods come, go or are resized, and when a container's cgroup was created or rewritten.
+  std::function<void()> cgroups_changed = [] {};
+  bool verify_pull_credentials = true;  // of pods that use a stored private image
 };
 
 }  // namespace mk::kubelet

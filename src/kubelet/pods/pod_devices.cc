@@ -1,12 +1,13 @@
 #include <fmt/core.h>
 
 #include "context/events.h"
+#include "cpus/cpu_assignments.h"
 #include "devices/device_plugins.h"
 #include "dra/dynamic_resources.h"
 #include "mk/base/log.h"
 #include "pods/pod_worker.h"
 
-// The part of PodWorker that has to do with devices: those of plugins, and ResourceClaims.
+// The part of PodWorker that has to do with exclusive CPUs, the devices of plugins, and ResourceClaims.
 namespace mk::kubelet {
 
 namespace {
@@ -15,23 +16,41 @@ constexpr auto kClaimsRetry = std::chrono::seconds(5);
 }  // namespace
 
 // A pod whose devices are not there fails at once: the scheduler knows a better place for the next one.
-rt::Task<bool> PodWorker::sync_devices() {
-  if (devices_ready_ || context_.devices == nullptr) co_return true;
+rt::Task<PodStage> PodWorker::allocate() {
   // The scheduler may have given this one what those had.
-  for (const auto& uid : ended_pods ? ended_pods() : std::vector<std::string>())
-    context_.devices->release(uid);
+  for (const auto& uid : ended_pods ? ended_pods() : std::vector<std::string>()) {
+    if (context_.devices != nullptr) context_.devices->release(uid);
+    if (context_.cpus != nullptr) context_.cpus->release(uid);
+  }
+  if (!assign_cpus()) co_return PodStage::kStopping;
+  context_.cgroups_changed();
+  if (context_.devices == nullptr) co_return PodStage::kMounting;
   Result<void> allocated = ok();
-  auto allocate = [](DevicePlugins& devices, api::Object pod, Result<void>& out) -> rt::Task<> {
+  auto ask_plugins = [](DevicePlugins& devices, api::Object pod, Result<void>& out) -> rt::Task<> {
     out = co_await devices.allocate(std::move(pod));
   };
-  if (!co_await interruptible(allocate(*context_.devices, pod(), allocated))) co_return false;
-  devices_ready_ = allocated.ok();
-  if (devices_ready_) co_return true;
+  if (!co_await interruptible(ask_plugins(*context_.devices, pod(), allocated)))
+    co_return PodStage::kStopping;
+  if (allocated.ok()) co_return PodStage::kMounting;
   const std::string message = fmt::format("Pod was rejected: Allocate failed due to {}, which is unexpected",
                                           allocated.error().message());
   context_.events.pod(spec(), "Warning", "UnexpectedAdmissionError", message);
   reject("UnexpectedAdmissionError", message);
-  co_return false;
+  co_return PodStage::kStopping;
+}
+
+bool PodWorker::assign_cpus() {
+  const auto refusal = context_.cpus == nullptr ? std::nullopt : context_.cpus->assign(granted_pod().json());
+  if (!refusal) return true;
+  // A pod that ran before the policy changed keeps running on the shared CPUs.
+  context_.events.pod(spec(), "Warning", refusal->reason, refusal->message);
+  if (!snapshot_) reject(refusal->reason, "Pod was rejected: " + refusal->message);
+  return snapshot_.has_value();
+}
+
+void PodWorker::release_resources() {
+  if (context_.cpus != nullptr) context_.cpus->release(volumes_.paths().uid);
+  context_.cgroups_changed();
 }
 
 // A driver that fails is asked again: what it lacks may come.

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "context/events.h"
+#include "cpus/cpu_assignments.h"
 #include "mk/api/resource.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
@@ -44,6 +45,14 @@ std::string uid_of_logs(const std::string& directory) {
                                                                   : std::string();
 }
 
+void adopt_cpus(CpuAssignments& assignments, const PodSnapshot& pod) {
+  for (const ContainerStatus& container : pod.containers) {
+    const auto cpus = container.annotations.find(kExclusiveCpusAnnotation);
+    if (ended(container) || cpus == container.annotations.end()) continue;
+    assignments.adopt(container.pod_uid, container.name, parse_cpu_set(cpus->second).value_or(CpuSet()));
+  }
+}
+
 }  // namespace
 
 // Records, cgroups and processes of a pod that is gone: again until nothing is left.
@@ -76,8 +85,10 @@ rt::Task<> PodManager::start(std::function<const Json&()> node, std::vector<api:
   pods_.start(tasks_);
   co_await pods_.wait_synced();
   std::map<std::string, bool> running;
-  for (const auto& snapshot : co_await context_.runtime.containers->snapshot())
+  for (const auto& snapshot : co_await context_.runtime.containers->snapshot()) {
     running[snapshot.sandbox.pod_uid] = true;
+    if (context_.cpus != nullptr) adopt_cpus(*context_.cpus, snapshot);
+  }
   auto links = [folder = context_.options.log_links, logs = context_.options.log_dir] {
     if (!folder.empty()) remove_dead_log_links(folder, logs);
   };
@@ -244,6 +255,8 @@ rt::Task<> PodManager::remove_orphan(PodSnapshot orphan) {
   for (const auto& container : orphan.containers)
     if (!ended(container)) (void)co_await runtime.stop_container(container.id, std::chrono::seconds(10));
   co_await remove_wholly(context_, orphan);
+  if (context_.cpus != nullptr) context_.cpus->release(uid);
+  context_.cgroups_changed();
   co_await remove_files(uid);
 }
 

@@ -1,5 +1,8 @@
+#include <fmt/core.h>
+
 #include "context/events.h"
 #include "mk/base/log.h"
+#include "pods/applied_resources.h"
 #include "pods/pod_worker.h"
 #include "pods/resize.h"
 #include "status/container_status.h"
@@ -10,6 +13,7 @@ namespace mk::kubelet {
 namespace {
 constexpr Log kLog("kubelet");
 constexpr auto kRetry = std::chrono::seconds(10);
+constexpr const char* kResizeKey = "pod resize";  // in retry_; no container can have this name
 }  // namespace
 
 api::Object PodWorker::granted_pod() const {
@@ -29,6 +33,17 @@ bool PodWorker::takes_more() const {
          pod_request(spec(), "memory") > pod_request(now.json(), "memory");
 }
 
+std::optional<ReasonMessage> PodWorker::refuse_cpu_resize() const {
+  if (context_.cpus == nullptr || qos_class(spec()) != QosClass::kGuaranteed) return std::nullopt;
+  const api::Object granted = granted_pod();
+  for (const auto& container : all_containers(spec()))
+    if (container_amount(*container.spec, "requests", "cpu") !=
+        container_amount(*find_container_spec(granted.json(), container.name()), "requests", "cpu"))
+      return ReasonMessage{
+          "Infeasible", "Resize is infeasible for Guaranteed Pods alongside CPU Manager policy \"static\""};
+  return std::nullopt;
+}
+
 void PodWorker::decide_resize() {
   Allocation wanted = wanted_resources(spec());
   const bool changed = !same_amounts(granted_, wanted);
@@ -37,7 +52,8 @@ void PodWorker::decide_resize() {
     const auto held = others ? others() : std::vector<api::Object>();
     std::vector<const Json*> pods;
     for (const auto& object : held) pods.push_back(&object.json());
-    refused = check_resize(spec(), pods, context_.allocatable);
+    refused = refuse_cpu_resize();
+    if (!refused) refused = check_resize(spec(), pods, context_.allocatable);
     if (!refused && takes_more() && another_first && another_first())
       refused = ReasonMessage{"Deferred", "Node resizes a pod first that comes before this one"};
   }
@@ -46,6 +62,10 @@ void PodWorker::decide_resize() {
   if (refused && refused->reason == "Deferred") wake_at(context_.clock.now() + kRetry);
   if (changed && !refused) context_.events.pod(spec(), "Normal", "ResizeStarted", "Pod resize started");
   if (!refused) granted_ = std::move(wanted);
+  if (changed && !refused) {
+    retry_.erase(kResizeKey);
+    context_.cgroups_changed();
+  }
   resize_pending_ = std::move(refused);
 }
 
@@ -106,7 +126,8 @@ rt::Task<bool> PodWorker::resize_one(const ContainerStatus& status, const Json& 
   }
   const api::Object pod = granted_pod();
   auto done = co_await context_.runtime.containers->update_resources(
-      status.id, container_resources(pod.json(), container));
+      status.id, applied_container_resources(context_, pod.json(), container));
+  context_.cgroups_changed();
   if (done.ok())
     actual_[status.id] = target;
   else
@@ -114,12 +135,51 @@ rt::Task<bool> PodWorker::resize_one(const ContainerStatus& status, const Json& 
   co_return false;
 }
 
+// With cgroup v2, the kernel enforces a limit below the usage by killing the container.
+rt::Task<std::string> PodWorker::check_memory_decrease(Allocation before) {
+  const api::Object wanted = granted_pod();
+  const Json current = with_resources(spec(), before);
+  const auto lowers = [](std::int64_t from, std::int64_t to) { return to != 0 && (from == 0 || to < from); };
+  std::map<std::string, std::int64_t> lowered;  // by container name, or kWholePod
+  bool restarts = false;
+  for (const auto& [name, target] : granted_) {
+    const Json* container = find_container_spec(wanted.json(), name);
+    if (container == nullptr) continue;
+    const auto limit = container_limit(wanted.json(), *container, "memory");
+    if (restarts_for(*container, before[name], target))
+      restarts = true;
+    else if (lowers(container_limit(current, *find_container_spec(current, name), "memory"), limit))
+      lowered[name] = limit;
+  }
+  // A container that restarts gives its memory back before the pod's limit is lowered.
+  const auto pod_limit = pod_resources(wanted.json()).memory_limit;
+  if (!restarts && lowers(pod_resources(current).memory_limit, pod_limit)) lowered[kWholePod] = pod_limit;
+  if (lowered.empty()) co_return "";
+  for (const PodUsage& pod : co_await context_.runtime.containers->usage()) {
+    if (pod.uid != volumes_.paths().uid) continue;
+    for (const auto& [name, limit] : lowered) {
+      std::int64_t used = name == kWholePod ? pod.usage.working_set : 0;
+      for (const ContainerUsage& container : pod.containers)
+        if (container.name == name) used = container.usage.working_set;
+      if (used >= limit)
+        co_return fmt::format(
+            "cannot decrease memory limits: attempting to set {} memory limit ({}) below current usage ({})",
+            name == kWholePod ? "pod" : "container \"" + name + "\"", limit, used);
+    }
+  }
+  co_return "";
+}
+
 // The pod's group is first made wide enough for before and after, and narrowed when its containers are there.
 rt::Task<bool> PodWorker::apply_resize() {
   const auto todo = unresized();
   const bool whole = whole_unresized();
   if (todo.empty() && !whole) co_return false;
-  resize_error_.clear();
+  if (const auto retry = retry_.find(kResizeKey);
+      retry != retry_.end() && retry->second > context_.clock.now()) {
+    wake_at(retry->second);
+    co_return false;
+  }
   Allocation before = granted_;
   for (const auto& [status, name] : todo) before[name] = actual_resources(status);
   if (whole) before[kWholePod] = actual_whole();
@@ -127,10 +187,12 @@ rt::Task<bool> PodWorker::apply_resize() {
   const api::Object pod = granted_pod();
   const auto group = snapshot_->sandbox.id;
   auto& runtime = *context_.runtime.containers;
-  const LinuxResources target = pod_resources(pod.json());
-  const LinuxResources room = widest(pod_resources(with_resources(spec(), before)), target);
-  auto widened = co_await runtime.update_sandbox_resources(group, room);
-  if (!widened.ok()) resize_error_ = widened.error().message();
+  const LinuxResources target = applied_pod_resources(context_, pod.json());
+  const LinuxResources room = widest(applied_pod_resources(context_, with_resources(spec(), before)), target);
+  resize_error_ = co_await check_memory_decrease(before);
+  if (resize_error_.empty())
+    if (auto widened = co_await runtime.update_sandbox_resources(group, room); !widened.ok())
+      resize_error_ = widened.error().message();
   bool stopped = false;
   for (const auto& [status, name] : todo) {
     for (const auto& container : all_containers(pod.json()))
@@ -147,7 +209,8 @@ rt::Task<bool> PodWorker::apply_resize() {
   } else {
     kLog.warn("cannot resize a pod, will retry", "pod", pod_key(spec()), "error", resize_error_);
     context_.events.pod(spec(), "Warning", "ResizeError", resize_error_);
-    wake_at(context_.clock.now() + kRetry);
+    retry_[kResizeKey] = context_.clock.now() + kRetry;
+    wake_at(retry_[kResizeKey]);
   }
   writer_.request();
   co_return stopped;
@@ -158,7 +221,7 @@ void PodWorker::add_resize(const Json& pod, StatusInputs& inputs) const {
   const auto todo = unresized();
   for (const auto& [status, name] : todo) inputs.actual[name] = actual_resources(status);
   if (whole_unresized()) inputs.actual[kWholePod] = actual_whole();
-  if (must_stop() || finished_) return;
+  if (ending()) return;
   inputs.resize_pending = resize_pending_;
   const bool undecided = !resize_pending_ && !same_amounts(granted_, wanted_resources(pod));
   if (!undecided && todo.empty() && !whole_unresized()) return;

@@ -1,12 +1,12 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <memory>
 
 #include "context/events.h"
 #include "mk/api/resource.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
+#include "mk/rt/all.h"
 #include "pods/pod_worker.h"
 #include "probes/action.h"
 
@@ -18,6 +18,7 @@ constexpr Log kLog("kubelet");
 // How long a pod that was deleted gracefully can at least be read: clients look at what they deleted.
 constexpr auto kLinger = std::chrono::milliseconds(100);
 constexpr auto kGraceLeast = std::chrono::seconds(2);  // left for the signal whatever the preStop hook took
+constexpr auto kKillRetry = std::chrono::seconds(10);
 }  // namespace
 
 rt::Task<bool> PodWorker::interruptible(rt::Task<> work) {
@@ -28,7 +29,11 @@ rt::Task<bool> PodWorker::interruptible(rt::Task<> work) {
 // Keeps the status current while the worker waits for something slow.
 rt::Task<> PodWorker::until_must_stop() {
   while (!must_stop()) {
-    co_await changed_.wait();
+    if (const auto deadline = active_deadline())
+      co_await rt::race(changed_.wait(), context_.clock.sleep_for(*deadline - context_.clock.now()));
+    else
+      co_await changed_.wait();
+    check_deadline();
     co_await refresh();
     writer_.request();
   }
@@ -41,68 +46,51 @@ void PodWorker::set_stop_deadline(rt::Duration grace) {
   deadline_changed_.notify_all();
 }
 
-rt::Task<> PodWorker::terminate() {
-  if (pod().deleting() && deleted_at_ == rt::WallTime()) deleted_at_ = context_.clock.now();
-  if (!stopped_) {
-    const bool forced = removed_ && !pod().deleting();
-    const auto grace = evicted_grace_.value_or(grace_period(spec()));
-    stop_deadline_ = context_.clock.now() + (forced ? std::chrono::seconds(1) : grace);
-    writer_.request();
-    co_await stop_all();
-    co_await refresh();
-    if (snapshot_) (void)co_await context_.runtime.containers->stop_sandbox(snapshot_->sandbox.id);
-    co_await prober_.stop();
-    co_await refresh();
-    if (!co_await take_back_claims()) co_return;
-    waiting_.clear();
-    stopped_ = true;
-    writer_.request();
-  }
-  co_await writer_.flush();
-  if (!reclaimed_) {
-    co_await volume_tasks_.stop();
-    co_await reclaim();
-  }
-  if (removed_ || pod().deleting()) {
-    co_await delete_from_api();
-  } else if (discard_ && snapshot_) {
-    co_await remove_wholly(context_, *snapshot_);
-    co_await refresh();
-  }
+void PodWorker::begin_grace_period() {
+  if (pod().deleting()) deleted_at_ = context_.clock.now();
+  const bool forced = removed_ && !pod().deleting();
+  const auto grace = evicted_grace_.value_or(grace_period(spec()));
+  stop_deadline_ = context_.clock.now() + (forced ? std::chrono::seconds(1) : grace);
 }
 
+rt::Task<PodStage> PodWorker::stop_containers() {
+  co_await refresh();
+  co_await stop_all();
+  co_await refresh();
+  if (snapshot_) (void)co_await context_.runtime.containers->stop_sandbox(snapshot_->sandbox.id);
+  co_await prober_.stop();
+  co_await refresh();
+  // A process in uninterruptible sleep survives SIGKILL. It keeps its volumes, devices and name.
+  for (const auto& status : snapshot_ ? snapshot_->containers : std::vector<ContainerStatus>()) {
+    if (ended(status)) continue;
+    context_.events.pod(spec(), "Warning", "FailedKillPod",
+                        "error killing pod: container " + status.name + " still runs after SIGKILL");
+    wake_at(context_.clock.now() + kKillRetry);
+    co_return PodStage::kStopping;
+  }
+  if (!co_await take_back_claims()) co_return PodStage::kStopping;
+  waiting_.clear();
+  co_return PodStage::kUnmounting;
+}
+
+// All preStop hooks begin at once. Sidecars get their signals last, in the reverse of their order.
 rt::Task<> PodWorker::stop_all() {
   if (!snapshot_) co_return;
-  auto left = std::make_shared<std::size_t>(0);
   const api::Object pod = this->pod();  // the references below outlive changes of the pod
-  const auto sidecars_later = init_containers(pod.json());
-  const auto is_sidecar = [&](const std::string& name) {
-    return std::any_of(sidecars_later.begin(), sidecars_later.end(), [&](const ContainerRef& c) {
-      return c.kind == ContainerKind::kSidecar && c.name() == name;
-    });
-  };
   const auto containers = snapshot_->containers;
+  std::vector<rt::Task<>> first;
   for (const auto& status : containers) {
-    if (ended(status) || is_sidecar(status.name)) continue;
-    ++*left;
-    tasks_.spawn("stop of " + status.id, stop_and_count(status.id, status.name, left));
+    if (ended(status)) continue;
+    const std::string message = "Stopping container " + status.name;
+    first.push_back(is_sidecar(pod.json(), status.name) ? announce_stop(status.id, status.name, message)
+                                                        : stop_one(status.id, status.name, message));
   }
-  while (*left != 0) co_await deadline_changed_.wait();
-  // Sidecars serve the others to the end, and go in the reverse of their order.
-  for (auto it = sidecars_later.rbegin(); it != sidecars_later.rend(); ++it) {
-    if (it->kind != ContainerKind::kSidecar) continue;
-    const std::string name(it->name());
+  co_await rt::all(std::move(first));
+  const auto init = init_containers(pod.json());
+  for (auto it = init.rbegin(); it != init.rend(); ++it)
     for (const auto& status : containers)
-      if (status.name == name && !ended(status))
-        co_await stop_one(status.id, name, "Stopping container " + name);
-  }
-}
-
-rt::Task<> PodWorker::stop_and_count(std::string id, std::string name, std::shared_ptr<std::size_t> left) {
-  const std::string message = "Stopping container " + name;
-  co_await stop_one(std::move(id), std::move(name), message);
-  --*left;
-  deadline_changed_.notify_all();
+      if (it->kind == ContainerKind::kSidecar && status.name == it->name() && !ended(status))
+        co_await signal_until_stopped(status.id);
 }
 
 rt::Task<> PodWorker::until_stop_deadline() {
@@ -114,19 +102,20 @@ rt::Task<> PodWorker::until_stop_deadline() {
 
 rt::Task<> PodWorker::run_hook(ActionTarget target, const Json& hook, ActionResult& out) {
   // The hook's own limit is its caller's: the grace period, or until the pod must stop.
-  out = co_await run_action(context_, std::move(target), hook, std::chrono::hours(24));
+  out = co_await run_lifecycle_hook({context_.loop, context_.clock, *context_.runtime.containers},
+                                    std::move(target), hook);
 }
 
 rt::Task<> PodWorker::run_pre_stop(std::string id, std::string name) {
   const api::Object pod = this->pod();
   for (const auto& container : all_containers(pod.json())) {
     const Json* hook = container.name() == name ? api::find(*container.spec, "lifecycle.preStop") : nullptr;
-    if (hook == nullptr) continue;
+    if (hook == nullptr || context_.clock.now() >= stop_deadline_) continue;
     const auto ips = pod_ips();
-    ActionTarget target{id, ips.empty() ? "" : ips.front(), &pod.json(), container.spec};
+    ActionTarget target{id, ips.empty() ? "" : ips.front(), container.spec};
     ActionResult result;
     const auto winner = co_await rt::race(run_hook(std::move(target), *hook, result), until_stop_deadline());
-    if (winner == 0 && !result.success)
+    if (winner == 0 && result.outcome != ActionOutcome::kSuccess)
       context_.events.pod(pod.json(), "Warning", "FailedPreStopHook", "PreStopHook failed: " + result.output,
                           name);
   }
@@ -142,10 +131,18 @@ rt::Task<> stop_container(ContainerRuntime& runtime, std::string id, rt::Duratio
 
 }  // namespace
 
-// By stop_deadline_, which may come nearer while this runs.
 rt::Task<> PodWorker::stop_one(std::string id, std::string name, std::string message) {
+  co_await announce_stop(id, std::move(name), std::move(message));
+  co_await signal_until_stopped(std::move(id));
+}
+
+rt::Task<> PodWorker::announce_stop(std::string id, std::string name, std::string message) {
   context_.events.pod(spec(), "Normal", "Killing", std::move(message), name);
-  co_await run_pre_stop(id, name);
+  co_await run_pre_stop(std::move(id), std::move(name));
+}
+
+// By stop_deadline_, which may come nearer while this runs.
+rt::Task<> PodWorker::signal_until_stopped(std::string id) {
   bool stopped = false;
   while (!stopped) {
     const auto deadline = stop_deadline_;
@@ -162,15 +159,15 @@ rt::Task<> PodWorker::stop_one(std::string id, std::string name, std::string mes
   }
 }
 
-rt::Task<> PodWorker::reclaim() {
+rt::Task<PodStage> PodWorker::unmount_volumes() {
+  co_await writer_.flush();
+  co_await volume_tasks_.stop();
   auto result = co_await volumes_.tear_down();
-  if (!result.ok()) {
-    kLog.warn("cannot remove the pod's files, will retry", "pod", pod_key(spec()), "error",
-              result.error().message());
-    wake_at(context_.clock.now() + std::chrono::seconds(5));
-    co_return;
-  }
-  reclaimed_ = true;
+  if (result.ok()) co_return PodStage::kEnded;
+  kLog.warn("cannot remove the pod's files, will retry", "pod", pod_key(spec()), "error",
+            result.error().message());
+  wake_at(context_.clock.now() + std::chrono::seconds(5));
+  co_return PodStage::kUnmounting;
 }
 
 // Of all the sandboxes that the pod has had but the newest.
@@ -179,12 +176,22 @@ rt::Task<> PodWorker::remove_old_sandboxes() {
   for (const auto& id : ids) (void)co_await context_.runtime.containers->remove_sandbox(id);
 }
 
-rt::Task<> PodWorker::delete_from_api() {
-  if (!reclaimed_) co_return;
+rt::Task<PodStage> PodWorker::remove_if_deleted() {
+  co_await writer_.flush();
+  if (!removed_ && !pod().deleting()) {
+    if (discard_ && snapshot_) {
+      co_await remove_wholly(context_, *snapshot_);
+      co_await refresh();
+    }
+    co_return PodStage::kEnded;
+  }
+  if (deleted_at_ == rt::WallTime()) deleted_at_ = context_.clock.now();
   if (!removed_ && !writer_.writes_mirror()) {
     const auto until = deleted_at_ + kLinger;
-    if (grace_period(spec()) > std::chrono::seconds(0) && context_.clock.now() < until)
-      co_return wake_at(until);
+    if (grace_period(spec()) > std::chrono::seconds(0) && context_.clock.now() < until) {
+      wake_at(until);
+      co_return PodStage::kEnded;
+    }
     client::DeleteOptions options;
     options.uid = volumes_.paths().uid;
     options.grace_period_seconds = 0;
@@ -193,7 +200,7 @@ rt::Task<> PodWorker::delete_from_api() {
       kLog.warn("cannot delete the stopped pod, will retry", "pod", pod_key(spec()), "error",
                 result.error().message());
       wake_at(context_.clock.now() + std::chrono::seconds(1));
-      co_return;
+      co_return PodStage::kEnded;
     }
   }
   // Finalizers may keep the object; the node has nothing more to do with it.
@@ -201,7 +208,7 @@ rt::Task<> PodWorker::delete_from_api() {
   auto work = [logs = volumes_.paths().logs] { (void)remove_tree(logs); };
   co_await context_.pool.run(std::move(work));
   co_await link_logs({});
-  done_ = true;
+  co_return PodStage::kRemoved;
 }
 
 }  // namespace mk::kubelet

@@ -24,6 +24,20 @@ namespace mk::kubelet {
 // gone.
 rt::Task<> remove_wholly(Context& context, PodSnapshot pod);
 
+// The life of a pod on this node. A worker only moves forward, and goes from any earlier stage to kStopping
+// when the pod is deleted, evicted, rejected or past its deadline. Each stage has one function, which
+// returns the next stage, or its own to wait.
+enum class PodStage {
+  kAdopting,    // the worker has not yet looked at what an earlier kubelet left
+  kAllocating,  // exclusive CPUs and devices
+  kMounting,    // volumes
+  kRunning,     // the sandbox and the containers, with their restarts
+  kStopping,    // hooks, signals and the sandbox; ends when no container runs
+  kUnmounting,  // the final status, then the volumes
+  kEnded,       // logs and exit codes remain until the pod is deleted
+  kRemoved,
+};
+
 // One pod on this node, from its arrival until nothing of it is left. Level-triggered: whatever woke it (the
 // API, the runtime, a probe, a timer), it looks at everything again and moves towards what the spec asks for.
 // Only this task touches the pod's containers.
@@ -40,17 +54,18 @@ class PodWorker {
   void evict(std::string reason, std::string message, std::chrono::seconds grace);
   // The disk is full: once the pod has ended, its containers go before it is deleted. Their logs stay.
   void discard_containers();
-  bool has_dead_weight() const { return stopped_ && snapshot_.has_value(); }  // what discarding frees
+  bool has_dead_weight() const { return stopped() && snapshot_.has_value(); }  // what discarding frees
   rt::Task<> run();
   rt::Task<> stop();  // ends the worker's own tasks; containers go on
 
-  bool done() const { return done_; }
-  bool has_volumes() const { return volumes_ready_; }  // all are set up
-  bool stopped() const { return stopped_; }            // its containers have ended
+  bool done() const { return stage_ == PodStage::kRemoved; }
+  bool has_volumes() const { return stage_ == PodStage::kRunning; }  // all are set up
+  bool stopped() const { return stage_ > PodStage::kStopping; }      // its containers have ended
+  Json current_status() const { return make_status(spec()); }        // which the API may not have yet
   bool terminating() const { return must_stop(); }
   const api::Object& pod() const { return writer_.pod(); }
   // Counts against the node's resources: it runs, or may still.
-  bool holds_resources() const { return !stopped_ && !failure_; }
+  bool holds_resources() const { return !stopped() && !failure_; }
   const std::optional<PodSnapshot>& snapshot() const { return snapshot_; }
   std::set<std::string> images_in_use() const;  // ids: of containers, volumes, and what the spec names
   const Prober& prober() const { return prober_; }
@@ -69,15 +84,30 @@ class PodWorker {
  private:
   const Json& spec() const { return writer_.pod().json(); }
   bool must_stop() const { return removed_ || failure_ || pod().deleting(); }
+  bool ending() const { return must_stop() || stage_ >= PodStage::kStopping; }
   std::vector<std::string> pod_ips() const;
   void wake_at(rt::WallTime when);
   Json make_status(const Json& pod) const;
 
   rt::Task<> wait_for_work();
   rt::Task<> sync();
-  rt::Task<bool> sync_running();  // false: the pod has ended or must stop
-  rt::Task<bool> sync_volumes();
-  rt::Task<bool> pull_volume_images();         // false: some are not here yet
+  rt::Task<PodStage> run_stage();
+  void enter(PodStage next);
+  rt::Task<> refresh();
+  void complete(PodSnapshot& snapshot);
+  rt::Task<> read_termination_messages(const PodSnapshot& snapshot);
+  rt::Task<> link_logs(LogLinks wanted);
+  void reset_backoffs(const Json& before);
+  std::optional<rt::WallTime> active_deadline() const;
+  void check_deadline();
+
+  // pods/pod_mounts.cc
+  rt::Task<PodStage> mount_volumes();
+  rt::Task<bool> pull_volume_images();  // false: some are not here yet
+  rt::Task<> run_volume_updates();
+
+  // pods/pod_containers.cc
+  rt::Task<PodStage> run_containers();
   rt::Task<bool> perform(PodActions actions);  // true: something changed
   rt::Task<bool> create_sandbox();
   rt::Task<Result<SandboxStatus>> admit_to_network(SandboxStatus sandbox);
@@ -85,17 +115,14 @@ class PodWorker {
   rt::Task<bool> create_and_start(StartAction action, ImageInfo image);
   rt::Task<std::string> pid_target(std::string name);
   void record_failed_start(const std::string& name, std::uint32_t attempt, std::string message);
-  rt::Task<bool> run_post_start(std::string name, std::string id);
+  rt::Task<> run_post_start(std::string name, std::string id);
   rt::Task<> remove_old_containers(std::string name);
-  rt::Task<> refresh();
-  rt::Task<> read_termination_messages(const PodSnapshot& snapshot);
-  rt::Task<> link_logs(LogLinks wanted);
-  rt::Task<> run_volume_updates();
-  void check_deadline();
   void wait_because(const std::string& name, std::string reason, std::string message, rt::WallTime retry);
 
   // pods/pod_devices.cc
-  rt::Task<bool> sync_devices();
+  rt::Task<PodStage> allocate();
+  bool assign_cpus();  // false: the pod was rejected
+  void release_resources();
   rt::Task<bool> prepare_claims();
   rt::Task<bool> take_back_claims();  // false: again later
   void add_devices(StatusInputs& inputs) const;
@@ -104,6 +131,8 @@ class PodWorker {
   rt::Task<bool> sync_resize();  // true: a container was stopped to start anew
   void decide_resize();
   bool takes_more() const;
+  std::optional<ReasonMessage> refuse_cpu_resize() const;
+  rt::Task<std::string> check_memory_decrease(Allocation before);  // the error, or ""
   rt::Task<bool> apply_resize();
   rt::Task<bool> resize_one(const ContainerStatus& status, const Json& container, const Json& target);
   Json actual_resources(const ContainerStatus& status) const;
@@ -115,16 +144,18 @@ class PodWorker {
   // pods/pod_stop.cc
   rt::Task<bool> interruptible(rt::Task<> work);  // false: the pod must stop; the work was cancelled
   rt::Task<> until_must_stop();
-  rt::Task<> terminate();
+  void begin_grace_period();
+  rt::Task<PodStage> stop_containers();
   rt::Task<> stop_all();
   rt::Task<> stop_one(std::string id, std::string name, std::string message);
-  rt::Task<> stop_and_count(std::string id, std::string name, std::shared_ptr<std::size_t> left);
+  rt::Task<> announce_stop(std::string id, std::string name, std::string message);
+  rt::Task<> signal_until_stopped(std::string id);
   rt::Task<> run_pre_stop(std::string id, std::string name);
   rt::Task<> run_hook(ActionTarget target, const Json& hook, ActionResult& out);
   rt::Task<> until_stop_deadline();
-  rt::Task<> reclaim();
+  rt::Task<PodStage> unmount_volumes();
   rt::Task<> remove_old_sandboxes();
-  rt::Task<> delete_from_api();
+  rt::Task<PodStage> remove_if_deleted();
   void set_stop_deadline(rt::Duration grace);
 
   PodContext& context_;
@@ -158,9 +189,12 @@ class PodWorker {
   rt::Event changed_, volumes_changed_, deadline_changed_;
   std::optional<rt::WallTime> wake_at_;
   rt::WallTime stop_deadline_, deleted_at_;
-  bool dirty_ = true, tells_ = false, devices_ready_ = false, volumes_ready_ = false, volumes_dirty_ = false;
-  bool removed_ = false, discard_ = false, finished_ = false, stopped_ = false, reclaimed_ = false,
-       done_ = false;
+  std::string in_post_start_;  // id of the container whose postStart hook runs
+  // By id, for containers of releases that did not record the image's name: what the spec had at adoption.
+  std::map<std::string, std::string> adopted_images_;
+  PodStage stage_ = PodStage::kAdopting;
+  bool removed_ = false, discard_ = false;     // requests: see removed() and discard_containers()
+  bool dirty_ = true, volumes_dirty_ = false;  // wake-ups that their tasks have not seen yet
 };
 
 }  // namespace mk::kubelet

@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include "env/environment.h"
 #include "mk/base/ip.h"
 #include "mk/base/strings.h"
 #include "mk/base/version.h"
@@ -12,17 +13,36 @@ namespace mk::kubelet {
 
 namespace {
 
-rt::Task<ActionResult> run_exec(Context& context, ActionTarget target, const Json& exec,
-                                rt::Duration timeout) {
-  std::vector<std::string> argv;
-  for (const Json& word : api::list(exec, "command")) argv.push_back(text_of(&word));
-  auto result = co_await context.runtime.containers->exec_sync(target.container_id, std::move(argv), timeout);
-  if (!result.ok()) co_return ActionResult{false, result.error().message()};
+using enum ActionOutcome;
+enum class Purpose { kProbe, kHook };
+
+// A probe's command may refer to those variables of the container that have a literal value.
+Result<std::vector<std::string>> command_of(const Json& exec, const Json& container, Purpose purpose) {
+  Variables variables;
+  for (const Json& variable : api::list(container, "env"))
+    variables[std::string(api::str(variable, "name"))] = api::str(variable, "value");
+  ByteBudget budget("the probe's command", 8);
+  std::vector<std::string> out;
+  for (const Json& word : api::list(exec, "command")) {
+    out.push_back(text_of(&word));
+    if (purpose == Purpose::kProbe) {
+      MK_ASSIGN(out.back(), expand(text_of(&word), variables, budget));
+    }
+  }
+  return out;
+}
+
+rt::Task<ActionResult> run_exec(ActionEnvironment context, ActionTarget target, const Json& exec,
+                                rt::Duration timeout, Purpose purpose) {
+  auto argv = command_of(exec, *target.container, purpose);
+  if (!argv.ok()) co_return ActionResult{kError, argv.error().message()};
+  auto result = co_await context.containers.exec_sync(target.container_id, std::move(*argv), timeout);
+  if (!result.ok()) co_return ActionResult{kError, result.error().message()};
   if (result->timed_out)
-    co_return ActionResult{false,
+    co_return ActionResult{kFailure,
                            fmt::format("command timed out after {}s",
                                        std::chrono::duration_cast<std::chrono::seconds>(timeout).count())};
-  co_return ActionResult{result->exit_code == 0, result->out + result->err};
+  co_return ActionResult{result->exit_code == 0 ? kSuccess : kFailure, result->out + result->err};
 }
 
 const std::string kUserAgent = "kube-probe/" + std::string(kMajorMinor);
@@ -33,8 +53,7 @@ net::Url first_url(const Json& get, const std::string& pod_ip, int port) {
   net::Url out;
   out.scheme = to_lower(api::str(get, "scheme", "HTTP"));
   out.host = api::str(get, "host", pod_ip);
-  out.path = api::str(get, "path", "/");
-  if (out.path.empty() || out.path.front() != '/') out.path.insert(0, "/");
+  out.path = http_action_target(api::str(get, "path"));
   out.port = port;
   return out;
 }
@@ -56,7 +75,8 @@ struct HttpAnswer {
   std::string location, body;  // of redirects
 };
 
-rt::Task<Result<HttpAnswer>> ask_http(Context& context, net::Url url, const Json& get, rt::Duration timeout) {
+rt::Task<Result<HttpAnswer>> ask_http(ActionEnvironment context, net::Url url, const Json& get,
+                                      rt::Duration timeout, Purpose purpose) {
   net::ClientOptions options;
   options.base_url = origin(url);
   options.insecure = true;
@@ -64,10 +84,9 @@ rt::Task<Result<HttpAnswer>> ask_http(Context& context, net::Url url, const Json
   options.body_max = kBodyMax;
   MK_CO_ASSIGN(const auto client, net::make_http_client(context.loop, context.clock, options));
   net::Request request("GET", url.path);
-  request.headers.set("User-Agent", kUserAgent);
-  request.headers.set("Accept", "*/*");
-  for (const Json& header : api::list(get, "httpHeaders"))
-    request.headers.set(std::string(api::str(header, "name")), std::string(api::str(header, "value")));
+  const auto agent = purpose == Purpose::kProbe ? kUserAgent : "kube-lifecycle/" + std::string(kMajorMinor);
+  for (auto& [name, value] : http_action_headers(get, agent))
+    request.headers.add(std::move(name), std::move(value));
   // Only the head counts, but for what an event shows of a redirect.
   MK_CO_ASSIGN(const auto answer, co_await client->stream(std::move(request)));
   HttpAnswer out{answer->head().status, std::string(answer->head().headers.get("Location")), ""};
@@ -79,38 +98,40 @@ rt::Task<Result<HttpAnswer>> ask_http(Context& context, net::Url url, const Json
   co_return out;
 }
 
-rt::Task<ActionResult> run_http(Context& context, ActionTarget target, const Json& get,
-                                rt::Duration timeout) {
+rt::Task<ActionResult> run_http(ActionEnvironment context, ActionTarget target, const Json& get,
+                                rt::Duration timeout, Purpose purpose) {
   const int port = resolve_port(api::find(get, "port"), *target.container);
   if (port == 0)
-    co_return ActionResult{false, fmt::format("invalid port {}", text_of(api::find(get, "port")))};
+    co_return ActionResult{kError, fmt::format("invalid port {}", text_of(api::find(get, "port")))};
   net::Url url = first_url(get, target.pod_ip, port);
   for (int redirects = 0; redirects < kRedirectsMax; ++redirects) {
-    const auto answer = co_await ask_http(context, url, get, timeout);
+    const auto answer = co_await ask_http(context, url, get, timeout, purpose);
     if (!answer.ok())
       co_return ActionResult{
-          false, fmt::format("Get \"{}{}\": {}", origin(url), url.path, answer.error().message())};
+          kFailure, fmt::format("Get \"{}{}\": {}", origin(url), url.path, answer.error().message())};
+    if (purpose == Purpose::kHook && answer->status / 100 != 3) co_return ActionResult{kSuccess};
     if (answer->status < 200 || answer->status >= 400)
-      co_return ActionResult{false, fmt::format("HTTP probe failed with statuscode: {}", answer->status)};
-    if (answer->status < 300) co_return ActionResult{true, ""};
+      co_return ActionResult{kFailure, fmt::format("HTTP probe failed with statuscode: {}", answer->status)};
+    if (answer->status < 300) co_return ActionResult{kSuccess, ""};
     auto next = follow(url, answer->location);
     if (answer->location.empty() || !next.ok() || next->host != url.host)
-      co_return ActionResult{true, "", "Probe terminated redirects, Response body: " + answer->body};
+      co_return ActionResult{kSuccess, "", "Probe terminated redirects, Response body: " + answer->body};
     url = std::move(*next);
   }
-  co_return ActionResult{
-      false, fmt::format("Get \"{}{}\": stopped after {} redirects", origin(url), url.path, kRedirectsMax)};
+  co_return ActionResult{kFailure, fmt::format("Get \"{}{}\": stopped after {} redirects", origin(url),
+                                               url.path, kRedirectsMax)};
 }
 
-rt::Task<ActionResult> run_tcp(Context& context, ActionTarget target, const Json& tcp, rt::Duration timeout) {
+rt::Task<ActionResult> run_tcp(ActionEnvironment context, ActionTarget target, const Json& tcp,
+                               rt::Duration timeout) {
   const int port = resolve_port(api::find(tcp, "port"), *target.container);
   if (port == 0)
-    co_return ActionResult{false, fmt::format("invalid port {}", text_of(api::find(tcp, "port")))};
+    co_return ActionResult{kError, fmt::format("invalid port {}", text_of(api::find(tcp, "port")))};
   std::string host(api::str(tcp, "host", target.pod_ip));
   auto stream = co_await net::connect_tcp(context.clock, std::move(host), port, timeout);
-  if (!stream.ok()) co_return ActionResult{false, stream.error().message()};
+  if (!stream.ok()) co_return ActionResult{kFailure, stream.error().message()};
   (*stream)->close();
-  co_return ActionResult{true, ""};
+  co_return ActionResult{kSuccess, ""};
 }
 
 // grpc.health.v1: a request is {1: service name}, an answer {1: status}, of which 1 is SERVING.
@@ -130,57 +151,97 @@ std::string_view health_name(const std::string& answer) {
 }
 
 ActionResult health_result(const Result<net::GrpcAnswer>& answer, std::string_view service) {
-  if (!answer.ok()) return {false, "error: health rpc failed: " + answer.error().message()};
+  if (!answer.ok()) return {kFailure, "error: health rpc failed: " + answer.error().message()};
   constexpr int kUnimplemented = 12;
   if (answer->code == kUnimplemented)
-    return {false, "error: this server does not implement the grpc health protocol (grpc.health.v1.Health)"};
-  if (answer->code != 0) return {false, fmt::format("error: health rpc probe failed: {}", answer->text)};
+    return {kFailure,
+            "error: this server does not implement the grpc health protocol (grpc.health.v1.Health)"};
+  if (answer->code != 0) return {kFailure, fmt::format("error: health rpc probe failed: {}", answer->text)};
   const auto name = health_name(answer->message);
-  if (name == "SERVING") return {true, fmt::format("service healthy (service: \"{}\")", service)};
-  return {false, fmt::format("service unhealthy (responded with \"{}\")", name)};
+  if (name == "SERVING") return {kSuccess, fmt::format("service healthy (service: \"{}\")", service)};
+  return {kFailure, fmt::format("service unhealthy (responded with \"{}\")", name)};
 }
 
-rt::Task<ActionResult> run_grpc(Context& context, ActionTarget target, const Json& grpc,
+rt::Task<ActionResult> run_grpc(ActionEnvironment context, ActionTarget target, const Json& grpc,
                                 rt::Duration timeout) {
   const auto port = static_cast<int>(api::num(grpc, "port"));
   const auto service = api::str(grpc, "service");
   const std::string service_at = endpoint_text(target.pod_ip, port);
   auto stream = co_await net::connect_tcp(context.clock, target.pod_ip, port, timeout);
   if (!stream.ok())
-    co_return ActionResult{false, fmt::format("timeout: failed to connect service \"{}\": {}", service_at,
-                                              stream.error().message())};
+    co_return ActionResult{kFailure, fmt::format("timeout: failed to connect service \"{}\": {}", service_at,
+                                                 stream.error().message())};
   net::GrpcCall call{service_at, "/grpc.health.v1.Health/Check", health_request(service), kUserAgent};
   const auto answer = co_await net::call_grpc(**stream, std::move(call));
   co_return health_result(answer, service);
 }
 
-rt::Task<> dispatch(Context& context, ActionTarget target, const Json& action, rt::Duration timeout,
-                    ActionResult& out) {
-  if (const Json* exec = api::find(action, "exec"))
-    out = co_await run_exec(context, target, *exec, timeout);
-  else if (const Json* http = api::find(action, "httpGet"))
-    out = co_await run_http(context, target, *http, timeout);
-  else if (const Json* tcp = api::find(action, "tcpSocket"))
+rt::Task<> run_over_network(ActionEnvironment context, ActionTarget target, const Json& probe,
+                            rt::Duration timeout, ActionResult& out) {
+  if (const Json* http = api::find(probe, "httpGet"))
+    out = co_await run_http(context, target, *http, timeout, Purpose::kProbe);
+  else if (const Json* tcp = api::find(probe, "tcpSocket"))
     out = co_await run_tcp(context, target, *tcp, timeout);
-  else if (const Json* grpc = api::find(action, "grpc"))
+  else if (const Json* grpc = api::find(probe, "grpc"))
     out = co_await run_grpc(context, target, *grpc, timeout);
-  else if (const Json* sleep = api::find(action, "sleep")) {
-    co_await context.clock.sleep_for(std::chrono::seconds(api::num(*sleep, "seconds")));
-    out = ActionResult{true, ""};
-  } else {
-    out = ActionResult{false, "the handler names nothing to do: exec, httpGet, tcpSocket, grpc or sleep"};
-  }
+  else
+    out = ActionResult{kError, "the probe has none of exec, httpGet, tcpSocket and grpc"};
 }
 
 }  // namespace
 
-rt::Task<ActionResult> run_action(Context& context, ActionTarget target, const Json& action,
-                                  rt::Duration timeout) {
+rt::Task<ActionResult> run_probe(ActionEnvironment environment, ActionTarget target, const Json& probe,
+                                 rt::Duration timeout) {
+  // The runtime keeps the time of a command, which begins when its process has started.
+  if (const Json* exec = api::find(probe, "exec"))
+    co_return co_await run_exec(environment, std::move(target), *exec, timeout, Purpose::kProbe);
   ActionResult result;
-  const auto winner = co_await rt::race(dispatch(context, std::move(target), action, timeout, result),
-                                        context.clock.sleep_for(timeout));
-  if (winner == 1) co_return ActionResult{false, "timed out"};
+  const auto winner =
+      co_await rt::race(run_over_network(environment, std::move(target), probe, timeout, result),
+                        environment.clock.sleep_for(timeout));
+  if (winner == 1) co_return ActionResult{kFailure, "timed out"};
   co_return result;
+}
+
+rt::Task<ActionResult> run_lifecycle_hook(ActionEnvironment environment, ActionTarget target,
+                                          const Json& hook) {
+  const rt::Duration unlimited = bounded_seconds(INT32_MAX);
+  if (const Json* exec = api::find(hook, "exec"))
+    co_return co_await run_exec(environment, std::move(target), *exec, unlimited, Purpose::kHook);
+  if (const Json* http = api::find(hook, "httpGet"))
+    co_return co_await run_http(environment, std::move(target), *http, unlimited, Purpose::kHook);
+  if (const Json* tcp = api::find(hook, "tcpSocket"))
+    co_return co_await run_tcp(environment, std::move(target), *tcp, unlimited);
+  const Json* sleep = api::find(hook, "sleep");
+  if (sleep == nullptr) co_return ActionResult{kError, "the hook has none of exec, httpGet and sleep"};
+  co_await environment.clock.sleep_for(bounded_seconds(api::num(*sleep, "seconds")));
+  co_return ActionResult{kSuccess};
+}
+
+std::vector<std::pair<std::string, std::string>> http_action_headers(const Json& get,
+                                                                     std::string_view user_agent) {
+  std::vector<std::pair<std::string, std::string>> out;
+  std::map<std::string, std::string> defaults{{"accept", "*/*"}, {"user-agent", std::string(user_agent)}};
+  for (const Json& header : api::list(get, "httpHeaders")) {
+    const std::string name = to_lower(api::str(header, "name"));
+    defaults.erase(name);
+    // An empty value removes the headers that the kubelet would add, and leaves the usual Host.
+    if (api::str(header, "value").empty() && (name == "accept" || name == "user-agent" || name == "host"))
+      continue;
+    out.emplace_back(api::str(header, "name"), api::str(header, "value"));
+  }
+  for (const auto& [name, value] : defaults)
+    out.emplace_back(name == "accept" ? "Accept" : "User-Agent", value);
+  return out;
+}
+
+std::string http_action_target(std::string_view path) {
+  std::string out = path.starts_with('/') ? "" : "/";
+  for (const char letter : path.substr(0, path.find('#'))) {
+    const auto byte = static_cast<unsigned char>(letter);
+    out += byte <= ' ' || byte >= 0x7f ? fmt::format("%{:02X}", byte) : std::string(1, letter);
+  }
+  return out;
 }
 
 int resolve_port(const Json* port, const Json& container) {

@@ -1,34 +1,50 @@
 #pragma once
 
 #include <string>
-#include <utility>
 
-#include "context/context.h"
+#include "mk/kubelet/runtime.h"
+#include "mk/rt/loop.h"
 #include "view/pod_view.h"
 
 namespace mk::kubelet {
 
-struct ActionResult {
-  ActionResult() = default;
-  ActionResult(bool success_, std::string output_, std::string warning_ = {})
-      : success(success_), output(std::move(output_)), warning(std::move(warning_)) {}
+enum class ActionOutcome {
+  kSuccess,
+  kFailure,
+  kError,  // the action could not be run, which says nothing about the container
+};
 
-  bool success = false;
-  std::string output;   // what went wrong, for events
-  std::string warning;  // what is odd about a success
+struct ActionResult {
+  ActionOutcome outcome = ActionOutcome::kFailure;
+  std::string output = {};   // what went wrong, for events
+  std::string warning = {};  // what is odd about a success
+};
+
+struct ActionEnvironment {
+  rt::Loop& loop;
+  rt::Clock& clock;
+  ContainerRuntime& containers;
 };
 
 // Where an action is aimed at.
 struct ActionTarget {
   std::string container_id, pod_ip;
-  const Json* pod = nullptr;
-  const Json* container = nullptr;  // for named ports
+  const Json* container = nullptr;  // for named ports and variables
 };
 
-// Runs the exec, httpGet, tcpSocket, grpc or sleep of a probe or lifecycle handler. HTTP is redirected
-// within the same host only; to elsewhere is a success too. HTTPS is not verified.
-rt::Task<ActionResult> run_action(Context& context, ActionTarget target, const Json& action,
-                                  rt::Duration timeout);
+// Runs the exec, httpGet, tcpSocket or grpc of a probe. HTTP is redirected within the same host only; to
+// elsewhere is a success too. HTTPS is not verified.
+rt::Task<ActionResult> run_probe(ActionEnvironment environment, ActionTarget target, const Json& probe,
+                                 rt::Duration timeout);
+// Runs the exec, httpGet or sleep of a lifecycle hook; the caller limits its time. Any HTTP status is a
+// success.
+rt::Task<ActionResult> run_lifecycle_hook(ActionEnvironment environment, ActionTarget target,
+                                          const Json& hook);
+
+// The headers and the request target of an httpGet action, as Kubernetes' kubelet sends them.
+std::vector<std::pair<std::string, std::string>> http_action_headers(const Json& get,
+                                                                     std::string_view user_agent);
+std::string http_action_target(std::string_view path);
 
 // A port number or the name of a container's port; 0: no such port.
 int resolve_port(const Json* port, const Json& container);

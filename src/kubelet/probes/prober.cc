@@ -80,9 +80,11 @@ rt::Task<> Prober::run(Probe probe, bool adopted) {
   if (adopted)
     co_await context_.clock.sleep_for(
         rt::Duration(context_.random.below(static_cast<std::uint64_t>(period.count()))));
-  const auto first =
-      probe.container_started + std::chrono::seconds(api::num(*probe.spec, "initialDelaySeconds"));
-  if (const auto now = context_.clock.now(); first > now) co_await context_.clock.sleep_for(first - now);
+  // A clock that was set back must not lengthen the delay.
+  const rt::Duration delay = std::chrono::seconds(api::num(*probe.spec, "initialDelaySeconds"));
+  if (const auto left = std::min(delay, probe.container_started + delay - context_.clock.now());
+      left > rt::Duration::zero())
+    co_await context_.clock.sleep_for(left);
   std::int64_t failures = 0, successes = 0;
   while (known_.count(probe.container_id) != 0) {
     const bool startup = probe.type == ProbeType::kStartup;
@@ -92,26 +94,44 @@ rt::Task<> Prober::run(Probe probe, bool adopted) {
     }
     const auto next = context_.clock.mono() + period;
     if (!terminating_ || probe.type == ProbeType::kReadiness) {
-      ActionTarget target{probe.container_id, probe.pod_ip, &probe.pod.json(), probe.definition};
-      auto result = co_await run_action(context_, std::move(target), *probe.spec, timeout);
+      const ActionResult result = co_await ask(probe, timeout);
       if (known_.count(probe.container_id) == 0) co_return;
-      Count& count = counts_[{probe.container, probe.type}];
-      ++(result.success ? count.successful : count.failed);
-      (result.success ? successes : failures)++;
-      (result.success ? failures : successes) = 0;
-      if (!result.success)
-        context_.events.pod(probe.pod.json(), "Warning", "Unhealthy",
-                            fmt::format("{} probe failed: {}", name_of(probe.type), result.output),
-                            probe.container);
-      if (!result.warning.empty())
-        context_.events.pod(probe.pod.json(), "Warning", "ProbeWarning",
-                            fmt::format("{} probe warning: {}", name_of(probe.type), result.warning),
-                            probe.container);
-      if (successes >= successes_min || failures >= failures_max) report(probe, result.success);
-      if (startup && result.success && started_.count(probe.container_id) != 0) co_return;
+      record(probe, result);
+      const bool success = result.outcome == ActionOutcome::kSuccess;
+      if (result.outcome != ActionOutcome::kError) {
+        (success ? successes : failures)++;
+        (success ? failures : successes) = 0;
+        if (successes >= successes_min || failures >= failures_max) report(probe, success);
+      }
+      if (startup && started_.count(probe.container_id) != 0) co_return;
+      if (probe.type != ProbeType::kReadiness && unhealthy_.contains(probe.container_id)) co_return;
     }
     co_await context_.clock.sleep_until(next);
   }
+}
+
+rt::Task<ActionResult> Prober::ask(const Probe& probe, rt::Duration timeout) {
+  constexpr int kAttempts = 3;
+  const ActionEnvironment environment{context_.loop, context_.clock, *context_.runtime.containers};
+  ActionResult out{ActionOutcome::kError};
+  for (int attempt = 0; attempt < kAttempts && out.outcome == ActionOutcome::kError; ++attempt) {
+    ActionTarget target{probe.container_id, probe.pod_ip, probe.definition};
+    out = co_await run_probe(environment, std::move(target), *probe.spec, timeout);
+  }
+  co_return out;
+}
+
+void Prober::record(const Probe& probe, const ActionResult& result) {
+  const auto warn = [&](const char* reason, std::string_view what, const std::string& detail) {
+    context_.events.pod(probe.pod.json(), "Warning", reason,
+                        fmt::format("{} probe {}: {}", name_of(probe.type), what, detail), probe.container);
+  };
+  Count& count = counts_[{probe.container, probe.type}];
+  if (result.outcome == ActionOutcome::kSuccess) ++count.successful;
+  if (result.outcome == ActionOutcome::kFailure) ++count.failed, warn("Unhealthy", "failed", result.output);
+  if (result.outcome == ActionOutcome::kError)
+    warn("Unhealthy", "errored and resulted in unknown state", result.output);
+  if (!result.warning.empty()) warn("ProbeWarning", "warning", result.warning);
 }
 
 void Prober::report(const Probe& probe, bool success) {

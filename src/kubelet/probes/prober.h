@@ -9,6 +9,7 @@
 #include "mk/kubelet/runtime.h"
 #include "mk/rt/event.h"
 #include "mk/rt/group.h"
+#include "probes/action.h"
 #include "view/pod_view.h"
 
 namespace mk::kubelet {
@@ -50,6 +51,9 @@ class Prober {
              const std::string& pod_ip);
   void spawn(Probe probe, bool adopted);
   rt::Task<> run(Probe probe, bool adopted);
+  // An error is retried at once and never counts as a failure.
+  rt::Task<ActionResult> ask(const Probe& probe, rt::Duration timeout);
+  void record(const Probe& probe, const ActionResult& result);
   void report(const Probe& probe, bool success);
   void forget(const std::string& container_id);
 

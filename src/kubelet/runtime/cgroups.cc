@@ -82,11 +82,17 @@ Result<Cgroups> Cgroups::detect(const std::string& root_cgroup) {
   return out;
 }
 
-LinuxResources Cgroups::possible(LinuxResources resources) const {
+LinuxResources Cgroups::possible(LinuxResources resources, const std::string& parent) const {
   const LinuxResources none;
   if (tree_of("cpu") == nullptr)
     resources.cpu_shares = none.cpu_shares, resources.cpu_quota_us = none.cpu_quota_us;
   if (tree_of("memory") == nullptr) resources.memory_limit = none.memory_limit;
+  if (tree_of("memory") == nullptr || !v2_) resources.oom_group = false;
+  // A kernel without swap accounting lacks the file, and runc then refuses the limit.
+  const bool limits_swap = file_exists(v2_ ? usage_file("memory", path(parent), "memory.swap.max")
+                                           : usage_file("memory", "", "memory.memsw.limit_in_bytes"));
+  if (!limits_swap) resources.swap_limit = -1;
+  if (!v2_) resources.swap_limit = std::min<std::int64_t>(resources.swap_limit, 0);
   if (tree_of("pids") == nullptr) resources.pids_limit = none.pids_limit;
   if (tree_of("hugetlb") == nullptr) resources.huge_pages.clear();
   resources.huge_pages.insert(no_huge_pages_.begin(), no_huge_pages_.end());
@@ -147,7 +153,8 @@ Result<void> Cgroups::make_v2(const std::string& path, const LinuxResources& res
 
 Result<void> Cgroups::make_pod(const std::string& parent, const LinuxResources& resources) const {
   const CgroupTimes::Change change(*times_, "create");
-  return v2_ ? make_v2(path(parent), possible(resources)) : make_v1(path(parent), possible(resources));
+  const LinuxResources kept = possible(resources, parent);
+  return v2_ ? make_v2(path(parent), kept) : make_v1(path(parent), kept);
 }
 
 Result<void> Cgroups::update_pod(const std::string& parent, const LinuxResources& resources) const {
@@ -170,6 +177,33 @@ Result<void> Cgroups::update_pod(const std::string& parent, const LinuxResources
   if (cpu_limited) MK_TRY(put("cpu", "cpu.cfs_period_us", std::to_string(period)));
   MK_TRY(put("cpu", "cpu.cfs_quota_us", std::to_string(cpu_limited ? quota : -1)));
   return put("memory", "memory.limit_in_bytes", std::to_string(memory_limited ? memory : -1));
+}
+
+Result<void> Cgroups::update_group(const std::string& parent, const LinuxResources& resources) const {
+  const std::string group = path(parent);
+  if (v2_) MK_TRY(make_v2(group, {}));
+  for (const char* controller : {"cpu", "memory", "pids"})
+    if (const auto* tree = tree_of(controller)) MK_TRY(make_dirs(tree->mount + group));
+  if (const auto* tree = tree_of("pids"))
+    MK_TRY(set(tree->mount + group + "/pids.max",
+               resources.pids_limit > 0 ? std::to_string(resources.pids_limit) : "max"));
+  // With cgroup v2 the kernel would kill processes until the usage fits.
+  Usage used;
+  add_memory_use(group, used);
+  LinuxResources applied = resources;
+  const bool too_low = resources.memory_limit > 0 && used.working_set >= resources.memory_limit;
+  if (too_low) applied.memory_limit = used.memory_limit;
+  MK_TRY(update_pod(parent, applied));
+  if (!too_low) return ok();
+  return Error(Reason::kConflict, "the cgroup uses " + std::to_string(used.working_set) +
+                                      " bytes of memory, and its limit would be " +
+                                      std::to_string(resources.memory_limit));
+}
+
+Result<void> Cgroups::set_cpus(const std::string& group, const std::string& cpus) const {
+  const auto* tree = tree_of("cpuset");
+  if (tree == nullptr) return Error(Reason::kInvalid, "this kernel has no cpuset cgroup controller");
+  return set(tree->mount + group + "/cpuset.cpus", cpus);
 }
 
 void Cgroups::remove_node() const {

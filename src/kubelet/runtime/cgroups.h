@@ -23,9 +23,12 @@ class Cgroups {
   Result<void> make_pod(const std::string& parent, const LinuxResources& resources) const;
   // Of a pod that runs; limits of 0 are lifted.
   Result<void> update_pod(const std::string& parent, const LinuxResources& resources) const;
-  // Without the limits that no controller of this machine can keep. Huge pages are for those who ask for
-  // them.
-  LinuxResources possible(LinuxResources resources) const;
+  // See ContainerRuntime::update_group().
+  Result<void> update_group(const std::string& parent, const LinuxResources& resources) const;
+  Result<void> set_cpus(const std::string& path, const std::string& cpus) const;
+  // Without the limits that no controller of this machine can keep below `parent`. Huge pages are for those
+  // who ask for them.
+  LinuxResources possible(LinuxResources resources, const std::string& parent) const;
   std::vector<std::string> missing() const;    // controllers that limits of pods need and this machine lacks
   Usage usage(const std::string& path) const;  // runtime/usage.cc
   // Removes the pod's groups; those above stay.

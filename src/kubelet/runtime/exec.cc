@@ -230,9 +230,9 @@ rt::Task<Result<ExecResult>> RuncRuntime::exec_sync(std::string id, std::vector<
                                                     rt::Duration timeout, std::size_t output_max) {
   ExecOptions options;
   options.argv = std::move(argv);
-  const auto deadline = clock_.mono() + (timeout > rt::Duration::zero() ? timeout : std::chrono::hours(24));
   auto opened = co_await exec(id, std::move(options));
   if (!opened.ok()) co_return std::move(opened).error();
+  const auto deadline = clock_.mono() + (timeout > rt::Duration::zero() ? timeout : std::chrono::hours(24));
   const auto session = std::move(*opened);
   auto out = std::make_shared<std::string>(), err = std::make_shared<std::string>();
   rt::Group readers(loop_.executor());

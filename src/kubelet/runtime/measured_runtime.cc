@@ -71,6 +71,12 @@ class MeasuredRuntime : public ContainerRuntime {
     return counted("update_podsandbox",
                    runtime_->update_sandbox_resources(std::move(sandbox_id), std::move(resources)));
   }
+  rt::Task<Result<void>> update_group(std::string cgroup, LinuxResources resources) override {
+    return runtime_->update_group(std::move(cgroup), std::move(resources));
+  }
+  rt::Task<Result<void>> set_cpus(std::string id, std::string cpus) override {
+    return runtime_->set_cpus(std::move(id), std::move(cpus));
+  }
   rt::Task<Result<void>> reopen_log(std::string id) override {
     return counted("reopen_container_log", runtime_->reopen_log(std::move(id)));
   }

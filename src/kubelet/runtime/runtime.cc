@@ -181,7 +181,7 @@ rt::Task<Result<void>> RuncRuntime::build_bundle(Sandbox sandbox, Container cont
   if (!layers) co_return Error(Reason::kNotFound, "image " + config.image_id + " is not on this node");
   BundleWork work;
   work.config = std::move(config);
-  work.config.resources = settings_.cgroups.possible(work.config.resources);
+  work.config.resources = settings_.cgroups.possible(work.config.resources, sandbox->config.cgroup_parent);
   work.pod = sandbox->config;
   work.host = host_;
   work.layers_dir = images_.layers_dir();
@@ -370,7 +370,8 @@ rt::Task<Result<void>> RuncRuntime::update_resources(std::string id, LinuxResour
   if (!container) co_return no_container(id);
   rt::Command command({program(sandbox->config.handler).value_or(settings_.runc), "--root",
                        settings_.options.run_dir + "/runc", "update", "--resources", "-", id});
-  command.input = api::to_json(resources_json(settings_.cgroups.possible(resources)));
+  resources = settings_.cgroups.possible(resources, sandbox->config.cgroup_parent);
+  command.input = api::to_json(resources_json(resources, settings_.cgroups.v2()));
   auto result = co_await rt::run_process(pool_, std::move(command));
   if (!result.ok()) co_return std::move(result).error();
   if (!result->success())
@@ -385,6 +386,22 @@ rt::Task<Result<void>> RuncRuntime::update_sandbox_resources(std::string sandbox
   if (found == sandboxes_.end()) co_return Error(Reason::kNotFound, "no sandbox " + sandbox_id);
   auto work = [cgroups = settings_.cgroups, parent = found->second->config.cgroup_parent, resources] {
     return cgroups.update_pod(parent, resources);
+  };
+  co_return co_await pool_.run(std::move(work));
+}
+
+rt::Task<Result<void>> RuncRuntime::update_group(std::string cgroup, LinuxResources resources) {
+  auto work = [cgroups = settings_.cgroups, cgroup, resources] {
+    return cgroups.update_group(cgroup, resources);
+  };
+  co_return co_await pool_.run(std::move(work));
+}
+
+rt::Task<Result<void>> RuncRuntime::set_cpus(std::string id, std::string cpus) {
+  const auto container = find(id).container;
+  if (!container) co_return no_container(id);
+  auto work = [cgroups = settings_.cgroups, group = container->cgroup, cpus] {
+    return cgroups.set_cpus(group, cpus);
   };
   co_return co_await pool_.run(std::move(work));
 }

@@ -92,8 +92,12 @@ Result<JsonArray> all_mounts(const SpecInputs& in) {
     if (!item.container_path.starts_with('/') || (is_bind && !item.host_path.starts_with('/')))
       return Error(Reason::kInvalid, "mount path \"" + item.container_path + "\" must be absolute");
     // What the caller mounts over the system's own mounts replaces them.
-    for (auto it = out.begin(); it != out.end();)
-      it = api::str(*it, "destination") == item.container_path ? out.erase(it) : std::next(it);
+    const auto is_replaced = [&item](const Json& old) {
+      const auto destination = api::str(old, "destination");
+      return destination == item.container_path ||
+             (item.container_path == "/dev" && destination.starts_with("/dev/"));
+    };
+    out.erase(std::remove_if(out.begin(), out.end(), is_replaced), out.end());
     const char* propagation = item.propagation == "Bidirectional"     ? "rshared"
                               : item.propagation == "HostToContainer" ? "rslave"
                                                                       : "rprivate";
@@ -195,6 +199,14 @@ JsonArray paths(const std::vector<std::string>& wanted, const char* const (&defa
   return out;
 }
 
+// These counters are a side channel between containers.
+void mask_thermal_counters(JsonArray& masked) {
+  const std::string cpus = "/sys/devices/system/cpu/";
+  for (const auto& name : names_in(cpus))
+    if (const std::string path = cpus + name + "/thermal_throttle"; file_exists(path))
+      masked.emplace_back(path);
+}
+
 Result<JsonObject> linux_part(const SpecInputs& in) {
   const auto& security = in.container.security;
   JsonObject out;
@@ -206,12 +218,14 @@ Result<JsonObject> linux_part(const SpecInputs& in) {
     out["gidMappings"] = mappings;
   }
   out["cgroupsPath"] = in.cgroup;
-  Json resources = resources_json(in.container.resources);
+  Json resources = resources_json(in.container.resources, in.cgroup_v2);
   DeviceLists lists = devices(in);
   resources.get_object()["devices"] = std::move(lists.rules);
   out["resources"] = std::move(resources);
   if (!lists.nodes.empty()) out["devices"] = std::move(lists.nodes);
-  out["maskedPaths"] = paths(security.masked_paths, kMasked, security.privileged);
+  JsonArray masked = paths(security.masked_paths, kMasked, security.privileged);
+  if (!masked.empty() && security.masked_paths.empty()) mask_thermal_counters(masked);
+  out["maskedPaths"] = std::move(masked);
   out["readonlyPaths"] = paths(security.readonly_paths, kReadonly, security.privileged);
   const auto propagated = [](const Mount& item) { return item.propagation == "Bidirectional"; };
   if (std::any_of(in.container.mounts.begin(), in.container.mounts.end(), propagated))
@@ -277,18 +291,23 @@ Result<JsonObject> process_part(const SpecInputs& in) {
 
 }  // namespace
 
-api::Json resources_json(const LinuxResources& resources) {
+api::Json resources_json(const LinuxResources& resources, bool cgroup_v2) {
   JsonObject cpu, memory, out;
   if (resources.cpu_shares > 0) cpu["shares"] = resources.cpu_shares;
   if (resources.cpu_quota_us > 0) {
     cpu["quota"] = resources.cpu_quota_us;
     cpu["period"] = resources.cpu_period_us;
   }
+  if (!resources.cpus.empty()) cpu["cpus"] = resources.cpus;
+  const bool limits_swap = resources.swap_limit >= 0;
   if (resources.memory_limit > 0) {
     memory["limit"] = resources.memory_limit;
-    memory["swap"] =
-        resources.memory_limit;  // together with memory: no swap; and v1 refuses one without the other
+    if (limits_swap) memory["swap"] = resources.memory_limit + resources.swap_limit;  // the sum of both
   }
+  JsonObject unified;
+  if (cgroup_v2 && limits_swap) unified["memory.swap.max"] = std::to_string(resources.swap_limit);
+  if (resources.oom_group) unified["memory.oom.group"] = "1";
+  if (!unified.empty()) out["unified"] = std::move(unified);
   if (!cpu.empty()) out["cpu"] = std::move(cpu);
   if (!memory.empty()) out["memory"] = std::move(memory);
   if (resources.pids_limit > 0) out["pids"] = JsonObject{{"limit", resources.pids_limit}};

@@ -33,6 +33,6 @@ Result<api::Json> build_spec(const SpecInputs& inputs);
 // process.json of a program to run in a container whose spec is `config`.
 api::Json build_exec_process(const api::Json& config, const std::vector<std::string>& argv, bool tty);
 
-api::Json resources_json(const LinuxResources& resources);
+api::Json resources_json(const LinuxResources& resources, bool cgroup_v2);
 
 }  // namespace mk::kubelet

@@ -8,6 +8,7 @@
 #include "server/configuration.h"
 #include "server/image_files.h"
 #include "server/log_stream.h"
+#include "server/logged_attempt.h"
 #include "server/port_forward.h"
 #include "server/program_streams.h"
 #include "server/stream_session.h"
@@ -154,37 +155,27 @@ rt::Task<Result<void>> KubeletServer::route(std::shared_ptr<net::Exchange> excha
   co_return ok();
 }
 
-Result<ContainerStatus> KubeletServer::find_container(const Parts& parts, bool previous) const {
+Result<const PodWorker*> KubeletServer::owner_of_container(const Parts& parts) const {
   const PodWorker* worker = pods_.find(parts[1], parts[2]);
   if (worker == nullptr)
     return not_there(fmt::format("pod \"{}/{}\" not found on this node", parts[1], parts[2]));
-  const std::string& container = parts.back();
-  bool defined = false;
-  for (const auto& candidate : all_containers(worker->pod().json()))
-    defined = defined || candidate.name() == container;
-  if (!defined) return not_there(fmt::format("container {} not found in pod {}", container, parts[2]));
-  const auto& snapshot = worker->snapshot();
-  const ContainerStatus* newest = snapshot ? latest(*snapshot, container) : nullptr;
-  if (newest == nullptr) {
-    if (previous)
-      return Error(
-          Reason::kBadRequest,
-          fmt::format("previous terminated container \"{}\" in pod \"{}\" not found", container, parts[2]));
-    return Error(Reason::kBadRequest,
-                 fmt::format("container \"{}\" in pod \"{}\" is waiting to start: ContainerCreating",
-                             container, parts[2]));
-  }
-  if (!previous) return *newest;
-  const ContainerStatus* before = nullptr;
-  for (const auto& status : snapshot->containers)
-    if (status.name == container && status.attempt < newest->attempt &&
-        (before == nullptr || status.attempt > before->attempt))
-      before = &status;
-  if (before == nullptr)
-    return Error(
-        Reason::kBadRequest,
-        fmt::format("previous terminated container \"{}\" in pod \"{}\" not found", container, parts[2]));
-  return *before;
+  if (find_container_spec(worker->pod().json(), parts.back()) == nullptr)
+    return not_there(fmt::format("container {} not found in pod {}", parts.back(), parts[2]));
+  return worker;
+}
+
+// The logs of a container outlive the runtime's record of it, which a reboot removes.
+Result<ContainerStatus> KubeletServer::logged_container(const Parts& parts, bool previous) const {
+  MK_ASSIGN(const PodWorker* worker, owner_of_container(parts));
+  const std::string& name = parts.back();
+  const Json pod = JsonObject{{"status", worker->current_status()}};
+  MK_ASSIGN(const std::uint32_t attempt, logged_attempt(*reported_status(pod, name), parts[2], previous));
+  if (const auto& snapshot = worker->snapshot())
+    for (const auto& status : snapshot->containers)
+      if (status.name == name && status.attempt == attempt) return status;
+  ContainerStatus out;
+  out.log_path = worker->paths().log(name, attempt);
+  return out;
 }
 
 bool KubeletServer::is_running(const std::string& pod_uid, const std::string& id) const {
@@ -199,7 +190,7 @@ bool KubeletServer::is_running(const std::string& pod_uid, const std::string& id
 rt::Task<Result<void>> KubeletServer::serve_logs(std::shared_ptr<net::Exchange> exchange, Parts parts) {
   const net::Query query(exchange->request().query());
   MK_CO_ASSIGN(LogOptions options, parse_log_options(query, context_.clock.now()));
-  MK_CO_ASSIGN(const ContainerStatus container, find_container(parts, options.previous));
+  MK_CO_ASSIGN(const ContainerStatus container, logged_container(parts, options.previous));
   std::function<bool()> running = [this, uid = container.pod_uid, id = container.id] {
     return is_running(uid, id);
   };
@@ -234,11 +225,16 @@ rt::Task<Result<void>> KubeletServer::serve_logs(std::shared_ptr<net::Exchange> 
 }
 
 Result<ContainerStatus> KubeletServer::running_container(const Parts& parts) const {
-  MK_ASSIGN(ContainerStatus container, find_container(parts, false));
-  if (container.state != ContainerState::kRunning)
+  MK_ASSIGN(const PodWorker* worker, owner_of_container(parts));
+  const ContainerStatus* container = worker->snapshot() ? latest(*worker->snapshot(), parts.back()) : nullptr;
+  if (container == nullptr)
+    return Error(Reason::kBadRequest,
+                 fmt::format("container \"{}\" in pod \"{}\" is waiting to start: ContainerCreating",
+                             parts.back(), parts[2]));
+  if (container->state != ContainerState::kRunning)
     return Error(Reason::kInternalError,
                  fmt::format("container not found (\"{}\"): it is not running", parts.back()));
-  return container;
+  return *container;
 }
 
 // Does the container's input end with the first client that attaches to it?

@@ -31,7 +31,8 @@ class KubeletServer {
   rt::Task<Result<void>> serve_logs(std::shared_ptr<net::Exchange> exchange, Parts parts);
   rt::Task<Result<void>> serve_streams(std::shared_ptr<net::Exchange> exchange, Parts parts, bool attach);
   rt::Task<Result<void>> serve_ports(std::shared_ptr<net::Exchange> exchange, Parts parts);
-  Result<ContainerStatus> find_container(const Parts& parts, bool previous) const;
+  Result<const PodWorker*> owner_of_container(const Parts& parts) const;
+  Result<ContainerStatus> logged_container(const Parts& parts, bool previous) const;
   Result<ContainerStatus> running_container(const Parts& parts) const;
   bool closes_input_once(const Parts& parts) const;
   bool is_running(const std::string& pod_uid, const std::string& id) const;

@@ -2,12 +2,23 @@
 
 #include <fmt/format.h>
 
+#include "cpus/cpu_assignments.h"
 #include "devices/device_plugins.h"
 #include "dra/dynamic_resources.h"
 #include "mk/base/files.h"
 
 namespace mk::kubelet {
 namespace {
+
+// A packed repeated field of varints.
+std::string packed_cpus(const CpuSet& cpus) {
+  std::string out;
+  for (int cpu : cpus) {
+    for (; cpu > 0x7f; cpu >>= 7) out.push_back(static_cast<char>((cpu & 0x7f) | 0x80));
+    out.push_back(static_cast<char>(cpu));
+  }
+  return out;
+}
 
 Message claim_message(const ClaimState& claim) {
   Message out;
@@ -73,6 +84,7 @@ Message PodResourcesServer::allocatable() const {
   Message out;
   for (const auto& [resource, ids] : context_.devices->healthy())
     for (const auto& id : ids) add_devices(out, 1, resource, id, false);
+  if (context_.cpus != nullptr) out.text(2, packed_cpus(context_.cpus->allocatable()));
   return out;
 }
 
@@ -95,6 +107,8 @@ Message PodResourcesServer::of_container(const api::Object& pod, const Json& con
     for (const auto& [resource, ids] : given->ids)
       for (const auto& id : ids) add_devices(out, 2, resource, id, alpha);
   if (alpha) return out;
+  if (context_.cpus != nullptr)
+    out.text(3, packed_cpus(context_.cpus->exclusive(std::string(pod.uid()), name)));
   for (const ClaimState* claim : context_.claims->claims(pod, container))
     out.message(5, claim_message(*claim));
   return out;

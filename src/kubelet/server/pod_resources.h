@@ -9,8 +9,7 @@
 namespace mk::kubelet {
 
 // Which container has which devices and claims, for monitoring agents: podresources v1 (and v1alpha1's List)
-// at <data dir>/pod-resources/kubelet.sock, for root alone. No pod has CPUs or memory of its own here, so
-// there are none to tell of.
+// at <data dir>/pod-resources/kubelet.sock, for root alone. It also tells of exclusive CPUs.
 class PodResourcesServer {
  public:
   // Both outlive it.

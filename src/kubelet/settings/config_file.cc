@@ -22,6 +22,7 @@ enum class FieldForm {
   kThresholds,  // signal<amount,...
   kSignals,     // signal=value,...
   kResources,   // resource=amount,...
+  kOptions,     // name=value,...
 };
 
 struct ConfigField {
@@ -41,10 +42,13 @@ constexpr ConfigField kConfigFields[] = {
     {"clusterDomain", "cluster-domain"},
     {"containerLogMaxFiles", "container-log-max-files"},
     {"containerLogMaxSize", "container-log-max-size"},
+    {"cpuCFSQuota", "cpu-cfs-quota", FieldForm::kSwitch},
     {"cpuManagerPolicy", "cpu-manager-policy"},
+    {"cpuManagerPolicyOptions", "cpu-manager-policy-options", FieldForm::kOptions},
     {"enableDebuggingHandlers", "enable-debugging-handlers", FieldForm::kSwitch},
     {"enableServer", "enable-server", FieldForm::kSwitch},
     {"enableSystemLogHandler", "enable-system-log-handler", FieldForm::kSwitch},
+    {"enforceNodeAllocatable", "enforce-node-allocatable", FieldForm::kList},
     {"evictionHard", "eviction-hard", FieldForm::kThresholds},
     {"evictionMaxPodGracePeriod", "eviction-max-pod-grace-period"},
     {"evictionMinimumReclaim", "eviction-minimum-reclaim", FieldForm::kSignals},
@@ -58,13 +62,16 @@ constexpr ConfigField kConfigFields[] = {
     {"imagePullCredentialsVerificationPolicy", "image-pull-credentials-verification-policy"},
     {"kubeReserved", "kube-reserved", FieldForm::kResources},
     {"maxPods", "max-pods", FieldForm::kZeroIsUnset},
+    {"memorySwap.swapBehavior", "memory-swap-behavior"},
     {"nodeStatusUpdateFrequency", "node-status-update-frequency", FieldForm::kZeroIsUnset},
     {"podPidsLimit", "pod-max-pids"},
     {"port", "port"},
     {"protectKernelDefaults", "protect-kernel-defaults", FieldForm::kSwitch},
     {"readOnlyPort", "read-only-port"},
+    {"reservedSystemCPUs", "reserved-cpus"},
     {"resolvConf", "resolv-conf"},
     {"seccompDefault", "seccomp-default", FieldForm::kSwitch},
+    {"singleProcessOOMKill", "single-process-oom-kill", FieldForm::kSwitch},
     {"staticPodPath", "pod-manifest-path"},
     {"streamingConnectionIdleTimeout", "streaming-connection-idle-timeout", FieldForm::kZeroIsUnset},
     {"systemReserved", "system-reserved", FieldForm::kResources},
@@ -76,20 +83,20 @@ constexpr ConfigField kConfigFields[] = {
 // The other fields of kubelet.config.k8s.io/v1beta1, to tell them from typing errors.
 constexpr std::string_view kUnsupportedFields =
     " cgroupRoot cgroupsPerQOS configMapAndSecretChangeDetectionStrategy containerLogMaxWorkers"
-    " containerLogMonitorInterval containerRuntimeEndpoint contentType cpuCFSQuota cpuCFSQuotaPeriod"
-    " cpuManagerPolicyOptions cpuManagerReconcilePeriod crashLoopBackOff enableContentionProfiling"
+    " containerLogMonitorInterval containerRuntimeEndpoint contentType cpuCFSQuotaPeriod"
+    " cpuManagerReconcilePeriod crashLoopBackOff enableContentionProfiling"
     " enableControllerAttachDetach enableDebugFlagsHandler enableProfilingHandler enableSystemLogQuery"
-    " enforceNodeAllocatable eventBurst eventRecordQPS failCgroupV1 featureGates fileCheckFrequency"
+    " eventBurst eventRecordQPS failCgroupV1 featureGates fileCheckFrequency"
     " hairpinMode healthzBindAddress healthzPort httpCheckFrequency imageMaximumGCAge imageServiceEndpoint"
     " iptablesDropBit iptablesMasqueradeBit kernelMemcgNotification kubeAPIBurst kubeAPIQPS"
     " kubeReservedCgroup kubeletCgroups localStorageCapacityIsolation logging makeIPTablesUtilChains"
-    " maxOpenFiles maxParallelImagePulls memoryManagerPolicy memoryReservationPolicy memorySwap"
+    " maxOpenFiles maxParallelImagePulls memoryManagerPolicy memoryReservationPolicy"
     " memoryThrottlingFactor nodeLeaseDurationSeconds nodeStatusMaxImages nodeStatusReportFrequency"
     " oomScoreAdj podCIDR podLogsDir podsPerCore preloadedImagesVerificationAllowlist providerID"
     " qosReserved registerNode registerWithTaints registryBurst registryPullQPS reservedMemory"
-    " reservedSystemCPUs rotateCertificates runOnce runtimeRequestTimeout serializeImagePulls"
+    " rotateCertificates runOnce runtimeRequestTimeout serializeImagePulls"
     " serverTLSBootstrap showHiddenMetricsForVersion shutdownGracePeriod shutdownGracePeriodByPodPriority"
-    " shutdownGracePeriodCriticalPods singleProcessOOMKill staticPodURL staticPodURLHeader syncFrequency"
+    " shutdownGracePeriodCriticalPods staticPodURL staticPodURLHeader syncFrequency"
     " systemCgroups systemReservedCgroup tlsCertFile tlsPrivateKeyFile topologyManagerPolicy"
     " topologyManagerPolicyOptions topologyManagerScope tracing userNamespaces volumePluginDir"
     " volumeStatsAggPeriod authentication.webhook.cacheTTL authentication.x509 authorization.webhook ";
@@ -189,8 +196,9 @@ class KubeletConfig {
     out_.origins[std::string(field.flag)] = file.place(map);
     for (const api::Setting* entry : entries) {
       const bool is_resources = field.form == FieldForm::kResources;
-      if (is_resources ? !is_reservable(entry->key) : !is_signal(entry->key)) {
-        file.warn(*entry, is_resources ? "is ignored: mk reserves cpu, memory and ephemeral-storage"
+      const bool is_known = is_resources ? is_reservable(entry->key) : is_signal(entry->key);
+      if (!is_known && field.form != FieldForm::kOptions) {
+        file.warn(*entry, is_resources ? "is ignored: mk reserves cpu, memory, ephemeral-storage and pid"
                                        : "is ignored: mk has no such eviction signal");
         continue;
       }

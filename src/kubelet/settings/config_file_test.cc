@@ -64,7 +64,7 @@ TEST_CASE("the kubelet's drop-in files override single keys") {
   const auto settings = parse_kubelet_arguments({file.argument, "config-dir=" + file.dir.path()}).value();
   CHECK(settings.max_pods == 20);
   CHECK((settings.reserved.memory == 1 << 30 && settings.reserved.cpu_milli == 2000));
-  CHECK(settings.thresholds.size() == 5);
+  CHECK(settings.thresholds.size() == 3);
   for (const Threshold& each : settings.thresholds)
     CHECK((each.signal != Signal::kMemory || each.least.value == 1024));
 }
@@ -87,4 +87,16 @@ TEST_CASE("fields of the kubelet's configuration file that are not applied are r
     INFO(fields << " gives " << reported);
     CHECK(reported.starts_with(beginning));
   }
+}
+
+TEST_CASE("the kubelet's configuration file sets the CPU manager, swap and OOM kills") {
+  const ConfigFile file(
+      "cpuManagerPolicy: static\nreservedSystemCPUs: '0'\ncpuManagerPolicyOptions: {full-pcpus-only: "
+      "'true'}\n"
+      "memorySwap: {swapBehavior: LimitedSwap}\nsingleProcessOOMKill: true\ncpuCFSQuota: false\n");
+  const auto settings = parse_kubelet_arguments({file.argument}).value();
+  CHECK(settings.notes.empty());
+  CHECK(settings.static_cpus.value_or(StaticCpuPolicy()).full_cores_only);
+  const ResourcePolicy& policy = settings.resource_policy;
+  CHECK((policy.limited_swap && !policy.oom_group && !policy.cpu_quota));
 }

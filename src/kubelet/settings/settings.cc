@@ -15,6 +15,7 @@
 #include "settings/config_file.h"
 #include "settings/idle_arguments.h"
 #include "settings/kernel_defaults.h"
+#include "settings/resource_settings.h"
 
 namespace mk::kubelet {
 
@@ -121,6 +122,10 @@ constexpr std::string_view kKnown[] = {"address",
                                        "allowed-unsafe-sysctls",
                                        "container-log-max-files",
                                        "container-log-max-size",
+                                       "cpu-cfs-quota",
+                                       "cpu-manager-policy",
+                                       "cpu-manager-policy-options",
+                                       "enforce-node-allocatable",
                                        "eviction-hard",
                                        "eviction-soft",
                                        "eviction-soft-grace-period",
@@ -135,18 +140,22 @@ constexpr std::string_view kKnown[] = {"address",
                                        "image-pull-credentials-verification-policy",
                                        "kube-reserved",
                                        "max-pods",
+                                       "memory-swap-behavior",
                                        "minimum-image-ttl-duration",
                                        "node-status-update-frequency",
                                        "pod-max-pids",
                                        "protect-kernel-defaults",
+                                       "reserved-cpus",
                                        "resolv-conf",
                                        "seccomp-default",
+                                       "single-process-oom-kill",
                                        "streaming-connection-idle-timeout",
                                        "system-reserved",
                                        "tls-cipher-suites",
                                        "tls-min-version"};
 
-constexpr std::string_view kSwitches[] = {"fail-swap-on", "protect-kernel-defaults", "seccomp-default"};
+constexpr std::string_view kSwitches[] = {"cpu-cfs-quota", "fail-swap-on", "protect-kernel-defaults",
+                                          "seccomp-default", "single-process-oom-kill"};
 
 Result<Arguments> split_arguments(const std::vector<std::string>& arguments) {
   Arguments out;
@@ -195,7 +204,8 @@ Result<std::vector<Threshold>> soft_thresholds(const Arguments& arguments) {
 
 Result<void> add_reclaims(const Arguments& arguments, std::vector<Threshold>& thresholds) {
   const std::string* list = arguments.find("eviction-minimum-reclaim");
-  MK_ASSIGN(const Pairs pairs, parse_pairs(list == nullptr ? "" : *list, '='));
+  const std::string_view fallback = arguments.find("eviction-hard") == nullptr ? kDefaultMinimumReclaim : "";
+  MK_ASSIGN(const Pairs pairs, parse_pairs(list == nullptr ? fallback : std::string_view(*list), '='));
   for (const auto& [signal, text] : pairs) {
     MK_ASSIGN(const Amount amount, parse_amount(text));
     for (auto& threshold : thresholds)
@@ -205,7 +215,7 @@ Result<void> add_reclaims(const Arguments& arguments, std::vector<Threshold>& th
 }
 
 // "cpu=100m,memory=200Mi,ephemeral-storage=1Gi", added to what is reserved already.
-Result<void> add_reserved(const Arguments& arguments, std::string_view name, NodeCapacity& out) {
+Result<void> add_reserved(const Arguments& arguments, std::string_view name, KubeletSettings& out) {
   const std::string* list = arguments.find(name);
   for (const auto part : list == nullptr ? std::vector<std::string_view>() : split(*list, ',')) {
     const auto mark = part.find('=');
@@ -218,9 +228,10 @@ Result<void> add_reserved(const Arguments& arguments, std::string_view name, Nod
                    fmt::format("kubelet-arg {}: \"{}\" is not understood; cpu=100m,memory=200Mi,"
                                "ephemeral-storage=1Gi is",
                                name, part));
-    if (resource == "cpu") out.cpu_milli += quantity->milli_value();
-    if (resource == "memory") out.memory += quantity->value();
-    if (resource == "ephemeral-storage") out.ephemeral_storage += quantity->value();
+    if (resource == "cpu") out.reserved.cpu_milli += quantity->milli_value();
+    if (resource == "memory") out.reserved.memory += quantity->value();
+    if (resource == "ephemeral-storage") out.reserved.ephemeral_storage += quantity->value();
+    if (resource == "pid") out.reserved_pids += quantity->value();
   }
   return ok();
 }
@@ -252,8 +263,8 @@ Result<void> read_node_settings(const Arguments& arguments, KubeletSettings& out
   MK_TRY(arguments.read("node-status-update-frequency", parse_go_duration, out.status_every));
   if (out.status_every < std::chrono::seconds(1))
     return Error(Reason::kInvalid, "kubelet-arg node-status-update-frequency must be 1s or more");
-  MK_TRY(add_reserved(arguments, "system-reserved", out.reserved));
-  MK_TRY(add_reserved(arguments, "kube-reserved", out.reserved));
+  MK_TRY(add_reserved(arguments, "system-reserved", out));
+  MK_TRY(add_reserved(arguments, "kube-reserved", out));
   if (const std::string* file = arguments.find("resolv-conf")) out.resolv_conf = *file;
   out.notes = arguments.notes;
   out.unapplied = arguments.unapplied;
@@ -314,6 +325,8 @@ Result<KubeletSettings> parse_flags(const std::vector<std::string>& list) {
   MK_TRY(read_thresholds(arguments, out.thresholds));
   MK_TRY(read_node_settings(arguments, out));
   MK_TRY(read_protections(arguments, out));
+  read_resource_settings(arguments.values, out);
+  out.has_own_thresholds = arguments.find("eviction-hard") != nullptr;
   MK_TRY(arguments.read("eviction-pressure-transition-period", parse_go_duration, out.pressure_transition));
   MK_TRY(arguments.read("minimum-image-ttl-duration", parse_go_duration, out.image_age_min));
   MK_TRY(arguments.read("image-gc-high-threshold", parse_percent, out.image_gc_high));
@@ -358,11 +371,24 @@ bool is_signal(std::string_view name) {
   return parse_signal(name).ok();
 }
 bool is_reservable(std::string_view resource) {
-  return resource == "cpu" || resource == "memory" || resource == "ephemeral-storage";
+  return resource == "cpu" || resource == "memory" || resource == "ephemeral-storage" || resource == "pid";
 }
 
 std::int64_t Amount::of(std::int64_t capacity) const {
   return percent < 0 ? value : static_cast<std::int64_t>(static_cast<double>(capacity) * percent / 100);
+}
+
+NodeCapacity withheld_from_pods(const KubeletSettings& settings, const NodeCapacity& capacity) {
+  NodeCapacity out = settings.reserved;
+  for (const Threshold& threshold : settings.thresholds) {
+    if (threshold.soft) continue;
+    // The default memory threshold does not count, so that the pods of a k3s node fit under mk too.
+    if (threshold.signal == Signal::kMemory && settings.has_own_thresholds)
+      out.memory += threshold.least.of(capacity.memory);
+    if (threshold.signal == Signal::kNodeFs)
+      out.ephemeral_storage += threshold.least.of(capacity.ephemeral_storage);
+  }
+  return out;
 }
 
 Result<rt::Duration> parse_go_duration(std::string_view text) {

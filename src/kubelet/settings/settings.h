@@ -1,8 +1,10 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "cpus/cpu_assignments.h"
 #include "mk/base/result.h"
 #include "mk/net/tls_policy.h"
 #include "mk/rt/clock.h"
@@ -19,9 +21,11 @@ std::string_view resource_of(Signal signal);
 bool is_signal(std::string_view name);
 bool is_reservable(std::string_view resource);  // by system-reserved and kube-reserved
 
+// The disk's thresholds are those of k3s. Unlike k3s, mk also evicts for memory, because an OOM kill or
+// thrashing on a server also stops the API.
 inline constexpr std::string_view kDefaultHardEviction =
-    "memory.available<100Mi,nodefs.available<10%,nodefs.inodesFree<5%,imagefs.available<15%,imagefs."
-    "inodesFree<5%";
+    "memory.available<100Mi,nodefs.available<5%,imagefs.available<5%";
+inline constexpr std::string_view kDefaultMinimumReclaim = "nodefs.available=10%,imagefs.available=10%";
 
 // A count (bytes, inodes, processes), or a part of what there is.
 struct Amount {
@@ -45,13 +49,18 @@ struct KubeletSettings {
   std::chrono::seconds pod_grace_max{0};      // of pods that soft thresholds evict
   int image_gc_high = 85, image_gc_low = 80;  // per cent of the images' file system
   rt::Duration image_age_min = std::chrono::minutes(2);
-  std::int64_t pod_pids_max = 0;                         // processes and threads of one pod; 0: no limit
-  std::vector<std::string> unsafe_sysctls;               // allowed all the same: names, or "net.core.*"
-  std::string credential_config, credential_folder;      // of the programs that know registries' credentials
-  std::int64_t log_size = 10 << 20;                      // of one file of a container's log
-  int log_files = 5;                                     // of one container
-  int max_pods = 0;                                      // 0: the node's own
-  NodeCapacity reserved;                                 // for the system and mk, not for pods
+  std::int64_t pod_pids_max = 0;                     // processes and threads of one pod; 0: no limit
+  std::vector<std::string> unsafe_sysctls;           // allowed all the same: names, or "net.core.*"
+  std::string credential_config, credential_folder;  // of the programs that know registries' credentials
+  std::int64_t log_size = 10 << 20;                  // of one file of a container's log
+  int log_files = 5;                                 // of one container
+  int max_pods = 0;                                  // 0: the node's own
+  NodeCapacity reserved;                             // for the system and mk, not for pods
+  std::int64_t reserved_pids = 0;
+  bool has_own_thresholds = false;  // eviction-hard was given
+  bool enforce_allocatable = true;  // the cgroup of all pods is limited to what is not reserved
+  ResourcePolicy resource_policy;
+  std::optional<StaticCpuPolicy> static_cpus;            // nullopt: the policy "none"
   rt::Duration status_every = std::chrono::seconds(10);  // looks at what the node's status says
   std::string resolv_conf;                               // "": the node's own
   bool fail_on_swap = false;                             // refuse to run with swap, as the user asks
@@ -70,6 +79,9 @@ struct KubeletSettings {
 // thresholds replace the default ones all together. kInvalid: unknown, or malformed; the text says which.
 // Reads the files that config and config-dir name.
 Result<KubeletSettings> parse_kubelet_arguments(const std::vector<std::string>& arguments);
+
+// What a node of this capacity withholds from its allocatable resources: reservations and hard thresholds.
+NodeCapacity withheld_from_pods(const KubeletSettings& settings, const NodeCapacity& capacity);
 
 // Go's form: "5m0s", "1h30m", "500ms".
 Result<rt::Duration> parse_go_duration(std::string_view text);

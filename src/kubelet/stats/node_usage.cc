@@ -40,7 +40,10 @@ std::int64_t cpu_ns_of(std::string_view proc_stat, std::int64_t ticks_per_second
 Usage memory_of(std::string_view meminfo, std::int64_t& total) {
   Usage out;
   total = field_of(meminfo, "MemTotal");
-  out.memory = total - field_of(meminfo, "MemFree");
+  // Like the root cgroup, this counts anonymous and file pages, but not the kernel's own memory such as slab.
+  out.memory = 0;
+  for (const char* field : {"AnonPages", "Cached", "Buffers", "SwapCached"})
+    out.memory += field_of(meminfo, field);
   out.working_set = std::max<std::int64_t>(0, out.memory - field_of(meminfo, "Inactive(file)"));
   out.rss = field_of(meminfo, "AnonPages");
   return out;

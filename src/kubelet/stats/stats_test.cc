@@ -118,8 +118,10 @@ TEST_CASE("what the node used is kept for some hours") {
 TEST_CASE("the node's own use is read from /proc") {
   CHECK(cpu_ns_of("cpu  100 10 50 9999 77 1 2 3 0 0\ncpu0 1 1 1", 100) == 1'660'000'000);
   std::int64_t total = 0;
-  const auto memory =
-      memory_of("MemTotal: 1000 kB\nMemFree: 400 kB\nInactive(file): 100 kB\nAnonPages: 50 kB\n", total);
+  const auto memory = memory_of(
+      "MemTotal: 1000 kB\nMemFree: 100 kB\nBuffers: 50 kB\nCached: 500 kB\n"
+      "Inactive(file): 100 kB\nAnonPages: 50 kB\nSReclaimable: 300 kB\n",
+      total);
   CHECK(total == 1000 * 1024);
   CHECK(memory.memory == 600 * 1024);
   CHECK(memory.working_set == 500 * 1024);

@@ -95,7 +95,11 @@ void set_absent(JsonObject& out, const Json& pod, const ContainerRef& container,
   const bool runs_once = container.kind == ContainerKind::kEphemeral ||
                          (container.kind == ContainerKind::kInit && initialized(pod) &&
                           api::str(pod, "spec.restartPolicy", "Always") != "Always");
-  if ((in.stopped || (runs_once && old && api::find(*old, "state.terminated"))) &&
+  const bool had_last_run =
+      old != nullptr && api::find(*old, "state.waiting") == nullptr &&
+      container.kind != ContainerKind::kInit &&
+      !restarts_after(pod, container, static_cast<int>(api::num(last, "terminated.exitCode")));
+  if ((in.stopped || had_last_run || (runs_once && old && api::find(*old, "state.terminated"))) &&
       !last.get_object().empty()) {
     out["state"] = last;
     out["lastState"] = JsonObject{};

@@ -25,6 +25,7 @@ ContainerStatus* FakeRuntime::container(const std::string& id) {
 
 void FakeRuntime::end(ContainerStatus& status, int exit_code) {
   if (status.state != ContainerState::kRunning && status.state != ContainerState::kCreated) return;
+  if (unkillable.contains(status.name)) return;
   status.state = ContainerState::kExited;
   status.exit_code = exit_code;
   status.finished_at = clock_.now();
@@ -58,6 +59,7 @@ rt::Task<std::optional<PodSnapshot>> FakeRuntime::pod(std::string pod_uid) {
 
 rt::Task<Result<SandboxStatus>> FakeRuntime::run_sandbox(SandboxConfig config) {
   calls.push_back("sandbox " + config.pod_name + (config.handler.empty() ? "" : " by " + config.handler));
+  sandbox_resources[config.pod_name] = config.resources;
   auto& pod = pods_[config.pod_uid];
   const auto attempt = attempts_[config.pod_uid]++;
   pod.sandbox = SandboxStatus{config.pod_uid + "-" + std::to_string(attempt),
@@ -104,6 +106,7 @@ rt::Task<Result<std::string>> FakeRuntime::create_container(std::string sandbox_
     status.state = ContainerState::kCreated;
     status.created_at = clock_.now();
     status.log_path = config.log_path;
+    status.annotations = config.annotations;
     pod.containers.push_back(status);
     configs[config.name] = std::move(config);
     co_return status.id;
@@ -160,8 +163,22 @@ rt::Task<Result<void>> FakeRuntime::update_sandbox_resources(std::string, LinuxR
   co_return ok();
 }
 
+rt::Task<Result<void>> FakeRuntime::update_group(std::string cgroup, LinuxResources resources) {
+  groups[cgroup] = std::move(resources);
+  co_return ok();
+}
+
+rt::Task<Result<void>> FakeRuntime::set_cpus(std::string id, std::string cpus) {
+  const ContainerStatus* status = container(id);
+  if (status == nullptr) co_return unknown(id);
+  cpusets[status->name] = std::move(cpus);
+  co_return ok();
+}
+
 rt::Task<Result<ExecResult>> FakeRuntime::exec_sync(std::string id, std::vector<std::string> argv,
                                                     rt::Duration, std::size_t) {
+  if (exec_start_time > rt::Duration::zero()) co_await clock_.sleep_for(exec_start_time);
+  if (missing_programs.contains(argv.front())) co_return Error(Reason::kInternalError, "no such program");
   const ContainerStatus* status = container(id);
   if (status == nullptr || status->state != ContainerState::kRunning) co_return unknown(id);
   calls.push_back("exec " + status->name + " " + join(argv, " "));

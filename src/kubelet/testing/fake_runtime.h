@@ -19,13 +19,20 @@ class FakeRuntime : public ContainerRuntime {
   // What a test does to the node.
   void finish(const std::string& pod_uid, const std::string& container, int exit_code);
   void kill_sandbox(const std::string& pod_uid);
+  void reboot() { pods_.clear(); }
   void notify(const std::string& pod_uid);
   std::map<std::string, int> exits_at_once;  // container name to exit code
   std::set<std::string> cannot_create;       // container names whose program does not exist
   std::set<std::string> cannot_start;        // the same, seen later
   std::set<std::string> ignores_signal;      // container names that only SIGKILL ends
   std::function<ExecResult(const std::string& id, const std::vector<std::string>& argv)> exec_answer;
-  std::vector<PodUsage> used;                      // what usage() answers
+  std::set<std::string> unkillable;                         // container names that not even SIGKILL ends
+  std::set<std::string> missing_programs;                   // exec_sync() fails with an error for these
+  rt::Duration exec_start_time{0};                          // before the process of exec_sync() runs
+  std::map<std::string, LinuxResources> groups;             // by update_group()
+  std::map<std::string, LinuxResources> sandbox_resources;  // by pod name, at its start
+  std::map<std::string, std::string> cpusets;               // by container name, from set_cpus()
+  std::vector<PodUsage> used;                               // what usage() answers
   std::vector<std::string> calls;                  // "start web", "stop web", "exec web sh -c ..." in order
   std::map<std::string, ContainerConfig> configs;  // by container name, the last one
 
@@ -42,6 +49,8 @@ class FakeRuntime : public ContainerRuntime {
   rt::Task<Result<void>> remove_container(std::string id) override;
   rt::Task<Result<void>> update_resources(std::string id, LinuxResources resources) override;
   rt::Task<Result<void>> update_sandbox_resources(std::string sandbox_id, LinuxResources resources) override;
+  rt::Task<Result<void>> update_group(std::string cgroup, LinuxResources resources) override;
+  rt::Task<Result<void>> set_cpus(std::string id, std::string cpus) override;
   rt::Task<Result<void>> reopen_log(std::string) override { co_return ok(); }
   rt::Task<Result<ExecResult>> exec_sync(std::string id, std::vector<std::string> argv, rt::Duration timeout,
                                          std::size_t output_max) override;

@@ -71,6 +71,18 @@ class PodsOnNode : public NodeParts {
     api.put(api::resources::kPods, *pod);
     settle();
   }
+  // Changes one field of the pod's first container.
+  void change_container(const std::string& name, const char* field, const std::string& json) {
+    Json pod = get(name).json();
+    pod.at("spec").at("containers").as_array()[0].as_object()[field] = api::parse_json(json).value();
+    api.put(api::resources::kPods, pod);
+    settle();
+  }
+  bool has_event(std::string_view reason) {
+    for (const api::Object& event : api.all(api::resources::kEvents))
+      if (api::str(event.json(), "reason") == reason) return true;
+    return false;
+  }
   api::Object get(const std::string& name) {
     return api.find(api::resources::kPods, api::Key("default", name));
   }

@@ -2,6 +2,8 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
+
 #include "mk/api/restarts.h"
 
 namespace mk::kubelet {
@@ -36,6 +38,26 @@ std::vector<ContainerRef> all_containers(const Json& pod) {
   return out;
 }
 
+const Json* find_container_spec(const Json& pod, std::string_view name) {
+  for (const auto& container : all_containers(pod))
+    if (container.name() == name) return container.spec;
+  return nullptr;
+}
+
+bool is_sidecar(const Json& pod, std::string_view name) {
+  for (const auto& container : init_containers(pod))
+    if (container.name() == name) return container.kind == ContainerKind::kSidecar;
+  return false;
+}
+
+const Json* reported_status(const Json& pod, std::string_view name) {
+  for (const char* list :
+       {"status.initContainerStatuses", "status.containerStatuses", "status.ephemeralContainerStatuses"})
+    for (const Json& status : api::list(pod, list))
+      if (api::str(status, "name") == name) return &status;
+  return nullptr;
+}
+
 bool restarts_after(const Json& pod, const ContainerRef& container, int exit_code) {
   if (container.kind == ContainerKind::kEphemeral) return false;
   if (container.kind == ContainerKind::kSidecar) return true;
@@ -60,7 +82,11 @@ bool host_network(const Json& pod) {
 
 std::chrono::seconds grace_period(const Json& pod) {
   const auto wanted = api::num(pod, "spec.terminationGracePeriodSeconds", 30);
-  return std::chrono::seconds(api::num(pod, "metadata.deletionGracePeriodSeconds", wanted));
+  return bounded_seconds(api::num(pod, "metadata.deletionGracePeriodSeconds", wanted));
+}
+
+std::chrono::seconds bounded_seconds(std::int64_t seconds) {
+  return std::chrono::seconds(std::clamp<std::int64_t>(seconds, 0, INT32_MAX));
 }
 
 std::string pod_key(const Json& pod) {

@@ -28,6 +28,10 @@ struct ContainerRef {
 std::vector<ContainerRef> all_containers(const Json& pod);
 std::vector<ContainerRef> init_containers(const Json& pod);
 std::vector<ContainerRef> regular_containers(const Json& pod);
+const Json* find_container_spec(const Json& pod, std::string_view name);  // nullptr: there is none
+bool is_sidecar(const Json& pod, std::string_view name);
+// The entry of that container in one of the three lists of the pod's status; nullptr: there is none.
+const Json* reported_status(const Json& pod, std::string_view name);
 
 // Does `container` start again after it ended with `exit_code`?
 bool restarts_after(const Json& pod, const ContainerRef& container, int exit_code);
@@ -38,8 +42,10 @@ bool wants_recursive_read_only(const Json& mount);
 bool terminal_phase(const Json& pod);  // Succeeded or Failed
 bool host_network(const Json& pod);
 std::chrono::seconds grace_period(const Json& pod);  // of the deletion if there is one, else of the spec
-std::string pod_key(const Json& pod);                // "ns/name"
-std::string full_name(const Json& pod);              // "name_ns(uid)", as Kubernetes' messages spell a pod
+// Seconds from a pod's spec, limited so that adding them to a time cannot overflow.
+std::chrono::seconds bounded_seconds(std::int64_t seconds);
+std::string pod_key(const Json& pod);    // "ns/name"
+std::string full_name(const Json& pod);  // "name_ns(uid)", as Kubernetes' messages spell a pod
 
 Json text(std::string_view value);       // a JSON string
 std::string text_of(const Json* value);  // a scalar as text; "" for none

@@ -3,14 +3,15 @@
 #include <algorithm>
 
 #include "mk/api/quantity.h"
+#include "view/static_pod.h"
 
 namespace mk::kubelet {
 
 namespace {
 
-constexpr std::int64_t kMinShares = 2;
+constexpr std::int64_t kMinShares = 2, kMaxShares = 262144;
 constexpr std::int64_t kMinQuotaUs = 1000;
-constexpr std::int64_t kSystemCriticalPriority = 2'000'000'000;
+constexpr std::int64_t kMaxCpuMilli = 100'000'000;  // keeps the quota below the kernel's maximum
 
 constexpr std::string_view kHugePages = "hugepages-";
 
@@ -22,19 +23,20 @@ std::int64_t amount_in(const JsonObject& amounts, std::string_view resource) {
   return resource == "cpu" ? quantity->milli_value() : quantity->value();
 }
 
-std::int64_t shares_of(std::int64_t milli) {
-  return std::max(kMinShares, milli * 1024 / 1000);
+std::int64_t quota_of(std::int64_t milli, std::int64_t period) {
+  return milli == 0 ? 0 : std::max(kMinQuotaUs, std::min(milli, kMaxCpuMilli) * period / 1000);
 }
 
-std::int64_t quota_of(std::int64_t milli, std::int64_t period) {
-  return milli == 0 ? 0 : std::max(kMinQuotaUs, milli * period / 1000);
+// An absent request defaults to the limit; an explicit 0 does not.
+std::int64_t effective_request(const Json& container, std::string_view resource, std::int64_t limit) {
+  const JsonObject& requests = api::object(container, "resources.requests");
+  return requests.contains(resource) ? amount_in(requests, resource) : limit;
 }
 
 bool has_all_limits(const Json& container) {
   for (std::string_view resource : {"cpu", "memory"}) {
     const auto limit = container_amount(container, "limits", resource);
-    const auto request = container_amount(container, "requests", resource);
-    if (limit == 0 || (request != 0 && request != limit)) return false;
+    if (limit == 0 || effective_request(container, resource, limit) != limit) return false;
   }
   return true;
 }
@@ -117,6 +119,15 @@ std::int64_t requested_by_containers(const Json& pod, std::string_view resource)
   return std::max(sum + sidecars, peak);
 }
 
+std::int64_t smallest_memory_request(const Json& pod) {
+  std::optional<std::int64_t> out;
+  for (const auto& container : regular_containers(pod)) {
+    const auto request = container_amount(*container.spec, "requests", "memory");
+    out = std::min(out.value_or(request), request);
+  }
+  return out.value_or(0);
+}
+
 // What the pod asks for beyond its containers is theirs in equal parts.
 std::int64_t share_of_pod_memory(const Json& pod) {
   const auto whole = amount_in(api::object(pod, "spec.resources.requests"), "memory");
@@ -154,8 +165,7 @@ std::string pod_cgroup(const Json& pod) {
 LinuxResources container_resources(const Json& pod, const Json& container) {
   LinuxResources out;
   const auto limit = container_limit(pod, container, "cpu");
-  const auto request = container_amount(container, "requests", "cpu");
-  out.cpu_shares = shares_of(request != 0 ? request : limit);
+  out.cpu_shares = cpu_shares(effective_request(container, "cpu", limit));
   out.cpu_quota_us = quota_of(limit, out.cpu_period_us);
   out.memory_limit = container_limit(pod, container, "memory");
   for (const JsonObject* limits :
@@ -168,19 +178,40 @@ LinuxResources container_resources(const Json& pod, const Json& container) {
 
 LinuxResources pod_resources(const Json& pod) {
   LinuxResources out;
-  out.cpu_shares = shares_of(pod_request(pod, "cpu"));
-  out.cpu_quota_us = quota_of(pod_limit(pod, "cpu"), out.cpu_period_us);
-  out.memory_limit = pod_limit(pod, "memory");
+  const auto with_overhead = [&pod](std::string_view resource) {
+    const auto limit = pod_limit(pod, resource);
+    return limit == 0 ? 0 : limit + amount_in(api::object(pod, "spec.overhead"), resource);
+  };
+  out.cpu_shares = cpu_shares(qos_class(pod) == QosClass::kBestEffort ? 0 : pod_request(pod, "cpu"));
+  out.cpu_quota_us = quota_of(with_overhead("cpu"), out.cpu_period_us);
+  out.memory_limit = with_overhead("memory");
   return out;
+}
+
+std::int64_t cpu_shares(std::int64_t cpu_milli) {
+  return std::clamp(std::min(cpu_milli, kMaxCpuMilli) * 1024 / 1000, kMinShares, kMaxShares);
+}
+
+std::int64_t swap_share(const Json& pod, const Json& container, const NodeCapacity& node) {
+  const auto request = container_amount(container, "requests", "memory");
+  if (is_critical(pod) || qos_class(pod) != QosClass::kBurstable || request == 0 || request > node.memory ||
+      request == container_amount(container, "limits", "memory"))
+    return 0;
+  return static_cast<std::int64_t>(static_cast<double>(request) / static_cast<double>(node.memory) *
+                                   static_cast<double>(node.swap));
 }
 
 int oom_score_adj(const Json& pod, const Json& container, const NodeCapacity& node) {
   constexpr int kGuaranteed = -997, kBestEffort = 1000;
-  if (api::num(pod, "spec.priority") >= kSystemCriticalPriority) return kGuaranteed;
+  if (is_critical(pod) && api::str(pod, "spec.priorityClassName") == "system-node-critical")
+    return kGuaranteed;
   const QosClass qos = qos_class(pod);
   if (qos == QosClass::kGuaranteed) return kGuaranteed;
   if (qos == QosClass::kBestEffort || node.memory == 0) return kBestEffort;
-  const auto request = container_amount(container, "requests", "memory") + share_of_pod_memory(pod);
+  auto request = container_amount(container, "requests", "memory");
+  // The kernel must not kill a sidecar before the containers that depend on it.
+  if (is_sidecar(pod, api::str(container, "name"))) request = std::max(request, smallest_memory_request(pod));
+  request += share_of_pod_memory(pod);
   const auto score = 1000 - static_cast<std::int64_t>(1000.0 * static_cast<double>(request) /
                                                       static_cast<double>(node.memory));
   // Burstable stays between the classes whatever it asks for.

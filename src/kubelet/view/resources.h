@@ -12,6 +12,14 @@ namespace mk::kubelet {
 
 struct NodeCapacity {
   std::int64_t cpu_milli = 0, memory = 0, ephemeral_storage = 0, pods = 0;
+  std::int64_t swap = 0;
+};
+
+// How the node's owner wants limits enforced.
+struct ResourcePolicy {
+  bool cpu_quota = true;      // cpuCFSQuota
+  bool oom_group = true;      // the opposite of singleProcessOOMKill
+  bool limited_swap = false;  // swapBehavior: LimitedSwap
 };
 
 // Of one resource that device plugins offer.
@@ -35,6 +43,9 @@ std::string pod_cgroup(const Json& pod);
 LinuxResources container_resources(const Json& pod, const Json& container);
 // Of the pod's cgroup: a limit only where every container has one.
 LinuxResources pod_resources(const Json& pod);
+std::int64_t cpu_shares(std::int64_t cpu_milli);
+// The bytes that LimitedSwap grants a container: its share of the node's memory, in swap.
+std::int64_t swap_share(const Json& pod, const Json& container, const NodeCapacity& node);
 int oom_score_adj(const Json& pod, const Json& container, const NodeCapacity& node);
 
 }  // namespace mk::kubelet

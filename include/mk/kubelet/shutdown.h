@@ -1,0 +1,19 @@
+#pragma once
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "mk/kubelet/runtime.h"
+#include "mk/rt/loop.h"
+
+namespace mk::kubelet {
+
+using ShutdownErrors = std::vector<std::pair<std::string, Error>>;  // by sandbox id
+
+// Stops all pods of a started runtime within 80 seconds, without the API: ordinary pods first, then those
+// with the highest user priority (storage systems have it), then system-critical ones. preStop hooks run,
+// and sidecars stop last.
+rt::Task<ShutdownErrors> shut_down_pods(rt::Loop& loop, rt::Clock& clock, ContainerRuntime& containers);
+
+}  // namespace mk::kubelet

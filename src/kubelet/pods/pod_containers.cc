@@ -1,0 +1,322 @@
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "context/events.h"
+#include "devices/device_plugins.h"
+#include "pods/applied_resources.h"
+#include "pods/container_config.h"
+#include "pods/pod_worker.h"
+#include "pods/resize.h"
+#include "pods/runtime_class.h"
+#include "pods/termination_message.h"
+
+// The stage kRunning of PodWorker: it creates the sandbox, and starts and restarts containers.
+namespace mk::kubelet {
+
+namespace {
+
+constexpr auto kContainerRetry = std::chrono::seconds(10);
+constexpr auto kSandboxRetry = std::chrono::seconds(5);
+
+std::string seconds_text(rt::Duration duration) {
+  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(duration).count();
+  if (seconds < 60) return fmt::format("{}s", seconds);
+  return fmt::format("{}m{}s", seconds / 60, seconds % 60);
+}
+
+// What a failed probe grants the container that it ends.
+std::chrono::seconds grace_after(const Json& pod, std::string_view container, std::string_view probe) {
+  const Json* spec = find_container_spec(pod, container);
+  const auto field = probe == "startup probe" ? "startupProbe.terminationGracePeriodSeconds"
+                                              : "livenessProbe.terminationGracePeriodSeconds";
+  const auto own = spec == nullptr ? 0 : api::num(*spec, field);
+  return own > 0 ? bounded_seconds(own) : grace_period(pod);
+}
+
+}  // namespace
+
+rt::Task<PodStage> PodWorker::run_containers() {
+  while (!must_stop()) {
+    if (co_await sync_resize()) co_await refresh();
+    if (must_stop()) break;
+    ActionInputs inputs;
+    inputs.must_restart = must_restart_;
+    inputs.snapshot = snapshot_ ? &*snapshot_ : nullptr;
+    inputs.started = prober_.started();
+    for (const auto& [id, why] : prober_.unhealthy()) inputs.unhealthy.insert(id);
+    inputs.backoff = &restarts_;
+    inputs.now = context_.clock.now();
+    PodActions actions = compute_actions(spec(), inputs);
+    for (const auto& backoff : actions.backoffs) {
+      const auto message =
+          fmt::format("back-off {} restarting failed container={} pod={}",
+                      seconds_text(restarts_.delay(backoff.name)), backoff.name, full_name(spec()));
+      if (waiting_.count(backoff.name) == 0 || waiting_[backoff.name].reason != "CrashLoopBackOff")
+        context_.events.pod(
+            spec(), "Warning", "BackOff",
+            fmt::format("Back-off restarting failed container {} in pod {}", backoff.name, full_name(spec())),
+            backoff.name);
+      waiting_[backoff.name] = {"CrashLoopBackOff", message};
+      wake_at(backoff.until);
+    }
+    if (actions.finished) co_return PodStage::kStopping;
+    if (actions.nothing() || !co_await perform(std::move(actions))) break;
+    co_await refresh();
+    writer_.request();
+  }
+  co_return PodStage::kRunning;
+}
+
+rt::Task<bool> PodWorker::perform(PodActions actions) {
+  bool progress = false;
+  for (const auto& kill : actions.kills) {
+    const auto why = prober_.unhealthy().find(kill.id);
+    const bool failed = why != prober_.unhealthy().end();
+    const auto message =
+        failed ? fmt::format("Container {} failed {}, will be restarted", kill.name, why->second)
+               : kill.message;
+    if (kill.restart) {
+      must_restart_.insert(kill.id);
+      waiting_[kill.name] = {"ContainerCreating", ""};  // the exit must not look like the end of the pod
+    }
+    stop_deadline_ =
+        context_.clock.now() + (failed ? grace_after(spec(), kill.name, why->second) : grace_period(spec()));
+    co_await stop_one(kill.id, kill.name, message);
+    stop_deadline_ = {};
+    progress = true;
+  }
+  if (actions.create_sandbox) progress = co_await create_sandbox() || progress;
+  for (auto& action : actions.starts) {
+    if (must_stop()) co_return progress;
+    progress = co_await start(std::move(action)) || progress;
+  }
+  co_return progress;
+}
+
+rt::Task<bool> PodWorker::create_sandbox() {
+  const auto now = context_.clock.now();
+  if (const auto retry = retry_.find(""); retry != retry_.end() && retry->second > now) {
+    wake_at(retry->second);
+    co_return false;
+  }
+  if (!host_network(spec()) && !context_.runtime.network->ready()) {
+    context_.events.pod(
+        spec(), "Warning", "NetworkNotReady",
+        "network is not ready: container runtime network not ready: " + context_.runtime.network->missing());
+    wake_at(now + kSandboxRetry);
+    co_return false;
+  }
+  if (snapshot_) {
+    context_.events.pod(spec(), "Normal", "SandboxChanged",
+                        "Pod sandbox changed, it will be killed and re-created.");
+    (void)co_await context_.runtime.containers->stop_sandbox(snapshot_->sandbox.id);
+    co_await remove_old_sandboxes();  // the last one stays for its exit codes and logs
+  }
+  if (!co_await prepare_claims()) co_return false;
+  const api::Object granted = granted_pod();
+  SandboxConfig config = make_sandbox_config(granted.json(), context_.options);
+  config.first_user = volumes_.first_user();
+  config.resources = applied_pod_resources(context_, granted.json());
+  config.resources.pids_limit = context_.pod_pids_max;
+  config.resolv_conf = volumes_.paths().etc + "/resolv.conf";
+  Result<SandboxStatus> made = Error(Reason::kUnknown, "");
+  auto handler = co_await runtime_handler(context_, granted);
+  if (handler.ok()) {
+    config.handler = *handler;
+    made = co_await context_.runtime.containers->run_sandbox(std::move(config));
+    if (made.ok()) made = co_await admit_to_network(std::move(*made));
+  } else {
+    made = std::move(handler).error();
+  }
+  measures_.sandbox(spec(), made.ok());
+  if (made.ok()) {
+    if (const auto whole = granted_.find(kWholePod); whole != granted_.end())
+      actual_[kWholePod] = whole->second;
+    retry_.erase("");
+    co_return true;
+  }
+  context_.events.pod(spec(), "Warning", "FailedCreatePodSandBox",
+                      "Failed to create pod sandbox: " + made.error().message());
+  retry_[""] = now + kSandboxRetry;
+  wake_at(retry_[""]);
+  co_return false;
+}
+
+rt::Task<Result<SandboxStatus>> PodWorker::admit_to_network(SandboxStatus sandbox) {
+  if (sandbox.ips.empty() || !context_.options.admit_to_network) co_return sandbox;
+  auto admitted = co_await context_.options.admit_to_network(writer_.pod(), sandbox.ips);
+  if (admitted.ok()) co_return sandbox;
+  (void)co_await context_.runtime.containers->stop_sandbox(sandbox.id);
+  co_return std::move(admitted).error();
+}
+
+void PodWorker::wait_because(const std::string& name, std::string reason, std::string message,
+                             rt::WallTime retry) {
+  waiting_[name] = {std::move(reason), std::move(message)};
+  retry_[name] = retry;
+  wake_at(retry);
+  writer_.request();
+}
+
+rt::Task<bool> PodWorker::start(StartAction action) {
+  const auto now = context_.clock.now();
+  if (const auto retry = retry_.find(action.name); retry != retry_.end() && retry->second > now) {
+    auto& why = waiting_[action.name];
+    if (why.reason == "ErrImagePull") {
+      const auto image = api::str(*find_container_spec(spec(), action.name), "image");
+      context_.events.pod(spec(), "Normal", "BackOff", fmt::format("Back-off pulling image \"{}\"", image),
+                          action.name);
+      why = {"ImagePullBackOff",
+             fmt::format("Back-off pulling image \"{}\": ErrImagePull: {}", image, why.message)};
+      writer_.request();
+    }
+    wake_at(retry->second);
+    co_return false;
+  }
+  std::optional<ImageAnswer> answer;
+  auto get_image = [](ImagePuller& puller, api::Object pod, std::string name,
+                      std::optional<ImageAnswer>& out) -> rt::Task<> {
+    out.emplace(co_await puller.ensure(std::move(pod), std::move(name)));
+  };
+  const auto wanted_image = [&] { return api::str(*find_container_spec(spec(), action.name), "image"); };
+  const std::string requested(wanted_image());
+  if (!co_await interruptible(get_image(puller_, pod(), action.name, answer))) co_return false;
+  if (wanted_image() != requested) co_return true;  // the spec has changed during the pull
+  if (const auto* wait = std::get_if<ImageWait>(&*answer)) {
+    wait_because(action.name, wait->why.reason, wait->why.message, wait->retry);
+    if (wait->why.reason == "ErrImagePull")
+      wake_at(now + std::chrono::seconds(1));  // then it is ImagePullBackOff
+    co_return false;
+  }
+  co_return co_await create_and_start(std::move(action), std::get<ImageInfo>(std::move(*answer)));
+}
+
+rt::Task<bool> PodWorker::create_and_start(StartAction action, ImageInfo image) {
+  const std::string name = action.name;
+  auto& runtime = *context_.runtime.containers;
+  if (!snapshot_) co_return false;
+  images_[image.id] = {image.names.empty() ? std::string() : image.names.front(),
+                       image.digests.empty() ? image.id : image.digests.front()};
+  if (const auto* old = latest(*snapshot_, name); old != nullptr && ended(*old))
+    restarts_.next(name, context_.clock.now());
+  std::string id = action.existing_id;
+  if (start_sent_.count(id) != 0) co_return false;  // the runtime will tell when it runs
+  if (id.empty()) {
+    auto config = co_await make_container_config(context_, volumes_, granted_pod(), name, action.attempt,
+                                                 std::move(image), pod_ips());
+    if (!config.ok()) {
+      wait_because(name, "CreateContainerConfigError", config.error().message(),
+                   context_.clock.now() + kContainerRetry);
+      measures_.container(spec(), name, "CreateContainerConfigError");
+      context_.events.pod(spec(), "Warning", "Failed", "Error: " + config.error().message(), name);
+      co_return false;
+    }
+    config->pid_target =
+        co_await pid_target(std::string(api::str(*find_container_spec(spec(), name), "targetContainerName")));
+    auto created = co_await runtime.create_container(snapshot_->sandbox.id, std::move(*config));
+    if (!created.ok() && created.error().is(Reason::kBadRequest)) {
+      record_failed_start(name, action.attempt, created.error().message());
+      co_return true;
+    }
+    if (!created.ok()) {
+      wait_because(name, "CreateContainerError", created.error().message(),
+                   context_.clock.now() + kContainerRetry);
+      measures_.container(spec(), name, "CreateContainerError");
+      context_.events.pod(spec(), "Warning", "Failed", "Error: " + created.error().message(), name);
+      co_return false;
+    }
+    id = *created;
+    if (const auto granted = granted_.find(name); granted != granted_.end()) actual_[id] = granted->second;
+    context_.events.pod(spec(), "Normal", "Created", "Container created", name);
+  }
+  Result<void> started = ok();
+  if (context_.devices != nullptr)
+    started = co_await context_.devices->before_start(volumes_.paths().uid, name);
+  if (started.ok()) started = co_await runtime.start_container(id);
+  if (!started.ok()) {
+    (void)co_await runtime.remove_container(id);
+    record_failed_start(name, action.attempt, started.error().message());
+    co_return true;
+  }
+  start_sent_.insert(id);
+  measures_.container(spec(), name);
+  waiting_.erase(name);
+  retry_.erase(name);
+  context_.events.pod(spec(), "Normal", "Started", "Container started", name);
+  co_await run_post_start(name, id);
+  context_.cgroups_changed();
+  co_await remove_old_containers(name);
+  co_return true;
+}
+
+// The running container of that name, which may have started a moment ago.
+rt::Task<std::string> PodWorker::pid_target(std::string name) {
+  if (name.empty()) co_return name;
+  const auto now = co_await context_.runtime.containers->pod(volumes_.paths().uid);
+  const auto* status = now ? latest(*now, name) : nullptr;
+  co_return status == nullptr ? "" : status->id;
+}
+
+// What could not be executed counts as a container that ended with 128: the restart policy decides what
+// follows.
+void PodWorker::record_failed_start(const std::string& name, std::uint32_t attempt, std::string message) {
+  context_.events.pod(spec(), "Warning", "Failed", "Error: " + message, name);
+  measures_.container(spec(), name, "RunContainerError");
+  std::erase_if(failed_starts_, [&](const ContainerStatus& old) { return old.name == name; });
+  ContainerStatus status;
+  status.id = fmt::format("{}-{}-{}", volumes_.paths().uid, name, attempt);
+  status.sandbox_id = snapshot_->sandbox.id;
+  status.pod_uid = volumes_.paths().uid;
+  status.name = name;
+  status.attempt = attempt;
+  status.state = ContainerState::kExited;
+  status.exit_code = 128;
+  status.created_at = status.started_at = status.finished_at = context_.clock.now();
+  messages_[status.id] = std::move(message);
+  waiting_.erase(name);
+  failed_starts_.push_back(std::move(status));
+}
+
+// A failed hook kills its container; the restart policy then decides.
+rt::Task<> PodWorker::run_post_start(std::string name, std::string id) {
+  const api::Object pod = this->pod();
+  const Json* container = find_container_spec(pod.json(), name);
+  const Json* hook = container == nullptr ? nullptr : api::find(*container, "lifecycle.postStart");
+  if (hook == nullptr) co_return;
+  ActionTarget target{id, pod_ips().empty() ? "" : pod_ips().front(), container};
+  ActionResult result;
+  in_post_start_ = id;
+  const bool completed = co_await interruptible(run_hook(std::move(target), *hook, result));
+  if (!completed || result.outcome == ActionOutcome::kSuccess) co_return in_post_start_.clear();
+  context_.events.pod(spec(), "Warning", "FailedPostStartHook", "PostStartHook failed: " + result.output,
+                      name);
+  stop_deadline_ = context_.clock.now() + grace_period(spec());
+  co_await stop_one(id, name, "FailedPostStartHook");
+  stop_deadline_ = {};
+  in_post_start_.clear();
+}
+
+// Of what has ended only the last is kept: for lastState and for the log of the previous container.
+rt::Task<> PodWorker::remove_old_containers(std::string name) {
+  auto pod = co_await context_.runtime.containers->pod(volumes_.paths().uid);
+  if (!pod) co_return;
+  const auto* newest = latest(*pod, name);
+  if (newest == nullptr || newest->attempt < 2) co_return;
+  const auto keep_from = newest->attempt - 1;
+  for (const auto& status : pod->containers) {
+    if (status.name != name || status.attempt >= keep_from || !ended(status)) continue;
+    (void)co_await context_.runtime.containers->remove_container(status.id);
+    auto work = [log = status.log_path, note = volumes_.paths().termination(name, status.attempt)] {
+      remove_container_files(log, note);
+    };
+    co_await context_.pool.run(std::move(work));
+  }
+  // After a reboot the runtime does not know the older containers, but their files are still there.
+  auto work = [paths = volumes_.paths(), name, attempt = keep_from - 1] {
+    remove_container_files(paths.log(name, attempt), paths.termination(name, attempt));
+  };
+  co_await context_.pool.run(std::move(work));
+}
+
+}  // namespace mk::kubelet

@@ -1,0 +1,91 @@
+#include <algorithm>
+
+#include "context/events.h"
+#include "mk/base/log.h"
+#include "pods/pod_worker.h"
+
+// The part of PodWorker that sets up a pod's volumes and keeps their contents current.
+namespace mk::kubelet {
+
+namespace {
+constexpr Log kLog("kubelet");
+constexpr auto kFirstMountRetry = std::chrono::milliseconds(500);  // doubles up to kMountRetry
+constexpr auto kMountRetry = std::chrono::seconds(10);
+}  // namespace
+
+rt::Task<PodStage> PodWorker::mount_volumes() {
+  if (!co_await pull_volume_images()) co_return PodStage::kMounting;
+  auto result = co_await volumes_.sync(pod(), pod_ips());
+  if (result.done()) co_return PodStage::kRunning;
+  // The watch wakes the worker when it delivers.
+  if (result.state == SetUp::kAwaitsWatch) co_return PodStage::kMounting;
+  const rt::Duration pause =
+      std::min<rt::Duration>(kFirstMountRetry * (1 << std::min(mount_failures_++, 10)), kMountRetry);
+  // What others are still busy with (attaching, starting a driver) is worth a word only when it lasts.
+  const bool early = result.state == SetUp::kPending && pause < kMountRetry;
+  if (!early && mount_problem_ != result.message) {
+    mount_problem_ = result.message;
+    context_.events.pod(spec(), "Warning", "FailedMount", mount_problem_);
+  }
+  wake_at(context_.clock.now() + pause);
+  co_return PodStage::kMounting;
+}
+
+rt::Task<bool> PodWorker::pull_volume_images() {
+  const api::Object pod = this->pod();
+  for (const Json& volume : api::list(pod.json(), "spec.volumes")) {
+    const Json* source = api::find(volume, "image");
+    const std::string name(api::str(volume, "name"));
+    if (source == nullptr || volumes_.has_image(name)) continue;
+    const auto key = "volume " + name;
+    if (const auto retry = retry_.find(key); retry != retry_.end() && retry->second > context_.clock.now()) {
+      wake_at(retry->second);
+      co_return false;
+    }
+    std::optional<ImageAnswer> answer;
+    auto get_image = [](ImagePuller& puller, api::Object of, const Json& wanted,
+                        std::optional<ImageAnswer>& out) -> rt::Task<> {
+      out.emplace(co_await puller.ensure_image(std::move(of), std::string(api::str(wanted, "reference")),
+                                               std::string(api::str(wanted, "pullPolicy", "IfNotPresent")),
+                                               ""));
+    };
+    if (!co_await interruptible(get_image(puller_, pod, *source, answer))) co_return false;
+    if (const auto* wait = std::get_if<ImageWait>(&*answer)) {
+      retry_[key] = wait->retry;
+      wake_at(wait->retry);
+      co_return false;
+    }
+    volumes_.set_image(name, std::get<ImageInfo>(*answer).id);
+  }
+  co_return true;
+}
+
+// After the first set-up the volumes have a task of their own, so that new contents reach the containers
+// while the worker waits for a pull or a hook.
+rt::Task<> PodWorker::run_volume_updates() {
+  while (stage_ < PodStage::kRunning) co_await volumes_changed_.wait();
+  if (stage_ != PodStage::kRunning) co_return;  // the pod stops before it has run
+  while (true) {
+    const auto now = context_.clock.now();
+    const auto refresh = volumes_.next_refresh();
+    const bool due = volumes_dirty_ || (refresh && *refresh <= now);
+    if (removed_ || (!due && !refresh)) {  // what is gone follows nothing any more
+      co_await volumes_changed_.wait();
+      continue;
+    }
+    if (!due) {
+      // Clocks are corrected, by years where the machine has none of its own: all tokens have ended then.
+      const auto sleep = std::min<rt::Duration>(*refresh - now, std::chrono::minutes(1));
+      co_await rt::race(volumes_changed_.wait(), context_.clock.sleep_for(sleep));
+      continue;
+    }
+    volumes_dirty_ = false;
+    auto result = co_await volumes_.sync(pod(), pod_ips());
+    if (result.done() || result.state == SetUp::kAwaitsWatch) continue;
+    kLog.warn("volumes not updated", "pod", pod_key(spec()), "error", result.message);
+    co_await rt::race(volumes_changed_.wait(), context_.clock.sleep_for(kMountRetry));
+    volumes_dirty_ = true;
+  }
+}
+
+}  // namespace mk::kubelet

@@ -1,0 +1,132 @@
+#include "pods/shutdown_plan.h"
+
+#include <algorithm>
+#include <functional>
+
+#include "mk/base/strings.h"
+#include "mk/kubelet/shutdown.h"
+#include "mk/rt/all.h"
+#include "probes/action.h"
+#include "view/snapshot.h"
+
+namespace mk::kubelet {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr const char* kGraceAnnotation = "io.kubernetes.pod.terminationGracePeriod";
+constexpr const char* kPriorityAnnotation = "mk.io/pod-priority";
+constexpr const char* kSidecarAnnotation = "mk.io/sidecar-position";  // from 1
+// The container's lifecycle and ports, and the pod's address, as JSON.
+constexpr const char* kPreStopAnnotation = "mk.io/pre-stop";
+
+struct PriorityGroup {
+  std::int64_t below;  // the priority of the next group
+  rt::Duration ends;   // after the start of the shutdown; service managers kill what is left after 90 s
+};
+constexpr PriorityGroup kPriorityGroups[] = {{1'000'000'000, 60s}, {2'000'000'000, 70s}, {INT64_MAX, 80s}};
+
+// Containers of earlier releases lack some annotations.
+std::int64_t annotated_number(const ContainerStatus& container, const char* name, std::int64_t fallback) {
+  const auto found = container.annotations.find(name);
+  return found == container.annotations.end() ? fallback : parse_int(found->second).value_or(fallback);
+}
+
+class PodShutdown {
+ public:
+  PodShutdown(ActionEnvironment environment, PodSnapshot pod, ShutdownErrors& errors)
+      : environment_(environment), pod_(std::move(pod)), errors_(errors) {
+    std::erase_if(pod_.containers, ended);
+    std::ranges::sort(pod_.containers, std::greater(), sidecar_position);
+  }
+
+  std::int64_t priority() const { return of_pod(kPriorityAnnotation, 0); }
+
+  rt::Task<> run(rt::MonoTime group_ends) {
+    deadline_ =
+        std::min(group_ends, environment_.clock.mono() + bounded_seconds(of_pod(kGraceAnnotation, 30)));
+    std::vector<rt::Task<>> first;
+    for (const auto& container : pod_.containers) first.push_back(begin_stop(container));
+    co_await rt::all(std::move(first));
+    for (const auto& container : pod_.containers)
+      if (sidecar_position(container) != 0) co_await stop(container);
+    note(co_await environment_.containers.stop_sandbox(pod_.sandbox.id));
+  }
+
+ private:
+  static std::int64_t sidecar_position(const ContainerStatus& container) {
+    return annotated_number(container, kSidecarAnnotation, 0);
+  }
+
+  std::int64_t of_pod(const char* annotation, std::int64_t fallback) const {
+    for (const auto& container : pod_.containers)
+      if (container.annotations.contains(annotation))
+        return annotated_number(container, annotation, fallback);
+    return fallback;
+  }
+
+  rt::Task<> begin_stop(const ContainerStatus& container) {
+    if (container.annotations.contains(kPreStopAnnotation) && environment_.clock.mono() < deadline_)
+      co_await rt::race(run_pre_stop(container), environment_.clock.sleep_until(deadline_));
+    if (sidecar_position(container) == 0) co_await stop(container);
+  }
+
+  // A hook that fails does not change how its container stops.
+  rt::Task<> run_pre_stop(const ContainerStatus& container) {
+    const Json record = api::parse_json(container.annotations.at(kPreStopAnnotation)).value_or(Json());
+    const Json* hook = api::find(record, "preStop");
+    ActionTarget target{container.id, std::string(api::str(record, "podIP")), &record};
+    if (hook != nullptr) (void)co_await run_lifecycle_hook(environment_, std::move(target), *hook);
+  }
+
+  rt::Task<> stop(const ContainerStatus& container) {
+    const rt::Duration grace = std::max<rt::Duration>(deadline_ - environment_.clock.mono(), 1s);
+    note(co_await environment_.containers.stop_container(container.id, grace));
+  }
+
+  void note(const Result<void>& result) {
+    if (!result.ok()) errors_.emplace_back(pod_.sandbox.id, result.error());
+  }
+
+  ActionEnvironment environment_;
+  PodSnapshot pod_;
+  ShutdownErrors& errors_;
+  rt::MonoTime deadline_;
+};
+
+}  // namespace
+
+std::map<std::string, std::string> shutdown_annotations(const Json& pod, const Json& container,
+                                                        const std::string& pod_ip) {
+  std::map<std::string, std::string> out;
+  out[kGraceAnnotation] = std::to_string(api::num(pod, "spec.terminationGracePeriodSeconds", 30));
+  out[kPriorityAnnotation] = std::to_string(api::num(pod, "spec.priority"));
+  const auto init = init_containers(pod);
+  for (std::size_t i = 0; i < init.size(); ++i)
+    if (init[i].kind == ContainerKind::kSidecar && init[i].name() == api::str(container, "name"))
+      out[kSidecarAnnotation] = std::to_string(i + 1);
+  if (const Json* hook = api::find(container, "lifecycle.preStop"))
+    out[kPreStopAnnotation] = api::to_json(
+        JsonObject{{"preStop", *hook}, {"ports", api::list(container, "ports")}, {"podIP", pod_ip}});
+  return out;
+}
+
+rt::Task<ShutdownErrors> shut_down_pods(rt::Loop& loop, rt::Clock& clock, ContainerRuntime& containers) {
+  ShutdownErrors errors;
+  const rt::MonoTime began = clock.mono();
+  std::vector<PodShutdown> pods;
+  for (auto& pod : co_await containers.snapshot())
+    pods.emplace_back(ActionEnvironment{loop, clock, containers}, std::move(pod), errors);
+  std::int64_t lowest = INT64_MIN;
+  for (const PriorityGroup& group : kPriorityGroups) {
+    std::vector<rt::Task<>> stops;
+    for (PodShutdown& pod : pods)
+      if (pod.priority() >= lowest && pod.priority() < group.below)
+        stops.push_back(pod.run(began + group.ends));
+    co_await rt::all(std::move(stops));
+    lowest = group.below;
+  }
+  co_return errors;
+}
+
+}  // namespace mk::kubelet

@@ -1,0 +1,14 @@
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "view/pod_view.h"
+
+namespace mk::kubelet {
+
+// The annotations of a container from which shut_down_pods() learns how to stop it.
+std::map<std::string, std::string> shutdown_annotations(const Json& pod, const Json& container,
+                                                        const std::string& pod_ip);
+
+}  // namespace mk::kubelet

@@ -1,0 +1,87 @@
+"""What the kernel enforces for pods: QoS weights, reservations, exclusive CPUs, swap and OOM kills.
+
+`test/machines/kernel.py node_resources` runs these tests with cgroup v2.
+"""
+
+import os
+from pathlib import Path
+
+from lab import fixture
+from lab.cluster import Cluster
+from lab.fixture import PodsOnSharedCluster, for_machines, pod
+from lab.wait import eventually
+
+V2 = os.path.exists("/sys/fs/cgroup/cgroup.controllers")
+RESERVED = 256 << 20
+
+
+def limits(**amounts):
+    return {"resources": {"limits": amounts}}
+
+
+class NodeResources(PodsOnSharedCluster):
+    @classmethod
+    def setUpClass(cls):
+        arguments = [f"system-reserved=memory={RESERVED}", "reserved-cpus=0", "cpu-manager-policy=static",
+                     "memory-swap-behavior=LimitedSwap"]
+        cls.cluster = Cluster(fixture.lab, "resources", flags=[f"--kubelet-arg={each}" for each in arguments])
+        cls.addClassCleanup(cls.cluster.host.end)
+        cls.cluster.start().with_node()
+
+    def setting(self, controller, group, name):
+        tree = "/sys/fs/cgroup" if V2 else f"/sys/fs/cgroup/{controller}"
+        return int(Path(f"{tree}{self.cluster.host.cgroup}/{group}/{name}").read_text())
+
+    def assert_shares(self, group, shares):
+        name, wanted = ("cpu.weight", 1 + (shares - 2) * 9999 // 262142) if V2 else ("cpu.shares", shares)
+        eventually(lambda: self.setting("cpu", group, name) == wanted, 30, f"{name} of {group} at {wanted}")
+
+    def allowed_cpus(self, name):
+        return self.shell(name, "grep Cpus_allowed_list /proc/1/status").split()[-1]
+
+    def test_classes_have_weights_and_all_pods_a_memory_limit(self):
+        self.start(pod("burstable", resources={"requests": {"cpu": "500m"}}))
+        self.assert_shares("kubepods/besteffort", 2)
+        self.assert_shares("kubepods/burstable", 512)
+        self.assert_shares("kubepods", 1024 * (os.cpu_count() - 1) or 2)
+        total = int(Path("/proc/meminfo").read_text().split()[1]) * 1024
+        limit = self.setting("memory", "kubepods", "memory.max" if V2 else "memory.limit_in_bytes")
+        self.assertAlmostEqual(limit, total - RESERVED, delta=os.sysconf("SC_PAGE_SIZE"))
+        self.remove("burstable")
+        self.assert_shares("kubepods/burstable", 2)
+
+    @for_machines(os.cpu_count() > 1, "two CPUs or more")
+    def test_a_guaranteed_pod_has_its_cpus_for_itself(self):
+        self.start(pod("shared"))
+        everything = self.allowed_cpus("shared")
+        self.start(pod("pinned", **limits(cpu=os.cpu_count() - 1, memory="32Mi")))
+        own = self.allowed_cpus("pinned")
+        self.assertTrue(own.startswith("1"), own)
+        eventually(lambda: self.allowed_cpus("shared") == "0", 30, "the other pod on the reserved CPU")
+        self.assertEqual(self.cluster.stop(), 0)
+        self.cluster.start()
+        self.api.close()
+        self.start(pod("later"))
+        self.assertEqual([self.allowed_cpus(name) for name in ("pinned", "shared", "later")], [own, "0", "0"])
+        self.remove("pinned")
+        eventually(lambda: self.allowed_cpus("shared") == everything, 30, "the other pod on all CPUs")
+        self.remove("shared")
+        self.remove("later")
+
+    @for_machines(V2, "cgroup v2")
+    def test_an_oom_kill_ends_the_whole_container(self):
+        ended = self.finish(pod("greedy", ["sh", "-c", "dd if=/dev/zero of=/dev/null bs=200M count=1; sleep 1000"],
+                                spec={"restartPolicy": "Never"},
+                                resources={"requests": {"memory": "32Mi"}, "limits": {"memory": "32Mi"}}))
+        self.assertEqual(ended["status"]["containerStatuses"][0]["state"]["terminated"]["reason"], "OOMKilled")
+
+    @for_machines(V2, "cgroup v2")
+    def test_only_burstable_containers_may_swap(self):
+        sizes = {line.split(":")[0]: int(line.split()[1]) * 1024 for line in Path("/proc/meminfo").read_text().splitlines()}
+        self.start(pod("plain"))
+        self.start(pod("burstable", resources={"requests": {"memory": "128Mi"}}))
+        self.assertEqual(self.shell("plain", "cat /sys/fs/cgroup/memory.swap.max"), "0")
+        self.assertAlmostEqual(int(self.shell("burstable", "cat /sys/fs/cgroup/memory.swap.max")),
+                               (128 << 20) * sizes["SwapTotal"] // sizes["MemTotal"], delta=os.sysconf("SC_PAGE_SIZE"))
+        self.remove("plain")
+        self.remove("burstable")
