@@ -29,6 +29,7 @@ echo "==> format of changed files"
 check_format || failed+=(format)
 echo "==> tidy"
 /usr/bin/python3 scripts/tidy.py || failed+=(tidy)
+/usr/bin/python3 scripts/field_paths.py || failed+=("field paths")
 scripts/console.sh --check || failed+=("console's pages")
 /usr/bin/python3 -m pyflakes test bench scripts || failed+=(python)
 scripts/build.sh dev mk unit_tests || { echo "check: the build fails (floors are checked while configuring)" >&2; exit 1; }

@@ -46,5 +46,6 @@ check flake8 "${#python[@]}" /usr/bin/python3 -m flake8 --max-line-length 130 --
 check mypy "${#typed[@]}" mypy --strict --cache-dir build/mypy "${typed[@]}"
 check shellcheck "${#shell[@]}" shellcheck --severity warning "${shell[@]}"
 /usr/bin/python3 scripts/tidy.py || failed=1
+/usr/bin/python3 scripts/field_paths.py || failed=1
 scripts/console.sh --check || failed=1
 exit "$failed"
