@@ -136,3 +136,40 @@ TEST_CASE("A server with a damaged state is reported while it is a member", "[do
   CHECK_THAT(only(damage + "servers: [{id: '7'}, {id: '8'}]"), Catch::Contains("-> mk members remove 7"));
   CHECK(examine(damage + "servers: [{id: '8'}]").empty());
 }
+
+TEST_CASE("A failed pull is reported by its cause", "[doctor]") {
+  CHECK(only("pods:\n" +
+             pod("a", R"({phase: Pending, containerStatuses: [{name: web, image: "web:1", state: {waiting:
+      {reason: ImagePullBackOff, message: 'Back-off pulling image "web:1": ErrImagePull: failed to pull image "web:1":
+       pull docker.io/library/web:1: no such tag'}}}]})")) ==
+        "pod shop/a: image web:1 does not come: no such tag -> mk kubectl describe pod -n shop a");
+}
+
+TEST_CASE("An Ingress whose Service or port does not exist is reported", "[doctor]") {
+  const auto with_backend = [](const std::string& service) {
+    return only(
+        "services: [{metadata: {name: web, namespace: shop}, spec: {ports: [{name: http, port: 80}]}}]\n"
+        "ingresses: [{metadata: {name: site, namespace: shop}, spec: {rules: [{http: {paths: [{backend: "
+        "{service: " +
+        service + "}}]}}]}}]");
+  };
+  CHECK(with_backend("{name: web, port: {number: 80}}") == "0 findings");
+  CHECK(with_backend("{name: web, port: {name: http}}") == "0 findings");
+  CHECK(with_backend("{name: wbe, port: {number: 80}}") ==
+        "ingress shop/site: the Service wbe does not exist -> mk kubectl describe -n shop ingress/site");
+  CHECK(with_backend("{name: web, port: {number: 8080}}")
+            .starts_with("ingress shop/site: the Service web has no port 8080"));
+}
+
+TEST_CASE("An autoscaler that has been without its metric for a while is reported", "[doctor]") {
+  const auto with_condition = [](const std::string& reason, const std::string& since) {
+    return only(
+        "autoscalers: [{metadata: {name: web, namespace: shop}, status: {conditions: [{type: ScalingActive, "
+        "status: 'False', message: no metric, reason: " +
+        reason + ", lastTransitionTime: '2026-01-01T" + since + "Z'}]}}]");
+  };
+  CHECK(with_condition("FailedGetExternalMetric", "00:50:00") ==
+        "autoscaler shop/web: the autoscaler cannot work: no metric -> mk kubectl describe -n shop hpa/web");
+  CHECK(with_condition("FailedGetExternalMetric", "00:59:50") == "0 findings");
+  CHECK(with_condition("ScalingDisabled", "00:50:00") == "0 findings");
+}

@@ -27,6 +27,22 @@ std::string how_it_ended(const Json& status) {
   return fmt::format(", last with exit code {}", api::num(*ended, "exitCode"));
 }
 
+// The message of a failed pull without the layers that only repeat the image's name.
+std::string pull_cause(const Json& status) {
+  std::string_view text = api::str(status, "state.waiting.message");
+  for (bool stripped = true; stripped;) {
+    stripped = false;
+    for (const std::string_view layer :
+         {"Back-off pulling image ", "ErrImagePull", "failed to pull ", "failed to resolve ", "pull "}) {
+      const auto end = text.find(": ");
+      if (!text.starts_with(layer) || end == std::string_view::npos) continue;
+      text.remove_prefix(end + 2);
+      stripped = true;
+    }
+  }
+  return reason(text);
+}
+
 std::optional<Trouble> waiting(const Json& status) {
   const auto why = api::str(status, "state.waiting.reason");
   const std::string told = reason(api::str(status, "state.waiting.message"));
@@ -35,7 +51,7 @@ std::optional<Trouble> waiting(const Json& status) {
                    fmt::format("logs --previous -c {}", api::str(status, "name"))};
   if (why == "ImagePullBackOff" || why == "ErrImagePull" || why == "InvalidImageName" ||
       why == "ErrImageNeverPull")
-    return Trouble{fmt::format("image {} does not come: {}", api::str(status, "image"), told),
+    return Trouble{fmt::format("image {} does not come: {}", api::str(status, "image"), pull_cause(status)),
                    "describe pod"};
   // Whatever else keeps a container from starting has a reason with an error in it.
   if (why.find("Err") != std::string_view::npos)

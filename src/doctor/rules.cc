@@ -18,6 +18,8 @@ constexpr Collection kCollections[] = {
     {"classes", "/apis/storage.k8s.io/v1/storageclasses"},
     {"services", "/api/v1/services"},
     {"slices", "/apis/discovery.k8s.io/v1/endpointslices"},
+    {"ingresses", "/apis/networking.k8s.io/v1/ingresses"},
+    {"autoscalers", "/apis/autoscaling/v2/horizontalpodautoscalers"},
     {"namespaces", "/api/v1/namespaces"},
     {"apiservices", "/apis/apiregistration.k8s.io/v1/apiservices"},
     {"requests", "/apis/certificates.k8s.io/v1/certificatesigningrequests"},
@@ -34,7 +36,7 @@ std::span<const Collection> collections() {
 std::vector<Finding> examine(const Cluster& cluster) {
   Findings out;
   for (const auto rule : {examine_nodes, examine_requests, examine_storage, examine_workloads, examine_pods,
-                          examine_services}) {
+                          examine_services, examine_ingresses}) {
     for (Finding& finding : rule(cluster)) out.push_back(std::move(finding));
   }
   return out;

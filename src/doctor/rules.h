@@ -14,6 +14,7 @@ Findings examine_pods(const Cluster& cluster);
 Findings examine_workloads(const Cluster& cluster);
 Findings examine_storage(const Cluster& cluster);
 Findings examine_services(const Cluster& cluster);
+Findings examine_ingresses(const Cluster& cluster);
 Findings examine_requests(const Cluster& cluster);  // what waits for a person or for another server
 
 // "shop/front", or a name alone; "pod shop/front".

@@ -33,6 +33,20 @@ Findings examine_workloads(const Cluster& cluster) {
       out.push_back({about("job", job), "it has failed: " + message(job, "Failed"),
                      "mk kubectl logs " + argument_of(job, "job")});
   }
+  for (const Json& autoscaler : items(cluster, "autoscalers")) {
+    for (const char* type : {"AbleToScale", "ScalingActive"}) {
+      const Json* condition = api::find_condition(autoscaler, type);
+      // ScalingDisabled means that the target was scaled to zero on purpose.
+      if (condition == nullptr || api::str(*condition, "status") != "False" ||
+          api::str(*condition, "reason") == "ScalingDisabled" ||
+          seconds_since(cluster, *condition, "lastTransitionTime") <= kPatience)
+        continue;
+      out.push_back({about("autoscaler", autoscaler),
+                     "the autoscaler cannot work: " + message(autoscaler, type),
+                     "mk kubectl describe " + argument_of(autoscaler, "hpa")});
+      break;
+    }
+  }
   return out;
 }
 

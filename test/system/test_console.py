@@ -192,6 +192,53 @@ class Console(unittest.TestCase):
         self.page.click("talks", ".picture button")
         self.page.sees("May speak to talks\nsome outside of the cluster\ntalks may speak to\n", "everybody, in the cluster and")
 
+    def create(self, path, body):
+        name = self.cluster.api.create(path, body)["metadata"]["name"]
+        self.addCleanup(self.cluster.api.delete, f"{path}/{name}")
+
+    def test_routes_that_carry_no_traffic_are_marked(self):
+        routes = f"/apis/gateway.networking.k8s.io/v1/namespaces/{self.space}/httproutes"
+        self.create(routes, {"apiVersion": "gateway.networking.k8s.io/v1", "kind": "HTTPRoute", "metadata": {"name": "lost"},
+                             "spec": {"parentRefs": [{"name": "absent"}]}})
+        backend = {"service": {"name": "wbe", "port": {"number": 80}}}
+        self.create(f"/apis/networking.k8s.io/v1/namespaces/{self.space}/ingresses",
+                    {"metadata": {"name": "site"}, "spec": {"ingressClassName": "mk", "defaultBackend": backend}})
+        self.create(self.core + "/services", {"metadata": {"name": "traefik"},
+                                              "spec": {"type": "LoadBalancer", "ports": [{"port": 80}]}})
+        self.show("/network")
+        self.page.sees("HTTPRoute has no Gateway", "Ingress loses port 80 to traefik")
+        self.show("/")
+        self.page.sees("the Service wbe does not exist")
+
+    def test_a_pod_shows_its_usage_and_a_claim_its_pod(self):
+        self.create(self.core + "/persistentvolumeclaims", {"metadata": {"name": "data"}, "spec": {
+            "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}})
+        volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]
+        self.create(self.core + "/pods", pod("database", spec={"volumes": volumes}))
+        self.show(f"{self.core}/persistentvolumeclaims/data")
+        self.page.sees(f"database on {self.cluster.host.name}")
+        self.show(f"{self.core}/pods/talks")
+        self.page.sees("main CPU ", seconds=90)
+
+    def test_a_list_marks_missing_replicas_and_keeps_its_columns_on_the_page(self):
+        name = "a-deployment-whose-name-is-much-longer-than-most"
+        self.create(f"/apis/apps/v1/namespaces/{self.space}/deployments",
+                    deployment(name, 2, spec={"nodeName": self.cluster.host.name}, image="absent"))
+        self.show(f"/apis/apps/v1/namespaces/{self.space}/deployments")
+        self.page.sees("0/2")
+        self.assertIn("0/2", self.page.run("[...document.querySelectorAll('.grid .bad')].map((cell) => cell.textContent)"))
+        self.show(f"/api/v1/nodes/{self.cluster.host.name}")
+        self.page.sees("ErrImageNeverPull")
+        self.assertEqual(self.page.run("((grid) => grid.scrollWidth - grid.clientWidth)(document.querySelector('.grid'))"), 0)
+
+    def test_a_terminal_without_a_shell_offers_a_debug_container(self):
+        self.create(self.core + "/pods", pod("bare", ["sh", "-c", "rm /bin/sh; echo removed; exec sleep 1000"]))
+        self.show(f"{self.core}/pods/bare?logs")
+        self.page.sees("removed")
+        self.show(f"{self.core}/pods/bare?terminal")
+        self.allow_changes()
+        self.page.sees("The image has no /bin/sh", "--target=main")
+
     def test_lists_follow_the_cluster(self):
         self.show(f"{self.core}/configmaps")
         self.page.sees("kube-root-ca.crt")

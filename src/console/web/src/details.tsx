@@ -8,7 +8,7 @@ import { Grid } from './grid';
 import { Action, Age, Missing, Section, State } from './parts';
 import { linkTo, pathOf, Place } from './route';
 import { use } from './store';
-import { Usage } from './usage';
+import { PodUsage, Usage } from './usage';
 
 type Facts = [string, ComponentChildren][];
 
@@ -117,6 +117,35 @@ export function Pods({ ns = '', query, title = 'Pods' }: { ns?: string; query: s
     <Section title={title} count={feed?.loaded ? feed.rows.size : undefined}>
       <Missing feed={feed} />
       {feed?.loaded ? <Grid feed={feed} place={place} label={title} rowsMost={8} key={query} /> : null}
+    </Section>
+  );
+}
+
+/** The pods that mount a claim, and their nodes. */
+function ClaimUsers({ claim }: { claim: Thing }): JSX.Element {
+  const { namespace: ns, name } = claim.metadata;
+  const feed = useObjects(`/api/v1/namespaces/${ns}/pods`);
+  const users = objects(feed).filter(({ metadata, spec }) =>
+    ((spec.volumes ?? []) as Thing[]).some(
+      (volume) => name === (volume.ephemeral ? `${metadata.name}-${volume.name}` : volume.persistentVolumeClaim?.claimName),
+    ),
+  );
+  return (
+    <Section title="Used by" count={feed?.loaded ? users.length : undefined}>
+      <Missing feed={feed} />
+      <ul class="cards">
+        {users.map(({ metadata, spec }) => (
+          <li key={metadata.uid}>
+            <a href={linkTo('v1', 'Pod', metadata.name, ns)}>{metadata.name}</a>
+            {spec.nodeName ? (
+              <>
+                {' on '}
+                <a href={linkTo('v1', 'Node', spec.nodeName)}>{spec.nodeName}</a>
+              </>
+            ) : null}
+          </li>
+        ))}
+      </ul>
     </Section>
   );
 }
@@ -283,6 +312,8 @@ export function Details({ object }: { object: Thing }): JSX.Element {
     <>
       <List facts={[['Age', <Age since={metadata.creationTimestamp} />], ...factsOf(object)]} />
       {kind === 'Pod' ? <Containers pod={object} /> : null}
+      {kind === 'Pod' && object.status?.phase === 'Running' ? <PodUsage pod={object} key={metadata.uid} /> : null}
+      {kind === 'PersistentVolumeClaim' ? <ClaimUsers claim={object} /> : null}
       {hasPods ? <Pods ns={metadata.namespace} query={`labelSelector=${encodeURIComponent(selector)}`} /> : null}
       {kind === 'Node' ? <Usage node={object} /> : null}
       {kind === 'Node' ? <Pods query={`fieldSelector=${encodeURIComponent(`spec.nodeName=${metadata.name}`)}`} /> : null}

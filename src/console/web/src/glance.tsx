@@ -31,6 +31,8 @@ const KINDS: Record<string, [string, string]> = {
   'volume claim': ['v1', 'PersistentVolumeClaim'],
   job: ['batch/v1', 'Job'],
   deployment: ['apps/v1', 'Deployment'],
+  ingress: ['networking.k8s.io/v1', 'Ingress'],
+  autoscaler: ['autoscaling/v2', 'HorizontalPodAutoscaler'],
 };
 
 interface About {

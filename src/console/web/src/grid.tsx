@@ -70,7 +70,9 @@ function widths(rows: Row[], columns: Column[], indices: number[], spaces: boole
   const out = indices.map((index) => longest(columns[index]!.name, (row) => text(row.cells[index])));
   if (spaces) out.unshift(longest('Namespace', ({ object }) => object.metadata.namespace ?? ''));
   const name = longest('Name', ({ object }) => object.metadata.name);
-  return [`minmax(${name}ch, 2fr)`, ...out.map((width) => `minmax(${width}ch, 1fr)`)].join(' ');
+  // Long values give way before a column leaves the page.
+  const column = (width: number) => `minmax(${Math.min(width, 12)}ch, ${width}fr)`;
+  return [name, ...out].map(column).join(' ');
 }
 
 export function Grid({ feed, place, filter = '', label, rowsMost }: Props): JSX.Element {
@@ -118,7 +120,7 @@ export function Grid({ feed, place, filter = '', label, rowsMost }: Props): JSX.
     const rest = columns.map((column) => {
       const value = cell(row, column);
       return (
-        <div role="cell" key={column} title={value} class={mood(isState(feed.columns[column]!) ? value : '')}>
+        <div role="cell" key={column} title={value} class={moodOfCell(row, feed.columns[column]!, value)}>
           {small && value ? <small>{feed.columns[column]!.name} </small> : null}
           {value}
         </div>
@@ -172,4 +174,12 @@ export function Grid({ feed, place, filter = '', label, rowsMost }: Props): JSX.
 /** Only states are judged: a pod may be called "error-page". */
 function isState({ name }: Column): boolean {
   return ['Status', 'Phase', 'State', 'Ready', 'Available', 'Type', 'Condition'].includes(name);
+}
+
+/** "0/2" in the column Ready is a state too, unless the pod has completed. */
+function moodOfCell(row: Row, column: Column, value: string): string {
+  const [, ready, wanted] = /^(\d+)\/(\d+)$/.exec(value) ?? [];
+  if (column.name !== 'Ready' || ready === undefined) return mood(isState(column) ? value : '');
+  if (Number(ready) >= Number(wanted) || row.cells.includes('Completed')) return '';
+  return ready === '0' ? 'bad' : 'busy';
 }

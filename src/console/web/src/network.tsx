@@ -14,6 +14,7 @@ interface Box {
   note: string;
   link: string;
   to: string[]; // boxes of the next column
+  problem?: string; // why no traffic takes this way
 }
 
 /** Pods by what made them; a Deployment's name is its ReplicaSets' without their hash. */
@@ -54,8 +55,30 @@ function servicesOf(services: Thing[], workloads: Workload[]): Box[] {
   }));
 }
 
+function addressesOf({ status }: Thing): string[] {
+  return ((status?.loadBalancer?.ingress ?? []) as Thing[]).map((each) => (each.ip ?? each.hostname) as string);
+}
+
+/** A load balancer with port 80 on the same address takes the traffic before mk's gateway sees it. */
+function problemOfIngress(ingress: Thing, services: Thing[]): string | undefined {
+  const addresses = addressesOf(ingress);
+  if (!addresses.length) return 'has no address';
+  const shadow = services.find(
+    (each) =>
+      ingress.spec.ingressClassName === 'mk' &&
+      ((each.spec.ports ?? []) as Thing[]).some(({ port }) => port === 80) &&
+      addressesOf(each).some((address) => addresses.includes(address)),
+  );
+  return shadow && `loses port 80 to ${shadow.metadata.name}`;
+}
+
+function problemOfRoute({ status }: Thing): string | undefined {
+  const conditions = ((status?.parents ?? []) as Thing[]).flatMap((parent) => (parent.conditions ?? []) as Thing[]);
+  return conditions.some((each) => each.type === 'Accepted' && each.status === 'True') ? undefined : 'has no Gateway';
+}
+
 /** Ingresses, HTTPRoutes, and Services that are open to the outside by themselves. */
-function entrancesOf(ingresses: Thing[], routes: Thing[], services: Thing[]): Box[] {
+function entrancesOf(ingresses: Thing[], routes: Thing[], services: Thing[], allServices: Thing[]): Box[] {
   const named = (apiVersion: string, kind: string, { metadata }: Thing, hosts: string[], names: string[]): Box => ({
     id: `${kind}/${metadata.namespace}/${metadata.name}`,
     title: hosts.filter(Boolean).join(', ') || metadata.name,
@@ -71,18 +94,14 @@ function entrancesOf(ingresses: Thing[], routes: Thing[], services: Thing[]): Bo
         ...rules.flatMap((rule) => ((rule.http?.paths ?? []) as Thing[]).map(({ backend }) => backend)),
       ];
       const names = backends.map((backend) => backend?.service?.name as string).filter(Boolean);
-      return named(
-        'networking.k8s.io/v1',
-        'Ingress',
-        each,
-        rules.map(({ host }) => host),
-        names,
-      );
+      const hosts = rules.map(({ host }) => host);
+      return { ...named('networking.k8s.io/v1', 'Ingress', each, hosts, names), problem: problemOfIngress(each, allServices) };
     }),
     ...routes.map((each) => {
       const backends = ((each.spec.rules ?? []) as Thing[]).flatMap((rule) => (rule.backendRefs ?? []) as Thing[]);
       const names = backends.map(({ name, namespace }) => (namespace ? `${namespace}/${name}` : name) as string);
-      return named('gateway.networking.k8s.io/v1', 'HTTPRoute', each, each.spec.hostnames ?? [], names);
+      const box = named('gateway.networking.k8s.io/v1', 'HTTPRoute', each, each.spec.hostnames ?? [], names);
+      return { ...box, problem: problemOfRoute(each) };
     }),
     ...services
       .filter(({ spec }) => ['LoadBalancer', 'NodePort'].includes(spec.type))
@@ -119,7 +138,7 @@ function Lines({ from, to, column }: { from: Box[]; to: { id: string }[]; column
     >
       {from.flatMap((box, index) =>
         box.to
-          .filter((id) => places.has(id))
+          .filter((id) => places.has(id) && !box.problem)
           .map((id) => {
             const end = y(places.get(id)!);
             return <path key={box.id + id} d={`M0 ${y(index)} C50 ${y(index)} 50 ${end} 100 ${end}`} />;
@@ -164,6 +183,7 @@ export function Network({ ns }: { ns: string }): JSX.Element {
   const at = (group: string, resource: string) => `${group}${ns ? `/namespaces/${ns}` : ''}/${resource}`;
   const pods = useObjects('/api/v1/pods');
   const services = useObjects(at('/api/v1', 'services'));
+  const allServices = useObjects('/api/v1/services'); // a load balancer of any namespace can take the gateway's port
   const ingresses = useObjects(at('/apis/networking.k8s.io/v1', 'ingresses'));
   const routes = useObjects(at('/apis/gateway.networking.k8s.io/v1', 'httproutes'));
   const rules = useObjects('/apis/networking.k8s.io/v1/networkpolicies');
@@ -176,7 +196,7 @@ export function Network({ ns }: { ns: string }): JSX.Element {
   const everybody = workloadsOf(objects(pods));
   const workloads = everybody.filter((each) => !ns || each.ns === ns);
   const middle = ordered(servicesOf(objects(services), workloads), workloads);
-  const left = ordered(entrancesOf(objects(ingresses), objects(routes), objects(services)), middle);
+  const left = ordered(entrancesOf(objects(ingresses), objects(routes), objects(services), objects(allServices)), middle);
   const policies = new Policies(
     objects(rules),
     new Map(objects(spaces).map(({ metadata }) => [metadata.name, metadata.labels ?? {}])),
@@ -189,9 +209,9 @@ export function Network({ ns }: { ns: string }): JSX.Element {
   const box = (each: Box) => (
     <li key={each.id}>
       <a href={each.link}>{each.title}</a>
-      <small>
+      <small class={each.problem ? 'bad' : ''}>
         {where(each.id)}
-        {each.note}
+        {each.note} {each.problem}
       </small>
     </li>
   );

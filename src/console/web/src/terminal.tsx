@@ -4,6 +4,7 @@ import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { mayChange, socket } from './api';
 import { Thing } from './feed';
+import { Copied } from './parts';
 import { pathOf } from './route';
 import { Cell, Screen, Style } from './screen';
 import { use } from './store';
@@ -14,6 +15,7 @@ const INPUT = 0,
   RESULT = 3,
   SIZE = 4; // channels of v5.channel.k8s.io
 const SHELL = 'TERM=xterm-256color; export TERM; command -v bash > /dev/null && exec bash; exec sh';
+const NO_SHELL = /\/bin\/sh.*(no such file|not found)/i; // the errors of runc and crun
 
 const KEYS: Record<string, string> = {
   Enter: '\r',
@@ -198,7 +200,12 @@ export function Terminal({ pod }: { pod: Thing }): JSX.Element {
           </select>
         </label>
         <small id="leave">Shift+Tab leaves the terminal</small>
-        {why ? (
+        {NO_SHELL.test(why) ? (
+          <span role="alert">
+            The image has no /bin/sh. A debug container brings a shell:{' '}
+            <Copied text={`mk kubectl debug -n ${ns} ${name} -it --image=busybox --target=${container}`} />
+          </span>
+        ) : why ? (
           <span role="alert">
             {why} <button onClick={() => setTurn(turn + 1)}>Start another</button>
           </span>

@@ -227,3 +227,39 @@ export function Usage({ node }: { node: Thing }): JSX.Element {
     </Section>
   );
 }
+
+interface ContainerMetrics {
+  name: string;
+  usage: { cpu: string; memory: string };
+}
+
+/** What `kubectl top pod --containers` shows. The section is absent until the metrics API answers. */
+export function PodUsage({ pod }: { pod: Thing }): JSX.Element | null {
+  const [containers, setContainers] = useState<ContainerMetrics[]>([]);
+  const { namespace, name } = pod.metadata;
+  useEffect(() => {
+    const end = new AbortController();
+    const run = async () => {
+      while (!end.signal.aborted) {
+        const path = `/apis/metrics.k8s.io/v1beta1/namespaces/${namespace}/pods?fieldSelector=metadata.name%3D${name}`;
+        const list = await get<{ items: Thing[] }>(path, undefined, end.signal).catch(() => ({ items: [] as Thing[] }));
+        setContainers(list.items.find(({ metadata }) => metadata.name === name)?.containers ?? []);
+        await pause(5000, end.signal);
+      }
+    };
+    void run();
+    return () => end.abort();
+  }, [namespace, name]);
+  if (!containers.length) return null;
+  return (
+    <Section title="Usage">
+      <ul class="cards">
+        {containers.map((each) => (
+          <li key={each.name}>
+            <b>{each.name}</b> CPU {Math.round(quantity(each.usage.cpu) * 1000)}m, memory {bytes(quantity(each.usage.memory))}
+          </li>
+        ))}
+      </ul>
+    </Section>
+  );
+}
