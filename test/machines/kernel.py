@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs system tests and unit tests on the kernel of Debian 12, for what this machine's lacks: WireGuard or AppArmor.
+"""Runs system tests and unit tests on the kernel of Debian 12, for what this machine's lacks: WireGuard, AppArmor or cgroup v2.
 
   sudo test/machines/kernel.py [--mk build/dev/mk] WORD...
   sudo test/machines/kernel.py --unit build/dev/src/kubelet/kubelet_test PATTERN...
@@ -80,6 +80,7 @@ def main() -> int:
         story.step("the machine", lambda: machine.start(saved=PREPARED, memory_mb=2048))
         story.step("the tests are there", lambda: machine.run(
             "mkdir -p /work && cd /work && curl -sf http://10.0.2.100/work.tgz | tar xz"))
+        story.step("it has swap", lambda: machine.run("fallocate -l 256M /swap && mkswap -q /swap && swapon /swap"))
         story.step("they run", lambda: machine.run(  # which the console's log shows meanwhile
             "set -o pipefail; cd /work; export MK_TEST_BUSY=20 LD_LIBRARY_PATH=/work/lib; "
             f"{command} {words} 2>&1 | tee /dev/console", 3600))
