@@ -33,6 +33,8 @@ if(CMAKE_CXX_COMPILER_ID MATCHES Clang)
   add_compile_options("$<$<AND:$<CONFIG:Release>,$<COMPILE_LANGUAGE:CXX>>:SHELL:-mllvm -max-devirt-iterations=0>")
   # free() needs no size, and computing one at every delete is 3 % of the code.
   add_compile_options("$<$<AND:$<CONFIG:Release>,$<COMPILE_LANGUAGE:CXX>>:-fno-sized-deallocation>")
+  # Asio inlines a cache of two frames into every coroutine. malloc's own per-thread cache does the same job.
+  add_compile_definitions($<$<CONFIG:Release>:BOOST_ASIO_DISABLE_AWAITABLE_FRAME_RECYCLING>)
   # Equal functions once (only where nobody compares their addresses): 4 % of the binary, which is memory too. lld.
   string(APPEND MK_RELEASE_LINK " -Wl,--icf=safe")
 endif()
