@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "curl_library.h"
+#include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "proxy_choice.h"
 #include "trusted_roots.h"
@@ -98,6 +99,11 @@ void set_tls(CURL* handle, const CurlTls& tls) {
   };
   if (!ca_file.empty() && tls.ca_pem.empty()) set(CURLOPT_CAINFO, ca_file.c_str());
   set_pem(CURLOPT_CAINFO_BLOB, tls.ca_pem);
+  if (tls.keep_system_roots && !tls.ca_file.empty() && tls.ca_pem.empty()) {
+    // libcurl reports a ca_file that cannot be read.
+    if (const auto own = read_file(tls.ca_file); own.ok())
+      set_pem(CURLOPT_CAINFO_BLOB, *own + "\n" + read_file(trusted_roots()).value_or(""));
+  }
   set_pem(CURLOPT_SSLCERT_BLOB, tls.cert_pem);
   set_pem(CURLOPT_SSLKEY_BLOB, tls.key_pem);
   if (!tls.cert_file.empty()) set(CURLOPT_SSLCERT, tls.cert_file.c_str());
@@ -146,8 +152,14 @@ bool must_stay_on_tls(const CurlRequest& request) {
   return request.tls.refuse_downgrade && is_https(request.url);
 }
 
+// The query is left out because it may hold a signature that grants access.
+std::string url_for_message(const CurlRequest& request) {
+  return request.url.substr(0, request.url.find('?'));
+}
+
 Error downgrade_refused(const CurlRequest& request) {
-  return Error(Reason::kInvalid, request.url + ": the server redirects to an address without TLS");
+  return Error(Reason::kInvalid,
+               url_for_message(request) + ": the server redirects to an address without TLS");
 }
 
 void set_options(Transfer& transfer, const CurlLimits& limits, curl_slist* headers, char* error,
@@ -184,7 +196,7 @@ void set_options(Transfer& transfer, const CurlLimits& limits, curl_slist* heade
 }
 
 Error explain(CURLcode code, const CurlRequest& request, const CurlLimits& limits, const char* detail) {
-  std::string text = request.url + ": ";
+  std::string text = url_for_message(request) + ": ";
   switch (code) {
     case CURLE_OPERATION_TIMEDOUT:
       text += "it sent nothing for " + std::to_string(limits.idle_seconds) +
@@ -215,6 +227,7 @@ Result<CurlAnswer> Curl::perform(const CurlRequest& request) const {
   CurlRequest now = request;
   for (int redirects = 0;; ++redirects) {
     MK_ASSIGN(Hop hop, transfer(now, !plain));
+    if (origin_of(now.url) != origin_of(request.url)) hop.answer.foreign_url = now.url;
     if (!plain || hop.next.empty()) return std::move(hop.answer);
     if (redirects == kRedirectsMax)
       return Error(Reason::kServiceUnavailable, request.url + ": is redirected again and again");
@@ -245,7 +258,7 @@ Result<Curl::Hop> Curl::transfer(const CurlRequest& request, bool follow) const 
   curl().slist_free_all(headers);
   if (transfer.failure) return std::move(*transfer.failure);
   if (code == CURLE_ABORTED_BY_CALLBACK)
-    return Error(Reason::kServiceUnavailable, request.url + ": given up, mk stops");
+    return Error(Reason::kServiceUnavailable, url_for_message(request) + ": the transfer was cancelled");
   if (code == CURLE_UNSUPPORTED_PROTOCOL && must_stay_on_tls(request)) return downgrade_refused(request);
   if (code != CURLE_OK) return explain(code, request, limits_, detail);
   hop.answer = std::move(transfer.answer);

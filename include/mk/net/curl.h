@@ -22,6 +22,7 @@ struct CurlTls {
   bool insecure_skip_verify = false;
   std::string ca_pem = {}, cert_pem = {}, key_pem = {};  // the same, not in files; these count
   bool refuse_downgrade = false;                         // a redirect from https:// to http:// is an error
+  bool keep_system_roots = false;  // ca_file is trusted in addition to the machine's roots
 };
 
 struct CurlLimits {
@@ -57,6 +58,7 @@ struct CurlAnswer {
   // Of the last answer: lower-case names; values of a header that came more than once with ", " between them.
   std::map<std::string, std::string> headers;
   std::string body;
+  std::string foreign_url = {};  // set if redirects led to another origin, which gave this answer
 };
 
 class Curl {
