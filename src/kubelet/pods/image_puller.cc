@@ -4,6 +4,7 @@
 
 #include "context/events.h"
 #include "credentials/credential_providers.h"
+#include "credentials/docker_config.h"
 #include "env/environment.h"
 #include "images/reference.h"
 #include "mk/api/resource.h"
@@ -16,69 +17,19 @@ namespace {
 
 constexpr auto kTellProgress = std::chrono::seconds(30);
 
-std::string registry_of(std::string_view image) {
-  const auto slash = image.find('/');
-  const auto first = image.substr(0, slash == std::string_view::npos ? 0 : slash);
-  const bool host = first == "localhost" || first.find_first_of(".:") != std::string_view::npos;
-  return host ? std::string(first) : "docker.io";
-}
-
-// "https://index.docker.io/v1/" and "docker.io" are the same registry.
-std::string normal_registry(std::string_view key) {
-  for (std::string_view scheme : {"https://", "http://"})
-    if (key.substr(0, scheme.size()) == scheme) key.remove_prefix(scheme.size());
-  std::string host(key.substr(0, key.find('/')));
-  if (host == "index.docker.io" || host == "registry-1.docker.io") return "docker.io";
-  return host;
-}
-
-RegistryAuth parse_auth(const Json& entry) {
-  RegistryAuth out{std::string(api::str(entry, "username")), std::string(api::str(entry, "password")),
-                   std::string(api::str(entry, "identitytoken"))};
-  if (!out.username.empty()) return out;
-  const auto plain = base64_decode(api::str(entry, "auth")).value_or("");
-  const auto colon = plain.find(':');
-  if (colon == std::string::npos) return out;
-  out.username = plain.substr(0, colon);
-  out.password = plain.substr(colon + 1);
-  return out;
-}
-
 }  // namespace
 
-bool valid_image_name(std::string_view image) {
-  if (image.empty() || image.front() == '/' || image.back() == '/' || image.back() == ':') return false;
-  const auto at = image.find('@');
-  const auto name = image.substr(0, at);
-  const auto colon = name.rfind(':'), slash = name.rfind('/');
-  const bool tagged = colon != std::string_view::npos && (slash == std::string_view::npos || colon > slash);
-  std::string_view path = tagged ? name.substr(0, colon) : name;
-  const auto host = registry_of(path);
-  if (path.substr(0, host.size()) == host) path.remove_prefix(host.size());  // a host may have capitals
-  for (const char c : path)
-    if (!((c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '.' || c == '_' || c == '-' || c == '/'))
-      return false;
-  if (path.find("//") != std::string_view::npos) return false;
-  for (const char c : image)
-    if (c <= ' ' || c == 0x7f) return false;
-  return true;
-}
-
 std::vector<RegistryAuth> registry_auths(const api::Object& secret, std::string_view image) {
-  std::vector<RegistryAuth> out;
   const auto data = object_data(
       secret.kind().empty() ? secret.with([](Json& json) { json.as_object()["kind"] = "Secret"; }) : secret);
   const auto modern = data.find(".dockerconfigjson"), old = data.find(".dockercfg");
   const auto* content = modern != data.end() ? &modern->second : old != data.end() ? &old->second : nullptr;
-  if (content == nullptr) return out;
-  const auto parsed = api::parse_json(*content);
-  if (!parsed.ok() || !parsed->is_object()) return out;
-  const auto& auths = modern != data.end() ? api::object(*parsed, "auths") : parsed->get_object();
-  const std::string registry = registry_of(image);
-  for (const auto& entry : auths)
-    if (normal_registry(std::string_view(entry.key().data(), entry.key().size())) == registry)
-      out.emplace_back(parse_auth(entry.value())).source =
-          fmt::format("secret {}/{}/{}", secret.ns(), secret.name(), secret.uid());
+  const auto reference = parse_reference(image);
+  if (content == nullptr || !reference.ok()) return {};
+  const auto format = modern != data.end() ? DockerConfigFormat::kConfigJson : DockerConfigFormat::kDockercfg;
+  auto out = docker_config_auths(*content, format, *reference);
+  for (auto& auth : out)
+    auth.source = fmt::format("secret {}/{}/{}", secret.ns(), secret.name(), secret.uid());
   return out;
 }
 
@@ -86,6 +37,7 @@ rt::Task<std::vector<RegistryAuth>> ImagePuller::credentials(api::Object pod, st
   std::vector<RegistryAuth> out;
   for (const Json& ref : api::list(pod.json(), "spec.imagePullSecrets")) {
     const api::Key key(std::string(pod.ns()), std::string(api::str(ref, "name")));
+    if (key.name.empty()) continue;  // the API permits it, and charts render it for an unset value
     auto secret = co_await context_.client.get(api::resources::kSecrets, key);
     if (!secret.ok()) {
       context_.events.pod(pod.json(), "Warning", "FailedToRetrieveImagePullSecret",
@@ -97,7 +49,10 @@ rt::Task<std::vector<RegistryAuth>> ImagePuller::credentials(api::Object pod, st
     for (auto& auth : registry_auths(*secret, image)) out.push_back(std::move(auth));
   }
   const auto reference = parse_reference(image);
-  if (context_.credentials == nullptr || !reference.ok()) co_return out;
+  if (!reference.ok()) co_return out;
+  for (auto& auth : node_docker_auths({context_.options.data_dir, context_.options.shown_dir}, *reference))
+    out.push_back(std::move(auth));
+  if (context_.credentials == nullptr) co_return out;
   for (auto& auth : co_await context_.credentials->find(reference->name(), pod))
     out.push_back(std::move(auth));
   co_return out;
@@ -129,10 +84,9 @@ rt::Task<ImageAnswer> ImagePuller::ensure(api::Object pod, std::string container
 rt::Task<ImageAnswer> ImagePuller::ensure_image(api::Object pod, std::string image, std::string policy,
                                                 std::string container) {
   const auto now = context_.clock.now();
-  if (!valid_image_name(image)) {
-    const auto message = fmt::format(
-        "Failed to apply default image tag \"{}\": couldn't parse image name: invalid reference format",
-        image);
+  if (const auto reference = parse_reference(image); !reference.ok()) {
+    const auto message =
+        fmt::format("Failed to apply default image tag \"{}\": {}", image, reference.error().message());
     context_.events.pod(pod.json(), "Warning", "InspectFailed", message, container);
     co_return ImageWait{{"InvalidImageName", message}, now + std::chrono::minutes(5)};
   }

@@ -39,6 +39,5 @@ class ImagePuller {
 
 // The credentials of a kubernetes.io/dockerconfigjson or dockercfg Secret that fit an image's registry.
 std::vector<RegistryAuth> registry_auths(const api::Object& secret, std::string_view image);
-bool valid_image_name(std::string_view image);
 
 }  // namespace mk::kubelet

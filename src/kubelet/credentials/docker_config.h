@@ -1,0 +1,23 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "images/reference.h"
+#include "mk/kubelet/runtime.h"
+
+namespace mk::kubelet {
+
+enum class DockerConfigFormat { kConfigJson, kDockercfg };
+
+// Returns the credentials that a Docker configuration has for an image. Keys that match as in Kubernetes
+// (fits_image) come first, the most specific at the front. Keys for other paths of the same registry follow.
+std::vector<RegistryAuth> docker_config_auths(std::string_view text, DockerConfigFormat format,
+                                              const Reference& image);
+
+// The same for the node's own config.json or .dockercfg in the first of `directories` that has one.
+std::vector<RegistryAuth> node_docker_auths(const std::vector<std::string>& directories,
+                                            const Reference& image);
+
+}  // namespace mk::kubelet
