@@ -10,4 +10,17 @@ namespace mk::kubelet {
 // finds what was imported at its next look.
 Result<std::unique_ptr<ImageStore>> open_image_store(rt::Loop& loop, const NodeRuntimeOptions& options);
 
+// Runs ImageStore::import, and calls `report` at each interval with a text like "read 5.0 of 20.0 MB".
+using ProgressReport = std::function<void(const std::string& text)>;
+rt::Task<Result<std::vector<ImageInfo>>> import_with_progress(ImageStore& store, rt::Clock& clock,
+                                                              std::string path, std::string name,
+                                                              rt::Duration interval, ProgressReport report);
+
+enum class ImageRemoval { kRemoved, kInUse };
+// Removes an image from another process than the node's; `store` comes from open_image_store(). A running
+// node is asked to do it, because only the node knows what its pods need. Otherwise the image counts as in
+// use while it is mounted, since containers outlive mk.
+rt::Task<Result<ImageRemoval>> remove_unused_image(ImageStore& store, rt::Clock& clock, std::string run_dir,
+                                                   std::string id);
+
 }  // namespace mk::kubelet

@@ -279,7 +279,11 @@ struct RegistryAuth {
 // Bytes of a pull's layers, packed: those that are here and all.
 struct PullProgress {
   std::int64_t received = 0, total = 0;
+  bool is_unpacking = false;  // an import has read its archive and now counts the bytes of the layers
 };
+
+// Which data of failed and cancelled pulls a sweep deletes.
+enum class UnfinishedPulls { kExpired, kAll };
 
 // Another node, as a registry of the images that it has.
 struct ImagePeer {
@@ -299,6 +303,8 @@ class ImageStore {
   // Who may have this image ("docker.io/library/redis:7", "...@sha256:..."); asked before its registry gives
   // it. Set by the kubelet where nodes share images.
   std::function<std::vector<ImagePeer>(const std::vector<std::string>& names)> peers;
+  // Set by the kubelet. Returns whether a pod needs the image, for a container or as a volume.
+  std::function<bool(const std::string& id)> is_needed_by_pod;
   // For other nodes: the manifest of "docker.io/library/redis" with this tag or digest; any part of an image
   // by its digest. kNotFound: not here, or not kept in that form. A private image is found only if the
   // registry has `authorized` the other node's pull.
@@ -318,13 +324,17 @@ class ImageStore {
   }
   virtual std::vector<ImageInfo> list() const = 0;
   // Asks the registry, then pulls and unpacks what is missing. Tries the credentials in order. Errors:
-  // kNotFound (no such image or tag), kForbidden, kServiceUnavailable, kInvalid (digest does not match).
+  // kNotFound (no such image or tag), kForbidden, kServiceUnavailable, kInvalid (digest does not match). A
+  // pull stops when its last caller is cancelled.
   virtual rt::Task<Result<ImageInfo>> pull(std::string reference, std::vector<RegistryAuth> credentials) = 0;
-  // How far that pull is; nullopt: none is under way, or the registry has not said yet how much it is.
+  // How far that pull, or the import of that path, is; nullopt: none is under way, or its size is unknown.
   virtual std::optional<PullProgress> progress(const std::string& reference) const = 0;
   // An OCI or docker-archive tarball (plain, gzip, zstd). `name` replaces the names inside.
   virtual rt::Task<Result<std::vector<ImageInfo>>> import(std::string path, std::string name) = 0;
+  // kConflict: a container or a pod uses the image.
   virtual rt::Task<Result<void>> remove(std::string id) = 0;
+  // Deletes what unfinished pulls have left for their next attempt. Running pulls keep their data.
+  virtual rt::Task<> discard(UnfinishedPulls /*which*/) { co_return; }
   // The image's files, read-only, on the folder `path`; fine when something is mounted there already. Whoever
   // asked unmounts it. `first_user` as in SandboxConfig.
   virtual rt::Task<Result<void>> mount(std::string id, std::string path, std::int64_t first_user) = 0;

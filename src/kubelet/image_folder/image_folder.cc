@@ -6,11 +6,13 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/kubelet/images.h"
 
 namespace mk::kubelet {
 namespace {
 
 constexpr Log kLog("kubelet");
+constexpr auto kProgressEvery = std::chrono::seconds(30);
 constexpr auto kQuiet = std::chrono::seconds(1);  // a file that was written so lately may grow still
 
 bool is_tarball(const std::string& name) {
@@ -77,7 +79,11 @@ rt::Task<> ImageFolder::look() {
     const std::string path = folder_ + "/" + name;
     if (!co_await whole(path)) continue;
     const std::string mark = mark_of(path);
-    const auto images = co_await context_.runtime.images->import(path, "");
+    const ProgressReport log_progress = [&path](const std::string& text) {
+      kLog.info("importing images", "file", path, "progress", text);
+    };
+    const auto images = co_await import_with_progress(*context_.runtime.images, context_.clock, path, "",
+                                                      kProgressEvery, log_progress);
     known_[name] = mark;
     if (!images.ok()) {
       kLog.warn("a tarball in the folder of images was not imported", "error", images.error().message());

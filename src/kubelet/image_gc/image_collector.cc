@@ -34,7 +34,7 @@ std::vector<ImageInfo> unused_images(const std::vector<ImageInfo>& images,
 }
 
 std::int64_t bytes_to_free(std::int64_t available, std::int64_t capacity, int high, int low) {
-  if (capacity <= 0) return 0;
+  if (capacity <= 0 || high >= 100) return 0;
   const auto used = 100 - available * 100 / capacity;
   if (used < high) return 0;
   return std::max<std::int64_t>(0, capacity * (100 - low) / 100 - available);
@@ -45,7 +45,17 @@ ImageCollector::ImageCollector(Context& context, PodManager& pods, const Kubelet
       pods_(pods),
       high_(settings.image_gc_high),
       low_(settings.image_gc_low),
-      age_min_(settings.image_age_min) {}
+      age_min_(settings.image_age_min) {
+  context_.runtime.images->is_needed_by_pod = [this](const std::string& id) {
+    const auto workers = pods_.workers();
+    return std::any_of(workers.begin(), workers.end(),
+                       [&](const PodWorker* worker) { return worker->images_in_use().contains(id); });
+  };
+}
+
+ImageCollector::~ImageCollector() {
+  context_.runtime.images->is_needed_by_pod = nullptr;
+}
 
 void ImageCollector::start(rt::Group& group) {
   group.spawn("image collection", run());
@@ -95,10 +105,12 @@ rt::Task<std::int64_t> ImageCollector::free_bytes(std::int64_t wanted) {
 
 rt::Task<> ImageCollector::make_room() {
   (void)co_await free_bytes(kAll);
+  co_await context_.runtime.images->discard(UnfinishedPulls::kAll);
 }
 
 rt::Task<> ImageCollector::collect() {
   look();
+  co_await context_.runtime.images->discard(UnfinishedPulls::kExpired);
   auto read = [dir = context_.options.data_dir] { return read_signals(dir); };
   const Observations seen = co_await context_.pool.run(std::move(read));
   const auto files = seen.find(Signal::kImageFs);

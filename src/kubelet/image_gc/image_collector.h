@@ -24,17 +24,19 @@ std::vector<ImageInfo> unused_images(const std::vector<ImageInfo>& images,
                                      const std::map<std::string, ImageAge>& ages, rt::WallTime now,
                                      rt::Duration age_min);
 
-// How much must go so that `low` per cent are in use; 0 below `high`. Pure.
+// How much must go so that `low` per cent are in use; 0 below `high`, or if `high` is 100. Pure.
 std::int64_t bytes_to_free(std::int64_t available, std::int64_t capacity, int high, int low);
 
 // Deletes images that no pod needs when the disk they are on fills up.
 class ImageCollector {
  public:
   ImageCollector(Context& context, PodManager& pods, const KubeletSettings& settings);
+  ~ImageCollector();
+  ImageCollector(const ImageCollector&) = delete;
 
   void start(rt::Group& group);
   rt::Task<> collect();    // down to the low threshold, if the disk is above the high one
-  rt::Task<> make_room();  // everything that may go
+  rt::Task<> make_room();  // everything that may go, including what failed pulls have left
 
  private:
   rt::Task<> run();

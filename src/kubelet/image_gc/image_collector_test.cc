@@ -41,6 +41,7 @@ TEST_CASE("above the high threshold, as much must go as leads to the low one") {
   CHECK(bytes_to_free(160, 1000, 85, 80) == 0);
   CHECK(bytes_to_free(150, 1000, 85, 80) == 50);
   CHECK(bytes_to_free(0, 1000, 85, 80) == 200);
+  CHECK(bytes_to_free(0, 1000, 100, 80) == 0);
   CHECK(bytes_to_free(0, 0, 85, 80) == 0);
 }
 
@@ -56,6 +57,8 @@ TEST_CASE("images that pods have, in containers and volumes, stay when room is m
     rt::run_until_done(node.loop, std::move(task));
     node.settle();
   };
+  CHECK(node.images().is_needed_by_pod(node.images().find("volume")->id));
+  CHECK_FALSE(node.images().is_needed_by_pod(node.images().find("spare")->id));
   once(collector.make_room());
   CHECK(node.images().list().size() == 3);  // too young to go
   node.advance(3min);

@@ -5,6 +5,7 @@
 
 #include <cerrno>
 #include <cstring>
+#include <utility>
 
 #include "images/tar_protocol.h"
 #include "mk/rt/frames.h"
@@ -36,6 +37,9 @@ class ArchiveDecoder {
   archive* const archive_ = archive_read_new();
   const int input_, channel_;
   std::string buffer_ = std::string(kTarPieceMax, '\0');
+  std::int64_t input_bytes_ = 0;                   // without padding
+  std::int64_t data_offset_ = 0, sent_bytes_ = 0;  // of the current entry
+  bool pads_input_ = false;
 };
 
 la_ssize_t ArchiveDecoder::on_read(archive* from, void* self, const void** buffer) {
@@ -43,7 +47,16 @@ la_ssize_t ArchiveDecoder::on_read(archive* from, void* self, const void** buffe
   *buffer = decoder.buffer_.data();
   for (;;) {
     const ssize_t count = ::read(decoder.input_, decoder.buffer_.data(), decoder.buffer_.size());
-    if (count >= 0) return count;
+    if (count == 0 && std::exchange(decoder.pads_input_, false)) {
+      // umoci and stacker end a tar with the last byte of its last file; libarchive needs whole blocks.
+      const auto padding = static_cast<std::size_t>(-decoder.input_bytes_ & 511);
+      std::memset(decoder.buffer_.data(), 0, padding);
+      return static_cast<la_ssize_t>(padding);
+    }
+    if (count >= 0) {
+      decoder.input_bytes_ += count;
+      return count;
+    }
     if (errno == EINTR) continue;
     archive_set_error(from, errno, "%s", std::strerror(errno));
     return -1;
@@ -62,6 +75,11 @@ bool ArchiveDecoder::send_data(TarFrameKind kind) {
     la_int64_t offset = 0;
     const int code = archive_read_data_block(archive_, &data, &size, &offset);
     if (code != ARCHIVE_OK) return code == ARCHIVE_EOF;
+    sent_bytes_ += static_cast<std::int64_t>(size);
+    if (kind == kTarContentFrame && data_offset_ + sent_bytes_ > input_bytes_) {
+      archive_set_error(archive_, EINVAL, "the archive ends within a file");
+      return false;
+    }
     for (std::size_t done = 0; done < size; done += kTarPieceMax) {
       std::string_view piece(static_cast<const char*>(data) + done, std::min(kTarPieceMax, size - done));
       if (kind == kTarContentFrame) {
@@ -83,8 +101,9 @@ void ArchiveDecoder::decompress() {
   archive_read_support_format_raw(archive_);
   archive_read_support_format_empty(archive_);
   archive_entry* ignored = nullptr;
-  if (!open() || archive_read_next_header(archive_, &ignored) != ARCHIVE_OK || !send_data(kTarBytesFrame))
-    return send_error();
+  if (!open()) return send_error();
+  const int code = archive_read_next_header(archive_, &ignored);
+  if (code != ARCHIVE_EOF && (code != ARCHIVE_OK || !send_data(kTarBytesFrame))) return send_error();
   rt::send_frame(channel_, kTarEndFrame, "");
 }
 
@@ -113,6 +132,8 @@ TarHeader header_of_entry(archive_entry* entry, const char* path) {
 
 void ArchiveDecoder::parse_tar() {
   archive_read_support_format_tar(archive_);
+  archive_read_support_format_empty(archive_);
+  pads_input_ = true;
   if (!open()) return send_error();
   for (;;) {
     archive_entry* entry = nullptr;
@@ -120,6 +141,8 @@ void ArchiveDecoder::parse_tar() {
     if (code == ARCHIVE_EOF) break;
     // A warning is about names or times in odd encodings; the entry is usable.
     if (code != ARCHIVE_OK && code != ARCHIVE_WARN) return send_error();
+    data_offset_ = archive_filter_bytes(archive_, 0);
+    sent_bytes_ = 0;
     const char* const path = archive_entry_pathname(entry);
     if (path == nullptr) {
       rt::send_frame(channel_, kTarErrorFrame, "an entry has no readable name");

@@ -97,13 +97,14 @@ void BlobStore::remove(std::string_view digest) const {
   ::unlink(path(digest).c_str());
 }
 
-void BlobStore::sweep(const std::function<bool(const std::string&)>& keep) const {
+void BlobStore::sweep(const std::set<std::string>& keep, UnfinishedPulls discard) const {
   for (const auto& name : names_in(dir_ + "/blobs/sha256"))
-    if (!keep("sha256:" + name)) ::unlink((dir_ + "/blobs/sha256/" + name).c_str());
+    if (!keep.contains("sha256:" + name)) ::unlink((dir_ + "/blobs/sha256/" + name).c_str());
   for (const auto& name : names_in(dir_ + "/partial")) {
     const std::string path = dir_ + "/partial/" + name;
     struct stat info;
-    if (::stat(path.c_str(), &info) == 0 && ::time(nullptr) - info.st_mtime > kPartialAgeMax)
+    if (keep.contains("sha256:" + name) || ::stat(path.c_str(), &info) != 0) continue;
+    if (discard == UnfinishedPulls::kAll || ::time(nullptr) - info.st_mtime > kPartialAgeMax)
       ::unlink(path.c_str());
   }
 }

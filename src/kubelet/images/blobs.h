@@ -1,13 +1,14 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
+#include <set>
 #include <string>
 #include <string_view>
 
 #include "files/digest.h"
 #include "files/fs.h"
 #include "mk/base/result.h"
+#include "mk/kubelet/runtime.h"
 
 namespace mk::kubelet {
 
@@ -45,8 +46,8 @@ class BlobStore {
   Result<void> put(const std::string& digest, std::string_view content) const;
   Result<std::string> read(std::string_view digest) const;
   void remove(std::string_view digest) const;
-  // Deletes every blob that `keep` does not claim, and partial files older than a day.
-  void sweep(const std::function<bool(const std::string& digest)>& keep) const;
+  // Deletes the blobs whose digests are not in `keep`. Partial files of that kind expire after a day.
+  void sweep(const std::set<std::string>& keep, UnfinishedPulls discard) const;
 
  private:
   std::string dir_;

@@ -8,7 +8,6 @@
 #include "images/tar_reader.h"
 #include "mk/api/json.h"
 #include "mk/base/files.h"
-#include "mk/base/ids.h"
 #include "mk/base/strings.h"
 
 namespace mk::kubelet {
@@ -24,7 +23,7 @@ class Archive {
  public:
   explicit Archive(std::string folder) : folder_(std::move(folder)) {}
 
-  Result<void> read(const std::string& tarball) {
+  Result<void> read(const std::string& tarball, PullCounter& counter) {
     struct stat info {};
     if (::stat(tarball.c_str(), &info) == 0 && S_ISDIR(info.st_mode)) {
       for (const char* folder : {"", "blobs/sha256/"})
@@ -34,7 +33,8 @@ class Archive {
     }
     TarReader tar;
     DiskReserve reserve;
-    MK_TRY(tar.open(tarball));
+    counter.total = info.st_size;
+    MK_TRY(tar.open(tarball, &counter.received));
     for (int count = 0;; ++count) {
       MK_ASSIGN(const auto entry, tar.next());
       if (!entry) return ok();
@@ -56,6 +56,14 @@ class Archive {
         files_[name] = path;
       }
     }
+  }
+
+  std::int64_t total_size() const {
+    std::int64_t out = 0;
+    struct stat info {};
+    for (const auto& [name, path] : files_)
+      if (::stat(path.c_str(), &info) == 0) out += info.st_size;
+    return out;
   }
 
   // Where the file lies, or nullptr.
@@ -104,12 +112,28 @@ Result<std::string> verified(const Archive& archive, const std::string& digest) 
   return content;
 }
 
+Result<void> keep_leased(ImageJob& job, const ArchivedImage& image) {
+  std::vector<LeasedLayer> blobs;
+  for (const auto& text : image.texts) blobs.push_back({"", sha256_digest(text)});
+  for (const auto& layer : image.layers) blobs.push_back({"", layer.digest});
+  MK_TRY(job.lease.claim(blobs));
+  return keep_packed(job.parts->blobs, image);
+}
+
+// Returns whether the layout has an image of the same name that suits this machine better.
+bool is_for_other_platform(const Descriptor& entry, std::vector<Descriptor> entries) {
+  if (entry.platform.architecture.empty()) return false;
+  std::erase_if(entries, [&](const Descriptor& other) { return other.name != entry.name; });
+  const auto best = choose_platform(entries, host_platform());
+  return best.ok() && best->digest != entry.digest;
+}
+
 // An OCI layout's image; `entry` may be an index again.
-Result<StoredImage> install_oci(ImageParts& parts, const Archive& archive, const Descriptor& entry) {
+Result<StoredImage> install_oci(ImageJob& job, const Archive& archive, const Descriptor& entry) {
   Descriptor descriptor = entry;
   ArchivedImage packed;
   MK_ASSIGN(std::string text, verified(archive, descriptor.digest));
-  if (is_index(text)) {
+  for (int depth = 0; depth < kIndexDepthMax && is_index(text); ++depth) {
     MK_ASSIGN(const auto entries, parse_index(text));
     packed.texts.push_back(text);
     MK_ASSIGN(descriptor, choose_platform(entries, host_platform()));
@@ -127,20 +151,20 @@ Result<StoredImage> install_oci(ImageParts& parts, const Archive& archive, const
       return Error(Reason::kInvalid, "the archive lacks layer " + manifest.layers[i].digest);
     return *path;
   };
-  MK_ASSIGN(StoredImage image, install_image(parts, config, manifest.config.digest, fetch));
+  MK_ASSIGN(StoredImage image, install_image(job, config, manifest.config.digest, fetch));
   image.manifest = descriptor.digest;
-  if (parts.share) {
+  if (job.parts->share) {
     packed.texts.insert(packed.texts.end(), {text, config_text});
     for (std::size_t i = 0; i < manifest.layers.size(); ++i) {
       MK_ASSIGN(std::string path, fetch(i));
       MK_ASSIGN(packed.layers.emplace_back(), read_layer(std::move(path)));
     }
-    MK_TRY(keep_packed(parts.blobs, packed));
+    MK_TRY(keep_leased(job, packed));
   }
   return image;
 }
 
-Result<StoredImage> install_docker(ImageParts& parts, const Archive& archive, const api::Json& item) {
+Result<StoredImage> install_docker(ImageJob& job, const Archive& archive, const api::Json& item) {
   MK_ASSIGN(const std::string config_text, archive.content(std::string(api::str(item, "Config"))));
   MK_ASSIGN(const ImageConfig config, parse_config(config_text));
   const auto& layers = api::list(item, "Layers");
@@ -152,8 +176,8 @@ Result<StoredImage> install_docker(ImageParts& parts, const Archive& archive, co
     if (path == nullptr) return Error(Reason::kInvalid, "the archive lacks a layer that manifest.json names");
     return *path;
   };
-  MK_ASSIGN(StoredImage image, install_image(parts, config, sha256_digest(config_text), fetch));
-  if (parts.share) {
+  MK_ASSIGN(StoredImage image, install_image(job, config, sha256_digest(config_text), fetch));
+  if (job.parts->share) {
     ArchivedImage packed;
     for (std::size_t i = 0; i < layers.size(); ++i) {
       MK_ASSIGN(std::string path, fetch(i));
@@ -162,7 +186,7 @@ Result<StoredImage> install_docker(ImageParts& parts, const Archive& archive, co
     const std::string manifest = make_manifest(config_text, packed.layers);
     image.manifest = sha256_digest(manifest);
     packed.texts = {manifest, config_text};
-    MK_TRY(keep_packed(parts.blobs, packed));
+    MK_TRY(keep_leased(job, packed));
   }
   return image;
 }
@@ -177,14 +201,14 @@ Result<void> set_names(StoredImage& image, const std::vector<std::string>& names
   return ok();
 }
 
-Result<std::vector<StoredImage>> from_docker_archive(ImageParts& parts, const Archive& archive,
+Result<std::vector<StoredImage>> from_docker_archive(ImageJob& job, const Archive& archive,
                                                      const std::string& name) {
   MK_ASSIGN(const std::string text, archive.content("manifest.json"));
   MK_ASSIGN(const api::Json json, api::parse_json(text));
   std::vector<StoredImage> out;
   if (!json.is_array()) return Error(Reason::kInvalid, "manifest.json is no list of images");
   for (const auto& item : json.get_array()) {
-    MK_ASSIGN(StoredImage image, install_docker(parts, archive, item));
+    MK_ASSIGN(StoredImage image, install_docker(job, archive, item));
     std::vector<std::string> names;
     for (const auto& tag : api::list(item, "RepoTags"))
       if (tag.is_string()) names.emplace_back(tag.get_string());
@@ -194,13 +218,14 @@ Result<std::vector<StoredImage>> from_docker_archive(ImageParts& parts, const Ar
   return out;
 }
 
-Result<std::vector<StoredImage>> from_oci_layout(ImageParts& parts, const Archive& archive,
+Result<std::vector<StoredImage>> from_oci_layout(ImageJob& job, const Archive& archive,
                                                  const std::string& name) {
   MK_ASSIGN(const std::string text, archive.content("index.json"));
   MK_ASSIGN(const auto entries, parse_index(text));
   std::vector<StoredImage> out;
   for (const auto& entry : entries) {
-    MK_ASSIGN(StoredImage image, install_oci(parts, archive, entry));
+    if (is_for_other_platform(entry, entries)) continue;
+    MK_ASSIGN(StoredImage image, install_oci(job, archive, entry));
     std::vector<std::string> names;
     if (!name.empty() || !entry.name.empty()) names.push_back(name.empty() ? entry.name : name);
     MK_TRY(set_names(image, names));
@@ -210,23 +235,27 @@ Result<std::vector<StoredImage>> from_oci_layout(ImageParts& parts, const Archiv
   return out;
 }
 
-Result<std::vector<StoredImage>> import_from(ImageParts& parts, const std::string& folder,
+Result<std::vector<StoredImage>> import_from(ImageJob& job, const std::string& folder,
                                              const std::string& tarball, const std::string& name) {
   MK_TRY(make_dirs(folder, 0700));
   Archive archive(folder);
-  MK_TRY(archive.read(tarball));
+  MK_TRY(archive.read(tarball, job.counter));
+  job.counter.received = 0;
+  job.counter.total = archive.total_size();
+  job.counter.is_unpacking = true;
   // `docker save` writes both forms; its names are complete in manifest.json only.
-  if (archive.find("manifest.json") != nullptr) return from_docker_archive(parts, archive, name);
-  if (archive.find("index.json") != nullptr) return from_oci_layout(parts, archive, name);
+  if (archive.find("manifest.json") != nullptr) return from_docker_archive(job, archive, name);
+  if (archive.find("index.json") != nullptr) return from_oci_layout(job, archive, name);
   return Error(Reason::kInvalid, "neither an OCI layout (index.json) nor a docker archive (manifest.json)");
 }
 
 }  // namespace
 
-Result<std::vector<StoredImage>> import_images(ImageParts& parts, const std::string& tarball,
+Result<std::vector<StoredImage>> import_images(ImageJob& job, const std::string& tarball,
                                                const std::string& name) {
-  const std::string folder = parts.layers.dir() + "/tmp-" + random_token(8);  // swept with half-made layers
-  auto result = import_from(parts, folder, tarball, name);
+  MK_TRY(job.lease.open(job.parts->dir, tarball));
+  const std::string folder = job.parts->layers.dir() + "/" + job.lease.scratch_name();
+  auto result = import_from(job, folder, tarball, name);
   auto removed = remove_tree(folder);
   if (!result.ok()) return std::move(result).error().wrap("import " + tarball);
   MK_TRY(removed);

@@ -6,6 +6,7 @@
 
 #include "files/digest.h"
 #include "files/fs.h"
+#include "images/lease.h"
 #include "images/pull_access.h"
 #include "mk/api/json.h"
 #include "mk/base/files.h"
@@ -91,11 +92,16 @@ std::string ImageIndex::path(const std::string& id) const {
 
 Result<void> ImageIndex::load() {
   MK_TRY(make_dirs(dir_));
-  seen_ = folder_changed();
-  for (const auto& name : names_in(dir_)) {
+  const auto changed = folder_changed();
+  MK_ASSIGN(const auto names, list_store_directory(dir_));
+  seen_ = changed;
+  read_error_.reset();
+  for (const auto& name : names) {
     const std::string file = dir_ + "/" + name;
     if (!name.ends_with(".json")) continue;  // a temporary file of a writer, or of a crashed one
     auto text = read_file(file);
+    if (!text.ok() && text.error().is(Reason::kNotFound)) continue;  // removed meanwhile
+    if (!text.ok()) read_error_ = text.error();
     auto image = text.ok() ? decode(*text) : Result<StoredImage>(std::move(text).error());
     if (!image.ok()) {
       kLog.warn("image record skipped; pull or import the image again", "path", file, "error",

@@ -28,6 +28,8 @@ class ImageIndex {
   explicit ImageIndex(std::string dir) : dir_(std::move(dir)) {}
 
   Result<void> load();  // unreadable files are skipped with a warning: their image counts as absent
+  // Set if the last load() could not read a record, which may then be intact.
+  const std::optional<Error>& read_error() const { return read_error_; }
   // Loads again if another process has changed the folder since. Voids pointers to images.
   void refresh();
   const StoredImage* by_id(const std::string& id) const;
@@ -45,6 +47,7 @@ class ImageIndex {
   std::int64_t folder_changed() const;  // its modification time in nanoseconds
 
   std::string dir_;
+  std::optional<Error> read_error_;
   std::map<std::string, StoredImage> images_;  // by id
   std::int64_t seen_ = 0;                      // folder_changed() when images_ was last right
 };

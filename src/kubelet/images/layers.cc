@@ -2,6 +2,8 @@
 
 #include <sys/stat.h>
 
+#include <algorithm>
+
 #include "files/digest.h"
 #include "files/fs.h"
 #include "images/unpack.h"
@@ -36,12 +38,13 @@ std::int64_t LayerStore::size(const std::string& chain_id) const {
 }
 
 Result<void> LayerStore::unpack_into(const std::string& temporary, const std::vector<std::string>& chain,
-                                     const std::string& diff_id, const std::string& tar) {
+                                     const std::string& diff_id, const std::string& tar,
+                                     std::atomic<std::int64_t>* bytes_read) {
   MK_TRY(make_dirs(temporary + "/diff"));
   if (::chmod((temporary + "/diff").c_str(), 0755) != 0) return sys_error("chmod", temporary);
   std::vector<std::string> parents;
   for (auto id = chain.rbegin() + 1; id != chain.rend(); ++id) parents.push_back(folder(*id) + "/diff");
-  MK_ASSIGN(const UnpackedLayer layer, unpack_layer(tar, temporary + "/diff", parents));
+  MK_ASSIGN(const UnpackedLayer layer, unpack_layer(tar, temporary + "/diff", parents, bytes_read));
   if (layer.diff_id != diff_id)
     return Error(Reason::kInvalid, "layer unpacks to " + layer.diff_id + ", but the image's config says " +
                                        diff_id + ": the image is damaged; nothing was kept");
@@ -50,11 +53,12 @@ Result<void> LayerStore::unpack_into(const std::string& temporary, const std::ve
 }
 
 Result<void> LayerStore::unpack(const std::vector<std::string>& chain, const std::string& diff_id,
-                                const std::string& tar) {
+                                const std::string& tar, const std::string& scratch,
+                                std::atomic<std::int64_t>* bytes_read) {
   const std::lock_guard lock(mutex_);
   if (has(chain.back())) return ok();
-  const std::string temporary = dir_ + "/" + std::string(kTemporary) + random_token(8);
-  auto result = unpack_into(temporary, chain, diff_id, tar);
+  const std::string temporary = dir_ + "/" + scratch;
+  auto result = unpack_into(temporary, chain, diff_id, tar, bytes_read);
   if (!result.ok())
     if (auto removed = remove_tree(temporary); !removed.ok())
       kLog.warn("cannot delete a partly unpacked image layer before the next start", "path", temporary,
@@ -62,10 +66,13 @@ Result<void> LayerStore::unpack(const std::vector<std::string>& chain, const std
   return result;
 }
 
-void LayerStore::sweep(const std::set<std::string>& keep) {
-  const std::lock_guard lock(mutex_);
+std::vector<std::string> LayerStore::retire(const std::set<std::string>& keep,
+                                            const std::vector<std::string>& scratch_prefixes) const {
+  std::vector<std::string> out;
   for (const auto& name : names_in(dir_)) {
-    if (keep.count(name) != 0) continue;
+    const auto is_owner = [&](const std::string& prefix) { return name.starts_with(prefix); };
+    if (keep.contains(name) || std::any_of(scratch_prefixes.begin(), scratch_prefixes.end(), is_owner))
+      continue;
     // Out of sight first, so that a crash halfway leaves no layer that looks whole.
     std::string path = dir_ + "/" + name;
     if (!name.starts_with(kTemporary)) {
@@ -73,9 +80,15 @@ void LayerStore::sweep(const std::set<std::string>& keep) {
       if (::rename(path.c_str(), doomed.c_str()) != 0) continue;
       path = doomed;
     }
+    out.push_back(std::move(path));
+  }
+  return out;
+}
+
+void LayerStore::erase(const std::vector<std::string>& paths) {
+  for (const auto& path : paths)
     if (auto removed = remove_tree(path); !removed.ok())
       kLog.warn("cannot delete a layer", "path", path, "error", removed.error().message());
-  }
 }
 
 }  // namespace mk::kubelet

@@ -1,6 +1,6 @@
 #pragma once
 
-#include <functional>
+#include <atomic>
 #include <mutex>
 #include <set>
 #include <string>
@@ -24,14 +24,20 @@ class LayerStore {
 
   // Unpacks `tar` as the last of `chain` (chain ids, lowest first), unless it is there. kInvalid when its
   // content is not `diff_id`. Two callers with the same layer: the second waits for the first.
+  // `scratch` names its temporary directory (ImageLease); `bytes_read` grows as `tar` is read.
   Result<void> unpack(const std::vector<std::string>& chain, const std::string& diff_id,
-                      const std::string& tar);
-  // Deletes every layer that `keep` (short names) does not have, and half-made ones.
-  void sweep(const std::set<std::string>& keep);
+                      const std::string& tar, const std::string& scratch,
+                      std::atomic<std::int64_t>* bytes_read = nullptr);
+  // Hides every layer that is not in `keep` (short names). Returns the paths to erase(), which include the
+  // temporary directories that have none of the prefixes.
+  std::vector<std::string> retire(const std::set<std::string>& keep,
+                                  const std::vector<std::string>& scratch_prefixes) const;
+  static void erase(const std::vector<std::string>& paths);
 
  private:
   Result<void> unpack_into(const std::string& temporary, const std::vector<std::string>& chain,
-                           const std::string& diff_id, const std::string& tar);
+                           const std::string& diff_id, const std::string& tar,
+                           std::atomic<std::int64_t>* bytes_read);
   std::string folder(const std::string& chain_id) const { return dir_ + "/" + short_name(chain_id); }
 
   std::string dir_;

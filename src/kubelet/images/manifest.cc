@@ -35,11 +35,38 @@ Result<Descriptor> parse_descriptor(const api::Json& json) {
   return out;
 }
 
-// "v7" > "v6" > ...; 0 for none. arm64's only variant is v8, which all have.
-int variant_number(const Platform& platform) {
-  if (platform.architecture == "arm64") return 8;
-  if (platform.variant.size() == 2 && platform.variant[0] == 'v') return platform.variant[1] - '0';
-  return platform.architecture == "arm" ? 7 : 0;
+// Returns the platform with the usual spelling of its architecture, and its variant without "v".
+Platform normalized(const Platform& platform) {
+  Platform out{to_lower(platform.os), to_lower(platform.architecture), to_lower(platform.variant)};
+  auto& [os, architecture, variant] = out;
+  if (os.empty()) os = "linux";
+  if (variant.starts_with('v')) variant.erase(0, 1);
+  if (architecture == "x86_64" || architecture == "x86-64") architecture = "amd64";
+  if (architecture == "i386" || architecture == "i686") architecture = "386";
+  if (architecture == "aarch64") architecture = "arm64";
+  if (architecture == "armhf" || architecture == "armel") {
+    variant = architecture == "armhf" ? "7" : "6";
+    architecture = "arm";
+  }
+  if (architecture == "arm" && variant.empty()) variant = "7";
+  if (architecture == "amd64" && variant == "1") variant.clear();
+  if (architecture == "arm64" && (variant == "8" || variant == "8.0")) variant.clear();
+  return out;
+}
+
+// Returns how well an image suits the host: higher is better, and 0 means that the host cannot run it.
+int platform_rank(const Platform& offered, const Platform& machine) {
+  constexpr int kUnspecified = 1, kOlderArchitecture = 10, kOtherVariant = 30, kExact = 40;
+  if (offered.os.empty() && offered.architecture.empty()) return kUnspecified;
+  const Platform image = normalized(offered), host = normalized(machine);
+  if (image.os != host.os) return 0;
+  if (image.architecture == host.architecture && image.variant == host.variant) return kExact;
+  if (image.architecture == "arm64" && host.architecture == "arm64") return kOtherVariant;
+  if (image.architecture == "386" && host.architecture == "amd64") return kOlderArchitecture;
+  if (image.architecture != "arm" || !host.architecture.starts_with("arm")) return 0;
+  const auto version = parse_int(image.variant).value_or(0);
+  const auto newest = host.architecture == "arm64" ? 8 : parse_int(host.variant).value_or(0);
+  return version >= 5 && version <= newest ? kOlderArchitecture + static_cast<int>(version) : 0;
 }
 
 std::string text(const Platform& platform) {
@@ -114,18 +141,12 @@ Result<ImageConfig> parse_config(std::string_view json) {
 
 Result<Descriptor> choose_platform(const std::vector<Descriptor>& manifests, const Platform& host) {
   const Descriptor* best = nullptr;
+  int best_rank = 0;
   for (const auto& candidate : manifests) {
-    const auto& platform = candidate.platform;
-    // An entry without platform fits anything, but one that says so fits better.
-    if (platform.os.empty() && platform.architecture.empty()) {
-      if (best == nullptr) best = &candidate;
-      continue;
-    }
-    if (platform.os != host.os || platform.architecture != host.architecture) continue;
-    if (variant_number(platform) > variant_number(host)) continue;
-    const bool better = best == nullptr || best->platform.os.empty() ||
-                        variant_number(platform) > variant_number(best->platform);
-    if (better) best = &candidate;
+    const int rank = platform_rank(candidate.platform, host);
+    if (rank <= best_rank) continue;
+    best = &candidate;
+    best_rank = rank;
   }
   if (best != nullptr) return *best;
   std::vector<std::string> have;

@@ -37,6 +37,8 @@ struct ImageConfig {
   std::vector<std::string> volumes;  // paths
 };
 
+inline constexpr int kIndexDepthMax = 8;  // of indexes within indexes
+
 // What a registry or an archive may answer with for an image. The type is told by the content itself: media
 // types are often missing or wrong.
 bool is_index(std::string_view json);

@@ -15,15 +15,24 @@ constexpr Log kLog("kubelet");
 constexpr std::size_t kParallelMax = 3;
 constexpr std::int64_t kConfigMax = 8 << 20;
 
+Error pull_cancelled() {
+  return Error(Reason::kServiceUnavailable, "the pull was cancelled");
+}
+
+Result<void> download_blob(ImageJob& job, RegistryClient& client, const Descriptor& blob) {
+  const BlobLocks::Held held(job.parts->locks, blob.digest, *job.stop);
+  if (!held.is_locked()) return pull_cancelled();
+  return client.blob(blob, job.parts->blobs, job.counter);
+}
+
 // Downloads layers on a few threads, in order; wait(i) returns when the i-th is here.
 class LayerDownloads {
  public:
-  LayerDownloads(ImageParts& parts, RegistryClient& client, std::vector<Descriptor> wanted,
-                 PullCounter& counter)
-      : parts_(parts), client_(client), wanted_(std::move(wanted)), counter_(counter), done_(wanted_.size()) {
-    counter_.received = 0;
-    counter_.total = 0;
-    for (const auto& layer : wanted_) counter_.total += layer.size;
+  LayerDownloads(ImageJob& job, RegistryClient& client, std::vector<Descriptor> wanted)
+      : job_(job), client_(client), wanted_(std::move(wanted)), done_(wanted_.size()) {
+    job.counter.received = 0;
+    job.counter.total = 0;
+    for (const auto& layer : wanted_) job.counter.total += layer.size;
     for (auto& promise : done_) waiting_.push_back(promise.get_future());
     const auto threads = std::min(kParallelMax, wanted_.size());
     for (std::size_t i = 0; i < threads; ++i) threads_.emplace_back([this] { work(); });
@@ -45,58 +54,67 @@ class LayerDownloads {
     for (;;) {
       const std::size_t i = next_.fetch_add(1);
       if (i >= wanted_.size()) return;
-      const BlobLocks::Held held(parts_.locks, wanted_[i].digest);
-      done_[i].set_value(client_.blob(wanted_[i], parts_.blobs, counter_));
+      done_[i].set_value(download_blob(job_, client_, wanted_[i]));
     }
   }
 
-  ImageParts& parts_;
+  ImageJob& job_;
   RegistryClient& client_;
   std::vector<Descriptor> wanted_;
-  PullCounter& counter_;
   std::vector<std::promise<Result<void>>> done_;
   std::vector<std::future<Result<void>>> waiting_;
   std::atomic<std::size_t> next_ = 0;
   std::vector<std::thread> threads_;
 };
 
-Result<std::string> fetch_config(ImageParts& parts, RegistryClient& client, const Descriptor& config,
-                                 PullCounter& counter) {
+Result<std::string> fetch_config(ImageJob& job, RegistryClient& client, const Descriptor& config) {
   if (config.size > kConfigMax) return Error(Reason::kInvalid, "the image's config is larger than 8 MiB");
-  const BlobLocks::Held held(parts.locks, config.digest);
-  MK_TRY(client.blob(config, parts.blobs, counter));
-  return parts.blobs.read(config.digest);
+  MK_TRY(job.lease.claim({{"", config.digest}}));
+  MK_TRY(download_blob(job, client, config));
+  return job.parts->blobs.read(config.digest);
 }
 
-Result<StoredImage> fetch_image(ImageParts& parts, RegistryClient& client, const Reference& reference,
-                                PullCounter& counter) {
-  MK_ASSIGN(FetchedManifest fetched, client.manifest(reference.version()));
-  if (parts.share) MK_TRY(parts.blobs.put(fetched.digest, fetched.body));
+Result<FetchedManifest> fetch_manifest(ImageJob& job, RegistryClient& client, const std::string& version) {
+  MK_ASSIGN(FetchedManifest fetched, client.manifest(version));
+  if (!job.parts->share) return fetched;
+  MK_TRY(job.lease.claim({{"", fetched.digest}}));
+  const BlobLocks::Held held(job.parts->locks, fetched.digest, *job.stop);
+  if (!held.is_locked()) return pull_cancelled();
+  MK_TRY(job.parts->blobs.put(fetched.digest, fetched.body));
+  return fetched;
+}
+
+Result<StoredImage> fetch_image(ImageJob& job, RegistryClient& client, const Reference& reference) {
+  ImageParts& parts = *job.parts;
+  MK_ASSIGN(FetchedManifest fetched, fetch_manifest(job, client, reference.version()));
   const std::string named_digest = fetched.digest;  // of the index, if it is one: what people write after '@'
-  if (is_index(fetched.body)) {
+  for (int depth = 0; depth < kIndexDepthMax && is_index(fetched.body); ++depth) {
     MK_ASSIGN(const auto entries, parse_index(fetched.body));
     MK_ASSIGN(const Descriptor chosen, choose_platform(entries, host_platform()));
-    MK_ASSIGN(fetched, client.manifest(chosen.digest));
-    if (parts.share) MK_TRY(parts.blobs.put(fetched.digest, fetched.body));
+    MK_ASSIGN(fetched, fetch_manifest(job, client, chosen.digest));
   }
   MK_ASSIGN(const Manifest manifest, parse_manifest(fetched.body));
-  MK_ASSIGN(const std::string config_text, fetch_config(parts, client, manifest.config, counter));
+  MK_ASSIGN(const std::string config_text, fetch_config(job, client, manifest.config));
   MK_ASSIGN(const ImageConfig config, parse_config(config_text));
   if (config.diff_ids.size() != manifest.layers.size())
     return Error(Reason::kInvalid, "the image's manifest and config disagree about the number of layers");
   const auto chain = chain_ids(config.diff_ids);
+  std::vector<LeasedLayer> leased;
+  for (std::size_t i = 0; i < chain.size(); ++i)
+    leased.push_back({LayerStore::short_name(chain[i]), manifest.layers[i].digest});
+  MK_TRY(job.lease.claim(leased));
   std::vector<Descriptor> missing;
   for (std::size_t i = 0; i < chain.size(); ++i) {
     const auto same = [&](const Descriptor& other) { return other.digest == manifest.layers[i].digest; };
     if (!parts.layers.has(chain[i]) && std::none_of(missing.begin(), missing.end(), same))
       missing.push_back(manifest.layers[i]);
   }
-  LayerDownloads downloads(parts, client, std::move(missing), counter);
+  LayerDownloads downloads(job, client, std::move(missing));
   const FetchLayer fetch = [&](std::size_t i) -> Result<std::string> {
     MK_TRY(downloads.wait(manifest.layers[i].digest));
     return parts.blobs.path(manifest.layers[i].digest);
   };
-  MK_ASSIGN(StoredImage image, install_image(parts, config, manifest.config.digest, fetch));
+  MK_ASSIGN(StoredImage image, install_image(job, config, manifest.config.digest, fetch));
   image.manifest = fetched.digest;
   if (reference.digest.empty()) image.info.names.push_back(reference.tagged());
   image.info.digests.push_back(reference.name() + "@" + named_digest);
@@ -107,37 +125,57 @@ Result<StoredImage> fetch_image(ImageParts& parts, RegistryClient& client, const
 std::vector<std::optional<RegistryAuth>> attempts_at(const Endpoint& endpoint,
                                                      const std::vector<RegistryAuth>& credentials) {
   std::vector<std::optional<RegistryAuth>> out;
-  // A pod's credentials are for the registry its image names, not for whatever mirror stands in front.
   if (!endpoint.mirror) out.assign(credentials.begin(), credentials.end());
   out.insert(out.end(), endpoint.auth.begin(), endpoint.auth.end());
   out.push_back(std::nullopt);
+  // The node's owner chose the mirror and can read the pod's Secrets anyway, so the mirror may see the pod's
+  // credentials, as with containerd. It gets them only as a last resort, and never over a network in clear.
+  if (endpoint.mirror && endpoint.is_confidential)
+    out.insert(out.end(), credentials.begin(), credentials.end());
   return out;
 }
 
-Result<StoredImage> pull_from(ImageParts& parts, const Endpoint& endpoint, const Reference& reference,
-                              const std::vector<RegistryAuth>& credentials, PullCounter& counter) {
-  std::optional<Error> refused;
+// Runs `request` with one set of credentials after the other. Registries hide a repository behind 404 and
+// throttle by account, so any error status after a challenge leads to the next set. The error that is
+// returned is the first that is not a refusal, or else the first refusal of credentials.
+Result<void> try_credentials(ImageJob& job, const Endpoint& endpoint, const Reference& reference,
+                             const std::vector<RegistryAuth>& credentials,
+                             const std::function<Result<void>(RegistryClient&)>& request) {
+  std::optional<Error> failure;
+  int failure_rank = 0;
   for (const auto& auth : attempts_at(endpoint, credentials)) {
-    RegistryClient client(parts.transport, endpoint, auth, reference.registry);
-    auto image = fetch_image(parts, client, reference, counter);
-    if (image.ok() || !image.error().is(Reason::kForbidden)) return image;
-    if (!refused) refused = std::move(image).error();
+    if (*job.stop) return pull_cancelled();
+    RegistryClient client(job.transport, endpoint, auth, reference.registry);
+    auto result = request(client);
+    if (result.ok()) return result;
+    const int rank = !result.error().is(Reason::kForbidden) ? 3 : auth ? 2 : 1;
+    if (rank > failure_rank) failure = std::move(result).error();
+    failure_rank = std::max(rank, failure_rank);
+    if (!client.may_accept_other_credentials()) break;
   }
-  return std::move(*refused);
+  return std::move(*failure);
+}
+
+Result<StoredImage> pull_from(ImageJob& job, const Endpoint& endpoint, const Reference& reference,
+                              const std::vector<RegistryAuth>& credentials) {
+  StoredImage image;
+  const auto fetch = [&](RegistryClient& client) -> Result<void> {
+    MK_ASSIGN(image, fetch_image(job, client, reference));
+    return ok();
+  };
+  MK_TRY(try_credentials(job, endpoint, reference, credentials, fetch));
+  return image;
 }
 
 // The registry decides whether these credentials may pull, and what a tag means. If it cannot be reached,
 // peers give only images that are open to all pods, and only trusted peers resolve a tag.
-std::optional<StoredImage> pull_from_peers(ImageParts& parts, const Reference& reference,
+std::optional<StoredImage> pull_from_peers(ImageJob& job, const Reference& reference,
                                            const std::vector<RegistryAuth>& credentials,
-                                           const std::vector<ImagePeer>& peers, PullCounter& counter) {
+                                           const std::vector<ImagePeer>& peers) {
   Reference wanted = reference;
-  const auto answer = ask_registry(parts, reference, credentials);
+  const auto answer = ask_registry(job, reference, credentials);
   if (!answer.ok() && !answer.error().is(Reason::kServiceUnavailable)) return std::nullopt;
-  if (answer.ok() && wanted.digest.empty()) {
-    if (answer->digest.empty()) return std::nullopt;
-    wanted.digest = answer->digest;
-  }
+  if (answer.ok() && wanted.digest.empty()) wanted.digest = answer->digest;
   for (const ImagePeer& peer : peers) {
     if (wanted.digest.empty() && !peer.resolves_tags) continue;
     Endpoint endpoint;
@@ -146,7 +184,7 @@ std::optional<StoredImage> pull_from_peers(ImageParts& parts, const Reference& r
     endpoint.repository = reference.name();
     endpoint.tls = peer.tls;
     if (answer.ok()) endpoint.query = "authorized=true";
-    auto image = pull_from(parts, endpoint, wanted, {}, counter);
+    auto image = pull_from(job, endpoint, wanted, {});
     if (image.ok()) {
       if (reference.digest.empty() && !wanted.digest.empty()) image->info.names.push_back(reference.tagged());
       if (answer.ok()) restrict_to_puller(*image, reference.name(), answer->accepted);
@@ -160,26 +198,38 @@ std::optional<StoredImage> pull_from_peers(ImageParts& parts, const Reference& r
 
 }  // namespace
 
-BlobLocks::Held::Held(BlobLocks& locks, std::string digest) : locks_(locks), digest_(std::move(digest)) {
+BlobLocks::Held::Held(BlobLocks& locks, std::string digest, const std::atomic<bool>& stop)
+    : locks_(locks), digest_(std::move(digest)) {
   std::unique_lock lock(locks_.mutex_);
-  locks_.free_.wait(lock, [&] { return locks_.held_.insert(digest_).second; });
+  while (!stop) {
+    is_locked_ = locks_.held_.insert(digest_).second;
+    if (is_locked_) return;
+    locks_.free_.wait_for(lock, std::chrono::seconds(1));
+  }
 }
 
 BlobLocks::Held::~Held() {
+  if (!is_locked_) return;
   const std::lock_guard lock(locks_.mutex_);
   locks_.held_.erase(digest_);
   locks_.free_.notify_all();
 }
 
-Result<StoredImage> install_image(ImageParts& parts, const ImageConfig& config,
-                                  const std::string& config_digest, const FetchLayer& fetch) {
+Result<StoredImage> install_image(ImageJob& job, const ImageConfig& config, const std::string& config_digest,
+                                  const FetchLayer& fetch) {
   const auto chain = chain_ids(config.diff_ids);
+  ImageParts& parts = *job.parts;
+  std::vector<LeasedLayer> leased;
+  for (const auto& id : chain) leased.push_back({LayerStore::short_name(id), ""});
+  MK_TRY(job.lease.claim(leased));
+  auto* const bytes_read = job.counter.is_unpacking ? &job.counter.received : nullptr;
   StoredImage out;
   for (std::size_t i = 0; i < chain.size(); ++i) {
+    if (*job.stop) return pull_cancelled();
     if (!parts.layers.has(chain[i])) {
       MK_ASSIGN(const std::string tar, fetch(i));
       const std::vector<std::string> below(chain.begin(), chain.begin() + static_cast<std::ptrdiff_t>(i) + 1);
-      MK_TRY(parts.layers.unpack(below, config.diff_ids[i], tar));
+      MK_TRY(parts.layers.unpack(below, config.diff_ids[i], tar, job.lease.scratch_name(), bytes_read));
     }
     out.info.size += parts.layers.size(chain[i]);
   }
@@ -195,39 +245,42 @@ Result<StoredImage> install_image(ImageParts& parts, const ImageConfig& config,
   return out;
 }
 
-Result<RegistryAnswer> ask_registry(ImageParts& parts, const Reference& reference,
+Result<RegistryAnswer> ask_registry(ImageJob& job, const Reference& reference,
                                     const std::vector<RegistryAuth>& credentials) {
   std::optional<Error> refused;
   Error last(Reason::kServiceUnavailable, "no registry to ask");
-  for (const auto& endpoint : parts.registries.endpoints(reference)) {
-    for (const auto& auth : attempts_at(endpoint, credentials)) {
-      RegistryClient client(parts.transport, endpoint, auth, reference.registry);
-      auto digest = client.look_up(reference.version());
-      if (digest.ok()) return RegistryAnswer{std::move(*digest), client.used_credentials()};
-      last = std::move(digest).error();
-      if (!last.is(Reason::kForbidden)) break;  // other credentials would not help
-      refused = last;
-    }
+  RegistryAnswer answer;
+  const auto look_up = [&](RegistryClient& client) -> Result<void> {
+    MK_ASSIGN(answer.digest, client.look_up(reference.version()));
+    answer.accepted = client.used_credentials();
+    return ok();
+  };
+  for (const auto& endpoint : job.parts->registries.endpoints(reference)) {
+    auto asked = try_credentials(job, endpoint, reference, credentials, look_up);
+    if (asked.ok()) return answer;
+    last = std::move(asked).error();
+    if (last.is(Reason::kForbidden)) refused = last;
   }
   return refused.value_or(last);
 }
 
-Result<StoredImage> pull_image(ImageParts& parts, const Reference& reference,
+Result<StoredImage> pull_image(ImageJob& job, const Reference& reference,
                                const std::vector<RegistryAuth>& credentials,
-                               const std::vector<ImagePeer>& peers, PullCounter& counter) {
+                               const std::vector<ImagePeer>& peers) {
+  MK_TRY(job.lease.open(job.parts->dir, reference.str()));
   if (!peers.empty()) {
-    if (auto image = pull_from_peers(parts, reference, credentials, peers, counter)) return std::move(*image);
+    if (auto image = pull_from_peers(job, reference, credentials, peers)) return std::move(*image);
   }
-  const auto endpoints = parts.registries.endpoints(reference);
+  const auto endpoints = job.parts->registries.endpoints(reference);
   Error last(Reason::kNotFound,
              "registries.yaml lists no endpoint for it, and the default endpoint is disabled");
   // A mirror's own reason is told too: it is what the writer of registries.yaml has to mend.
   std::string mirrors;
   for (const auto& endpoint : endpoints) {
-    auto image = pull_from(parts, endpoint, reference, credentials, counter);
+    auto image = pull_from(job, endpoint, reference, credentials);
     if (image.ok()) return image;
     last = std::move(image).error();
-    if (&endpoint == &endpoints.back()) break;
+    if (&endpoint == &endpoints.back() || *job.stop) break;
     kLog.warn("mirror failed, asking the next", "image", reference.str(), "mirror", endpoint.host, "error",
               last.message());
     mirrors += "mirror " + last.message() + "; ";

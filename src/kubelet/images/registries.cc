@@ -117,12 +117,15 @@ Result<net::CurlTls> read_registry_tls(SettingsFile& file, const Setting& sectio
       MK_TRY(report_stray_key(file, *entry));
     }
   }
-  return net::CurlTls{files["ca_file"], files["cert_file"], files["key_file"], insecure};
+  net::CurlTls out{files["ca_file"], files["cert_file"], files["key_file"], insecure};
+  out.keep_system_roots = true;  // a registry may redirect to a public blob store
+  return out;
 }
 
 bool local_host(const std::string& host) {
-  const std::string name = host.substr(0, host.rfind(':'));
-  return name == "localhost" || name.starts_with("127.") || name == "[::1]";
+  const std::string name = host.ends_with(']') ? host : host.substr(0, host.rfind(':'));
+  return name == "localhost" || name == "[::1]" ||
+         (name.starts_with("127.") && name.find_first_not_of("0123456789.") == std::string::npos);
 }
 
 // Docker Hub's registry answers under another name than images are written with.
@@ -223,7 +226,11 @@ Endpoint Registries::make_endpoint(std::string url, std::string repository,
   Endpoint out;
   out.repository = std::move(repository);
   out.host = host_of(url);
-  if (url.find("://") == std::string::npos) url.insert(0, local_host(out.host) ? "http://" : "https://");
+  if (url.find("://") == std::string::npos) {
+    out.is_scheme_guessed = local_host(out.host);
+    url.insert(0, out.is_scheme_guessed ? "http://" : "https://");
+  }
+  out.is_confidential = url.starts_with("https://") || local_host(out.host);
   while (url.ends_with('/')) url.pop_back();
   if (url.find("/v2/") == std::string::npos && !url.ends_with("/v2")) url += "/v2";
   out.base = std::move(url);

@@ -1,12 +1,16 @@
 #include "images/registry_client.h"
 
+#include <algorithm>
+#include <thread>
+
 #include "mk/api/json.h"
 #include "mk/base/strings.h"
 
 namespace mk::kubelet {
 namespace {
 
-constexpr int kResumesMax = 5;  // of one blob within one pull
+constexpr int kRetriesMax = 4;  // of one request
+constexpr auto kFirstRetryPause = std::chrono::milliseconds(50);
 
 constexpr const char* kAccept =
     "Accept: application/vnd.oci.image.index.v1+json, application/vnd.oci.image.manifest.v1+json, "
@@ -82,7 +86,8 @@ net::CurlRequest RegistryClient::request_to(std::string url) const {
   return request;
 }
 
-Error RegistryClient::explain(const net::CurlAnswer& answer, const std::string& what) const {
+Error RegistryClient::explain(const net::CurlAnswer& answer, const std::string& what) {
+  has_error_status_ = true;
   const std::string where = endpoint_.host + "/" + endpoint_.repository + ": ";
   const std::string said = registry_text(answer.body);
   switch (answer.status) {
@@ -104,7 +109,8 @@ Error RegistryClient::explain(const net::CurlAnswer& answer, const std::string& 
   }
 }
 
-Result<std::string> RegistryClient::fetch_token(const std::map<std::string, std::string>& parameters) {
+Result<std::string> RegistryClient::fetch_token(const std::map<std::string, std::string>& parameters,
+                                                const std::optional<RegistryAuth>& auth) {
   const auto get = [&](const char* key) {
     const auto found = parameters.find(key);
     return found == parameters.end() ? std::string() : found->second;
@@ -113,18 +119,19 @@ Result<std::string> RegistryClient::fetch_token(const std::map<std::string, std:
   if (!realm.starts_with("https://") && !realm.starts_with("http://"))
     return Error(Reason::kServiceUnavailable,
                  endpoint_.host + ": asks for a token without saying where (realm)");
-  std::string scope = get("scope");
-  if (scope.empty()) scope = "repository:" + endpoint_.repository + ":pull";
-  const std::string query = "service=" + url_encode(get("service")) + "&scope=" + url_encode(scope);
+  std::string scopes = get("scope");
+  if (scopes.empty()) scopes = "repository:" + endpoint_.repository + ":pull";
+  std::string query = "service=" + url_encode(get("service"));
   net::CurlRequest request = request_to(realm);
-  if (auth_ && !auth_->identity_token.empty()) {
-    request.form = "grant_type=refresh_token&client_id=mk&" + query +
-                   "&refresh_token=" + url_encode(auth_->identity_token);
+  if (auth && !auth->identity_token.empty()) {
+    request.form = "grant_type=refresh_token&client_id=mk&" + query + "&scope=" + url_encode(scopes) +
+                   "&refresh_token=" + url_encode(auth->identity_token);
   } else {
+    for (const auto scope : split(scopes, ' ')) query += "&scope=" + url_encode(scope);
     request.url += (realm.find('?') == std::string::npos ? "?" : "&") + query;
-    if (auth_)
+    if (auth)
       request.headers.push_back("Authorization: Basic " +
-                                base64_encode(auth_->username + ":" + auth_->password));
+                                base64_encode(auth->username + ":" + auth->password));
   }
   MK_ASSIGN(const net::CurlAnswer answer, transport_.perform(request));
   if (answer.status != 200) return explain(answer, "token");
@@ -139,7 +146,7 @@ Result<void> RegistryClient::authenticate(const std::string& challenge) {
   const auto parameters = parse_challenge(challenge);
   std::string value;
   if (parameters.at("") == "bearer") {
-    MK_ASSIGN(const std::string token, fetch_token(parameters));
+    MK_ASSIGN(const std::string token, fetch_token(parameters, auth_));
     value = "Bearer " + token;
   } else if (auth_ && !auth_->username.empty()) {
     value = "Basic " + base64_encode(auth_->username + ":" + auth_->password);
@@ -151,8 +158,25 @@ Result<void> RegistryClient::authenticate(const std::string& challenge) {
   return ok();
 }
 
+// The first request, which no other thread runs beside, settles the scheme of a registry on the loopback.
+Result<net::CurlAnswer> RegistryClient::send(net::CurlRequest& request) {
+  auto answer = transport_.perform(request);
+  if (!endpoint_.is_scheme_guessed) return answer;
+  endpoint_.is_scheme_guessed = false;
+  if (answer.ok() && answer->status != 400) return answer;  // TLS servers answer HTTP with 400 or not at all
+  net::CurlRequest secure = request;
+  secure.url.insert(4, "s");
+  secure.tls.insecure_skip_verify |= secure.tls.ca_file.empty();
+  auto second = transport_.perform(secure);
+  if (!second.ok()) return answer;
+  endpoint_.base.insert(4, "s");
+  endpoint_.tls = secure.tls;
+  request = std::move(secure);
+  return second;
+}
+
 // Answers a 401 once: with what the registry asks for (also when a token has expired on the way).
-Result<net::CurlAnswer> RegistryClient::call(net::CurlRequest& request) {
+Result<net::CurlAnswer> RegistryClient::call_authenticated(net::CurlRequest& request) {
   const auto base = request.headers;
   const auto once = [&] {
     request.headers = base;
@@ -160,12 +184,40 @@ Result<net::CurlAnswer> RegistryClient::call(net::CurlRequest& request) {
     if (!authorization_.empty()) request.headers.push_back("Authorization: " + authorization_);
   };
   once();
-  MK_ASSIGN(net::CurlAnswer answer, transport_.perform(request));
-  const auto challenge = answer.headers.find("www-authenticate");
-  if (answer.status != 401 || challenge == answer.headers.end()) return answer;
-  MK_TRY(authenticate(challenge->second));
-  once();
-  return transport_.perform(request);
+  MK_ASSIGN(net::CurlAnswer answer, send(request));
+  if (answer.status == 401 && answer.foreign_url.empty() && answer.headers.contains("www-authenticate")) {
+    was_challenged_ = true;
+    MK_TRY(authenticate(answer.headers["www-authenticate"]));
+    once();
+    MK_ASSIGN(answer, transport_.perform(request));
+  }
+  if (answer.status != 401 || answer.foreign_url.empty()) return answer;
+  // The target of a redirect gets an anonymous token: neither it nor its realm may see the credentials.
+  const auto challenge = parse_challenge(answer.headers["www-authenticate"]);
+  if (challenge.at("") != "bearer") return answer;
+  MK_ASSIGN(const std::string token, fetch_token(challenge, std::nullopt));
+  net::CurlRequest redirected = request;
+  redirected.url = answer.foreign_url;
+  redirected.headers = base;
+  redirected.headers.push_back("Authorization: Bearer " + token);
+  return transport_.perform(redirected);
+}
+
+// Repeats a request that was throttled. A server error is repeated once, unless another endpoint follows.
+Result<net::CurlAnswer> RegistryClient::call(net::CurlRequest& request) {
+  const auto headers = request.headers;
+  for (int retries = 0, previous = 0;; ++retries) {
+    request.headers = headers;
+    MK_ASSIGN(net::CurlAnswer answer, call_authenticated(request));
+    const int status = answer.status;
+    const bool is_throttled = status == 408 || status == 429;
+    const bool is_server_error = status == 500 || (status >= 502 && status <= 504);
+    if (retries == kRetriesMax ||
+        !(is_throttled || (is_server_error && status != previous && !endpoint_.mirror)))
+      return answer;
+    previous = status;
+    std::this_thread::sleep_for(kFirstRetryPause * (1 << retries));
+  }
 }
 
 Result<FetchedManifest> RegistryClient::manifest(const std::string& version) {
@@ -192,9 +244,13 @@ Result<std::string> RegistryClient::look_up(const std::string& version) {
   request.method = "HEAD";
   request.headers.push_back(kAccept);
   MK_ASSIGN(const net::CurlAnswer answer, call(request));
-  if (answer.status != 200) return explain(answer, "manifest " + version);
+  if (answer.status != 200 && answer.status != 405) return explain(answer, "manifest " + version);
   const auto digest = answer.headers.find("docker-content-digest");
-  return digest == answer.headers.end() || !valid_digest(digest->second) ? std::string() : digest->second;
+  if (answer.status == 200 && digest != answer.headers.end() && valid_digest(digest->second))
+    return digest->second;
+  if (answer.status == 200 && valid_digest(version)) return version;
+  MK_ASSIGN(FetchedManifest fetched, manifest(version));
+  return std::move(fetched.digest);
 }
 
 Result<void> RegistryClient::download(const Descriptor& descriptor, BlobWriter& writer,
@@ -215,28 +271,34 @@ Result<void> RegistryClient::download(const Descriptor& descriptor, BlobWriter& 
     return writer.write(bytes);
   };
   MK_ASSIGN(const net::CurlAnswer answer, call(request));
-  if (answer.status == 416) return writer.restart();  // our partial file is not what the registry has
+  if (answer.status == 416) {  // the partial file is not what the registry has
+    counter.received -= have;
+    return writer.restart();
+  }
   if (answer.status != 200 && answer.status != 206) return explain(answer, "blob " + descriptor.digest);
   return ok();
 }
 
 Result<void> RegistryClient::blob(const Descriptor& descriptor, const BlobStore& store,
                                   PullCounter& counter) {
-  if (store.has(descriptor.digest)) return ok();
+  if (store.has(descriptor.digest)) {
+    counter.received += descriptor.size;
+    return ok();
+  }
   auto writer = store.writer(descriptor.digest);
   MK_TRY(writer.open());
   counter.received += writer.size();
-  for (int attempt = 0;; ++attempt) {
-    const std::int64_t before = writer.size();
-    if (descriptor.size > 0 && before == descriptor.size) break;
+  std::int64_t furthest = writer.size();
+  for (int fruitless = 0; descriptor.size <= 0 || writer.size() != descriptor.size;) {
     auto result = download(descriptor, writer, counter);
     if (!result.ok() && result.error().is(Reason::kInvalid)) writer.discard();
-    // A broken connection is worth another try only while it brings us further.
-    const bool broken = !result.ok() && result.error().is(Reason::kServiceUnavailable);
-    if (broken && writer.size() > before && attempt < kResumesMax) continue;
+    // A broken connection is resumed for as long as each attempt gets further than all before it.
+    const bool has_advanced = writer.size() > furthest;
+    furthest = std::max(furthest, writer.size());
+    if (!result.ok() && result.error().is(Reason::kServiceUnavailable) && has_advanced) continue;
     if (!result.ok()) return result;
     if (descriptor.size <= 0 || writer.size() >= descriptor.size) break;
-    if (attempt >= kResumesMax)
+    if (!has_advanced && ++fruitless > kRetriesMax)
       return Error(Reason::kServiceUnavailable,
                    endpoint_.host + ": blob " + descriptor.digest + " ends early, again and again");
   }

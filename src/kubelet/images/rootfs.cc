@@ -11,13 +11,15 @@
 #include "files/fs.h"
 #include "files/mounter.h"
 #include "images/id_mapping.h"
+#include "images/lease.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 
 namespace mk::kubelet {
 namespace {
 
-constexpr std::size_t kOptionsMax = 4000;  // the kernel cuts at a page
+constexpr std::size_t kOptionsMax = 4000;          // the kernel cuts at a page
+constexpr std::size_t kMountedLayerNameSize = 16;  // every form of mount shows this much of a layer's name
 
 // Of all agents of this machine: containers' ids differ.
 constexpr const char* kEntries = "/run/mk/entries";
@@ -59,6 +61,24 @@ int mount_long(const std::string& layers_dir, const std::string& target, const s
   return 0;
 }
 
+// For images whose layers' names exceed a page. Links with shorter names fit about 220 layers into the old
+// interface, which every kernel has. `rest` holds the other options.
+int mount_many(const std::string& layers_dir, const std::string& target, const std::string& folder,
+               const std::vector<std::string>& layers, const std::string& rest) {
+  std::vector<std::string> names;
+  for (const auto& layer : layers) names.push_back(layer.substr(0, kMountedLayerNameSize));
+  const std::string options = "lowerdir=" + join(names, ":") + rest, links = target + ".links";
+  if (options.size() >= kOptionsMax) return mount_long(layers_dir, target, folder, layers);
+  (void)remove_tree(links);  // left by a crash
+  int code = ::mkdir(links.c_str(), 0700) == 0 ? 0 : errno;
+  for (std::size_t i = 0; code == 0 && i < layers.size(); ++i)
+    if (::symlink((layers_dir + "/" + layers[i]).c_str(), (links + "/" + names[i]).c_str()) != 0)
+      code = errno;
+  if (code == 0) code = mount_short(links, target, options);
+  (void)remove_tree(links);
+  return code;
+}
+
 // The folder of the layers as the pod's users see them; overlayfs keeps what it needs of it when it is
 // unmounted.
 class LayersFor {
@@ -89,15 +109,15 @@ Result<void> mount_rootfs(const std::string& folder, const std::string& layers_d
   if (layers.empty()) return Error(Reason::kInvalid, "the image has no layers");
   const LayersFor seen(layers_dir, target);
   MK_ASSIGN(const std::string lower, seen.open(first_user));
-  const std::string options =
-      "lowerdir=" + join(layers, ":") + ",upperdir=" + folder + "/upper,workdir=" + folder + "/work";
+  const std::string writable = ",upperdir=" + folder + "/upper,workdir=" + folder + "/work";
+  const std::string options = "lowerdir=" + join(layers, ":") + writable;
   int code = 0;
   if (options.size() < kOptionsMax) {
     // volatile: no syncing of what a power cut voids anyway (containers do not outlive a boot). Linux 5.10.
     code = mount_short(lower, target, options + ",volatile");
     if (code == EINVAL) code = mount_short(lower, target, options);
   } else {
-    code = mount_long(lower, target, folder, layers);
+    code = mount_many(lower, target, folder, layers, writable);
   }
   if (code == 0) return ok();
   errno = code;
@@ -120,11 +140,23 @@ Result<void> mount_layers(const std::string& target, const std::string& layers_d
     lower.push_back(layers_dir + "/../empty");
   }
   const std::string options = "lowerdir=" + join(lower, ":");
-  const int code =
-      options.size() < kOptionsMax ? mount_short(dir, target, options) : mount_long(dir, target, "", lower);
+  const int code = options.size() < kOptionsMax ? mount_short(dir, target, options)
+                                                : mount_many(dir, target, "", lower, "");
   if (code == 0) return ok();
   errno = code;
   return sys_error("mount the image on", target);
+}
+
+Result<bool> is_layer_mounted(const std::string& layer) {
+  // A container's root may be mounted only in its own namespace, so the tables of all processes are read.
+  MK_ASSIGN(const auto processes, list_store_directory("/proc"));
+  const std::string name = layer.substr(0, kMountedLayerNameSize);
+  for (const auto& process : processes) {
+    if (!parse_int(process)) continue;
+    if (read_file("/proc/" + process + "/mountinfo").value_or("").find(name) != std::string::npos)
+      return true;
+  }
+  return false;
 }
 
 void unmount(const std::string& folder) {

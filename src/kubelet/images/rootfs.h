@@ -30,4 +30,8 @@ Result<void> remove_rootfs(const std::string& folder);
 Result<void> mount_shm(const std::string& folder, std::int64_t owner);
 void unmount(const std::string& folder);
 
+// Returns whether an overlay mount of any process contains the layer (a name from
+// ImageLayers::layer_folders).
+Result<bool> is_layer_mounted(const std::string& layer);
+
 }  // namespace mk::kubelet

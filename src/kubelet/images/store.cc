@@ -1,8 +1,5 @@
 #include "images/store.h"
 
-#include <fcntl.h>
-#include <sys/file.h>
-
 #include "files/fs.h"
 #include "images/packed.h"
 #include "images/pull_access.h"
@@ -15,7 +12,7 @@ namespace mk::kubelet {
 namespace {
 
 constexpr Log kLog("kubelet");
-constexpr std::size_t kThreadsMax = 4;
+constexpr std::size_t kDownloadsMax = 16, kChecksMax = 64, kDiskThreadsMax = 8;
 
 std::vector<std::string> names_of(const Reference& reference) {
   std::vector<std::string> out;
@@ -24,43 +21,31 @@ std::vector<std::string> names_of(const Reference& reference) {
   return out;
 }
 
-}  // namespace
+std::optional<PullProgress> progress_of(const std::shared_ptr<ImageJob>& job) {
+  if (!job || job->counter.total <= 0) return std::nullopt;
+  const std::int64_t total = job->counter.total;
+  return PullProgress{std::min<std::int64_t>(job->counter.received, total), total, job->counter.is_unpacking};
+}
 
-// A lock on the store's lock file; the kernel frees it with the process.
-struct LocalImages::Hold {
-  explicit Hold(const std::string& path) : fd(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600)) {}
-  UniqueFd fd;
-};
+}  // namespace
 
 LocalImages::LocalImages(rt::Loop& loop, const std::string& data_dir, Registries registries,
                          net::CurlLimits limits, bool share)
-    : stop_(std::make_shared<std::atomic<bool>>(false)),
-      parts_(std::make_shared<ImageParts>(data_dir, std::move(registries), limits, stop_, share)),
-      lock_path_(data_dir + "/images/lock"),
+    : parts_(std::make_shared<ImageParts>(data_dir, std::move(registries), limits, share)),
       index_(data_dir + "/images/index"),
       group_(loop.executor()),
-      pool_(kThreadsMax) {}
+      downloads_(kDownloadsMax),
+      checks_(kChecksMax),
+      disk_work_(kDiskThreadsMax) {}
 
 LocalImages::~LocalImages() {
-  *stop_ = true;
+  for (const auto& [key, pull] : pulls_) *pull->job->stop = true;
 }
 
 Result<void> LocalImages::open() {
   MK_TRY(parts_->blobs.prepare());
   MK_TRY(parts_->layers.prepare());
   return index_.load();
-}
-
-std::shared_ptr<LocalImages::Hold> LocalImages::hold_shared(const std::string& lock) {
-  auto hold = std::make_shared<Hold>(lock);
-  while (::flock(hold->fd.get(), LOCK_SH) != 0 && errno == EINTR) {
-  }
-  return hold;
-}
-
-std::shared_ptr<LocalImages::Hold> LocalImages::hold_exclusive() const {
-  auto hold = std::make_shared<Hold>(lock_path_);
-  return ::flock(hold->fd.get(), LOCK_EX | LOCK_NB) == 0 ? hold : nullptr;
 }
 
 const StoredImage* LocalImages::lookup(const std::string& reference) const {
@@ -142,44 +127,24 @@ Result<PackedFile> LocalImages::packed_blob(const std::string& digest) const {
   return PackedFile{parts_->blobs.path(digest), digest, "application/octet-stream"};
 }
 
-rt::Task<> LocalImages::until_swept() {
-  while (sweeping_) co_await idle_.wait();
-}
-
-void LocalImages::leave() {
-  --active_;
-  if (active_ == 0 && !sweeping_) group_.spawn("image sweep", sweep());
-}
-
-// Deletes what no image of the index needs. Runs while nothing is being added.
-rt::Task<> LocalImages::sweep() {
-  if (active_ > 0 || sweeping_) co_return;
-  const auto hold = hold_exclusive();
-  if (!hold) co_return;  // another process adds to the store; the next sweep finds what is left
-  sweeping_ = true;
-  index_.refresh();
-  std::set<std::string> layers, configs;
-  for (const auto& [id, image] : index_.all()) {
-    configs.insert(id);
-    if (parts_->share) configs.merge(packed_parts(parts_->blobs, image));
-    for (const auto& layer : image.chain) layers.insert(LayerStore::short_name(layer));
-  }
-  auto work = [parts = parts_, layers = std::move(layers), configs = std::move(configs)] {
-    parts->blobs.sweep([&](const std::string& digest) { return configs.count(digest) != 0; });
-    parts->layers.sweep(layers);
+rt::Task<Result<void>> LocalImages::sweep(UnfinishedPulls which) {
+  auto work = [parts = parts_, which] {
+    auto swept = sweep_store(*parts, which);
+    if (!swept.ok()) kLog.warn("cannot delete unused image layers", "error", swept.error().message());
+    return swept;
   };
-  co_await pool_.run(std::move(work));
-  sweeping_ = false;
-  idle_.notify_all();
+  co_return co_await disk_work_.run(std::move(work));
 }
 
-rt::Task<std::optional<StoredImage>> LocalImages::confirm(Reference reference,
+rt::Task<> LocalImages::discard(UnfinishedPulls which) {
+  if (which == UnfinishedPulls::kAll || has_leases(parts_->dir)) (void)co_await sweep(which);
+}
+
+rt::Task<std::optional<StoredImage>> LocalImages::confirm(std::shared_ptr<ImageJob> job, Reference reference,
                                                           std::vector<RegistryAuth> credentials) {
   if (lookup(reference.str()) == nullptr) co_return std::nullopt;
-  auto ask = [parts = parts_, reference, credentials] {
-    return ask_registry(*parts, reference, credentials);
-  };
-  const auto answer = co_await pool_.run(std::move(ask));
+  auto ask = [job, reference, credentials] { return ask_registry(*job, reference, credentials); };
+  const auto answer = co_await checks_.run(std::move(ask));
   const auto* stored = lookup(reference.str());
   if (stored == nullptr) co_return std::nullopt;
   const std::string repository = reference.name();
@@ -200,39 +165,38 @@ rt::Task<std::optional<StoredImage>> LocalImages::confirm(Reference reference,
   co_return out;
 }
 
-rt::Task<Result<ImageInfo>> LocalImages::fetch(Reference reference, std::vector<RegistryAuth> credentials,
-                                               std::shared_ptr<PullCounter> counter) {
-  if (const auto confirmed = co_await confirm(reference, credentials)) {
+rt::Task<Result<ImageInfo>> LocalImages::fetch(std::shared_ptr<ImageJob> job, Reference reference,
+                                               std::vector<RegistryAuth> credentials) {
+  if (const auto confirmed = co_await confirm(job, reference, credentials)) {
     const auto* stored = index_.by_id(confirmed->info.id);
     if (stored != nullptr && stored->pullers != confirmed->pullers) MK_CO_TRY(index_.add(*confirmed));
     co_return confirmed->info;
   }
   std::vector<ImagePeer> others;
   if (peers) others = peers(names_of(reference));
-  auto hold = std::make_shared<std::shared_ptr<Hold>>();  // until the index knows the image
-  auto work = [lock = lock_path_, hold, parts = parts_, reference, credentials = std::move(credentials),
-               others = std::move(others), counter] {
-    *hold = hold_shared(lock);
-    return pull_image(*parts, reference, credentials, others, *counter);
+  auto work = [job, reference, credentials = std::move(credentials), others = std::move(others)] {
+    return pull_image(*job, reference, credentials, others);
   };
-  auto image = co_await pool_.run(std::move(work));
+  auto image = co_await downloads_.run(std::move(work));
   if (!image.ok()) co_return std::move(image).error();
   const std::string id = image->info.id;
+  index_.refresh();
   MK_CO_TRY(index_.add(std::move(*image)));
+  job->lease.finish();
   kLog.info("image pulled", "image", reference.str(), "id", id);
   co_return index_.by_id(id)->info;
 }
 
-rt::Task<> LocalImages::run_pull(std::string key, Reference reference,
+rt::Task<> LocalImages::run_pull(std::string key, std::shared_ptr<Pull> pull, Reference reference,
                                  std::vector<RegistryAuth> credentials) {
-  auto pull = pulls_[key];
-  co_await until_swept();
-  std::optional<Active> active(std::in_place, *this);
-  auto result = co_await fetch(std::move(reference), std::move(credentials), pull->counter);
-  active.reset();
+  auto result = co_await fetch(pull->job, std::move(reference), std::move(credentials));
+  if (const auto entry = pulls_.find(key); entry != pulls_.end() && entry->second == pull)
+    pulls_.erase(entry);
+  pull->job->lease.release();
+  pull->job.reset();
   pull->result.emplace(std::move(result));
-  pulls_.erase(key);
   pull->changed.notify_all();
+  co_await discard(UnfinishedPulls::kExpired);  // deletes the blobs that have been unpacked
 }
 
 rt::Task<Result<ImageInfo>> LocalImages::pull(std::string reference, std::vector<RegistryAuth> credentials) {
@@ -242,38 +206,47 @@ rt::Task<Result<ImageInfo>> LocalImages::pull(std::string reference, std::vector
   for (const auto& auth : credentials)
     key += "\n" + auth.username + "\n" + auth.password + "\n" + auth.identity_token + "\n" + auth.source;
   auto& entry = pulls_[key];
-  auto pull = entry;
-  if (!pull) {
-    pull = entry = std::make_shared<Pull>();
-    group_.spawn("image pull", run_pull(key, parsed, std::move(credentials)));
+  const bool is_new = !entry || *entry->job->stop;
+  if (is_new) {
+    entry = std::make_shared<Pull>();
+    entry->job = std::make_shared<ImageJob>(parts_);
   }
-  while (!pull->result) co_await pull->changed.wait();
-  co_return *pull->result;
+  // The destructor also runs when this task is cancelled.
+  struct Caller {
+    explicit Caller(std::shared_ptr<Pull> of) : pull(std::move(of)) { ++pull->callers; }
+    ~Caller() {
+      if (--pull->callers == 0 && pull->job) *pull->job->stop = true;
+    }
+    Caller(const Caller&) = delete;
+    std::shared_ptr<Pull> pull;
+  } const caller(entry);
+  if (is_new) group_.spawn("image pull", run_pull(key, caller.pull, parsed, std::move(credentials)));
+  while (!caller.pull->result) co_await caller.pull->changed.wait();
+  co_return *caller.pull->result;
 }
 
 std::optional<PullProgress> LocalImages::progress(const std::string& reference) const {
+  if (const auto found = imports_.find(reference); found != imports_.end())
+    return progress_of(found->second.lock());
   const auto parsed = parse_reference(reference);
   if (!parsed.ok()) return std::nullopt;
   const std::string name = parsed->str();
   for (auto it = pulls_.lower_bound(name); it != pulls_.end() && it->first.starts_with(name); ++it) {
     const bool same = it->first.size() == name.size() || it->first[name.size()] == '\n';
-    const auto& counter = *it->second->counter;
-    if (same && counter.total > 0) return PullProgress{counter.received, counter.total};
+    if (const auto progress = progress_of(it->second->job); same && progress) return progress;
   }
   return std::nullopt;
 }
 
 rt::Task<Result<std::vector<ImageInfo>>> LocalImages::import(std::string path, std::string name) {
-  co_await until_swept();
-  const Active active(*this);
-  auto hold = std::make_shared<std::shared_ptr<Hold>>();
-  auto work = [lock = lock_path_, hold, parts = parts_, path, name] {
-    *hold = hold_shared(lock);
-    return import_images(*parts, path, name);
-  };
-  auto images = co_await pool_.run(std::move(work));
+  const auto job = std::make_shared<ImageJob>(parts_);
+  imports_[path] = job;
+  auto work = [job, path, name] { return import_images(*job, path, name); };
+  auto images = co_await disk_work_.run(std::move(work));
+  imports_.erase(path);
   std::vector<ImageInfo> out;
   Result<void> added;
+  index_.refresh();
   if (images.ok()) {
     for (auto& image : *images) {
       const std::string id = image.info.id;
@@ -281,6 +254,9 @@ rt::Task<Result<std::vector<ImageInfo>>> LocalImages::import(std::string path, s
       out.push_back(index_.by_id(id)->info);
     }
   }
+  job->lease.finish();
+  job->lease.release();
+  co_await discard(UnfinishedPulls::kExpired);
   if (!images.ok()) co_return std::move(images).error();
   if (!added.ok()) co_return std::move(added).error();
   co_return out;
@@ -292,10 +268,10 @@ rt::Task<Result<void>> LocalImages::remove(std::string id) {
   const std::string found = image->info.id;
   if (in_use && in_use(found))
     co_return Error(Reason::kConflict, "image " + found + " is used by a container");
+  if (is_needed_by_pod && is_needed_by_pod(found))
+    co_return Error(Reason::kConflict, "image " + found + " is used by a pod");
   MK_CO_TRY(index_.remove(found));
-  co_await until_swept();
-  co_await sweep();
-  co_return ok();
+  co_return co_await sweep(UnfinishedPulls::kExpired);
 }
 
 rt::Task<Result<void>> LocalImages::mount(std::string id, std::string path, std::int64_t first_user) {
@@ -305,7 +281,7 @@ rt::Task<Result<void>> LocalImages::mount(std::string id, std::string path, std:
     MK_TRY(make_dirs(path));
     return mount_layers(path, folder, layers, first_user);
   };
-  co_return co_await pool_.run(std::move(work));
+  co_return co_await disk_work_.run(std::move(work));
 }
 
 std::string sharing_mark(const std::string& data_dir) {

@@ -42,6 +42,7 @@ class LocalImages final : public ImageStore, public ImageLayers {
   std::optional<PullProgress> progress(const std::string& reference) const override;
   rt::Task<Result<std::vector<ImageInfo>>> import(std::string path, std::string name) override;
   rt::Task<Result<void>> remove(std::string id) override;
+  rt::Task<> discard(UnfinishedPulls which) override;
   rt::Task<Result<void>> mount(std::string id, std::string path, std::int64_t first_user) override;
 
   Result<PackedFile> packed_manifest(const std::string& name, const std::string& version,
@@ -54,47 +55,30 @@ class LocalImages final : public ImageStore, public ImageLayers {
 
  private:
   struct Pull {
+    std::shared_ptr<ImageJob> job;  // until there is a result
+    int callers = 0;
     rt::Event changed;
     std::optional<Result<ImageInfo>> result;
-    std::shared_ptr<PullCounter> counter = std::make_shared<PullCounter>();
   };
-
-  // While one is held, no process sweeps; `mk images` may add to the store beside the node that uses it.
-  struct Hold;
-  static std::shared_ptr<Hold> hold_shared(const std::string& lock);  // waits; for threads of the pool
-  std::shared_ptr<Hold> hold_exclusive() const;                       // nullptr: somebody is adding
 
   const StoredImage* lookup(const std::string& reference) const;
-  rt::Task<> run_pull(std::string key, Reference reference, std::vector<RegistryAuth> credentials);
+  rt::Task<> run_pull(std::string key, std::shared_ptr<Pull> pull, Reference reference,
+                      std::vector<RegistryAuth> credentials);
   // Returns the stored image if the registry confirms it for these credentials; nullopt: it must be pulled.
-  rt::Task<std::optional<StoredImage>> confirm(Reference reference, std::vector<RegistryAuth> credentials);
-  rt::Task<Result<ImageInfo>> fetch(Reference reference, std::vector<RegistryAuth> credentials,
-                                    std::shared_ptr<PullCounter> counter);
-  // Counts as active until destroyed, also when its task is cancelled.
-  class Active {
-   public:
-    explicit Active(LocalImages& store) : store_(store) { ++store_.active_; }
-    ~Active() { store_.leave(); }
-    Active(const Active&) = delete;
+  rt::Task<std::optional<StoredImage>> confirm(std::shared_ptr<ImageJob> job, Reference reference,
+                                               std::vector<RegistryAuth> credentials);
+  rt::Task<Result<ImageInfo>> fetch(std::shared_ptr<ImageJob> job, Reference reference,
+                                    std::vector<RegistryAuth> credentials);
+  rt::Task<Result<void>> sweep(UnfinishedPulls which);
 
-   private:
-    LocalImages& store_;
-  };
-  rt::Task<> until_swept();
-  void leave();
-  rt::Task<> sweep();
-
-  std::shared_ptr<std::atomic<bool>> stop_;
   std::shared_ptr<ImageParts> parts_;  // shared with work that outlives a cancelled caller
-  std::string lock_path_;
   mutable ImageIndex index_;
   std::map<std::string, std::shared_ptr<Pull>> pulls_;
-  // Deleting unused files and adding new ones exclude each other.
-  int active_ = 0;
-  bool sweeping_ = false;
-  rt::Event idle_;
+  std::map<std::string, std::weak_ptr<ImageJob>> imports_;  // by path
   rt::Group group_;
-  rt::BlockingPool pool_;  // last: waits for its threads first
+  // The pools are separate so that slow downloads delay neither the check of a stored image nor work on the
+  // disk. They are the last members because they wait for their threads.
+  rt::BlockingPool downloads_, checks_, disk_work_;
 };
 
 }  // namespace mk::kubelet

@@ -2,68 +2,14 @@
 
 #include <catch2/catch.hpp>
 
-#include "images/test_registry.h"
-#include "images/testing.h"
+#include "images/test_store.h"
 #include "mk/base/strings.h"
 
 using namespace mk;
 using namespace mk::kubelet;
-using namespace mk::kubelet::testing;
+using namespace mk::kubelet::store_testing;
 
 namespace {
-
-TestImage small_image() {
-  return make_image(
-      {{{"bin/", AE_IFDIR}, {"bin/sh", AE_IFREG, std::string(300000, 'x')}}, {{"etc/conf", AE_IFREG, "1"}}},
-      R"({"Cmd":["sh"],"Env":["PATH=/bin"],"User":"nobody","StopSignal":"SIGINT"})");
-}
-
-// Serves one image under any repository as tag "v1"; `tweak` may spoil the reply.
-TestRegistry::Handler serve(const TestImage& image,
-                            std::function<void(const TestRequest&, TestReply&)> tweak = nullptr) {
-  return [=](const TestRequest& request) {
-    TestReply reply;
-    const auto path = request.target.substr(0, request.target.find('?'));
-    const std::string last = path.substr(path.rfind('/') + 1);
-    const auto blob = image.blobs.find(last == "v1" ? image.manifest : last);
-    if (blob == image.blobs.end()) {
-      reply.status = 404;
-      reply.body = R"({"errors":[{"code":"MANIFEST_UNKNOWN","message":"manifest unknown"}]})";
-    } else {
-      reply.body = blob->second;
-      if (const auto range = request.header("Range"); !range.empty()) {
-        reply.status = 206;
-        reply.body =
-            reply.body.substr(static_cast<std::size_t>(*parse_int(range.substr(6, range.size() - 7))));
-      }
-    }
-    if (tweak) tweak(request, reply);
-    return reply;
-  };
-}
-
-struct Store {
-  explicit Store(const std::string& yaml = "", net::CurlLimits limits = {2, 1})
-      : images(loop, dir.path(), *Registries::parse(yaml), limits) {
-    REQUIRE(images.open().ok());
-  }
-  Result<ImageInfo> pull(std::string reference, std::vector<RegistryAuth> credentials = {}) {
-    return run(loop, images.pull(reference, credentials));
-  }
-  Result<std::vector<ImageInfo>> import(std::string path, std::string name = "") {
-    return run(loop, images.import(path, name));
-  }
-  void remove(std::string id) { CHECK(run(loop, images.remove(id)).ok()); }
-  TempDir dir;
-  rt::Loop loop;
-  LocalImages images;
-};
-
-bool skip_without_root() {
-  if (::geteuid() == 0) return false;
-  WARN("SKIPPED: needs root to unpack layers with their owners");
-  return true;
-}
 
 rt::Task<> pull_into(LocalImages& images, std::string reference, int& good) {
   auto pulled = co_await images.pull(reference, {});
@@ -376,7 +322,16 @@ TEST_CASE("the platform's manifest is chosen") {
   CHECK(choose_platform(list, {"linux", "amd64", ""})->digest == "2");
   CHECK(choose_platform(list, {"linux", "arm", "v7"})->digest == "1");
   CHECK(choose_platform(list, {"linux", "arm", "v6"})->digest == "0");
-  CHECK(choose_platform(list, {"linux", "arm64", "v8"}).error().is(Reason::kNotFound));
+  CHECK(choose_platform(list, {"linux", "arm64", "v8"})->digest == "1");
+  CHECK(choose_platform(list, {"linux", "riscv64", ""}).error().is(Reason::kNotFound));
+  list[0].platform = {"linux", "386", ""};
+  list[2].platform = {"linux", "amd64", "v3"};
+  CHECK(choose_platform(list, {"linux", "amd64", ""})->digest == "0");
+  list[3].platform = {"linux", "x86_64", "v1"};
+  CHECK(choose_platform(list, {"linux", "amd64", ""})->digest == "3");
+  list[2].platform = {"linux", "arm64", "v9"};
+  list[3].platform = {"linux", "aarch64", ""};
+  CHECK(choose_platform(list, {"linux", "arm64", "v8"})->digest == "3");
 }
 
 TEST_CASE("challenges are read") {

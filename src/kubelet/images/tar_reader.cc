@@ -21,12 +21,13 @@ Error TarReader::failure(std::string_view why) const {
   return Error(Reason::kInvalid, "read " + path_ + ": " + std::string(why));
 }
 
-Result<void> TarReader::open(const std::string& path) {
+Result<void> TarReader::open(const std::string& path, std::atomic<std::int64_t>* bytes_read) {
   path_ = path;
-  const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-  if (!file) return Error(Reason::kInvalid, sys_error("open", path).message());
+  bytes_read_ = bytes_read;
+  file_ = UniqueFd(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (!file_) return Error(Reason::kInvalid, sys_error("open", path).message());
   scratch_.resize(2 * kTarPieceMax);
-  MK_ASSIGN(decompressor_.process, rt::SandboxedProcess::start(decompressor_.program, {file.get()}));
+  MK_ASSIGN(decompressor_.process, rt::SandboxedProcess::start(decompressor_.program, {file_.get()}));
   MK_ASSIGN(parser_.process, rt::SandboxedProcess::start(parser_.program, {}));
   return ok();
 }
@@ -99,6 +100,10 @@ Result<void> TarReader::exchange(bool with_parser) {
   if (ready < 0) return errno == EINTR ? ok() : sys_error("read", path_);
   if (ready == 0) return Error(Reason::kTimeout, "read " + path_ + ": no progress for ten minutes");
   if (ends[0].revents != 0) MK_TRY(receive(decompressor_));
+  if (ends[0].revents != 0 && bytes_read_ != nullptr) {
+    const std::int64_t offset = std::max<std::int64_t>(::lseek(file_.get(), 0, SEEK_CUR), file_offset_);
+    *bytes_read_ += offset - std::exchange(file_offset_, offset);
+  }
   if ((ends[1].revents & POLLOUT) != 0) send_tar_bytes();
   if ((ends[1].revents & ~POLLOUT) != 0) MK_TRY(receive(parser_));
   return ok();

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <memory>
 #include <optional>
 #include <string>
@@ -25,7 +26,8 @@ class TarReader {
                      const rt::SandboxedProgram& parser = kTarParser)
       : decompressor_(decompressor), parser_(parser) {}
 
-  Result<void> open(const std::string& path);
+  // `bytes_read` grows by the bytes of the file that have been read.
+  Result<void> open(const std::string& path, std::atomic<std::int64_t>* bytes_read = nullptr);
   // The next entry; nullopt at the end.
   Result<std::optional<TarHeader>> next();
   // Writes the current entry's content to the empty file `fd`, sparse where the tar is.
@@ -51,6 +53,9 @@ class TarReader {
   Error failure(std::string_view why) const;
 
   Decoder decompressor_, parser_;
+  UniqueFd file_;  // shares its offset with the decompressor
+  std::int64_t file_offset_ = 0;
+  std::atomic<std::int64_t>* bytes_read_ = nullptr;
   std::string path_, scratch_;
   pki::Sha256 hash_;
   std::string_view unsent_;  // hashed, in the decompressor's frames, and not yet with the parser

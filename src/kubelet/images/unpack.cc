@@ -5,7 +5,9 @@
 #include <sys/sysmacros.h>
 #include <sys/xattr.h>
 
+#include <algorithm>
 #include <array>
+#include <climits>
 #include <limits>
 #include <map>
 #include <string_view>
@@ -27,7 +29,7 @@ class Unpacker {
   Unpacker(std::string target, std::vector<std::string> parents)
       : target_(std::move(target)), parents_(std::move(parents)) {}
 
-  Result<UnpackedLayer> run(const std::string& tar_path);
+  Result<UnpackedLayer> run(const std::string& tar_path, std::atomic<std::int64_t>* bytes_read);
 
  private:
   // An entry's place: its folder, open, and its name in there.
@@ -39,6 +41,7 @@ class Unpacker {
 
   Result<Place> locate(std::string_view path);
   Result<UniqueFd> open_folder(const std::string& path);
+  Result<UniqueFd> make_folders(std::vector<std::string> parts, std::string_view entry);
   Result<void> make_implied(int at, const std::string& name, const std::string& path);
   Result<void> add(const TarHeader& entry);
   Result<void> make_whiteout(const Place& place, const std::string& hidden);
@@ -68,9 +71,12 @@ Result<std::vector<std::string>> parts_of(std::string_view path) {
   if (path.find('\0') != std::string_view::npos)
     return Error(Reason::kInvalid, "NUL in a layer entry's name");
   for (const auto part : split(path, '/')) {
-    if (part == "..")
+    if (part == ".." && out.empty())
       return Error(Reason::kInvalid, "layer entry \"" + std::string(path) + "\" climbs out with ..");
-    if (!part.empty() && part != ".") out.emplace_back(part);
+    if (part == "..")
+      out.pop_back();
+    else if (!part.empty() && part != ".")
+      out.emplace_back(part);
   }
   return out;
 }
@@ -112,23 +118,39 @@ Result<Unpacker::Place> Unpacker::locate(std::string_view path) {
     place.name = std::move(parts.back());
     parts.pop_back();
   }
-  MK_ASSIGN(place.folder, open_folder(""));
-  std::string so_far;
-  for (const auto& part : parts) {
-    so_far += (so_far.empty() ? "" : "/") + part;
-    auto next = open_folder(so_far);
-    if (!next.ok() && next.error().is(Reason::kNotFound)) {
-      // A dangling symlink is no folder to make: its target lies in another layer or nowhere.
-      struct stat info;
-      if (::fstatat(place.folder.get(), part.c_str(), &info, AT_SYMLINK_NOFOLLOW) == 0)
-        return invalid(path, "is below a symbolic link that leads out of the layer");
-      MK_TRY(make_implied(place.folder.get(), part, so_far));
-      next = open_folder(so_far);
-    }
-    if (!next.ok()) return std::move(next).error();
-    place.folder = std::move(*next);
-  }
+  auto folder = open_folder(join(parts, "/"));
+  if (!folder.ok() && folder.error().is(Reason::kNotFound)) folder = make_folders(std::move(parts), path);
+  MK_ASSIGN(place.folder, std::move(folder));
   return place;
+}
+
+// Creates the missing directories of a path. The target of a symbolic link on the way is created too, inside
+// the layer, because it may be a directory that only a lower layer has.
+Result<UniqueFd> Unpacker::make_folders(std::vector<std::string> parts, std::string_view entry) {
+  constexpr int kSymlinksMax = 40;
+  std::reverse(parts.begin(), parts.end());
+  std::vector<std::string> resolved;  // has no links
+  for (int links = 0; !parts.empty();) {
+    const std::string part = std::move(parts.back());
+    parts.pop_back();
+    if (part == ".." && !resolved.empty()) resolved.pop_back();
+    if (part.empty() || part == "." || part == "..") continue;
+    MK_ASSIGN(const UniqueFd at, open_folder(join(resolved, "/")));
+    std::string target(PATH_MAX, '\0');
+    const ssize_t size = ::readlinkat(at.get(), part.c_str(), target.data(), target.size());
+    if (size < 0) {
+      const bool is_missing = errno == ENOENT;
+      resolved.push_back(part);
+      if (is_missing) MK_TRY(make_implied(at.get(), part, join(resolved, "/")));
+      continue;
+    }
+    if (++links > kSymlinksMax) return invalid(entry, "is below too many symbolic links");
+    target.resize(static_cast<std::size_t>(size));
+    if (target.starts_with('/')) resolved.clear();
+    const auto more = split(target, '/');
+    for (auto each = more.rbegin(); each != more.rend(); ++each) parts.emplace_back(*each);
+  }
+  return open_folder(join(resolved, "/"));
 }
 
 Result<void> Unpacker::make_whiteout(const Place& place, const std::string& hidden) {
@@ -204,7 +226,8 @@ Result<void> Unpacker::set_attributes(const Place& place, const TarHeader& entry
   const std::string through = "/proc/self/fd/" + std::to_string(at) + "/" + name;
   for (const auto& [key, value] : entry.xattrs) {
     // Never trusted.overlay.*, with which a layer could redirect reads to other folders.
-    if (key != "security.capability" && !key.starts_with("user.")) continue;
+    if (key != "security.capability" && !key.starts_with("user.") && !key.starts_with("system.posix_acl_"))
+      continue;
     MK_TRY(reserve_.admit(at, value.size()));
     if (::lsetxattr(through.c_str(), key.c_str(), value.data(), value.size(), 0) != 0 && errno != ENOTSUP &&
         errno != EPERM)
@@ -263,10 +286,10 @@ void Unpacker::set_folder_times() {
     if (auto fd = open_folder(path); fd.ok()) ::futimens(fd->get(), times.data());
 }
 
-Result<UnpackedLayer> Unpacker::run(const std::string& tar_path) {
+Result<UnpackedLayer> Unpacker::run(const std::string& tar_path, std::atomic<std::int64_t>* bytes_read) {
   root_ = UniqueFd(::open(target_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!root_) return sys_error("open", target_);
-  MK_TRY(tar_.open(tar_path));
+  MK_TRY(tar_.open(tar_path, bytes_read));
   for (;;) {
     MK_ASSIGN(const auto entry, tar_.next());
     if (!entry) break;
@@ -282,9 +305,10 @@ Result<UnpackedLayer> Unpacker::run(const std::string& tar_path) {
 }  // namespace
 
 Result<UnpackedLayer> unpack_layer(const std::string& tar_path, const std::string& target,
-                                   const std::vector<std::string>& parents) {
+                                   const std::vector<std::string>& parents,
+                                   std::atomic<std::int64_t>* bytes_read) {
   Unpacker unpacker(target, parents);
-  return unpacker.run(tar_path);
+  return unpacker.run(tar_path, bytes_read);
 }
 
 }  // namespace mk::kubelet

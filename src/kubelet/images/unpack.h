@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -19,6 +20,7 @@ struct UnpackedLayer {
 // owner from there. Nothing is ever written outside `target`, whatever the tar says: such a layer is
 // kInvalid. Unpacking stops with an error before the disk is full (disk_reserve.h).
 Result<UnpackedLayer> unpack_layer(const std::string& tar_path, const std::string& target,
-                                   const std::vector<std::string>& parents);
+                                   const std::vector<std::string>& parents,
+                                   std::atomic<std::int64_t>* bytes_read = nullptr);
 
 }  // namespace mk::kubelet

@@ -7,6 +7,7 @@
 #include <catch2/catch.hpp>
 
 #include "images/layers.h"
+#include "images/rootfs.h"
 #include "images/testing.h"
 
 using namespace mk;
@@ -149,16 +150,17 @@ TEST_CASE("the layer store unpacks once, verifies, and sweeps", "[root]") {
   write_tar(dir.path() + "/tar", {{"x", AE_IFREG, "12345"}});
   const std::string id = sha256_digest(*read_file(dir.path() + "/tar"));
   const std::string other = sha256_digest("other");
-  CHECK(store.unpack({other}, other, dir.path() + "/tar").error().is(Reason::kInvalid));
+  CHECK(store.unpack({other}, other, dir.path() + "/tar", "tmp-a").error().is(Reason::kInvalid));
   CHECK_FALSE(store.has(other));
-  REQUIRE(store.unpack({id}, id, dir.path() + "/tar").ok());
+  REQUIRE(store.unpack({id}, id, dir.path() + "/tar", "tmp-b").ok());
   CHECK(store.has(id));
   CHECK(store.size(id) == 5);
   REQUIRE(make_dirs(store.dir() + "/tmp-half/diff").ok());
-  store.sweep({LayerStore::short_name(id)});
+  CHECK(store.retire({LayerStore::short_name(id)}, {"tmp-ha"}).empty());
+  LayerStore::erase(store.retire({LayerStore::short_name(id)}, {}));
   CHECK(store.has(id));
   CHECK_FALSE(file_exists(store.dir() + "/tmp-half"));
-  store.sweep({});
+  LayerStore::erase(store.retire({}, {}));
   CHECK_FALSE(store.has(id));
 }
 
@@ -184,4 +186,98 @@ TEST_CASE("a damaged archive is refused") {
   const auto result = unpack_layer(layer.dir.path() + "/bad", layer.target, {});
   REQUIRE_FALSE(result.ok());
   CHECK(result.error().is(Reason::kInvalid));
+}
+
+TEST_CASE("a layer may be empty or lack its final padding, but not end within a file", "[root]") {
+  if (skip_without_root("chown")) return;
+  Layer layer;
+  const std::string path = layer.dir.path() + "/tar";
+  write_tar(path, {{"a", AE_IFREG, "12345"}});
+  const std::string tar = read_file(path).value();
+  const auto unpack_first = [&](std::size_t bytes) {
+    REQUIRE(write_file(path, tar.substr(0, bytes)).ok());
+    return unpack_layer(path, layer.target, {});
+  };
+  for (const std::size_t bytes : {0, 517, 600, 1024}) {
+    INFO(bytes);
+    const auto result = unpack_first(bytes);
+    if (!result.ok()) FAIL(result.error().message());
+    CHECK(result->diff_id == sha256_digest(tar.substr(0, bytes)));
+    if (bytes > 0) CHECK(read_file(layer.target + "/a").value() == "12345");
+  }
+  for (const std::size_t bytes : {100, 400, 512, 516}) CHECK_FALSE(unpack_first(bytes).ok());
+}
+
+TEST_CASE("a sparse file that ends in a hole keeps its size", "[root]") {
+  if (skip_without_root("chown")) return;
+  Layer layer;
+  const std::string path = layer.dir.path() + "/tar", content = "start" + std::string((1 << 20) - 5, '\0');
+  archive* out = archive_write_new();
+  archive_write_set_format_pax(out);
+  archive_write_open_filename(out, path.c_str());
+  archive_entry* entry = archive_entry_new();
+  archive_entry_set_pathname(entry, "sparse");
+  archive_entry_set_filetype(entry, AE_IFREG);
+  archive_entry_set_size(entry, 1 << 20);
+  archive_entry_sparse_add_entry(entry, 0, 8192);
+  archive_write_header(out, entry);
+  archive_write_data(out, content.data(), content.size());
+  archive_entry_free(entry);
+  archive_write_free(out);
+  REQUIRE(stat_of(path).st_size < 100000);
+  REQUIRE(unpack_layer(path, layer.target, {}).ok());
+  CHECK((read_file(layer.target + "/sparse").value() == content));
+}
+
+TEST_CASE("a file below a link to a directory of a lower layer lands in that directory", "[root]") {
+  if (skip_without_root("chown")) return;
+  TempDir below;
+  REQUIRE(make_dirs(below.path() + "/usr/lib").ok());
+  REQUIRE(::chmod((below.path() + "/usr/lib").c_str(), 0750) == 0);
+  Layer layer;
+  const std::vector<TarEntry> entries = {{"a/lib", AE_IFLNK, "../../usr/lib"},
+                                         {"a/lib/new/x", AE_IFREG, "1"},
+                                         {"run", AE_IFLNK, "/var/run"},
+                                         {"run/y", AE_IFREG, "2"},
+                                         {"a/../z", AE_IFREG, "3"}};
+  REQUIRE(layer.unpack(entries, Packing::kPlain, {below.path()}).ok());
+  for (const char* file : {"/usr/lib/new/x", "/var/run/y", "/z"}) CHECK(file_exists(layer.target + file));
+  CHECK((stat_of(layer.target + "/usr/lib").st_mode & 0777) == 0750);
+}
+
+TEST_CASE("a layer keeps access control lists", "[root]") {
+  if (skip_without_root("chown")) return;
+  // Version 2, then the owner, user 1000, the group, the mask and the others.
+  const std::string acl(
+      "\2\0\0\0\1\0\6\0\377\377\377\377\2\0\4\0\350\3\0\0\4\0\0\0\377\377\377\377"
+      "\20\0\4\0\377\377\377\377\40\0\0\0\377\377\377\377",
+      44);
+  Layer layer;
+  if (::setxattr(layer.dir.path().c_str(), "system.posix_acl_access", acl.data(), acl.size(), 0) != 0) {
+    WARN("SKIPPED: the temporary directory's file system has no access control lists");
+    return;
+  }
+  std::vector<TarEntry> entries = {{"file", AE_IFREG, "1", 0640}};
+  entries[0].xattrs["system.posix_acl_access"] = acl;
+  REQUIRE(layer.unpack(entries).ok());
+  CHECK(::getxattr((layer.target + "/file").c_str(), "system.posix_acl_access", nullptr, 0) == 44);
+}
+
+TEST_CASE("127 layers are mounted with the options that old kernels have", "[root]") {
+  if (skip_without_root("mount")) return;
+  TempDir dir;
+  std::vector<std::string> layers;
+  for (int i = 0; i < 127; ++i) {
+    layers.push_back(LayerStore::short_name(sha256_digest(dir.path() + std::to_string(i))) + "/diff");
+    REQUIRE(make_dirs(dir.path() + "/layers/" + layers.back() + "/" + std::to_string(i)).ok());
+  }
+  const std::string target = dir.path() + "/mounted";
+  REQUIRE(make_dirs(target).ok());
+  CHECK_FALSE(is_layer_mounted(layers[0]).value());
+  REQUIRE(mount_layers(target, dir.path() + "/layers", layers, 0).ok());
+  CHECK(names_in(target).size() == 127);
+  CHECK(read_file("/proc/self/mountinfo")->find("lowerdir=" + layers[0].substr(0, 16)) != std::string::npos);
+  CHECK(is_layer_mounted(layers[0]).value());
+  unmount(target);
+  CHECK_FALSE(file_exists(target + ".links"));
 }
