@@ -14,6 +14,12 @@ namespace mk::cmd {
 int crictl(std::vector<std::string> arguments) {
   constexpr const char* kSocket = "unix:///run/mk/agent/cri.sock";
   const std::string program = rt::find_program("crictl");
+  if (program.empty() && arguments.size() > 1 && arguments[0] == "rmi") {  // common in k3s' cron jobs
+    const bool is_prune = arguments[1] == "--prune" || arguments[1] == "-q";
+    arguments[0] = is_prune ? "prune" : "remove";
+    if (is_prune) arguments.erase(arguments.begin() + 1);
+    return images(std::move(arguments));
+  }
   if (program.empty()) {
     std::fprintf(
         stderr,

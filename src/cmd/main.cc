@@ -28,7 +28,7 @@ constexpr Verb kVerbs[] = {
     {"agent", "run a node that joins a cluster", agent},
     {"kubectl", "Kubernetes' command line client", kubectl},
     {"console", "show the cluster in a browser", console},
-    {"images", "import, list: images of this node", images},
+    {"images", "import, list, remove, prune: images of this node", images},
     {"token", "create, list, delete, rotate: tokens that machines join with", token},
     {"node", "remove: take a node out of the cluster and shut its machine out", nodes},
     {"members", "list, lead, remove: the servers of a cluster", members},

@@ -1,0 +1,109 @@
+"""`mk images remove` and `prune`, and registries with TLS."""
+
+import json
+import os
+import unittest
+
+from lab import fixture
+from lab.cluster import Cluster, must_be_ready
+from lab.fixture import pod
+from lab.https import HttpsServer
+from lab.laboratory import tools_image
+from lab.wait import eventually
+from oci_image import write_tarball
+from test_registry import Handler, Misbehaviour
+
+# Serves the files of a directory with TLS on the loopback. Arguments: the directory, a certificate and its key.
+LOOPBACK_REGISTRY = """
+import http.server, os, ssl, sys
+os.chdir(sys.argv[1])
+server = http.server.ThreadingHTTPServer(("127.0.0.1", 5443), http.server.SimpleHTTPRequestHandler)
+context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+context.load_cert_chain(sys.argv[2], sys.argv[3])
+server.socket = context.wrap_socket(server.socket, server_side=True)
+server.serve_forever()
+"""
+
+
+class BlobStore(Handler):
+    behaviour = Misbehaviour()
+
+
+class Redirector(Handler):
+    target = None
+
+    def do_GET(self):
+        self.answer(307, b"", {"Location": self.target + self.path})
+
+
+class ImageStore(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.public, cls.private = (HttpsServer(fixture.lab.NETWORK + ".1", each) for each in (BlobStore, Redirector))
+        cls.addClassCleanup(cls.public.close)
+        cls.addClassCleanup(cls.private.close)
+        Redirector.target = cls.public.url
+        cls.cluster = Cluster(fixture.lab, "images")
+        cls.addClassCleanup(cls.cluster.host.end)
+        cls.cluster.environment = lambda: {**os.environ, "SSL_CERT_FILE": cls.public.certificate}
+        with open(cls.cluster.registries, "w", encoding="ascii") as out:
+            out.write(json.dumps({"configs": {cls.private.endpoint: {"tls": {"ca_file": cls.private.certificate}}}}))
+        cls.cluster.start().with_node()
+        cls.space = cls.cluster.namespace()
+        cls.pods = f"/api/v1/namespaces/{cls.space}/pods"
+
+    def images(self, *words, check=True):
+        return self.cluster.host.run(self.cluster.lab.mk, "images", *words, "--data-dir", self.cluster.data,
+                                     "--config", "/nonexistent", check=check)
+
+    def run_pod(self, name, image, **more):
+        self.cluster.api.create(self.pods, pod(name, image=image, imagePullPolicy="IfNotPresent", **more))
+        eventually(lambda: must_be_ready(self.cluster.pod(self.space, name)), 60, f"pod {name}")
+
+    def import_image(self, name):
+        tarball = self.cluster.host.folder + "/image.tar"
+        write_tarball(tarball, [tools_image(name, name.encode())])
+        self.images("import", tarball)
+
+    def test_ca_file_adds_to_the_roots_of_the_system(self):
+        self.run_pod("redirected", self.private.endpoint + "/redirected:v1")
+
+    def test_a_registry_on_the_loopback_may_use_tls(self):
+        folder, image = self.cluster.host.folder + "/registry", tools_image("local", b"local")
+        files = {"manifests/v1": image.blobs[image.digest], **{"blobs/" + key: data for key, data in image.blobs.items()}}
+        for path, data in files.items():
+            os.makedirs(os.path.dirname(f"{folder}/v2/local/{path}"), exist_ok=True)
+            with open(f"{folder}/v2/local/{path}", "wb") as out:
+                out.write(data)
+        key = os.path.dirname(self.private.certificate) + "/key"
+        self.cluster.host.start(folder + "/log", "/usr/bin/python3", "-c", LOOPBACK_REGISTRY, folder,
+                                self.private.certificate, key)
+        eventually(lambda: ":5443" in self.cluster.host.run("ss", "-ltn").stdout, 30, "the registry")
+        self.run_pod("local", "localhost:5443/local:v1")
+
+    def test_only_unused_images_are_removed(self):
+        old, used, volume = (f"{self.public.endpoint}/{name}:v1" for name in ("old", "used", "volume"))
+        self.run_pod("old", old)
+        self.run_pod("used", used, spec={"volumes": [{"name": "v", "image": {"reference": volume}}]},
+                     volumeMounts=[{"name": "v", "mountPath": "/v"}])
+        self.import_image("example.com/imported:v1")
+        self.cluster.api.delete(self.pods + "/old?gracePeriodSeconds=0")
+        layers = lambda: len(os.listdir(self.cluster.data + "/agent/layers"))  # noqa: E731
+        before = layers()
+        eventually(lambda: f"removed {old}" in self.images("prune").stdout, 60, "the prune")
+        self.assertLess(layers(), before)
+        self.assertNotIn(old, self.images("list").stdout)
+        self.assertEqual(self.images("remove", "example.com/absent:v1", check=False).returncode, 1)
+
+        def remove_one_of_three():
+            for name in (used, volume):
+                refused = self.images("remove", name, check=False)
+                self.assertEqual((refused.returncode, "is in use" in refused.stderr), (1, True), refused)
+            listed = [line.split() for line in self.images("list").stdout.splitlines() if "/imported:" in line]
+            self.assertIn("removed example.com/imported:v1", self.images("remove", listed[0][1]).stdout)
+
+        remove_one_of_three()
+        self.import_image("example.com/imported:v1")
+        self.cluster.kill()  # the containers keep running
+        self.addCleanup(self.cluster.start)
+        remove_one_of_three()
