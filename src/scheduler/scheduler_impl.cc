@@ -46,8 +46,10 @@ ClusterEvent node_event(const api::Object& before, const api::Object& after) {
                  api::flag(old_node, "spec.unschedulable") != api::flag(new_node, "spec.unschedulable");
   event.allocatable =
       api::object(old_node, "status.allocatable") != api::object(new_node, "status.allocatable");
+  event.features =
+      api::list(old_node, "status.declaredFeatures") != api::list(new_node, "status.declaredFeatures");
   // A heartbeat changes none of these and wakes nobody.
-  const bool news = event.labels || event.taints || event.allocatable;
+  const bool news = event.labels || event.taints || event.allocatable || event.features;
   event.kind = news ? ClusterEvent::Kind::kNodeChanged : ClusterEvent::Kind::kOther;
   return event;
 }
@@ -83,15 +85,8 @@ void SchedulerImpl::wire() {
     return object ? api::object(object.json(), "metadata.labels") : api::JsonObject();
   };
   cache_.service_selectors_source = [this](const PodInfo& pod) { return service_selectors(pod); };
-  const auto tell = [this](ClusterEvent::Kind kind) {
-    return [this, kind] {
-      ClusterEvent event;
-      event.kind = kind;
-      queue_.happened(event);
-    };
-  };
-  book_.on_change(tell(ClusterEvent::Kind::kVolumesChanged));
-  devices_.on_change(tell(ClusterEvent::Kind::kDevicesChanged));
+  book_.on_change([this] { wake(ClusterEvent::Kind::kVolumesChanged); });
+  devices_.on_change([this] { wake(ClusterEvent::Kind::kDevicesChanged); });
   nodes_.on_change(
       [this](const api::Object& before, const api::Object& after) { node_changed(before, after); });
   pods_.on_change(
@@ -129,6 +124,9 @@ std::vector<api::LabelSelector> SchedulerImpl::service_selectors(const PodInfo& 
 void SchedulerImpl::node_changed(const api::Object& before, const api::Object& after) {
   if (!after) {
     cache_.remove_node(std::string(before.name()));
+    for (const auto& [uid, binding] : pre_binding_)
+      if (binding.node == before.name()) cancel_pre_bind(uid, "node " + binding.node + " was deleted");
+    wake(ClusterEvent::Kind::kNodeRemoved);
     return;
   }
   cache_.set_node(after);
@@ -136,18 +134,30 @@ void SchedulerImpl::node_changed(const api::Object& before, const api::Object& a
   if (event.kind != ClusterEvent::Kind::kOther) queue_.happened(event);
 }
 
-bool SchedulerImpl::renominate(const PodPtr& pod, bool present) {
-  std::size_t before = 0;
-  for (auto it = nominated_.begin(); it != nominated_.end();) {
-    before += std::erase_if(it->second, [&pod](const PodPtr& other) { return other->uid == pod->uid; });
-    it = it->second.empty() ? nominated_.erase(it) : std::next(it);
-  }
-  if (present && !pod->nominated_node.empty()) nominated_[pod->nominated_node].push_back(pod);
-  return before > 0;
+void SchedulerImpl::wake(ClusterEvent::Kind kind) {
+  ClusterEvent event;
+  event.kind = kind;
+  queue_.happened(event);
 }
 
-// Pods of lower priority that wait for the same node may not fit any more: they look again, when their change
-// comes back.
+std::string SchedulerImpl::nomination_of(const std::string& uid) const {
+  for (const auto& [node, pods] : nominated_)
+    for (const auto& pod : pods)
+      if (pod->uid == uid) return node;
+  return "";
+}
+
+void SchedulerImpl::nominate(const PodPtr& pod, const std::string& node) {
+  const std::string before = nomination_of(pod->uid);
+  if (!before.empty()) {
+    std::erase_if(nominated_[before], [&pod](const PodPtr& other) { return other->uid == pod->uid; });
+    if (nominated_[before].empty()) nominated_.erase(before);
+  }
+  if (!node.empty()) nominated_[node].push_back(pod);
+  if (!before.empty() && before != node && before != pod->node) wake(ClusterEvent::Kind::kPodRemoved);
+}
+
+// Pods of lower priority that wait for the same node may not fit any more: they look again.
 rt::Task<> SchedulerImpl::outrank(PodPtr pod, std::string node) {
   const auto waiting = nominated_.find(node);
   if (waiting == nominated_.end()) co_return;
@@ -156,7 +166,7 @@ rt::Task<> SchedulerImpl::outrank(PodPtr pod, std::string node) {
     if (other->priority < pod->priority) lesser.push_back(other);
   }
   for (const auto& other : lesser) {
-    renominate(other, false);
+    nominate(other, "");
     api::Json patch = api::JsonObject();
     api::set(patch, "metadata.uid", api::text(other->uid));
     api::set(patch, "status.nominatedNodeName", nullptr);
@@ -174,51 +184,50 @@ void SchedulerImpl::pod_gone(const api::Object& pod) {
   queue_.remove(uid);
   unreserve(uid);
   measures_.forget(uid);
+  const bool held_resources = placed(pod) || cache_.assumed(uid);
   cache_.remove_pod(uid);
   auto info = std::make_shared<PodInfo>();
   info->uid = uid;
-  renominate(info, false);
-  ClusterEvent event;
-  event.kind = ClusterEvent::Kind::kPodRemoved;
-  queue_.happened(event);
+  nominate(info, "");
+  if (held_resources) wake(ClusterEvent::Kind::kPodRemoved);
 }
 
 void SchedulerImpl::pod_placed(const api::Object& before, const PodPtr& pod) {
   queue_.done(pod->uid);
-  renominate(pod, false);
+  nominate(pod, "");
   const bool was_placed = placed(before);
+  const PodPtr known = cache_.pod(pod->uid);
   cache_.set_pod(pod);
+  if (known && known->node != pod->node) wake(ClusterEvent::Kind::kPodRemoved);  // another client bound it
   ClusterEvent event;
   event.kind = was_placed ? ClusterEvent::Kind::kPodChanged : ClusterEvent::Kind::kPodAdded;
   if (was_placed) {
-    // Status changes make no room; labels, requests (resize) and the beginning of the end may.
-    const bool same = same_spec(before, pod->object.open()) && before.deleting() == pod->terminating &&
-                      api::object(before.json(), "metadata.labels") == pod->labels;
+    // A resize frees resources when the pod's status shows it, not when its spec changes.
+    const bool same = known && known->requests == pod->requests && known->terminating == pod->terminating &&
+                      known->labels == pod->labels;
     if (same) return;
   }
   queue_.happened(event);
 }
 
+void SchedulerImpl::pod_waits(const api::Object& before, const PodPtr& pod) {
+  queue_.add(pod);  // also while it is assumed, since its binding may fail
+  if (cache_.assumed(pod->uid)) return;
+  const bool is_known = before && before.uid() == pod->uid;
+  const bool is_same = is_known && api::str(before.json(), "status.nominatedNodeName") == pod->nominated_node;
+  nominate(pod, is_same ? nomination_of(pod->uid) : pod->nominated_node);
+}
+
 void SchedulerImpl::pod_changed(const api::Object& before, const api::Object& after) {
-  if (!after || finished(after)) {
-    if (!before || !finished(before))
-      pod_gone(after ? after : before);
-    else if (!after)
-      cache_.remove_pod(std::string(before.uid()));
-    return;
-  }
   // A pod of the same name under another uid: the old one is gone.
-  if (before && before.uid() != after.uid()) pod_gone(before);
-  auto pod = make_pod_info(after);
-  if (placed(after)) {
-    pod_placed(before, pod);
-  } else if (ours(after) && !after.deleting()) {
-    if (cache_.assumed(pod->uid)) return;  // on its way to a node
-    queue_.add(pod);
-    renominate(pod, true);
-  } else {
-    queue_.remove(pod->uid);
-    renominate(pod, false);
+  if (before && !finished(before) && (!after || before.uid() != after.uid())) pod_gone(before);
+  if (!after) return;
+  if (finished(after) || (!placed(after) && after.deleting())) {
+    if (before && !finished(before) && before.uid() == after.uid()) pod_gone(after);
+  } else if (placed(after)) {
+    pod_placed(before, make_pod_info(after));
+  } else if (ours(after)) {
+    pod_waits(before, make_pod_info(after));
   }
 }
 
@@ -242,7 +251,12 @@ rt::Task<> SchedulerImpl::tick_loop() {
 
 rt::Task<> SchedulerImpl::schedule_loop() {
   while (true) {
-    const auto pod = co_await queue_.pop();
+    auto pod = co_await queue_.pop();
+    if (std::string node = nomination_of(pod->uid); node != pod->nominated_node) {
+      auto current = std::make_shared<PodInfo>(*pod);
+      current->nominated_node = std::move(node);
+      pod = std::move(current);
+    }
     measures_.begin(pod->uid);
     auto decision = schedule_one_.decide(pod, nominated_);
     measures_.decided(pod->uid);
@@ -251,18 +265,21 @@ rt::Task<> SchedulerImpl::schedule_loop() {
       const auto reserved = reserve(*pod, decision.node);
       measures_.extension_point("Reserve", start, reserved.ok());
       if (!reserved.ok()) {
-        refused(pod, "running Reserve plugins: " + join(reserved.reasons, ", "));
+        group_.spawn("refused", refused(pod, "running Reserve plugins: " + join(reserved.reasons, ", ")));
         continue;
       }
       auto assumed = std::make_shared<PodInfo>(*pod);
       assumed->node = decision.node;
       cache_.assume(assumed);
+      nominate(assumed, "");  // or it would be counted twice
       group_.spawn("bind", bind(pod, decision.node));
     } else {
       measures_.end(pod->uid, "unschedulable");
       auto preemption = plan_preemption(plugins_, cache_, pod, decision.diagnosis, nominated_,
                                         read_budgets(budgets_.all()));
       if (!preemption.victims.empty()) measures_.preempted(preemption.victims.size());
+      // The node is reserved before the next decision, so that no other pod takes it.
+      if (!preemption.node.empty() || preemption.in_vain) nominate(pod, preemption.node);
       group_.spawn("unschedulable", failed(pod, std::move(decision.diagnosis), std::move(preemption)));
     }
     co_await rt::yield();
@@ -284,11 +301,29 @@ void SchedulerImpl::unreserve(const std::string& uid) {
   for (const auto& plugin : plugins_) plugin->unreserve(uid);
 }
 
+void SchedulerImpl::forget_assumed(const std::string& uid) {
+  unreserve(uid);
+  if (!cache_.assumed(uid)) return;
+  cache_.forget(uid);
+  wake(ClusterEvent::Kind::kPodRemoved);
+}
+
+// The pod returns to the queue when its PreBind plugins have noticed that their reservations are gone.
+void SchedulerImpl::cancel_pre_bind(const std::string& uid, std::string why) {
+  pre_binding_.at(uid).cancelled_because = std::move(why);
+  forget_assumed(uid);
+}
+
 // What went wrong after a node was found may go right soon.
-void SchedulerImpl::refused(const PodPtr& pod, std::string message) {
+rt::Task<> SchedulerImpl::refused(PodPtr pod, std::string message) {
+  if (!queue_.contains(pod->uid)) co_return;  // deleted, or bound after all
   measures_.end(pod->uid, "error");
   kLog.warn("not scheduled", "pod", pod->key.str(), "error", message);
-  recorder_.warning(pod->object.open(), "FailedScheduling", std::move(message));
+  recorder_.warning(pod->object.open(), "FailedScheduling", message);
+  nominate(pod, "");
+  // The status is written first, so that it cannot overtake the next attempt's binding.
+  std::optional<std::string> no_node(std::in_place);
+  (void)co_await note_unschedulable(pod, "SchedulerError", std::move(message), std::move(no_node));
   queue_.put_back(pod, {});
 }
 
@@ -304,12 +339,14 @@ rt::Task<Result<void>> SchedulerImpl::pre_bind(PodPtr pod) {
 
 rt::Task<> SchedulerImpl::bind(PodPtr pod, std::string node) {
   auto start = measures_.now();
+  pre_binding_[pod->uid].node = node;
   auto ready = co_await pre_bind(pod);
+  if (const auto binding = pre_binding_.extract(pod->uid); !binding.mapped().cancelled_because.empty())
+    ready = Error(Reason::kConflict, binding.mapped().cancelled_because);
   measures_.extension_point("PreBind", start, ready.ok());
   if (!ready.ok()) {
-    cache_.forget(pod->uid);
-    unreserve(pod->uid);
-    if (queue_.contains(pod->uid)) refused(pod, std::string(ready.error().message()));
+    forget_assumed(pod->uid);
+    co_await refused(pod, std::string(ready.error().message()));
     co_return;
   }
   api::JsonObject target;
@@ -339,12 +376,12 @@ rt::Task<> SchedulerImpl::bind(PodPtr pod, std::string node) {
                      fmt::format("Successfully assigned {} to {}", pod->key.str(), node));
     co_return;
   }
-  cache_.forget(pod->uid);
+  forget_assumed(pod->uid);
   if (done.error().is(Reason::kNotFound)) {
-    queue_.done(pod->uid);
+    queue_.put_back(pod, {});  // until the watch confirms that the pod is gone
     co_return;
   }
-  refused(pod, "running Bind plugin: " + std::string(done.error().message()));
+  co_await refused(pod, "running Bind plugin: " + std::string(done.error().message()));
 }
 
 rt::Task<> SchedulerImpl::failed(PodPtr pod, Diagnosis diagnosis, Preemption preemption) {
@@ -353,26 +390,21 @@ rt::Task<> SchedulerImpl::failed(PodPtr pod, Diagnosis diagnosis, Preemption pre
   // No node at all: the first one helps.
   auto plugins = diagnosis.plugins;
   if (plugins.empty()) plugins.insert("NodeName");
-  // Reserves the room before anything is awaited, so that no other pod takes it.
-  if (!preemption.node.empty()) {
-    auto nominee = std::make_shared<PodInfo>(*pod);
-    nominee->nominated_node = preemption.node;
-    renominate(nominee, true);
-  }
-  const bool gives_up = preemption.in_vain && renominate(pod, false);
-  queue_.put_back(pod, std::move(plugins));
-  if (gives_up) {
-    ClusterEvent event;
-    event.kind = ClusterEvent::Kind::kPodRemoved;
-    queue_.happened(event);
-  }
   recorder_.warning(pod->object.open(), "FailedScheduling", message);
+  // A preemptor stays out of the queue until its victims have been told to leave. Otherwise the first
+  // victim's change would wake it, and it could choose further victims on another node.
+  if (!preemption.node.empty()) {
+    co_await outrank(pod, preemption.node);
+    if (const auto evicted = co_await evict(pod, preemption); !evicted.ok()) {
+      kLog.warn("preemption failed", "pod", pod->key.str(), "error", evicted.error().message());
+      plugins.clear();  // no event will come, so the pod is tried again after a backoff
+    }
+  }
+  queue_.put_back(pod, std::move(plugins));
   for (const auto& plugin : plugins_)
     if (diagnosis.plugins.contains(plugin->name())) co_await plugin->fits_nowhere(pod);
-  if (!preemption.node.empty()) co_await outrank(pod, preemption.node);
-  if (!preemption.node.empty()) co_await evict(pod, preemption);
   std::optional<std::string> nominated;
-  if (gives_up || !preemption.node.empty()) nominated = preemption.node;
+  if (preemption.in_vain || !preemption.node.empty()) nominated = preemption.node;
   auto noted = co_await note_unschedulable(pod, "Unschedulable", message, std::move(nominated));
   if (!noted.ok() && !noted.error().is(Reason::kNotFound)) {
     kLog.warn("cannot write to a pod's status why it is not scheduled", "pod", pod->key.str(), "error",
@@ -403,7 +435,7 @@ api::Json condition_patch(const api::Object& pod, const std::string& type, const
 rt::Task<Result<void>> SchedulerImpl::note_unschedulable(PodPtr pod, std::string reason, std::string message,
                                                          std::optional<std::string> nominated) {
   const auto current = pods_.get(pod->key);
-  if (!current || current.uid() != pod->uid) co_return ok();
+  if (!current || current.uid() != pod->uid || placed(current) || cache_.assumed(pod->uid)) co_return ok();
   const auto* present = api::find_condition(current.json(), "PodScheduled");
   const bool same = present && api::str(*present, "status") == "False" &&
                     api::str(*present, "reason") == reason && api::str(*present, "message") == message &&
@@ -425,9 +457,15 @@ rt::Task<Result<void>> SchedulerImpl::note_unschedulable(PodPtr pod, std::string
 }
 
 // Victims learn why (condition DisruptionTarget) before they are asked to leave.
-rt::Task<> SchedulerImpl::evict(PodPtr pod, Preemption preemption) {
+rt::Task<Result<void>> SchedulerImpl::evict(PodPtr pod, Preemption preemption) {
   for (const auto& victim : preemption.victims) {
     if (victim->terminating) continue;
+    const std::string event = fmt::format("Preempted by pod {} on node {}", pod->uid, preemption.node);
+    if (pre_binding_.contains(victim->uid)) {  // it has not started, so it need not be deleted
+      cancel_pre_bind(victim->uid, "preempted before it was bound");
+      recorder_.normal(victim->object.open(), "Preempted", event);
+      continue;
+    }
     auto patch = condition_patch(victim->object.open(), "DisruptionTarget", "True", "PreemptionByScheduler",
                                  fmt::format("{}: preempting to accommodate a higher priority pod", kName),
                                  rt::format_time(clock_.now()));
@@ -435,17 +473,16 @@ rt::Task<> SchedulerImpl::evict(PodPtr pod, Preemption preemption) {
     auto marked =
         co_await client_.patch(api::resources::kPods, victim->key, "status",
                                client::PatchType::kStrategicMerge, std::move(patch), client::WriteOptions());
-    if (!marked.ok()) continue;  // gone already, or the next round tries again
+    if (!marked.ok() && marked.error().is(Reason::kNotFound)) continue;
+    if (!marked.ok()) co_return std::move(marked).error().wrap("victim " + victim->key.str());
     client::DeleteOptions options;
     options.uid = victim->uid;
     auto gone = co_await client_.remove(api::resources::kPods, victim->key, std::move(options));
-    if (!gone.ok() && !gone.error().is(Reason::kNotFound)) {
-      kLog.warn("preemption failed", "victim", victim->key.str(), "error", gone.error().message());
-      continue;
-    }
-    recorder_.normal(victim->object.open(), "Preempted",
-                     fmt::format("Preempted by pod {} on node {}", pod->uid, preemption.node));
+    if (!gone.ok() && !gone.error().is(Reason::kNotFound))
+      co_return std::move(gone).error().wrap("victim " + victim->key.str());
+    recorder_.normal(victim->object.open(), "Preempted", event);
   }
+  co_return ok();
 }
 
 std::unique_ptr<Scheduler> make_scheduler(rt::Loop& loop, rt::Clock& clock, rt::Random& random,

@@ -33,7 +33,11 @@ class SchedulerImpl : public Scheduler {
   void pod_changed(const api::Object& before, const api::Object& after);
   void pod_gone(const api::Object& pod);
   void pod_placed(const api::Object& before, const PodPtr& pod);
-  bool renominate(const PodPtr& pod, bool present);  // whether it had a nomination
+  void pod_waits(const api::Object& before, const PodPtr& pod);
+  void wake(ClusterEvent::Kind kind);
+  std::string nomination_of(const std::string& uid) const;
+  // Reserves `node` for the pod; "" reserves none. Giving up a node wakes the pods that wait for space.
+  void nominate(const PodPtr& pod, const std::string& node);
   rt::Task<> outrank(PodPtr pod, std::string node);
 
   rt::Task<> schedule_loop();
@@ -41,11 +45,13 @@ class SchedulerImpl : public Scheduler {
   void count_pending();
   Status reserve(const PodInfo& pod, const std::string& node);
   void unreserve(const std::string& uid);
-  void refused(const PodPtr& pod, std::string message);
+  void forget_assumed(const std::string& uid);
+  void cancel_pre_bind(const std::string& uid, std::string why);
+  rt::Task<> refused(PodPtr pod, std::string message);
   rt::Task<> bind(PodPtr pod, std::string node);
   rt::Task<Result<void>> pre_bind(PodPtr pod);
   rt::Task<> failed(PodPtr pod, Diagnosis diagnosis, Preemption preemption);
-  rt::Task<> evict(PodPtr pod, Preemption preemption);
+  rt::Task<Result<void>> evict(PodPtr pod, Preemption preemption);
   rt::Task<Result<void>> note_unschedulable(PodPtr pod, std::string reason, std::string message,
                                             std::optional<std::string> nominated);  // nullopt: as it is
   std::vector<api::LabelSelector> service_selectors(const PodInfo& pod);
@@ -58,7 +64,11 @@ class SchedulerImpl : public Scheduler {
   Cache cache_;
   SchedulingQueue queue_;
   ScheduleOne schedule_one_;
-  Nominated nominated_;
+  Nominated nominated_;  // ahead of the pods' statuses, which are written later
+  struct PreBinding {
+    std::string node, cancelled_because;
+  };
+  std::map<std::string, PreBinding> pre_binding_;  // by uid: pods that wait for their volumes or devices
   client::Informer pods_, nodes_, services_, namespaces_, budgets_;
   Measures measures_;
   rt::Group group_;  // after what its tasks use

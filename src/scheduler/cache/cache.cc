@@ -6,12 +6,17 @@ namespace mk::scheduler {
 namespace {
 // After binding, the watch shows the pod within milliseconds; if it does not, the pod was deleted in between.
 constexpr auto kPatience = std::chrono::minutes(15);
+
+std::string zone_of(const NodeInfo& node) {
+  return node.label("topology.kubernetes.io/region") + "/" + node.label("topology.kubernetes.io/zone");
+}
 }  // namespace
 
 void Cache::set_node(const api::Object& node) {
   auto& info = nodes_[std::string(node.name())];
+  const std::string zone = info.known ? zone_of(info) : "";
   info.set_node(node);
-  known_stale_ = true;
+  if (zone != zone_of(info)) known_stale_ = true;
 }
 
 void Cache::remove_node(const std::string& name) {
@@ -98,12 +103,23 @@ const NodeInfo* Cache::node(const std::string& name) const {
   return found == nodes_.end() || !found->second.known ? nullptr : &found->second;
 }
 
+PodPtr Cache::pod(const std::string& uid) const {
+  const auto found = placed_.find(uid);
+  return found == placed_.end() ? nullptr : found->second;
+}
+
 void Cache::refresh_lists() const {
   auto& nodes = const_cast<Cache*>(this)->nodes_;
   if (known_stale_) {
     known_.clear();
+    // The zones take turns, so that a sample of consecutive nodes covers all of them.
+    std::map<std::string, std::vector<NodeInfo*>> zones;
     for (auto& [name, node] : nodes) {
-      if (node.known) known_.push_back(&node);
+      if (node.known) zones[zone_of(node)].push_back(&node);
+    }
+    for (std::size_t turn = 0; !zones.empty(); ++turn) {
+      for (const auto& [zone, members] : zones) known_.push_back(members[turn]);
+      std::erase_if(zones, [turn](const auto& zone) { return zone.second.size() == turn + 1; });
     }
   }
   if (known_stale_ || affinity_stale_) {

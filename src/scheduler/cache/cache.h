@@ -27,6 +27,7 @@ class Cache : public ClusterView {
   std::vector<PodPtr> expire();
 
   const NodeInfo* node(const std::string& name) const;
+  PodPtr pod(const std::string& uid) const;  // nullptr: on no node
   std::size_t pods() const { return placed_.size(); }
 
   // ClusterView

@@ -70,6 +70,13 @@ Decision ScheduleOne::decide(const PodPtr& pod, const Nominated& nominated) {
     return decision;
   }
   start = measures_.now();
+  // Pods were preempted on the nominated node for this pod, so that node wins if it fits.
+  const auto* nominee = pod->nominated_node.empty() ? nullptr : cache_.node(pod->nominated_node);
+  if (nominee != nullptr && filter_with_nominated(cycle, *nominee, nominated).status.ok()) {
+    measures_.extension_point("Filter", start, true);
+    decision.node = nominee->name;
+    return decision;
+  }
   std::vector<const NodeInfo*> feasible;
   const auto enough = enough_nodes(nodes.size());
   std::size_t looked_at = 0;

@@ -24,7 +24,12 @@ api::LabelSelector with_label_keys(const api::Json& holder, const PodInfo& pod) 
   const auto take = [&](const char* field, const char* op) {
     for (const auto& key : api::list(holder, field)) {
       const auto* value = key.is_string() ? pod.labels.if_contains(key.get_string()) : nullptr;
-      if (!value) continue;
+      // The API server has merged the value that the label had at the pod's creation, and that one counts.
+      const auto is_merged = [&](const api::Json& each) {
+        return api::str(each, "key") == std::string_view(key.get_string()) &&
+               api::str(each, "operator") == op;
+      };
+      if (!value || std::any_of(expressions.begin(), expressions.end(), is_merged)) continue;
       api::JsonArray values;
       values.push_back(*value);
       api::JsonObject expression;

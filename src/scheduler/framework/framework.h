@@ -73,6 +73,7 @@ struct ClusterEvent {
   enum class Kind {
     kNodeAdded,
     kNodeChanged,
+    kNodeRemoved,
     kPodAdded,
     kPodChanged,
     kPodRemoved,
@@ -82,7 +83,7 @@ struct ClusterEvent {
     kOther
   };
   Kind kind = Kind::kOther;
-  bool labels = false, taints = false, allocatable = false;  // of a changed node
+  bool labels = false, taints = false, allocatable = false, features = false;  // of a changed node
 };
 
 // One scheduling plugin: it overrides the extension points it has an opinion at.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "mk/api/conditions.h"
 #include "mk/api/quantity.h"
 #include "mk/api/raw_json.h"
 #include "mk/api/volume_matching.h"
@@ -64,23 +65,42 @@ Resources parse_resources(const api::JsonObject& list) {
 
 namespace {
 
-Resources container_requests(const api::Json& container, bool assume) {
-  auto made = parse_resources(api::object(container, "resources.requests"));
-  if (!assume) return made;
+// `status` belongs to the same container or pod as `requests`. A resize that the node cannot grant reserves
+// nothing.
+Resources effective_requests(const api::Json& pod, const api::JsonObject& requests, const api::Json* status) {
+  if (status == nullptr || api::find(*status, "resources") == nullptr) return parse_resources(requests);
+  auto made = parse_resources(api::object(*status, "resources.requests"));
+  made.raise_to(parse_resources(api::object(*status, "allocatedResources")));
+  const auto* pending = api::find_condition(pod, "PodResizePending");
+  if (pending == nullptr || api::str(*pending, "reason") != "Infeasible")
+    made.raise_to(parse_resources(requests));
+  return made;
+}
+
+Resources container_requests(const api::Json& pod, const api::Json& container, const api::JsonArray& statuses,
+                             bool assume) {
+  const api::Json* status = nullptr;
+  for (const auto& each : statuses)
+    if (api::str(each, "name") == api::str(container, "name")) status = &each;
   const auto& asked = api::object(container, "resources.requests");
-  if (!asked.contains("cpu")) made.milli_cpu = kAssumedMilliCpu;
-  if (!asked.contains("memory")) made.memory = kAssumedMemory;
+  auto made = effective_requests(pod, asked, status);
+  if (!assume) return made;
+  if (!asked.contains("cpu") && made.milli_cpu == 0) made.milli_cpu = kAssumedMilliCpu;
+  if (!asked.contains("memory") && made.memory == 0) made.memory = kAssumedMemory;
   return made;
 }
 
 Resources requests_of(const api::Json& pod, bool assume) {
   Resources total;
   for (const auto& container : api::list(pod, "spec.containers"))
-    total.add(container_requests(container, assume));
+    total.add(container_requests(pod, container, api::list(pod, "status.containerStatuses"), assume));
   Resources sidecars, init_peak;
+  const api::JsonArray none;
   for (const auto& container : api::list(pod, "spec.initContainers")) {
-    auto asked = container_requests(container, assume);
-    if (api::str(container, "restartPolicy") == "Always") {
+    const bool is_sidecar = api::str(container, "restartPolicy") == "Always";
+    auto asked = container_requests(
+        pod, container, is_sidecar ? api::list(pod, "status.initContainerStatuses") : none, assume);
+    if (is_sidecar) {
       sidecars.add(asked);
       total.add(asked);
       init_peak.raise_to(sidecars);
@@ -92,10 +112,11 @@ Resources requests_of(const api::Json& pod, bool assume) {
   total.raise_to(init_peak);
   const auto& pod_level = api::object(pod, "spec.resources.requests");
   if (!pod_level.empty()) {
-    const auto asked = parse_resources(pod_level);
+    const auto asked = effective_requests(pod, pod_level, api::find(pod, "status"));
     if (pod_level.contains("cpu")) total.milli_cpu = asked.milli_cpu;
     if (pod_level.contains("memory")) total.memory = asked.memory;
-    for (const auto& [name, amount] : asked.extended) total.extended[name] = amount;
+    for (const auto& [name, amount] : asked.extended)
+      if (pod_level.contains(name)) total.extended[name] = amount;
   }
   total.add(parse_resources(api::object(pod, "spec.overhead")));
   total.pods = 1;
@@ -137,15 +158,22 @@ void parse_containers(PodInfo& info, const api::Json& pod) {
       if (wanted.port > 0) info.ports.push_back(std::move(wanted));
     }
   };
-  for (const auto& container : api::list(pod, "spec.containers")) {
-    take(container);
-    info.images.emplace_back(api::str(container, "image"));
-  }
-  for (const auto& container : api::list(pod, "spec.initContainers")) {
-    if (api::str(container, "restartPolicy") == "Always") take(container);
-    info.images.emplace_back(api::str(container, "image"));
-  }
+  const auto add_image = [&](std::string_view name) {
+    const bool has_version = name.find(':', name.rfind('/') + 1) != std::string_view::npos;
+    info.images.push_back(std::string(name) + (has_version ? "" : ":latest"));
+  };
+  const auto add_container = [&](const api::Json& container, bool keeps_running) {
+    if (keeps_running) take(container);
+    add_image(api::str(container, "image"));
+    for (const auto& rule : api::list(container, "restartPolicyRules"))
+      if (api::str(rule, "action") == "RestartAllContainers") info.restarts_all_containers = true;
+  };
+  for (const auto& container : api::list(pod, "spec.containers")) add_container(container, true);
+  for (const auto& container : api::list(pod, "spec.initContainers"))
+    add_container(container, api::str(container, "restartPolicy") == "Always");
   info.containers = info.images.size();
+  for (const auto& volume : api::list(pod, "spec.volumes"))
+    if (const auto image = api::str(volume, "image.reference"); !image.empty()) add_image(image);
 }
 
 void parse_tolerations(PodInfo& info, const api::Json& pod) {
@@ -169,7 +197,11 @@ PodPtr make_pod_info(const api::Object& pod) {
   info->uid = pod.uid();
   info->node = api::str(json, "spec.nodeName");
   info->nominated_node = api::str(json, "status.nominatedNodeName");
-  if (const auto* owner = api::controller_of(pod)) info->controller_uid = api::str(*owner, "uid");
+  if (const auto* owner = api::controller_of(pod)) {
+    const auto kind = api::str(*owner, "kind");
+    if (kind == "ReplicaSet" || kind == "ReplicationController" || kind == "StatefulSet")
+      info->controller_uid = api::str(*owner, "uid");
+  }
   info->labels = api::object(json, "metadata.labels");
   info->priority = api::num(json, "spec.priority");
   info->terminating = pod.deleting();
@@ -205,6 +237,9 @@ void NodeInfo::set_node(const api::Object& node) {
   labels = api::object(json, "metadata.labels");
   unschedulable = api::flag(json, "spec.unschedulable");
   allocatable = parse_resources(api::object(json, "status.allocatable"));
+  const auto& features = api::list(json, "status.declaredFeatures");
+  can_restart_all_containers = std::find(features.begin(), features.end(),
+                                         api::Json("RestartAllContainersOnContainerExits")) != features.end();
   taints.clear();
   for (const auto& entry : api::list(json, "spec.taints")) {
     taints.push_back(Taint{std::string(api::str(entry, "key")), std::string(api::str(entry, "value")),

@@ -22,11 +22,13 @@ struct Resources {
 
   void add(const Resources& other, int sign = 1);
   void raise_to(const Resources& other);  // the larger of each
+  bool operator==(const Resources&) const = default;
 };
 // From a ResourceList ({"cpu": "100m", ...}).
 Resources parse_resources(const api::JsonObject& list);
 // What a pod asks for: containers and sidecars together, or the largest init container if that is more; a
-// pod-level request instead of either; and its overhead.
+// pod-level request instead of either; and its overhead. During a resize, the larger of the old and the new
+// amount counts.
 Resources pod_requests(const api::Json& pod);
 
 struct Toleration {
@@ -64,7 +66,7 @@ struct SpreadConstraint {
   bool hard = true;
   bool honor_affinity = true, honor_taints = false;
   api::LabelSelector selector;
-  bool by_controller = false;  // count pods of the same controller instead of by labels (default spreading)
+  bool by_controller = false;  // count only pods of the same controller (default spreading)
 };
 
 // A volume that stands for a claim of the pod's namespace.
@@ -76,7 +78,8 @@ struct PodVolume {
 struct PodInfo {
   api::Packed object;
   api::Key key;
-  std::string uid, node, nominated_node, controller_uid;
+  std::string uid, node, nominated_node;
+  std::string controller_uid;  // only of a ReplicaSet, a ReplicationController or a StatefulSet
   api::JsonObject labels;
   std::int64_t priority = 0;
   bool terminating = false, never_preempts = false, gated = false;
@@ -89,7 +92,8 @@ struct PodInfo {
   std::vector<std::pair<std::int64_t, NodeTerm>> preferred_nodes;
   std::vector<PodAffinityTerm> required_affinity, required_anti, preferred_affinity, preferred_anti;
   std::vector<SpreadConstraint> spread;
-  std::vector<std::string> images;
+  std::vector<std::string> images;       // of containers and volumes, with a tag or a digest
+  bool restarts_all_containers = false;  // by a rule, which the node must support
   std::vector<PodVolume> claims;
   std::vector<api::dra::PodClaim> devices;
   std::size_t containers = 0;
@@ -104,7 +108,7 @@ struct NodeInfo {
   bool known = false;  // false: pods name it, but there is no such Node object
   api::JsonObject labels;
   std::vector<Taint> taints;
-  bool unschedulable = false;
+  bool unschedulable = false, can_restart_all_containers = false;
   Resources allocatable, requested, scored;
   std::map<std::string, std::int64_t> images;  // name -> bytes
   std::vector<HostPort> ports;

@@ -13,9 +13,10 @@ using PlaceCounts = std::map<Place, std::int64_t>;
 
 struct AffinityState {
   PlaceCounts refused;                // places that terms of running pods forbid to this pod
-  std::vector<PlaceCounts> wanted;    // per required affinity term: pods it selects, by place
+  std::vector<PlaceCounts> wanted;    // per required affinity term: pods that all terms select
   std::vector<PlaceCounts> unwanted;  // per required anti-affinity term
   api::JsonObject ns_labels;          // of the pod's own namespace
+  const ClusterView* view = nullptr;
 };
 
 struct Score {
@@ -25,6 +26,11 @@ struct Score {
 bool selects(const PodAffinityTerm& term, const PodInfo& other, const ClusterView& view) {
   if (!term.namespace_selector) return term.selects(other.key.ns, {}, other.labels);
   return term.selects(other.key.ns, view.namespace_labels(other.key.ns), other.labels);
+}
+
+bool all_select(const std::vector<PodAffinityTerm>& terms, const PodInfo& other, const ClusterView& view) {
+  return std::all_of(terms.begin(), terms.end(),
+                     [&](const PodAffinityTerm& term) { return selects(term, other, view); });
 }
 
 // Namespaces whose pods a term may select: a walk over those, not over the cluster.
@@ -44,15 +50,17 @@ std::unordered_map<std::string, const NodeInfo*> nodes_by_name(const ClusterView
   return nodes;
 }
 
+// A pod counts only if the terms in `also` select it too.
 PlaceCounts count_selected(const PodAffinityTerm& term, const ClusterView& view,
-                           const std::unordered_map<std::string, const NodeInfo*>& nodes) {
+                           const std::unordered_map<std::string, const NodeInfo*>& nodes,
+                           const std::vector<PodAffinityTerm>& also = {}) {
   PlaceCounts counts;
   for (const auto& ns : namespaces_of(term, view)) {
     for (const auto& [node_name, pods] : view.pods_in_namespace(ns)) {
       const auto node = nodes.find(node_name);
       if (node == nodes.end() || !node->second->has_label(term.topology_key)) continue;
-      const auto matching = std::count_if(pods.begin(), pods.end(), [&term](const PodPtr& pod) {
-        return term.selector.matches(pod->labels);
+      const auto matching = std::count_if(pods.begin(), pods.end(), [&](const PodPtr& pod) {
+        return term.selector.matches(pod->labels) && (also.size() < 2 || all_select(also, *pod, view));
       });
       if (matching > 0) counts[{term.topology_key, node->second->label(term.topology_key)}] += matching;
     }
@@ -71,13 +79,15 @@ class InterPodAffinity : public Plugin {
 
   Status pre_filter(CycleState& state, const PodInfo& pod, const ClusterView& view) override {
     AffinityState made;
+    made.view = &view;
     made.ns_labels = view.namespace_labels(pod.key.ns);
     for (const auto* node : view.nodes_with_affinity()) {
       for (const auto& other : node->pods) count_refusals(made, pod, *other, *node, 1);
     }
     if (!pod.required_affinity.empty() || !pod.required_anti.empty()) {
       const auto nodes = nodes_by_name(view);
-      for (const auto& term : pod.required_affinity) made.wanted.push_back(count_selected(term, view, nodes));
+      for (const auto& term : pod.required_affinity)
+        made.wanted.push_back(count_selected(term, view, nodes, pod.required_affinity));
       for (const auto& term : pod.required_anti) made.unwanted.push_back(count_selected(term, view, nodes));
     } else if (made.refused.empty()) {
       return Status::skip();
@@ -190,18 +200,12 @@ class InterPodAffinity : public Plugin {
     count_refusals(*state, pod, other, node, sign);
     const auto count = [&](const std::vector<PodAffinityTerm>& terms, std::vector<PlaceCounts>& counts) {
       for (std::size_t i = 0; i < terms.size(); ++i) {
-        // Namespaces by selector are known for the pod's own namespace only; preemption's what-if is as
-        // exact.
-        if (!node.has_label(terms[i].topology_key)) continue;
-        if (!terms[i].selects(other.key.ns, other.key.ns == pod.key.ns ? state->ns_labels : api::JsonObject(),
-                              other.labels)) {
-          continue;
-        }
+        if (!node.has_label(terms[i].topology_key) || !selects(terms[i], other, *state->view)) continue;
         const Place place{terms[i].topology_key, node.label(terms[i].topology_key)};
         if ((counts[i][place] += sign) == 0) counts[i].erase(place);
       }
     };
-    count(pod.required_affinity, state->wanted);
+    if (all_select(pod.required_affinity, other, *state->view)) count(pod.required_affinity, state->wanted);
     count(pod.required_anti, state->unwanted);
   }
 

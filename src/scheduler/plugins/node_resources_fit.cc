@@ -49,7 +49,8 @@ class NodeResourcesFit : public Plugin {
   bool may_help(const ClusterEvent& event) const override {
     using Kind = ClusterEvent::Kind;
     return event.kind == Kind::kNodeAdded || event.kind == Kind::kPodRemoved ||
-           event.kind == Kind::kPodChanged || (event.kind == Kind::kNodeChanged && event.allocatable);
+           event.kind == Kind::kPodChanged || event.kind == Kind::kDevicesChanged ||
+           (event.kind == Kind::kNodeChanged && event.allocatable);
   }
 
  private:
@@ -65,7 +66,7 @@ class NodeResourcesFit : public Plugin {
   const DeviceBook* devices_;
 };
 
-// Prefers nodes on which cpu and memory would be used up alike.
+// Prefers nodes on which the pod brings the used shares of CPU and memory closer together.
 class BalancedAllocation : public Plugin {
  public:
   std::string name() const override { return "NodeResourcesBalancedAllocation"; }
@@ -80,13 +81,18 @@ class BalancedAllocation : public Plugin {
   }
 
   std::int64_t score(const CycleState&, const PodInfo& pod, const NodeInfo& node) override {
+    if (node.allocatable.milli_cpu <= 0 || node.allocatable.memory <= 0) return kMaxScore * 3 / 4;
     const auto share = [](std::int64_t used, std::int64_t total) {
-      return total <= 0 ? 1.0 : std::min(1.0, static_cast<double>(used) / static_cast<double>(total));
+      return std::min(1.0, static_cast<double>(used) / static_cast<double>(total));
     };
-    const auto cpu = share(node.requested.milli_cpu + pod.requests.milli_cpu, node.allocatable.milli_cpu);
-    const auto memory = share(node.requested.memory + pod.requests.memory, node.allocatable.memory);
-    const auto deviation = std::abs(cpu - memory) / 2;  // the standard deviation of two shares
-    return static_cast<std::int64_t>((1 - deviation) * static_cast<double>(kMaxScore));
+    const auto balance = [&](std::int64_t milli_cpu, std::int64_t bytes) {
+      const auto cpu = share(node.requested.milli_cpu + milli_cpu, node.allocatable.milli_cpu);
+      const auto memory = share(node.requested.memory + bytes, node.allocatable.memory);
+      const auto deviation = std::abs(cpu - memory) / 2;  // the standard deviation of two shares
+      return static_cast<std::int64_t>((1 - deviation) * static_cast<double>(kMaxScore));
+    };
+    const auto gain = balance(pod.requests.milli_cpu, pod.requests.memory) - balance(0, 0);
+    return kMaxScore / 2 + (kMaxScore / 2 + gain) / 2;
   }
 
   bool may_help(const ClusterEvent&) const override { return false; }

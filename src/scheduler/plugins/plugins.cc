@@ -19,6 +19,7 @@ Plugins default_plugins(VolumeBook* book, DeviceBook* devices) {
   if (devices != nullptr) made.push_back(plugins::make_dynamic_resources(*devices));
   made.push_back(plugins::make_pod_topology_spread());
   made.push_back(plugins::make_inter_pod_affinity());
+  made.push_back(plugins::make_node_declared_features());
   made.push_back(plugins::make_balanced_allocation());
   made.push_back(plugins::make_image_locality());
   return made;

@@ -7,6 +7,7 @@ namespace mk::scheduler::plugins {
 
 std::unique_ptr<Plugin> make_node_unschedulable();
 std::unique_ptr<Plugin> make_node_name();
+std::unique_ptr<Plugin> make_node_declared_features();
 std::unique_ptr<Plugin> make_taint_toleration();
 std::unique_ptr<Plugin> make_node_affinity();
 std::unique_ptr<Plugin> make_node_ports();

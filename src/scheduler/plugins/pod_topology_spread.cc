@@ -2,6 +2,7 @@
 #include <cmath>
 #include <limits>
 
+#include "mk/base/strings.h"
 #include "plugins/plugins.h"
 
 namespace mk::scheduler::plugins {
@@ -43,8 +44,9 @@ bool node_counts(const SpreadConstraint& constraint, const PodInfo& pod, const N
 
 bool pod_counts(const SpreadConstraint& constraint, const PodInfo& pod, const PodInfo& other) {
   if (other.terminating || other.key.ns != pod.key.ns) return false;
-  if (constraint.by_controller) return other.controller_uid == pod.controller_uid;
-  return constraint.selector.matches(other.labels);
+  if (constraint.by_controller)
+    return other.controller_uid == pod.controller_uid && constraint.selector.matches(other.labels);
+  return !constraint.selector.everything() && constraint.selector.matches(other.labels);  // as in Kubernetes
 }
 
 // Only pods of the namespace are walked, and each node once.
@@ -71,11 +73,10 @@ std::vector<SpreadConstraint> default_constraints(const PodInfo& pod, const Clus
   SpreadConstraint constraint;
   constraint.hard = false;
   constraint.by_controller = !pod.controller_uid.empty();
-  if (!constraint.by_controller) {
-    const auto selectors = view.service_selectors(pod);
-    if (selectors.empty()) return {};
-    constraint.selector = selectors.front();
-  }
+  std::vector<std::string> selectors;  // a pod counts if all of the pod's Services select it
+  for (const auto& selector : view.service_selectors(pod)) selectors.push_back(selector.str());
+  if (selectors.empty() && !constraint.by_controller) return {};
+  constraint.selector = api::LabelSelector::parse(join(selectors, ",")).value_or(api::LabelSelector());
   std::vector<SpreadConstraint> made(2, constraint);
   made[0].topology_key = kHostname;
   made[0].max_skew = 3;
@@ -220,7 +221,9 @@ class PodTopologySpread : public Plugin {
     soft.counts.push_back(count(constraint, pod, view, false, included));
     std::set<std::string> values;
     for (const auto* node : nodes) {
-      if (node->has_label(constraint.topology_key)) values.insert(node->label(constraint.topology_key));
+      if (included(*node))
+        values.insert(constraint.topology_key == kHostname ? node->name
+                                                           : node->label(constraint.topology_key));
     }
     soft.weights.push_back(std::log(static_cast<double>(values.size()) + 2));
   }

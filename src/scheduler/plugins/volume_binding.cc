@@ -6,6 +6,26 @@ namespace {
 
 constexpr char kVolumeBinding[] = "VolumeBinding";
 
+// Kubernetes' plugin VolumeZone: a volume may name its zones or regions in labels, joined by "__". A node
+// without any such label belongs to a cluster of one zone.
+bool is_in_zone_of(const api::Object& volume, const NodeInfo& node) {
+  constexpr std::pair<const char*, const char*> kLabels[] = {
+      // each with the label that has replaced it
+      {"failure-domain.beta.kubernetes.io/zone", "topology.kubernetes.io/zone"},
+      {"failure-domain.beta.kubernetes.io/region", "topology.kubernetes.io/region"},
+      {"topology.kubernetes.io/zone", "topology.kubernetes.io/zone"},
+      {"topology.kubernetes.io/region", "topology.kubernetes.io/region"}};
+  bool node_has_zone = false, matches = true;
+  for (const auto& [key, successor] : kLabels) {
+    node_has_zone |= node.has_label(key);
+    const std::string zones(volume.label(key));
+    if (zones.empty()) continue;
+    const std::string own = node.label(node.has_label(key) ? key : successor);
+    matches &= ("__" + zones + "__").find("__" + own + "__") != std::string::npos;
+  }
+  return matches || !node_has_zone;
+}
+
 // Where a pod's volumes are, or can be.
 class VolumeBinding : public Plugin {
  public:
@@ -26,6 +46,7 @@ class VolumeBinding : public Plugin {
     for (const auto& [volume, terms] : claims->bound) {
       if (!terms.empty() && !api::any_term_matches(terms, node.labels, node.name))
         return Status::unresolvable("node(s) didn't match PersistentVolume's node affinity");
+      if (!is_in_zone_of(volume, node)) return Status::unresolvable("node(s) had no available volume zone");
     }
     std::vector<ClaimChoice> choices;
     return VolumeBook::choose(*claims, node, choices);
@@ -39,7 +60,7 @@ class VolumeBinding : public Plugin {
     if (!status.ok() || claims.open.empty()) return status;
     std::vector<ClaimChoice> choices;
     status = VolumeBook::choose(claims, node, choices);
-    if (status.ok()) book_.promise(pod, node.name, std::move(choices));
+    if (status.ok()) book_.promise(pod, node, std::move(choices));
     return status;
   }
 

@@ -42,7 +42,8 @@ class VolumeRestrictions : public Plugin {
     const auto* kept = state.get<State>(kVolumeRestrictions);
     if (kept == nullptr || kept->uses == 0) return Status::success();
     return Status::unschedulable(
-        "node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode");
+        "node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already in-use "
+        "by another pod");
   }
 
   void pod_added(CycleState& state, const PodInfo& pod, const PodInfo& other, const NodeInfo&) override {

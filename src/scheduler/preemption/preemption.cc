@@ -17,8 +17,9 @@ bool more_important(const PodPtr& a, const PodPtr& b) {
 }
 
 struct Victims {
-  std::vector<PodPtr> pods;        // the most important first
-  std::size_t protected_ones = 0;  // by budgets
+  std::vector<PodPtr> pods;          // the most important first
+  std::size_t protected_ones = 0;    // by budgets
+  std::vector<std::string> reasons;  // why there are none
 };
 
 // The pods that must leave so that the pod fits; none when even all of lower priority are not enough.
@@ -30,12 +31,13 @@ Victims victims_on(const Cycle& base, const NodeInfo& present, const Nominated& 
   for (const auto& other : present.pods) {
     if (other->priority < cycle.pod()->priority) lower.push_back(other);
   }
-  if (lower.empty()) return {};
+  if (lower.empty()) return {{}, 0, {kNoVictims}};
   for (const auto& other : lower) {
     node.remove_pod(other->uid);
     cycle.remove_pod(*other, node);
   }
-  if (!filter_with_nominated(cycle, node, nominated).status.ok()) return {};
+  if (auto refusal = filter_with_nominated(cycle, node, nominated); !refusal.status.ok())
+    return {{}, 0, std::move(refusal.status.reasons)};
   // Let back in as many as possible: first those that a budget protects, each time the most important first.
   std::sort(lower.begin(), lower.end(), more_important);
   const auto kept = protected_pods(lower, budgets);
@@ -75,7 +77,7 @@ bool leaves_for_another(const PodInfo& pod) {
   const api::Object object = pod.object.open();
   const auto& conditions = api::list(object.json(), "status.conditions");
   return std::any_of(conditions.begin(), conditions.end(), [](const api::Json& condition) {
-    return api::str(condition, "type") == "DisruptionTarget" &&
+    return api::str(condition, "type") == "DisruptionTarget" && api::str(condition, "status") == "True" &&
            api::str(condition, "reason") == "PreemptionByScheduler";
   });
 }
@@ -117,7 +119,7 @@ Preemption plan_preemption(Plugins& plugins, const Cache& cache, const PodPtr& p
     }
     auto victims = victims_on(cycle, *node, nominated, budgets);
     if (victims.pods.empty()) {
-      ++reasons[kNoVictims];
+      for (const auto& reason : victims.reasons) ++reasons[reason];
       continue;
     }
     const auto cost = cost_of(victims);

@@ -24,6 +24,8 @@ std::string_view name_of(const ClusterEvent& event) {
       return "NodeAdd";
     case Kind::kNodeChanged:
       return "NodeUpdate";
+    case Kind::kNodeRemoved:
+      return "NodeDelete";
     case Kind::kPodAdded:
       return "AssignedPodAdd";
     case Kind::kPodChanged:

@@ -228,17 +228,17 @@ Status VolumeBook::choose(const PodClaims& claims, const NodeInfo& node, std::ve
 
 // --- promises -------------------------------------------------------------------------------------------
 
-void VolumeBook::promise(const PodInfo& pod, const std::string& node, std::vector<ClaimChoice> choices) {
+void VolumeBook::promise(const PodInfo& pod, const NodeInfo& node, std::vector<ClaimChoice> choices) {
   release(pod.uid);
   for (const auto& choice : choices) {
     const std::string claim(choice.claim.uid());
     if (choice.volume) {
       promised_volumes_[std::string(choice.volume.name())] = claim;
     } else {
-      promised_nodes_[claim] = node;
+      promised_nodes_[claim] = node.name;
     }
   }
-  promises_[pod.uid] = Promise{node, std::move(choices)};
+  promises_[pod.uid] = Promise{node.name, node.labels, std::move(choices)};
 }
 
 // A claim that two pods share stays promised while one of them is on its way: what the other forgets is
@@ -263,7 +263,7 @@ rt::Task<Result<void>> VolumeBook::carry_out(PodPtr pod) {
   while (true) {
     std::size_t bound = 0;
     for (const auto& choice : promise.choices) {
-      MK_CO_ASSIGN(const bool done, settled(choice, promise.node));
+      MK_CO_ASSIGN(const bool done, settled(choice, promise));
       if (done) ++bound;
     }
     if (bound == promise.choices.size()) co_return ok();
@@ -300,14 +300,30 @@ rt::Task<Result<void>> VolumeBook::write(ClaimChoice choice, std::string node) {
   co_return ok();
 }
 
-Result<bool> VolumeBook::settled(const ClaimChoice& choice, const std::string& node) const {
+Result<bool> VolumeBook::settled(const ClaimChoice& choice, const Promise& promise) const {
+  const std::string& node = promise.node;
   const auto name = choice.claim.key();
   const auto claim = claims_.get(name);
   if (!claim || claim.uid() != choice.claim.uid())
     return Error(Reason::kConflict, fmt::format("error getting PVC {}: it is gone", name.str()));
   if (fully_bound(claim)) {
-    if (!choice.volume || api::str(claim.json(), "spec.volumeName") == choice.volume.name()) return true;
-    return Error(Reason::kConflict, fmt::format("claim {} was bound to another volume", name.str()));
+    const std::string bound_to(api::str(claim.json(), "spec.volumeName"));
+    if (choice.volume && bound_to != choice.volume.name())
+      return Error(Reason::kConflict, fmt::format("claim {} was bound to another volume", name.str()));
+    // A provisioner may have ignored the selected node.
+    const auto volume = volumes_.get(api::Key("", bound_to));
+    if (!volume) return false;
+    const auto terms = terms_of(volume);
+    if (terms.empty() || api::any_term_matches(terms, promise.node_labels, node)) return true;
+    return Error(Reason::kConflict,
+                 fmt::format("pv \"{}\" node affinity doesn't match node \"{}\"", bound_to, node));
+  }
+  if (choice.volume) {
+    const auto volume = volumes_.get(choice.volume.key());
+    if (!volume ||
+        (volume.resource_version() != choice.volume.resource_version() && !refers_to(volume, claim)))
+      return Error(Reason::kConflict, fmt::format("pv \"{}\" is no longer reserved for claim {}",
+                                                  choice.volume.name(), name.str()));
   }
   // Our own write may not have come back yet: only a newer claim can say that it was taken back.
   const bool newer = claim.resource_version() != choice.claim.resource_version();

@@ -63,7 +63,7 @@ class VolumeBook {
   // What the open claims get on the node; a refusal says why they get nothing.
   static Status choose(const PodClaims& claims, const NodeInfo& node, std::vector<ClaimChoice>& out);
 
-  void promise(const PodInfo& pod, const std::string& node, std::vector<ClaimChoice> choices);
+  void promise(const PodInfo& pod, const NodeInfo& node, std::vector<ClaimChoice> choices);
   bool promised(const std::string& uid) const { return promises_.count(uid) != 0; }
   void release(const std::string& uid);
   // Writes the pod's promises and waits until all its claims are bound. After an error: release, and try
@@ -73,13 +73,14 @@ class VolumeBook {
  private:
   struct Promise {
     std::string node;
+    api::JsonObject node_labels;
     std::vector<ClaimChoice> choices;
   };
   Status read_claim(const PodInfo& pod, const PodVolume& volume, PodClaims& out) const;
   OpenClaim open_claim(const api::Object& claim, const api::Object& storage_class) const;
   rt::Task<Result<void>> write(ClaimChoice choice, std::string node);
   // True: bound.
-  Result<bool> settled(const ClaimChoice& choice, const std::string& node) const;
+  Result<bool> settled(const ClaimChoice& choice, const Promise& promise) const;
 
   client::Client& client_;
   rt::Clock& clock_;

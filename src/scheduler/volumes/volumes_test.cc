@@ -257,3 +257,45 @@ TEST_CASE("a claim for one pod has one pod at a time") {
   world.settle(30s);
   CHECK(world.node_of("q") == "one");
 }
+
+TEST_CASE("a pod is not bound to a node that its new volume cannot reach") {
+  World world;
+  world.claim("a", "made");
+  world.pod("p", "a");
+  const std::string other = world.selected("a") == "one" ? "two" : "one";
+  world.volume("v", other);
+  world.complete("a", "v");
+  CHECK(world.node_of("p") == other);
+}
+
+TEST_CASE("a pod stops waiting for a volume that is deleted") {
+  World world;
+  world.volume("v", "two");
+  world.claim("a", "late");
+  world.pod("p", "a");
+  world.server.erase(kVolumes, api::Key("", "v"));
+  world.volume("w", "one");
+  world.settle();
+  CHECK(world.owner_of("w") == "a");
+}
+
+TEST_CASE("the zone labels of a volume restrict the nodes that have a zone") {
+  World world;
+  const auto put_in_zone = [&world](const std::string& node, const std::string& zone) {
+    world.put(kNodes, "{apiVersion: v1, kind: Node, metadata: {name: " + node +
+                          ", labels: {topology.kubernetes.io/zone: " + zone +
+                          "}}, status: {allocatable: {pods: 10}}}");
+  };
+  put_in_zone("one", "a");
+  put_in_zone("two", "b");
+  world.put(kVolumes,
+            "{apiVersion: v1, kind: PersistentVolume, metadata: {name: v, labels: "
+            "{failure-domain.beta.kubernetes.io/zone: aa__c}}}");
+  world.claim("a", "late");
+  world.complete("a", "v");
+  world.pod("p", "a");
+  CHECK(world.waiting_for("p").find("2 node(s) had no available volume zone") != std::string::npos);
+  put_in_zone("two", "c");
+  world.settle();
+  CHECK(world.node_of("p") == "two");
+}
