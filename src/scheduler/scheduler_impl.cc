@@ -275,8 +275,13 @@ rt::Task<> SchedulerImpl::schedule_loop() {
       group_.spawn("bind", bind(pod, decision.node));
     } else {
       measures_.end(pod->uid, "unschedulable");
-      auto preemption = plan_preemption(plugins_, cache_, pod, decision.diagnosis, nominated_,
-                                        read_budgets(budgets_.all()));
+      const auto undoes = [&](const auto& plugin) {
+        return decision.diagnosis.plugins.contains(plugin->name()) && plugin->has_work_to_undo(*pod);
+      };
+      Preemption preemption;
+      if (std::none_of(plugins_.begin(), plugins_.end(), undoes))
+        preemption = plan_preemption(plugins_, cache_, pod, decision.diagnosis, nominated_,
+                                     read_budgets(budgets_.all()));
       if (!preemption.victims.empty()) measures_.preempted(preemption.victims.size());
       // The node is reserved before the next decision, so that no other pod takes it.
       if (!preemption.node.empty() || preemption.in_vain) nominate(pod, preemption.node);
@@ -346,6 +351,7 @@ rt::Task<> SchedulerImpl::bind(PodPtr pod, std::string node) {
   measures_.extension_point("PreBind", start, ready.ok());
   if (!ready.ok()) {
     forget_assumed(pod->uid);
+    for (const auto& plugin : plugins_) co_await plugin->binding_failed(pod);
     co_await refused(pod, std::string(ready.error().message()));
     co_return;
   }

@@ -60,7 +60,7 @@ TEST_CASE("a pod that fits nowhere says why, and is bound as soon as there is ro
   CHECK(api::str(condition, "type") == "PodScheduled");
   CHECK(api::str(condition, "reason") == "Unschedulable");
   CHECK(api::str(condition, "message") ==
-        "0/1 nodes are available: 1 node(s) had untolerated taint {k: v}. preemption: 0/1 nodes are "
+        "0/1 nodes are available: 1 node(s) had untolerated taint(s). preemption: 0/1 nodes are "
         "available: 1 "
         "Preemption is not helpful for scheduling.");
   const auto writes = world.server.count("patch", kPods);

@@ -140,6 +140,7 @@ Status DeviceBook::choose(const PodDevices& devices, const NodeInfo& node, std::
 // --- promises -------------------------------------------------------------------------------------------
 
 void DeviceBook::promise(const PodInfo& pod, std::vector<ClaimedDevices> devices) {
+  reserving_pods_.insert(pod.uid);
   for (ClaimedDevices& each : devices) {
     const std::string key = each.claim_uid.empty() ? extended_of(pod.uid) : each.claim_uid;
     promises_[key] = Promise{pod.uid, std::move(each)};
@@ -153,6 +154,7 @@ bool DeviceBook::promised(const std::string& uid) const {
 
 // What is being written stays promised until the watch shows it or it has failed.
 void DeviceBook::release(const std::string& uid) {
+  if (reserving_pods_.erase(uid) != 0) event_.notify_all();
   const auto before = promises_.size();
   for (auto it = promises_.begin(); it != promises_.end();) {
     if (it->second.pod != uid) {
@@ -182,7 +184,7 @@ rt::Task<Result<void>> DeviceBook::carry_out(PodPtr pod) {
     const Object claim = claims_.get(key);
     if (!claim) co_return Error(Reason::kNotFound, fmt::format("resourceclaim \"{}\" not found", key.name));
     if (!reserved_for(claim, pod->uid)) MK_CO_TRY(co_await bind_promised(pod, key, std::string(claim.uid())));
-    MK_CO_TRY(co_await wait_attached(key));
+    MK_CO_TRY(co_await wait_attached(key, pod->uid));
   }
   co_return co_await make_extended(pod);
 }
@@ -211,7 +213,7 @@ rt::Task<Result<void>> DeviceBook::make_extended(PodPtr pod) {
   while (!claims_.get(key) && clock_.mono() < deadline)
     co_await rt::race(event_.wait(), clock_.sleep_until(deadline));
   auto done = co_await bind_promised(pod, key, extended_of(pod->uid));
-  if (done.ok()) done = co_await wait_attached(key);
+  if (done.ok()) done = co_await wait_attached(key, pod->uid);
   if (done.ok()) done = co_await tell_pod(pod, key.name, wanted.mappings);
   if (done.ok()) co_return ok();
   // The next try makes another.
@@ -290,8 +292,9 @@ rt::Task<> DeviceBook::wait_shown(api::Key key, std::string pod_uid) {
   }
 }
 
-rt::Task<Result<void>> DeviceBook::wait_attached(api::Key key) {
+rt::Task<Result<void>> DeviceBook::wait_attached(api::Key key, std::string pod_uid) {
   while (true) {
+    if (!reserving_pods_.contains(pod_uid)) co_return Error(Reason::kConflict, "the binding was cancelled");
     const Object claim = claims_.get(key);
     if (!claim || !is_allocated(claim)) co_return Error(Reason::kNotFound, "claim " + key.str() + " is gone");
     const Binding state = binding_of(claim, clock_.now());
@@ -302,23 +305,45 @@ rt::Task<Result<void>> DeviceBook::wait_attached(api::Key key) {
   }
 }
 
-rt::Task<> DeviceBook::free_claim(PodPtr pod) {
+rt::Task<> DeviceBook::leave_claims(PodPtr pod) {
   for (const PodClaim& wanted : pod->devices) {
     const Object claim = claims_.get(api::Key(pod->key.ns, wanted.claim));
+    if (!claim || !reserved_for(claim, pod->uid)) continue;
+    auto json = claim.json();
+    auto users = api::list(json, "status.reservedFor");
+    const auto is_pod = [&pod](const Json& user) { return api::str(user, "uid") == pod->uid; };
+    users.erase(std::remove_if(users.begin(), users.end(), is_pod), users.end());
+    api::set(json, "status.reservedFor", std::move(users));
+    Object left(std::move(json));
+    const auto done =
+        co_await client_.update(kResourceClaims, std::move(left), "status", client::WriteOptions());
+    if (!done.ok())
+      kLog.warn("cannot remove a pod from a resource claim", "claim", claim.key().str(), "error",
+                done.error().message());
+  }
+}
+
+Object DeviceBook::stuck_claim(const PodInfo& pod) const {
+  for (const PodClaim& wanted : pod.devices) {
+    Object claim = claims_.get(api::Key(pod.key.ns, wanted.claim));
     if (!claim || !is_allocated(claim)) continue;
     if (nodes_of(claim).empty() && binding_of(claim, clock_.now()) != Binding::kFailed) continue;
     const auto& users = api::list(claim.json(), "status.reservedFor");
-    const bool only_mine = users.empty() || (users.size() == 1 && reserved_for(claim, pod->uid));
-    if (!only_mine) continue;
-    const Object freed = claim.with([](Json& json) {
-      for (const char* field : {"status.allocation", "status.reservedFor", "status.devices"})
-        api::erase(json, field);
-    });
-    const auto done = co_await client_.update(kResourceClaims, freed, "status", client::WriteOptions());
-    if (!done.ok())
-      kLog.warn("cannot free a resource claim", "claim", claim.key().str(), "error", done.error().message());
-    co_return;
+    if (users.empty() || (users.size() == 1 && reserved_for(claim, pod.uid))) return claim;
   }
+  return {};
+}
+
+rt::Task<> DeviceBook::free_claim(PodPtr pod) {
+  const Object claim = stuck_claim(*pod);
+  if (!claim) co_return;
+  const Object freed = claim.with([](Json& json) {
+    for (const char* field : {"status.allocation", "status.reservedFor", "status.devices"})
+      api::erase(json, field);
+  });
+  const auto done = co_await client_.update(kResourceClaims, freed, "status", client::WriteOptions());
+  if (!done.ok())
+    kLog.warn("cannot free a resource claim", "claim", claim.key().str(), "error", done.error().message());
 }
 
 }  // namespace mk::scheduler

@@ -60,7 +60,11 @@ class DeviceBook {
   void release(const std::string& uid);
   // Writes the pod's promises, reserves all its claims for it, and waits until the watch shows that.
   rt::Task<Result<void>> carry_out(PodPtr pod);
-  // Frees a claim that keeps a pod from running anywhere and that nobody else uses.
+  // Removes a pod that was not bound from the users of its claims.
+  rt::Task<> leave_claims(PodPtr pod);
+  // Returns a claim that restricts the pod's nodes and has no other user, or an empty object.
+  api::Object stuck_claim(const PodInfo& pod) const;
+  // Deallocates that claim.
   rt::Task<> free_claim(PodPtr pod);
 
  private:
@@ -75,7 +79,7 @@ class DeviceBook {
   rt::Task<Result<void>> tell_pod(PodPtr pod, std::string claim, api::JsonArray mappings);
   rt::Task<Result<void>> write(const PodInfo& pod, api::Object claim, const api::Json& allocation);
   rt::Task<> wait_shown(api::Key key, std::string pod_uid);
-  rt::Task<Result<void>> wait_attached(api::Key key);
+  rt::Task<Result<void>> wait_attached(api::Key key, std::string pod_uid);
   void forget(const std::string& claim_uid);
 
   client::Client& client_;
@@ -83,6 +87,7 @@ class DeviceBook {
   client::Informer claims_, slices_, classes_, taint_rules_;
   DeviceSelectors selectors_;
   std::map<std::string, Promise> promises_;  // by uid of the claim
+  std::set<std::string> reserving_pods_;     // uids, from promise() to release()
   std::function<void()> changed_;
   rt::Event event_;
 };

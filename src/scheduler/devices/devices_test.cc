@@ -400,3 +400,38 @@ TEST_CASE("a node with a better alternative is preferred") {
   CHECK(world.devices_of("x") == "two/gpu-1 ");
   CHECK_FALSE(world.node_of("y").empty());
 }
+
+TEST_CASE("a claim that ties a pod to a full node is freed before any pod is preempted") {
+  World world;
+  world.put(kPods,
+            "{apiVersion: v1, kind: Pod, metadata: {namespace: default, name: low, uid: low}, spec: "
+            "{nodeName: one, "
+            "containers: [{name: c, resources: {requests: {cpu: '4'}}}]}}");
+  world.claim("tied", "{name: r, exactly: {deviceClassName: gpu, allocationMode: ExactCount, count: 1}}");
+  auto tied = world.server.find(kResourceClaims, api::Key("default", "tied")).json();
+  api::set(tied, "status.allocation",
+           *api::parse_yaml("{nodeSelector: {nodeSelectorTerms: [{matchFields: [{key: metadata.name, "
+                            "operator: In, values: [one]}]}]}}"));
+  world.server.put(kResourceClaims, tied);
+  world.settle();
+  world.pod("high", "tied", ", priority: 9, overhead: {cpu: '1'}");
+  CHECK(world.node_of("high") == "two");
+  CHECK_FALSE(world.server.find(kPods, api::Key("default", "low")).deleting());
+}
+
+TEST_CASE("a pod leaves its claim when its node is deleted while the device is being attached") {
+  World world;
+  world.slice("far", "allNodes: true",
+              "{name: a, bindingConditions: [Attached], bindingFailureConditions: [Failed]}",
+              "far.example.com");
+  world.device_class("gpu", "device.driver == 'far.example.com'");
+  world.want("p", "count: 1");
+  const auto is_reserved = [&world] {
+    return reserved_for(world.server.find(kResourceClaims, api::Key("default", "p")), "p");
+  };
+  REQUIRE(is_reserved());
+  for (const char* name : {"one", "two"}) world.server.erase(kNodes, api::Key("", name));
+  world.settle();
+  CHECK_FALSE(is_reserved());
+  CHECK(world.complaint("p") == "no nodes available to schedule pods");
+}

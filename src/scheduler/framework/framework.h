@@ -116,7 +116,11 @@ class Plugin {
   // pod back.
   virtual bool has_pre_bind(const PodInfo&) const { return false; }
   virtual rt::Task<Result<void>> pre_bind(PodPtr) { co_return ok(); }
-  // No node was found, and this plugin has refused some: it may undo what it did for the pod before.
+  // The pod was not bound after pre_bind() had begun.
+  virtual rt::Task<> binding_failed(PodPtr) { co_return; }
+  // No node was found, and this plugin has refused some: it may undo what it did for the pod before. While
+  // it has something to undo, no pod is preempted.
+  virtual bool has_work_to_undo(const PodInfo&) const { return false; }
   virtual rt::Task<> fits_nowhere(PodPtr) { co_return; }
 
   // Might this event make a pod fit that this plugin has refused?

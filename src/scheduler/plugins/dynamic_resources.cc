@@ -65,12 +65,16 @@ class DynamicResources : public Plugin {
     return !pod.devices.empty() || book_.promised(pod.uid);
   }
   rt::Task<Result<void>> pre_bind(PodPtr pod) override { return book_.carry_out(std::move(pod)); }
+  rt::Task<> binding_failed(PodPtr pod) override { return book_.leave_claims(std::move(pod)); }
+  bool has_work_to_undo(const PodInfo& pod) const override {
+    return static_cast<bool>(book_.stuck_claim(pod));
+  }
   rt::Task<> fits_nowhere(PodPtr pod) override { return book_.free_claim(std::move(pod)); }
 
   bool may_help(const ClusterEvent& event) const override {
     return event.kind == ClusterEvent::Kind::kNodeAdded ||
            event.kind == ClusterEvent::Kind::kDevicesChanged ||
-           (event.kind == ClusterEvent::Kind::kNodeChanged && event.labels);
+           (event.kind == ClusterEvent::Kind::kNodeChanged && (event.labels || event.allocatable));
   }
 
  private:

@@ -65,7 +65,7 @@ TEST_CASE("filters refuse in Kubernetes' words") {
       {"cordoned, tolerated", "{unschedulable: true}", "{}",
        "{tolerations: [{key: node.kubernetes.io/unschedulable, operator: Exists}]}", "one"},
       {"taint", "{taints: [{key: k, value: v, effect: NoSchedule}]}", "{}", "{}",
-       all + "node(s) had untolerated taint {k: v}."},
+       all + "node(s) had untolerated taint(s)."},
       {"taint tolerated", "{taints: [{key: k, value: v, effect: NoSchedule}]}", "{}",
        "{tolerations: [{key: k, operator: Equal, value: v, effect: NoSchedule}]}", "one"},
       {"taint tolerated by all", "{taints: [{key: k, value: v, effect: NoExecute}]}", "{}",
@@ -113,7 +113,7 @@ TEST_CASE("the message counts reasons over nodes") {
   cluster.node("b", "{taints: [{key: k, value: v, effect: NoSchedule}]}");
   cluster.node("c");
   CHECK(cluster.where("{containers: [{name: c, resources: {requests: {cpu: '3'}}}]}") ==
-        "0/3 nodes are available: 1 Insufficient cpu, 2 node(s) had untolerated taint {k: v}.");
+        "0/3 nodes are available: 1 Insufficient cpu, 2 node(s) had untolerated taint(s).");
 }
 
 TEST_CASE("host ports clash by address and protocol") {

@@ -1,5 +1,3 @@
-#include <fmt/format.h>
-
 #include <algorithm>
 
 #include "plugins/plugins.h"
@@ -14,8 +12,8 @@ class TaintToleration : public Plugin {
   Status filter(const CycleState&, const PodInfo& pod, const NodeInfo& node) override {
     for (const auto& taint : node.taints) {
       if (taint.effect == "PreferNoSchedule" || tolerates(pod.tolerations, taint)) continue;
-      return Status::unresolvable(
-          fmt::format("node(s) had untolerated taint {{{}: {}}}", taint.key, taint.value));
+      // The taint is not named, because users who can read a pod may have no access to nodes.
+      return Status::unresolvable("node(s) had untolerated taint(s)");
     }
     return Status::success();
   }
