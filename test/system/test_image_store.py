@@ -52,9 +52,12 @@ class ImageStore(unittest.TestCase):
         cls.space = cls.cluster.namespace()
         cls.pods = f"/api/v1/namespaces/{cls.space}/pods"
 
-    def images(self, *words, check=True):
-        return self.cluster.host.run(self.cluster.lab.mk, "images", *words, "--data-dir", self.cluster.data,
+    def mk(self, *words, check=True):
+        return self.cluster.host.run(self.cluster.lab.mk, *words, "--data-dir", self.cluster.data,
                                      "--config", "/nonexistent", check=check)
+
+    def images(self, *words, check=True):
+        return self.mk("images", *words, check=check)
 
     def run_pod(self, name, image, **more):
         self.cluster.api.create(self.pods, pod(name, image=image, imagePullPolicy="IfNotPresent", **more))
@@ -93,6 +96,11 @@ class ImageStore(unittest.TestCase):
         eventually(lambda: f"removed {old}" in self.images("prune").stdout, 60, "the prune")
         self.assertLess(layers(), before)
         self.assertNotIn(old, self.images("list").stdout)
+        self.assertIn("example.com/imported:v1", self.images("list").stdout)
+        self.cluster.host.hide("crictl")
+        self.import_image("example.com/other:v1")
+        self.assertIn("removed example.com/other:v1", self.mk("crictl", "rmi", "--prune", "--all").stdout)
+        self.import_image("example.com/imported:v1")
         self.assertEqual(self.images("remove", "example.com/absent:v1", check=False).returncode, 1)
 
         def remove_one_of_three():

@@ -17,7 +17,7 @@
 namespace mk::kubelet {
 namespace {
 
-constexpr time_t kLeaseSeconds = 24 * 3600;  // after the last attempt began
+constexpr time_t kLeaseSeconds = time_t{24} * 3600;  // after the last attempt began
 constexpr std::string_view kFinishedLine = "finished\n";
 
 Result<UniqueFd> open_locked(const std::string& path, int mode) {
