@@ -13,7 +13,7 @@ struct Idle {
   std::string_view why;
 };
 
-constexpr std::string_view kPulls = "pulls are not limited in number",
+constexpr std::string_view kPulls = "mk downloads up to 16 images at a time",
                            kWrites = "requests to the API are not limited",
                            kOne = "this is how mk works anyway";
 
