@@ -51,4 +51,15 @@ const api::ResourceInfo* DefinedResources::find(const api::Gvk& kind) const {
   return nullptr;
 }
 
+const api::ResourceInfo* DefinedResources::find_any_version(const api::Gvk& kind) const {
+  const auto matches = [&kind](const api::ResourceInfo& resource) {
+    return resource.kind == kind.kind && resource.gvr.group == kind.group;
+  };
+  for (const auto& resource : api::builtin_resources())
+    if (matches(resource)) return &resource;
+  for (const auto& [definition, versions] : served_)
+    if (matches(*versions.front())) return versions.front();
+  return nullptr;
+}
+
 }  // namespace mk::controller

@@ -28,6 +28,8 @@ class DefinedResources {
   std::vector<const api::ResourceInfo*> all() const;
   // By any version that is served; nullptr: none.
   const api::ResourceInfo* find(const api::Gvk& kind) const;
+  // The preferred version of a built-in or defined kind, whichever version `kind` names; nullptr: none.
+  const api::ResourceInfo* find_any_version(const api::Gvk& kind) const;
 
  private:
   using Versions = std::vector<const api::ResourceInfo*>;  // preferred first

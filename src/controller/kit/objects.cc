@@ -69,6 +69,10 @@ rt::WallTime created_at(const api::Object& object) {
   return time_at(object.json(), "metadata.creationTimestamp").value_or(rt::WallTime());
 }
 
+rt::Duration duration_at(const api::Json& object, std::string_view path) {
+  return std::chrono::seconds(std::clamp<std::int64_t>(api::num(object, path), 0, INT32_MAX));
+}
+
 bool pod_finished(const api::Json& pod) {
   const auto phase = api::str(pod, "status.phase");
   return phase == "Succeeded" || phase == "Failed";
@@ -152,7 +156,7 @@ std::int64_t scaled_value(const api::Json* value, std::int64_t total, bool round
   text.remove_suffix(1);
   const auto percent = parse_int(text);
   if (!percent) return 0;
-  const auto product = *percent * total;
+  const auto product = std::clamp<std::int64_t>(*percent, 0, INT32_MAX) * total;
   return round_up ? (product + 99) / 100 : product / 100;
 }
 

@@ -33,6 +33,9 @@ bool remove_condition(api::Json& object, std::string_view type);
 // The time at a path; nullopt where there is none.
 std::optional<rt::WallTime> time_at(const api::Json& object, std::string_view path);
 rt::WallTime created_at(const api::Object& object);
+// A field that counts seconds, limited to between 0 and 68 years so that adding it to any time cannot
+// overflow.
+rt::Duration duration_at(const api::Json& object, std::string_view path);
 
 // --- pods -----------------------------------------------------------------------------------------------
 bool pod_finished(const api::Json& pod);  // Succeeded or Failed

@@ -23,7 +23,9 @@ struct World {
   std::unique_ptr<controller::Manager> manager;
   rt::Group group{loop.executor()};
 
-  explicit World(controller::ManagerOptions options = {}) {
+  // `prepare` runs before the controllers start.
+  explicit World(controller::ManagerOptions options = {}, const std::function<void(World&)>& prepare = {}) {
+    if (prepare) prepare(*this);
     options.ca_pem = "CA";
     const controller::ClientFor client_for = [this](const std::string& name) -> client::Client& {
       auto& made = clients[name];
@@ -55,6 +57,31 @@ struct World {
     auto made = server.put(gvr, *json);
     settle();
     return made;
+  }
+
+  api::Object put(const api::Gvr& gvr, const std::string& yaml) { return put(gvr, yaml.c_str()); }
+  // Of the namespace "default".
+  api::Object find(const api::Gvr& gvr, const std::string& name) {
+    return server.find(gvr, api::Key("default", name));
+  }
+
+  // Fails every such request until server.intercept is reset. An empty name stands for any.
+  void refuse(std::string verb, api::Gvr gvr, std::string name = {}, Reason reason = Reason::kForbidden) {
+    server.intercept = [=](const client::FakeClient::Action& action) -> Result<void> {
+      if (action.verb != verb || action.resource != gvr || (!name.empty() && action.key.name != name))
+        return ok();
+      return Error(reason, "refused by the test");
+    };
+  }
+
+  // The caches of this resource stay as they are until server.intercept is reset.
+  void stall(api::Gvr gvr) {
+    server.intercept = [=](const client::FakeClient::Action& action) -> Result<void> {
+      const bool reads = action.verb == "watch" || action.verb == "list";
+      return reads && action.resource == gvr ? Error(Reason::kServerTimeout, "stalled by the test") : ok();
+    };
+    server.end_watches(Error(Reason::kGone, "closed by the test"));
+    settle();
   }
 
   // What a kubelet would say.
@@ -96,6 +123,22 @@ inline api::Object edit(World& world, const api::Gvr& gvr, const char* name,
   world.settle();
   return made;
 }
+
+// An established definition of the namespaced kind Foo, whose resource is kFooResource.
+inline const api::Gvr kFooResource{"example.com", "v1", "foos"};
+inline constexpr char kFooKind[] = R"(
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: foos.example.com, uid: definition}
+spec:
+  group: example.com
+  scope: Namespaced
+  names: {plural: foos, kind: Foo}
+  versions: [{name: v1, served: true, storage: true}]
+status:
+  acceptedNames: {plural: foos, kind: Foo}
+  conditions: [{type: Established, status: "True"}]
+)";
 
 inline std::string condition(const api::Object& object, const char* type, const char* field = "reason") {
   const auto* found = controller::find_condition(object.json(), type);
