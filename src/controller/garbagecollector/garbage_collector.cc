@@ -1,5 +1,6 @@
 #include "garbagecollector/garbage_collector.h"
 
+#include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 
@@ -12,14 +13,18 @@ using gc::Owner;
 
 namespace {
 constexpr std::size_t kYieldEvery = 128;  // objects; about a millisecond
-}
+constexpr auto kFirstListTimeout = std::chrono::seconds(30);
+}  // namespace
 
 GarbageCollector::GarbageCollector(Context& context_)
     : Controller(context_, "generic-garbage-collector"), defined_(cache(kDefinitions)) {
   defined_.on_change([this](const api::ResourceInfo& resource, bool served) {
     if (!started_) return;
     turns_.erase(&resource);
-    if (served) begin_following(resource);
+    unlisted_.erase(&resource);
+    if (!served) return;
+    begin_following(resource);
+    for (const auto& uid : std::exchange(unresolved_, {})) enqueue(api::Key("", uid));
   });
 }
 
@@ -38,6 +43,7 @@ void GarbageCollector::start() {
 void GarbageCollector::begin_following(const api::ResourceInfo& resource) {
   turns_[&resource] = ++last_turn_;
   ++unsynced_;
+  unlisted_.insert(&resource);
   context().group.spawn("garbage collector", follow(&resource, last_turn_));
 }
 
@@ -55,9 +61,14 @@ void GarbageCollector::forget_all(const api::ResourceInfo* resource) {
   uids_.erase(resource);
 }
 
-// Nothing is judged before everything has been seen once: else every owner would have to be asked for.
-rt::Task<> GarbageCollector::begin() {
+rt::Task<> GarbageCollector::wait_synced() {
   while (unsynced_ > 0) co_await synced_.wait();
+}
+
+// Waiting for the first lists saves a request for each owner. It is not needed for safety, because an owner
+// that the graph lacks is read from the server.
+rt::Task<> GarbageCollector::begin() {
+  co_await rt::race(wait_synced(), clock().sleep_for(kFirstListTimeout));
   Controller::start();
 }
 
@@ -70,12 +81,21 @@ rt::Task<> GarbageCollector::follow(const api::ResourceInfo* resource, std::uint
   co_await rt::yield();
   while (followed(resource, turn)) {
     const auto version = co_await list(resource);
-    if (version.ok() || version.error().is(Reason::kNotFound) || version.error().is(Reason::kForbidden))
+    if (version.ok() || version.error().is(Reason::kNotFound) || version.error().is(Reason::kForbidden)) {
       seen_once();
+      unlisted_.erase(resource);
+    } else if (followed(resource, turn)) {
+      unlisted_.insert(resource);
+      log().warn(
+          "the garbage collector cannot list a resource and continues without it; check its conversion "
+          "webhook",
+          "resource", resource->gvr.qualified(), "error", version.error().message());
+    }
     if (version.ok()) {
       delay = std::chrono::seconds(1);
       const auto error = co_await watch_from(resource, *version);
       log().debug("watch ended", "resource", resource->gvr.qualified(), "why", error.message());
+      if (followed(resource, turn)) unlisted_.insert(resource);
     }
     if (!followed(resource, turn)) break;
     co_await clock().sleep_for(delay);
@@ -130,6 +150,8 @@ void GarbageCollector::observe(const api::ResourceInfo& resource, const api::Obj
   if (node.uid.empty()) return;
   if (gone) {
     uids_[&resource].erase(node.uid);
+    unresolved_.erase(node.uid);
+    graph_.note_deleted(node.uid);
     look_at(graph_.remove(node.uid));
   } else {
     uids_[&resource].insert(node.uid);
@@ -153,20 +175,30 @@ rt::Task<Result<void>> GarbageCollector::reconcile(api::Key key) {
 
 // An owner not in the graph may be newer than our watch, or of a kind we do not watch: the server knows.
 rt::Task<Result<GarbageCollector::State>> GarbageCollector::state_of(Node dependent, Owner owner) {
-  if (const auto* found = graph_.find(owner.uid)) {
-    const bool reachable = !found->resource->namespaced || found->key.ns == dependent.key.ns;
-    if (!reachable) co_return State::kAbsent;
+  const auto* found = graph_.find(owner.uid);
+  const auto* resource = found ? found->resource : nullptr;
+  const auto kind = api::parse_gvk(owner.api_version, owner.kind);
+  if (!resource) resource = api::find_builtin(kind);
+  if (!resource) resource = defined_.find(kind);
+  // A cluster-scoped object cannot belong to a namespaced one, so such a reference never resolves.
+  if (resource && resource->namespaced && dependent.key.ns.empty()) co_return State::kSolid;
+  if (found) {
+    if (resource->namespaced && found->key.ns != dependent.key.ns) co_return State::kAbsent;
     co_return found->deleting && found->foreground ? State::kWaiting : State::kSolid;
   }
-  const auto kind = api::parse_gvk(owner.api_version, owner.kind);
-  const auto* resource = api::find_builtin(kind);
-  if (!resource) resource = defined_.find(kind);
-  if (!resource) co_return State::kSolid;  // of a kind we cannot ask for: never delete on a guess
-  // A cluster-scoped object cannot belong to a namespaced one.
-  if (resource->namespaced && dependent.key.ns.empty()) co_return State::kSolid;
+  if (!resource) {
+    // A definition is often deleted together with its last objects. Without that evidence the owner stays.
+    if (!dependent.key.ns.empty() && graph_.seen_deleted(owner.uid)) co_return State::kAbsent;
+    unresolved_.insert(dependent.uid);
+    co_return State::kSolid;
+  }
   api::Key key(resource->namespaced ? dependent.key.ns : "", owner.name);
   auto live = co_await client().get(resource->gvr, std::move(key));
-  if (live.ok()) co_return live->uid() == owner.uid ? State::kSolid : State::kAbsent;
+  if (live.ok()) {
+    const Node node = gc::node_of(*resource, *live);
+    if (node.uid != owner.uid) co_return State::kAbsent;
+    co_return node.deleting&& node.foreground ? State::kWaiting : State::kSolid;
+  }
   if (live.error().is(Reason::kNotFound)) co_return State::kAbsent;
   co_return std::move(live).error();
 }
@@ -180,6 +212,7 @@ rt::Task<Result<void>> GarbageCollector::collect(Node stale) {
   }
   const Node node = gc::node_of(*stale.resource, *live);
   if (node.uid != stale.uid || node.deleting) co_return ok();
+  const std::string version(live->resource_version());
   gc::Owners owners;
   std::vector<std::string> not_solid;
   for (const auto& owner : node.owners) {
@@ -196,9 +229,12 @@ rt::Task<Result<void>> GarbageCollector::collect(Node stale) {
       co_return co_await drop_references(node, std::move(not_solid));
     case gc::Verdict::kDeleteForeground:
       MK_CO_TRY(co_await unblock_cycle(node));
-      co_return co_await remove(node, "Foreground");
+      co_return co_await remove(node, version, "Foreground");
     case gc::Verdict::kDelete:
-      co_return co_await remove(node, node.orphan ? "Orphan" : node.foreground ? "Foreground" : "Background");
+      co_return co_await remove(node, version,
+                                node.orphan       ? "Orphan"
+                                : node.foreground ? "Foreground"
+                                                  : "Background");
   }
   co_return ok();
 }
@@ -209,7 +245,29 @@ rt::Task<Result<void>> GarbageCollector::finish_foreground(Node node) {
   co_return co_await drop_finalizer(node, "foregroundDeletion");
 }
 
+// A dependent that kept its reference would be deleted once its resource can be listed again. A list of one
+// namespace often succeeds where that of the cluster fails, because it has nothing to convert.
+rt::Task<Result<void>> GarbageCollector::find_unlisted_dependents(Node owner) {
+  for (const auto* resource : std::vector(unlisted_.begin(), unlisted_.end())) {
+    if (!owner.key.ns.empty() && !resource->namespaced) continue;
+    auto listed = co_await client().list(resource->gvr, owner.key.ns, client::ListOptions());
+    if (!listed.ok()) {
+      if (listed.error().is(Reason::kNotFound)) continue;
+      co_return std::move(listed).error().wrap(owner.key.str() + " keeps its finalizer \"orphan\" until " +
+                                               resource->gvr.qualified() + " can be listed");
+    }
+    for (const auto& object : listed->items) {
+      const Node node = gc::node_of(*resource, object);
+      if (std::any_of(node.owners.begin(), node.owners.end(),
+                      [&owner](const Owner& each) { return each.uid == owner.uid; }))
+        MK_CO_TRY(co_await drop_references(node, std::vector(1, owner.uid)));
+    }
+  }
+  co_return ok();
+}
+
 rt::Task<Result<void>> GarbageCollector::finish_orphan(Node node) {
+  MK_CO_TRY(co_await find_unlisted_dependents(node));
   for (const auto& uid : graph_.dependents(node.uid)) {
     const auto* dependent = graph_.find(uid);
     if (!dependent) continue;
@@ -226,7 +284,8 @@ rt::Task<Result<void>> GarbageCollector::unblock_cycle(Node node) {
     const auto* dependent = graph_.find(uid);
     circle = circle || (dependent && dependent->deleting && dependent->foreground);
   }
-  if (!circle) co_return ok();
+  const auto blocks = [](const Owner& owner) { return owner.blocks; };
+  if (!circle || std::none_of(node.owners.begin(), node.owners.end(), blocks)) co_return ok();
   auto live = co_await client().get(node.resource->gvr, node.key);
   if (!live.ok() || live->uid() != node.uid) co_return ok();
   auto changed = live->with([](api::Json& json) {
@@ -283,13 +342,14 @@ rt::Task<Result<void>> GarbageCollector::drop_finalizer(Node node, std::string f
   co_return std::move(done).error();
 }
 
-rt::Task<Result<void>> GarbageCollector::remove(Node node, std::string propagation) {
+// The object may have gained an owner, or been orphaned, since `version`: the conflict brings it back.
+rt::Task<Result<void>> GarbageCollector::remove(Node node, std::string version, std::string propagation) {
   client::DeleteOptions options;
   options.uid = node.uid;
+  options.resource_version = std::move(version);
   options.propagation = std::move(propagation);
   auto gone = co_await client().remove(node.resource->gvr, node.key, std::move(options));
-  // Conflict: another object of that name by now.
-  if (gone.ok() || gone.error().is(Reason::kNotFound) || gone.error().is(Reason::kConflict)) co_return ok();
+  if (gone.ok() || gone.error().is(Reason::kNotFound)) co_return ok();
   co_return std::move(gone).error();
 }
 

@@ -17,6 +17,7 @@ class GarbageCollector : public Controller {
   enum class State { kSolid, kWaiting, kAbsent };
 
   rt::Task<> begin();
+  rt::Task<> wait_synced();
   void begin_following(const api::ResourceInfo& resource);
   // Until `turn` is no longer the resource's: it is not served any more, or anew.
   rt::Task<> follow(const api::ResourceInfo* resource, std::uint64_t turn);
@@ -31,11 +32,12 @@ class GarbageCollector : public Controller {
   rt::Task<Result<void>> collect(gc::Node node);
   rt::Task<Result<State>> state_of(gc::Node dependent, gc::Owner owner);
   rt::Task<Result<void>> finish_foreground(gc::Node node);
+  rt::Task<Result<void>> find_unlisted_dependents(gc::Node owner);
   rt::Task<Result<void>> finish_orphan(gc::Node node);
   rt::Task<Result<void>> drop_references(gc::Node node, std::vector<std::string> owners);
   rt::Task<Result<void>> unblock_cycle(gc::Node node);
   rt::Task<Result<void>> drop_finalizer(gc::Node node, std::string finalizer);
-  rt::Task<Result<void>> remove(gc::Node node, std::string propagation);
+  rt::Task<Result<void>> remove(gc::Node node, std::string version, std::string propagation);
 
   gc::Graph graph_;
   DefinedResources defined_;
@@ -44,6 +46,8 @@ class GarbageCollector : public Controller {
   bool started_ = false;
   std::size_t unsynced_ = 0;
   rt::Event synced_;
+  std::unordered_set<const api::ResourceInfo*> unlisted_;  // followed, but the graph may lack their objects
+  std::unordered_set<std::string> unresolved_;  // objects with an owner of a kind that is not served
   std::unordered_map<const api::ResourceInfo*, std::unordered_set<std::string>> uids_;  // seen, for re-lists
 };
 

@@ -34,7 +34,9 @@ void Graph::unlink(const Node& node) {
     const auto found = dependents_.find(owner.uid);
     if (found == dependents_.end()) continue;
     found->second.erase(node.uid);
-    if (found->second.empty()) dependents_.erase(found);
+    if (!found->second.empty()) continue;
+    dependents_.erase(found);
+    deleted_.erase(owner.uid);
   }
 }
 
@@ -47,12 +49,13 @@ std::vector<std::string> Graph::put(Node node) {
     if (present->second.owners != node.owners) {
       for (const auto& owner : present->second.owners) concerned.push_back(owner.uid);
     }
-    unlink(present->second);
+    if (present->second.owners != node.owners) unlink(present->second);
   }
   const bool owners_changed = fresh || present->second.owners != node.owners;
   if ((owners_changed && !node.owners.empty()) || node.deleting) concerned.push_back(node.uid);
   for (const auto& owner : node.owners) dependents_[owner.uid].insert(node.uid);
   const auto uid = node.uid;
+  deleted_.erase(uid);
   nodes_[uid] = std::move(node);
   return concerned;
 }
@@ -65,6 +68,10 @@ std::vector<std::string> Graph::remove(const std::string& uid) {
   unlink(found->second);
   nodes_.erase(found);
   return concerned;
+}
+
+void Graph::note_deleted(const std::string& uid) {
+  if (dependents_.contains(uid)) deleted_.insert(uid);
 }
 
 const Node* Graph::find(const std::string& uid) const {

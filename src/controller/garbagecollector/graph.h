@@ -36,6 +36,9 @@ class Graph {
   std::vector<std::string> dependents(const std::string& uid) const;
   // Does anything that is still there block the foreground deletion of this object?
   bool blocked(const std::string& uid) const;
+  // True if the object was seen to disappear, for as long as a dependent still names it.
+  bool seen_deleted(const std::string& uid) const { return deleted_.contains(uid); }
+  void note_deleted(const std::string& uid);
   std::size_t size() const { return nodes_.size(); }
 
  private:
@@ -43,6 +46,7 @@ class Graph {
   std::unordered_map<std::string, Node> nodes_;
   std::unordered_map<std::string, std::unordered_set<std::string>>
       dependents_;  // also of owners not (yet) seen
+  std::unordered_set<std::string> deleted_;
 };
 
 // What to do about an object with owners.
