@@ -11,6 +11,7 @@ using api::resources::kPods;
 namespace {
 
 const api::Gvr kBudgets{"policy", "v1", "poddisruptionbudgets"};
+constexpr auto kRetryFailedBudget = std::chrono::seconds(15);
 constexpr auto kStaleAfter = std::chrono::minutes(2);
 
 bool selects(const api::Object& budget, const api::Object& pod) {
@@ -21,7 +22,16 @@ bool selects(const api::Object& budget, const api::Object& pod) {
 const api::Json* target_mark(const api::Object& pod) {
   if (!pod || pod.deleting() || pod_finished(pod.json())) return nullptr;
   const auto* mark = find_condition(pod.json(), "DisruptionTarget");
-  return mark && api::str(*mark, "status") == "True" ? mark : nullptr;
+  // The kubelet ends a pod without deleting it, which may take longer than the timeout.
+  if (mark == nullptr || api::str(*mark, "reason") == "TerminationByKubelet") return nullptr;
+  return api::str(*mark, "status") == "True" ? mark : nullptr;
+}
+
+// The cached object that a reference names; empty if there is none.
+api::Object cached_owner(client::Informer& cache, const std::string& ns, const api::Json* reference) {
+  if (reference == nullptr) return {};
+  auto found = cache.get(api::Key(ns, std::string(api::str(*reference, "name"))));
+  return found && found.uid() == api::str(*reference, "uid") ? found : api::Object();
 }
 
 // Of all that changes in a pod, a budget minds little.
@@ -38,9 +48,11 @@ bool matters(const api::Object& before, const api::Object& after) {
 DisruptionController::DisruptionController(Context& context_)
     : Controller(context_, "disruption-controller"),
       budgets_(watch(kBudgets, self)),
-      pods_(watch(kPods, [this](const api::Object& before, const api::Object& after) {
-        return budgets_of_pod(before, after);
-      })) {}
+      pods_(watch(kPods, [this](const api::Object& before,
+                                const api::Object& after) { return budgets_of_pod(before, after); })),
+      sets_(cache(api::resources::kReplicaSets)),
+      deployments_(cache(api::resources::kDeployments)),
+      defined_(cache(kDefinitions)) {}
 
 Controller::Keys DisruptionController::budgets_of_pod(const api::Object& before, const api::Object& after) {
   if (!matters(before, after)) return {};
@@ -55,7 +67,7 @@ Controller::Keys DisruptionController::budgets_of_pod(const api::Object& before,
 
 rt::Task<Result<void>> DisruptionController::reconcile(api::Key key) {
   const auto budget = budgets_.get(key);
-  if (!budget || budget.deleting()) co_return ok();
+  if (!budget) co_return ok();
   std::vector<api::Object> pods;
   for (auto pod : pods_.in_namespace(key.ns)) {
     if (selects(budget, pod)) pods.push_back(std::move(pod));
@@ -66,6 +78,7 @@ rt::Task<Result<void>> DisruptionController::reconcile(api::Key key) {
     auto found = co_await scale_of(pods);
     if (!found.ok()) {
       const auto& why = found.error().message();
+      enqueue_after(key, kRetryFailedBudget);  // no pod changes when the cause goes away
       event(budget, "Warning", "CalculateExpectedPodCountFailed",
             "Failed to calculate the number of expected pods: " + why);
       co_return co_await write_status(kBudgets, budget,
@@ -103,35 +116,40 @@ rt::Task<Result<DisruptionController::Scale>> DisruptionController::scale_of(std
       continue;
     }
     if (!asked.insert(std::string(api::str(*owner, "uid"))).second) continue;
-    MK_CO_ASSIGN(const auto replicas, co_await replicas_of(std::string(pod.ns()), *owner));
-    if (replicas) scale.total += *replicas;
+    api::Object scaled = deployment_of(std::string(pod.ns()), *owner);
+    if (scaled && !asked.emplace(scaled.uid()).second) continue;
+    if (!scaled) {
+      MK_CO_ASSIGN(scaled, co_await read_scale(pod));
+    }
+    scale.total += api::num(scaled.json(), "spec.replicas");
   }
   co_return scale;
 }
 
-// nullopt: the controller is gone, or another one of its name is there. A ReplicaSet of a Deployment wants
-// what the Deployment wants: during a rollout the pods of several sets share it.
-rt::Task<Result<std::optional<std::int64_t>>> DisruptionController::replicas_of(std::string ns,
-                                                                                api::Json owner) {
-  std::optional<std::int64_t> none;
-  const auto gvk = api::parse_gvk(api::str(owner, "apiVersion"), api::str(owner, "kind"));
-  const auto* resource = api::find_builtin(gvk);
-  if (resource == nullptr || resource->subresource("scale") == nullptr) {
-    const auto name = resource ? resource->gvr.qualified() : gvk.kind + "." + gvk.group;
+// Empty unless `owner` is a ReplicaSet of a Deployment. During a rollout several sets share its replicas.
+api::Object DisruptionController::deployment_of(const std::string& ns, const api::Json& owner) {
+  const auto set = cached_owner(sets_, ns, &owner);
+  return set ? cached_owner(deployments_, ns, api::controller_of(set)) : api::Object();
+}
+
+// The Scale of the pod's controller. Without one the budget is unknown, and must allow nothing.
+rt::Task<Result<api::Object>> DisruptionController::read_scale(api::Object pod) {
+  const api::Json& owner = *api::controller_of(pod);
+  const auto kind = api::parse_gvk(api::str(owner, "apiVersion"), api::str(owner, "kind"));
+  const auto* resource = defined_.find(kind);
+  if (resource == nullptr) resource = defined_.find_any_version(kind);
+  const auto name = resource ? resource->gvr.qualified() : kind.kind + "." + kind.group;
+  // A definition can gain the subresource later, so the server is asked about those that are not built in.
+  const bool built_in = resource != nullptr && api::find_builtin(resource->gvr) != nullptr;
+  if (resource == nullptr || (built_in && resource->subresource("scale") == nullptr))
     co_return Error(Reason::kNotFound, name + " does not implement the scale subresource");
-  }
-  auto found = co_await client().get(resource->gvr, api::Key(ns, std::string(api::str(owner, "name"))));
-  if (!found.ok() && found.error().is(Reason::kNotFound)) co_return none;
-  if (!found.ok()) co_return std::move(found).error();
-  if (found->uid() != api::str(owner, "uid")) co_return none;
-  if (resource->gvr == api::resources::kReplicaSets) {
-    const auto* above = api::controller_of(*found);
-    if (above != nullptr && api::str(*above, "kind") == "Deployment") {
-      const api::Json deployment = *above;
-      co_return co_await replicas_of(std::move(ns), deployment);
-    }
-  }
-  co_return std::optional<std::int64_t>(api::num(found->json(), "spec.replicas", 1));
+  const api::Key key(std::string(pod.ns()), std::string(api::str(owner, "name")));
+  auto scale = co_await client().get_subresource(resource->gvr, key, "scale");
+  if (scale.ok() ? scale->uid() == api::str(owner, "uid") : !scale.error().is(Reason::kNotFound))
+    co_return scale;
+  co_return Error(Reason::kNotFound, "found no controllers for pod \"" + std::string(pod.name()) +
+                                         "\": " + name + " " + key.name +
+                                         " is gone or does not implement the scale subresource");
 }
 
 StaleDisruptionController::StaleDisruptionController(Context& context_)

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "kit/controller.h"
+#include "kit/defined_resources.h"
 
 namespace mk::controller {
 
@@ -19,10 +20,14 @@ class DisruptionController : public Controller {
   Keys budgets_of_pod(const api::Object& before, const api::Object& after);
   rt::Task<Result<void>> reconcile(api::Key key) override;
   rt::Task<Result<Scale>> scale_of(std::vector<api::Object> pods);
-  rt::Task<Result<std::optional<std::int64_t>>> replicas_of(std::string ns, api::Json owner);
+  api::Object deployment_of(const std::string& ns, const api::Json& owner);
+  rt::Task<Result<api::Object>> read_scale(api::Object pod);
 
   client::Informer& budgets_;
   client::Informer& pods_;
+  client::Informer& sets_;
+  client::Informer& deployments_;
+  DefinedResources defined_;
 };
 
 // An eviction marks its pod as a disruption's target before it deletes it. A mark that no deletion followed

@@ -1,4 +1,5 @@
 #include "disruption/budget.h"
+#include "kit/defined_resources.h"
 #include "kit/test_world.h"
 
 using namespace mk;
@@ -134,4 +135,56 @@ TEST_CASE("a pod marked for an eviction that never came is unmarked") {
   world.settle(80s);
   CHECK(condition(world.server.find(kPods, api::Key("default", "a")), "DisruptionTarget", "status") ==
         "False");
+}
+
+TEST_CASE("a budget reads the scale of a custom resource, and allows nothing without it") {
+  World world;
+  world.put(kDefinitions, kFooKind);
+  world.put(kFooResource, "{metadata: {name: db, namespace: default, uid: db}, spec: {replicas: 3}}");
+  for (const auto* name : {"a", "b", "c"})
+    put_pod(world, name, "[{apiVersion: example.com/v1, kind: Foo, name: db, uid: db, controller: true}]");
+  world.refuse("get", kFooResource, "db", Reason::kNotFound);
+  put_budget(world, "{maxUnavailable: 1, selector: {matchLabels: {app: web}}}");
+  CHECK(status(world, "disruptionsAllowed") == 0);
+  CHECK(condition(budget(world), "DisruptionAllowed") == "SyncFailed");
+  world.server.intercept = nullptr;
+  world.settle(16s);
+  CHECK(status(world, "expectedPods") == 3);
+  CHECK(status(world, "disruptionsAllowed") == 1);
+}
+
+TEST_CASE("a budget counts a Deployment once during its rollout") {
+  World world;
+  world.put(kDeployments,
+            R"({apiVersion: apps/v1, kind: Deployment, metadata: {name: web, namespace: default, uid: d},
+    spec: {replicas: 4, strategy: {rollingUpdate: {maxSurge: 1, maxUnavailable: 0}}, selector: {matchLabels: {app: web}},
+      template: {metadata: {labels: {app: web}}, spec: {hostname: one}}}})");
+  world.make_all_ready();
+  edit(world, kDeployments, "web",
+       [](api::Json& json) { api::set(json, "spec.template.spec.hostname", "two"); });
+  REQUIRE(world.pods() == 5);
+  put_budget(world, "{maxUnavailable: 1, selector: {matchLabels: {app: web}}}");
+  CHECK(status(world, "expectedPods") == 4);
+  CHECK(status(world, "disruptionsAllowed") == 1);
+}
+
+TEST_CASE("a budget that a finalizer holds is still kept up to date") {
+  World world;
+  put_budget(world, "{minAvailable: 1, selector: {matchLabels: {app: web}}}");
+  edit(world, kBudgets, "b", [](api::Json& json) {
+    api::set(json, "metadata.deletionTimestamp", "2026-01-01T00:00:00Z");
+    api::set(json, "metadata.finalizers", api::texts({"example.com/hold"}));
+  });
+  for (const auto* name : {"a", "b"}) put_pod(world, name);
+  CHECK(status(world, "disruptionsAllowed") == 1);
+}
+
+TEST_CASE("a pod that its kubelet is ending stays a disruption's target") {
+  World world;
+  put_pod(world, "a");
+  edit(world, kPods, "a", [&world](api::Json& json) {
+    set_condition(json, Condition("DisruptionTarget", "True", "TerminationByKubelet", ""),
+                  world.clock.now() - 1h);
+  });
+  CHECK(condition(world.find(kPods, "a"), "DisruptionTarget", "status") == "True");
 }
