@@ -26,6 +26,7 @@
 #include "component_statuses.h"
 #include "flow/flow_status.h"
 #include "front/front.h"
+#include "local_client/aggregated_get.h"
 #include "local_client/local_client.h"
 #include "mk/base/ids.h"
 #include "mk/base/log.h"
@@ -78,6 +79,9 @@ class Server : public ApiServer {
   Result<void> set_certificates(Certificates certificates) override;
   void set_service_account_keys(std::vector<std::string> keys) override;
   client::Client& client_as(const std::string& user, const std::vector<std::string>& groups) override;
+  rt::Task<Result<std::optional<api::Json>>> get_aggregated(const std::string& user,
+                                                            const std::vector<std::string>& groups,
+                                                            std::string target) override;
   void add_component(std::string name, std::function<std::string()> check) override {
     component_statuses_.add(std::move(name), std::move(check));
   }
@@ -477,17 +481,28 @@ rt::Task<> Server::compact() {
   }
 }
 
+UserInfo in_process_user(const std::string& name, const std::vector<std::string>& groups) {
+  UserInfo info;
+  info.name = name;
+  info.groups = groups;
+  info.groups.push_back("system:authenticated");
+  return info;
+}
+
+rt::Task<Result<std::optional<api::Json>>> Server::get_aggregated(const std::string& user,
+                                                                  const std::vector<std::string>& groups,
+                                                                  std::string target) {
+  return aggregated_get({table_, *verbs_, *authorizer_, auditor_.get()}, *aggregator_,
+                        in_process_user(user, groups), std::move(target));
+}
+
 client::Client& Server::client_as(const std::string& user, const std::vector<std::string>& groups) {
   auto& client = clients_[user];
   if (!client) {
-    UserInfo info;
-    info.name = user;
-    info.groups = groups;
-    info.groups.push_back("system:authenticated");
     const auto colon = user.rfind(':');
     std::string manager = user.substr(colon == std::string::npos ? 0 : colon + 1);
     const LocalServer self{table_, *verbs_, *authorizer_, auditor_.get()};
-    client = make_local_client(self, std::move(info), std::move(manager));
+    client = make_local_client(self, in_process_user(user, groups), std::move(manager));
   }
   return *client;
 }

@@ -467,6 +467,11 @@ std::unique_ptr<controller::Manager> ServerRole::make_controllers() {
   manager.service_lb = !is_disabled(options_, "servicelb");
   manager.local_storage = !is_disabled(options_, "local-storage");
   manager.helm_charts = !options_.disable_helm_controller;
+  manager.get_metrics = [this](std::string target) {
+    return api_->get_aggregated("system:serviceaccount:kube-system:horizontal-pod-autoscaler",
+                                {"system:serviceaccounts", "system:serviceaccounts:kube-system"},
+                                std::move(target));
+  };
   controller::ClientFor client_for = [this](const std::string& name) -> client::Client& {
     return controller_client(name);
   };

@@ -3,6 +3,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -78,6 +79,11 @@ class ApiServer {
   virtual void set_service_account_keys(std::vector<std::string> keys) = 0;
   // The in-process way in for parts of mk, as that user; lives as long as the server. After start().
   virtual client::Client& client_as(const std::string& user, const std::vector<std::string>& groups) = 0;
+  // An in-process GET from an aggregated API server, authorized and audited as that user's request. `target`
+  // is a path with its query; nullopt: no APIService claims it. After start().
+  virtual rt::Task<Result<std::optional<api::Json>>> get_aggregated(const std::string& user,
+                                                                    const std::vector<std::string>& groups,
+                                                                    std::string target) = 0;
   // Shown by `kubectl get componentstatuses`: "" when healthy, else what is wrong. "etcd-0" is a check of
   // /livez and /readyz too.
   virtual void add_component(std::string name, std::function<std::string()> check) = 0;

@@ -3,6 +3,7 @@
 #include <array>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -34,6 +35,9 @@ struct NodeEvictionOptions {
   int large_zone_threshold = 50;           // nodes; an unhealthy zone that has no more evicts nothing
 };
 
+// A GET of a path with its query from an aggregated API server; nullopt: no APIService claims the path.
+using AggregatedGet = std::function<rt::Task<Result<std::optional<api::Json>>>(std::string target)>;
+
 struct ManagerOptions {
   std::vector<IpRange> cluster_cidr = ip_ranges("10.42.0.0/16");  // one of each family that pods have
   std::array<int, 2> node_cidr_masks{24, 64};                     // of the pieces that nodes get, by family
@@ -52,6 +56,7 @@ struct ManagerOptions {
   rt::Duration certificates_last =
       std::chrono::hours(24 * 365);  // and no longer, whatever a request asks for
   AutoscalerOptions autoscaler;
+  AggregatedGet get_metrics;  // custom and external metrics, with the autoscaler's identity
   NodeEvictionOptions node_eviction;
   MetricSet* metrics = nullptr;  // where the queues are counted; outlives the manager
 };

@@ -10,6 +10,7 @@
 #include "mk/base/log.h"
 #include "mk/base/metrics.h"
 #include "mk/base/strings.h"
+#include "mk/client/https_client.h"
 
 namespace mk::apiserver {
 
@@ -22,6 +23,7 @@ constexpr Log kLog("apiserver");
 const api::Gvr kApiServices{"apiregistration.k8s.io", "v1", "apiservices"};
 constexpr auto kLook = std::chrono::seconds(30), kLookAgain = std::chrono::seconds(1);
 constexpr auto kPatience = std::chrono::seconds(5);
+constexpr auto kGetTimeout = std::chrono::seconds(30);  // a metrics adapter queries its own source first
 
 // "example.com/v1" of "/apis/example.com/v1/..." and of "/openapi/v3/apis/example.com/v1"; "" for all others.
 std::string_view group_version_of(std::string_view path) {
@@ -43,6 +45,13 @@ net::Headers identity_headers(const UserInfo& user) {
   for (const auto& [key, values] : user.extra)
     for (const auto& value : values) out.add("X-Remote-Extra-" + url_encode(key), value);
   return out;
+}
+
+net::Request get_as(const UserInfo& user, std::string target) {
+  net::Request request("GET", std::move(target));
+  request.headers = identity_headers(user);
+  request.headers.set("Accept", "application/json");
+  return request;
 }
 
 // True: it says something new.
@@ -134,6 +143,22 @@ rt::Task<> Aggregator::handle(Call& call) {
   }
 }
 
+rt::Task<Result<Json>> Aggregator::get(const RequestInfo& info, const UserInfo& user) {
+  const Remote* remote = find(info.path);
+  if (remote == nullptr || !remote->available)
+    co_return Error(Reason::kServiceUnavailable,
+                    fmt::format("the API {} is not available; `kubectl get apiservices` shows the cause",
+                                group_version_of(info.path)));
+  MK_CO_ASSIGN(const pki::KeyPair self, identity());
+  MK_CO_ASSIGN(const auto connection, backends_.connect(remote->backend, self));
+  net::Request request = get_as(user, forwarded_target(info));
+  auto answer = co_await rt::with_timeout(*clock_, kGetTimeout, connection->request(std::move(request)));
+  if (!answer) co_return Error(Reason::kTimeout, "no answer to GET " + info.path + " within 30 seconds");
+  if (!answer->ok()) co_return std::move(*answer).error();
+  if ((*answer)->status != 200) co_return client::error_from_response((*answer)->status, (*answer)->body);
+  co_return api::parse_json((*answer)->body);
+}
+
 rt::Task<> Aggregator::keep_looking(Registry& registry, rt::Clock& clock) {
   registry_ = &registry;
   clock_ = &clock;
@@ -164,10 +189,7 @@ rt::Task<bool> Aggregator::look_at(std::string version) {
 
 rt::Task<Result<Json>> Aggregator::read(std::shared_ptr<net::HttpClient> client, std::string target,
                                         std::string what) {
-  net::Request request("GET", std::move(target));
-  request.headers.set("Accept", "application/json");
-  const net::Headers identity = identity_headers(own_user());
-  for (const auto& [name, value] : identity.all()) request.headers.add(name, value);
+  net::Request request = get_as(own_user(), std::move(target));
   auto answer = co_await rt::with_timeout(*clock_, kPatience, client->request(std::move(request)));
   if (!answer) co_return Error(Reason::kTimeout, what + ": context deadline exceeded");
   if (!answer->ok()) co_return std::move(*answer).error().wrap(what);

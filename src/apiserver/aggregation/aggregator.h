@@ -26,6 +26,8 @@ class Aggregator {
   // Is this path another server's? Costs nothing while there are none.
   bool handles(const RequestInfo& info) const;
   rt::Task<> handle(Call& call);
+  // The JSON that the other server answers to an in-process GET, which the caller has authorized.
+  rt::Task<Result<api::Json>> get(const RequestInfo& info, const UserInfo& user);
 
   // aggregator_unavailable_apiservice: which of them do not answer.
   std::string metrics() const;

@@ -159,7 +159,7 @@ void validate_autoscaler(const Json& autoscaler, Report& report) {
   const Json& spec = spec_of(autoscaler);
   const Path path("spec");
   const auto least = api::num(spec, "minReplicas", 1), most = api::num(spec, "maxReplicas");
-  if (least < 1) report.invalid(path.child("minReplicas"), least, "must be greater than or equal to 1");
+  if (least < 0) report.invalid(path.child("minReplicas"), least, "must be greater than or equal to 0");
   if (most == 0) report.required(path.child("maxReplicas"), "must be set and greater than 0");
   if (most < 0) report.invalid(path.child("maxReplicas"), most, "must be greater than or equal to 1");
   if (least > most)

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <cmath>
 
-#include "mk/api/quantity.h"
-
 namespace mk::controller::podautoscaler {
 
 namespace {
@@ -26,11 +24,8 @@ void read_rules(const api::Json& autoscaler, const std::string& path, Rules& rul
       rules.policies.push_back({api::str(policy, "type") == "Percent", api::num(policy, "value"),
                                 std::chrono::seconds(api::num(policy, "periodSeconds"))});
   }
-  if (const api::Json* text = api::find(*given, "tolerance"))
-    if (const auto quantity =
-            api::Quantity::parse(text->is_string() ? std::string(text->get_string()) : api::to_json(*text));
-        quantity.ok())
-      tolerance = static_cast<double>(quantity->milli_value()) / 1000;
+  if (const auto milli = milli_at(api::find(*given, "tolerance")))
+    tolerance = static_cast<double>(*milli) / 1000;
 }
 
 std::int64_t sum_since(const std::vector<History::Entry>& entries, rt::WallTime since) {
@@ -71,7 +66,7 @@ std::int64_t stabilize(std::int64_t current, std::int64_t proposed, const Behavi
   }
   history.recommendations.push_back({now, proposed});
   // Upwards only as far as all of the window asked for, downwards only as far as none of it spoke against.
-  const auto out = std::max(std::min(current, ceiling), floor);
+  const auto out = behavior.specified ? std::max(std::min(current, ceiling), floor) : ceiling;
   if (out == proposed) return out;
   reason = proposed > out ? "ScaleUpStabilized" : "ScaleDownStabilized";
   return out;
@@ -85,6 +80,7 @@ Behavior parse_behavior(const api::Json& autoscaler, const AutoscalerOptions& op
   out.up.policies = {{false, 4, kDefaultPeriod}, {true, 100, kDefaultPeriod}};
   out.down.policies = {{true, 100, kDefaultPeriod}};
   out.down.window = options.down_window;
+  out.specified = api::find(autoscaler, "spec.behavior") != nullptr;
   read_rules(autoscaler, "spec.behavior.scaleUp", out.up, out.tolerance.up);
   read_rules(autoscaler, "spec.behavior.scaleDown", out.down, out.tolerance.down);
   return out;
@@ -111,9 +107,11 @@ Verdict follow(std::int64_t current, std::int64_t proposed, const Limits& limits
                History& history, rt::WallTime now) {
   Verdict out;
   const auto wanted = stabilize(current, proposed, behavior, history, now, out.stabilized);
-  const auto up = rate_limit(current, behavior.up, history, true, now);
+  const auto up = behavior.specified ? rate_limit(current, behavior.up, history, true, now)
+                                     : std::max<std::int64_t>(2 * current, 4);
   const auto down = rate_limit(current, behavior.down, history, false, now);
-  const auto highest = std::min(limits.max, up), lowest = std::max(limits.min, down);
+  const auto highest = std::clamp(up, std::min(limits.min, limits.max), limits.max),
+             lowest = std::max(limits.min, down);
   const auto limit = [&](std::int64_t at, const char* reason, const char* message) {
     out.replicas = at;
     out.limited = true;

@@ -27,6 +27,8 @@ struct Rules {
 struct Behavior {
   Rules up, down;
   Tolerance tolerance;
+  // Without spec.behavior, the window's highest recommendation applies, up to double or 4 replicas a step.
+  bool specified = false;
 };
 // Of the autoscaler's spec; these where it says nothing.
 Behavior parse_behavior(const api::Json& autoscaler, const AutoscalerOptions& options = {});

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include "mk/api/quantity.h"
+#include "mk/base/strings.h"
 
 namespace mk::controller::podautoscaler {
 
@@ -10,28 +11,34 @@ namespace {
 
 constexpr std::int64_t kDefaultCpu = 80;
 
-std::string amount_text(std::int64_t milli) {
-  return milli % 1000 == 0 ? std::to_string(milli / 1000) : fmt::format("{}m", milli);
+Metric cpu_metric(std::int64_t utilization) {
+  return {"Resource", Target{"cpu", "", utilization, 0}, {}, {}};
 }
 
-Metric cpu_metric(std::int64_t utilization) {
-  return {"Resource", Target{"cpu", "", utilization, 0}};
+// The field that holds a metric of this type, in the spec and in the status.
+std::string source_field(const std::string& type) {
+  return type == "ContainerResource" ? "containerResource" : to_lower(type);
 }
 
 Metric read(const api::Json& metric) {
-  Metric out{std::string(api::str(metric, "type")), std::nullopt};
-  const bool container = out.type == "ContainerResource";
-  const api::Json* source = api::find(metric, container ? "containerResource" : "resource");
-  if ((out.type != "Resource" && !container) || source == nullptr) return out;
+  Metric out;
+  out.type = api::str(metric, "type");
+  const api::Json* source = api::member(metric, source_field(out.type));
+  if (source == nullptr) return out;
+  if (out.type == "Pods" || out.single_value()) out.source = *source;
   Target target;
   target.resource = api::str(*source, "name");
   target.container = api::str(*source, "container");
-  if (const api::Json* value = api::find(*source, "target.averageValue")) {
-    const auto text = value->is_string() ? std::string(value->get_string()) : api::to_json(*value);
-    const auto quantity = api::Quantity::parse(text);
-    if (!quantity.ok()) return out;
-    target.average = quantity->milli_value();
-  } else if (api::find(*source, "target.averageUtilization") != nullptr) {
+  const auto average = milli_at(api::find(*source, "target.averageValue"));
+  // An Object target may hold both amounts, because the API's version 1 always has a value.
+  const bool by_value =
+      out.type == "Object" ? api::str(*source, "target.type") == "Value" : out.type == "External" && !average;
+  if (by_value) {
+    out.value = milli_at(api::find(*source, "target.value"));
+    if (!out.value) return out;
+  } else if (average) {
+    target.average = *average;
+  } else if (!out.from_adapter() && api::find(*source, "target.averageUtilization") != nullptr) {
     target.utilization = api::num(*source, "target.averageUtilization");
   } else {
     return out;
@@ -43,6 +50,9 @@ Metric read(const api::Json& metric) {
 }  // namespace
 
 std::string Metric::name() const {
+  if (from_adapter())
+    return fmt::format("{} metric {}", api::str(source, "describedObject.kind", source_field(type)),
+                       api::str(source, "metric.name"));
   if (!target) return type + " metric";
   return fmt::format("{} {}resource{}", target->resource, target->container.empty() ? "" : "container ",
                      target->utilization ? " utilization (percentage of request)" : "");
@@ -57,13 +67,17 @@ std::vector<Metric> metrics_of(const api::Json& autoscaler) {
 }
 
 api::Json metric_status(const Metric& metric, const Proposal& measured) {
-  api::JsonObject current{{"averageValue", api::text(amount_text(measured.average))}};
-  if (measured.utilization) current["averageUtilization"] = *measured.utilization;
-  api::JsonObject source{{"name", api::text(metric.target->resource)}, {"current", std::move(current)}};
-  if (metric.target->container.empty())
-    return api::JsonObject{{"type", "Resource"}, {"resource", std::move(source)}};
-  source["container"] = api::text(metric.target->container);
-  return api::JsonObject{{"type", "ContainerResource"}, {"containerResource", std::move(source)}};
+  api::Json source = metric.source;
+  api::erase(source, "target");
+  if (!metric.from_adapter()) api::set(source, "name", api::text(metric.target->resource));
+  if (!metric.target->container.empty()) api::set(source, "container", api::text(metric.target->container));
+  api::set(source, metric.value ? "current.value" : "current.averageValue",
+           api::text(api::Quantity::milli(measured.average).str()));
+  if (measured.utilization) api::set(source, "current.averageUtilization", *measured.utilization);
+  api::JsonObject status;
+  status["type"] = metric.type;
+  status[source_field(metric.type)] = std::move(source);
+  return status;
 }
 
 }  // namespace mk::controller::podautoscaler

@@ -2,8 +2,10 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
+
 #include "kit/objects.h"
-#include "mk/api/selector.h"
+#include "podautoscaler/adapters.h"
 
 namespace mk::controller {
 
@@ -13,6 +15,9 @@ namespace {
 
 const api::Gvr kAutoscalers{"autoscaling", "v2", "horizontalpodautoscalers"};
 const api::Gvr kPodMetrics{"metrics.k8s.io", "v1beta1", "pods"};
+
+constexpr int kScaleAttempts = 5;
+constexpr char kScaledToZero[] = "the HPA controller scaled the workload to zero";
 
 // Our own writes of the status need no look.
 std::vector<api::Key> changed_spec(const api::Object& before, const api::Object& after) {
@@ -44,11 +49,14 @@ rt::Task<Result<void>> PodAutoscalerController::reconcile(api::Key key) {
     co_return ok();
   }
   State& state = states_[key];
-  const auto now = clock().now();
-  if (state.next <= now) {
-    state.next = now + context().options.autoscaler.every;
-    enqueue_after(key, context().options.autoscaler.every);
+  if (state.uid != autoscaler.uid()) {
+    state = State();
+    state.uid = autoscaler.uid();
   }
+  if (const auto now = clock().mono(); state.next <= now) {
+    state.next = now + context().options.autoscaler.every;
+  }
+  enqueue_after(key, state.next - clock().mono());
   Look look{autoscaler, autoscaler.json(), {}, {}, 0, 0, ""};
   co_await decide(look, state);
   if (look.after == autoscaler.json()) co_return ok();
@@ -62,8 +70,7 @@ rt::Task<Result<void>> PodAutoscalerController::reconcile(api::Key key) {
 Result<api::ResourceInfo> PodAutoscalerController::target_of(const api::Json& autoscaler) const {
   const auto gvk = api::parse_gvk(api::str(autoscaler, "spec.scaleTargetRef.apiVersion"),
                                   api::str(autoscaler, "spec.scaleTargetRef.kind"));
-  const auto* info = api::find_builtin(gvk);
-  if (info == nullptr) info = defined_.find(gvk);
+  const auto* info = defined_.find_any_version(gvk);
   if (info == nullptr)
     return Error(Reason::kNotFound,
                  fmt::format("no matches for kind \"{}\" in group \"{}\"", gvk.kind, gvk.group));
@@ -106,7 +113,10 @@ rt::Task<> PodAutoscalerController::decide(Look& look, State& state) {
   // What runs when nothing is remembered was recommended by somebody: windows begin with it.
   if (state.history.recommendations.empty()) state.history.recommendations.push_back({now, look.current});
   api::set(look.after, "status.currentReplicas", look.current);
-  if (look.current == 0 && limits.min != 0) {
+  if (look.current != 0) state.scaled_to_zero = false;
+  if (state.scaled_to_zero) say(look, "ScaledToZero", true, "ScaledToZero", kScaledToZero);
+  // A target that a person scaled to zero is paused. One that this autoscaler scaled to zero is not.
+  if (look.current == 0 && !api::condition_holds(look.after, "ScaledToZero")) {
     say(look, "ScalingActive", false, "ScalingDisabled",
         "scaling is disabled since the replica count of the target is zero");
   } else if (look.current > limits.max) {
@@ -117,7 +127,7 @@ rt::Task<> PodAutoscalerController::decide(Look& look, State& state) {
     look.why = "Current number of replicas below Spec.MinReplicas";
   } else {
     std::int64_t proposed = look.current;
-    if (!co_await measure(look, proposed)) co_return;
+    if (!co_await measure(look, state, proposed)) co_return;
     const auto verdict = follow(look.current, proposed, limits, behavior, state.history, now);
     look.desired = verdict.replicas;
     if (look.desired < look.current) look.why = "All metrics below target";
@@ -139,8 +149,19 @@ rt::Task<Result<Proposal>> PodAutoscalerController::ask(const Look& look, Metric
                                                         std::vector<api::Object> pods) {
   const auto behavior = parse_behavior(look.after, context().options.autoscaler);
   if (!metric.target)
-    co_return Error(Reason::kInvalid,
-                    fmt::format("unable to get metrics of type {}: no metrics API serves them", metric.type));
+    co_return Error(Reason::kInvalid, metric.name() + " has no target value that fits its type");
+  if (metric.from_adapter()) {
+    MK_CO_ASSIGN(auto query, adapter_query(metric, look.before.ns(), selector, defined_));
+    MK_CO_ASSIGN(auto values, co_await ask_adapter(context().options.get_metrics, metric, std::move(query)));
+    if (!metric.single_value())
+      co_return propose(*metric.target, look.current, pods, std::move(values), behavior.tolerance,
+                        clock().now());
+    const auto value = values.begin()->second.value;
+    if (metric.value)
+      co_return propose_for_value(value, *metric.value, look.current, pods, behavior.tolerance);
+    co_return propose_for_average(value, metric.target->average,
+                                  api::num(look.scale.json(), "status.replicas"), behavior.tolerance);
+  }
   client::ListOptions options;
   options.label_selector = std::move(selector);
   auto listed = co_await client().list(kPodMetrics, std::string(look.before.ns()), std::move(options));
@@ -153,27 +174,54 @@ rt::Task<Result<Proposal>> PodAutoscalerController::ask(const Look& look, Metric
                     context().options.autoscaler);
 }
 
-// The most that any metric asks for. One that cannot be told keeps the rest from scaling down.
-rt::Task<bool> PodAutoscalerController::measure(Look& look, std::int64_t& proposed) {
-  const std::string text(api::str(look.scale.json(), "status.selector"));
+// nullopt: the condition ScalingActive says why the pods cannot be used.
+std::optional<std::vector<api::Object>> PodAutoscalerController::select_pods(Look& look, State& state) {
+  const auto refuse = [&](const char* reason, const std::string& message) {
+    event(look.before, "Warning", reason, message);
+    say(look, "ScalingActive", false, reason, message);
+    return std::nullopt;
+  };
+  const auto text = api::str(look.scale.json(), "status.selector");
   auto selector = api::LabelSelector::parse(text);
-  if (text.empty() || !selector.ok()) {
-    event(look.before, "Warning", "InvalidSelector", "selector is required");
-    say(look, "ScalingActive", false, "InvalidSelector", "the HPA target's scale is missing a selector");
-    co_return false;
-  }
+  if (text.empty()) return refuse("InvalidSelector", "the HPA target's scale is missing a selector");
+  if (!selector.ok())
+    return refuse("InvalidSelector", "the HPA target's selector is invalid: " + selector.error().message());
+  state.selector = std::move(*selector);
+  const std::string ns(look.before.ns());
   std::vector<api::Object> pods;
-  for (auto pod : pods_.in_namespace(std::string(look.before.ns())))
-    if (selector->matches(pod)) pods.push_back(std::move(pod));
+  for (auto pod : pods_.in_namespace(ns))
+    if (state.selector.matches(pod)) pods.push_back(std::move(pod));
+  // Two autoscalers would undo each other's decisions.
+  for (auto at = states_.lower_bound(api::Key(ns, "")); at != states_.end() && at->first.ns == ns; ++at) {
+    const State& other = at->second;
+    if (&other != &state && std::any_of(pods.begin(), pods.end(), [&other](const api::Object& pod) {
+          return other.selector.matches(pod);
+        }))
+      return refuse("AmbiguousSelector",
+                    fmt::format("pods by selector {} are controlled by multiple HPAs: {} and {}", text,
+                                look.before.name(), at->first.name));
+  }
+  return pods;
+}
+
+// The most that any metric asks for. One that cannot be told keeps the rest from scaling down.
+rt::Task<bool> PodAutoscalerController::measure(Look& look, State& state, std::int64_t& proposed) {
+  const auto pods = select_pods(look, state);
+  if (!pods) co_return false;
+  const std::string text(api::str(look.scale.json(), "status.selector"));
   const auto metrics = metrics_of(look.after);
   std::optional<std::int64_t> most;
   std::optional<std::pair<std::string, std::string>> failure;
   std::string leading;
-  api::JsonArray shown;
+  int failures = 0;
+  api::JsonArray shown;  // kubectl pairs the entries with the spec's by position
   for (const Metric& metric : metrics) {
-    auto answer = co_await ask(look, metric, text, pods);
+    auto answer = co_await ask(look, metric, text, *pods);
     if (!answer.ok()) {
-      if (!failure) failure = {"FailedGet" + metric.type + "Metric", answer.error().message()};
+      const std::string reason = "FailedGet" + metric.type + "Metric";
+      event(look.before, "Warning", reason, answer.error().message());
+      if (failures++ == 0) failure = {reason, answer.error().message()};
+      shown.push_back(api::JsonObject{{"type", ""}});
       continue;
     }
     shown.push_back(metric_status(metric, *answer));
@@ -181,11 +229,10 @@ rt::Task<bool> PodAutoscalerController::measure(Look& look, std::int64_t& propos
     most = answer->replicas;
     leading = metric.name();
   }
-  if (!shown.empty()) api::set(look.after, "status.currentMetrics", std::move(shown));
+  api::set(look.after, "status.currentMetrics", std::move(shown));
   if (failure && (!most || *most < look.current)) {
-    event(look.before, "Warning", failure->first, failure->second);
     event(look.before, "Warning", "FailedComputeMetricsReplicas",
-          fmt::format("invalid metrics (1 invalid out of {}), first error is: {}", metrics.size(),
+          fmt::format("invalid metrics ({} invalid out of {}), first error is: {}", failures, metrics.size(),
                       failure->second));
     say(look, "ScalingActive", false, failure->first,
         "the HPA was unable to compute the replica count: " + failure->second);
@@ -199,12 +246,23 @@ rt::Task<bool> PodAutoscalerController::measure(Look& look, std::int64_t& propos
   co_return true;
 }
 
+// The target's controller writes its status all the time, and reading the metrics may have taken seconds.
+rt::Task<Result<void>> PodAutoscalerController::write_scale(const Look& look) {
+  api::Object scale = look.scale;
+  for (int attempt = 1;; ++attempt) {
+    auto changed = scale.with([&look](api::Json& json) { api::set(json, "spec.replicas", look.desired); });
+    auto written =
+        co_await client().update(look.target.gvr, std::move(changed), "scale", client::WriteOptions());
+    if (written.ok()) co_return ok();
+    if (!written.error().is(Reason::kConflict) || attempt == kScaleAttempts) co_return written.error();
+    MK_CO_ASSIGN(scale, co_await client().get_subresource(look.target.gvr, scale.key(), "scale"));
+    // The decision does not hold for another count, such as the zero that KEDA has just set.
+    if (api::num(scale.json(), "spec.replicas") != look.current) co_return written.error();
+  }
+}
+
 rt::Task<> PodAutoscalerController::rescale(Look& look, State& state) {
-  api::Json scale = look.scale.json();
-  api::set(scale, "spec.replicas", look.desired);
-  api::Object changed(std::move(scale));
-  const client::WriteOptions options;
-  auto written = co_await client().update(look.target.gvr, std::move(changed), "scale", options);
+  const auto written = co_await write_scale(look);
   if (!written.ok()) {
     event(look.before, "Warning", "FailedRescale",
           fmt::format("New size: {}; reason: {}; error: {}", look.desired, look.why,
@@ -219,6 +277,13 @@ rt::Task<> PodAutoscalerController::rescale(Look& look, State& state) {
       fmt::format("the HPA controller was able to update the target scale to {}", look.desired));
   event(look.before, "Normal", "SuccessfulRescale",
         fmt::format("New size: {}; reason: {}", look.desired, look.why));
+  state.scaled_to_zero = look.desired == 0;
+  if (state.scaled_to_zero) {
+    say(look, "ScaledToZero", true, "ScaledToZero", kScaledToZero);
+  } else {
+    say(look, "ScaledToZero", false, "NotScaledToZero",
+        "the HPA controller did not scale the workload to zero");
+  }
   state.history.note_change(look.current, look.desired, now);
   api::set(look.after, "status.lastScaleTime", api::text(rt::format_time(now)));
 }

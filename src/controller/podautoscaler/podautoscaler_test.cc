@@ -124,8 +124,15 @@ TEST_CASE("samples sum a pod's containers, or take the one that is asked for") {
   CHECK(samples_of(list, {"gpu", "", 50, 0}).empty());
 }
 
-TEST_CASE("without a behavior, upwards at most double or four more, downwards after five calm minutes") {
-  const Behavior standard = behavior_of("null");
+TEST_CASE("without a behavior, a step upwards ends at double or at four replicas") {
+  History history;
+  CHECK(follow(1, 50, {1, 100}, behavior_of("null"), history, kNow).replicas == 4);
+  CHECK(follow(3, 50, {1, 100}, behavior_of("null"), history, kNow).replicas == 6);
+  CHECK(follow(6, 1, {1, 100}, behavior_of("null"), history, kNow).replicas == 12);
+}
+
+TEST_CASE("an empty behavior allows double or four more upwards, downwards after five calm minutes") {
+  const Behavior standard = behavior_of("{}");
   History history;
   auto up = follow(2, 50, {1, 100}, standard, history, kNow);
   CHECK(up.replicas == 6);
@@ -203,7 +210,7 @@ TEST_CASE("the metrics of a spec, and the older form's") {
   REQUIRE(two.size() == 3);
   CHECK(two[0].target->average == std::int64_t(100 << 20) * 1000);
   CHECK(two[1].target->container == "a");
-  CHECK_FALSE(two[2].target);
+  CHECK(two[2].target->average == 1000);
   const auto shown = metric_status(two[1], {3, 55, 110, kNow});
   CHECK(api::num(shown, "containerResource.current.averageUtilization") == 55);
   CHECK(api::str(shown, "containerResource.current.averageValue") == "110m");

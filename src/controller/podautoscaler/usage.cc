@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <cmath>
 #include <set>
 
@@ -14,11 +15,16 @@ namespace mk::controller::podautoscaler {
 namespace {
 
 std::optional<std::int64_t> milli_of(const api::JsonObject& amounts, std::string_view resource) {
-  const api::Json* value = amounts.if_contains(resource);
-  if (value == nullptr) return std::nullopt;
-  const auto text = value->is_string() ? std::string(value->get_string()) : api::to_json(*value);
-  const auto quantity = api::Quantity::parse(text);
-  return quantity.ok() ? std::optional(quantity->milli_value()) : std::nullopt;
+  return milli_at(amounts.if_contains(resource));
+}
+
+// Rounded up, and within the range of a replica count.
+std::int64_t replica_count(double wanted) {
+  return wanted > 0 ? static_cast<std::int64_t>(std::ceil(std::min<double>(wanted, INT32_MAX))) : 0;
+}
+
+double ratio_of(std::int64_t value, std::int64_t target) {
+  return target <= 0 ? 1 : static_cast<double>(value) / static_cast<double>(target);
 }
 
 std::optional<Sample> sample_of(const api::Json& metrics, const Target& target) {
@@ -28,7 +34,7 @@ std::optional<Sample> sample_of(const api::Json& metrics, const Target& target) 
     if (!target.container.empty() && api::str(container, "name") != target.container) continue;
     const auto amount = milli_of(api::object(container, "usage"), target.resource);
     if (!amount) return std::nullopt;
-    out.value += *amount;
+    out.value = saturated_sum(out.value, *amount);
     found = true;
   }
   if (!found) return std::nullopt;
@@ -87,7 +93,7 @@ std::optional<std::int64_t> request_of(const api::Json& pod, const Target& targe
     if (!target.container.empty() && name != target.container) return true;
     const auto request = milli_of(api::object(container, "resources.requests"), target.resource);
     if (!request) who = name;
-    sum += request.value_or(0);
+    sum = saturated_sum(sum, request.value_or(0));
     return request.has_value();
   };
   for (const api::Json& container : api::list(pod, "spec.containers"))
@@ -116,29 +122,27 @@ class Gauge {
     return out;
   }
 
+  // From whole per cents and thousandths, so that the status shows the numbers that decided.
   double ratio(const Samples& samples) const {
-    if (samples.empty()) return 1;
-    const auto [used, asked] = sums(samples);
-    if (target_.utilization)
-      return asked == 0 || *target_.utilization == 0
-                 ? 1
-                 : 100.0 * static_cast<double>(used) / static_cast<double>(asked) /
-                       static_cast<double>(*target_.utilization);
-    return target_.average == 0 ? 1
-                                : static_cast<double>(used) / static_cast<double>(samples.size()) /
-                                      static_cast<double>(target_.average);
+    if (!target_.utilization) return ratio_of(average(samples), target_.average);
+    return ratio_of(utilization(samples).value_or(*target_.utilization), *target_.utilization);
+  }
+  std::int64_t average(const Samples& samples) const {
+    return sums(samples).first / static_cast<std::int64_t>(samples.size());
   }
   std::optional<std::int64_t> utilization(const Samples& samples) const {
     const auto [used, asked] = sums(samples);
     if (!target_.utilization || asked == 0) return std::nullopt;
-    return static_cast<std::int64_t>(static_cast<double>(used) * 100 / static_cast<double>(asked));
+    return static_cast<std::int64_t>(
+        std::clamp<double>(static_cast<double>(used) * 100 / static_cast<double>(asked), 0, INT32_MAX));
   }
   // What a pod is assumed to use of which nothing is known, so that it speaks against scaling down.
   std::int64_t full(const std::string& pod) const {
     if (!target_.utilization) return target_.average;
     const auto found = requests_.find(pod);
     const auto request = found == requests_.end() ? 0 : found->second;
-    return request * std::max<std::int64_t>(100, *target_.utilization) / 100;
+    const auto percent = std::max<std::int64_t>(100, *target_.utilization);
+    return std::min(request, INT64_MAX / percent) * percent / 100;
   }
 
  private:
@@ -146,8 +150,9 @@ class Gauge {
   std::pair<std::int64_t, std::int64_t> sums(const Samples& samples) const {
     std::int64_t used = 0, asked = 0;
     for (const auto& [pod, sample] : samples) {
-      used += sample.value;
-      if (const auto found = requests_.find(pod); found != requests_.end()) asked += found->second;
+      used = saturated_sum(used, sample.value);
+      if (const auto found = requests_.find(pod); found != requests_.end())
+        asked = saturated_sum(asked, found->second);
     }
     return {used, asked};
   }
@@ -164,16 +169,30 @@ bool within(const Tolerance& tolerance, double ratio) {
 std::int64_t cautious(const Gauge& gauge, const Groups& groups, Samples samples, double ratio,
                       std::int64_t current, const Tolerance& tolerance) {
   const bool up = ratio > 1;
+  if (ratio == 1) return current;
   for (const auto& pod : groups.missing) samples[pod].value = up ? 0 : gauge.full(pod);
   if (up)
     for (const auto& pod : groups.unready) samples[pod].value = 0;
   const double now = gauge.ratio(samples);
   if (within(tolerance, now) || (up && now < 1) || (!up && now > 1)) return current;
-  const auto wanted = static_cast<std::int64_t>(std::ceil(now * static_cast<double>(samples.size())));
+  const auto wanted = replica_count(now * static_cast<double>(samples.size()));
   return (now < 1 && wanted > current) || (now > 1 && wanted < current) ? current : wanted;
 }
 
 }  // namespace
+
+std::optional<std::int64_t> milli_at(const api::Json* value) {
+  if (value == nullptr) return std::nullopt;
+  const auto text = value->is_string() ? std::string(value->get_string()) : api::to_json(*value);
+  const auto quantity = api::Quantity::parse(text);
+  return quantity.ok() ? std::optional(quantity->milli_value()) : std::nullopt;
+}
+
+std::int64_t saturated_sum(std::int64_t a, std::int64_t b) {
+  std::int64_t sum = 0;
+  if (!__builtin_add_overflow(a, b, &sum)) return sum;
+  return b > 0 ? INT64_MAX : -INT64_MAX;
+}
 
 Samples samples_of(const std::vector<api::Object>& pod_metrics, const Target& target) {
   Samples out;
@@ -193,30 +212,49 @@ Result<Proposal> propose(const Target& target, std::int64_t current, const std::
   const Groups groups = group(target, pods, samples, now, options);
   std::erase_if(samples, [&](const auto& entry) { return groups.ready.count(entry.first) == 0; });
   if (samples.empty())
-    return Error(
-        Reason::kInvalid,
-        fmt::format(
-            "failed to get {} utilization: did not receive metrics for targeted pods (pods might be unready)",
-            target.resource));
+    return Error(Reason::kInvalid,
+                 (target.resource.empty() ? "" : "failed to get " + target.resource + " utilization: ") +
+                     "did not receive metrics for targeted pods (pods might be unready)");
   MK_ASSIGN(const Gauge gauge, Gauge::make(target, pods));
   Proposal out;
-  std::int64_t total = 0;
-  for (const auto& [pod, sample] : samples) {
-    total += sample.value;
-    out.at = std::max(out.at, sample.at);
-  }
-  out.average = total / static_cast<std::int64_t>(samples.size());
+  for (const auto& [pod, sample] : samples) out.at = std::max(out.at, sample.at);
+  out.average = gauge.average(samples);
   out.utilization = gauge.utilization(samples);
   const double ratio = gauge.ratio(samples);
   const bool unready_matter = !groups.unready.empty() && ratio > 1;
   if (groups.missing.empty() && !unready_matter) {
     out.replicas =
-        within(tolerance, ratio)
-            ? current
-            : static_cast<std::int64_t>(std::ceil(ratio * static_cast<double>(groups.ready.size())));
+        within(tolerance, ratio) ? current : replica_count(ratio * static_cast<double>(groups.ready.size()));
     return out;
   }
   out.replicas = cautious(gauge, groups, std::move(samples), ratio, current, tolerance);
+  return out;
+}
+
+Result<Proposal> propose_for_value(std::int64_t value, std::int64_t target, std::int64_t current,
+                                   const std::vector<api::Object>& pods, const Tolerance& tolerance) {
+  const double ratio = ratio_of(value, target);
+  Proposal out;
+  out.average = value;
+  out.replicas = current == 0 ? replica_count(ratio) : current;
+  if (current == 0 || within(tolerance, ratio)) return out;
+  if (pods.empty())
+    return Error(Reason::kInvalid, "no pods returned by selector while calculating replica count");
+  const auto ready = std::count_if(pods.begin(), pods.end(), [](const api::Object& pod) {
+    return api::str(pod.json(), "status.phase") == "Running" && pod_ready(pod.json());
+  });
+  out.replicas = replica_count(ratio * static_cast<double>(ready));
+  return out;
+}
+
+Proposal propose_for_average(std::int64_t value, std::int64_t target, std::int64_t running,
+                             const Tolerance& tolerance) {
+  const double wanted = ratio_of(value, target);
+  const auto sharing = std::max<std::int64_t>(running, 1);
+  Proposal out;
+  out.average = value / sharing + (value % sharing > 0 ? 1 : 0);
+  const bool near = running > 0 && within(tolerance, wanted / static_cast<double>(running));
+  out.replicas = near ? running : replica_count(wanted);
   return out;
 }
 

@@ -22,7 +22,7 @@ UPSTREAM_PORT, MK_PORT, ETCD_PORT, ETCD_PEER_PORT = 27443, 27444, 27379, 27380
 FEATURE_GATES = """
     ClusterTrustBundle ClusterTrustBundleProjection ContainerRestartRules DRAConsumableCapacity DRADeviceBindingConditions
     DRADeviceTaints DRAExtendedResource DRAPartitionableDevices DeploymentReplicaSetTerminatingReplicas EnvFiles
-    HPAConfigurableTolerance HostnameOverride ImageVolume MaxUnavailableStatefulSet MutableCSINodeAllocatableCount
+    HPAConfigurableTolerance HPAScaleToZero HostnameOverride ImageVolume MaxUnavailableStatefulSet MutableCSINodeAllocatableCount
     PodCertificateRequest RelaxedServiceNameValidation ResourceHealthStatus StrictIPCIDRValidation
 """.split()
 
