@@ -8,11 +8,18 @@
 #include <string_view>
 #include <vector>
 
+#include "mk/api/json.h"
 #include "mk/base/result.h"
 
 namespace mk::api {
 
 using Seconds = std::chrono::sys_seconds;  // UTC
+
+// An annotation of CronJobs without spec.timeZone: "Local" for the server's time zone, "UTC" or absent for
+// UTC. The API server sets it on new CronJobs, so those that an earlier release stored keep their times.
+inline constexpr char kDefaultTimeZoneAnnotation[] = "mk.io/default-time-zone";
+// Sets it to "Local", unless the CronJob has the annotation or a time zone.
+void default_to_local_time(Json& cron);
 
 // A time zone of the system's database (/usr/share/zoneinfo, TZif: RFC 8536), or else of the one that comes
 // with mk.
@@ -22,6 +29,8 @@ class TimeZone {
   // By IANA name. kBadRequest "unknown time zone NAME".
   static Result<TimeZone> load(std::string_view name);
   static Result<TimeZone> parse(std::string_view tzif);
+  // The host's zone: the variable TZ (a name or a path), else /etc/localtime. UTC if that cannot be read.
+  static TimeZone local();
 
   std::chrono::seconds offset_at(Seconds when) const;  // east of Greenwich is positive
   // The first instant at which clocks show `local` (seconds since 1970 on the wall); in a gap, that long

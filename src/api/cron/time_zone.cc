@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <cctype>
+#include <cstdlib>
 
 #include "cron/shipped_zones.h"
 #include "mk/api/cron.h"
@@ -211,6 +212,21 @@ Result<TimeZone> TimeZone::load(std::string_view name) {
   auto zone = parse(bytes.ok() ? *bytes : shipped_zone(name));
   if (!zone.ok()) return unknown;
   return zone;
+}
+
+void default_to_local_time(Json& cron) {
+  if (find(cron, "spec.timeZone") != nullptr) return;
+  JsonObject annotations = object(cron, "metadata.annotations");
+  annotations.emplace(kDefaultTimeZoneAnnotation, "Local");
+  set(cron, "metadata.annotations", std::move(annotations));
+}
+
+TimeZone TimeZone::local() {
+  const char* variable = std::getenv("TZ");
+  std::string_view name = variable != nullptr ? variable : "/etc/localtime";
+  if (name.starts_with(':')) name.remove_prefix(1);
+  if (!name.starts_with('/')) return load(name).value_or(TimeZone());
+  return parse(read_file(std::string(name)).value_or("")).value_or(TimeZone());
 }
 
 std::chrono::seconds TimeZone::offset_at(Seconds when) const {

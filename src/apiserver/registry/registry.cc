@@ -198,6 +198,7 @@ rt::Task<Result<Written>> Registry::create(WriteContext& context, Json object) {
 rt::Task<Result<void>> Registry::prepare_new(WriteContext& context, const api::Type& type, Json& object) {
   Strategy& strategy = strategies_.of(*context.resource);
   context.operation = "CREATE";
+  context.sent_without_labels = api::object(object, "metadata.labels").empty();
   fill_new_metadata(context, object);
   drop_repeated_owners(context, object);
   apply_defaults(*context.resource, type, object);

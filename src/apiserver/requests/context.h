@@ -32,6 +32,7 @@ struct WriteContext {
   bool force = false;                         // apply
   bool patches = false;                       // the request is a PATCH
   bool admitted = false;                      // admission has judged what this write follows from
+  bool sent_without_labels = false;           // of a creation, before any defaults
   bool second_round = false;                  // a webhook has changed what plugins have seen
   mutable std::vector<std::string> warnings;  // sent as Warning headers; those who only judge warn too
   // What the request's text says twice, and that text if it is JSON: problems are told in its order.

@@ -126,7 +126,10 @@ class JobStrategy : public WorkloadStrategy {
   // Needs metadata.uid and the final metadata.name.
   void prepare_for_create(const WriteContext& context, Json& job) const override {
     WorkloadStrategy::prepare_for_create(context, job);
-    const bool labelled = !api::object(job, "metadata.labels").empty();
+    const auto& own = api::object(job, "metadata.labels");
+    const bool defaulted =
+        context.sent_without_labels && own == api::object(job, "spec.template.metadata.labels");
+    const bool labelled = !own.empty() && !defaulted;
     set_defaults(job);
     generate_selector(job);
     // Who gave the job no labels gets those of its pods, the selector's included.

@@ -308,6 +308,23 @@ TEST_CASE("a suspended Job may still be steered") {
             .size() == 1);
 }
 
+TEST_CASE("a CronJob of an earlier release stays in UTC when it is changed") {
+  TestCluster cluster;
+  Json old = made(cluster, kCron);
+  api::erase(old, "metadata.annotations");
+  const auto changed = cluster.update(TestCluster::patched(old, "{spec: {schedule: '@daily'}}"), old);
+  REQUIRE(changed.ok());
+  CHECK(api::object(*changed, "metadata.annotations").empty());
+}
+
+TEST_CASE("a CronJob may keep a time zone in its schedule, but not gain one") {
+  const char* const prefixed = "{spec: {schedule: 'CRON_TZ=UTC * * * * *'}}";
+  CHECK(update_problems(kCron, prefixed).size() == 1);
+  TestCluster cluster;
+  const Json old = TestCluster::patched(made(cluster, kCron), prefixed);
+  CHECK(cluster.update(TestCluster::patched(old, "{spec: {suspend: true}}"), old).ok());
+}
+
 TEST_CASE("CronJobs") {
   TestCluster cluster;
   const Json cron = made(cluster, kCron);

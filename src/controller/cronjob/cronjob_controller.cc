@@ -29,7 +29,8 @@ rt::Task<Result<void>> CronJobController::reconcile(api::Key key) {
   if (!cron) co_return ok();
   const auto jobs = jobs_.by_index(kByController, std::string(cron.uid()));
   api::Json changed = cron.json();
-  MK_CO_TRY(co_await trim_history(cron, jobs));
+  // An old Job that cannot be deleted must not stop the schedule.
+  const auto trimmed = co_await trim_history(cron, jobs);
   MK_CO_TRY(co_await follow_jobs(cron, jobs, changed));
   auto started = ok();
   if (!cron.deleting() && !api::flag(cron.json(), "spec.suspend"))
@@ -38,7 +39,7 @@ rt::Task<Result<void>> CronJobController::reconcile(api::Key key) {
     MK_CO_TRY(co_await client().update(kCronJobs, api::Object(std::move(changed)), "status",
                                        client::WriteOptions()));
   }
-  co_return started;
+  co_return started.ok() ? trimmed : started;
 }
 
 // What became of the jobs that were active.
@@ -91,12 +92,18 @@ rt::Task<Result<void>> CronJobController::trim_history(api::Object cron, std::ve
 rt::Task<Result<void>> CronJobController::start_due(api::Object cron, api::Json& changed) {
   const auto now = clock().now();
   cronjob::Due due;
-  if (const auto refused = cronjob::due(cron, cronjob::seconds_of(now), due)) {
+  if (const auto refused = cronjob::due(cron, cronjob::seconds_of(now), due, local_zone_)) {
     event(cron, "Warning", refused->reason, refused->message);
     co_return ok();  // nothing to do before the spec changes
   }
   if (due.next) enqueue_after(cron.key(), rt::WallTime(due.next->time_since_epoch()) - now);
   if (!due.start) co_return ok();
+  // The Job exists but the cached status does not show its time. The policy must not replace that very Job.
+  if (cronjob::is_active_by_name(changed, cronjob::job_name(cron, *due.start))) {
+    api::set(changed, "status.lastScheduleTime",
+             api::text(rt::format_time(rt::WallTime(due.start->time_since_epoch()))));
+    co_return ok();
+  }
   if (due.many_missed) {
     event(cron, "Warning", "TooManyMissedTimes",
           "too many missed start times. Set or decrease .spec.startingDeadlineSeconds or check clock skew");

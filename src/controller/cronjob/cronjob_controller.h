@@ -25,6 +25,7 @@ class CronJobController : public Controller {
 
   client::Informer& crons_;
   client::Informer& jobs_;
+  const api::TimeZone local_zone_ = api::TimeZone::local();
 };
 
 }  // namespace mk::controller

@@ -217,3 +217,62 @@ TEST_CASE("a CronJob whose status was not written takes its Job up again") {
   CHECK(world.server.all(kJobs).size() == 1);
   CHECK(active(world) == 1);
 }
+
+TEST_CASE("a CronJob without a time zone uses the server's only if it is marked so") {
+  const auto tokyo = *api::TimeZone::load("Asia/Tokyo");
+  const auto next = [&tokyo](const api::Object& object) {
+    cronjob::Due out;
+    REQUIRE(!cronjob::due(object, cronjob::seconds_of(*rt::parse_time("2026-01-01T01:00:00Z")), out, tokyo));
+    return time(out.next);
+  };
+  const auto marked = [](const char* spec) { return cron(spec).with(api::default_to_local_time); };
+  CHECK(next(cron("{schedule: '0 12 * * *'}")) == "2026-01-01T12:00:00Z");
+  CHECK(next(marked("{schedule: '0 12 * * *'}")) == "2026-01-01T03:00:00Z");
+  CHECK(next(marked("{schedule: '0 12 * * *', timeZone: Europe/Berlin}")) == "2026-01-01T11:00:00Z");
+  CHECK(next(marked("{schedule: 'CRON_TZ=Europe/Berlin 0 12 * * *'}")) == "2026-01-01T11:00:00Z");
+  CHECK(next(marked("{schedule: 'TZ=UTC 0 12 * * *'}")) == "2026-01-01T12:00:00Z");
+}
+
+TEST_CASE("a CronJob that replaces does not replace the Job of the same time") {
+  World world;
+  world.refuse("update", kCronJobs);
+  start(world, "{concurrencyPolicy: Replace}");
+  world.settle(61s);
+  world.server.intercept = nullptr;
+  world.settle(20s);
+  CHECK(world.server.count("create", kJobs) == 1);
+  CHECK(world.server.count("delete", kJobs) == 0);
+  CHECK(!api::str(tick(world).json(), "status.lastScheduleTime").empty());
+}
+
+TEST_CASE("an old Job that cannot be deleted does not stop its CronJob") {
+  World world;
+  world.refuse("delete", kJobs);
+  start(world, "{successfulJobsHistoryLimit: 0}");
+  world.settle(1min);
+  finish(world, world.server.all(kJobs).at(0), "Complete");
+  world.settle(1min);
+  CHECK(world.server.all(kJobs).size() == 2);
+}
+
+TEST_CASE("the controller takes the local time zone from its process") {
+  const char* before = std::getenv("TZ");
+  const std::optional<std::string> saved = before ? std::optional<std::string>(before) : std::nullopt;
+  setenv("TZ", "Asia/Kolkata", 1);
+  World world;
+  saved ? setenv("TZ", saved->c_str(), 1) : unsetenv("TZ");
+  // The next minute on the clocks of India, which are half an hour apart from those of UTC.
+  auto json = every_minute(world);
+  const auto minute = (rt::unix_seconds(world.clock.now()) / 60 + 31) % 60;
+  api::set(json, "spec.schedule", api::text(std::to_string(minute) + " * * * *"));
+  api::set(json, "metadata.uid", "old");
+  api::set(json, "metadata.name", "old");
+  world.server.put(kCronJobs, json);
+  api::set(json, "metadata.uid", "new");
+  api::set(json, "metadata.name", "new");
+  api::default_to_local_time(json);
+  world.server.put(kCronJobs, json);
+  world.settle(61s);
+  REQUIRE(world.server.all(kJobs).size() == 1);
+  CHECK(controlled_by(world.server.all(kJobs)[0], "new"));
+}

@@ -39,9 +39,15 @@ std::optional<Seconds> seconds_at(const api::Json& object, std::string_view path
   return time ? std::optional(seconds_of(*time)) : std::nullopt;
 }
 
-std::optional<Refusal> due(const api::Object& cron, Seconds now, Due& out) {
+std::optional<Refusal> due(const api::Object& cron, Seconds now, Due& out, const api::TimeZone& local) {
   const auto& json = cron.json();
-  const auto words = api::str(json, "spec.schedule"), zone_name = api::str(json, "spec.timeZone");
+  auto words = api::str(json, "spec.schedule"), zone_name = api::str(json, "spec.timeZone");
+  // Kubernetes refuses this prefix in new CronJobs, but still runs those that have it.
+  if (const auto space = words.find(' ');
+      space != std::string_view::npos && (words.starts_with("TZ=") || words.starts_with("CRON_TZ="))) {
+    zone_name = words.substr(0, space).substr(words.find('=') + 1);
+    words.remove_prefix(space + 1);
+  }
   const auto schedule = api::CronSchedule::parse(words);
   if (!schedule.ok()) {
     return Refusal{"UnparseableSchedule",
@@ -55,18 +61,20 @@ std::optional<Refusal> due(const api::Object& cron, Seconds now, Due& out) {
     }
     out.zone = std::move(zone).value();
   }
+  const bool is_local = zone_name.empty() && cron.annotation(api::kDefaultTimeZoneAnnotation) == "Local";
+  const api::TimeZone& zone = is_local ? local : out.zone;
   auto since = seconds_at(json, "status.lastScheduleTime")
                    .value_or(seconds_at(json, "metadata.creationTimestamp").value_or(now));
   const auto* deadline = api::find(json, "spec.startingDeadlineSeconds");
   const std::chrono::seconds grace(api::num(json, "spec.startingDeadlineSeconds"));
   if (deadline) since = std::max(since, now - grace);
 
-  out.next = schedule->next(now, out.zone);
-  out.start = schedule->last(since, now, out.zone);
+  out.next = schedule->next(now, zone);
+  out.start = schedule->last(since, now, zone);
   if (!out.start) return std::nullopt;
   int missed = 0;
-  for (auto at = schedule->next(since, out.zone); at && *at < *out.start && missed <= kMissedMany;
-       at = schedule->next(*at, out.zone)) {
+  for (auto at = schedule->next(since, zone); at && *at < *out.start && missed <= kMissedMany;
+       at = schedule->next(*at, zone)) {
     ++missed;
   }
   out.many_missed = missed > kMissedMany;
@@ -122,6 +130,12 @@ bool is_active(const api::Json& cron, std::string_view uid) {
   const auto& active = api::list(cron, "status.active");
   return std::any_of(active.begin(), active.end(),
                      [uid](const api::Json& one) { return api::str(one, "uid") == uid; });
+}
+
+bool is_active_by_name(const api::Json& cron, std::string_view name) {
+  const auto& active = api::list(cron, "status.active");
+  return std::any_of(active.begin(), active.end(),
+                     [name](const api::Json& one) { return api::str(one, "name") == name; });
 }
 
 void add_active(api::Json& cron, const api::Object& job) {

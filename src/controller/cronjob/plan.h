@@ -17,14 +17,16 @@ struct Due {
   std::optional<api::Seconds> start;  // the latest time that has come and was not acted on
   std::optional<api::Seconds> next;   // when to look again
   bool many_missed = false;           // more than a hundred: worth a warning
-  api::TimeZone zone;
+  api::TimeZone zone;                 // of spec.timeZone, else UTC: for the Job's annotation
 };
 // Why there is no plan, in the words of the event about it.
 struct Refusal {
   std::string reason, message;
 };
-// What is due by now. A refusal: the schedule or its time zone cannot be read.
-std::optional<Refusal> due(const api::Object& cron, api::Seconds now, Due& out);
+// What is due by now, on a server whose time zone is `local`. A refusal: the schedule or its time zone cannot
+// be read.
+std::optional<Refusal> due(const api::Object& cron, api::Seconds now, Due& out,
+                           const api::TimeZone& local = {});
 
 // The Job of a scheduled time. Its name follows from the time, so that nobody makes it twice.
 std::string job_name(const api::Object& cron, api::Seconds scheduled);
@@ -35,6 +37,7 @@ bool job_finished(const api::Json& job, std::string_view* condition = nullptr);
 // Entries of status.active.
 api::Json reference_to(const api::Object& job);
 bool is_active(const api::Json& cron, std::string_view uid);
+bool is_active_by_name(const api::Json& cron, std::string_view name);
 void add_active(api::Json& cron, const api::Object& job);
 void remove_active(api::Json& cron, std::string_view uid);
 

@@ -1,6 +1,7 @@
 #include "migrate/cluster.h"
 
 #include "migrate/selection.h"
+#include "mk/api/cron.h"
 #include "mk/apiserver/stored_object.h"
 #include "mk/base/strings.h"
 #include "mk/gateway/annotations.h"
@@ -48,6 +49,7 @@ Result<Cluster> read_cluster(K3sStore& from, const AtRest& at_rest) {
     if (!selection.take(object)) return;
     if (object.is("nodes")) out.nodes.insert(object.name());
     if (object.is("ingresses.networking.k8s.io")) note_protected_ingress(object, out.idle);
+    if (object.is("cronjobs.batch")) api::default_to_local_time(object.json);
     auto stored = apiserver::stored_object(object.resource, object.json);
     store::Change change;
     change.revision = entry.revision;

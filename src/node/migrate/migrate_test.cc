@@ -2,11 +2,13 @@
 
 #include "migrate/at_rest.h"
 #include "migrate/changes.h"
+#include "migrate/cluster.h"
 #include "migrate/message.h"
 #include "migrate/objects.h"
 #include "migrate/selection.h"
 #include "mk/api/protobuf.h"
 #include "mk/base/strings.h"
+#include "mk/store/packing.h"
 
 using namespace mk;
 
@@ -203,4 +205,21 @@ TEST_CASE("the name of a rotated encryption key contains colons") {
   const std::string sealed = *base64_decode("aWlpaWlpaWlpaWlpaWlpab33TlOjV6sU7pZHywzEzMw=");
   CHECK(keys->open("/registry/secrets/a/b", "k8s:enc:aescbc:v1:key-2026-03-01T10:20:30+01:00:" + sealed)
             .value_or("") == "the secret");
+}
+
+TEST_CASE("a CronJob from k3s keeps running in local time") {
+  struct OneCronJob : node::K3sStore {
+    Result<void> each(const Take& take) override {
+      return take(
+          {"/registry/cronjobs/shop/nightly", 1, 1,
+           R"({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": "nightly", "namespace": "shop"}})"});
+    }
+    const char* kind() const override { return "test"; }
+  } from;
+  const auto cluster = node::read_cluster(from, node::AtRest());
+  REQUIRE(cluster.ok());
+  REQUIRE(cluster->changes.size() == 1);
+  const auto stored = store::unpack(cluster->changes[0].value);
+  REQUIRE(stored.ok());
+  CHECK(stored->view().find(R"("mk.io/default-time-zone":"Local")") != std::string_view::npos);
 }
