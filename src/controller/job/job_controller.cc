@@ -22,6 +22,7 @@ const std::string kTrackedBy = "tracked by job";
 std::vector<std::string> tracked_index(const api::Object& pod) {
   if (!job::tracked(pod)) return {};
   const auto* owner = api::controller_of(pod);
+  if (owner && api::str(*owner, "kind") != kKind.kind) return {};
   return {queue_text(api::Key(std::string(pod.ns()), owner ? std::string(api::str(*owner, "name")) : ""))};
 }
 
@@ -54,6 +55,7 @@ rt::Task<Result<void>> JobController::reconcile(api::Key key) {
     expectations().forget(queue_text(key));
     co_return co_await untrack_left_over(key);
   }
+  MK_CO_TRY(co_await untrack_left_over(key));
   if (!is_ours(job.json())) co_return ok();
   if (job::finished(job.json())) {
     co_return co_await untrack(pods().by_index(kTrackedBy, queue_text(key)));
@@ -71,6 +73,11 @@ rt::Task<Result<void>> JobController::step(api::Object job, std::vector<api::Obj
                                            std::string_view& action) {
   const auto stock = job::take_stock(job.json(), pods);
   const auto verdict = job::judge(job.json(), stock, clock().now());
+  // A pod that the cache does not show yet would outlive the Job's end.
+  if (verdict && !may_count(job.key())) {
+    enqueue_after(job.key(), std::chrono::seconds(1));
+    co_return ok();
+  }
   Change change;
   if (may_count(job.key()) && !job.deleting()) {
     change = co_await change_pods(job, stock, verdict);
@@ -172,14 +179,18 @@ rt::Task<> JobController::untrack_one(api::Object pod, std::shared_ptr<Result<vo
   *outcome = std::move(done).error();
 }
 
-// The Job is not in the cache: if it is not on the server either, nobody counts its pods any more.
+// Nothing counts the pods of a Job that is gone, even if another Job has taken its name.
 rt::Task<Result<void>> JobController::untrack_left_over(api::Key key) {
-  auto left = pods().by_index(kTrackedBy, queue_text(key));
+  std::vector<api::Object> left = pods().by_index(kTrackedBy, queue_text(key));
+  const auto spare_pods_of = [&left](const api::Object& job) {
+    std::erase_if(left, [&job](const api::Object& pod) { return controlled_by(pod, job.uid()); });
+  };
+  if (const auto cached = owners().get(key)) spare_pods_of(cached);
   if (left.empty()) co_return ok();
   if (!key.name.empty()) {
     const auto live = co_await client().get(kJobs, key);
-    if (live.ok()) co_return ok();  // it comes to the cache, and wakes us
-    if (!live.error().is(Reason::kNotFound)) co_return live.error();
+    if (live.ok()) spare_pods_of(*live);
+    if (!live.ok() && !live.error().is(Reason::kNotFound)) co_return live.error();
   }
   co_return co_await untrack(std::move(left));
 }

@@ -234,3 +234,49 @@ TEST_CASE("a Job with another manager is left alone, and a finished one goes aft
   world.settle(20s);
   CHECK((!the_job(world) || the_job(world).deleting()));
 }
+
+TEST_CASE("pods of a Job that was replaced under the same name lose the finalizer") {
+  World world;
+  start(world, "completions: 1");
+  const std::string old(active(world).at(0).name());
+  auto successor = *api::parse_yaml(manifest("completions: 1, suspend: true"));
+  api::set(successor, "metadata.uid", "j-2");
+  world.server.erase(kJobs, kKey);
+  world.server.put(kJobs, successor);
+  world.settle();
+  CHECK_FALSE(world.find(kPods, old));
+}
+
+TEST_CASE("a Job that is being deleted does not hold pods that never end") {
+  World world;
+  start(world, "completions: 1, podReplacementPolicy: Failed");
+  REQUIRE(tracked(world) == 1);
+  edit(world, kJobs, "j", [](api::Json& json) {
+    api::set(json, "metadata.deletionTimestamp", "2026-01-01T00:00:00Z");
+    api::set(json, "metadata.finalizers", api::texts({"example.com/hold"}));
+  });
+  CHECK(tracked(world) == 0);
+}
+
+TEST_CASE("the pause after a deleted pod counts from its deletion, not from when it became ready") {
+  const api::Object pod(
+      *api::parse_yaml(R"({metadata: {name: p, uid: p, deletionTimestamp: '2026-01-01T12:00:30Z',
+    deletionGracePeriodSeconds: 30}, status: {phase: Running,
+    conditions: [{type: Ready, status: 'True', lastTransitionTime: '2026-01-01T08:00:00Z'}]}})"));
+  const auto stock = job::take_stock(*api::parse_yaml(manifest("completions: 1")), {pod});
+  REQUIRE(stock.history.size() == 1);
+  CHECK(rt::format_time(stock.history[0].first) == "2026-01-01T12:00:00Z");
+}
+
+TEST_CASE("a Job does not end before the cache shows the pod that it has just created") {
+  World world;
+  world.stall(kPods);
+  start(world, "completions: 1, activeDeadlineSeconds: 3");
+  world.settle(5s);
+  REQUIRE(active(world).size() == 1);
+  CHECK(condition(the_job(world), "Failed") == "absent");
+  world.server.intercept = nullptr;
+  world.settle(60s);
+  CHECK(condition(the_job(world), "Failed") == "DeadlineExceeded");
+  CHECK(active(world).empty());
+}

@@ -142,6 +142,7 @@ TEST_CASE("when a Job has failed, and why") {
                 {restarted})
             .reason.empty());
   CHECK(verdict(make_job("{completions: 1, activeDeadlineSeconds: 3600}"), {}).reason == "DeadlineExceeded");
+  CHECK(verdict(make_job("{completions: 1, activeDeadlineSeconds: 9223372036854775807}"), {}).reason.empty());
   CHECK(verdict(make_job("{completions: 1, activeDeadlineSeconds: 3600, suspend: true}"), {}).reason.empty());
   // What was decided stays decided.
   CHECK(verdict(make_job("{completions: 1, backoffLimit: 6}",
@@ -166,7 +167,7 @@ TEST_CASE("failures are followed by growing pauses, which a success ends") {
   CHECK(job::backoff_after(0) == 0s);
   CHECK(job::backoff_after(1) == 10s);
   CHECK(job::backoff_after(3) == 40s);
-  CHECK(job::backoff_after(40) == 360s);
+  CHECK(job::backoff_after(40) == 600s);
   const auto job = make_job("{completions: 5, parallelism: 1}");
   const auto plan = [&job](const std::vector<api::Object>& pods) {
     return job::plan(job.json(), job::take_stock(job.json(), pods), kNow);

@@ -10,7 +10,7 @@
 namespace mk::controller::job {
 namespace {
 
-constexpr std::chrono::seconds kBackoffBase(10), kBackoffMost(360);
+constexpr std::chrono::seconds kBackoffBase(10), kBackoffMost(600);
 
 std::int64_t wanted(const Stock& stock) {
   const auto& shape = stock.shape;

@@ -159,6 +159,11 @@ Step settle(const api::Object& job, const Stock& stock, const Verdict& verdict, 
   Uncounted uncounted(status);
   uncounted.count(stock.counted_succeeded, stock.counted_failed, stock.shape.indexed);
   const bool all_noted = note_ended(stock, bool(verdict) || job.deleting(), uncounted, step);
+  if (job.deleting()) {
+    // No count is awaited any more, and the finalizer would keep the pods of a lost node for ever.
+    for (const auto* pods : {&stock.active, &stock.going})
+      step.untrack.insert(step.untrack.end(), pods->begin(), pods->end());
+  }
   uncounted.store();
   put_indexes(status, stock);
   const auto active = static_cast<std::int64_t>(stock.active.size()) + created - removed;

@@ -54,11 +54,11 @@ rt::WallTime finished_at(const api::Object& pod) {
     if (at && (!latest || *at > *latest)) latest = at;
   }
   if (latest) return *latest;
-  if (const auto* ready = find_condition(pod.json(), "Ready")) {
+  if (const auto* ready = find_condition(pod.json(), "Ready"); ready && !pod_ready(pod.json())) {
     if (const auto at = time_at(*ready, "lastTransitionTime")) return *at;
   }
   if (const auto at = time_at(pod.json(), "metadata.deletionTimestamp")) {
-    return *at - std::chrono::seconds(api::num(pod.json(), "metadata.deletionGracePeriodSeconds"));
+    return *at - duration_at(pod.json(), "metadata.deletionGracePeriodSeconds");
   }
   return created_at(pod);
 }

@@ -91,7 +91,7 @@ std::optional<rt::Duration> deadline_in(const api::Json& job, rt::WallTime now) 
   const auto started = time_at(job, "status.startTime");
   if (!started || api::flag(job, "spec.suspend") || !api::find(job, "spec.activeDeadlineSeconds"))
     return std::nullopt;
-  return *started + std::chrono::seconds(api::num(job, "spec.activeDeadlineSeconds")) - now;
+  return *started + duration_at(job, "spec.activeDeadlineSeconds") - now;
 }
 
 Verdict judge(const api::Json& job, const Stock& stock, rt::WallTime now) {
