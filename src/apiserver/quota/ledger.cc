@@ -7,6 +7,7 @@
 #include "cacher/cached_object.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "quota/device_usage.h"
 
 namespace mk::apiserver {
 
@@ -36,11 +37,14 @@ std::string text_of_amounts(const std::vector<std::string>& names, const Resourc
 }
 
 // Of what an object counts for, what this quota limits; nothing if it is out of its scopes.
-ResourceList counted(const ResourceList& hard, const std::vector<QuotaScope>& scopes,
+ResourceList counted(Cacher& cacher, const ResourceList& hard, const std::vector<QuotaScope>& scopes,
                      const api::Gvr& resource, const Json* object, rt::WallTime at) {
   ResourceList out;
   if (object == nullptr || !in_quota_scopes(scopes, resource, *object)) return out;
-  for (auto& [name, used] : quota_usage(resource, *object, at)) {
+  auto usage = quota_usage(resource, *object, at);
+  if (resource.group == kQuotaDeviceClaims.group && resource.resource == kQuotaDeviceClaims.resource)
+    add_extended_devices(cacher, *object, at, usage);
+  for (auto& [name, used] : usage) {
     if (hard.contains(name)) out.emplace(name, used);
   }
   return out;
@@ -135,15 +139,15 @@ struct QuotaLedger::Room {
   bool busy = false;  // a task works here
   // Counts are as of this time: a pod that stops to count later is in them until all are made anew.
   rt::WallTime at{};
-  bool pod_ended = false;
+  bool outdated = false;  // a count has changed without a write of the object that it counts
 
   bool stale() const {
-    return pod_ended ||
+    return outdated ||
            std::any_of(quotas.begin(), quotas.end(), [](const auto& entry) { return entry.second.stale; });
   }
   void count_anew(rt::WallTime now) {
     at = now;
-    pod_ended = false;
+    outdated = false;
     for (auto& [name, quota] : quotas) quota.stale = true;
   }
 };
@@ -162,6 +166,14 @@ QuotaLedger::QuotaLedger(Cacher& cacher, rt::Clock& clock) : cacher_(cacher), cl
   cacher_.resource(kPods).on_change([this](const CacheEvent& event) {
     if (group_) observe_pod(event);
   });
+  cacher_.resource(kQuotaDeviceClasses).on_change([this](const CacheEvent&) {
+    for (const auto& [ns, room] : rooms_) recount_devices(ns);
+  });
+  cacher_.resource(kQuotaDeviceClaims).on_change([this](const CacheEvent& event) {
+    for (const Object* claim : {&event.before, &event.after})
+      if (*claim && room_of(event.key.ns) && !extended_claim_pod(claim->json()).empty())
+        recount_devices(event.key.ns);
+  });
 }
 
 QuotaLedger::~QuotaLedger() = default;
@@ -179,6 +191,7 @@ void QuotaLedger::start(rt::Executor executor) {
     event.key = quota.key();
     event.after = quota;
     observe(event);
+    recount_devices(event.key.ns);  // an earlier release did not count claims as extended resources
   }
 }
 
@@ -229,8 +242,28 @@ void QuotaLedger::observe(const CacheEvent& event) {
 }
 
 void QuotaLedger::observe_pod(const CacheEvent& event) {
-  if (event.removed || room_of(event.key.ns) == nullptr) return;
-  if (is_deleting(event.after) && !is_deleting(event.before)) expect_end(event.after);
+  if (room_of(event.key.ns) == nullptr) return;
+  if (!event.removed && is_deleting(event.after) && !is_deleting(event.before)) expect_end(event.after);
+  if (!event.removed && event.before &&
+      event.before.text_at("status.phase") == event.after.text_at("status.phase"))
+    return;
+  cacher_.resource(kQuotaDeviceClaims).for_each(event.key.ns, [&](const Object& claim) {
+    if (extended_claim_pod(claim.json()) == event.key.name) recount_devices(event.key.ns);
+    return true;
+  });
+}
+
+// What a ResourceClaim counts for has changed with another object: its DeviceClass, or the pod that covers
+// it.
+void QuotaLedger::recount_devices(const std::string& ns) {
+  Room& room = *room_of(ns);
+  for (const auto& [name, quota] : room.quotas) {
+    for (const auto& [limited, limit] : quota.hard) {
+      if (!limits_extended_resource(limited)) continue;
+      room.outdated = true;
+      return wake(ns, room);
+    }
+  }
 }
 
 void QuotaLedger::expect_end(const Object& pod) {
@@ -242,7 +275,7 @@ rt::Task<> QuotaLedger::end(api::Key pod, rt::WallTime after) {
   while (clock_.now() <= after) co_await clock_.sleep_for(after - clock_.now() + std::chrono::seconds(1));
   Room* room = room_of(pod.ns);
   if (room == nullptr || !is_deleting(cacher_.get(kPods, pod))) co_return;
-  room->pod_ended = true;
+  room->outdated = true;
   wake(pod.ns, *room);
 }
 
@@ -257,8 +290,8 @@ bool QuotaLedger::counts(const Room& room, const api::Gvr& resource, const api::
   const bool quota_itself = resource.group.empty() && resource.resource == kQuotas.resource;
   for (const auto& [name, quota] : room.quotas) {
     if (quota_itself && name == key.name) continue;
-    if (!difference(counted(quota.hard, quota.scopes, resource, after, room.at),
-                    counted(quota.hard, quota.scopes, resource, before, room.at))
+    if (!difference(counted(cacher_, quota.hard, quota.scopes, resource, after, room.at),
+                    counted(cacher_, quota.hard, quota.scopes, resource, before, room.at))
              .empty())
       return true;
     if (before == nullptr && after != nullptr && !unsaid(quota, resource, *after).empty()) return true;
@@ -349,7 +382,7 @@ rt::Task<ResourceList> QuotaLedger::recount(std::string ns, ResourceList hard, s
     });
     std::size_t seen = 0;
     for (const Object& object : objects) {
-      for (const auto& [name, more] : counted(hard, scopes, resource, &object.json(), at))
+      for (const auto& [name, more] : counted(cacher_, hard, scopes, resource, &object.json(), at))
         used[name] = used[name] + more;
       if (++seen % kObjectsPerTurn == 0) co_await rt::yield();
     }
@@ -428,9 +461,9 @@ std::string QuotaLedger::decide(const Room& room, const Member& member, Counts& 
   std::map<std::string, ResourceList> changes;
   for (const auto& [name, quota] : room.quotas) {
     if (member.is_quota() && name == member.key.name) continue;
-    const auto after = counted(quota.hard, quota.scopes, member.resource, member.now(), room.at);
+    const auto after = counted(cacher_, quota.hard, quota.scopes, member.resource, member.now(), room.at);
     const auto more =
-        difference(after, counted(quota.hard, quota.scopes, member.resource, member.old(), room.at));
+        difference(after, counted(cacher_, quota.hard, quota.scopes, member.resource, member.old(), room.at));
     if (member.refusable && member.now() != nullptr) {
       if (const auto missing = unsaid(quota, member.resource, *member.now()); !missing.empty())
         return "failed quota: " + name + ": " + missing;
@@ -450,7 +483,7 @@ std::string QuotaLedger::decide(const Room& room, const Member& member, Counts& 
   for (const auto& [name, more] : changes) {
     for (const auto& [what, by] : more) {
       auto& used = counts[name][what];
-      used = used + by;
+      used = std::max(used + by, Quantity());
     }
   }
   return "";

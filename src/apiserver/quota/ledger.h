@@ -60,6 +60,7 @@ class QuotaLedger {
   static std::string unsaid(const Quota& quota, const api::Gvr& resource, const api::Json& object);
   void observe(const CacheEvent& event);
   void observe_pod(const CacheEvent& event);
+  void recount_devices(const std::string& ns);
   void expect_end(const api::Object& pod);
   rt::Task<> end(api::Key pod, rt::WallTime after);
   Room* room_of(const std::string& ns);

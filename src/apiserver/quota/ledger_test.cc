@@ -222,3 +222,75 @@ TEST_CASE("a deleted pod whose grace has passed is not charged any more, even if
   CHECK(used(api, "pods") == "1");
   CHECK(used(api, "count/pods") == "1");
 }
+
+namespace {
+
+const std::string kGpus = "requests.example.com/gpu",
+                  kImplicitGpus = "requests.deviceclass.resource.kubernetes.io/gpus";
+constexpr char kGpuClass[] =
+    "{apiVersion: resource.k8s.io/v1, kind: DeviceClass, metadata: {name: gpus}, spec: "
+    "{extendedResourceName: example.com/gpu}}";
+
+std::string gpu_claim(const std::string& metadata) {
+  return "{apiVersion: resource.k8s.io/v1, kind: ResourceClaim, metadata: {namespace: default, " + metadata +
+         "}, spec: {devices: {requests: [{name: r, exactly: {deviceClassName: gpus, count: 2}}]}}}";
+}
+
+std::string gpu_pod(const std::string& resource) {
+  return "{apiVersion: v1, kind: Pod, metadata: {name: p, namespace: default}, spec: {containers: [{name: c, "
+         "image: x, "
+         "resources: {limits: {" +
+         resource + ": 2}}}]}}";
+}
+
+// A change of another object is counted a moment later.
+void await_used(TestApi& api, const std::string& name, const std::string& amount) {
+  for (int i = 0; i < 1000 && used(api, name) != amount; ++i)
+    (void)api.run(api.store().range("\x7f", "", 1, 0));
+  CHECK(used(api, name) == amount);
+}
+
+}  // namespace
+
+TEST_CASE("devices of claims count as the extended resource of their class") {
+  TestApi api;
+  api.create(quota("{" + kGpus + ": 3, " + kImplicitGpus + ": 9}"));
+  const auto claim = api.create(gpu_claim("name: a"));
+  CHECK(used(api, kImplicitGpus) == "2");
+  CHECK(used(api, kGpus) == "0");
+  api.create(kGpuClass);
+  await_used(api, kGpus, "2");
+  CHECK_FALSE(api.try_create(gpu_claim("name: b")).ok());
+  CHECK_FALSE(api.try_create(gpu_pod("example.com/gpu")).ok());
+  api.create(gpu_pod("deviceclass.resource.kubernetes.io/gpus"));
+  CHECK(used(api, kImplicitGpus) == "4");
+  REQUIRE(api.try_remove(claim).ok());
+  CHECK(used(api, kGpus) == "0");
+}
+
+TEST_CASE("a pod's extended resource and the one claim made for it count once") {
+  TestApi api;
+  api.create(kGpuClass);
+  api.create(quota("{" + kGpus + ": 2}"));
+  const auto owner = api.create(gpu_pod("example.com/gpu"));
+  const auto made_for = [](const std::string& name, std::string_view uid) {
+    return gpu_claim("name: " + name +
+                     ", annotations: {resource.kubernetes.io/extended-resource-claim: 'true'}, "
+                     "ownerReferences: [{apiVersion: v1, kind: Pod, name: p, controller: true, uid: '" +
+                     std::string(uid) + "'}]");
+  };
+  CHECK_FALSE(api.try_create(made_for("forged", "other")).ok());
+  api.create(made_for("first", owner.uid()));
+  CHECK(used(api, kGpus) == "2");
+  CHECK_FALSE(api.try_create(made_for("second", owner.uid())).ok());
+  CHECK_FALSE(api.try_create(made_for("an-earlier-name", owner.uid())).ok());
+  REQUIRE(api.try_remove(owner).ok());
+  await_used(api, kGpus, "2");
+}
+
+TEST_CASE("a pod with the longest grace period counts until it is gone") {
+  const auto deleted = TestApi::yaml(
+      "{metadata: {deletionTimestamp: '2026-01-01T00:00:00Z', deletionGracePeriodSeconds: "
+      "9223372036854775807}}");
+  CHECK(gone_after(deleted) > rt::parse_time("2090-01-01T00:00:00Z"));
+}

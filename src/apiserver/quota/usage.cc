@@ -18,8 +18,7 @@ using api::Quantity;
 namespace {
 
 constexpr std::string_view kCount = "count/", kRequests = "requests.", kLimits = "limits.";
-constexpr std::string_view kOfClass = ".storageclass.storage.k8s.io/",
-                           kOfDeviceClass = ".deviceclass.resource.k8s.io/devices";
+constexpr std::string_view kOfClass = ".storageclass.storage.k8s.io/";
 const Quantity kOne = Quantity::of(1);
 
 // Kinds that are also counted under their bare name.
@@ -45,7 +44,8 @@ bool finished(const Json& pod) {
 void add_amounts(const ResourceList& requests, const ResourceList& limits, ResourceList& usage) {
   for (const auto& [name, amount] : requests) {
     if (standard(name) || is_hugepages(name)) usage[name] = amount;
-    if (standard(name) || is_hugepages(name) || is_extended_resource(name))
+    if (standard(name) || is_hugepages(name) || is_extended_resource(name) ||
+        name.starts_with(kImplicitDeviceResource))
       usage[std::string(kRequests) + name] = amount;
   }
   for (const auto& [name, amount] : limits) {
@@ -53,10 +53,33 @@ void add_amounts(const ResourceList& requests, const ResourceList& limits, Resou
   }
 }
 
+// A container that is being resized counts for the larger of what it asks for and what it still has.
+Json resized_spec(const Json& pod) {
+  Json spec = spec_of(pod);
+  for (const auto& [field, statuses] : {std::pair("containers", "status.containerStatuses"),
+                                        std::pair("initContainers", "status.initContainerStatuses")}) {
+    auto* containers = edit_list(spec, field);
+    for (std::size_t i = 0; containers != nullptr && i < containers->size(); ++i) {
+      Json& container = (*containers)[i];
+      for (const auto& status : api::list(pod, statuses)) {
+        if (api::str(status, "name") != api::str(container, "name")) continue;
+        for (const auto* path : {"resources.requests.cpu", "resources.requests.memory",
+                                 "resources.limits.cpu", "resources.limits.memory"}) {
+          const Json *has = api::find(status, path), *asked = api::find(container, path);
+          if (has && asked && read_quantity(has) > read_quantity(asked)) api::set(container, path, *has);
+        }
+      }
+    }
+  }
+  return spec;
+}
+
 void add_pod(const Json& pod, rt::WallTime at, ResourceList& usage) {
   if (const auto end = gone_after(pod); finished(pod) || (end && at > *end)) return;
   usage["pods"] = kOne;
-  const Json& spec = spec_of(pod);
+  // Only a change of the spec raises the generation.
+  const Json resized = api::num(pod, "metadata.generation") > 1 ? resized_spec(pod) : Json();
+  const Json& spec = resized.is_null() ? spec_of(pod) : resized;
   add_amounts(pod_amounts(spec, "requests"), pod_amounts(spec, "limits"), usage);
 }
 
@@ -170,7 +193,12 @@ bool is(const api::Gvr& resource, std::string_view name) {
 std::optional<rt::WallTime> gone_after(const Json& pod) {
   const auto deleted = rt::parse_time(api::str(pod, "metadata.deletionTimestamp"));
   if (!deleted) return std::nullopt;
-  return *deleted + std::chrono::seconds(api::num(pod, "metadata.deletionGracePeriodSeconds"));
+  return *deleted + std::chrono::seconds(std::clamp<std::int64_t>(
+                        api::num(pod, "metadata.deletionGracePeriodSeconds"), 0, INT32_MAX));
+}
+
+bool limits_extended_resource(std::string_view name) {
+  return name.starts_with(kRequests) && name.find('/') != std::string_view::npos;
 }
 
 ResourceList quota_usage(const api::Gvr& resource, const Json& object, rt::WallTime at) {
@@ -224,6 +252,8 @@ std::vector<api::Gvr> counted_resources(std::string_view name) {
   if (name == "requests.storage" || name.find(kOfClass) != std::string_view::npos)
     return core("persistentvolumeclaims");
   if (name.ends_with(kOfDeviceClass)) return {api::Gvr{"resource.k8s.io", "v1", "resourceclaims"}};
+  if (limits_extended_resource(name))
+    return {api::resources::kPods, api::Gvr{"resource.k8s.io", "v1", "resourceclaims"}};
   const bool compute =
       standard(name) || is_hugepages(name) || name.starts_with(kRequests) || name.starts_with(kLimits);
   return compute ? core("pods") : std::vector<api::Gvr>();

@@ -12,6 +12,14 @@
 // What objects take from ResourceQuotas. All pure.
 namespace mk::apiserver {
 
+// The end of a quota's name for the devices of a class, and the start of a class's name as an extended
+// resource.
+inline constexpr std::string_view kOfDeviceClass = ".deviceclass.resource.k8s.io/devices",
+                                  kImplicitDeviceResource = "deviceclass.resource.kubernetes.io/";
+
+// True for "requests.example.com/gpu" and the like, which pods and ResourceClaims both count for.
+bool limits_extended_resource(std::string_view name);
+
 // What one object counts for, by the names quotas use: "pods", "requests.cpu", "count/deployments.apps" ...
 // `resource` may be of any kind, custom ones included. `at` decides about pods that should be gone.
 ResourceList quota_usage(const api::Gvr& resource, const api::Json& object, rt::WallTime at = {});

@@ -103,7 +103,8 @@ TEST_CASE("which resources a limit is about") {
   };
   CHECK(one("count/replicasets.apps") == "replicasets.apps");
   CHECK(one("requests.cpu") == "pods");
-  CHECK(one("requests.example.com/gpu") == "pods");
+  CHECK(counted_resources("requests.example.com/gpu") ==
+        std::vector{kPods, api::Gvr{"resource.k8s.io", "v1", "resourceclaims"}});
   CHECK(one("requests.storage") == "persistentvolumeclaims");
   CHECK(one("gold.storageclass.storage.k8s.io/requests.storage") == "persistentvolumeclaims");
   CHECK(one("services.nodeports") == "services");
@@ -119,4 +120,11 @@ TEST_CASE("containers under a compute quota must say what they take") {
   CHECK(missing_amounts(hard, yaml("{spec: {resources: {limits: {cpu: '1'}, requests: {memory: 1Mi}}, "
                                    "containers: [{name: b}]}}"))
             .empty());
+}
+
+TEST_CASE("a container that is being resized counts for the larger amount") {
+  const auto usage = quota_usage(kPods, yaml(R"({metadata: {generation: 2},
+      spec: {containers: [{name: a, resources: {requests: {cpu: 100m, memory: 2Mi}}}]},
+      status: {containerStatuses: [{name: a, resources: {requests: {cpu: 500m, memory: 1Mi}}}]}})"));
+  CHECK(shown(usage) == "count/pods=1 cpu=500m memory=2Mi pods=1 requests.cpu=500m requests.memory=2Mi");
 }

@@ -347,6 +347,20 @@ TEST_CASE("resize reaches init containers and the pod as a whole") {
         Texts{"spec.resources: Forbidden: pod-level resources cannot be removed"});
 }
 
+TEST_CASE("resize neither renames nor reorders containers") {
+  TestCluster cluster;
+  const Json pod = created("spec: {containers: [{name: a, image: x}, {name: b, image: x}]}");
+  const auto problems = [&](const char* first, const char* second) {
+    Json sent = pod;
+    api::set(edit_list(sent, "spec.containers")->at(0), "name", first);
+    api::set(edit_list(sent, "spec.containers")->at(1), "name", second);
+    return TestCluster::problems(cluster.update(sent, pod, "resize"));
+  };
+  CHECK(problems("a", "c") ==
+        Texts{"spec.containers[1].name: Forbidden: containers may not be renamed or reordered on resize"});
+  CHECK(problems("b", "a").size() == 2);
+}
+
 TEST_CASE("the grace of a pod") {
   TestCluster cluster;
   Json pod = created();
