@@ -66,6 +66,7 @@ rt::Task<Result<void>> DaemonSetController::reconcile(api::Key key) {
     pauses_.erase(queue_text(key));
     co_return ok();
   }
+  if (set.deleting()) co_return ok();  // a new revision would only be more to collect
   std::function<bool(const api::Object&)> adoptable = [](const api::Object&) { return true; };
   MK_CO_ASSIGN(auto pods, co_await claim_pods(set, std::move(adoptable)));
   MK_CO_ASSIGN(auto revisions, co_await history_.claim(set));
@@ -78,7 +79,7 @@ rt::Task<Result<void>> DaemonSetController::step(api::Object set, std::vector<ap
                                                  api::Object revision) {
   const View view(set, nodes_.all(), pods, std::string(revision.label(daemonset::kHash)), clock().now());
   auto acted = ok();
-  if (!set.deleting() && may_count(set.key())) acted = co_await act(set, view);
+  if (may_count(set.key())) acted = co_await act(set, view);
   auto status = daemonset::status_of(set, view);
   const auto collisions = api::num(set.json(), "status.collisionCount");
   if (collisions != 0) api::set(status, "collisionCount", collisions);
@@ -132,7 +133,6 @@ std::vector<api::Object> DaemonSetController::due_ends(const api::Object& set,
 
 rt::Task<Result<void>> DaemonSetController::trim(api::Object set, std::vector<api::Object> pods,
                                                  std::vector<api::Object> revisions, api::Object current) {
-  if (set.deleting()) co_return ok();
   std::set<std::string, std::less<>> live;
   for (const auto& pod : pods) live.emplace(pod.label(daemonset::kHash));
   std::function<bool(const api::Object&)> in_use = [&live, &current](const api::Object& revision) {

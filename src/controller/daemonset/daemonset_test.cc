@@ -224,3 +224,51 @@ TEST_CASE("what a revision stores brings the template back") {
   CHECK(same_data(revision, data));
   CHECK(api::find(template_of(revision), "$patch") == nullptr);
 }
+
+TEST_CASE("a daemon tolerates an unreachable node for ever, whatever its template says") {
+  const auto set =
+      object(manifest(", tolerations: [{key: node.kubernetes.io/unreachable, operator: Exists, effect: "
+                      "NoExecute, tolerationSeconds: 5}]"));
+  const daemonset::Demands demands(*api::find(set.json(), "spec.template"));
+  CHECK(demands.tolerations().size() == 6);
+  CHECK(api::to_json(demands.tolerations()).find("tolerationSeconds") == std::string::npos);
+}
+
+TEST_CASE("a daemon that has ended and that only a finalizer keeps is replaced") {
+  CHECK(plan({"1 new failed going", "2 new ready", "3 new ready"}) == "+n1 ");
+}
+
+TEST_CASE(
+    "with surge, an old daemon that is not ready makes way, and a node is updated when its old pod is gone") {
+  const char* surge = "{maxSurge: 1, maxUnavailable: 0}";
+  CHECK(plan({"1 old", "1 new young", "2 old ready", "3 new ready"}, surge) == "-1 old ");
+  const auto status = daemonset::status_of(
+      object(manifest()), view({"1 old ready", "1 new young", "2 new ready", "3 new ready"}, surge));
+  CHECK(api::num(status, "updatedNumberScheduled") == 2);
+}
+
+TEST_CASE("of two daemons for a node, the one that is bound stays") {
+  const auto set = object(manifest());
+  api::Json unbound = daemonset::make_pod(set, daemonset::Demands(api::JsonObject()), "n1", "new");
+  api::set(unbound, "metadata.name", "unbound");
+  const auto todo =
+      daemonset::plan(View(set, {node("n1")}, {api::Object(unbound), pod("1 new ready")}, "new", kNow));
+  REQUIRE(todo.remove.size() == 1);
+  CHECK(todo.remove[0].name() == "unbound");
+}
+
+TEST_CASE("a DaemonSet that is being deleted makes no revision") {
+  World world;
+  auto going = object(manifest()).json();
+  api::set(going, "metadata.deletionTimestamp", "2026-01-01T00:00:00Z");
+  world.server.put(kDaemonSets, going);
+  world.settle();
+  CHECK(world.server.all(kControllerRevisions).empty());
+}
+
+TEST_CASE("a revision that an older Kubernetes stored matches its template") {
+  const auto data = revision_data(*api::find(object(manifest()).json(), "spec.template"));
+  api::Json stored = api::JsonObject{{"data", data}};
+  api::set(stored, "data.spec.template.metadata.creationTimestamp", nullptr);
+  CHECK(same_data(api::Object(stored), data));
+}

@@ -28,7 +28,16 @@ api::JsonArray with_tolerations(const api::Json& pod_template) {
     made["key"] = trouble.key;
     made["operator"] = "Exists";
     made["effect"] = trouble.effect;
-    if (std::find(all.begin(), all.end(), api::Json(made)) == all.end()) all.push_back(std::move(made));
+    // The template's own toleration is replaced, because its tolerationSeconds would evict the daemon.
+    bool replaced = false;
+    for (auto& present : all) {
+      if (api::str(present, "key") != trouble.key || api::str(present, "effect") != trouble.effect ||
+          api::str(present, "operator") != "Exists")
+        continue;
+      present = made;
+      replaced = true;
+    }
+    if (!replaced) all.push_back(std::move(made));
   };
   for (const auto& trouble : kTroubles) add(trouble);
   if (api::flag(pod_template, "spec.hostNetwork")) add(kNoNetwork);

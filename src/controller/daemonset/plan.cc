@@ -19,10 +19,16 @@ View::View(const api::Object& set, const std::vector<api::Object>& nodes,
     site.placement = demands.on(node);
     if (site.placement.run) ++desired;
   }
-  for (const auto& pod : pods) sites[node_of(pod)].pods.push_back(pod);
+  for (const auto& pod : pods) {
+    // Only a finalizer keeps a deleted pod that has ended, and it uses nothing on its node.
+    if (!pod.deleting() || !pod_finished(pod.json())) sites[node_of(pod)].pods.push_back(pod);
+  }
   for (auto& [name, site] : sites) {
     std::stable_sort(site.pods.begin(), site.pods.end(), [](const api::Object& a, const api::Object& b) {
-      return created_at(a) < created_at(b);
+      const auto order = [](const api::Object& pod) {
+        return std::tuple(api::str(pod.json(), "spec.nodeName").empty(), created_at(pod), pod.name());
+      };
+      return order(a) < order(b);
     });
   }
   rolling = api::str(json, "spec.updateStrategy.type", "RollingUpdate") == "RollingUpdate";
@@ -117,10 +123,10 @@ void update_with_surge(const View& view, Todo& todo) {
     if (!site.placement.run) continue;
     const auto pair = pair_of(view, site);
     if (!pair.old) continue;
-    if (pair.fresh && view.available(pair.fresh)) {
-      todo.remove.push_back(pair.old);
-    } else if (pair.fresh) {
-      ++surging;
+    if (pair.fresh) {
+      // An old pod that is not ready serves nothing, and may hold the port that the new one needs.
+      if (view.available(pair.fresh) || !pod_ready(pair.old.json())) todo.remove.push_back(pair.old);
+      if (!view.available(pair.fresh)) ++surging;
     } else if (!view.available(pair.old)) {
       todo.create.push_back(node);  // nothing to preserve
     } else {
@@ -158,15 +164,12 @@ api::Json status_of(const api::Object& set, const View& view) {
     }
     if (site.pods.empty()) continue;
     ++current;
-    bool is_ready = false, is_available = false, is_updated = false;
-    for (const auto& pod : site.pods) {
-      is_ready = is_ready || (!pod.deleting() && pod_ready(pod.json()));
-      is_available = is_available || view.available(pod);
-      is_updated = is_updated || view.updated(pod);
-    }
-    ready += is_ready;
-    available += is_available;
-    updated += is_updated;
+    // One pod stands for the node. With surge, a new pod beside an available old one is not a finished
+    // update.
+    const auto& pod = site.pods.front();
+    ready += !pod.deleting() && pod_ready(pod.json());
+    available += view.available(pod);
+    updated += view.updated(pod);
   }
   api::Json status = api::object(set.json(), "status");
   const auto put = [&status](const char* field, std::int64_t count) {

@@ -47,7 +47,12 @@ api::Json template_of(const api::Object& revision) {
 
 bool same_data(const api::Object& revision, const api::Json& data) {
   const auto* stored = api::find(revision.json(), "data");
-  return stored && *stored == data;
+  if (stored == nullptr) return false;
+  if (*stored == data) return true;
+  // Kubernetes before 1.34 stored this field as null. A mismatch would restart every pod after a migration.
+  api::Json trimmed = *stored;
+  api::erase(trimmed, "spec.template.metadata.creationTimestamp");
+  return trimmed == data;
 }
 
 std::int64_t revision_number(const api::Object& revision) {

@@ -136,4 +136,12 @@ std::optional<api::Json> with_retention(const api::Object& set, const api::Objec
   return changed;
 }
 
+bool awaits_collection(const api::Object& set, std::int64_t ordinal, const api::Object& claim) {
+  if (api::str(set.json(), "spec.persistentVolumeClaimRetentionPolicy.whenScaled") != "Delete") return false;
+  const auto& owners = api::list(claim.json(), "metadata.ownerReferences");
+  return std::any_of(owners.begin(), owners.end(), [name = pod_name(set, ordinal)](const api::Json& owner) {
+    return api::str(owner, "kind") == "Pod" && api::str(owner, "name") == name;
+  });
+}
+
 }  // namespace mk::controller::statefulset

@@ -31,4 +31,7 @@ std::vector<api::Json> make_claims(const api::Object& set, std::int64_t ordinal)
 std::optional<api::Json> with_retention(const api::Object& set, const api::Object& pod, bool condemned,
                                         const api::Object& claim);
 
+// True if the claim belongs to an earlier pod of this ordinal, so that the garbage collector will delete it.
+bool awaits_collection(const api::Object& set, std::int64_t ordinal, const api::Object& claim);
+
 }  // namespace mk::controller::statefulset

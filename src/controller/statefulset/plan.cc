@@ -21,7 +21,7 @@ View::View(const api::Object& set, const std::vector<api::Object>& pods, std::st
   min_ready = api::num(json, "spec.minReadySeconds");
   const auto replicas = api::num(json, "spec.replicas", 1);
   if (const auto* most = api::find(json, "spec.updateStrategy.rollingUpdate.maxUnavailable"))
-    max_unavailable = std::max<std::int64_t>(scaled_value(most, replicas, true), 1);
+    max_unavailable = std::max<std::int64_t>(scaled_value(most, replicas, false), 1);
   std::map<std::int64_t, api::Object> by_ordinal;
   for (const auto& pod : pods) {
     if (const auto ordinal = ordinal_of(set, pod)) by_ordinal.emplace(*ordinal, pod);

@@ -35,7 +35,16 @@ const api::Object* find_named(const std::vector<api::Object>& revisions, std::st
 StatefulSetController::StatefulSetController(Context& context_)
     : PodOwnerController(context_, {"statefulset-controller", kStatefulSets, statefulset::kSetKind}),
       revisions_(watch_owned(kControllerRevisions, nobody)),
-      claims_(cache(kClaims)),
+      claims_(watch(kClaims,
+                    [this](const api::Object& before, const api::Object& after) {
+                      // A set may be waiting for the end of a claim, whose name contains the set's.
+                      Keys keys;
+                      if (after) return keys;
+                      for (const auto& set : owners().in_namespace(std::string(before.ns())))
+                        if (before.name().find(set.name()) != std::string_view::npos)
+                          keys.push_back(set.key());
+                      return keys;
+                    })),
       history_(client(), revisions_, variant(), "controller.kubernetes.io/hash") {}
 
 std::string StatefulSetController::told(bool created, const api::Object& owner, std::string_view pod,
@@ -80,12 +89,18 @@ rt::Task<Result<void>> StatefulSetController::act(api::Object set, View view,
                                                   std::vector<api::Object> revisions) {
   MK_CO_TRY(co_await keep_identities(set, view));
   auto todo = statefulset::plan(view);
-  for (const auto ordinal : todo.create) {
-    const auto kept = co_await keep_claims(set, ordinal, api::Object(), false);
-    if (kept.ok()) continue;
-    const auto name = statefulset::pod_name(set, ordinal);
-    event(set, "Warning", "FailedCreate", told(true, set, name, &kept.error()));
-    co_return kept;
+  auto claimed = ok();
+  for (const auto ordinal : std::exchange(todo.create, {})) {
+    auto kept = co_await keep_claims(set, ordinal, api::Object(), false);
+    if (kept.ok()) {
+      todo.create.push_back(ordinal);
+      continue;
+    }
+    event(set, "Warning", "FailedCreate",
+          told(true, set, statefulset::pod_name(set, ordinal), &kept.error()));
+    claimed = std::move(kept);
+    // A refusal, as by a quota, would be repeated for every other ordinal.
+    if (!claimed.error().is(Reason::kConflict)) break;
   }
   if (!todo.create.empty()) {
     std::function<api::Json(int)> make = [set, view, revisions, ordinals = todo.create](int i) {
@@ -98,7 +113,7 @@ rt::Task<Result<void>> StatefulSetController::act(api::Object set, View view,
     const auto problem = co_await create_pods(set, static_cast<int>(todo.create.size()), std::move(make));
     if (!problem.reason.empty()) co_return Error(Reason::kUnknown, problem.message);
   }
-  if (todo.remove.empty()) co_return ok();
+  if (todo.remove.empty() || !claimed.ok()) co_return claimed;
   const auto problem = co_await delete_pods(set, std::move(todo.remove));
   if (!problem.reason.empty()) co_return Error(Reason::kUnknown, problem.message);
   co_return ok();
@@ -139,6 +154,9 @@ rt::Task<Result<void>> StatefulSetController::keep_claims(api::Object set, std::
       }
       continue;
     }
+    // A new pod would hold the claim's deletion and stay Pending, or start with data that is meant to go.
+    if (!pod && (present.deleting() || statefulset::awaits_collection(set, ordinal, present)))
+      co_return Error(Reason::kConflict, "pvc " + std::string(present.name()) + " is being deleted");
     auto changed = statefulset::with_retention(set, pod, condemned, present);
     if (changed && !present.deleting()) {
       MK_CO_TRY(

@@ -250,3 +250,27 @@ TEST_CASE("statefulset: the work of a step does not grow with replicas") {
   CHECK(todo.remove.empty());
   CHECK(api::num(statefulset::status_of(set(most), view), "replicas") == 2);
 }
+
+TEST_CASE("a StatefulSet's maxUnavailable in per cent is rounded down") {
+  CHECK(plan("replicas: 3, updateStrategy: {rollingUpdate: {maxUnavailable: 50%}}",
+             {"0 ready old", "1 ready old", "2 ready old"}) == " -2");
+}
+
+TEST_CASE("a StatefulSet's pod waits for the end of a claim that is being deleted or collected") {
+  const std::string leaving =
+      GENERATE(as<std::string>(), "deletionTimestamp: '2026-01-01T00:00:00Z', finalizers: [example.com/hold]",
+               "ownerReferences: [{apiVersion: v1, kind: Pod, name: web-0, uid: earlier, controller: true}]");
+  World world;
+  world.refuse("delete", kClaims);
+  world.put(kClaims, "{metadata: {name: data-web-0, namespace: default, uid: old, " + leaving + "}}");
+  world.put(kStatefulSets, manifest(std::string(kParallel) +
+                                    "replicas: 2, volumeClaimTemplates: [{metadata: {name: data}}], "
+                                    "persistentVolumeClaimRetentionPolicy: {whenScaled: Delete}"));
+  world.settle(60s);
+  CHECK_FALSE(world.find(kPods, "web-0"));
+  CHECK(world.find(kPods, "web-1"));
+  world.server.erase(kClaims, api::Key("default", "data-web-0"));
+  world.settle();
+  CHECK(world.find(kPods, "web-0"));
+  CHECK(world.find(kClaims, "data-web-0"));
+}
