@@ -92,6 +92,9 @@ Endpoint endpoint_for(const api::Json& service, const api::Object& pod, const ap
   made.serving = pod_ready(json);
   made.terminating = pod.deleting();
   made.ready = api::flag(service, "spec.publishNotReadyAddresses") || (made.serving && !made.terminating);
+  const auto distribution = made.ready ? api::str(service, "spec.trafficDistribution") : std::string_view();
+  made.zone_hint = !distribution.empty() && !made.zone.empty();
+  made.node_hint = distribution == "PreferSameNode" && !made.node.empty();
   return made;
 }
 
@@ -127,6 +130,13 @@ api::Json to_json(const Endpoint& endpoint) {
   made["targetRef"] = target_reference(endpoint);
   if (!endpoint.node.empty()) made["nodeName"] = endpoint.node;
   if (!endpoint.zone.empty()) made["zone"] = endpoint.zone;
+  const auto hint = [&made](const char* field, const std::string& name) {
+    api::JsonArray names;
+    names.push_back(api::JsonObject{{"name", api::text(name)}});
+    api::set(made["hints"], field, std::move(names));
+  };
+  if (endpoint.zone_hint) hint("forZones", endpoint.zone);
+  if (endpoint.node_hint) hint("forNodes", endpoint.node);
   return made;
 }
 
@@ -154,16 +164,32 @@ api::JsonObject legacy_address(const Endpoint& endpoint) {
   return address;
 }
 
-api::JsonObject legacy_subset(const Ports& ports, const std::vector<Endpoint>& endpoints, std::size_t& room,
-                              bool& truncated) {
+// How many more addresses an Endpoints object takes.
+struct AddressBudget {
+  std::size_t ready = 0, not_ready = 0;
+  bool exceeded = false;
+};
+
+// Ready addresses go first.
+AddressBudget address_budget(const Groups& groups) {
+  constexpr std::size_t kAddressesMax = 1000;
+  std::size_t ready = 0;
+  for (const auto& [ports, endpoints] : groups)
+    for (const auto& endpoint : endpoints) ready += endpoint.ready;
+  return {kAddressesMax, kAddressesMax - std::min(ready, kAddressesMax)};
+}
+
+api::JsonObject legacy_subset(const Ports& ports, const std::vector<Endpoint>& endpoints,
+                              AddressBudget& budget) {
   api::JsonArray ready, not_ready;
   for (const auto& endpoint : endpoints) {
     if (endpoint.terminating && !endpoint.ready) continue;
-    if (room == 0) {
-      truncated = true;
-      break;
+    auto& left = endpoint.ready ? budget.ready : budget.not_ready;
+    if (left == 0) {
+      budget.exceeded = true;
+      continue;
     }
-    --room;
+    --left;
     (endpoint.ready ? ready : not_ready).push_back(legacy_address(endpoint));
   }
   api::JsonObject subset;
@@ -183,11 +209,10 @@ api::JsonObject legacy_subset(const Ports& ports, const std::vector<Endpoint>& e
 
 api::Json make_endpoints(const api::Object& service, const Groups& groups, const api::Object& present) {
   constexpr char kOverCapacity[] = "endpoints.kubernetes.io/over-capacity";
-  std::size_t room = 1000;
-  bool truncated = false;
+  auto budget = address_budget(groups);
   api::JsonArray subsets;
   for (const auto& [ports, endpoints] : groups) {
-    auto subset = legacy_subset(ports, endpoints, room, truncated);
+    auto subset = legacy_subset(ports, endpoints, budget);
     if (!subset.empty()) subsets.push_back(std::move(subset));
   }
   api::Json made = present ? present.json() : api::Json(api::JsonObject());
@@ -200,7 +225,7 @@ api::Json make_endpoints(const api::Object& service, const Groups& groups, const
   api::set(made, "metadata.labels", labels);
   auto annotations = present ? api::object(made, "metadata.annotations") : api::JsonObject();
   annotations.erase(kOverCapacity);
-  if (truncated) annotations[kOverCapacity] = "truncated";
+  if (budget.exceeded) annotations[kOverCapacity] = "truncated";
   if (annotations.empty()) {
     api::erase(made, "metadata.annotations");
   } else {

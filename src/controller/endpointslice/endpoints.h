@@ -26,6 +26,7 @@ using Ports = std::vector<Port>;  // sorted
 struct Endpoint {
   std::string address, pod_name, pod_ns, pod_uid, node, zone, hostname;
   bool ready = false, serving = false, terminating = false;
+  bool zone_hint = false, node_hint = false;  // by the Service's trafficDistribution
   bool operator==(const Endpoint&) const = default;
 };
 

@@ -104,7 +104,7 @@ rt::Task<Result<void>> EndpointSliceController::reconcile(api::Key key) {
     if (ours) existing.push_back(std::move(slice));
   }
   const auto service = services_.get(key);
-  if (!service || service.deleting() || !has_selector(service)) {
+  if (!service || !has_selector(service)) {
     if (!service) expectations().forget(queue_text(key));
     trigger_times_.forget(key.str());
     // A service that lost its selector keeps its slices; the garbage collector takes those of a deleted one.
@@ -113,11 +113,18 @@ rt::Task<Result<void>> EndpointSliceController::reconcile(api::Key key) {
   const auto pods = pods_of(service);
   const std::string changed_at = trigger_times_.next(service, pods);
   std::map<std::string, std::vector<api::Object>> by_family;
-  for (auto& slice : existing) by_family[std::string(api::str(slice.json(), "addressType"))].push_back(slice);
+  for (auto& slice : existing) {
+    // The garbage collector would delete a slice of an earlier Service of this name, so it is replaced.
+    const bool owned = controlled_by(slice, service.uid());
+    if (!owned && service.deleting()) continue;
+    by_family[std::string(owned ? api::str(slice.json(), "addressType") : "")].push_back(slice);
+  }
   for (const auto& family : families_of(service.json())) {
     auto slices = by_family.extract(family);
     const auto of_family = slices ? slices.mapped() : std::vector<api::Object>();
     auto changes = endpoints::plan_slices(service, family, groups_of(service, pods, family), of_family);
+    // A Service that a finalizer holds still gets traffic, but new slices would delay its deletion.
+    if (service.deleting()) changes.create.clear();
     for (auto* written : {&changes.create, &changes.update})
       for (auto& slice : *written) endpoints::set_trigger_time(slice, changed_at);
     MK_CO_TRY(co_await write(service, std::move(changes)));
@@ -165,7 +172,7 @@ rt::Task<Result<void>> EndpointsController::reconcile(api::Key key) {
     if (!gone.ok() && !gone.error().is(Reason::kNotFound)) co_return std::move(gone).error();
     co_return ok();
   }
-  if (service.deleting() || !has_selector(service)) co_return ok();
+  if (!has_selector(service)) co_return ok();
   auto wanted = endpoints::make_endpoints(
       service, groups_of(service, pods_of(service), families_of(service.json()).front()), present);
   if (present && present.json() == wanted) co_return ok();

@@ -108,7 +108,7 @@ Json changed_slice(const Object& endpoints, const Object& slice, Wanted wanted) 
 }  // namespace
 
 bool wants_mirror(const Object& endpoints, const Object& service) {
-  if (!endpoints || !service || endpoints.deleting() || service.deleting()) return false;
+  if (!endpoints || !service || endpoints.deleting()) return false;
   if (endpoints.label("endpointslice.kubernetes.io/skip-mirror") == "true") return false;
   if (api::object(endpoints.json(), "metadata.annotations")
           .contains("control-plane.alpha.kubernetes.io/leader"))
