@@ -6,6 +6,7 @@
 #include "deployment/status.h"
 #include "kit/claim.h"
 #include "kit/objects.h"
+#include "mk/base/strings.h"
 
 namespace mk::controller {
 
@@ -101,6 +102,8 @@ rt::Task<Result<void>> DeploymentController::step(api::Object deployment, std::v
   std::vector<deployment::Set> counts = rollout.old_counts();
   if (rollout.newest) counts.push_back(deployment::set_of(rollout.newest));
   const bool paused = api::flag(deployment.json(), "spec.paused");
+  if (const auto revision = parse_int(deployment.annotation(deployment::kRollbackTo)); revision && !paused)
+    co_return co_await roll_back(std::move(rollout), *revision);
   if (paused || deployment::scaling_needed(rollout.goal(), counts))
     co_return co_await scale_only(std::move(rollout));
   if (rollout.goal().rolling) co_return co_await roll(std::move(rollout));
@@ -134,6 +137,32 @@ rt::Task<Result<void>> DeploymentController::roll(Rollout rollout) {
   if (!rollout.scaled) MK_CO_TRY(co_await scale(rollout, deployment::scale_down_old(goal, newest, old)));
   const bool settled = !rollout.scaled;
   co_return co_await finish(std::move(rollout), settled);
+}
+
+// The request of the API's beta versions. kubectl's own rollback patches the template instead.
+rt::Task<Result<void>> DeploymentController::roll_back(Rollout rollout, std::int64_t revision) {
+  MK_CO_ASSIGN(rollout, co_await ensure_new_set(std::move(rollout)));
+  const auto target = deployment::rollback_target(rollout.all, revision);
+  const bool differs = target && target.uid() != rollout.newest.uid();
+  auto changed = rollout.deployment.with([&](api::Json& json) {
+    if (differs) deployment::restore_from(json, target);
+    auto annotations = api::object(json, "metadata.annotations");
+    annotations.erase(deployment::kRollbackTo);
+    api::set(json, "metadata.annotations", std::move(annotations));
+  });
+  MK_CO_TRY(co_await client().update(kDeployments, std::move(changed), "", client::WriteOptions()));
+  if (differs) {
+    event(rollout.deployment, "Normal", "DeploymentRollback",
+          fmt::format("Rolled back deployment \"{}\" to revision {}", rollout.deployment.name(),
+                      deployment::revision_of(target)));
+  } else if (target) {
+    event(rollout.deployment, "Warning", "DeploymentRollbackTemplateUnchanged",
+          "The requested revision has the Deployment's present template");
+  } else {
+    event(rollout.deployment, "Warning", "DeploymentRollbackRevisionNotFound",
+          "No ReplicaSet of the Deployment has the requested revision");
+  }
+  co_return ok();
 }
 
 rt::Task<Result<void>> DeploymentController::recreate(Rollout rollout) {

@@ -29,6 +29,7 @@ class DeploymentController : public Controller {
   rt::Task<Result<void>> step(api::Object deployment, std::vector<api::Object> sets);
   rt::Task<Result<void>> scale_only(Rollout rollout);
   rt::Task<Result<void>> roll(Rollout rollout);
+  rt::Task<Result<void>> roll_back(Rollout rollout, std::int64_t revision);
   rt::Task<Result<void>> recreate(Rollout rollout);
   rt::Task<Result<void>> finish(Rollout rollout, bool may_clean);
   rt::Task<Result<void>> clean_up(Rollout rollout);

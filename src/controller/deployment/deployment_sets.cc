@@ -96,11 +96,12 @@ rt::Task<Result<DeploymentController::Rollout>> DeploymentController::create_new
     if (made.error().is(Reason::kAlreadyExists))
       co_return co_await adopt_existing(std::move(rollout), wanted);
     if (namespace_terminating(made.error())) co_return std::move(made).error();
-    event(rollout.deployment, "Warning", "ReplicaSetCreateError",
-          fmt::format("Failed to create new replica set \"{}\": {}", wanted.name(), made.error().message()));
+    const auto message =
+        fmt::format("Failed to create new replica set \"{}\": {}", wanted.name(), made.error().message());
+    event(rollout.deployment, "Warning", "ReplicaSetCreateError", message);
     api::Json updated = rollout.deployment.json();
-    deployment::set_progressing(updated, "False", "ReplicaSetCreateError", made.error().message(),
-                                clock().now());
+    if (deployment::has_progress_deadline(updated))
+      deployment::set_progressing(updated, "False", "ReplicaSetCreateError", message, clock().now());
     MK_CO_TRY(co_await write_status(kDeployments, rollout.deployment, std::move(updated)));
     co_return std::move(made).error();
   }

@@ -13,6 +13,8 @@
 namespace mk::controller::deployment {
 namespace {
 
+constexpr std::size_t kSetNameMax = 253, kRevisionHistoryMax = 2000;  // characters
+
 // Annotations that say something about one object and must not travel from the Deployment to its sets.
 bool stays_behind(std::string_view key) {
   constexpr std::array<std::string_view, 6> kOwn = {"kubectl.kubernetes.io/last-applied-configuration",
@@ -20,7 +22,7 @@ bool stays_behind(std::string_view key) {
                                                     kRevisionHistory,
                                                     kDesired,
                                                     kMaxReplicas,
-                                                    "deprecated.deployment.rollback.to"};
+                                                    kRollbackTo};
   return std::find(kOwn.begin(), kOwn.end(), key) != kOwn.end();
 }
 
@@ -37,6 +39,8 @@ void annotate_revision(api::JsonObject& annotations, std::int64_t revision) {
   if (present.empty()) return;
   auto history = text_of(annotations, kRevisionHistory);
   history = history.empty() ? present : history + "," + present;
+  if (history.size() > kRevisionHistoryMax)
+    history.erase(0, history.find(',', history.size() - kRevisionHistoryMax - 1) + 1);
   annotations[kRevisionHistory] = history;
 }
 
@@ -63,6 +67,27 @@ std::int64_t max_revision(const std::vector<api::Object>& sets) {
   return most;
 }
 
+api::Object rollback_target(std::vector<api::Object> sets, std::int64_t revision) {
+  std::sort(sets.begin(), sets.end(),
+            [](const api::Object& a, const api::Object& b) { return revision_of(a) > revision_of(b); });
+  if (revision == 0 && sets.size() > 1) revision = revision_of(sets[1]);
+  for (const auto& set : sets)
+    if (revision != 0 && revision_of(set) == revision) return set;
+  return {};
+}
+
+void restore_from(api::Json& deployment, const api::Object& set) {
+  api::JsonObject annotations, labels = api::object(set.json(), "spec.template.metadata.labels");
+  for (const auto& [key, value] : api::object(deployment, "metadata.annotations"))
+    if (stays_behind(key)) annotations[key] = value;
+  for (const auto& [key, value] : api::object(set.json(), "metadata.annotations"))
+    if (!stays_behind(key)) annotations[key] = value;
+  labels.erase(kHashLabel);
+  api::set(deployment, "metadata.annotations", std::move(annotations));
+  api::set(deployment, "spec.template", api::object(set.json(), "spec.template"));
+  api::set(deployment, "spec.template.metadata.labels", std::move(labels));
+}
+
 api::Json make_new_set(const api::Object& deployment, std::int64_t replicas, std::int64_t revision) {
   const auto& json = deployment.json();
   const auto* found = api::find(json, "spec.template");
@@ -83,7 +108,7 @@ api::Json make_new_set(const api::Object& deployment, std::int64_t replicas, std
   api::JsonArray owners;
   owners.push_back(controller_reference(deployment, api::Gvk{"apps", "v1", "Deployment"}));
   api::JsonObject metadata;
-  metadata["name"] = std::string(deployment.name()) + "-" + hash;
+  metadata["name"] = std::string(deployment.name().substr(0, kSetNameMax - 1 - hash.size())) + "-" + hash;
   metadata["namespace"] = deployment.ns();
   metadata["labels"] = labels;
   metadata["annotations"] = annotations;

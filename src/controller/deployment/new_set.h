@@ -20,4 +20,9 @@ void annotate_sizes(api::JsonObject& annotations, const Goal& goal);
 // The highest revision among the sets; 0 without any.
 std::int64_t max_revision(const std::vector<api::Object>& sets);
 
+// The set of that revision, where 0 means the last but one; no object if there is none.
+api::Object rollback_target(std::vector<api::Object> sets, std::int64_t revision);
+// Gives the Deployment the template and the annotations that it had when it made the set.
+void restore_from(api::Json& deployment, const api::Object& set);
+
 }  // namespace mk::controller::deployment

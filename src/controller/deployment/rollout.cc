@@ -72,8 +72,9 @@ std::int64_t drop_unhealthy(std::vector<Set>& old, std::int64_t most) {
 }
 
 void drop_healthy(const Goal& goal, const Set& newest, std::vector<Set>& old) {
-  std::int64_t available = newest.available;
-  for (const auto& set : old) available += set.available;
+  // The status of a set that was just scaled down still counts pods that are about to be deleted.
+  std::int64_t available = std::min(newest.available, newest.spec);
+  for (const auto& set : old) available += std::min(set.available, set.spec);
   auto left = available - (goal.replicas - goal.max_unavailable);
   for (auto& set : old) {
     if (left <= 0) break;
@@ -134,7 +135,7 @@ void by_size(std::vector<Set>& sets, bool growing) {
   std::sort(sets.begin(), sets.end(), [growing](const Set& a, const Set& b) {
     if (a.spec != b.spec) return a.spec > b.spec;
     if (a.created != b.created) return growing ? a.created > b.created : a.created < b.created;
-    return a.name < b.name;
+    return growing ? a.name > b.name : a.name < b.name;
   });
 }
 

@@ -14,6 +14,7 @@ inline constexpr char kRevision[] = "deployment.kubernetes.io/revision";
 inline constexpr char kRevisionHistory[] = "deployment.kubernetes.io/revision-history";
 inline constexpr char kDesired[] = "deployment.kubernetes.io/desired-replicas";
 inline constexpr char kMaxReplicas[] = "deployment.kubernetes.io/max-replicas";
+inline constexpr char kRollbackTo[] = "deprecated.deployment.rollback.to";
 inline constexpr char kHashLabel[] = "pod-template-hash";
 
 // What a Deployment asks for, with percentages resolved.

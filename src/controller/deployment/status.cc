@@ -159,7 +159,8 @@ void update_progress(const api::Json& before, api::Json& updated, const api::Obj
 
 std::optional<rt::Duration> progress_check_after(const api::Json& deployment, rt::WallTime now) {
   const auto* condition = find_condition(deployment, "Progressing");
-  if (!condition || !has_progress_deadline(deployment)) return std::nullopt;
+  if (!condition || !has_progress_deadline(deployment) || api::flag(deployment, "spec.paused"))
+    return std::nullopt;
   const auto reason = api::str(*condition, "reason");
   if (reason == "ProgressDeadlineExceeded" || reason == "NewReplicaSetAvailable") return std::nullopt;
   const auto since = time_at(*condition, "lastUpdateTime").value_or(now);
