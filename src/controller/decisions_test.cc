@@ -346,7 +346,13 @@ TEST_CASE("tolerations decide how long a pod stays") {
   CHECK(left("[{operator: Exists}]") == std::nullopt);
   CHECK(left("[{key: k, operator: Exists, effect: NoExecute, tolerationSeconds: 30}]") == rt::Duration(20s));
   CHECK(left("[{key: k, operator: Exists, tolerationSeconds: 30}, {key: k, operator: Exists, "
-             "tolerationSeconds: 15}]") == rt::Duration(5s));
+             "tolerationSeconds: 15}]") == rt::Duration(20s));
+  CHECK(left("[{operator: Exists}, {key: k, operator: Exists, tolerationSeconds: 15}]") == std::nullopt);
+  CHECK(left("[{operator: Exists, tolerationSeconds: 9223372036854775807}]") > rt::Duration(24h * 365));
+  const auto late = parse(
+      "{metadata: {creationTimestamp: '2026-01-01T11:59:58Z'}, spec: {tolerations: [{operator: Exists, "
+      "tolerationSeconds: 5}]}}");
+  CHECK(node_health::time_left(late, taints, kNow, kNow) == rt::Duration(3s));
   CHECK(left("[{key: k, operator: Equal, value: other, effect: NoExecute}]") == rt::Duration(0));
 }
 
@@ -385,4 +391,44 @@ TEST_CASE("a set whose stop signal the API server dropped still matches its Depl
   };
   CHECK(deployment::same_template(with(", lifecycle: {stopSignal: SIGINT}"), with("")));
   CHECK(!deployment::same_template(with(", lifecycle: {stopSignal: SIGINT, preStop: {}}"), with("")));
+}
+
+TEST_CASE("a condition's taint key with another effect is left to the administrator") {
+  const auto node = parse(R"({status: {conditions: [{type: Ready, status: 'True'}]}, spec: {taints: [
+    {key: node.kubernetes.io/unschedulable, effect: NoExecute},
+    {key: node.kubernetes.io/disk-pressure, effect: PreferNoSchedule}]}})");
+  CHECK_FALSE(node_health::corrected_taints(node, node_health::Eviction::kWithheld, kNow));
+}
+
+TEST_CASE("evicted pods are collected before other finished pods") {
+  const auto excess =
+      excess_finished({api::Object(parse("{metadata: {name: a}, status: {phase: Succeeded}}")),
+                       api::Object(parse("{metadata: {name: b}, status: {phase: Failed, reason: Evicted}}"))},
+                      1);
+  REQUIRE(excess.size() == 1);
+  CHECK(excess[0].name() == "b");
+}
+
+TEST_CASE("restarts of sidecars, but not of other init containers, make a pod cheaper to lose") {
+  const auto pod = [](const std::string& name, const std::string& policy, const std::string& restarts) {
+    return api::Object(
+        parse("{metadata: {name: " + name + ", uid: " + name + "}, spec: {initContainers: [{name: i" +
+              policy + "}]}, status: {initContainerStatuses: [{name: i, restartCount: " + restarts + "}]}}"));
+  };
+  std::vector<api::Object> pods{pod("a", "", "9"), pod("b", ", restartPolicy: Always", "1")};
+  rank_for_deletion(pods, {}, kNow);
+  CHECK(pods[0].name() == "b");
+}
+
+TEST_CASE("an old set whose status still counts removed pods is not scaled down too far") {
+  // Ten replicas, two may be unavailable. The old set has just gone from ten to eight.
+  const auto scalings = deployment::scale_down_old(goal(10, 3, 2), set("new", 5, 1), {set("old", 8, 10)});
+  CHECK(scalings == deployment::Scalings{{"old", 7}});
+}
+
+TEST_CASE("of two equal sets of the same second, the later name grows first") {
+  auto a = set("a", 1, 1), b = set("b", 1, 1);
+  a.max_replicas = b.max_replicas = 2;
+  CHECK(deployment::scale_in_proportion(goal(3, 0, 1), 2, nullptr, {a, b}) ==
+        deployment::Scalings{{"b", 2}, {"a", 1}});
 }

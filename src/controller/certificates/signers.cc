@@ -118,13 +118,17 @@ Decision decision(const Json& csr) {
 }
 
 rt::WallTime useless_from(const Json& csr) {
-  auto until = time_at(csr, "metadata.creationTimestamp").value_or(rt::WallTime()) + kKeepOpen;
   const auto certificate = api::str(csr, "status.certificate");
+  std::optional<rt::WallTime> earliest;
   for (const auto* type : {"Approved", "Denied", "Failed"}) {
     const auto decided = decided_at(csr, type);
+    if (!decided) continue;
     const bool unfinished = std::string_view(type) == "Approved" && certificate.empty();
-    if (decided && !unfinished) until = std::min(until, *decided + kKeepDecided);
+    const rt::WallTime end = *decided + (unfinished ? kKeepOpen : kKeepDecided);
+    earliest = std::min(earliest.value_or(end), end);
   }
+  auto until =
+      earliest.value_or(time_at(csr, "metadata.creationTimestamp").value_or(rt::WallTime()) + kKeepOpen);
   if (certificate.empty()) return until;
   const auto info = pki::parse_certificate(base64_decode(certificate).value_or(""));
   if (info.ok()) until = std::min(until, rt::WallTime(std::chrono::seconds(info->not_after)));

@@ -18,7 +18,13 @@ rt::Duration settling_time(std::int64_t size) {
 PodOwnerController::PodOwnerController(Context& context_, Variant variant, int workers)
     : Controller(context_, variant.name, workers),
       variant_(std::move(variant)),
-      owners_(watch_owned(variant_.resource, self)),
+      owners_(watch_owned(variant_.resource,
+                          [this](const api::Object& before, const api::Object& after) {
+                            // A new owner of the same name must not wait for its predecessor's pods.
+                            if (before && (!after || after.uid() != before.uid()))
+                              expectations().forget(queue_text(before.key()));
+                            return self(before, after);
+                          })),
       pods_(watch_owned(kPods, [this](const api::Object& before, const api::Object& after) {
         return without_large(keys_of_pod(before, after));
       })) {}

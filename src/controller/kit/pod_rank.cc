@@ -19,7 +19,7 @@ int magnitude(rt::WallTime since, rt::WallTime now) {
 struct Rank {
   bool assigned, ready;
   int phase;
-  std::int64_t cost, neighbours, ready_span, restarts;
+  std::int64_t cost, neighbours, ready_span, restarts, sidecar_restarts;
   int age;
   std::string_view uid;
 };
@@ -43,6 +43,12 @@ Rank rank_of(const api::Object& pod, const std::unordered_map<std::string, int>&
   for (const auto& container : api::list(json, "status.containerStatuses")) {
     rank.restarts = std::max(rank.restarts, api::num(container, "restartCount"));
   }
+  for (const auto& container : api::list(json, "spec.initContainers")) {
+    if (api::str(container, "restartPolicy") != "Always") continue;
+    for (const auto& status : api::list(json, "status.initContainerStatuses"))
+      if (api::str(status, "name") == api::str(container, "name"))
+        rank.sidecar_restarts = std::max(rank.sidecar_restarts, api::num(status, "restartCount"));
+  }
   rank.age = magnitude(created_at(pod), now);
   rank.uid = pod.uid();
   return rank;
@@ -56,6 +62,7 @@ bool cheaper(const Rank& a, const Rank& b) {
   if (a.neighbours != b.neighbours) return a.neighbours > b.neighbours;
   if (a.ready && a.ready_span != b.ready_span) return a.ready_span < b.ready_span;
   if (a.restarts != b.restarts) return a.restarts > b.restarts;
+  if (a.sidecar_restarts != b.sidecar_restarts) return a.sidecar_restarts > b.sidecar_restarts;
   if (a.age != b.age) return a.age < b.age;
   return a.uid < b.uid;
 }

@@ -14,6 +14,10 @@ NamespaceController::NamespaceController(Context& context_)
 rt::Task<Result<void>> NamespaceController::reconcile(api::Key key) {
   const auto ns = namespaces_.get(key);
   if (!ns || !ns.deleting() || !nslifecycle::has_finalizer(ns.json())) co_return ok();
+  // The cache may still show the predecessor of a namespace that has been created again.
+  const auto live = co_await client().get(kNamespaces, key);
+  if (!live.ok()) co_return live.error().is(Reason::kNotFound) ? ok() : Result<void>(live.error());
+  if (live->uid() != ns.uid()) co_return ok();
 
   Remains remains;
   if (const auto* pods = api::find_builtin(api::resources::kPods)) co_await empty(*pods, key.name, remains);
@@ -48,7 +52,10 @@ rt::Task<> NamespaceController::empty(api::ResourceInfo resource, std::string ns
     }
   } else {
     auto items = co_await client().list(resource.gvr, ns, client::ListOptions());
-    if (!items.ok()) co_return;  // counted below
+    if (!items.ok()) {
+      if (!items.error().is(Reason::kNotFound)) remains.failures.push_back(items.error().message());
+      co_return;
+    }
     for (const auto& item : items->items) {
       auto gone = co_await client().remove(resource.gvr, item.key(), options);
       if (!gone.ok() && !gone.error().is(Reason::kNotFound))
@@ -96,6 +103,7 @@ rt::Task<Result<void>> NamespaceController::finalize(api::Key key) {
     if (live.error().is(Reason::kNotFound)) co_return ok();
     co_return std::move(live).error();
   }
+  if (!live->deleting()) co_return ok();
   api::Object emptied(nslifecycle::without_finalizer(live->json()));
   auto done = co_await client().update(kNamespaces, std::move(emptied), "finalize", client::WriteOptions());
   if (done.ok() || done.error().is(Reason::kNotFound)) co_return ok();

@@ -35,6 +35,11 @@ bool NodeIpamController::lacks_range(const api::Object& node) const {
 
 // Runs for every node before the workers start, and for each change after.
 void NodeIpamController::node_changed(const api::Object& before, const api::Object& after) {
+  if (!after || !lacks_range(after)) {
+    if (const auto offer = offered_.extract(std::string((after ? after : before).name())))
+      for (const auto& range : offer.mapped())
+        for (auto& pieces : pieces_) pieces.release(range);
+  }
   for (const auto& range : api::pod_ranges((after ? after : before).json()))
     for (auto& pieces : pieces_) after ? pieces.occupy(range) : pieces.release(range);
 }
@@ -43,33 +48,28 @@ rt::Task<Result<void>> NodeIpamController::reconcile(api::Key key) {
   const auto node = nodes_.get(key);
   if (!node || node.deleting() || !lacks_range(node)) co_return ok();
   auto ranges = api::pod_ranges(node.json());
-  std::vector<IpRange> taken;
-  const auto give_back = [&] {
-    for (const auto& range : taken)
-      for (auto& pieces : pieces_) pieces.release(range);
-  };
+  auto& offer = offered_[key.name];
   for (auto& pieces : pieces_) {
     if (of_family(ranges, pieces.family()) != nullptr) continue;
-    const auto range = pieces.take();
+    const auto* earlier = of_family(offer, pieces.family());
+    const auto range = earlier ? std::optional(*earlier) : pieces.take();
     if (!range) {
-      give_back();
       event(node, "Warning", "CIDRNotAvailable", "Node " + key.name + " status is now: CIDRNotAvailable");
       co_return Error(Reason::kServiceUnavailable,
                       "no pod range left; use a larger --cluster-cidr or smaller node ranges");
     }
-    taken.push_back(*range);
+    if (!earlier) offer.push_back(*range);
     ranges.push_back(*range);
   }
   api::JsonArray all;
   for (const auto& range : ranges) all.push_back(api::text(range.str()));
   api::Json patch{api::JsonObject()};
+  api::set(patch, "metadata.uid", api::text(node.uid()));
   api::set(patch, "spec.podCIDR", api::Json(all.front()));
   api::set(patch, "spec.podCIDRs", std::move(all));
   auto done = co_await client().patch(api::resources::kNodes, key, "", client::PatchType::kMerge,
                                       std::move(patch), client::WriteOptions());
-  if (done.ok()) co_return ok();
-  give_back();
-  if (done.error().is(Reason::kNotFound)) co_return ok();
+  if (done.ok() || done.error().is(Reason::kNotFound)) co_return ok();
   co_return std::move(done).error();
 }
 

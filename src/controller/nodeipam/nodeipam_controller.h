@@ -19,6 +19,9 @@ class NodeIpamController : public Controller {
 
   client::Informer& nodes_;
   std::vector<CidrSet> pieces_;  // of each family
+  // Ranges that were sent to a node, by its name. A write that failed may still have been stored, so they
+  // stay reserved until the cache shows the outcome, and a retry sends the same ones.
+  std::map<std::string, std::vector<IpRange>> offered_;
 };
 
 }  // namespace mk::controller

@@ -25,9 +25,12 @@ constexpr std::array<std::pair<const char*, const char*>, 3> kPressures = {{
     {"PIDPressure", "node.kubernetes.io/pid-pressure"},
 }};
 
-// Is a taint with this key ours to set and to take away?
-bool managed(std::string_view key) {
-  if (key == kNotReady || key == kUnreachable || key == kUnschedulable) return true;
+// Does this controller own the taint? The same key with another effect is an administrator's.
+bool managed(const Taint& taint) {
+  const std::string_view key = taint.key;
+  if (key == kNotReady || key == kUnreachable) return taint.effect != "PreferNoSchedule";
+  if (taint.effect != "NoSchedule") return false;
+  if (key == kUnschedulable) return true;
   if (key == "node.kubernetes.io/network-unavailable") return true;
   return std::any_of(kPressures.begin(), kPressures.end(),
                      [&key](const auto& pressure) { return key == pressure.second; });
@@ -90,7 +93,7 @@ std::optional<api::JsonArray> corrected_taints(const api::Json& node, Eviction e
     const auto found = std::find(missing.begin(), missing.end(), taint);
     if (found != missing.end()) {
       missing.erase(found);
-    } else if (managed(taint.key)) {
+    } else if (managed(taint)) {
       changed = true;
       continue;
     }
@@ -131,18 +134,20 @@ std::optional<api::Json> not_ready_status(const api::Json& pod, rt::WallTime now
 }
 
 namespace {
-// How long one taint is tolerated: nullopt not at all, Duration::max() for ever.
+// How long one taint is tolerated: nullopt not at all, Duration::max() for ever. The first match decides.
 std::optional<rt::Duration> tolerated_for(const api::Json& pod, const api::Json& taint) {
-  std::optional<rt::Duration> least;
   for (const auto& toleration : api::list(pod, "spec.tolerations")) {
     if (!api::tolerates(toleration, taint)) continue;
-    auto span = rt::Duration::max();
-    if (api::find(toleration, "tolerationSeconds")) {
-      span = std::chrono::seconds(std::max<std::int64_t>(0, api::num(toleration, "tolerationSeconds")));
-    }
-    least = least ? std::min(*least, span) : span;
+    if (!api::find(toleration, "tolerationSeconds")) return rt::Duration::max();
+    return duration_at(toleration, "tolerationSeconds");
   }
-  return least;
+  return std::nullopt;
+}
+
+rt::WallTime bound_at(const api::Json& pod) {
+  const auto created = time_at(pod, "metadata.creationTimestamp").value_or(rt::WallTime());
+  const auto* scheduled = find_condition(pod, "PodScheduled");
+  return scheduled ? time_at(*scheduled, "lastTransitionTime").value_or(created) : created;
 }
 }  // namespace
 
@@ -154,7 +159,8 @@ std::optional<rt::Duration> time_left(const api::Json& pod, const api::JsonArray
     const auto span = tolerated_for(pod, taint);
     if (!span) return rt::Duration(0);
     if (*span == rt::Duration::max()) continue;
-    const auto since = time_at(taint, "timeAdded").value_or(seen);
+    // A pod that arrives after the taint gets its whole time.
+    const auto since = std::max(time_at(taint, "timeAdded").value_or(seen), bound_at(pod));
     const rt::Duration remaining = since + *span - now;
     left = left ? std::min(*left, remaining) : remaining;
   }

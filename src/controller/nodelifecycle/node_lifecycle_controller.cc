@@ -57,13 +57,15 @@ rt::Task<Result<void>> NodeLifecycleController::reconcile(api::Key key) {
   }
   const auto silence = clock().mono() - last_heard(node);
   const auto grace = context().options.node_monitor_grace;
+  auto marked = ok();
   if (silence >= grace) {
-    MK_CO_TRY(co_await write_silence(node));
+    marked = co_await write_silence(node);
     enqueue_after(key, grace);
   } else {
     enqueue_after(key, grace - silence);
   }
-  co_return co_await write_taints(key);
+  MK_CO_TRY(co_await write_taints(key));
+  co_return marked;
 }
 
 rt::Task<Result<void>> NodeLifecycleController::write_silence(api::Object node) {
@@ -80,14 +82,15 @@ rt::Task<Result<void>> NodeLifecycleController::write_silence(api::Object node) 
 
 // Nobody knows how they are; services must not send them anything.
 rt::Task<Result<void>> NodeLifecycleController::mark_pods(std::string node) {
+  auto result = ok();  // one pod whose update is refused must not keep the others in their Services
   for (const auto& pod : pods_.by_index(kByNode, node)) {
     auto updated = node_health::not_ready_status(pod.json(), clock().now());
     if (!updated) continue;
     auto done =
         co_await client().update(kPods, api::Object(std::move(*updated)), "status", client::WriteOptions());
-    if (!done.ok() && !done.error().is(Reason::kNotFound)) co_return std::move(done).error();
+    if (!done.ok() && !done.error().is(Reason::kNotFound)) result = std::move(done).error();
   }
-  co_return ok();
+  co_return result;
 }
 
 rt::Task<Result<void>> NodeLifecycleController::write_taints(api::Key key) {

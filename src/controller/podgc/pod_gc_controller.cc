@@ -38,7 +38,10 @@ std::vector<api::Object> excess_finished(std::vector<api::Object> pods, std::siz
   std::erase_if(pods, [](const api::Object& pod) { return !pod_finished(pod.json()) || pod.deleting(); });
   if (pods.size() <= keep) return {};
   std::sort(pods.begin(), pods.end(), [](const api::Object& a, const api::Object& b) {
-    return std::pair(created_at(a), a.name()) < std::pair(created_at(b), b.name());
+    const auto order = [](const api::Object& pod) {
+      return std::tuple(api::str(pod.json(), "status.reason") != "Evicted", created_at(pod), pod.name());
+    };
+    return order(a) < order(b);
   });
   pods.resize(pods.size() - keep);
   return pods;
@@ -46,6 +49,11 @@ std::vector<api::Object> excess_finished(std::vector<api::Object> pods, std::siz
 
 rt::Task<Result<void>> PodGcController::reconcile(api::Key) {
   enqueue_after(kTick, kPeriod);
+  // A pod that cannot be deleted must not keep the others. The next pass tries it again.
+  const auto report = [this](const api::Object& pod, const Result<void>& done) {
+    if (!done.ok())
+      log().warn("cannot delete a pod", "pod", pod.key().str(), "error", done.error().message());
+  };
   std::set<std::string> named;
   const api::Objects pods = pods_.all();
   std::vector<api::Object> finished;
@@ -56,11 +64,11 @@ rt::Task<Result<void>> PodGcController::reconcile(api::Key) {
       finished.push_back(pod);
     const std::string node(pod.text_at("spec.nodeName"));
     if (node.empty()) {
-      if (pod.deleting()) MK_CO_TRY(co_await remove(pod));
+      if (pod.deleting()) report(pod, co_await fail_and_remove(pod, std::nullopt));
       continue;
     }
     if (const api::Object known = nodes_.get(api::Key("", node))) {
-      if (pod.deleting() && out_of_service(known)) MK_CO_TRY(co_await fail_and_remove(pod, std::nullopt));
+      if (pod.deleting() && out_of_service(known)) report(pod, co_await fail_and_remove(pod, std::nullopt));
       continue;
     }
     named.insert(node);
@@ -69,12 +77,12 @@ rt::Task<Result<void>> PodGcController::reconcile(api::Key) {
     const auto live = co_await client().get(kNodes, api::Key("", node));
     if (live.ok() || !live.error().is(Reason::kNotFound)) continue;
     Condition gone("DisruptionTarget", "True", "DeletionByPodGC", "PodGC: node no longer exists");
-    MK_CO_TRY(co_await fail_and_remove(pod, std::move(gone)));
+    report(pod, co_await fail_and_remove(pod, std::move(gone)));
   }
   std::erase_if(missing_, [&named](const auto& entry) { return named.count(entry.first) == 0; });
   for (const auto& pod :
        excess_finished(std::move(finished), static_cast<std::size_t>(context().options.finished_pods_max)))
-    MK_CO_TRY(co_await remove(pod));
+    report(pod, co_await remove(pod));
   co_return ok();
 }
 

@@ -26,7 +26,7 @@ class PodGcController : public Controller {
   std::map<std::string, rt::MonoTime> missing_;  // nodes that pods name and that are not there, since when
 };
 
-// Finished pods to delete: all but the newest `keep`, oldest first. Pure.
+// Finished pods to delete: all but `keep`, evicted ones first, then the oldest. Pure.
 std::vector<api::Object> excess_finished(std::vector<api::Object> pods, std::size_t keep);
 
 }  // namespace mk::controller

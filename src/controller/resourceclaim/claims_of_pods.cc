@@ -113,8 +113,7 @@ rt::Task<Result<void>> ClaimsOfPods::reconcile(api::Key key) {
 
 Object ClaimsOfPods::find_claim(const Object& pod, const std::string& name) const {
   const auto is_it = [&](const Object& claim) {
-    return claim && !claim.deleting() && claim.annotation(kPodClaimName) == name &&
-           controlled_by(claim, pod.uid());
+    return claim && claim.annotation(kPodClaimName) == name && controlled_by(claim, pod.uid());
   };
   for (const Json& wanted : api::list(pod.json(), "spec.resourceClaims")) {
     Object claim = claims_.get(api::Key(std::string(pod.ns()), claim_name(pod, wanted)));

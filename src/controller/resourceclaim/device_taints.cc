@@ -39,9 +39,8 @@ std::optional<rt::Duration> tolerated_for(const Json& result, const Json& taint)
     if (api::str(toleration, "effect") != "NoExecute" || !tolerates_taint(toleration, taint)) continue;
     const Json* seconds = api::find(toleration, "tolerationSeconds");
     if (seconds == nullptr) return std::nullopt;
-    const auto given =
-        std::chrono::seconds(std::max<std::int64_t>(api::num(toleration, "tolerationSeconds"), 0));
-    least = std::min(least.value_or(given), rt::Duration(given));
+    const auto given = duration_at(toleration, "tolerationSeconds");
+    least = std::min(least.value_or(given), given);
   }
   return least.value_or(rt::Duration(0));
 }

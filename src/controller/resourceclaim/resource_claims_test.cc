@@ -148,3 +148,15 @@ TEST_CASE("a pod goes when its device gets a taint, after as long as its claim t
   CHECK(pod().deleting());
   CHECK(mk::controller::testing::condition(pod(), "DisruptionTarget") == "DeletionByDeviceTaintManager");
 }
+
+TEST_CASE("a pod keeps its claim while that is being deleted") {
+  World world;
+  world.put(kTemplates, kTemplate);
+  world.put(kPods, kPod);
+  allocate(world, only_claim(world), "web-uid");
+  auto going = only_claim(world).json();
+  api::set(going, "metadata.deletionTimestamp", "2026-01-01T00:00:00Z");
+  world.server.put(kResourceClaims, going);
+  world.settle();
+  CHECK(only_claim(world).deleting());
+}

@@ -44,7 +44,7 @@ TokenSecrets::TokenSecrets(Context& context_)
 rt::Task<Result<Object>> TokenSecrets::account_of(Object secret) {
   const api::Key key(std::string(secret.ns()), std::string(secret.annotation(kAccountName)));
   const auto right = [uid = std::string(secret.annotation(kAccountUid))](const Object& account) {
-    return account && !account.deleting() && (uid.empty() || uid == account.uid());
+    return account && (uid.empty() || uid == account.uid());
   };
   auto account = accounts_.get(key);
   if (right(account)) co_return account;
