@@ -264,6 +264,11 @@ rm -f $UNIT $INIT $WORDS $VARIABLES
 [ "\$(readlink ${BIN%/*}/kubectl)" != mk ] || rm -f ${BIN%/*}/kubectl
 rm -rf $BIN $PROGRAMS
 if [ "\$what" = --purge ]; then
+  # rm would delete the data of a volume that is still mounted.
+  if grep -Es '^[^ ]+ /var/lib/mk/agent/(pods|plugins)/' /proc/mounts >&2; then
+    echo "nothing was purged: unmount the volumes above and run this script again" >&2
+    exit 1
+  fi
   rm -rf /var/lib/mk /etc/mk /run/mk $LOG /var/log/pods /var/log/containers
   rm -f $UNINSTALL
 else

@@ -211,6 +211,17 @@ class Package(Release):
                            "/var/lib/dpkg/info/mk.*", check=False)
         self.assertEqual(left, "")
 
+    def test_a_purge_leaves_a_volume_that_is_still_mounted(self):
+        self.install()
+        self.host.run("cp", self.root + "/usr/local/bin/mk-uninstall.sh", "/mnt/root/uninstall.sh")
+        volume = "/var/lib/mk/agent/pods/1/volumes/kubernetes.io~local-volume/data"
+        self.inside(f"dpkg -i /mk.deb && mkdir -p /disk {volume} && echo kept > /disk/file && "
+                    f"mount -t proc proc /proc && mount --bind /disk {volume}")
+        for purge in ("dpkg -P mk", "sh /uninstall.sh --purge"):
+            self.assertIn("nothing was purged", self.inside(f"! {purge} 2>&1"))
+            self.assertEqual(self.inside("cat /disk/file"), "kept\n")
+        self.assertEqual(self.inside(f"umount {volume} && dpkg -P mk > /dev/null && [ ! -e /var/lib/mk ] && ls /disk"), "file\n")
+
     def test_it_does_not_mix_with_an_installation_by_the_script(self):
         self.inside("mkdir -p /etc/systemd/system; touch /etc/systemd/system/mk.service")
         self.assertIn("refused", self.inside("dpkg -i /mk.deb || echo refused"))
