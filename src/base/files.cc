@@ -49,6 +49,9 @@ Result<void> remove_below(int at, const char* name, dev_t device, const std::str
     if (::unlinkat(at, name, 0) != 0 && errno != ENOENT) return errno_error("remove", path);
     return ok();
   }
+  // A bind mount may have the device of its parent. The kernel says EBUSY for it before it says ENOTEMPTY.
+  if (::unlinkat(at, name, AT_REMOVEDIR) == 0) return ok();
+  if (errno == EBUSY) return Error(Reason::kConflict, "remove " + path + ": it is a mount point");
   const int fd = ::openat(at, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
   if (fd < 0) return errno_error("open", path);
   DIR* dir = ::fdopendir(fd);
