@@ -1,6 +1,6 @@
 #include "plugins/registry.h"
 
-#include <dirent.h>
+#include <fmt/core.h>
 #include <sys/stat.h>
 
 #include "files/folder_watch.h"
@@ -15,18 +15,13 @@ constexpr Log kLog("kubelet");
 constexpr auto kCallLimit = std::chrono::seconds(10);
 constexpr auto kRetry = std::chrono::seconds(1);
 
-// Sockets with their inodes: one that was replaced is another plugin.
-std::map<std::string, std::int64_t> sockets_in(const std::string& folder) {
-  std::map<std::string, std::int64_t> out;
-  DIR* dir = ::opendir(folder.c_str());
-  if (dir == nullptr) return out;
-  while (const dirent* entry = ::readdir(dir)) {
-    struct stat info;
-    if (entry->d_name[0] != '.' && ::lstat((folder + "/" + entry->d_name).c_str(), &info) == 0 &&
-        S_ISSOCK(info.st_mode))
-      out[entry->d_name] = static_cast<std::int64_t>(info.st_ino);
-  }
-  ::closedir(dir);
+// The identity of each socket, by its name. File systems reuse inode numbers, so it includes the time.
+std::map<std::string, std::string> sockets_in(const std::string& folder) {
+  std::map<std::string, std::string> out;
+  struct stat info;
+  for (const auto& name : names_in(folder))
+    if (name[0] != '.' && ::lstat((folder + "/" + name).c_str(), &info) == 0 && S_ISSOCK(info.st_mode))
+      out[name] = fmt::format("{} {}.{}", info.st_ino, info.st_mtim.tv_sec, info.st_mtim.tv_nsec);
   return out;
 }
 
@@ -45,17 +40,22 @@ Result<void> PluginRegistry::start(rt::Group& group) {
   return ok();
 }
 
+rt::Task<> PluginRegistry::wait_for_change(FolderWatch& changes) {
+  const auto removed = co_await changes.changed();
+  for (const auto& name : removed)
+    if (const auto found = known_.find(name); found != known_.end()) found->second.identity.clear();
+}
+
 rt::Task<> PluginRegistry::run() {
   FolderWatch changes(context_.loop.executor(), context_.clock, folder_);
-  const auto read = [](FolderWatch& from) -> rt::Task<> { (void)co_await from.changed(); };
-  co_await read(changes);
+  co_await wait_for_change(changes);
   while (true) {
     const bool settled = co_await look();
     scanned_ = true;
     if (settled) {
-      co_await read(changes);
+      co_await wait_for_change(changes);
     } else {
-      co_await rt::race(read(changes), context_.clock.sleep_for(kRetry));
+      co_await rt::race(wait_for_change(changes), context_.clock.sleep_for(kRetry));
     }
   }
 }
@@ -64,23 +64,25 @@ rt::Task<bool> PluginRegistry::look() {
   auto list = [folder = folder_] { return sockets_in(folder); };
   const auto present = co_await context_.pool.run(std::move(list));
   for (auto it = known_.begin(); it != known_.end();) {
-    if (present.count(it->first) != 0) {
+    const auto now = present.find(it->first);
+    if (now != present.end() && now->second == it->second.identity) {
       ++it;
       continue;
     }
-    kLog.info("a plugin has disconnected", "name", it->second.name);
-    co_await kinds_.at(it->second.type).remove(it->second);
+    if (const auto& plugin = it->second.plugin) {
+      kLog.info("a plugin has disconnected", "name", plugin->name);
+      co_await kinds_.at(plugin->type).remove(*plugin);
+    }
     it = known_.erase(it);
   }
   bool settled = true;
-  for (const auto& [name, inode] : present) {
-    const auto refused = refused_.find(name);
-    if (known_.count(name) != 0 || (refused != refused_.end() && refused->second == inode)) continue;
+  for (const auto& [name, identity] : present) {
+    if (known_.count(name) != 0) continue;
     auto info = co_await introduce(folder_ + "/" + name);
     if (info.ok()) {
-      known_[name] = *info;
+      known_[name] = {identity, *info};
     } else if (info.error().is(Reason::kInvalid)) {
-      refused_[name] = inode;
+      known_[name] = {identity, std::nullopt};
       kLog.warn("rejected a plugin", "socket", name, "error", info.error().message());
     } else {
       settled = false;

@@ -2,13 +2,15 @@
 
 #include <functional>
 #include <map>
-#include <set>
+#include <optional>
 #include <string>
 
 #include "context/context.h"
 #include "mk/rt/group.h"
 
 namespace mk::kubelet {
+
+class FolderWatch;
 
 // What a plugin says about itself (pluginregistration.v1, GetInfo).
 struct PluginInfo {
@@ -18,7 +20,7 @@ struct PluginInfo {
 };
 
 // Follows the folder plugins_registry: each socket in it is a plugin that wants to be registered, and is
-// registered until its socket goes. A plugin that cannot be asked yet is asked again.
+// registered until its socket goes or is replaced. A plugin that cannot be asked yet is asked again.
 class PluginRegistry {
  public:
   // An error is told to the plugin, which usually ends then.
@@ -36,15 +38,19 @@ class PluginRegistry {
     Register add;
     Deregister remove;
   };
+  struct Socket {
+    std::string identity;              // differs once the socket has been replaced
+    std::optional<PluginInfo> plugin;  // nullopt: it was refused
+  };
   rt::Task<> run();
+  rt::Task<> wait_for_change(FolderWatch& changes);
   rt::Task<bool> look();  // false: look again soon
   rt::Task<Result<PluginInfo>> introduce(std::string socket);
 
   Context& context_;
   std::string folder_;
   std::map<std::string, Kind> kinds_;
-  std::map<std::string, PluginInfo> known_;      // by name of the socket
-  std::map<std::string, std::int64_t> refused_;  // sockets (by inode) that said what nobody wants
+  std::map<std::string, Socket> known_;  // by name of the socket
   bool scanned_ = false;
 };
 
