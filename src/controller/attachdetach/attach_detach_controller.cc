@@ -1,5 +1,7 @@
 #include "attachdetach/attach_detach_controller.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <set>
 
@@ -22,7 +24,9 @@ const api::Gvr kDrivers{"storage.k8s.io", "v1", "csidrivers"};
 const api::Gvr kAttachments{"storage.k8s.io", "v1", "volumeattachments"};
 const std::string kPodsByNode = "pods-by-node", kByClaim = "pods-by-claim", kAttachedTo = "attached-to",
                   kAttachmentsOfVolume = "attachments-by-volume", kByUniqueName = "volumes-by-unique-name";
-constexpr auto kMultiAttachRetry = std::chrono::minutes(1);
+constexpr auto kMultiAttachRetry = std::chrono::minutes(1), kMaxWaitForUnmount = std::chrono::minutes(6);
+// A node that is still ready after this time has renewed its lease, so its kubelet was running.
+constexpr auto kProofOfLife = std::chrono::minutes(1);
 
 std::vector<std::string> node_index(const Object& pod) {
   const auto node = api::str(pod.json(), "spec.nodeName");
@@ -60,10 +64,44 @@ std::vector<std::string> attached_volume_index(const Object& attachment) {
   return {std::string(api::str(attachment.json(), "spec.source.persistentVolumeName"))};
 }
 
-// A pod that is being deleted keeps its volumes until its kubelet has unmounted them and confirmed the
-// deletion.
+bool runs_nothing(const Object& pod) {
+  for (const char* list :
+       {"status.initContainerStatuses", "status.containerStatuses", "status.ephemeralContainerStatuses"})
+    for (const Json& status : api::list(pod.json(), list))
+      if (api::find(status, "state.terminated") == nullptr && api::find(status, "state.waiting") == nullptr)
+        return false;
+  return true;
+}
+
 bool needs_volumes(const Object& pod) {
-  return !pod_finished(pod.json()) || api::num(pod.json(), "metadata.deletionGracePeriodSeconds") > 0;
+  return !pod_finished(pod.json()) && !(pod.deleting() && runs_nothing(pod));
+}
+
+// Its kubelet has confirmed the deletion, and finalizers keep the object.
+bool deletion_confirmed(const Object& pod) {
+  return pod_finished(pod.json()) && api::num(pod.json(), "metadata.deletionGracePeriodSeconds", 1) == 0;
+}
+
+// Nothing is mounted on a node that has never registered.
+bool reports_use(const Object& node) {
+  return !node || node.annotation(client::kManagedAttachDetach) == "true";
+}
+
+bool node_is_ready(const Object& node) {
+  const Json* ready = node ? find_condition(node.json(), "Ready") : nullptr;
+  return ready != nullptr && api::str(*ready, "status") == "True";
+}
+
+bool has_out_of_service_taint(const Object& node) {
+  if (!node) return false;
+  const auto& taints = api::list(node.json(), "spec.taints");
+  return std::any_of(taints.begin(), taints.end(), [](const Json& taint) {
+    return api::str(taint, "key") == "node.kubernetes.io/out-of-service";
+  });
+}
+
+std::string_view attach_error(const Object& attachment) {
+  return attachment ? api::str(attachment.json(), "status.attachError.message") : "";
 }
 
 const api::JsonArray& volumes_in_use(const Object& node) {
@@ -85,26 +123,33 @@ Object attachment(const std::string& name, const std::string& node, const Object
 AttachDetachController::AttachDetachController(Context& context_)
     : Controller(context_, "attachdetach-controller", 1),
       pods_(watch(kPods,
-                  [](const Object& before, const Object& after) {
-                    Keys keys;
-                    const auto& pod = after ? after : before;
-                    const bool moved = !before || !after || node_index(before) != node_index(after);
-                    if ((moved || needs_volumes(before) != needs_volumes(after)) && !claim_index(pod).empty())
-                      for (auto& node : node_index(pod)) keys.emplace_back("", std::move(node));
-                    return keys;
-                  })),
+                  [this](const Object& before, const Object& after) { return pod_changed(before, after); })),
       claims_(watch(kClaims,
                     [this](const Object& before, const Object& after) {
                       const bool bound = after && fully_bound(after) && (!before || !fully_bound(before));
                       return bound ? nodes_of_claim(after) : Keys();
                     })),
-      volumes_(cache(kVolumes)),
-      drivers_(cache(kDrivers)),
+      volumes_(watch(kVolumes,
+                     [this](const Object& before, const Object& after) {
+                       const bool same_claim =
+                           before && after &&
+                           before.text_at("spec.claimRef.uid") == after.text_at("spec.claimRef.uid");
+                       return after && !same_claim && api::find(after.json(), "spec.csi") != nullptr
+                                  ? nodes_of_volume(after)
+                                  : Keys();
+                     })),
+      drivers_(watch(kDrivers,
+                     [this](const Object& before, const Object& after) {
+                       Keys keys;  // attachRequired is immutable, and true without an object
+                       if (!before || !after)
+                         for (const auto& node : nodes_.all()) keys.push_back(node.key());
+                       return keys;
+                     })),
       attachments_(watch(
           kAttachments,
           [this](const Object& before, const Object& after) { return attachment_changed(before, after); })),
-      nodes_(watch(api::resources::kNodes, [](const Object& before, const Object& after) {
-        return volumes_in_use(before) != volumes_in_use(after) ? self(before, after) : Keys();
+      nodes_(watch(api::resources::kNodes, [this](const Object& before, const Object& after) {
+        return node_changed(before, after);
       })) {
   context().informers.indexed(kPods, kPodsByNode, node_index);
   context().informers.indexed(kPods, kByClaim, claim_index);
@@ -113,14 +158,68 @@ AttachDetachController::AttachDetachController(Context& context_)
   context().informers.indexed(kVolumes, kByUniqueName, unique_name_index);
 }
 
+Controller::Keys AttachDetachController::pod_changed(const Object& before, const Object& after) {
+  const auto& pod = after ? after : before;
+  if (claim_index(pod).empty() && (!before || claim_index(before).empty())) return {};
+  if (before && after && before.uid() == after.uid() && node_index(before) == node_index(after) &&
+      needs_volumes(before) == needs_volumes(after) &&
+      deletion_confirmed(before) == deletion_confirmed(after))
+    return {};
+  Keys keys;
+  for (const Object* version : {&before, &after})
+    if (*version)
+      for (auto& node : node_index(*version)) keys.emplace_back("", std::move(node));
+  if (!after && !keys.empty() && !pod_finished(before.json()) && !reports_use(nodes_.get(keys.front())))
+    in_doubt_since_[keys.front().name] = clock().mono();
+  return keys;
+}
+
+Controller::Keys AttachDetachController::node_changed(const Object& before, const Object& after) {
+  if (!after) deleted_nodes_[std::string(before.name())] = before;
+  if (before && after && !reports_use(before) && reports_use(after))
+    in_doubt_since_[std::string(after.name())] = clock().mono();
+  const bool same = before && after && volumes_in_use(before) == volumes_in_use(after) &&
+                    api::list(before.json(), "status.volumesAttached") ==
+                        api::list(after.json(), "status.volumesAttached") &&
+                    node_is_ready(before) == node_is_ready(after) &&
+                    reports_use(before) == reports_use(after) &&
+                    has_out_of_service_taint(before) == has_out_of_service_taint(after);
+  return same ? Keys() : self(before, after);
+}
+
 Controller::Keys AttachDetachController::attachment_changed(const Object& before, const Object& after) {
   const auto& one = after ? after : before;
-  std::erase_if(unseen_, [&](const auto& entry) { return entry.second == one.name(); });
-  if (before && after && attached(before) == attached(after)) return Keys();
-  Keys keys{api::Key("", attachment_index(one).front())};
-  const auto volume = volumes_.get(api::Key("", attached_volume_index(one).front()));
-  if (after || !volume) return keys;
-  for (const auto& pod : pods_of_volume(volume))  // they may wait for the volume on other nodes
+  const std::string name(one.name());
+  std::erase_if(unseen_, [&](const auto& entry) { return entry.second == name; });
+  if (!after) {
+    unwanted_since_.erase(name);
+    unreported_.erase(name);
+  } else if (before && attached(after) && !attached(before)) {
+    unreported_[name] = "";
+  } else if (!attach_error(after).empty() && attach_error(after) != attach_error(before)) {
+    unreported_[name] = attach_error(after);
+  } else if (before && attached(before) == attached(after) && before.deleting() == after.deleting()) {
+    return Keys();
+  }
+  const auto volume = volume_of(one);
+  Keys keys = after || !volume ? Keys() : nodes_of_volume(volume);  // pods may wait for it on other nodes
+  keys.emplace_back("", attachment_index(one).front());
+  return keys;
+}
+
+Object AttachDetachController::volume_of(const Object& attachment) {
+  return volumes_.get(api::Key("", attached_volume_index(attachment).front()));
+}
+
+Object AttachDetachController::last_known_node(const std::string& name) {
+  const auto node = nodes_.get(api::Key("", name));
+  const auto deleted = deleted_nodes_.find(name);
+  return node || deleted == deleted_nodes_.end() ? node : deleted->second;
+}
+
+Controller::Keys AttachDetachController::nodes_of_volume(const Object& volume) {
+  Keys keys;
+  for (const auto& pod : pods_of_volume(volume))
     for (auto& node : node_index(pod)) keys.emplace_back("", std::move(node));
   return keys;
 }
@@ -146,26 +245,26 @@ Controller::Keys AttachDetachController::nodes_of_claim(const Object& claim) {
 
 std::map<std::string, AttachDetachController::Use> AttachDetachController::wanted(const std::string& node) {
   std::map<std::string, Use> out;
-  const auto node_object = nodes_.get(api::Key("", node));
-  const auto& mounted = volumes_in_use(node_object);
+  const auto node_object = last_known_node(node);
+  // Without volumesInUse, only the deletion of a pod shows that its volumes are unmounted.
+  const bool until_deleted = !reports_use(node_object) && !has_out_of_service_taint(node_object);
   for (const auto& pod : pods_.by_index(kPodsByNode, node)) {
-    for (const auto& name : claim_index(pod)) {
-      const auto slash = name.find('/');
-      const auto claim = claims_.get(api::Key(name.substr(0, slash), name.substr(slash + 1)));
+    if (!needs_volumes(pod) && (!until_deleted || deletion_confirmed(pod))) continue;
+    for (const Json& source : api::list(pod.json(), "spec.volumes")) {
+      const auto claim = claims_.get(api::Key(std::string(pod.ns()), claim_of_volume(pod.name(), source)));
       if (!claim || !fully_bound(claim)) continue;
+      if (api::find(source, "ephemeral") != nullptr && !controlled_by(claim, pod.uid())) continue;
       const auto volume = volumes_.get(api::Key("", std::string(api::str(claim.json(), "spec.volumeName"))));
       const std::string driver(volume ? api::str(volume.json(), "spec.csi.driver") : "");
       if (driver.empty()) continue;
       const auto about = drivers_.get(api::Key("", driver));
       if (about && !api::flag(about.json(), "spec.attachRequired", true)) continue;
+      const bool misbound = volume.text_at("spec.claimRef.uid") != claim.uid();
+      if (misbound && !until_deleted) continue;
       const std::string handle(api::str(volume.json(), "spec.csi.volumeHandle"));
-      // A pod's phase is final before its volumes are unmounted.
-      const bool is_mounted =
-          std::find(mounted.begin(), mounted.end(), api::text(unique_name_of(volume))) != mounted.end();
-      if (!needs_volumes(pod) && !is_mounted) continue;
       Use& use = out[client::attachment_name(handle, driver, node)];
       use.volume = volume;
-      if (!pod_finished(pod.json())) use.pods.push_back(pod);
+      if (needs_volumes(pod) && !misbound) use.pods.push_back(pod);
     }
   }
   return out;
@@ -182,22 +281,87 @@ bool AttachDetachController::made_here(const Object& present) {
                                  std::string(api::str(spec, "nodeName")));
 }
 
+// `node` is the latest version that is known, also of a deleted node.
+AttachDetachController::Detach AttachDetachController::may_detach(const Object& attachment,
+                                                                  const Object& node) {
+  const api::Key key("", attachment_index(attachment).front());
+  const auto now = clock().mono();
+  const auto waited = now - unwanted_since_.try_emplace(std::string(attachment.name()), now).first->second;
+  const bool ready = nodes_.get(key) && node_is_ready(node);
+  const auto& in_use = volumes_in_use(node);
+  const auto volume = volume_of(attachment);
+  if (!volume) return Detach::kWait;
+  bool mounted = std::find(in_use.begin(), in_use.end(), api::text(unique_name_of(volume))) != in_use.end();
+  const auto doubt = in_doubt_since_.find(key.name);
+  const rt::Duration left =
+      doubt == in_doubt_since_.end() ? rt::Duration(0) : doubt->second + kProofOfLife - now;
+  if (left > rt::Duration(0)) enqueue_after(key, left);
+  mounted = mounted || left > rt::Duration(0) || (!reports_use(node) && !ready);
+  if (!mounted) return Detach::kUnmounted;
+  if (has_out_of_service_taint(node) || (!ready && waited >= kMaxWaitForUnmount)) return Detach::kForced;
+  if (waited < kMaxWaitForUnmount) enqueue_after(key, kMaxWaitForUnmount - waited);
+  return Detach::kWait;
+}
+
 rt::Task<Result<void>> AttachDetachController::reconcile(api::Key key) {
   const auto volumes = wanted(key.name);
-  for (const auto& present : attachments_.by_index(kAttachedTo, key.name)) {
-    if (volumes.count(std::string(present.name())) != 0 || present.deleting() || !made_here(present))
-      continue;
+  const auto attachments = attachments_.by_index(kAttachedTo, key.name);
+  if (attachments.empty()) in_doubt_since_.erase(key.name);
+  if (attachments.empty() || nodes_.get(key)) deleted_nodes_.erase(key.name);
+  std::vector<Object> leaving;
+  for (const auto& present : attachments) {
+    if (const auto use = volumes.find(std::string(present.name())); use != volumes.end()) {
+      unwanted_since_.erase(use->first);
+      report_progress(present, use->second);
+    } else if (!present.deleting() && made_here(present) &&
+               may_detach(present, last_known_node(key.name)) != Detach::kWait) {
+      leaving.push_back(present);
+    }
+  }
+  Result<void> out = co_await tell_node(key, leaving);
+  if (out.ok() && !leaving.empty()) out = co_await detach(key, leaving);
+  for (const auto& [name, use] : volumes) {
+    if (use.pods.empty()) continue;
+    if (attachments_.get(api::Key("", name))) continue;  // also one that is leaving: its end brings us back
+    auto done = co_await attach(name, key.name, use);
+    if (out.ok()) out = std::move(done);
+  }
+  co_return out;
+}
+
+// The volumes have left status.volumesAttached, so the kubelet starts no further mount. The node is read from
+// the server, because the cache may lack a mount that started just before.
+rt::Task<Result<void>> AttachDetachController::detach(api::Key key, const std::vector<Object>& leaving) {
+  const auto live = co_await client().get(api::resources::kNodes, key);
+  if (!live.ok() && !live.error().is(Reason::kNotFound)) co_return live.error();
+  const Object node = live.ok() ? *live : last_known_node(key.name);
+  for (const auto& present : leaving) {
+    const Detach verdict = may_detach(present, node);
+    if (verdict == Detach::kWait) continue;
     client::DeleteOptions options;
     options.uid = present.uid();
     auto gone = co_await client().remove(kAttachments, present.key(), std::move(options));
     if (!gone.ok() && !gone.error().is(Reason::kNotFound)) co_return std::move(gone).error();
+    if (const auto volume = volume_of(present); volume && verdict == Detach::kForced)
+      event(volume, "Warning", "ForcedDetach",
+            fmt::format("Detaching the volume from node {}, which is {} and has not confirmed the unmount",
+                        key.name, has_out_of_service_taint(node) ? "out of service" : "not ready"));
   }
-  for (const auto& [name, use] : volumes) {
-    if (use.pods.empty()) continue;
-    if (attachments_.get(api::Key("", name))) continue;  // also one that is leaving: its end brings us back
-    MK_CO_TRY(co_await attach(name, key.name, use));
+  co_return ok();
+}
+
+void AttachDetachController::report_progress(const Object& attachment, const Use& use) {
+  const auto news = unreported_.extract(std::string(attachment.name()));
+  if (news.empty()) return;
+  const std::string& error = news.mapped();
+  for (const auto& pod : use.pods) {
+    if (error.empty())
+      event(pod, "Normal", "SuccessfulAttachVolume",
+            fmt::format("AttachVolume.Attach succeeded for volume \"{}\"", use.volume.name()));
+    else
+      event(pod, "Warning", "FailedAttachVolume",
+            fmt::format("AttachVolume.Attach failed for volume \"{}\" : {}", use.volume.name(), error));
   }
-  co_return co_await tell_node(key);
 }
 
 // An attachment holds the volume until its object is gone, also while it is pending or being deleted.
@@ -245,20 +409,22 @@ rt::Task<Result<void>> AttachDetachController::attach(std::string name, std::str
 }
 
 // The node's status lists what is attached. Its kubelet may not watch VolumeAttachments, but hears of this.
-rt::Task<Result<void>> AttachDetachController::tell_node(api::Key key) {
+rt::Task<Result<void>> AttachDetachController::tell_node(api::Key key, const std::vector<Object>& leaving) {
   const auto node = nodes_.get(key);
   if (!node) co_return ok();
   std::set<std::string> names;
   for (const auto& present : attachments_.by_index(kAttachedTo, key.name)) {
-    const std::string name(api::str(present.json(), "spec.source.persistentVolumeName"));
-    const auto volume = volumes_.get(api::Key("", name));
-    if (!attached(present) || !volume) continue;
+    const auto volume = volume_of(present);
+    const auto is_this = [&present](const Object& other) { return other.name() == present.name(); };
+    if (!attached(present) || !volume || present.deleting() ||
+        std::any_of(leaving.begin(), leaving.end(), is_this))
+      continue;
     names.insert(unique_name_of(volume));
   }
   api::JsonArray list;
   for (const auto& name : names)
     list.push_back(api::JsonObject{{"name", api::text(name)}, {"devicePath", ""}});
-  if (list == api::list(node.json(), "status.volumesAttached")) co_return ok();
+  if (leaving.empty() && list == api::list(node.json(), "status.volumesAttached")) co_return ok();
   Json change = api::JsonObject();
   api::set(change, "status.volumesAttached", list.empty() ? Json() : Json(std::move(list)));
   auto told = co_await client().patch(api::resources::kNodes, key, "status", client::PatchType::kMerge,

@@ -10,6 +10,7 @@ using namespace mk::controller;
 using namespace mk::controller::testing;
 using namespace mk::api::resources;
 using namespace mk::api::volume;
+using namespace std::chrono_literals;
 
 namespace {
 
@@ -42,6 +43,46 @@ std::string attached_nodes(World& world) {
     nodes.emplace(api::str(each.json(), "spec.nodeName"));
   return join({nodes.begin(), nodes.end()}, " ");
 }
+enum class Kubelet { kReportsUse, kFirstRelease };
+void put_node(World& world, Kubelet kubelet = Kubelet::kReportsUse) {
+  auto node = api::parse_yaml("{metadata: {name: n1}, status: {conditions: [{type: Ready, status: 'True'}]}}")
+                  .value();
+  if (kubelet == Kubelet::kReportsUse) {
+    api::set(node, "metadata.annotations", api::JsonObject{{client::kManagedAttachDetach, "true"}});
+    api::set(node, "status.volumesInUse", api::JsonArray{"kubernetes.io/csi/d^h"});
+  }
+  world.server.put(kNodes, node);
+  world.settle();
+}
+void change(World& world, const api::Gvr& gvr, const std::string& name, const char* path,
+            const std::string& yaml) {
+  auto json = world.server.find(gvr, api::Key("", name)).json();
+  api::set(json, path, api::parse_yaml(yaml).value());
+  world.server.put(gvr, json);
+  world.settle();
+}
+void remove_pod(World& world, const char* name) {
+  world.server.erase(kPods, api::Key("default", name));
+  world.settle();
+}
+// Lets time pass while the kubelet of n1 renews its lease, or does not.
+void pass(World& world, std::chrono::seconds time, bool alive) {
+  change(world, kNodes, "n1", "status.conditions",
+         alive ? "[{type: Ready, status: 'True'}]" : "[{type: Ready, status: Unknown}]");
+  for (int i = 0; i < time.count() / 10; ++i) {
+    if (alive) {
+      auto lease = api::parse_yaml("{metadata: {name: n1, namespace: kube-node-lease}}").value();
+      api::set(lease, "spec.renewTime", api::text(rt::format_micro_time(world.clock.now())));
+      world.server.put(kLeases, lease);
+    }
+    world.clock.advance(10s);
+    world.settle(0s);
+  }
+}
+std::size_t count_events(World& world, const char* reason) {
+  const auto reasons = world.event_reasons();
+  return static_cast<std::size_t>(std::count(reasons.begin(), reasons.end(), reason));
+}
 constexpr char kAttaches[] =
     "{apiVersion: storage.k8s.io/v1, kind: CSIDriver, metadata: {name: d}, spec: {}}";
 
@@ -69,7 +110,7 @@ TEST_CASE("a volume is to be attached where pods use it, until the last of them 
 
 TEST_CASE("a node's status lists what is attached to it") {
   World world;
-  world.put(kNodes, "{apiVersion: v1, kind: Node, metadata: {name: n1}, status: {phase: Running}}");
+  put_node(world);
   put_storage(world, kAttaches);
   put_pod(world, "a");
   const api::Key key("", client::attachment_name("h", "d", "n1"));
@@ -83,8 +124,11 @@ TEST_CASE("a node's status lists what is attached to it") {
   world.settle();
   REQUIRE(listed().size() == 1);
   CHECK(api::str(listed()[0], "name") == "kubernetes.io/csi/d^h");
-  world.server.erase(kPods, api::Key("default", "a"));
-  world.settle();
+  change(world, kNodes, "n1", "status.volumesAttached", "[]");  // as when the node registers again
+  CHECK(listed().size() == 1);
+  remove_pod(world, "a");
+  CHECK(listed().size() == 1);
+  change(world, kNodes, "n1", "status.volumesInUse", "[]");
   CHECK(listed().empty());
 }
 
@@ -113,23 +157,24 @@ TEST_CASE("a driver that needs no attaching gets none") {
 
 TEST_CASE("a finished pod gives up its attachment when the node has unmounted the volume") {
   World world;
-  world.put(kNodes, "{metadata: {name: n1}, status: {volumesInUse: ['kubernetes.io/csi/d^h']}}");
+  put_node(world);
   put_storage(world, kAttaches);
   put_pod(world, "a");
   edit(world, kPods, "a", [](api::Json& pod) { api::set(pod, "status.phase", "Succeeded"); });
   CHECK(attached_nodes(world) == "n1");
-  world.put(kNodes, "{metadata: {name: n1}, status: {}}");
+  change(world, kNodes, "n1", "status.volumesInUse", "[]");
   CHECK(attached_nodes(world).empty());
 }
 
-TEST_CASE("a pod that is being deleted keeps its attachment until its kubelet confirms the deletion") {
+TEST_CASE(
+    "without volumesInUse a finished pod keeps its attachment until its kubelet confirms the deletion") {
   World world;
+  put_node(world, Kubelet::kFirstRelease);
   put_storage(world, kAttaches);
   put_pod(world, "a");
-  edit(world, kPods, "a", [](api::Json& pod) {
-    api::set(pod, "metadata.deletionGracePeriodSeconds", 30);
-    api::set(pod, "status.phase", "Failed");
-  });
+  edit(world, kPods, "a", [](api::Json& pod) { api::set(pod, "status.phase", "Failed"); });
+  CHECK(attached_nodes(world) == "n1");
+  edit(world, kPods, "a", [](api::Json& pod) { api::set(pod, "metadata.deletionGracePeriodSeconds", 30); });
   CHECK(attached_nodes(world) == "n1");
   edit(world, kPods, "a", [](api::Json& pod) { api::set(pod, "metadata.deletionGracePeriodSeconds", 0); });
   CHECK(attached_nodes(world).empty());
@@ -167,4 +212,102 @@ TEST_CASE("nodes that ask for a volume at the same time share it only if its acc
   for (const char* name : {"n1", "n2", "n3"}) put_pod(world, name, name);
   put_storage(world, kAttaches, mode);
   CHECK(world.server.all(kAttachments).size() == count);
+}
+
+TEST_CASE("a mounted volume stays attached after its pod is deleted by force") {
+  World world;
+  put_node(world);
+  put_storage(world, kAttaches);
+  put_pod(world, "a");
+  remove_pod(world, "a");
+  REQUIRE(attached_nodes(world) == "n1");
+  SECTION("for as long as the node is ready") {
+    pass(world, 600s, true);
+    CHECK(attached_nodes(world) == "n1");
+    change(world, kNodes, "n1", "status.volumesInUse", "[]");
+  }
+  SECTION("for six minutes if the node is not ready") {
+    pass(world, 340s, false);
+    CHECK(attached_nodes(world) == "n1");
+    pass(world, 30s, false);
+    CHECK(count_events(world, "ForcedDetach") == 1);
+  }
+  SECTION("for six minutes after the last pod") {
+    pass(world, 340s, true);
+    put_pod(world, "b");
+    remove_pod(world, "b");
+    pass(world, 340s, false);
+    CHECK(attached_nodes(world) == "n1");
+    pass(world, 30s, false);
+  }
+  SECTION("for six minutes if the node is deleted") {
+    world.server.erase(kNodes, api::Key("", "n1"));
+    world.settle();
+    CHECK(attached_nodes(world) == "n1");
+    world.clock.advance(6min);
+    world.settle();
+  }
+  SECTION("until the node is declared out of service") {
+    change(world, kNodes, "n1", "spec.taints",
+           "[{key: node.kubernetes.io/out-of-service, effect: NoExecute}]");
+  }
+  CHECK(attached_nodes(world).empty());
+}
+
+TEST_CASE("the silence of a kubelet that does not report volumesInUse is no proof of an unmount") {
+  World world;
+  put_node(world, Kubelet::kFirstRelease);
+  put_storage(world, kAttaches);
+  put_pod(world, "a");
+  remove_pod(world, "a");
+  REQUIRE(attached_nodes(world) == "n1");
+  SECTION("a node that stays ready has seen the deletion") {
+    pass(world, 70s, true);
+  }
+  SECTION("a node that is not ready has six minutes") {
+    pass(world, 340s, false);
+    CHECK(attached_nodes(world) == "n1");
+    pass(world, 30s, false);
+  }
+  SECTION("an upgraded kubelet has time to write its list") {
+    pass(world, 100s, false);
+    change(world, kNodes, "n1", "metadata.annotations",
+           "{" + std::string(client::kManagedAttachDetach) + ": 'true'}");
+    CHECK(attached_nodes(world) == "n1");
+    pass(world, 70s, true);
+  }
+  CHECK(attached_nodes(world).empty());
+}
+
+TEST_CASE("a pod is told how the attachment of its volume went") {
+  World world;
+  put_storage(world, kAttaches);
+  put_pod(world, "a");
+  const auto name = client::attachment_name("h", "d", "n1");
+  change(world, kAttachments, name, "status", "{attached: false, attachError: {message: no such disk}}");
+  CHECK(count_events(world, "FailedAttachVolume") == 1);
+  CHECK(count_events(world, "SuccessfulAttachVolume") == 0);
+  change(world, kAttachments, name, "status", "{attached: true}");
+  CHECK(count_events(world, "SuccessfulAttachVolume") == 1);
+}
+
+TEST_CASE("attachments follow a CSIDriver that comes and goes") {
+  World world;
+  put_node(world);
+  change(world, kNodes, "n1", "status.volumesInUse", "[]");
+  put_storage(world, "{metadata: {name: d}, spec: {attachRequired: false}}");
+  put_pod(world, "a");
+  world.server.erase(kDrivers, api::Key("", "d"));
+  world.settle();
+  CHECK(attached_nodes(world) == "n1");
+  world.put(kDrivers, "{metadata: {name: d}, spec: {attachRequired: false}}");
+  CHECK(attached_nodes(world).empty());
+}
+
+TEST_CASE("a volume is not attached for a claim that it is not bound to") {
+  World world;
+  put_storage(world, kAttaches);
+  change(world, kVolumes, "pv", "spec.claimRef.uid", "former");
+  put_pod(world, "a");
+  CHECK(attached_nodes(world).empty());
 }

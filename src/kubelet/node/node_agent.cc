@@ -95,6 +95,7 @@ rt::Task<Result<void>> NodeAgent::register_once(Json wanted) {
   NodeStatusInputs inputs;
   inputs.facts = facts_;
   inputs.not_ready = not_ready();
+  if (volumes_in_use) inputs.volumes_in_use = volumes_in_use();
   inputs.now = context_.clock.now();
   wanted.as_object()["status"] = make_node_status(context_.options, inputs, wanted);
   api::Object object(std::move(wanted));

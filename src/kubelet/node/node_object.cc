@@ -10,6 +10,7 @@
 #include "mk/api/validation.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/strings.h"
+#include "mk/client/attachment.h"
 
 namespace mk::kubelet {
 
@@ -164,12 +165,12 @@ Result<Json> make_node(const KubeletOptions& options, const NodeFacts& facts) {
   MK_TRY(add_labels(labels, options));
   MK_ASSIGN(JsonArray taints, make_taints(options));
   JsonObject metadata{{"name", text(options.node_name)}, {"labels", std::move(labels)}};
-  JsonObject annotations;
+  JsonObject annotations{{client::kManagedAttachDetach, "true"}};
   if (!options.local_path_folder.empty())
     annotations[api::volume::kLocalPathFolder] = text(options.local_path_folder);
   if (!options.unapplied_protections.empty())
     annotations[api::kUnappliedProtections] = text(options.unapplied_protections);
-  if (!annotations.empty()) metadata["annotations"] = std::move(annotations);
+  metadata["annotations"] = std::move(annotations);
   JsonObject spec;
   if (!taints.empty()) spec["taints"] = std::move(taints);
   return Json(JsonObject{
