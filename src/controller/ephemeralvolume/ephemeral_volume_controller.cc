@@ -1,7 +1,5 @@
 #include "ephemeralvolume/ephemeral_volume_controller.h"
 
-#include <algorithm>
-
 #include "kit/objects.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_matching.h"
@@ -15,10 +13,14 @@ using api::volume::kClaims;
 
 namespace {
 
-bool has_ephemeral(const Object& pod) {
-  const auto& volumes = api::list(pod.json(), "spec.volumes");
-  return std::any_of(volumes.begin(), volumes.end(),
-                     [](const Json& volume) { return api::find(volume, "ephemeral") != nullptr; });
+const std::string kPodsByEphemeralClaim = "pods-by-ephemeral-claim";
+
+std::vector<std::string> ephemeral_claims(const Object& pod) {
+  std::vector<std::string> out;
+  for (const Json& volume : api::list(pod.json(), "spec.volumes"))
+    if (api::find(volume, "ephemeral") != nullptr)
+      out.push_back(std::string(pod.ns()) + "/" + api::volume::claim_of_volume(pod.name(), volume));
+  return out;
 }
 
 }  // namespace
@@ -28,17 +30,19 @@ EphemeralVolumeController::EphemeralVolumeController(Context& context_)
       pods_(watch(kPods,
                   [](const Object& before, const Object& after) {
                     // A pod's volumes never change; what matters is that there is a new pod.
-                    return !before && has_ephemeral(after) ? Keys{after.key()} : Keys();
+                    const bool is_new = after && (!before || before.uid() != after.uid());
+                    return is_new && !ephemeral_claims(after).empty() ? Keys{after.key()} : Keys();
                   })),
-      claims_(watch(kClaims, [](const Object& before, const Object& after) {
+      claims_(watch(kClaims, [this](const Object& before, const Object& after) {
         Keys keys;
         if (after) return keys;
-        for (const auto& owner : api::list(before.json(), "metadata.ownerReferences")) {
-          if (api::str(owner, "kind") == "Pod" && api::flag(owner, "controller"))
-            keys.emplace_back(std::string(before.ns()), std::string(api::str(owner, "name")));
-        }
+        // The pod's own claim, or a foreign one that had taken the name.
+        for (const auto& pod : pods_.by_index(kPodsByEphemeralClaim, before.key().str()))
+          keys.push_back(pod.key());
         return keys;
-      })) {}
+      })) {
+  context().informers.indexed(kPods, kPodsByEphemeralClaim, ephemeral_claims);
+}
 
 rt::Task<Result<void>> EphemeralVolumeController::reconcile(api::Key key) {
   const auto pod = pods_.get(key);

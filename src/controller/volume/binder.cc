@@ -1,6 +1,7 @@
 #include "volume/binder.h"
 
 #include "kit/objects.h"
+#include "mk/api/quantity.h"
 #include "mk/api/volume_matching.h"
 
 namespace mk::controller {
@@ -11,7 +12,8 @@ using namespace api::volume;
 
 namespace {
 
-const std::string kUnbound = "unbound-by-class", kByClass = "by-class", kByReservation = "by-reservation";
+const std::string kUnbound = "unbound-by-class", kByClass = "by-class", kByReservation = "by-reservation",
+                  kByVolumeName = "claims-by-volume-name";
 
 bool has(const Object& object, std::string_view annotation) {
   return api::object(object.json(), "metadata.annotations").contains(annotation);
@@ -30,6 +32,19 @@ std::string_view volume_name(const Object& claim) {
 std::vector<std::string> unbound_class(const Object& claim) {
   if (!volume_name(claim).empty() || claim.deleting()) return {};
   return {class_of(claim)};
+}
+
+std::vector<std::string> named_volume_index(const Object& claim) {
+  return volume_name(claim).empty() ? std::vector<std::string>()
+                                    : std::vector{std::string(volume_name(claim))};
+}
+
+// A resizer records the old size while the node still has to grow the file system.
+api::JsonObject usable_capacity(const Object& volume) {
+  auto capacity = api::object(volume.json(), "spec.capacity");
+  const auto before = volume.annotation("volume.alpha.kubernetes.io/pre-resize-capacity");
+  if (!before.empty() && api::Quantity::parse(before).ok()) capacity["storage"] = before;
+  return capacity;
 }
 
 std::vector<std::string> class_index(const Object& object) {
@@ -59,6 +74,7 @@ VolumeBinder::VolumeBinder(Context& context_)
         return keys;
       })) {
   context().informers.indexed(kClaims, kUnbound, unbound_class);
+  context().informers.indexed(kClaims, kByVolumeName, named_volume_index);
   context().informers.indexed(kVolumes, kByClass, class_index);
   context().informers.indexed(kVolumes, kByReservation, claim_index);
 }
@@ -71,10 +87,13 @@ Controller::Keys VolumeBinder::concerned_by_claim(const Object& before, const Ob
   return keys;
 }
 
-// Its own key; the claim it is for; and when it is free, the claims that wait for one of its class.
+// Its own key; the claim it is for and those that name it; and when it is free, the claims that wait for one
+// of its class.
 Controller::Keys VolumeBinder::concerned_by_volume(const Object& before, const Object& after) {
   const auto& volume = after ? after : before;
   Keys keys{volume.key()};
+  for (const auto& claim : claims_.by_index(kByVolumeName, std::string(volume.name())))
+    keys.push_back(claim.key());
   for (const auto* object : {&before, &after}) {
     const auto* ref = *object ? api::find(object->json(), "spec.claimRef") : nullptr;
     if (ref != nullptr)
@@ -107,7 +126,8 @@ rt::Task<Result<void>> VolumeBinder::reconcile_claim(Object claim) {
 
 // A claim that left its class open gets the default class also when that comes after it.
 rt::Task<Result<bool>> VolumeBinder::take_default_class(Object claim) {
-  const bool open = api::find(claim.json(), "spec.storageClassName") == nullptr && class_of(claim).empty();
+  const bool open = api::find(claim.json(), "spec.storageClassName") == nullptr &&
+                    !has(claim, "volume.beta.kubernetes.io/storage-class");
   if (!open) co_return false;
   const auto found = default_class(classes_.all());
   if (!found) co_return false;
@@ -122,8 +142,6 @@ rt::Task<Result<void>> VolumeBinder::look_for_volume(Object claim) {
   // Before anything is asked about classes: somebody keeps this volume, and what is in it, for the claim.
   const auto reserved = choose(claim, volumes_.by_index(kByReservation, claim.key().str()), true);
   if (reserved) co_return co_await bind(claim, reserved);
-  MK_CO_ASSIGN(const bool changed, co_await take_default_class(claim));
-  if (changed) co_return ok();
   const auto class_name = class_of(claim);
   const auto storage_class = class_name.empty() ? Object() : classes_.get(api::Key("", class_name));
   const bool waits =
@@ -131,6 +149,8 @@ rt::Task<Result<void>> VolumeBinder::look_for_volume(Object claim) {
   const bool scheduled = has(claim, kSelectedNode);
   const auto volume = choose(claim, volumes_.by_index(kByClass, class_name), waits);
   if (volume) co_return co_await bind(claim, volume);
+  MK_CO_ASSIGN(const bool changed, co_await take_default_class(claim));
+  if (changed) co_return ok();
   MK_CO_TRY(co_await set_phase(kClaims, claim, "Pending"));
   if (waits && !scheduled) {
     event(claim, "Normal", "WaitForFirstConsumer", "waiting for first consumer to be created before binding");
@@ -169,7 +189,7 @@ rt::Task<Result<void>> VolumeBinder::wait_for_provisioner(Object claim, Object s
 rt::Task<Result<void>> VolumeBinder::bind_named(Object claim) {
   const auto volume = volumes_.get(api::Key("", std::string(volume_name(claim))));
   if (volume && api::find(volume.json(), "spec.claimRef") == nullptr) {
-    const auto why = mismatch(claim, volume);
+    const auto why = volume.deleting() ? "the volume is marked for deletion" : mismatch(claim, volume);
     if (why.empty()) co_return co_await bind(claim, volume);
     event(claim, "Warning", "VolumeMismatch",
           "Cannot bind to requested volume \"" + std::string(volume.name()) + "\": " + why);
@@ -231,11 +251,15 @@ rt::Task<Result<void>> VolumeBinder::bind(Object claim, Object volume) {
     };
     MK_CO_ASSIGN(claim, co_await change(kClaims, claim, "", take));
   }
-  if (api::str(claim.json(), "status.phase") == "Bound") co_return ok();
-  const Edit bound = [&volume](Json& json) {
+  const bool was_bound = api::str(claim.json(), "status.phase") == "Bound";
+  if (was_bound &&
+      api::list(claim.json(), "status.accessModes") == api::list(volume.json(), "spec.accessModes"))
+    co_return ok();
+  const Edit bound = [&volume, was_bound](Json& json) {
     api::set(json, "status.phase", "Bound");
     api::set(json, "status.accessModes", api::list(volume.json(), "spec.accessModes"));
-    api::set(json, "status.capacity", api::object(volume.json(), "spec.capacity"));
+    if (was_bound) return;  // from then on the resizer writes the rest
+    api::set(json, "status.capacity", usable_capacity(volume));
     if (const auto attributes = api::str(volume.json(), "spec.volumeAttributesClassName");
         !attributes.empty())
       api::set(json, "status.currentVolumeAttributesClassName", api::text(attributes));
@@ -255,6 +279,14 @@ rt::Task<Result<void>> VolumeBinder::reconcile_volume(Object volume) {
   if (!claim) co_return co_await release(volume);
   if (volume_name(claim) == volume.name()) co_return co_await set_phase(kVolumes, volume, "Bound");
   if (volume_name(claim).empty()) {
+    if (api::str(claim.json(), "spec.volumeMode", "Filesystem") !=
+        api::str(volume.json(), "spec.volumeMode", "Filesystem")) {
+      const auto message = "Cannot bind PersistentVolume \"" + std::string(volume.name()) +
+                           "\" to PersistentVolumeClaim \"" + std::string(claim.name()) +
+                           "\" due to incompatible volumeMode.";
+      for (const Object& each : {volume, claim}) event(each, "Warning", "VolumeMismatch", message);
+      co_return ok();
+    }
     enqueue(claim.key());  // half bound: the claim's turn completes it
     co_return ok();
   }
@@ -292,8 +324,9 @@ rt::Task<Result<void>> VolumeBinder::release(Object volume) {
 // plugin that could delete or recycle any other.
 rt::Task<Result<void>> VolumeBinder::reclaim(Object volume) {
   const auto policy = api::str(volume.json(), "spec.persistentVolumeReclaimPolicy", "Retain");
-  if (policy == "Retain" || volume.deleting() || has(volume, kProvisionedBy)) co_return ok();
   const bool recycle = policy == "Recycle";
+  const bool has_deleter = has(volume, kProvisionedBy) || api::find(volume.json(), "spec.csi") != nullptr;
+  if (policy == "Retain" || volume.deleting() || (has_deleter && !recycle)) co_return ok();
   const auto message = recycle ? std::string("No recycler plugin found for the volume!")
                                : "error getting deleter volume plugin for volume \"" +
                                      std::string(volume.name()) + "\": no volume plugin matched";
@@ -332,7 +365,12 @@ rt::Task<Result<void>> VolumeBinder::set_phase(api::Gvr resource, Object object,
   const auto now = rt::format_time(clock().now());
   const Edit edit = [&](Json& json) {
     api::set(json, "status.phase", api::text(phase));
-    if (!of_volume) return;
+    if (!of_volume) {  // Pending or Lost
+      for (const char* path :
+           {"status.accessModes", "status.capacity", "status.currentVolumeAttributesClassName"})
+        api::erase(json, path);
+      return;
+    }
     api::set(json, "status.lastPhaseTransitionTime", api::text(now));
     for (const auto& [path, text] : {std::pair("status.reason", &reason), {"status.message", &message}}) {
       if (text->empty()) {

@@ -85,12 +85,13 @@ ClaimProtection::ClaimProtection(Context& context_)
       pods_(watch(kPods, [](const Object& before, const Object& after) {
         // Where a use begins or ends.
         Keys keys;
-        if (before && after && has_gone(before) == has_gone(after) &&
+        if (before && after && before.uid() == after.uid() && has_gone(before) == has_gone(after) &&
             names_claims(before) == names_claims(after))
           return keys;
-        const Object& pod = after ? after : before;
-        for (auto& claim : claims_of_pod(pod.json()))
-          keys.emplace_back(std::string(pod.ns()), std::move(claim));
+        for (const Object* pod : {&before, &after})
+          if (*pod)
+            for (auto& claim : claims_of_pod(pod->json()))
+              keys.emplace_back(std::string(pod->ns()), std::move(claim));
         return keys;
       })) {
   context().informers.indexed(kPods, kPodsByClaim, pod_claims_index);

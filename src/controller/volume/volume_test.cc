@@ -267,3 +267,73 @@ TEST_CASE("a claim tells since when no pod names it") {
   put(world, kPods, pod + "Succeeded}}");
   CHECK(unused() == "True");
 }
+
+TEST_CASE("a claim binds to the volume that it names when that volume is created later") {
+  World world(without_default_class());
+  put(world, kClaims, claim_text("c", ", volumeName: late"));
+  put(world, kVolumes, volume_text("late", "1Gi"));
+  CHECK(phase(live_claim(world, "c")) == "Bound");
+  world.server.erase(kVolumes, api::Key("", "late"));
+  world.settle();
+  CHECK(phase(live_claim(world, "c")) == "Lost");
+  CHECK(api::find(live_claim(world, "c").json(), "status.capacity") == nullptr);
+  put(world, kVolumes, volume_text("late", "1Gi"));
+  CHECK(phase(live_claim(world, "c")) == "Bound");
+}
+
+TEST_CASE("a claim does not bind to a volume that is being deleted") {
+  World world(without_default_class());
+  auto volume = yaml(volume_text("old", "1Gi"));
+  api::set(volume, "metadata.finalizers", api::JsonArray{"example.com/hold"});
+  put(world, kVolumes, api::to_json(volume));
+  remove(world, kVolumes, api::Key("", "old"));
+  put(world, kClaims, claim_text("c", ", volumeName: old"));
+  CHECK(phase(live_claim(world, "c")) == "Pending");
+}
+
+TEST_CASE("the default class goes only to a claim that names no class and finds no volume") {
+  World world;
+  auto classless = yaml(claim_text("old"));
+  api::set(classless, "metadata.annotations",
+           api::JsonObject{{"volume.beta.kubernetes.io/storage-class", ""}});
+  put(world, kClaims, api::to_json(classless));
+  CHECK(api::find(live_claim(world, "old").json(), "spec.storageClassName") == nullptr);
+  put(world, kVolumes, volume_text("one", "1Gi"));
+  put(world, kVolumes, volume_text("two", "1Gi"));
+  put(world, kClaims, claim_text("c"));
+  CHECK(live_claim(world, "c").text_at("spec.volumeName") == "two");
+  put(world, kClaims, claim_text("d"));
+  CHECK(live_claim(world, "d").text_at("spec.storageClassName") == "local-path");
+}
+
+TEST_CASE("a claim gets the size that its volume had before an unfinished expansion") {
+  World world(without_default_class());
+  auto volume = yaml(volume_text("v", "5Gi"));
+  api::set(volume, "metadata.annotations",
+           api::JsonObject{{"volume.alpha.kubernetes.io/pre-resize-capacity", "2Gi"}});
+  put(world, kVolumes, api::to_json(volume));
+  put(world, kClaims, claim_text("c"));
+  CHECK(live_claim(world, "c").text_at("status.capacity.storage") == "2Gi");
+  volume = live_volume(world, "v").json();
+  api::set(volume, "spec.accessModes", api::JsonArray{"ReadWriteOnce", "ReadOnlyMany"});
+  put(world, kVolumes, api::to_json(volume));
+  CHECK(api::list(live_claim(world, "c").json(), "status.accessModes").size() == 2);
+}
+
+TEST_CASE("a released CSI volume that was written by hand is left to its driver") {
+  World world(without_default_class());
+  put(world, kVolumes,
+      "{metadata: {name: v}, spec: {persistentVolumeReclaimPolicy: Delete, csi: {driver: d, volumeHandle: "
+      "h}, "
+      "claimRef: {namespace: default, name: gone, uid: g}}}");
+  CHECK(phase(live_volume(world, "v")) == "Released");
+}
+
+TEST_CASE("a reserved volume of another volumeMode is reported") {
+  World world(without_default_class());
+  put(world, kClaims, claim_text("c"));
+  put(world, kVolumes,
+      volume_text("v", "1Gi", ", volumeMode: Block, claimRef: {namespace: default, name: c, uid: pvc-c}"));
+  const auto reasons = world.event_reasons();
+  CHECK(std::count(reasons.begin(), reasons.end(), "VolumeMismatch") == 2);
+}
