@@ -125,6 +125,9 @@ bool count_matching(const VolumeDirectory& directory, const std::string& prefix,
 bool holds(const VolumeDirectory& volume, const Payload& payload, bool grouped) {
   const std::string current = volume.read_link(std::string(kData));
   if (current.size() <= 2 || current.find('/') != std::string::npos) return false;
+  // The kubelet may have been killed between the switch of "..data" and the creation of the visible names.
+  for (const auto& [path, file] : payload)
+    if (volume.type_of(path.substr(0, path.find('/'))) == 0) return false;
   const auto data = volume.open(current);
   std::size_t count = 0;
   return data.ok() && count_matching(*data, "", payload, grouped, count) && count == payload.size();
