@@ -91,10 +91,14 @@ class Csi(unittest.TestCase):
         gone = lambda: self.api.request("GET", f"{self.core}/pods/{name}").status == 404  # noqa: E731
         eventually(gone, 60, f"pod {name} gone")
 
+    def restart(self):
+        self.cluster.kill()
+        self.cluster.start()
+        self.api = self.cluster.api
+        eventually(self.registered, 20, "the driver in the CSINode")
+
     def assert_taken_back(self):
-        """The kernel detaches a device when its last user has gone, and any runc that is just starting a container
-        (mk's trial, after a restart) has a copy of the host's mounts. So only the order to detach is there at once."""
-        self.assertEqual([device for device, detaching in self.loops().items() if not detaching], [])
+        """The node unstages a volume after its pod has gone."""
         eventually(lambda: not self.loops(), 10, "the loop device gone")
 
     def test_a_file_system_keeps_what_pods_write_and_leaves_nothing_mounted(self):
@@ -106,12 +110,20 @@ class Csi(unittest.TestCase):
         self.assert_taken_back()
         self.run_pod("two", volume)
         self.assertEqual(self.shell("two", "cat /data/file"), "kept")
-        self.cluster.kill()
-        self.cluster.start()
-        type(self).api = self.cluster.api
-        self.api = self.cluster.api
-        eventually(self.registered, 20, "the driver in the CSINode")
+        self.restart()
         self.remove("two")  # by a kubelet that has not mounted it
+        self.assert_taken_back()
+
+    def test_a_mount_that_times_out_is_retried_and_sub_paths_are_unmounted_first(self):
+        volume = self.volume()
+        open(slow := os.path.join(self.store, self.space + ".slow"), "wb").close()
+        self.api.create(self.core + "/pods", pod("one", spec={"volumes": [volume]},
+                                                 volumeMounts=[{"name": "data", "mountPath": "/data", "subPath": "part"}]))
+        eventually(lambda: any(each["reason"] == "FailedMount" and "DeadlineExceeded" in each["message"]
+                               for each in self.api.get(self.core + "/events")["items"]), 20, "the event")
+        os.unlink(slow)
+        eventually(lambda: must_be_ready(self.cluster.pod(self.space, "one")), 60, "the pod")
+        self.remove("one")  # the driver refuses to unpublish below a subPath
         self.assert_taken_back()
 
     def test_a_block_volume_is_a_device_in_the_container(self):
@@ -135,6 +147,7 @@ class Csi(unittest.TestCase):
         path = os.path.join(self.store, self.space + "-local")
         with open(path, "wb") as made:
             made.truncate(1 << 20)
+        os.symlink(path, path := path + "-link")  # the kernel knows the file by its real path
         term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [self.cluster.host.name]}]}
         volume = self.volume("1Mi", "Block", {"local": {"path": path}, "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}})
         self.run_pod("one", volume, devices=True)
@@ -171,7 +184,8 @@ class Csi(unittest.TestCase):
     def test_a_volume_is_mounted_once_it_is_attached(self):
         """The test is the attacher."""
         driver, attachments = "attached." + DRIVER, "/apis/storage.k8s.io/v1/volumeattachments"
-        self.api.create(DRIVERS, {"metadata": {"name": driver}, "spec": {"attachRequired": True}})
+        self.api.create(DRIVERS, {"metadata": {"name": driver},
+                                  "spec": {"attachRequired": True, "nodeAllocatableUpdatePeriodSeconds": 600}})
         self.start_driver(driver)
         volume = self.volume(source={"csi": {"driver": driver, "volumeHandle": self.space, "fsType": "ext4"}})
         self.api.create(self.core + "/pods", pod("one", spec={"volumes": [volume]},
@@ -185,7 +199,14 @@ class Csi(unittest.TestCase):
         self.assertEqual([each["name"] for each in listed()], [f"kubernetes.io/csi/{driver}^{self.space}"])
         in_use = lambda: self.api.get(f"/api/v1/nodes/{self.cluster.host.name}")["status"].get("volumesInUse")  # noqa: E731
         eventually(lambda: in_use() == [f"kubernetes.io/csi/{driver}^{self.space}"], 10, "the volume in use")
+        open(busy := os.path.join(self.store, self.space + ".busy"), "wb").close()
         self.remove("one")
+        self.restart()
+        failed = "/api/v1/namespaces/default/events?fieldSelector=reason%3DFailedUnstageVolume"
+        self.cluster.clock.hurry(lambda: self.api.get(failed)["items"], 60, "the node's report that unstaging fails")
+        self.assertEqual((len(in_use()), len(listed()), len(self.api.get(attachments)["items"])), (1, 1, 1))
+        os.unlink(busy)
+        self.cluster.clock.hurry(lambda: not in_use(), 60, "the volume unstaged")
         eventually(lambda: not listed() and not self.api.get(attachments)["items"], 30, "the volume detached")
 
         once = {"volumes": [volume], "restartPolicy": "Never"}
@@ -195,6 +216,14 @@ class Csi(unittest.TestCase):
         self.api.patch("merge", f"{attachments}/{wanted['metadata']['name']}/status", {"status": {"attached": True}})
         eventually(lambda: self.cluster.pod(self.space, "job")["status"]["phase"] == "Succeeded", 60, "the end of the job")
         eventually(lambda: not in_use() and not self.api.get(attachments)["items"], 30, "the finished pod's volume detached")
+
+        self.api.create(self.core + "/pods", pod("full", spec=once, volumeMounts=[{"name": "data", "mountPath": "/data"}]))
+        eventually(lambda: self.api.get(attachments)["items"], 30, "the last attachment")
+        self.api.patch("merge", f"{attachments}/{wanted['metadata']['name']}/status",
+                       {"status": {"attached": False, "attachError": {"errorCode": 8, "message": "no slot is free"}}})
+        eventually(lambda: self.cluster.pod(self.space, "full")["status"].get("reason") == "VolumeAttachmentLimitExceeded",
+                   30, "the failure of the pod over the limit")
+        eventually(lambda: not self.api.get(attachments)["items"], 30, "its attachment gone")
 
     def test_an_inline_volume_knows_its_pod_and_has_its_token(self):
         self.run_pod("inline", {"name": "data", "csi": {"driver": DRIVER}})

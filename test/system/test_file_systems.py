@@ -44,6 +44,16 @@ class FileSystems(PodsOnSharedCluster):
     def user(self, name, volume):
         return pod(name, spec={"volumes": [{"name": "data", **volume}]}, volumeMounts=[{"name": "data", "mountPath": "/data"}])
 
+    def install(self, name, script):
+        """Puts a program into the node's /sbin for this test."""
+        os.makedirs(self.folder + "/programs")
+        with open(f"{self.folder}/programs/{name}", "w", encoding="ascii") as program:
+            program.write(script)
+        os.chmod(program.name, 0o755)
+        programs = os.path.realpath("/sbin")
+        self.host.run("mount", "-t", "overlay", "programs", "-o", f"lowerdir={self.folder}/programs:{programs}", programs)
+        self.addCleanup(self.host.run, "umount", "--lazy", programs)
+
     def mounts(self):
         with open(f"/proc/{self.host.first_pid}/mounts", encoding="ascii") as mounts:
             return [line for line in mounts if "io~nfs" in line or "io~local-volume" in line]
@@ -64,6 +74,41 @@ class FileSystems(PodsOnSharedCluster):
         self.assertEqual(self.shell("three", "cat /data/file; stat -c %g /data/file"), "kept\n4711")
         self.remove("three")
 
+    def test_a_file_system_grows_with_its_volume(self):
+        """resize2fs is a script here, because growing a mounted file system takes a capability that not every machine gives."""
+        device = self.device()
+        volume = self.claim({"local": {"path": device}})
+        claim = f"{self.core}/persistentvolumeclaims/{self.namespace}"
+        eventually(lambda: self.api.get(claim)["status"]["phase"] == "Bound", 10, "the claim bound")
+        self.api.patch("merge", f"{VOLUMES}/{self.namespace}", {"spec": {"capacity": {"storage": "32Mi"}}})
+        self.install("resize2fs", f'#!/bin/sh\necho "$@" > {self.folder}/asked\n')
+        self.start(self.user("p", volume))
+        self.assertEqual(self.api.get(claim)["status"]["capacity"]["storage"], "32Mi")
+        self.assertEqual(self.host.run("cat", self.folder + "/asked").stdout.strip(), device)
+        self.remove("p")
+
+    def test_a_read_only_claim_formats_no_device(self):
+        volume = self.claim({"local": {"path": self.device()}})
+        volume["persistentVolumeClaim"]["readOnly"] = True
+        self.create(self.user("p", volume))
+        self.assertIn("is not formatted", eventually(lambda: self.events("p").get("FailedMount"), 30, "the refusal"))
+        self.remove("p")
+
+    def test_a_local_directory_has_its_mount_options(self):
+        self.start(self.user("p", self.claim({"local": {"path": self.folder}}, mountOptions=["noexec"])))
+        self.assertIn("noexec", self.shell("p", "touch /data/file; grep ' /data ' /proc/mounts"))
+        self.remove("p")
+        self.assertEqual(os.listdir(self.folder), ["file"])
+
+    def test_fs_group_leaves_a_host_path_volume_alone(self):
+        body = self.user("p", self.claim({"hostPath": {"path": self.folder}}))
+        body["spec"]["securityContext"] = {"fsGroup": 4711}
+        self.api.patch("merge", f"{VOLUMES}/{self.namespace}", {"metadata": {"annotations": {"pv.beta.kubernetes.io/gid": "99"}}})
+        self.start(body)
+        self.assertIn("99", self.shell("p", "id -G").split())
+        self.assertEqual(os.stat(self.folder).st_gid, 0)
+        self.remove("p")
+
     def test_a_device_with_something_else_on_it_is_left_alone(self):
         device = self.device()
         self.host.run("mkfs.ext2", "-q", "-L", "family", device)
@@ -79,13 +124,7 @@ class FileSystems(PodsOnSharedCluster):
             why = eventually(lambda: self.events("early").get("FailedMount"), 30, "the refusal")
             self.assertIn("install the package nfs-common", why)
         os.makedirs(self.folder + "/exports/photos")
-        os.makedirs(self.folder + "/programs")
-        with open(self.folder + "/programs/mount.nfs", "w", encoding="ascii") as program:
-            program.write(MOUNT_NFS.format(folder=self.folder))
-        os.chmod(program.name, 0o755)
-        programs = os.path.realpath("/sbin")
-        self.host.run("mount", "-t", "overlay", "programs", "-o", f"lowerdir={self.folder}/programs:{programs}", programs)
-        self.addCleanup(self.host.run, "umount", "--lazy", programs)
+        self.install("mount.nfs", MOUNT_NFS.format(folder=self.folder))
         eventually(lambda: must_be_ready(self.read("early")), 40, "the pod, now that the node can mount")
         self.shell("early", "echo sunset > /data/one")
         volume = self.claim({"nfs": {"server": "fd00::7", "path": "/photos", "readOnly": True}}, mountOptions=["nfsvers=4.2"])
@@ -95,6 +134,7 @@ class FileSystems(PodsOnSharedCluster):
             first, second = asked.read().splitlines()
         self.assertTrue(first.startswith("files.example:/photos /"), first)
         self.assertTrue(second.startswith("[fd00::7]:/photos /"), second)
+        self.assertIn(f"/kubernetes.io~nfs/{self.namespace} ", second)  # the name of the PersistentVolume
         self.assertRegex(second, r"-o (rw,)?(ro,)?retry=0,nfsvers=4.2")
         self.assertIn("ro", second.split("-o ")[1].split(","))
         self.remove("early")

@@ -71,9 +71,10 @@ class KernelMounter : public Mounter {
     if (is_mount_point(path)) return ok();
     std::string options = fmt::format("mode={:o}", mode);
     if (size > 0) options += fmt::format(",size={}", size);
-    if (::mount("tmpfs", path.c_str(), "tmpfs", MS_NOSUID | MS_NODEV, options.c_str()) != 0)
-      return mount_error("mount tmpfs on", path);
-    return ok();
+    // Secrets must not reach a swap device. Linux has the option since 6.4.
+    for (const auto& tried : {options + ",noswap", options})
+      if (::mount("tmpfs", path.c_str(), "tmpfs", MS_NOSUID | MS_NODEV, tried.c_str()) == 0) return ok();
+    return mount_error("mount tmpfs on", path);
   }
 
   Result<void> huge_pages(const std::string& path, const std::string& page) override {
@@ -103,9 +104,9 @@ class KernelMounter : public Mounter {
         const auto encloses_point = [&](const std::string& other) { return is_below(point, other); };
         if (std::any_of(points.begin(), points.end(), encloses_point)) continue;
         const bool stacked = std::count(listed.begin(), listed.end(), point) > 1;
-        if (stacked && point.find("/volume-subpaths/") != std::string::npos &&
-            remove_stacked_mount_point(point))
-          continue;
+        const bool bound = point.find("/volume-subpaths/") != std::string::npos ||
+                           point.find("/kubernetes.io~local-volume/") != std::string::npos;
+        if (stacked && bound && remove_stacked_mount_point(point)) continue;
         // A mount without children is only unmounted: any other call may wait for a dead NFS server.
         const auto next = points.lower_bound(point + "/");
         if (next != points.end() && is_below(*next, point)) MK_TRY(make_private(point));
@@ -130,6 +131,11 @@ Result<void> make_private(const std::string& path) {
   if (::mount(nullptr, path.c_str(), nullptr, MS_PRIVATE | MS_REC, nullptr) == 0) return ok();
   const bool not_mounted = errno == EINVAL || errno == ENOENT;
   return not_mounted ? ok() : Result<void>(mount_error("stop the propagation of", path));
+}
+
+bool is_mounted_at(const std::string& path) {
+  const auto points = mounted_below(path);
+  return points.ok() && std::find(points->begin(), points->end(), path) != points->end();
 }
 
 Result<std::vector<std::string>> mounted_below(const std::string& path) {

@@ -21,7 +21,7 @@ class Mounter {
   // Binds the file or directory behind an open descriptor, without the mounts below it.
   virtual Result<void> bind_fd(int fd, const std::string& target, Propagation propagation) = 0;
   // Detaches every mount at or below `path`. Mounts below the sources of bind mounts stay. The mount point of
-  // a subPath may be removed with its mounts.
+  // a subPath or a local volume may be removed with its mounts.
   virtual Result<void> unmount_below(const std::string& path) = 0;
 };
 
@@ -32,6 +32,9 @@ Mounter& kernel_mounter();
 // peer, so without this step the kernel repeats each unmount below `path` on the original, a disk of the
 // host.
 Result<void> make_private(const std::string& path);
+
+// Reads the mount table, so it sees bind mounts and waits for no server.
+bool is_mounted_at(const std::string& path);
 
 // What is mounted at or below `path`, the latest last.
 Result<std::vector<std::string>> mounted_below(const std::string& path);

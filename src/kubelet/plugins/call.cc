@@ -45,22 +45,39 @@ int grpc_code(Reason reason) {
   return 2;  // UNKNOWN
 }
 
-rt::Task<Result<std::string>> call_plugin(rt::Clock& clock, std::string socket, std::string method,
-                                          Message request, rt::Duration limit) {
+bool PluginReply::failed_for_certain() const {
+  return code != RpcCode::kOk && code != RpcCode::kCanceled && code != RpcCode::kDeadlineExceeded &&
+         code != RpcCode::kResourceExhausted && code != RpcCode::kAborted && code != RpcCode::kUnavailable;
+}
+
+rt::Task<PluginReply> ask_plugin(rt::Clock& clock, std::string socket, std::string method, Message request,
+                                 rt::Duration limit) {
   net::GrpcCall call{"localhost", std::move(method), request.bytes(), "mk"};
   auto answer = co_await rt::with_timeout(clock, limit, connect_and_call(std::move(socket), std::move(call)));
   if (!answer)
-    co_return Error(Reason::kTimeout, "rpc error: code = DeadlineExceeded desc = context deadline exceeded");
+    co_return PluginReply{
+        RpcCode::kDeadlineExceeded,
+        Error(Reason::kTimeout, "rpc error: code = DeadlineExceeded desc = context deadline exceeded")};
   if (!answer->ok()) {
     const auto& error = answer->error();
-    co_return Error(error.reason(), fmt::format("rpc error: code = Unavailable desc = connection error: {}",
-                                                error.message()));
+    co_return PluginReply{
+        RpcCode::kUnavailable,
+        Error(error.reason(),
+              fmt::format("rpc error: code = Unavailable desc = connection error: {}", error.message()))};
   }
   auto& value = **answer;
-  if (value.code == 0) co_return std::move(value.message);
+  if (value.code == 0) co_return PluginReply{RpcCode::kOk, std::move(value.message)};
   const auto code = static_cast<std::size_t>(value.code);
   const Code known = code < kCodes.size() ? kCodes[code] : kCodes[2];
-  co_return Error(known.reason, fmt::format("rpc error: code = {} desc = {}", known.name, value.text));
+  co_return PluginReply{
+      static_cast<RpcCode>(value.code),
+      Error(known.reason, fmt::format("rpc error: code = {} desc = {}", known.name, value.text))};
+}
+
+rt::Task<Result<std::string>> call_plugin(rt::Clock& clock, std::string socket, std::string method,
+                                          Message request, rt::Duration limit) {
+  auto reply = co_await ask_plugin(clock, std::move(socket), std::move(method), std::move(request), limit);
+  co_return std::move(reply.answer);
 }
 
 }  // namespace mk::kubelet

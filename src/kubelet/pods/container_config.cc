@@ -282,6 +282,7 @@ rt::Task<Result<ContainerConfig>> make_container_config(PodContext& context, Pod
   out.attempt = attempt;
   apply_basics(out, pod.json(), *spec, image, context);
   MK_CO_ASSIGN(out.security, make_security_context(pod.json(), *spec, image));
+  for (const std::int64_t group : volumes.groups()) out.security.supplemental_groups.push_back(group);
   if (context.seccomp_default && !out.security.privileged &&
       setting(pod.json(), *spec, "seccompProfile") == nullptr)
     out.security.seccomp = "RuntimeDefault";

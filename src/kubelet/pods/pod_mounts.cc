@@ -19,6 +19,10 @@ rt::Task<PodStage> PodWorker::mount_volumes() {
   if (result.done()) co_return PodStage::kRunning;
   // The watch wakes the worker when it delivers.
   if (result.state == SetUp::kAwaitsWatch) co_return PodStage::kMounting;
+  if (result.state == SetUp::kOverAttachLimit) {
+    reject("VolumeAttachmentLimitExceeded", result.message);
+    co_return PodStage::kMounting;
+  }
   const rt::Duration pause =
       std::min<rt::Duration>(kFirstMountRetry * (1 << std::min(mount_failures_++, 10)), kMountRetry);
   // What others are still busy with (attaching, starting a driver) is worth a word only when it lasts.

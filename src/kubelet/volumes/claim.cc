@@ -1,6 +1,9 @@
 #include <fmt/core.h>
 
+#include <algorithm>
+
 #include "mk/api/volume_matching.h"
+#include "mk/base/strings.h"
 #include "volumes/volume.h"
 
 // Volumes that claims stand for: what is bound to the claim has a type of its own.
@@ -14,6 +17,11 @@ rt::Task<SetUp> sync_claim(PodSite& site, Volume& volume, VolumeSource source) {
   const api::Key key(std::string(pod.ns()), claim_of_volume(pod.name(), source.spec));
   MK_CO_ASSIGN(source.claim, co_await client.get(kClaims, key));
   const Json& claim = source.claim.json();
+  const auto finalizers = api::strings(claim, "metadata.finalizers");
+  if (source.claim.deleting() && volume.path.empty() &&
+      std::find(finalizers.begin(), finalizers.end(), "kubernetes.io/pvc-protection") == finalizers.end())
+    co_return Error(Reason::kConflict,
+                    fmt::format("persistentvolumeclaim \"{}\" is being deleted", key.name));
   const Json* owner = api::controller_of(source.claim);
   if (api::find(source.spec, "ephemeral") != nullptr &&
       (owner == nullptr || api::str(*owner, "uid") != pod.uid()))
@@ -24,7 +32,13 @@ rt::Task<SetUp> sync_claim(PodSite& site, Volume& volume, VolumeSource source) {
     co_return SetUp(SetUp::kPending, fmt::format("persistentvolumeclaim \"{}\" is not bound", key.name));
   const api::Key volume_key("", bound);
   MK_CO_ASSIGN(source.persistent, co_await client.get(kVolumes, volume_key));
+  if (api::str(source.persistent.json(), "spec.claimRef.uid") != source.claim.uid())
+    co_return Error(Reason::kConflict,
+                    fmt::format("persistent volume \"{}\" is not bound to the claim {}; check its claimRef",
+                                bound, key.str()));
   volume.persistent = bound;
+  volume.group = parse_int(source.persistent.annotation("pv.beta.kubernetes.io/gid"));
+  if (volume.group && (*volume.group < 0 || *volume.group > INT32_MAX)) volume.group.reset();
   volume.counted = true;
   volume.read_only = api::flag(source.spec, "persistentVolumeClaim.readOnly");
   MK_CO_ASSIGN(const VolumeType* type, type_of_persistent(source.persistent));

@@ -2,6 +2,8 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
+
 #include "context/events.h"
 #include "mk/api/quantity.h"
 #include "mk/api/volume_matching.h"
@@ -30,12 +32,26 @@ JsonObject growth_state(std::string_view state) {
   return {{"allocatedResourceStatuses", JsonObject{{"storage", text(state)}}}};
 }
 
-// gRPC's answers that say that trying again is of no use.
-bool is_infeasible(const Error& error) {
-  return error.is(Reason::kInvalid) || error.is(Reason::kNotFound);
+// The resizer accepts a lower request only after "infeasible". So a repeated error counts as that once the
+// user has changed the request.
+bool is_infeasible(RpcCode code, const api::Object& claim, std::int64_t bytes) {
+  if (code == RpcCode::kInvalidArgument || code == RpcCode::kOutOfRange || code == RpcCode::kNotFound)
+    return true;
+  const auto& conditions = api::list(claim.json(), "status.conditions");
+  const auto is_error = [](const Json& condition) { return api::str(condition, "type") == kError; };
+  return storage(claim, "spec.resources.requests.storage") != bytes &&
+         std::any_of(conditions.begin(), conditions.end(), is_error);
 }
 
-JsonObject failed_status(const api::Object& claim, const Error& error, rt::WallTime now) {
+// The first node to grow a shared volume completes the claim, and the others still have to grow their mounts.
+bool grows_on_every_node(const api::Object& claim) {
+  const auto& modes = api::list(claim.json(), "spec.accessModes");
+  return std::find(modes.begin(), modes.end(), "ReadWriteMany") != modes.end() &&
+         !api::object(claim.json(), "metadata.annotations")
+              .contains("volume.kubernetes.io/node-expansion-not-required");
+}
+
+JsonObject failed_status(const api::Object& claim, const Error& error, bool infeasible, rt::WallTime now) {
   JsonArray conditions;
   for (const Json& condition : api::list(claim.json(), "status.conditions"))
     if (api::str(condition, "type") != kError) conditions.push_back(condition);
@@ -43,7 +59,7 @@ JsonObject failed_status(const api::Object& claim, const Error& error, rt::WallT
                                   {"status", "True"},
                                   {"lastTransitionTime", text(rt::format_time(now))},
                                   {"message", text("failed to expand pvc with " + error.message())}});
-  JsonObject out = is_infeasible(error) ? growth_state(kInfeasible) : JsonObject();
+  JsonObject out = infeasible ? growth_state(kInfeasible) : JsonObject();
   out["conditions"] = std::move(conditions);
   return out;
 }
@@ -68,29 +84,35 @@ rt::Task<Result<void>> tell_claim(client::Client& client, api::Key claim, JsonOb
 
 }  // namespace
 
-rt::Task<Result<void>> grow_with_claim(VolumeContext& context, CsiVolume volume, VolumeSource source) {
+rt::Task<Result<void>> grow_with_claim(VolumeContext& context, Volume& volume, VolumeSource source,
+                                       Grow grow) {
   const api::Object &persistent = source.persistent, &claim = source.claim;
-  const auto bytes = storage(persistent, "spec.capacity.storage");
+  const auto bytes = storage(persistent, "spec.capacity.storage"),
+             claimed = storage(claim, "status.capacity.storage");
   const auto state = api::str(claim.json(), "status.allocatedResourceStatuses.storage");
+  if (volume.size == 0) volume.size = claimed;
   // Else it is done, its driver's controller is still at it, or has to find another size.
-  const bool due = bytes > storage(claim, "status.capacity.storage") && state != kInfeasible &&
-                   !state.starts_with("ControllerResize");
-  if (!due) co_return ok();
-  if (state != kInProgress)
+  const bool due = bytes > claimed && state != kInfeasible && !state.starts_with("ControllerResize");
+  const bool follows = bytes <= claimed && bytes > volume.size && grows_on_every_node(claim);
+  if (volume.read_only || (!due && !follows)) co_return ok();
+  if (due && state != kInProgress)
     MK_CO_TRY(co_await tell_claim(context.client, claim.key(), growth_state(kInProgress)));
-  const std::string name = volume.name;
+  const std::string_view name = persistent.name();
   const Json& pod = source.pod.json();
-  auto expanded = co_await context.csi->expand(std::string(source.pod.uid()), std::move(volume), bytes);
-  if (!expanded.ok()) {
-    const Error& error = expanded.error();
+  const PluginReply reply = co_await grow(bytes);
+  if (!reply.answer.ok()) {
+    const Error& error = reply.answer.error();
     context.events.pod(
         pod, "Warning", "VolumeResizeFailed",
         fmt::format("NodeExpandVolume.NodeExpandVolume failed for volume \"{}\": {}", name, error.message()));
     // The pod runs on with what it has.
+    if (!due || !reply.failed_for_certain()) co_return ok();
+    const bool infeasible = is_infeasible(reply.code, claim, bytes);
     co_return co_await tell_claim(context.client, claim.key(),
-                                  failed_status(claim, error, context.clock.now()));
+                                  failed_status(claim, error, infeasible, context.clock.now()));
   }
-  MK_CO_TRY(co_await tell_claim(context.client, claim.key(), grown_status(claim, persistent)));
+  volume.size = bytes;
+  if (due) MK_CO_TRY(co_await tell_claim(context.client, claim.key(), grown_status(claim, persistent)));
   context.events.pod(pod, "Normal", "FileSystemResizeSuccessful",
                      fmt::format("MountVolume.NodeExpandVolume succeeded for volume \"{}\"", name));
   co_return ok();

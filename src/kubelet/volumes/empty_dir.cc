@@ -75,9 +75,14 @@ Result<void> make_empty_dir(Mounter& mounter, const EmptyDir& plan, const std::s
 
 rt::Task<SetUp> sync_empty_dir(PodSite& site, Volume& volume, VolumeSource source) {
   const Json& pod = source.pod.json();
-  MK_CO_ASSIGN(const EmptyDir plan, plan_empty_dir(pod, *api::find(source.spec, "emptyDir")));
+  MK_CO_ASSIGN(EmptyDir plan, plan_empty_dir(pod, *api::find(source.spec, "emptyDir")));
+  if (const auto most = site.context.allocatable.memory; plan.memory && most > 0)
+    plan.size = plan.size == 0 ? most : std::min(plan.size, most);
   const std::string dir = site.paths.volume("kubernetes.io~empty-dir", api::str(source.spec, "name"));
-  auto work = [dir, plan, gid = fs_group(pod), &mounter = site.context.mounter] {
+  auto work = [dir, plan, root = site.paths.root, gid = fs_group(pod), &mounter = site.context.mounter] {
+    // After a restart of the kubelet the directory keeps the mode that the pod has given it.
+    const bool on_disk = !plan.memory && plan.page.empty();
+    if (has_started(root) && (on_disk ? file_exists(dir) : is_mounted_at(dir))) return ok();
     return make_empty_dir(mounter, plan, dir, gid);
   };
   MK_CO_TRY(co_await site.context.pool.run(std::move(work)));

@@ -40,11 +40,6 @@ Error tool_error(std::string_view what, const rt::ProcessResult& result) {
   return Error(Reason::kInternalError, fmt::format("{}: exit status {}: {}", what, result.exit_code, said));
 }
 
-bool is_mounted_at(const std::string& target) {
-  const auto points = mounted_below(target);
-  return points.ok() && std::find(points->begin(), points->end(), target) != points->end();
-}
-
 // Anywhere on the node: another pod has the volume, too.
 bool is_mounted_device(const std::string& device) {
   struct stat info;
@@ -116,15 +111,39 @@ Result<void> mount_device(const std::string& device, const FileSystem& wanted, c
   if (is_mounted_at(target)) return ok();
   MK_ASSIGN(std::string type, type_on(device));
   if (type.empty()) {
+    if (wanted.read_only)
+      return Error(Reason::kInvalid,
+                   fmt::format("{} has no file system, and a read-only volume is not formatted", device));
     type = wanted.type.empty() ? "ext4" : wanted.type;
     MK_TRY(format_device(device, type));
   } else if (!wanted.type.empty() && type != wanted.type) {
     return Error(Reason::kInvalid,
                  fmt::format("{} has the file system {}, not {}", device, type, wanted.type));
-  } else if (!is_mounted_device(device)) {
+  } else if (!wanted.read_only && !is_mounted_device(device)) {
     MK_TRY(repair_device(device));
   }
   return run_mount(type, wanted.options, device, target, kDiskLimit);
+}
+
+Result<void> bind_with_options(const std::string& directory, std::vector<std::string> options,
+                               const std::string& target) {
+  if (is_mounted_at(target)) return ok();
+  options.insert(options.begin(), "bind");
+  return run_mount("none", options, directory, target, kServerLimit);
+}
+
+Result<void> grow_file_system(const std::string& device, const std::string& target) {
+  MK_ASSIGN(const std::string type, type_on(device));
+  std::vector<std::string> argv;
+  if (type.starts_with("ext")) argv = {"resize2fs", device};
+  if (type == "xfs") argv = {"xfs_growfs", "-d", target};
+  if (type == "btrfs") argv = {"btrfs", "filesystem", "resize", "max", target};
+  if (argv.empty())
+    return Error(
+        Reason::kInvalid,
+        fmt::format("{} has the file system {}; mk grows ext2 to ext4, xfs and btrfs", device, type));
+  MK_ASSIGN(const auto grown, run_tool(std::move(argv), kDiskLimit));
+  return grown.exit_code == 0 ? ok() : tool_error("cannot grow the file system on " + device, grown);
 }
 
 Result<void> mount_nfs(const api::Json& nfs, std::vector<std::string> options, const std::string& target) {

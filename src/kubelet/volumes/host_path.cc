@@ -1,8 +1,10 @@
 #include "volumes/host_path.h"
 
+#include <fcntl.h>
 #include <fmt/core.h>
 #include <sys/stat.h>
 
+#include "files/fs.h"
 #include "mk/base/files.h"
 #include "volumes/volume.h"
 
@@ -14,7 +16,11 @@ Result<void> prepare_host_path(const std::string& path, const std::string& type)
   if (type.empty())
     return exists ? ok() : make_dirs(path);  // what a container runtime does with a missing source
   if (!exists && type == "DirectoryOrCreate") return make_dirs(path);
-  if (!exists && type == "FileOrCreate") return write_file(path, "");
+  if (!exists && type == "FileOrCreate") {
+    // Not write_file(): it would replace a link, or the file that another pod has just created.
+    const UniqueFd made(::open(path.c_str(), O_RDONLY | O_CREAT | O_NONBLOCK | O_CLOEXEC, 0644));
+    return made ? ok() : Result<void>(sys_error("create", path));
+  }
   const auto wrong = [&](const char* what) {
     return Error(Reason::kInvalid, fmt::format("hostPath type check failed: {} is not a {}", path, what));
   };

@@ -1,16 +1,12 @@
 #include "volumes/local_path.h"
 
 #include <fmt/core.h>
-#include <sys/stat.h>
 
 #include <algorithm>
-#include <cerrno>
-#include <cstring>
 
-#include "files/mounter.h"
 #include "mk/api/volume_matching.h"
-#include "mk/base/files.h"
 #include "mk/base/log.h"
+#include "volumes/local_directory.h"
 
 namespace mk::kubelet {
 
@@ -41,21 +37,6 @@ bool to_be_removed(const api::Object& volume) {
 }
 
 }  // namespace
-
-Result<void> make_local_path(const std::string& path) {
-  if (file_exists(path)) return ok();
-  MK_TRY(make_dirs(path.substr(0, path.rfind('/')), 0700));
-  if (::mkdir(path.c_str(), 0777) != 0 && errno != EEXIST)
-    return Error(Reason::kInternalError, "mkdir " + path + ": " + std::strerror(errno));
-  ::chmod(path.c_str(), 0777);  // whatever our umask is
-  return ok();
-}
-
-bool below_folder(const std::string& folder, const std::string& path) {
-  if (folder.empty() || path.rfind(folder + "/", 0) != 0) return false;
-  const std::string name = path.substr(folder.size() + 1);
-  return !name.empty() && name != "." && name != ".." && name.find('/') == std::string::npos;
-}
 
 LocalPaths::LocalPaths(Context& context)
     : context_(context),
@@ -92,16 +73,12 @@ rt::Task<> LocalPaths::run() {
 }
 
 rt::Task<Result<void>> LocalPaths::remove(api::Object volume) {
-  const std::string path(
-      api::str(volume.json(), "spec.hostPath.path", api::str(volume.json(), "spec.local.path")));
   const bool data_too = api::str(volume.json(), "spec.persistentVolumeReclaimPolicy") == "Delete";
-  if (data_too && below_folder(context_.options.local_path_folder, path)) {
-    auto work = [path] { return remove_tree(path); };
-    MK_CO_TRY(co_await context_.pool.run(std::move(work)));
-  } else if (data_too) {
-    kLog.warn("a local volume outside this node's folder is not removed", "volume", volume.name(), "path",
-              path);
-  }
+  auto work = [directory = LocalDirectory(context_.options, volume), data_too]() -> Result<void> {
+    if (data_too) MK_TRY(directory.remove());
+    return directory.forget();
+  };
+  MK_CO_TRY(co_await context_.pool.run(std::move(work)));
   JsonArray others;
   for (const Json& name : api::list(volume.json(), "metadata.finalizers"))
     if (!name.is_string() || std::string_view(name.get_string()) != kLocalPathFinalizer)

@@ -26,11 +26,4 @@ class LocalPaths {
   bool dirty_ = false;
 };
 
-// The directory of such a volume, for everybody, as pods of any user may use it. Blocking; fine when present.
-Result<void> make_local_path(const std::string& path);
-
-// Is this a directory right below the folder of this node, so that it may be removed? Whoever writes a
-// PersistentVolume must not thereby choose what a kubelet deletes. Pure.
-bool below_folder(const std::string& folder, const std::string& path);
-
 }  // namespace mk::kubelet

@@ -1,6 +1,5 @@
-#include "volumes/local_path.h"
-
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <catch2/catch.hpp>
 
@@ -10,9 +9,32 @@
 #include "mk/net/grpc.h"
 #include "mk/rt/loop.h"
 #include "plugins/shown_dir.h"
+#include "volumes/local_directory.h"
 
 using namespace mk;
 using namespace mk::kubelet;
+
+namespace {
+
+struct Disks {
+  Disks() {
+    options.data_dir = dir.path() + "/agent";
+    options.local_path_folder = dir.path() + "/storage";
+    REQUIRE(make_dirs(second).ok());
+  }
+  LocalDirectory volume(const char* name, const std::string& path, const std::string& base = "") const {
+    api::Json json = api::JsonObject();
+    api::set(json, "metadata.name", name);
+    api::set(json, "metadata.annotations", api::JsonObject{{"mk.io/local-path-folder", base}});
+    api::set(json, "spec.local.path", api::text(path));
+    return LocalDirectory(options, api::Object(json));
+  }
+  TempDir dir;
+  const std::string second = dir.path() + "/second";
+  KubeletOptions options;
+};
+
+}  // namespace
 
 TEST_CASE("only directories right below the node's folder may be removed") {
   CHECK(below_folder("/data/storage", "/data/storage/pvc-1_ns_name"));
@@ -62,14 +84,71 @@ TEST_CASE("the directory of a kubelet that runs stays where it is") {
 }
 
 TEST_CASE("the directory of a local volume is for pods of any user, and stays as it is") {
-  TempDir dir;
-  const std::string path = dir.path() + "/storage/pvc-1_ns_name";
-  REQUIRE(make_local_path(path).ok());
+  const Disks disks;
+  const std::string path = disks.dir.path() + "/storage/pvc-1_ns_name";
+  REQUIRE(disks.volume("v", path).make().ok());
   struct stat info;
   REQUIRE(::stat(path.c_str(), &info) == 0);
   CHECK((info.st_mode & 07777) == 0777);
   ::chmod(path.c_str(), 0700);
-  REQUIRE(make_local_path(path).ok());
+  REQUIRE(disks.volume("v", path).make().ok());
   REQUIRE(::stat(path.c_str(), &info) == 0);
   CHECK((info.st_mode & 07777) == 0700);
+}
+
+TEST_CASE("a local-path directory is not created in place of a missing disk") {
+  const Disks disks;
+  CHECK_FALSE(disks.volume("v", disks.second + "/absent/v", disks.second + "/absent").make().ok());
+  CHECK(names_in(disks.second).empty());
+  const auto volume = disks.volume("v", disks.second + "/v", disks.second);
+  REQUIRE(volume.make().ok());
+  REQUIRE(remove_tree(disks.second + "/v").ok());
+  CHECK(volume.make().error().message().find("mount its disk") != std::string::npos);
+  CHECK(names_in(disks.second).empty());
+}
+
+TEST_CASE("deleting a local-path volume removes only a directory that was created for it alone") {
+  const Disks disks;
+  const std::string path = disks.second + "/ns/claim";
+  const auto volume = disks.volume("v", path, disks.second);
+  SECTION("its own directory goes, and its neighbours stay") {
+    REQUIRE(volume.make().ok());
+    REQUIRE(write_file(path + "/data", "").ok());
+    REQUIRE(make_dirs(path + "2").ok());
+    REQUIRE(volume.remove().ok());
+    CHECK(names_in(disks.second + "/ns") == std::vector<std::string>{"claim2"});
+    return;
+  }
+  SECTION("a directory that was there before") {
+    REQUIRE(make_dirs(path).ok());
+    REQUIRE(volume.make().ok());
+  }
+  SECTION("a directory that the volume has never mounted") {
+    REQUIRE(make_dirs(path).ok());
+  }
+  SECTION("a directory that another volume shares") {
+    REQUIRE(volume.make().ok());
+    REQUIRE(disks.volume("w", path + GENERATE("", "/inner"), disks.second).make().ok());
+  }
+  SECTION("a volume without a base directory, outside the node's folder") {
+    REQUIRE(disks.volume("w", path).make().ok());
+    REQUIRE(disks.volume("w", path).remove().ok());
+  }
+  REQUIRE(volume.remove().ok());
+  CHECK(file_exists(path));
+}
+
+TEST_CASE("the path of a local-path volume follows no link below its base directory") {
+  const Disks disks;
+  const std::string outside = disks.dir.path() + "/outside";
+  REQUIRE(make_dirs(outside + "/claim").ok());
+  const auto volume = disks.volume("v", disks.second + "/ns/claim", disks.second);
+  REQUIRE(volume.make().ok());
+  REQUIRE(remove_tree(disks.second + "/ns").ok());
+  REQUIRE(::symlink(outside.c_str(), (disks.second + "/ns").c_str()) == 0);
+  CHECK_FALSE(volume.make().ok());
+  CHECK_FALSE(volume.remove().ok());
+  for (const char* below : {"/ns", "/ns/new", "/../outside/new", "/..", "/", "x/new"})
+    CHECK_FALSE(disks.volume("w", disks.second + below, disks.second).make().ok());
+  CHECK(names_in(outside) == std::vector<std::string>{"claim"});
 }

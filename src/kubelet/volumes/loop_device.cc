@@ -8,6 +8,7 @@
 
 #include "files/fs.h"
 #include "mk/base/files.h"
+#include "mk/base/real_path.h"
 #include "mk/base/strings.h"
 
 namespace mk::kubelet {
@@ -16,7 +17,8 @@ namespace {
 constexpr char kNotes[] = "/loops";
 constexpr int kTries = 20;  // others may take the free device first
 
-std::string device_of(const std::string& file) {
+std::string device_of(const std::string& path) {
+  const std::string file = real_path(path);  // as the kernel names it
   for (const auto& name : names_in("/sys/block")) {
     if (!name.starts_with("loop")) continue;
     const auto backing = read_file("/sys/block/" + name + "/loop/backing_file");
@@ -46,7 +48,8 @@ Result<std::string> attach(const std::string& file) {
 std::set<std::string> files_of(const std::string& pod_folder) {
   std::set<std::string> out;
   for (const auto& volume : names_in(pod_folder + kNotes))
-    if (const auto file = read_file(pod_folder + kNotes + "/" + volume); file.ok()) out.insert(*file);
+    if (const auto file = read_file(pod_folder + kNotes + "/" + volume); file.ok())
+      out.insert(real_path(*file));
   return out;
 }
 

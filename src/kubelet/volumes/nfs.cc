@@ -8,7 +8,7 @@ rt::Task<SetUp> sync_nfs(PodSite& site, Volume& volume, VolumeSource source) {
   Json nfs =
       source.persistent ? *api::find(source.persistent.json(), "spec.nfs") : *api::find(source.spec, "nfs");
   if (api::flag(source.spec, "persistentVolumeClaim.readOnly")) nfs.as_object()["readOnly"] = true;
-  const std::string dir = site.paths.volume("kubernetes.io~nfs", api::str(source.spec, "name"));
+  const std::string dir = co_await mount_directory(site, "kubernetes.io~nfs", source);
   auto work = [nfs, options = mount_options(source.persistent), dir] { return mount_nfs(nfs, options, dir); };
   MK_CO_TRY(co_await mount_pool(site.context).run(std::move(work)));
   volume.path = dir;

@@ -1,8 +1,16 @@
+#include <fcntl.h>
+#include <fmt/core.h>
+#include <sys/stat.h>
+
+#include "context/events.h"
+#include "files/fs.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
+#include "mk/base/real_path.h"
+#include "volumes/claim_growth.h"
 #include "volumes/file_systems.h"
 #include "volumes/host_path.h"
-#include "volumes/local_path.h"
+#include "volumes/local_directory.h"
 #include "volumes/loop_device.h"
 #include "volumes/ownership.h"
 #include "volumes/volume.h"
@@ -25,46 +33,83 @@ Result<void> check_local_directory(const std::string& path) {
                              : "\" does not exist; mount its disk or create the directory on the node"));
 }
 
-// What a directory or file on the node needs before it can be mounted.
-Result<void> prepare_on_node(const Json& volume, bool local_path, std::optional<std::int64_t> gid) {
-  if (api::find(volume, "spec.local") != nullptr) {
-    const std::string path(api::str(volume, "spec.local.path"));
-    MK_TRY(local_path ? make_local_path(path) : check_local_directory(path));
-    return gid ? own_by_group(path, *gid) : ok();
-  }
-  const std::string path(api::str(volume, "spec.hostPath.path")),
-      type(api::str(volume, "spec.hostPath.type"));
-  if (local_path) return make_local_path(path);
-  MK_TRY(prepare_host_path(path, type.empty() ? "DirectoryOrCreate" : type));
-  return gid ? own_by_group(path, *gid) : ok();
+constexpr char kLocalPlugin[] = "kubernetes.io~local-volume";
+
+bool is_block_device(const std::string& path) {
+  return prepare_host_path(path, "BlockDevice").ok();
+}
+
+// Containers use the directory itself, with the mounts below it. The bind mount is for backup tools.
+Result<void> show_in_pod_directory(Mounter& mounter, const std::string& path, const std::string& target) {
+  if (is_mounted_at(target)) return ok();
+  const UniqueFd directory(::open(path.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+  if (!directory) return sys_error("open", path);
+  MK_TRY(make_dirs(target, 0750));
+  return mounter.bind_fd(directory.get(), target, Mounter::Propagation::kFromSource);
+}
+
+bool has_running_user(const std::string& pods, std::string_view persistent) {
+  for (const auto& uid : names_in(pods))
+    if (has_started(pods + uid) &&
+        file_exists(fmt::format("{}{}/volumes/{}/{}", pods, uid, kLocalPlugin, persistent)))
+      return true;
+  return false;
+}
+
+// Files do not change their group under a running pod, be it this one after a restart of the kubelet or
+// another. Returns the volume's group if that is not the pod's for this reason.
+Result<std::optional<std::int64_t>> own_local_volume(const PodPaths& paths, const Json& pod,
+                                                     std::string_view persistent, const std::string& path) {
+  std::optional<std::int64_t> other_group;
+  const auto gid = fs_group(pod);
+  if (!gid || has_started(paths.root)) return other_group;
+  struct stat info;
+  if (!has_running_user(paths.root.substr(0, paths.root.rfind('/') + 1), persistent))
+    MK_TRY(apply_fs_group(real_path(path), pod));
+  else if (::stat(path.c_str(), &info) == 0 && info.st_gid != static_cast<gid_t>(*gid))
+    other_group = info.st_gid;
+  return other_group;
 }
 
 // Each pod has a mount of its own, which goes with its folder; to the kernel they are one file system.
-rt::Task<Result<std::string>> mount_for_pod(PodSite& site, VolumeSource source, std::string device,
-                                            std::optional<std::int64_t> gid) {
-  const std::string dir = site.paths.volume("kubernetes.io~local-volume", api::str(source.spec, "name"));
-  const Json& pod = source.pod.json();
-  const bool lazily = api::str(pod, "spec.securityContext.fsGroupChangePolicy") == "OnRootMismatch";
+rt::Task<Result<void>> mount_local(PodSite& site, Volume& volume, VolumeSource source, std::string path) {
+  const std::string dir = co_await mount_directory(site, kLocalPlugin, source);
   const FileSystem wanted{std::string(api::str(source.persistent.json(), "spec.local.fsType")),
-                          mount_options(source.persistent)};
-  auto work = [device, wanted, dir, gid, lazily]() -> Result<void> {
-    MK_TRY(mount_device(device, wanted, dir));
-    const bool owned = !gid || (lazily && owned_by_group(dir, *gid));
-    return owned ? ok() : own_tree_by_group(dir, *gid);
+                          mount_options(source.persistent), volume.read_only};
+  auto mount = [path, wanted, dir, &mounter = site.context.mounter]() -> Result<std::string> {
+    if (is_block_device(path)) {
+      MK_TRY(mount_device(path, wanted, dir));
+      return dir;
+    }
+    MK_TRY(check_local_directory(path));
+    MK_TRY(wanted.options.empty() ? show_in_pod_directory(mounter, path, dir)
+                                  : bind_with_options(path, wanted.options, dir));
+    return wanted.options.empty() ? path : dir;
   };
-  MK_CO_TRY(co_await mount_pool(site.context).run(std::move(work)));
-  co_return dir;
+  MK_CO_ASSIGN(const std::string mounted, co_await mount_pool(site.context).run(std::move(mount)));
+  if (!volume.read_only) {
+    auto own = [paths = site.paths, pod = source.pod.json(), name = volume.persistent, mounted] {
+      return own_local_volume(paths, pod, name, mounted);
+    };
+    MK_CO_ASSIGN(const auto other_group, co_await mount_pool(site.context).run(std::move(own)));
+    if (other_group)
+      site.context.events.pod(
+          source.pod.json(), "Warning", "AlreadyMountedVolume",
+          fmt::format(
+              "Volume {} keeps the group {} instead of the pod's fsGroup, because another pod is using it",
+              volume.persistent, *other_group));
+  }
+  volume.path = mounted;
+  co_return ok();
 }
 
-}  // namespace
-
-rt::Task<SetUp> sync_node_storage(PodSite& site, Volume& volume, VolumeSource source) {
+rt::Task<Result<void>> set_up_node_storage(PodSite& site, Volume& volume, VolumeSource source,
+                                           std::string path) {
   const Json& persistent = source.persistent.json();
-  const std::string path(api::str(persistent, "spec.hostPath.path", api::str(persistent, "spec.local.path")));
   if (api::str(persistent, "spec.volumeMode") == "Block") {
     auto attach = [path, name = std::string(api::str(source.spec, "name")),
                    root = site.paths.root]() -> Result<std::string> {
-      if (prepare_host_path(path, "BlockDevice").ok()) return path;
+      if (is_block_device(path)) return path;
       MK_TRY(prepare_host_path(path, "File"));
       return attach_loop_device(root, name, path);
     };
@@ -72,17 +117,44 @@ rt::Task<SetUp> sync_node_storage(PodSite& site, Volume& volume, VolumeSource so
     volume.device = true;
     co_return ok();
   }
-  const auto gid = volume.read_only ? std::nullopt : fs_group(source.pod.json());
-  if (api::find(persistent, "spec.local") != nullptr && prepare_host_path(path, "BlockDevice").ok()) {
-    MK_CO_ASSIGN(volume.path, co_await mount_for_pod(site, std::move(source), path, gid));
-    co_return ok();
+  if (!source.persistent.label(kLocalPathNode).empty()) {
+    auto make = [directory = LocalDirectory(site.context.options, source.persistent)] {
+      return directory.make();
+    };
+    MK_CO_TRY(co_await site.context.pool.run(std::move(make)));
   }
-  auto work = [persistent, gid, local_path = !source.persistent.label(kLocalPathNode).empty()] {
-    return prepare_on_node(persistent, local_path, gid);
+  if (api::find(persistent, "spec.local") != nullptr)
+    co_return co_await mount_local(site, volume, std::move(source), path);
+  auto check = [path, type = std::string(api::str(persistent, "spec.hostPath.type"))] {
+    return prepare_host_path(path, type);
   };
-  MK_CO_TRY(co_await site.context.pool.run(std::move(work)));
+  MK_CO_TRY(co_await site.context.pool.run(std::move(check)));
   volume.path = path;
   co_return ok();
+}
+
+// Only a file system on a device has anything to grow.
+rt::Task<PluginReply> grow_local(VolumeContext& context, const Volume& volume, std::string path) {
+  auto work = [path, target = volume.path, raw = volume.device] {
+    return !raw && is_block_device(path) ? grow_file_system(path, target) : ok();
+  };
+  const auto grown = co_await mount_pool(context).run(std::move(work));
+  if (grown.ok()) co_return PluginReply{RpcCode::kOk, std::string()};
+  co_return PluginReply{RpcCode::kInternal, grown.error()};
+}
+
+}  // namespace
+
+rt::Task<SetUp> sync_node_storage(PodSite& site, Volume& volume, VolumeSource source) {
+  const Json& persistent = source.persistent.json();
+  const std::string path(api::str(persistent, "spec.hostPath.path", api::str(persistent, "spec.local.path")));
+  if (volume.path.empty()) MK_CO_TRY(co_await set_up_node_storage(site, volume, source, path));
+  // Claims of local-path grow without the node.
+  if (api::find(persistent, "spec.local") == nullptr || !source.persistent.label(kLocalPathNode).empty())
+    co_return ok();
+  volume.look_again = site.context.clock.now() + kLookAgain;
+  Grow grow = [&site, &volume, path](std::int64_t) { return grow_local(site.context, volume, path); };
+  co_return co_await grow_with_claim(site.context, volume, std::move(source), std::move(grow));
 }
 
 }  // namespace mk::kubelet

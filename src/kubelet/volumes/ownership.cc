@@ -10,8 +10,23 @@
 
 #include "files/open_below.h"
 #include "files/walk_tree.h"
+#include "mk/base/log.h"
 
 namespace mk::kubelet {
+
+namespace {
+
+// The permissions that fsGroup adds. Links have none, and device nodes keep theirs.
+mode_t group_bits(const struct stat& info) {
+  if (S_ISDIR(info.st_mode)) return 0770 | S_ISGID;
+  return S_ISREG(info.st_mode) || S_ISFIFO(info.st_mode) || S_ISSOCK(info.st_mode) ? 0660 : 0;
+}
+
+bool is_owned(const struct stat& info, std::int64_t gid) {
+  return info.st_gid == static_cast<gid_t>(gid) && (info.st_mode & group_bits(info)) == group_bits(info);
+}
+
+}  // namespace
 
 std::optional<std::int64_t> fs_group(const Json& pod) {
   if (api::find(pod, "spec.securityContext.fsGroup") == nullptr) return std::nullopt;
@@ -28,33 +43,35 @@ Result<void> own_by_group(const std::string& path, std::int64_t gid) {
   return ok();
 }
 
-bool owned_by_group(const std::string& path, std::int64_t gid) {
-  struct stat info;
-  constexpr mode_t kWanted = 0070 | S_ISGID;
-  return ::stat(path.c_str(), &info) == 0 && info.st_gid == static_cast<gid_t>(gid) &&
-         (info.st_mode & kWanted) == kWanted;
+// Running pods may share the volume, so every change goes through a descriptor that no link has led to. The
+// root comes last: after an interrupted walk it must not tell OnRootMismatch that the work is done.
+Result<void> own_tree_by_group(const std::string& path, std::int64_t gid) {
+  std::string problem;
+  const auto own = [&](int directory, const char* name) {
+    const UniqueFd entry(::openat(directory, name, O_PATH | O_NOFOLLOW | O_CLOEXEC));
+    struct stat info {};
+    if (!entry || ::fstat(entry.get(), &info) != 0 || is_owned(info, gid)) return;
+    if (::fchownat(entry.get(), "", static_cast<uid_t>(-1), static_cast<gid_t>(gid), AT_EMPTY_PATH) != 0)
+      problem = fmt::format("chown {}: {}", name, std::strerror(errno));
+    if (const mode_t bits = group_bits(info); bits != 0)
+      ::chmod(descriptor_path(entry.get()).c_str(), (info.st_mode & 07777) | bits);
+  };
+  const int code = walk_tree(path, [&](int directory, const char* name, const struct stat& info) {
+    if (directory != AT_FDCWD && !is_owned(info, gid)) own(directory, name);
+  });
+  if (code != 0) return Error(Reason::kInternalError, "walk " + path + ": " + std::strerror(code));
+  own(AT_FDCWD, path.c_str());
+  if (!problem.empty())
+    Log("kubelet").warn("fsGroup was not applied to every file", "volume", path, "error", problem);
+  return ok();
 }
 
-// Running pods may share the volume, so every change goes through a descriptor that no link has led to.
-Result<void> own_tree_by_group(const std::string& path, std::int64_t gid) {
-  Result<void> out = ok();
-  const auto own = [&](int directory, const char* name, const struct stat&) {
-    const UniqueFd entry(::openat(directory, name, O_PATH | O_NOFOLLOW | O_CLOEXEC));
-    if (!entry && errno == ENOENT) return;
-    struct stat info {};
-    if (!entry || ::fstat(entry.get(), &info) != 0 ||
-        ::fchownat(entry.get(), "", static_cast<uid_t>(-1), static_cast<gid_t>(gid), AT_EMPTY_PATH) != 0) {
-      out =
-          Error(Reason::kInternalError, fmt::format("chown {} in {}: {}", name, path, std::strerror(errno)));
-      return;
-    }
-    if (!S_ISDIR(info.st_mode) && !S_ISREG(info.st_mode)) return;
-    const mode_t more = S_ISDIR(info.st_mode) ? 0070 | S_ISGID : 0060;
-    ::chmod(descriptor_path(entry.get()).c_str(), (info.st_mode & 07777) | more);
-  };
-  const int code = walk_tree(path, own);
-  if (code != 0) return Error(Reason::kInternalError, "walk " + path + ": " + std::strerror(code));
-  return out;
+Result<void> apply_fs_group(const std::string& path, const Json& pod) {
+  const auto gid = fs_group(pod);
+  struct stat info;
+  const bool lazily = api::str(pod, "spec.securityContext.fsGroupChangePolicy") == "OnRootMismatch";
+  if (!gid || (lazily && ::stat(path.c_str(), &info) == 0 && is_owned(info, *gid))) return ok();
+  return own_tree_by_group(path, *gid);
 }
 
 }  // namespace mk::kubelet

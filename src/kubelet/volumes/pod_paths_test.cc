@@ -96,7 +96,8 @@ TEST_CASE("fsGroup changes nothing through a link that a pod swaps in") {
   struct stat info {};
   REQUIRE(::stat((place.volume + "/directory/file").c_str(), &info) == 0);
   CHECK((info.st_mode & 07777) == 0660);
-  CHECK(owned_by_group(place.volume + "/directory", ::getgid()));
+  REQUIRE(::stat((place.volume + "/directory").c_str(), &info) == 0);
+  CHECK((info.st_mode & 02770) == 02770);
   const auto pod = place.keep_exchanging("directory", "link");
   for (int round = 0; round < 5000; ++round) (void)own_tree_by_group(place.volume, ::getgid());
   CHECK(place.host_is_unchanged());

@@ -88,6 +88,13 @@ std::set<std::string> PodVolumes::images_in_use() const {
   return out;
 }
 
+std::set<std::int64_t> PodVolumes::groups() const {
+  std::set<std::int64_t> out;
+  for (const auto& [name, volume] : volumes_)
+    if (volume.group) out.insert(*volume.group);
+  return out;
+}
+
 const Volume* PodVolumes::mounted(const std::string& name) const {
   const auto found = volumes_.find(name);
   return found == volumes_.end() || found->second.path.empty() ? nullptr : &found->second;
@@ -261,11 +268,16 @@ rt::Task<Result<void>> PodVolumes::tear_down() {
 rt::Task<Result<void>> remove_pod_dir(VolumeContext& context, std::string uid) {
   if (uid.empty() || uid.find('/') != std::string::npos)
     co_return Error(Reason::kInvalid, "not a pod's uid: \"" + uid + "\"");
+  const std::string dir = context.options.data_dir + "/pods/" + uid;
+  // A subPath keeps its file system mounted, so it goes before the driver releases the device.
+  auto release = [sub_paths = dir + "/volume-subpaths", &mounter = context.mounter] {
+    return file_exists(sub_paths) ? mounter.unmount_below(sub_paths) : ok();
+  };
+  MK_CO_TRY(co_await context.pool.run(std::move(release)));
   // Drivers unmount what they have mounted, before anybody else does.
   if (context.csi != nullptr) MK_CO_TRY(co_await context.csi->tear_down(uid));
   if (context.devices != nullptr) context.devices->release(uid);
-  auto work = [dir = context.options.data_dir + "/pods/" + uid,
-               &mounter = context.mounter]() -> Result<void> {
+  auto work = [dir, &mounter = context.mounter]() -> Result<void> {
     if (!file_exists(dir)) return ok();
     detach_loop_devices(dir.substr(0, dir.rfind('/')), dir.substr(dir.rfind('/') + 1));
     MK_TRY(mounter.unmount_below(dir));

@@ -26,6 +26,8 @@ class PodVolumes {
   void set_image(const std::string& volume, std::string id) { volumes_[volume].image = std::move(id); }
   bool has_image(const std::string& volume) const;
   std::set<std::string> images_in_use() const;
+  // Supplemental groups from the annotation pv.beta.kubernetes.io/gid of the pod's PersistentVolumes.
+  std::set<std::int64_t> groups() const;
   // When a token wants to be renewed.
   std::optional<rt::WallTime> next_refresh() const;
   // The container's volumeMounts and /etc files. kInvalid: CreateContainerConfigError.

@@ -11,9 +11,10 @@ struct [[nodiscard]] SetUp {
   // Ordered by urgency: a pod reports the most urgent state of its volumes.
   enum State {
     kDone,
-    kAwaitsWatch,  // A watch has not delivered yet. Its delivery calls `PodSite::changed`.
-    kPending,      // Another component is binding, attaching or signing. Retry, and report if it lasts.
-    kFailed,       // Report and retry.
+    kAwaitsWatch,      // A watch has not delivered yet. Its delivery calls `PodSite::changed`.
+    kPending,          // Another component is binding, attaching or signing. Retry, and report if it lasts.
+    kFailed,           // Report and retry.
+    kOverAttachLimit,  // The node can attach no more volumes. The pod fails, so that it is scheduled again.
   };
 
   SetUp(State reached, std::string why) : state(reached), message(std::move(why)) {}

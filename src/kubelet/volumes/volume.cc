@@ -2,6 +2,10 @@
 
 #include <fmt/core.h>
 
+#include "files/mounter.h"
+#include "mk/api/volume_matching.h"
+#include "mk/base/files.h"
+
 namespace mk::kubelet {
 
 namespace {
@@ -47,6 +51,28 @@ std::vector<std::string> mount_options(const api::Object& persistent) {
   for (const Json& option : api::list(persistent.json(), "spec.mountOptions"))
     if (option.is_string()) out.emplace_back(std::string_view(option.get_string()));
   return out;
+}
+
+rt::Task<std::string> mount_directory(PodSite& site, const char* plugin, VolumeSource source) {
+  const auto name = api::str(source.spec, "name");
+  std::string own = site.paths.volume(plugin, name);
+  // Earlier releases mounted every volume under its name in the pod.
+  auto look = [own] { return is_mounted_at(own); };
+  const bool adopted = co_await site.context.pool.run(std::move(look));
+  if (!source.persistent || adopted) co_return own;
+  bool earlier = true;
+  for (const Json& other : api::list(source.pod.json(), "spec.volumes")) {
+    earlier = earlier && api::str(other, "name") != name;
+    // The name is taken by another volume, or by an earlier use of the claim, perhaps with other options.
+    if (api::str(other, "name") == source.persistent.name() ||
+        (earlier && api::volume::claim_of_volume(source.pod.name(), other) == source.claim.name()))
+      co_return own;
+  }
+  co_return site.paths.volume(plugin, source.persistent.name());
+}
+
+bool has_started(const std::string& pod_root) {
+  return file_exists(pod_root + "/etc/hosts");
 }
 
 rt::BlockingPool& mount_pool(VolumeContext& context) {

@@ -55,17 +55,19 @@ struct PodCertificate {
 
 // One volume of a pod, as it is on the node.
 struct Volume {
-  std::string path;                                    // directory, file or device; "": it is not set up
-  std::string persistent;                              // the name of the PersistentVolume behind it
-  std::string image;                                   // the id of the image that it shows
-  bool counted = false;                                // what is in it counts as the pod's
-  bool device = false;                                 // for containers' volumeDevices
-  bool read_only = false;                              // for every container, whatever its mount says
-  bool remote = false;                                 // its server may stop answering
-  bool republished = false;                            // its driver wants to be asked again and again
-  std::optional<Payload> written;                      // by the node
-  std::size_t file_bytes = 0;                          // its part of PodSite::files
-  std::map<std::string, VolumeToken> tokens;           // by their place in the volume
+  std::string path;                           // directory, file or device; "": it is not set up
+  std::string persistent;                     // the name of the PersistentVolume behind it
+  std::string image;                          // the id of the image that it shows
+  bool counted = false;                       // what is in it counts as the pod's
+  bool device = false;                        // for containers' volumeDevices
+  bool read_only = false;                     // for every container, whatever its mount says
+  bool remote = false;                        // its server may stop answering
+  bool republished = false;                   // its driver wants to be asked again and again
+  std::int64_t size = 0;                      // in bytes, as far as the node has grown it; 0: unknown
+  std::optional<std::int64_t> group;          // that its PersistentVolume grants to the pod's containers
+  std::optional<Payload> written;             // by the node
+  std::size_t file_bytes = 0;                 // its part of PodSite::files
+  std::map<std::string, VolumeToken> tokens;  // by their place in the volume
   std::map<std::size_t, PodCertificate> certificates;  // by their place among the sources
   std::optional<rt::WallTime> look_again;
 };
@@ -101,6 +103,10 @@ rt::Task<SetUp> sync_node_storage(PodSite& site, Volume& volume, VolumeSource so
 
 // What they have in common.
 std::vector<std::string> mount_options(const api::Object& persistent);
+// Where the pod's mount of a volume is. Backup tools such as Velero expect the name of the PersistentVolume.
+rt::Task<std::string> mount_directory(PodSite& site, const char* plugin, VolumeSource source);
+// A container of the pod has been created with its volumes, so they must not be initialized again. Blocking.
+bool has_started(const std::string& pod_root);
 // A server that does not answer holds a thread for long; the kubelet's others are not to wait for it.
 rt::BlockingPool& mount_pool(VolumeContext& context);
 

@@ -211,3 +211,38 @@ TEST_CASE("a claim on storage that mk cannot mount is refused") {
         "persistent volume \"pv\" is neither hostPath, local, nfs nor csi: mk mounts no others");
   CHECK(std::string((*of(R"({"local":{"path":"/d"}})"))->field) == "local");
 }
+
+TEST_CASE("a write that was interrupted before the visible names is completed") {
+  TempDir dir;
+  Payload payload;
+  payload["key"].content = "value";
+  REQUIRE(write_payload(dir.path(), payload, std::nullopt, "first", {}).ok());
+  REQUIRE(remove_tree(dir.path() + "/key").ok());
+  REQUIRE(write_payload(dir.path(), payload, std::nullopt, "second", {}).ok());
+  CHECK(read_file(dir.path() + "/key").value_or("") == "value");
+}
+
+TEST_CASE("an emptyDir keeps its mode over a restart of the kubelet, and memory is limited by the node") {
+  NodeParts node;
+  TempDir dir;
+  node.options.data_dir = dir.path();
+  node.context.allocatable.memory = 1 << 20;
+  const api::Object pod(
+      parse(R"({"metadata":{"uid":"u"},"spec":{"containers":[{"volumeMounts":[{"name":"disk"},
+    {"name":"memory"}]}],"volumes":[{"name":"disk","emptyDir":{}},{"name":"memory","emptyDir":{"medium":"Memory"}}]}})"));
+  const auto start = [&]() -> rt::Task<> {
+    PodVolumes volumes(node.context, pod.json(), [] {});
+    const SetUp synced = co_await volumes.sync(pod, {});
+    CHECK(synced.done());
+  };
+  rt::run_until_done(node.loop, start());
+  CHECK(node.mounter.tmpfs_mounts.at(0).ends_with(" size=1048576"));
+  const PodPaths paths(node.options, pod.json());
+  const std::string disk = paths.volume("kubernetes.io~empty-dir", "disk");
+  REQUIRE((make_dirs(paths.etc).ok() && write_file(paths.etc + "/hosts", "").ok() &&
+           ::chmod(disk.c_str(), 0700) == 0));
+  rt::run_until_done(node.loop, start());
+  struct stat info {};
+  REQUIRE(::stat(disk.c_str(), &info) == 0);
+  CHECK((info.st_mode & 07777) == 0700);
+}

@@ -2,6 +2,7 @@
 
 A volume is the file STORE/<handle>.img, made at its first use: an ext4 file system on a loop device, or that device
 itself. Inline volumes are a tmpfs. Writes the names of the methods it is called with to its output.
+While STORE/<handle>.slow exists, staging times out; while STORE/<handle>.busy exists, unstaging fails.
 """
 
 import os
@@ -47,6 +48,8 @@ def is_block(capability):
 
 
 def stage(request):
+    if os.path.exists(os.path.join(STORE, request.text(1) + ".slow")):
+        raise Refused(grpc.StatusCode.DEADLINE_EXCEEDED, "the storage does not answer")
     at, path = device(request.text(1)), request.text(3)
     if is_block(request.message(4)) or os.path.ismount(path):
         return
@@ -56,6 +59,8 @@ def stage(request):
 
 
 def unstage(request):
+    if os.path.exists(os.path.join(STORE, request.text(1) + ".busy")):
+        raise Refused(grpc.StatusCode.INTERNAL, "the device is busy")
     if os.path.ismount(request.text(2)):
         run("umount", request.text(2))
     if at := device(request.text(1), make=False):
@@ -83,6 +88,9 @@ def publish(request):
 
 def unpublish(request):
     path = request.text(2)
+    with open("/proc/self/mounts", encoding="utf-8") as mounts:
+        if path.partition("/volumes/")[0] + "/volume-subpaths/" in mounts.read():
+            raise Refused(grpc.StatusCode.INTERNAL, "a subPath is still mounted")
     if subprocess.run(["umount", path], capture_output=True, check=False).returncode == 0 or os.path.exists(path):
         (os.rmdir if os.path.isdir(path) else os.unlink)(path)
 

@@ -13,6 +13,7 @@ constexpr const char* kNodeId = "csi.volume.kubernetes.io/nodeid";
 
 rt::Task<Result<void>> CsiVolumes::start(rt::Group& group) {
   group_ = &group;
+  unstage_unused();
   co_return co_await write_csi_node("", std::nullopt);
 }
 
@@ -60,16 +61,24 @@ rt::Task<Result<void>> CsiVolumes::write_csi_node(std::string driver, std::optio
   }
 }
 
-rt::Task<Result<void>> CsiVolumes::label_node(std::string driver, std::string id,
-                                              std::map<std::string, std::string> topology) {
+// An empty `id` removes the driver from the annotation. Labels stay, because volumes refer to them.
+rt::Task<Result<void>> CsiVolumes::label_node(std::string driver, std::string id, Texts topology) {
   const api::Key key("", context_.options.node_name);
   MK_CO_ASSIGN(const api::Object node, co_await context_.client.get(api::resources::kNodes, key));
   auto ids = api::parse_json(node.annotation(kNodeId)).value_or(Json(JsonObject()));
   if (!ids.is_object()) ids = JsonObject();
   ids.as_object()[driver] = id;
+  if (id.empty()) ids.as_object().erase(driver);
   JsonObject labels, annotations;
-  for (const auto& [name, value] : topology) labels[name] = value;
-  annotations[kNodeId] = api::to_json(ids);
+  for (const auto& [name, value] : topology) {
+    if (const auto present = node.label(name); !present.empty() && present != value)
+      co_return Error(Reason::kConflict,
+                      fmt::format("detected topology value collision: the driver reports {}={}, "
+                                  "but the node's label is {}; correct or remove the label",
+                                  name, value, present));
+    labels[name] = value;
+  }
+  annotations[kNodeId] = ids.as_object().empty() ? Json() : text(api::to_json(ids));
   JsonObject metadata{{"labels", std::move(labels)}, {"annotations", std::move(annotations)}};
   JsonObject change{{"metadata", std::move(metadata)}};
   client::WriteOptions options;

@@ -1,208 +1,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <catch2/catch.hpp>
-#include <thread>
-
-#include "context/events.h"
-#include "context/object_watcher.h"
-#include "mk/api/resource.h"
-#include "mk/api/volume_matching.h"
-#include "mk/base/files.h"
-#include "mk/base/strings.h"
-#include "mk/base/temp_dir.h"
-#include "mk/client/attachment.h"
-#include "mk/client/fake_client.h"
-#include "mk/net/grpc.h"
-#include "mk/rt/group.h"
-#include "testing/fake_mounter.h"
-#include "testing/fake_runtime.h"
-#include "volumes/csi/csi_volumes.h"
-#include "volumes/csi/folders.h"
+#include "testing/csi_node.h"
 #include "volumes/ownership.h"
-#include "volumes/pod_volumes.h"
 
 using namespace mk;
 using namespace mk::kubelet;
-using namespace std::chrono_literals;
-
-namespace {
-
-const api::Gvr kCsiNodes{"storage.k8s.io", "v1", "csinodes"}, kDrivers{"storage.k8s.io", "v1", "csidrivers"},
-    kAttachments{"storage.k8s.io", "v1", "volumeattachments"};
-
-// A CSI driver of our own, on real sockets: it writes down what it is asked. "Mounting" is making the target.
-class Driver {
- public:
-  Driver(rt::Loop& loop, std::string folder) : endpoint_(folder + "/csi.sock") {
-    const auto answer = [this](net::GrpcRequest request) {
-      return reply(std::move(request.method), std::move(request.message));
-    };
-    service_ = net::listen_grpc(loop, endpoint_, answer).value();
-    registrar_ = net::listen_grpc(loop, folder + "/plugins_registry/test-reg.sock", answer).value();
-  }
-  rt::Task<> unregister() { co_await registrar_->stop(); }
-  rt::Task<> stop() {
-    co_await registrar_->stop();
-    co_await service_->stop();
-  }
-
-  std::vector<std::pair<std::string, std::string>> calls;  // method and request
-  std::string refuse;                                      // a method that fails
-  std::string slow;                                        // a method whose next call waits for go_on()
-  void go_on() { going_on_.notify_all(); }
-  std::string last(const std::string& method) const {
-    for (auto it = calls.rbegin(); it != calls.rend(); ++it)
-      if (it->first == method) return it->second;
-    return "never";
-  }
-  std::size_t count(const std::string& method) const {
-    return static_cast<std::size_t>(
-        std::count_if(calls.begin(), calls.end(), [&](const auto& call) { return call.first == method; }));
-  }
-
- private:
-  rt::Task<net::GrpcAnswer> reply(std::string path, std::string message) {
-    const auto method = path.substr(path.rfind('/') + 1);
-    calls.emplace_back(method, message);
-    if (method == slow) {
-      slow.clear();
-      co_await going_on_.wait();
-    }
-    net::GrpcAnswer out;
-    Message answer;
-    if (method == refuse) {
-      out.code = 5;
-      out.text = "no such volume";
-    } else if (method == "GetInfo") {
-      answer.text(1, "CSIPlugin").text(2, "test.csi.mk").text(3, endpoint_).text(4, "1.0.0");
-    } else if (method == "NodeGetInfo") {
-      Message topology;
-      topology.map(1, {{"topology.test/zone", "z1"}});
-      answer.text(1, "node-id-7").number(2, 16).message(3, topology);
-    } else if (method == "NodeGetCapabilities") {
-      for (const int type : {1, 3}) {  // STAGE_UNSTAGE_VOLUME, EXPAND_VOLUME
-        Message rpc, capability;
-        rpc.number(1, type);
-        answer.message(1, capability.message(1, rpc));
-      }
-    } else if (method == "NodePublishVolume") {
-      CHECK(make_dirs(std::string(Fields::parse(message)->text(4))).ok());
-    } else if (method == "NodeUnpublishVolume") {
-      CHECK(remove_tree(std::string(Fields::parse(message)->text(2))).ok());
-    }
-    out.message = answer.bytes();
-    co_return out;
-  }
-
-  std::string endpoint_;
-  rt::Event going_on_;
-  std::unique_ptr<net::GrpcServer> service_, registrar_;
-};
-
-api::Object object(const std::string& yaml) {
-  return api::Object(api::parse_yaml(yaml).value());
-}
-
-struct Node {
-  TempDir dir;
-  std::string shown_dir = dir.path();
-  int heard_of = 0;  // drivers
-  rt::Loop loop;
-  std::unique_ptr<rt::Clock> clock = rt::make_real_clock();
-  std::unique_ptr<rt::Random> random = rt::make_random(1);
-  rt::BlockingPool pool{2};
-  client::FakeClient api{*clock};
-  NodeRuntime runtime;
-  KubeletOptions options;
-  EventRecorder events{api, *clock, "n1"};
-  ObjectWatcher objects{loop, api, *clock, *random};
-  FakeMounter mounter;
-  client::Informer services{api, *clock, *random, api::resources::kServices, "", client::ListOptions()};
-  VolumeContext context{
-      {loop, *clock, *random, pool, api, runtime, options, events, objects, mounter, services}};
-  std::unique_ptr<PluginRegistry> registry;
-  std::unique_ptr<CsiVolumes> csi;
-  std::unique_ptr<Driver> driver;
-  std::unique_ptr<rt::Group> group;
-
-  Node() {
-    options.node_name = "n1";
-    options.data_dir = dir.path();
-    REQUIRE(make_dirs(dir.path() + "/plugins_registry").ok());
-    api.put(api::resources::kNodes,
-            object("{apiVersion: v1, kind: Node, metadata: {name: n1, uid: nu}}").json());
-    start();
-    driver = std::make_unique<Driver>(loop, dir.path());
-    until([this] { return driver->count("NotifyRegistrationStatus") > 0; });
-  }
-  ~Node() {
-    rt::run_until_done(loop, driver->stop());
-    rt::run_until_done(loop, group->stop());
-    rt::run_until_done(loop, objects.stop());
-  }
-  void start() {
-    group = std::make_unique<rt::Group>(loop.executor());
-    registry = std::make_unique<PluginRegistry>(context, dir.path() + "/plugins_registry");
-    csi = std::make_unique<CsiVolumes>(context, *registry, shown_dir);
-    csi->on_driver([this] { ++heard_of; });
-    const auto begin = [](CsiVolumes& of, rt::Group& in) -> rt::Task<> {
-      CHECK((co_await of.start(in)).ok());
-    };
-    rt::run_until_done(loop, begin(*csi, *group));
-    REQUIRE(registry->start(*group).ok());
-  }
-  void restart() {
-    rt::run_until_done(loop, group->stop());
-    const auto before = driver->count("NotifyRegistrationStatus");
-    start();
-    until([&] { return driver->count("NotifyRegistrationStatus") > before; });
-  }
-  template <class F>
-  void until(F condition) {
-    for (int i = 0; i < 20000 && !condition(); ++i) {
-      if (loop.poll() == 0) std::this_thread::sleep_for(1ms);
-    }
-    REQUIRE(condition());
-    for (int i = 0; i < 100; ++i) loop.poll();
-  }
-  Result<CsiVolumes::Mounted> set_up(const api::Object& pod, const api::Json& volume,
-                                     const api::Object& persistent = {}) {
-    std::optional<Result<CsiVolumes::Mounted>> out;
-    const auto run = [](CsiVolumes& of, api::Object pod_, CsiVolume wanted, auto& to) -> rt::Task<> {
-      to.emplace(co_await of.set_up(std::move(pod_), std::move(wanted)));
-    };
-    auto wanted = csi_volume(pod, volume, persistent);
-    if (!wanted.ok()) return std::move(wanted).error();
-    rt::run_until_done(loop, run(*csi, pod, *wanted, out));
-    return *out;
-  }
-  Result<void> tear_down(const std::string& uid) {
-    std::optional<Result<void>> out;
-    const auto run = [](CsiVolumes& of, std::string of_pod, auto& to) -> rt::Task<> {
-      to.emplace(co_await of.tear_down(std::move(of_pod)));
-    };
-    rt::run_until_done(loop, run(*csi, uid, out));
-    return *out;
-  }
-};
-
-api::Object pod(const std::string& uid) {
-  return object("{apiVersion: v1, kind: Pod, metadata: {name: p, namespace: ns, uid: " + uid +
-                "}, spec: {serviceAccountName: sa}}");
-}
-const api::Json kUse = api::parse_yaml("{name: v, persistentVolumeClaim: {claimName: c}}").value();
-const std::string kVolume =
-    "{apiVersion: v1, kind: PersistentVolume, metadata: {name: pv1}, spec: {accessModes: [ReadWriteOnce], "
-    "mountOptions: [noatime], csi: {driver: test.csi.mk, volumeHandle: h1, fsType: ext4, volumeAttributes: "
-    "{a: "
-    "b}}}}";
-
-const std::string kUnattached =
-    "{apiVersion: storage.k8s.io/v1, kind: CSIDriver, metadata: {name: test.csi.mk}, spec: {attachRequired: "
-    "false}}";
-
-}  // namespace
+using namespace mk::kubelet::csi_testing;
 
 TEST_CASE("a driver that registers is in the CSINode, and leaves it with its socket") {
   Node node;
@@ -219,6 +23,9 @@ TEST_CASE("a driver that registers is in the CSINode, and leaves it with its soc
   CHECK(node.api.find(api::resources::kNodes, api::Key("", "n1")).label("topology.test/zone") == "z1");
   rt::run_until_done(node.loop, node.driver->unregister());
   node.until([&] { return drivers().empty(); });
+  CHECK(node.api.find(api::resources::kNodes, api::Key("", "n1"))
+            .annotation("csi.volume.kubernetes.io/nodeid")
+            .empty());
   const auto late = node.set_up(pod("u1"), kUse, object(kVolume));
   REQUIRE_FALSE(late.ok());
   CHECK(late.error().message() == "driver name test.csi.mk not found in the list of registered CSI drivers");
@@ -251,6 +58,14 @@ TEST_CASE("a volume is mounted once it is attached: staged for the node, publish
                       client::attachment_name("h1", "test.csi.mk", "n1") +
                       "}, spec: {nodeName: n1}, status: {attached: true, attachmentMetadata: {device: x}}}")
                    .json());
+  CHECK(node.csi->in_use() == std::set<std::string>{"kubernetes.io/csi/test.csi.mk^h1"});
+  for (const char* status : {"{volumesAttached: [{name: 'kubernetes.io/csi/test.csi.mk^h1'}]}",
+                             "{volumesInUse: ['kubernetes.io/csi/test.csi.mk^h1']}"}) {
+    node.change(api::resources::kNodes, api::Key("", "n1"), "status", status);
+    CHECK_FALSE(node.set_up(pod("u1"), kUse, object(kVolume)).ok());
+    CHECK(node.last.state == SetUp::kPending);
+  }
+  node.list_volume();
   const auto mounted = node.set_up(pod("u1"), kUse, object(kVolume));
   REQUIRE(mounted.ok());
   CHECK(mounted->path == node.dir.path() + "/pods/u1/volumes/kubernetes.io~csi/pv1/mount");
@@ -269,6 +84,7 @@ TEST_CASE("a volume is mounted once it is attached: staged for the node, publish
   CHECK(published->text(3) == staged->text(3));
   CHECK(published->text(4) == mounted->path);
   REQUIRE(node.tear_down("u1").ok());
+  node.until_unstaged();
   CHECK(node.driver->count("NodeUnpublishVolume") == 1);
   CHECK(node.driver->count("NodeUnstageVolume") == 1);
   CHECK_FALSE(file_exists(std::string(staged->text(3))));
@@ -293,6 +109,7 @@ TEST_CASE("a volume stays staged while a second pod has it, also over a restart 
   CHECK(failed.error().message() == "rpc error: code = NotFound desc = no such volume");
   node.driver->refuse.clear();
   REQUIRE(node.tear_down("u2").ok());
+  node.until_unstaged();
   CHECK(node.driver->count("NodeUnstageVolume") == 1);
   REQUIRE(node.tear_down("u2").ok());  // nothing is left to do
   CHECK(node.driver->count("NodeUnstageVolume") == 1);
@@ -355,7 +172,8 @@ TEST_CASE("a volume is taken back only when the driver has answered a call whose
   Node node;
   node.api.put(kDrivers, object(kUnattached).json());
   const auto mount_and_grow = [](CsiVolumes& of, CsiVolume wanted) -> rt::Task<> {
-    (void)co_await of.set_up(pod("u1"), wanted);
+    CsiVolumes::Mounted mounted;
+    (void)co_await of.set_up(pod("u1"), wanted, mounted);
     (void)co_await of.expand("u1", wanted, 1 << 30);
   };
   rt::Group tasks(node.loop.executor());
@@ -375,7 +193,8 @@ TEST_CASE("a volume is taken back only when the driver has answered a call whose
 
   node.driver->go_on();
   node.until([&] { return tasks.size() == 0; });
-  CHECK(node.driver->count("NodeUnpublishVolume") == 2);
+  node.until_unstaged();
+  CHECK(node.driver->count("NodeUnpublishVolume") == (method == "NodeStageVolume" ? 1 : 2));
   CHECK(node.driver->count("NodeUnstageVolume") == 2);
 }
 
@@ -384,7 +203,8 @@ TEST_CASE("a volume whose unstaging has failed is staged anew for the next pod")
   node.api.put(kDrivers, object(kUnattached).json());
   REQUIRE(node.set_up(pod("u1"), kUse, object(kVolume)).ok());
   node.driver->refuse = "NodeUnstageVolume";
-  REQUIRE_FALSE(node.tear_down("u1").ok());
+  REQUIRE(node.tear_down("u1").ok());
+  node.until([&] { return node.driver->count("NodeUnstageVolume") > 0; });
   REQUIRE(node.set_up(pod("u2"), kUse, object(kVolume)).ok());
   CHECK(node.driver->count("NodeStageVolume") == 2);
 }
@@ -399,6 +219,7 @@ TEST_CASE("a claim tells how its volume grows on the node") {
           .json());
   auto volume = object(kVolume).json();
   api::set(volume, "spec.capacity.storage", "2Gi");
+  api::set(volume, "spec.claimRef.uid", "cu");
   api::set(volume, "spec.csi.nodeExpandSecretRef", api::JsonObject{{"name", "key"}, {"namespace", "ns"}});
   node.api.put(api::volume::kVolumes, volume);
   const auto claim = object(
@@ -430,6 +251,24 @@ TEST_CASE("a claim tells how its volume grows on the node") {
   node.driver->refuse.clear();
   sync();
   CHECK(node.driver->count("NodeExpandVolume") == 1);
+
+  // Another final error is retried until the user asks for another size, and a timeout tells the claim
+  // nothing.
+  const api::Key key("ns", "c");
+  const auto state = [&] {
+    return std::string(api::str(sync(), "status.allocatedResourceStatuses.storage"));
+  };
+  node.api.put(api::volume::kClaims, claim.json());
+  node.change(api::volume::kClaims, key, "spec.resources.requests.storage", "2Gi");
+  node.driver->refuse = "NodeExpandVolume";
+  node.driver->code = 4;
+  CHECK(api::list(sync(), "status.conditions").size() == 1);
+  node.driver->code = 7;
+  CHECK(state() == "NodeResizeInProgress");
+  CHECK(state() == "NodeResizeInProgress");
+  node.change(api::volume::kClaims, key, "spec.resources.requests.storage", "1500Mi");
+  CHECK(state() == "NodeResizeInfeasible");
+  node.driver->refuse.clear();
 
   node.api.put(api::volume::kClaims, claim.json());
   const auto grown = sync();

@@ -1,5 +1,7 @@
 #include <fmt/core.h>
 
+#include <algorithm>
+
 #include "mk/pki/certificate.h"
 #include "volumes/csi/csi_volumes.h"
 
@@ -56,6 +58,11 @@ Result<CsiVolume> csi_volume(const api::Object& pod, const Json& volume, const a
   out.read_only |= api::flag(volume, "persistentVolumeClaim.readOnly");
   const auto& modes = api::list(object, "spec.accessModes");
   if (!modes.empty() && modes.front().is_string()) out.access_mode = std::string(modes.front().get_string());
+  const auto has = [&modes](const char* mode) {
+    return std::find(modes.begin(), modes.end(), mode) != modes.end();
+  };
+  out.single_pod = has("ReadWriteOncePod");
+  out.single_node = out.single_pod || has("ReadWriteOnce");
   for (const Json& option : api::list(object, "spec.mountOptions"))
     if (option.is_string()) out.mount_options.emplace_back(std::string_view(option.get_string()));
   return out;

@@ -11,9 +11,11 @@
 #include "context/context.h"
 #include "mk/rt/event.h"
 #include "mk/rt/group.h"
-#include "plugins/message.h"
+#include "plugins/call.h"
 #include "plugins/registry.h"
 #include "stats/volume_use.h"
+#include "volumes/csi/folders.h"
+#include "volumes/set_up.h"
 
 namespace mk::kubelet {
 
@@ -22,7 +24,9 @@ struct CsiVolume {
   std::string name;  // of the PersistentVolume, or of the pod's volume
   std::string driver, handle, fs_type;
   bool inline_volume = false, read_only = false, block = false;
-  std::string access_mode = "ReadWriteOnce";
+  std::string access_mode = "ReadWriteOnce";  // the first one, which the driver is told
+  bool single_node = true;                    // one of its modes is ReadWriteOnce or ReadWriteOncePod
+  bool single_pod = false;                    // one of its modes is ReadWriteOncePod
   std::vector<std::string> mount_options;
   std::map<std::string, std::string> attributes;
   std::string stage_secret, publish_secret, expand_secret;  // "namespace/name"; "" none
@@ -34,9 +38,11 @@ Result<CsiVolume> csi_volume(const api::Object& pod, const Json& volume, const a
 Message volume_capability(const CsiVolume& volume, bool single_node_multi_writer, const std::string& group);
 
 // The node's side of CSI: drivers that register through plugins_registry, the CSINode that tells of them, and
-// the mounts they make. What was asked of a driver for a pod is on the disk (vol_data.json) before it is
-// asked, so that any later life of the kubelet can take it back; all calls are idempotent by the
-// specification.
+// the mounts they make. What is asked of a driver is on the disk (CsiNote) before it is asked, so that the
+// kubelet can undo it after a restart; all calls are idempotent by the specification.
+//
+// A publication belongs to a pod. A staging belongs to the node, which undoes it in the background once no
+// pod uses the volume. The volume is reported in use from before its first call until after its last.
 class CsiVolumes {
  public:
   // `shown_dir`: the path under which drivers see the kubelet's data directory ("/var/lib/kubelet").
@@ -48,7 +54,8 @@ class CsiVolumes {
   // volume run in `group`.
   rt::Task<Result<void>> start(rt::Group& group);
 
-  // Finds the volumes that the kubelet mounted before its restart. `changed` runs when in_use() may differ.
+  // Finds the volumes that the kubelet mounted before its restart; call it before start(). `changed` runs
+  // when in_use() may differ.
   rt::Task<> track_use(std::function<void()> changed);
   // For status.volumesInUse: the attached volumes that are mounted or about to be.
   std::set<std::string> in_use() const;
@@ -57,53 +64,102 @@ class CsiVolumes {
     std::string path;        // of the file system, or of the block device
     bool republish = false;  // the driver wants to be asked again from time to time
   };
-  rt::Task<Result<Mounted>> set_up(api::Object pod, CsiVolume volume);
-  // Lets the driver make a mounted volume (or its file system) as big as `bytes`, where it has a part in that
-  // on the node.
-  rt::Task<Result<void>> expand(std::string pod_uid, CsiVolume volume, std::int64_t bytes);
+  // Fills `mounted` when it is done.
+  rt::Task<SetUp> set_up(api::Object pod, CsiVolume volume, Mounted& mounted);
+  // Lets the driver make a mounted volume (or its file system) as big as `bytes`. Requires expands().
+  rt::Task<PluginReply> expand(std::string pod_uid, CsiVolume volume, std::int64_t bytes);
   bool expands(const std::string& driver) const;
   // What the driver says of a mounted volume; nullopt when it says nothing.
   rt::Task<std::optional<VolumeUse>> usage(std::string pod_uid, std::string volume);
-  // Takes back all mounts of a pod; the last pod of a volume on this node also unstages it.
+  // Unpublishes all volumes of a pod.
   rt::Task<Result<void>> tear_down(std::string pod_uid);
 
  private:
+  using Texts = std::map<std::string, std::string>;
   struct Driver {
     std::string socket;
     bool stages = false, mount_group = false, single_node_multi_writer = false, expands = false,
          has_usage = false, sees_own = false;
   };
-  struct Lock;
+  // What the kubelet knows of a publication or a staging.
+  enum class Progress {
+    kNone,       // The driver has nothing to undo, and there is no note.
+    kAttempted,  // No call has succeeded, but one may still be running in the driver.
+    kMounted,    // A call has succeeded at some time. It must be repeated before the mount is used.
+    kReady,
+  };
+  struct Mount {
+    CsiNote note;
+    Progress progress = Progress::kNone;
+  };
+  // What NodeStageVolume and NodePublishVolume are made from.
+  struct Request {
+    CsiVolume volume;
+    Driver driver;
+    Json about;  // the CSIDriver; {} without one
+    Texts publish_context = {};
+    std::string mount_group = {};
+  };
+  // One volume, one mount or unmount at a time.
+  struct Lock {
+    Lock(CsiVolumes& of, std::string name) : owner(of), volume(std::move(name)) {}
+    Lock(const Lock&) = delete;
+    Lock& operator=(const Lock&) = delete;
+    ~Lock();
+    CsiVolumes& owner;
+    std::string volume;
+    std::optional<PluginReply> reply;  // to the holder's call
+    rt::Event replied;
+  };
   using Held = std::shared_ptr<Lock>;
 
+  // csi_drivers.cc
   rt::Task<Result<void>> add(PluginInfo info);
   rt::Task<> remove(PluginInfo info);
+  rt::Task<Result<void>> publish_node_info(std::string driver, std::string socket);
+  rt::Task<> refresh_node_info(std::string driver);
+  rt::Task<> follow_attach_limit(std::string driver);
+  // csi_node.cc
   rt::Task<Result<void>> write_csi_node(std::string driver, std::optional<Json> entry);
-  rt::Task<Result<void>> label_node(std::string driver, std::string id,
-                                    std::map<std::string, std::string> topology);
-  rt::Task<Result<std::map<std::string, std::string>>> publish_context(CsiVolume volume);
-  rt::Task<Result<std::map<std::string, std::string>>> secret(std::string name);
+  rt::Task<Result<void>> label_node(std::string driver, std::string id, Texts topology);
+  // csi_staging.cc
+  rt::Task<SetUp> check_attached(Request& request);
+  rt::Task<Result<void>> stage(Held lock, const Request& request, CsiNote note);
+  bool has_pods(const std::string& volume) const;
+  void unstage_unused();
+  rt::Task<> unstage_until_done(std::string folder);
+  rt::Task<Result<void>> unstage(std::string folder, CsiNote note);
+  // csi_volumes.cc
+  rt::Task<Result<Texts>> secret(std::string name);
   rt::Task<Result<std::string>> tokens(api::Object pod, const Json& driver);
-  rt::Task<Result<void>> stage(Held lock, CsiVolume volume, Driver driver,
-                               std::map<std::string, std::string> context, std::string group);
-  rt::Task<Result<void>> check_alone(CsiVolume volume, std::string folder);
-  rt::Task<Result<void>> take_back(std::string folder);
-  rt::Task<Result<std::string>> call(std::string socket, std::string method, Message request);
-  rt::Task<Result<void>> change(Held lock, std::string socket, std::string method, Message request);
-  rt::Task<> finish(Held lock, rt::Task<Result<std::string>> asking);
-  bool is_below_own(const std::string& socket) const;
+  Result<void> check_alone(const std::string& folder) const;
+  rt::Task<Result<void>> publish(Held lock, api::Object pod, const Request& request, std::string folder);
+  rt::Task<Result<void>> unpublish(std::string folder, std::string volume);
+  rt::Task<Result<void>> ask_to_mount(Held lock, Mount& mount, std::string folder, std::string socket,
+                                      std::string method, Message request);
+  rt::Task<Held> take_lock(std::string volume);
+  rt::Task<PluginReply> call(std::string socket, std::string method, Message request);
+  rt::Task<PluginReply> change(Held lock, std::string socket, std::string method, Message request);
+  rt::Task<> finish(Held lock, rt::Task<PluginReply> asking);
+  Result<Driver> find_driver(const std::string& name) const;
   std::string shown(const Driver& driver, const std::string& path) const;
-  std::string staging_folder(const std::string& driver, const std::string& handle) const;
+  std::string staging_path(const Driver& driver, const std::string& name, const std::string& handle) const;
 
   Context& context_;
   std::string shown_dir_;
   rt::Group* group_ = nullptr;
   std::function<void()> ready_, use_changed_ = [] {};
-  std::map<std::string, std::string> in_use_;  // unique volume names, by the folder of the pod's mount
   std::map<std::string, Driver> drivers_;
-  std::set<std::string> staged_;  // volumes, in this life of the kubelet
-  std::set<std::string> busy_;    // volumes that somebody sets up or takes back
+  std::vector<PluginInfo> registrations_;  // a driver has two while one of its pods replaces another
+  std::set<std::string> followed_;         // drivers for which follow_attach_limit() runs
+  rt::Event drivers_changed_;
+  // By folder. An entry is removed only by the holder of its volume's lock.
+  std::map<std::string, Mount> publications_, stagings_;
+  std::set<std::string> unstaging_;  // folders for which unstage_until_done() runs
+  std::set<std::string> busy_;       // volumes that are locked
   rt::Event freed_;
 };
+
+inline const api::Gvr kCsiDrivers{"storage.k8s.io", "v1", "csidrivers"};
 
 }  // namespace mk::kubelet

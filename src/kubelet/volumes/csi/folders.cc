@@ -1,42 +1,53 @@
 #include "volumes/csi/folders.h"
 
-#include "files/fs.h"
+#include <fmt/core.h>
+
 #include "mk/api/json.h"
 #include "mk/base/files.h"
+#include "mk/client/attachment.h"
+#include "mk/pki/certificate.h"
 
 namespace mk::kubelet {
 
 namespace {
-constexpr char kNote[] = "/vol_data.json";
-std::string plugin_folder(const std::string& data_dir, const std::string& pod_uid) {
-  return data_dir + "/pods/" + pod_uid + "/volumes/kubernetes.io~csi";
+
+constexpr char kNote[] = "/vol_data.json", kStagingRoot[] = "/plugins/kubernetes.io/csi/";
+
+// `parent` ends with a slash.
+void add_notes_in(const std::string& parent, std::map<std::string, CsiNote>& out) {
+  for (const auto& name : names_in(parent))
+    if (CsiNote note = read_note(parent + name); !note.driver.empty()) out[parent + name] = std::move(note);
 }
+
 }  // namespace
 
-CsiFolder::CsiFolder(const std::string& data_dir, const std::string& pod_uid, const std::string& volume)
-    : path_(plugin_folder(data_dir, pod_uid) + "/" + volume) {}
+std::string CsiNote::volume() const {
+  return client::unique_volume_name(driver, handle);
+}
 
-Result<void> CsiFolder::write(const Note& note) const {
-  MK_TRY(make_dirs(path_, 0750));
+std::string publish_folder(const std::string& data_dir, std::string_view pod_uid, std::string_view volume) {
+  return fmt::format("{}/pods/{}/volumes/kubernetes.io~csi/{}", data_dir, pod_uid, volume);
+}
+
+std::string staging_folder(const std::string& data_dir, const std::string& driver,
+                           const std::string& handle) {
+  return data_dir + kStagingRoot + driver + "/" + pki::sha256_hex(handle);
+}
+
+Result<void> write_note(const std::string& folder, const CsiNote& note) {
+  if (read_note(folder) == note) return ok();
+  MK_TRY(make_dirs(folder, 0750));
   api::JsonObject json;
   json["driverName"] = note.driver;
   json["volumeHandle"] = note.handle;
   json["staged"] = note.staged;
   json["attached"] = note.attached;
-  return replace_file(path_ + kNote, api::to_json(json));
+  return write_file(folder + kNote, api::to_json(json), 0600);
 }
 
-std::vector<std::string> CsiFolder::of_pod(const std::string& data_dir, const std::string& pod_uid) {
-  const auto folder = plugin_folder(data_dir, pod_uid);
-  std::vector<std::string> out;
-  for (const auto& name : names_in(folder)) out.push_back(folder + "/" + name);
-  return out;
-}
-
-CsiFolder::Note CsiFolder::read(const std::string& path) {
-  Note out;
-  const auto text = read_file(path + kNote);
-  const auto json = text.ok() ? api::parse_json(*text) : Result<api::Json>(api::Json());
+CsiNote read_note(const std::string& folder) {
+  CsiNote out;
+  const auto json = api::parse_json(read_file(folder + kNote).value_or(""));
   if (!json.ok()) return out;
   out.driver = api::str(*json, "driverName");
   out.handle = api::str(*json, "volumeHandle");
@@ -45,17 +56,22 @@ CsiFolder::Note CsiFolder::read(const std::string& path) {
   return out;
 }
 
-std::map<std::string, CsiFolder::Note> CsiFolder::read_all(const std::string& data_dir) {
-  std::map<std::string, Note> out;
-  for (const auto& uid : names_in(data_dir + "/pods"))
-    for (const auto& path : of_pod(data_dir, uid)) out[path] = read(path);
+Result<void> remove_csi_folder(const std::string& folder) {
+  for (const char* target : {"/mount", "/globalmount"}) MK_TRY(remove_tree(folder + target));
+  return remove_tree(folder);
+}
+
+std::map<std::string, CsiNote> read_publish_notes(const std::string& data_dir) {
+  std::map<std::string, CsiNote> out;
+  for (const auto& uid : names_in(data_dir + "/pods")) add_notes_in(publish_folder(data_dir, uid, ""), out);
   return out;
 }
 
-bool CsiFolder::used_elsewhere(const std::string& data_dir, const std::string& path, const Note& note) {
-  for (const auto& [other, theirs] : read_all(data_dir))
-    if (other != path && theirs.driver == note.driver && theirs.handle == note.handle) return true;
-  return false;
+std::map<std::string, CsiNote> read_staging_notes(const std::string& data_dir) {
+  std::map<std::string, CsiNote> out;
+  const std::string root = data_dir + kStagingRoot;
+  for (const auto& driver : names_in(root)) add_notes_in(root + driver + "/", out);
+  return out;
 }
 
 }  // namespace mk::kubelet

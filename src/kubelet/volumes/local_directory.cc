@@ -1,0 +1,136 @@
+#include "volumes/local_directory.h"
+
+#include <fcntl.h>
+#include <fmt/core.h>
+#include <sys/stat.h>
+
+#include <mutex>
+
+#include "files/fs.h"
+#include "files/open_below.h"
+#include "mk/api/volume_matching.h"
+#include "mk/base/files.h"
+#include "mk/base/log.h"
+#include "mk/base/real_path.h"
+#include "mk/base/strings.h"
+
+namespace mk::kubelet {
+
+namespace {
+
+bool is_plain_name(std::string_view name) {
+  return !name.empty() && name != "." && name != ".." && name.find('/') == std::string::npos;
+}
+
+Error missing_directory(const std::string& path) {
+  return Error(
+      Reason::kNotFound,
+      fmt::format("path \"{}\" does not exist; mount its disk or create the directory on the node", path));
+}
+
+}  // namespace
+
+bool below_folder(const std::string& folder, const std::string& path) {
+  return !folder.empty() && path.starts_with(folder + "/") && is_plain_name(path.substr(folder.size() + 1));
+}
+
+LocalDirectory::LocalDirectory(const KubeletOptions& options, const api::Object& volume)
+    : records_(options.data_dir + "/local-path/"),
+      volume_(volume.name()),
+      node_folder_(options.local_path_folder),
+      base_(volume.annotation(api::volume::kLocalPathFolder)),
+      path_(api::str(volume.json(), "spec.hostPath.path", api::str(volume.json(), "spec.local.path"))),
+      name_(path_.substr(path_.rfind('/') + 1)),
+      host_path_(api::find(volume.json(), "spec.hostPath") != nullptr) {}
+
+// A record is the state's letter and the path.
+LocalDirectory::State LocalDirectory::state() const {
+  const std::string text = read_file(records_ + volume_).value_or("");
+  return !text.empty() && text.substr(1) == path_ ? static_cast<State>(text[0]) : State::kUnknown;
+}
+
+Result<void> LocalDirectory::record(State state) const {
+  MK_TRY(make_dirs(records_, 0700));
+  return write_file(records_ + volume_, static_cast<char>(state) + path_, 0600);
+}
+
+Result<void> LocalDirectory::forget() const {
+  return remove_tree(records_ + volume_);
+}
+
+// Another volume that contains this one must not take it along when it is deleted.
+Result<void> LocalDirectory::disown_overlapping() const {
+  for (const auto& other : names_in(records_)) {
+    std::string text = read_file(records_ + other).value_or("");
+    if (other == volume_ || text.empty() || !(path_ + "/").starts_with(text.substr(1) + "/")) continue;
+    text[0] = static_cast<char>(State::kFound);
+    MK_TRY(write_file(records_ + other, text, 0600));
+  }
+  return ok();
+}
+
+Result<UniqueFd> LocalDirectory::open_parent(bool create) const {
+  const std::string base = base_.empty() ? path_.substr(0, path_.rfind('/')) : base_;
+  // A nodePath is not created: it is missing when its disk is.
+  if (create && (base_.empty() || real_path(base_) == real_path(node_folder_))) MK_TRY(make_dirs(base, 0700));
+  UniqueFd at(::open((base + "/").c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+  if (!at) return errno == ENOENT ? missing_directory(base) : sys_error("open", base);
+  const Error outside(Reason::kInvalid, fmt::format("path \"{}\" is not below \"{}\"", path_, base));
+  if (!path_.starts_with(base + "/") || !is_plain_name(name_)) return outside;
+  auto names = split(std::string_view(path_).substr(base.size() + 1), '/');
+  names.pop_back();
+  for (const auto part : names) {
+    const std::string name(part);
+    if (!is_plain_name(name)) return outside;
+    if (create && ::mkdirat(at.get(), name.c_str(), 0700) != 0 && errno != EEXIST)
+      return sys_error("create the parents of", path_);
+    UniqueFd next(::openat(at.get(), name.c_str(), O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+    if (!next) return sys_error("open the parents of", path_);
+    at = std::move(next);
+  }
+  return at;
+}
+
+Result<void> LocalDirectory::make() const {
+  static std::mutex one_at_a_time;  // two pods that start at once must agree on which created the directory
+  const std::lock_guard lock(one_at_a_time);
+  const State before = state();
+  const bool used = before == State::kOwned || before == State::kFound;
+  const bool exists = file_exists(path_);
+  // Creating it again would hide the data when its disk returns. A hostPath volume asks for just that.
+  if (used && !exists && !host_path_) return missing_directory(path_);
+  if (base_.empty() && exists && before != State::kCreating) return used ? ok() : record(State::kFound);
+  MK_ASSIGN(const UniqueFd parent, open_parent(true));
+  struct stat info;
+  const bool taken = ::fstatat(parent.get(), name_.c_str(), &info, AT_SYMLINK_NOFOLLOW) == 0;
+  if (taken && !S_ISDIR(info.st_mode))
+    return Error(Reason::kInvalid, fmt::format("path \"{}\" is a file or a link, not a directory", path_));
+  if (taken && used) return ok();
+  if (!base_.empty()) MK_TRY(disown_overlapping());
+  if (taken && before != State::kCreating) return record(State::kFound);
+  MK_TRY(record(State::kCreating));
+  if (!taken && ::mkdirat(parent.get(), name_.c_str(), 0777) != 0) return sys_error("create", path_);
+  // The directory reaches the disk before the record says that it exists.
+  const UniqueFd made(::openat(parent.get(), name_.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+  if (!made) return sys_error("open", path_);
+  ::fchmod(made.get(), 0777);  // whatever the umask is
+  ::fsync(made.get());
+  return record(State::kOwned);
+}
+
+Result<void> LocalDirectory::remove() const {
+  const State now = state();
+  if (base_.empty() ? !below_folder(node_folder_, path_) : now != State::kOwned && now != State::kCreating) {
+    if (file_exists(path_))
+      Log("kubelet").warn(
+          "the directory of a deleted volume stays, because mk did not create it for that volume alone",
+          "volume", volume_, "path", path_);
+    return ok();
+  }
+  const auto parent = open_parent(false);
+  if (!parent.ok()) return parent.error().is(Reason::kNotFound) ? ok() : Result<void>(parent.error());
+  auto removed = remove_tree(descriptor_path(parent->get()) + "/" + name_);
+  return removed.ok() ? ok() : Result<void>(std::move(removed).error().wrap(path_));
+}
+
+}  // namespace mk::kubelet

@@ -1,0 +1,41 @@
+#pragma once
+
+#include <string>
+
+#include "context/context.h"
+#include "mk/base/unique_fd.h"
+
+namespace mk::kubelet {
+
+// The directory of a local-path volume. The node keeps a record of each in <data dir>/local-path, because
+// the author of a PersistentVolume must not be able to choose what a kubelet deletes.
+//
+// A volume whose class has nodePath or pathPattern names its base directory in an annotation. Its path is
+// resolved below that directory without links, and it is removed only if this node created it for this
+// volume alone. Any other volume is removed if it is right below the node's folder. All methods block.
+class LocalDirectory {
+ public:
+  LocalDirectory(const KubeletOptions& options, const api::Object& volume);
+
+  // Creates the directory at its first use, writable for pods of any user.
+  Result<void> make() const;
+  // Removes the directory and its content, or logs why it stays.
+  Result<void> remove() const;
+  // Removes the record.
+  Result<void> forget() const;
+
+ private:
+  enum class State : char { kUnknown = '?', kCreating = 'c', kOwned = 'o', kFound = 'f' };
+  State state() const;
+  Result<void> record(State state) const;
+  Result<void> disown_overlapping() const;
+  Result<UniqueFd> open_parent(bool create) const;
+
+  std::string records_, volume_, node_folder_, base_, path_, name_;
+  bool host_path_;
+};
+
+// Is `path` a directory right below `folder`? Pure.
+bool below_folder(const std::string& folder, const std::string& path);
+
+}  // namespace mk::kubelet
