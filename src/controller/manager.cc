@@ -39,6 +39,7 @@
 #include "ttlafterfinished/ttl_after_finished_controller.h"
 #include "upgradeplan/upgrade_plan_controller.h"
 #include "volume/binder.h"
+#include "volume/expander.h"
 #include "volume/protection.h"
 
 namespace mk::controller {
@@ -91,6 +92,7 @@ class ManagerImpl : public Manager {
     add<UnusedClaims>();
     add<DeviceTaints>();
     add<StorageVersionMigrator>();
+    add<VolumeExpander>();
     add<LocalPathClass>();
     add<LocalPathProvisioner>();
     if (context_.options.helm_charts) add<HelmChartController>();

@@ -1,5 +1,7 @@
 """Storage that a cluster has by itself: local-path volumes on both nodes, claims that wait for their first pod."""
 
+import glob
+import json
 import os
 import unittest
 
@@ -194,6 +196,51 @@ class Storage(unittest.TestCase):
         self.api.delete(self.core + "/persistentvolumeclaims/c")
         eventually(lambda: not os.path.exists(path), 30, "the directory removed")
 
+    def test_a_class_keeps_growing_volumes_on_a_second_disk(self):
+        host, disk = self.cluster.host, os.path.join(self.cluster.host.folder, "hdd")
+        os.makedirs(disk + "/films")
+        config = json.dumps({"nodePathMap": [{"node": host.name, "paths": [disk]}]})
+        self.api.create("/api/v1/namespaces/kube-system/configmaps",
+                        {"metadata": {"name": "local-path-config"}, "data": {"config.json": config}})
+        self.api.create("/apis/storage.k8s.io/v1/storageclasses", {
+            "metadata": {"name": "hdd", "annotations": {"defaultVolumeType": "local"}}, "provisioner": "rancher.io/local-path",
+            "volumeBindingMode": "WaitForFirstConsumer", "allowVolumeExpansion": True,
+            "parameters": {"nodePath": disk, "pathPattern": "{{ .PVC.Namespace }}/{{ .PVC.Name }}/"}})
+        self.api.create(self.core + "/persistentvolumeclaims", claim("c", "hdd"))
+        self.run_pod("p", self.uses(), host.name)
+        path, own = f"{disk}/{self.space}/c", self.core + "/persistentvolumeclaims/c"
+        self.assertEqual(os.listdir(path), ["who"])
+        self.api.patch("merge", own, {"spec": {"resources": {"requests": {"storage": "1Gi"}}}})
+        eventually(lambda: self.api.get(own)["status"]["capacity"]["storage"] == "1Gi", 10, "the new size")
+        self.remove_pod("p")
+        # A bind mount from the same disk is not part of the volume.
+        host.run("sh", "-c", f"touch {disk}/films/one && mkdir {path}/films && mount --bind {disk}/films {path}/films")
+        self.api.delete(own)
+        eventually(lambda: not os.path.exists(path + "/who"), 30, "the volume's files removed")
+        host.run("umount", path + "/films")
+        eventually(lambda: not os.path.exists(path), 30, "the directory removed")
+        self.assertEqual(os.listdir(disk + "/films"), ["one"])
+
+    def test_a_claim_gets_the_pods_group_and_is_where_backup_tools_look(self):
+        host = self.cluster.host
+        self.api.create(self.core + "/persistentvolumeclaims", claim("c"))
+        uid = self.run_pod("first", self.uses(), host.name)["metadata"]["uid"]
+        [found] = glob.glob(f"/proc/{host.first_pid}/root{self.cluster.data}/agent/pods/{uid}/volumes/*/{self.bound()}")
+        self.assertEqual(os.listdir(found), ["who"])
+        who = self.api.get(f"{VOLUMES}/{self.bound()}")["spec"]["local"]["path"] + "/who"
+        self.run_pod("beside", self.uses(), securityContext={"fsGroup": 3000})
+        self.assertEqual(os.stat(who).st_gid, 0)
+        eventually(lambda: any(each["reason"] == "AlreadyMountedVolume" for each in self.api.get(self.core + "/events")["items"]),
+                   10, "the event")
+        self.remove_pod("first")
+        self.remove_pod("beside")
+        self.run_pod("second", self.uses(), securityContext={"runAsUser": 1000, "fsGroup": 2000})
+        self.assertEqual(os.stat(who).st_gid, 2000)
+        self.assertEqual(self.cluster.exec(self.space, "second", "cat", "/data/who").stdout.split(), ["0", "0", "1000"])
+        self.remove_pod("second")
+        self.api.delete(self.core + "/persistentvolumeclaims/c")
+        eventually(lambda: not os.path.exists(os.path.dirname(who)), 30, "the directory removed")
+
     def test_a_read_only_claim_cannot_be_written(self):
         path = os.path.join(self.cluster.data, "disk-" + self.space)
         os.makedirs(path + "/part")
@@ -236,3 +283,36 @@ class WithoutStorage(unittest.TestCase):
         cluster.flags = ["--disable", "local-storage,traefik"]
         cluster.start()
         eventually(lambda: cluster.api.request("GET", path).status == 404, 10, "no class")
+
+
+class UpgradedStorage(unittest.TestCase):
+    @fixture.for_machines(os.environ.get("MK_OTHER_RELEASE"), "another release, named by MK_OTHER_RELEASE")
+    def test_pods_of_an_earlier_release_keep_their_volumes_and_give_them_up(self):
+        cluster = Cluster(fixture.lab, "older")
+        cluster.mk = os.environ["MK_OTHER_RELEASE"]
+        cluster.start().with_node()
+        self.addCleanup(cluster.host.end)
+        space = cluster.namespace()
+        core = f"/api/v1/namespaces/{space}"
+        for name in ("hostpath", "local"):
+            body = claim(name)
+            body["metadata"]["annotations"] = {"volumeType": name} if name == "local" else {}
+            cluster.api.create(core + "/persistentvolumeclaims", body)
+        volumes = [{"name": name, "persistentVolumeClaim": {"claimName": name}} for name in ("hostpath", "local")]
+        mounts = [{"name": each["name"], "mountPath": "/" + each["name"]} for each in volumes]
+        spec = {"volumes": volumes, "securityContext": {"fsGroup": 2000}}
+        cluster.api.create(core + "/pods", pod("p", spec=spec, volumeMounts=mounts))
+        eventually(lambda: must_be_ready(cluster.pod(space, "p")), 60, "the pod")
+        cluster.exec(space, "p", "sh", "-c", "umask 077; echo kept | tee /local/file > /hostpath/file")
+        cluster.kill()
+        cluster.mk = fixture.lab.mk
+        cluster.start()
+        eventually(lambda: cluster.api.get("/apis/storage.k8s.io/v1/storageclasses/local-path").get("allowVolumeExpansion"),
+                   30, "the upgraded class")
+        eventually(lambda: "io~local-volume/pvc-" in cluster.host.run("cat", "/proc/mounts").stdout, 30, "the adopted volume")
+        cluster.api.delete(core + "/pods/p")
+        eventually(lambda: not cluster.pods(space), 60, "the pod gone")
+        files = glob.glob(cluster.data + "/storage/*/file")
+        self.assertEqual([(os.stat(each).st_mode & 0o777, os.stat(each).st_size) for each in files], [(0o600, 5)] * 2)
+        cluster.api.delete(core + "/persistentvolumeclaims")
+        eventually(lambda: not os.listdir(cluster.data + "/storage"), 60, "the directories removed")

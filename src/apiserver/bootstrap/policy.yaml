@@ -404,6 +404,8 @@ controllers:
     - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get, list, patch, update, watch]}
     - {apiGroups: [""], resources: [nodes], verbs: [get, list, watch]}
     - {apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [create, delete, get, list, watch]}
+    - {apiGroups: [storage.k8s.io], resources: [storageclasses], resourceNames: [local-path], verbs: [update]}
+    - {apiGroups: [""], resources: [configmaps], resourceNames: [local-path-config], verbs: [get]}
     - {apiGroups: ["", events.k8s.io], resources: [events], verbs: [create, patch, update]}
   persistent-volume-binder:
     - {apiGroups: [""], resources: [persistentvolumes], verbs: [create, delete, get, list, update, watch]}

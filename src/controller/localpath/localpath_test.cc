@@ -1,6 +1,10 @@
+#include <random>
+
 #include "kit/test_world.h"
+#include "localpath/location.h"
 #include "localpath/plan.h"
 #include "mk/api/volume_matching.h"
+#include "mk/base/strings.h"
 
 using namespace mk;
 using namespace mk::controller;
@@ -18,7 +22,9 @@ constexpr char kClaim[] =
     "status: {phase: Pending}}";
 constexpr char kNode[] =
     "{apiVersion: v1, kind: Node, metadata: {name: n1, labels: {kubernetes.io/hostname: host1}, annotations: "
-    "{mk.io/local-path-folder: /data/storage}}, status: {conditions: [{type: Ready, status: 'True'}]}}";
+    "{mk.io/local-path-folder: /data/storage, volumes.kubernetes.io/controller-managed-attach-detach: "
+    "'true'}}, "
+    "status: {conditions: [{type: Ready, status: 'True'}]}}";
 
 api::Object object(const std::string& text) {
   return api::Object(api::parse_yaml(text).value());
@@ -46,6 +52,24 @@ void remove(World& world, const api::Gvr& gvr, api::Key key) {
   world.settle(5s);
 }
 
+api::Object class_with(const api::JsonObject& parameters) {
+  auto json = localpath::storage_class();
+  api::set(json, "parameters", parameters);
+  return api::Object(json);
+}
+// The path, or the refusal.
+std::string planned_path(const api::JsonObject& parameters, const std::string& config = "{}",
+                         const std::string& note = "x") {
+  auto json = object(kClaim).json();
+  api::set(json, "metadata.annotations", api::JsonObject{{"note", note}, {"example.com/dir", "films"}});
+  const api::Object map(api::Json(api::JsonObject{{"data", api::JsonObject{{"config.json", config}}}}));
+  const auto plan = localpath::plan_volume(api::Object(json), class_with(parameters), object(kNode), map);
+  return plan.ok() ? std::string(api::str(*plan, "spec.local.path")) : "refused: " + plan.error().message();
+}
+bool refused(const std::string& path, const char* why) {
+  return path.starts_with("refused: ") && path.find(why) != std::string::npos;
+}
+
 }  // namespace
 
 TEST_CASE("a local volume is planned on the node, and what no directory can be is refused") {
@@ -54,7 +78,7 @@ TEST_CASE("a local volume is planned on the node, and what no directory can be i
   const auto plan = localpath::plan_volume(object(kClaim), storage_class, node);
   REQUIRE(plan.ok());
   CHECK(api::str(*plan, "metadata.name") == "pvc-u1");
-  CHECK(api::str(*plan, "spec.hostPath.path") == "/data/storage/pvc-u1_default_data");
+  CHECK(api::str(*plan, "spec.local.path") == "/data/storage/pvc-u1_default_data");
   CHECK(api::str(*plan, "spec.capacity.storage") == "1Gi");
   CHECK(api::str(*plan, "spec.persistentVolumeReclaimPolicy") == "Delete");
   CHECK(api::to_json(*api::find(*plan, "spec.nodeAffinity")).find("host1") != std::string::npos);
@@ -141,4 +165,135 @@ TEST_CASE("a pod's ephemeral volume gets a claim that the pod owns") {
   CHECK(controlled_by(made, "pu"));
   CHECK(made.label("a") == "b");
   CHECK(api::str(made.json(), "spec.resources.requests.storage") == "1Gi");
+}
+
+TEST_CASE("an ephemeral volume gets its claim once a foreign claim of that name is gone") {
+  World world;
+  world.put(kClaims, "{metadata: {name: p-scratch, namespace: default, uid: foreign}, spec: {}}");
+  world.put(kPods,
+            "{metadata: {name: p, namespace: default, uid: pu}, spec: {volumes: [{name: scratch, ephemeral: "
+            "{volumeClaimTemplate: {spec: {}}}}]}, status: {phase: Pending}}");
+  world.server.erase(kClaims, api::Key("default", "p-scratch"));
+  world.settle();
+  const auto made = world.server.find(kClaims, api::Key("default", "p-scratch"));
+  CHECK((made && controlled_by(made, "pu")));
+}
+
+TEST_CASE("nodePath must be the node's folder or be listed for the node") {
+  const std::string everywhere = R"({"node": "DEFAULT_PATH_FOR_NON_LISTED_NODES", "paths": ["/mnt/hdd/"]})";
+  const std::string config = R"({"nodePathMap": [)" + everywhere + "]}";
+  CHECK(planned_path({{"nodePath", "/mnt//hdd"}}, config) == "/mnt/hdd/pvc-u1_default_data");
+  CHECK(planned_path({{"nodePath", "/data/storage/"}}) == "/data/storage/pvc-u1_default_data");
+  CHECK(planned_path({{"nodePath", "/mnt/hdd"}}, R"({"storageClassConfigs": {"local-path": )" + config +
+                                                     "}}") == "/mnt/hdd/pvc-u1_default_data");
+  for (const char* path : {"/etc", "/mnt/hdd/below", "/mnt"})
+    CHECK(refused(planned_path({{"nodePath", path}}, config), "nodePathMap"));
+  for (const char* path : {"/", "mnt/hdd", "/mnt/hdd/../hdd"})
+    CHECK(refused(planned_path({{"nodePath", path}}, config), "absolute path"));
+  CHECK(refused(planned_path({{"nodePath", "/mnt/hdd"}},
+                             R"({"nodePathMap": [{"node": "n1", "paths": []}, )" + everywhere + "]}"),
+                "nodePathMap"));
+  CHECK(refused(planned_path({{"nodePath", "/mnt/hdd"}}, "{"), "config.json"));
+  CHECK(refused(planned_path({{"userPattern", "1"}}), "not supported"));
+  const auto first_release = object("{metadata: {name: n1, annotations: {mk.io/local-path-folder: /data}}}");
+  CHECK(localpath::plan_volume(object(kClaim), class_with({}), first_release).ok());
+  CHECK(localpath::plan_volume(object(kClaim), class_with({{"nodePath", "/data"}}), first_release)
+            .error()
+            .is(Reason::kServiceUnavailable));
+}
+
+TEST_CASE("pathPattern names the directory of a claim") {
+  const std::string prefix = "{{ .PVC.Namespace }}/{{.PVC.Name}}/";
+  const auto path = [](const std::string& pattern) { return planned_path({{"pathPattern", pattern}}); };
+  CHECK(path(prefix) == "/data/storage/default/data");
+  CHECK(path(prefix + " {{- .PVName -}} \n") == "/data/storage/default/data/pvc-u1");
+  CHECK(path(prefix + R"({{ index .PVC.Annotations "example.com/dir" }}-{{ .PVC.Annotations.note }})") ==
+        "/data/storage/default/data/films-x");
+  CHECK(refused(path("{{ .PVC.Name }}"), "must start with"));
+  CHECK(planned_path({{"pathPattern", "/{{ .PVC.Name }}"}, {"allowUnsafePathPattern", "true"}}) ==
+        "/data/storage/data");
+  CHECK(refused(path(prefix + "../other"), "\"..\""));
+  CHECK(refused(path(prefix + "{{ .PVC.Labels.none }}"), "no value"));
+  CHECK(refused(path(prefix + "{{ .PVC.Name | upper }}"), "not supported"));
+  CHECK(refused(path(prefix + "{{ .PVName"), "not closed"));
+  auto json = object(kClaim).json();
+  api::set(json, "metadata.name", api::text(std::string(253, 'a')));
+  CHECK(localpath::directory_of(api::Object(json), class_with({})).value().size() == 255);
+}
+
+TEST_CASE("no pattern and no annotation leads outside the base directory") {
+  const std::vector<std::string> pieces{"..",
+                                        ".",
+                                        "/",
+                                        "/",
+                                        "a",
+                                        " ",
+                                        "{{",
+                                        "}}",
+                                        "- ",
+                                        " -",
+                                        "\"",
+                                        "index ",
+                                        "{{ .PVC.Annotations.note }}",
+                                        ".PVName",
+                                        std::string(1, '\0')};
+  std::mt19937 random(37);
+  const auto text = [&] {
+    std::string out;
+    for (auto left = 1 + random() % 6; left > 0; --left) out += pieces[random() % pieces.size()];
+    return out;
+  };
+  int accepted = 0;
+  for (int i = 0; i < 3000; ++i) {
+    const std::string pattern = text(), note = text();
+    const std::string path =
+        planned_path({{"pathPattern", pattern}, {"allowUnsafePathPattern", "true"}}, "{}", note);
+    if (path.starts_with("refused: ")) continue;
+    ++accepted;
+    CAPTURE(pattern, note, path);
+    REQUIRE(path.starts_with("/data/storage/"));
+    for (const auto name : split(std::string_view(path).substr(1), '/'))
+      REQUIRE((!name.empty() && name != "." && name != ".." && name.find('\0') == std::string::npos));
+  }
+  CHECK(accepted > 300);
+}
+
+TEST_CASE("a claim waits while another volume has its path") {
+  World world;
+  world.put(kNodes, kNode);
+  world.server.put(kClasses, class_with({{"pathPattern", "{{ .PVC.Namespace }}/{{ .PVC.Name }}/"}}).json());
+  world.put(kVolumes,
+            "{metadata: {name: former, labels: {mk.io/local-path-node: n1}, annotations: "
+            "{pv.kubernetes.io/provisioned-by: "
+            "rancher.io/local-path}}, spec: {local: {path: /data/storage/default/data/inner}}}");
+  world.put(kClaims, kClaim);
+  select(world, "n1");
+  CHECK_FALSE(volume(world));
+  world.server.erase(kVolumes, api::Key("", "former"));
+  world.settle(16s);
+  REQUIRE(volume(world));
+  CHECK(volume(world).annotation(kLocalPathFolder) == "/data/storage");
+}
+
+TEST_CASE("a local-path claim takes a larger size") {
+  World world;
+  world.put(kNodes, kNode);
+  world.put(kClaims, kClaim);
+  select(world, "n1");
+  edit(world, kClaims, "data",
+       [](api::Json& json) { api::set(json, "spec.resources.requests.storage", "3Gi"); });
+  CHECK(volume(world).text_at("spec.capacity.storage") == "3Gi");
+  CHECK(claim(world).text_at("status.capacity.storage") == "3Gi");
+}
+
+TEST_CASE("only the packaged class of the first release is upgraded") {
+  const std::string first =
+      "{metadata: {name: local-path, labels: {app.kubernetes.io/managed-by: mk}, annotations: "
+      "{defaultVolumeType: hostPath}}";
+  const auto newer = localpath::upgraded(object(first + "}"));
+  REQUIRE(newer);
+  CHECK(api::flag(*newer, "allowVolumeExpansion"));
+  CHECK(api::str(*newer, "metadata.annotations.defaultVolumeType") == "local");
+  CHECK_FALSE(localpath::upgraded(object(first + ", allowVolumeExpansion: true}")));
+  CHECK_FALSE(localpath::upgraded(object("{metadata: {name: local-path}}")));
 }

@@ -2,7 +2,10 @@
 
 #include <fmt/format.h>
 
+#include "localpath/location.h"
 #include "mk/api/volume_matching.h"
+#include "mk/base/strings.h"
+#include "mk/client/attachment.h"
 
 namespace mk::controller::localpath {
 
@@ -32,8 +35,14 @@ Result<void> check_claim(const Object& claim, const Object& storage_class) {
     return never("volumes cannot be made from a data source");
   if (api::str(claim.json(), "spec.volumeMode", "Filesystem") != "Filesystem")
     return never("block volumes are not supported");
-  for (const auto& parameter : api::object(storage_class.json(), "parameters"))
-    return never(fmt::format("storage class parameter \"{}\" is not supported", std::string_view(parameter.key())));
+  for (const auto& parameter : api::object(storage_class.json(), "parameters")) {
+    const std::string_view name = parameter.key();
+    if (name != "nodePath" && name != "pathPattern" && name != "allowUnsafePathPattern")
+      return never(
+          fmt::format("storage class parameter \"{}\" is not supported; use nodePath, pathPattern or "
+                      "allowUnsafePathPattern",
+                      name));
+  }
   return ok();
 }
 
@@ -49,12 +58,43 @@ JsonObject one_node(const Object& node) {
   return JsonObject{{"required", std::move(required)}};
 }
 
+// The kubelet of mk's first release knows no base directories. It is the one that lacks this annotation.
+bool has_first_kubelet(const Object& node) {
+  return node.annotation(client::kManagedAttachDetach).empty();
+}
+
 // hostPath, or a local volume where the claim or else its class asks for one (k3s' annotations).
-void set_source(Json& volume, const Object& claim, const Object& storage_class, const std::string& path) {
-  auto type = claim.annotation("volumeType");
-  if (type.empty()) type = storage_class.annotation("defaultVolumeType");
+Result<void> set_source(Json& volume, const Object& claim, const Object& storage_class,
+                        const std::string& path) {
+  auto type = to_lower(claim.annotation("volumeType"));
+  if (type.empty()) type = to_lower(storage_class.annotation("defaultVolumeType"));
+  if (!type.empty() && type != "local" && type != "hostpath")
+    return never(fmt::format("volume type \"{}\" is not supported; use local or hostPath", type));
   api::set(volume, type == "local" ? "spec.local.path" : "spec.hostPath.path", api::text(path));
   if (type != "local") api::set(volume, "spec.hostPath.type", "DirectoryOrCreate");
+  return ok();
+}
+
+// The directory below which a class with parameters keeps its volumes on this node.
+Result<std::string> base_directory(const Object& storage_class, const Object& node, const Object& config) {
+  const auto elsewhere = [&node](const std::string& why) {
+    return Error(Reason::kServiceUnavailable, fmt::format("node \"{}\" {}", node.name(), why));
+  };
+  if (has_first_kubelet(node)) return elsewhere("must be upgraded to support nodePath and pathPattern");
+  const auto folder = node.annotation(kLocalPathFolder),
+             wanted = api::str(storage_class.json(), "parameters.nodePath");
+  const std::string own = "/" + clean_path(folder).value_or("");
+  if (wanted.empty()) return folder.starts_with('/') && own != "/" ? own : std::string(folder);
+  const auto clean = clean_path(wanted);
+  if (!wanted.starts_with('/') || !clean.ok())
+    return never(fmt::format("nodePath \"{}\" must be an absolute path below / without \"..\"", wanted));
+  const std::string path = "/" + *clean;
+  if (path == own) return path;
+  MK_ASSIGN(const bool listed, is_configured(config, storage_class.name(), node.name(), path));
+  if (listed) return path;
+  return elsewhere(
+      fmt::format("does not have the nodePath {}; add it to nodePathMap in the ConfigMap kube-system/{}",
+                  path, kConfigName));
 }
 
 }  // namespace
@@ -62,26 +102,38 @@ void set_source(Json& volume, const Object& claim, const Object& storage_class, 
 Json storage_class() {
   JsonObject labels{{std::string(kManagedBy), "mk"}};
   JsonObject annotations{{"storageclass.kubernetes.io/is-default-class", "true"},
-                         {"defaultVolumeType", "hostPath"}};
+                         {"defaultVolumeType", "local"}};
   JsonObject metadata{{"name", api::text(kClassName)},
                       {"labels", std::move(labels)},
                       {"annotations", std::move(annotations)}};
   return JsonObject{{"apiVersion", "storage.k8s.io/v1"}, {"kind", "StorageClass"},
                     {"metadata", std::move(metadata)},   {"provisioner", api::text(kLocalPath)},
-                    {"reclaimPolicy", "Delete"},         {"volumeBindingMode", "WaitForFirstConsumer"}};
+                    {"reclaimPolicy", "Delete"},         {"volumeBindingMode", "WaitForFirstConsumer"},
+                    {"allowVolumeExpansion", true}};
 }
 
 bool packaged(const Object& storage_class) {
   return storage_class.label(kManagedBy) == "mk";
 }
 
+std::optional<Json> upgraded(const Object& storage_class) {
+  if (!packaged(storage_class) || api::find(storage_class.json(), "allowVolumeExpansion") != nullptr)
+    return std::nullopt;
+  Json out = storage_class.json();
+  api::set(out, "allowVolumeExpansion", true);
+  if (storage_class.annotation("defaultVolumeType") == "hostPath")
+    api::set(out, "metadata.annotations.defaultVolumeType", "local");
+  return out;
+}
+
 std::string volume_name(const Object& claim) {
   return "pvc-" + std::string(claim.uid());
 }
 
-Result<Json> plan_volume(const Object& claim, const Object& storage_class, const Object& node) {
+Result<Json> plan_volume(const Object& claim, const Object& storage_class, const Object& node,
+                         const Object& config) {
   MK_TRY(check_claim(claim, storage_class));
-  const auto folder = node.annotation(kLocalPathFolder);
+  std::string folder(node.annotation(kLocalPathFolder));
   if (folder.empty())
     return Error(Reason::kServiceUnavailable,
                  fmt::format("node \"{}\" keeps no local volumes (it has no annotation {})", node.name(),
@@ -90,15 +142,19 @@ Result<Json> plan_volume(const Object& claim, const Object& storage_class, const
   JsonArray finalizers{api::text(kLocalPathFinalizer)};
   JsonObject labels{{std::string(kLocalPathNode), api::text(node.name())}};
   JsonObject annotations{{std::string(kProvisionedBy), api::text(kLocalPath)}};
+  auto directory = directory_of(claim, storage_class);
+  if (!directory.ok()) return std::move(directory).error().wrap("pathPattern");
+  if (!api::object(storage_class.json(), "parameters").empty()) {
+    MK_ASSIGN(folder, base_directory(storage_class, node, config));
+    annotations[kLocalPathFolder] = folder;
+  }
   JsonObject metadata{{"name", api::text(name)},
                       {"labels", std::move(labels)},
                       {"annotations", std::move(annotations)},
                       {"finalizers", std::move(finalizers)}};
   Json volume =
       JsonObject{{"apiVersion", "v1"}, {"kind", "PersistentVolume"}, {"metadata", std::move(metadata)}};
-  // Readable for people who look into the folder; the uid in front makes it unique.
-  set_source(volume, claim, storage_class,
-             fmt::format("{}/{}_{}_{}", folder, name, claim.ns(), claim.name()));
+  MK_TRY(set_source(volume, claim, storage_class, folder + "/" + *directory));
   api::set(volume, "spec.accessModes", api::list(claim.json(), "spec.accessModes"));
   api::set(volume, "spec.capacity.storage",
            api::text(api::str(claim.json(), "spec.resources.requests.storage")));

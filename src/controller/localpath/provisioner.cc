@@ -1,8 +1,11 @@
 #include "localpath/provisioner.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 #include "kit/finalizers.h"
+#include "localpath/location.h"
 #include "localpath/plan.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_matching.h"
@@ -24,6 +27,14 @@ std::vector<std::string> node_of_volume(const Object& volume) {
   if (!ours(volume)) return {};
   return {std::string(volume.label(kLocalPathNode))};
 }
+
+std::string_view path_of(const Object& volume) {
+  return api::str(volume.json(), "spec.hostPath.path", api::str(volume.json(), "spec.local.path"));
+}
+
+// A claim that cannot be served is looked at again, because its class, the ConfigMap or the volume in its way
+// may have changed.
+constexpr auto kProvisionRetry = std::chrono::seconds(15);
 
 }  // namespace
 
@@ -69,11 +80,29 @@ rt::Task<Result<void>> LocalPathProvisioner::provision(Object claim) {
   if (volumes_.get(api::Key("", localpath::volume_name(claim)))) co_return ok();  // the binder's turn
   const auto node = nodes_.get(api::Key("", node_name));
   if (!node) co_return co_await choose_again(claim, "node \"" + node_name + "\" not found");
-  auto planned = localpath::plan_volume(claim, storage_class, node);
+  Object config;
+  if (!api::str(storage_class.json(), "parameters.nodePath").empty()) {
+    auto found =
+        co_await client().get(api::resources::kConfigMaps, api::Key("kube-system", localpath::kConfigName));
+    if (!found.ok() && !found.error().is(Reason::kNotFound)) co_return std::move(found).error();
+    config = found.value_or(Object());
+  }
+  auto planned = localpath::plan_volume(claim, storage_class, node, config);
+  if (planned.ok() && !api::str(storage_class.json(), "parameters.pathPattern").empty()) {
+    const Object wanted(*planned);
+    for (const auto& other : volumes_.by_index(kVolumesByNode, node_name))
+      if (other.name() != wanted.name() && localpath::paths_overlap(path_of(wanted), path_of(other)))
+        planned = Error(
+            Reason::kInvalid,
+            fmt::format("the path {} overlaps with that of the PersistentVolume {}; delete that object, or "
+                        "use .PVName in pathPattern",
+                        path_of(wanted), other.name()));
+  }
   if (!planned.ok()) {
     const std::string why(planned.error().message());
     if (planned.error().is(Reason::kServiceUnavailable)) co_return co_await choose_again(claim, why);
     event(claim, "Warning", "ProvisioningFailed", why);
+    enqueue_after(claim.key(), kProvisionRetry);
     co_return ok();
   }
   Object volume(std::move(planned).value());
@@ -131,6 +160,8 @@ void LocalPathClass::start() {
 rt::Task<Result<void>> LocalPathClass::reconcile(api::Key key) {
   const auto present = classes_.get(key);
   if (context().options.local_storage) {
+    if (const auto newer = present ? localpath::upgraded(present) : std::nullopt)
+      MK_CO_TRY(co_await client().update(kClasses, Object(*newer), "", client::WriteOptions()));
     if (present) co_return ok();
     Object wanted(localpath::storage_class());
     auto made = co_await client().create(kClasses, "", std::move(wanted), client::WriteOptions());

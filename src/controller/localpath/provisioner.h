@@ -30,7 +30,8 @@ class LocalPathProvisioner : public Controller {
 };
 
 // The StorageClass local-path: made at start when it is missing, as k3s does with what it packages (so a user
-// may change it, and it stays changed), or removed if it is mk's own and the component is disabled.
+// may change it, and it stays changed; only that of the first release is upgraded, once), or removed if it is
+// mk's own and the component is disabled.
 class LocalPathClass : public Controller {
  public:
   explicit LocalPathClass(Context& context);

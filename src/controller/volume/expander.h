@@ -1,0 +1,19 @@
+#pragma once
+
+#include "kit/controller.h"
+
+namespace mk::controller {
+
+// Handles bound claims that request more than they have. A local-path volume has no size limit, so the volume
+// and then the claim just take the new size. Other volumes are grown by their driver's resizer.
+class VolumeExpander : public Controller {
+ public:
+  explicit VolumeExpander(Context& context);
+
+ private:
+  rt::Task<Result<void>> reconcile(api::Key key) override;
+
+  client::Informer& claims_;
+};
+
+}  // namespace mk::controller
