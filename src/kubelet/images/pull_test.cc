@@ -62,8 +62,8 @@ TEST_CASE("finished layers survive a failed pull until they expire or are discar
     down = false;
     REQUIRE(run(store.loop, restarted.pull(name, {})).ok());
     CHECK(registry.count(image.layers[1 - broken]) == 1);
-    run(store.loop, restarted.discard(UnfinishedPulls::kExpired));
-    CHECK(files_in(store, "/images/blobs/sha256") == 1);
+    // A pull returns before the sweep that it starts has ended.
+    poll_until(store.loop, [&] { return files_in(store, "/images/blobs/sha256") == 1; });
     CHECK(files_in(store, "/images/leases") == 0);
     return;
   }
@@ -77,7 +77,8 @@ TEST_CASE("finished layers survive a failed pull until they expire or are discar
     run(store.loop, restarted.discard(UnfinishedPulls::kAll));
     CHECK(files_in(store, "/images/partial") == 0);
   }
-  CHECK(files_in(store, "/layers") + files_in(store, "/images/blobs/sha256") == 0);
+  poll_until(store.loop,
+             [&] { return files_in(store, "/layers") + files_in(store, "/images/blobs/sha256") == 0; });
 }
 
 TEST_CASE("removal frees space during a pull and spares what the pull needs", "[root]") {
@@ -96,7 +97,7 @@ TEST_CASE("removal frees space during a pull and spares what the pull needs", "[
   poll_until(store.loop, [&] { return second.count(fresh.layers[1]) == 1; });
   store.remove(old.config);
   run(store.loop, store.images.discard(UnfinishedPulls::kAll));
-  CHECK(files_in(store, "/layers") == 1);
+  poll_until(store.loop, [&] { return files_in(store, "/layers") == 1; });
   held = false;
   poll_until(store.loop, [&] { return pods.size() == 0; });
   CHECK(store.images.find(second.host() + "/a:v1"));
