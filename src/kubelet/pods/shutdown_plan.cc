@@ -46,6 +46,7 @@ class PodShutdown {
     deadline_ =
         std::min(group_ends, environment_.clock.mono() + bounded_seconds(of_pod(kGraceAnnotation, 30)));
     std::vector<rt::Task<>> first;
+    first.reserve(pod_.containers.size());
     for (const auto& container : pod_.containers) first.push_back(begin_stop(container));
     co_await rt::all(std::move(first));
     for (const auto& container : pod_.containers)

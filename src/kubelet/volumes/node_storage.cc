@@ -4,6 +4,7 @@
 
 #include "context/events.h"
 #include "files/fs.h"
+#include "files/mounter.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
 #include "mk/base/real_path.h"
