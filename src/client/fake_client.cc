@@ -325,7 +325,7 @@ Result<api::Object> FakeClient::remove_now(const api::Gvr& resource, const api::
     return live;
   }
   if (live.deleting() && grace == api::num(next, "metadata.deletionGracePeriodSeconds")) return live;
-  const auto when = clock_.now() + std::chrono::seconds(grace);
+  const auto when = clock_.now() + std::chrono::seconds(std::min<std::int64_t>(grace, INT32_MAX));
   api::set(next, "metadata.deletionTimestamp", api::text(rt::format_time(when)));
   api::set(next, "metadata.deletionGracePeriodSeconds", grace);
   if (!live.deleting()) api::set(next, "metadata.generation", live.generation() + 1);

@@ -96,6 +96,17 @@ TEST_CASE("an eviction may expect a certain pod") {
   CHECK(api::num(api.get(pod).json(), "metadata.deletionGracePeriodSeconds") == 5);
 }
 
+TEST_CASE("a grace period of centuries ends in the future and can be shortened") {
+  TestApi api;
+  const auto pod = running_pod(api, "a");
+  const auto end_with = [&](const std::string& seconds) {
+    REQUIRE(api.run(evict(api, pod, "{deleteOptions: {gracePeriodSeconds: " + seconds + "}}")).ok());
+    return rt::parse_time(api::str(api.get(pod).json(), "metadata.deletionTimestamp")).value();
+  };
+  const auto late = end_with("9000000000000");
+  CHECK(late - end_with("5") == std::chrono::seconds(INT32_MAX - 5));
+}
+
 TEST_CASE("pods that do not serve are let go as the budget says") {
   TestApi api;
   const auto pod = running_pod(api, "a");

@@ -1,3 +1,5 @@
+#include <algorithm>
+
 #include "cacher/cached_object.h"
 #include "errors/errors.h"
 #include "registry/registry.h"
@@ -60,6 +62,11 @@ std::int64_t grace_for(Strategy& strategy, const Json& object, const client::Del
   return options.grace_period_seconds >= 0 ? options.grace_period_seconds : std::max<std::int64_t>(usual, 0);
 }
 
+// At most 68 years, because a longer period would overflow the clock into the past.
+std::chrono::seconds grace_duration(std::int64_t seconds) {
+  return std::chrono::seconds(std::clamp<std::int64_t>(seconds, 0, INT32_MAX));
+}
+
 // Marks the object as being deleted; a later request can only shorten the grace. True if anything changed.
 bool mark_deleting(Json& object, std::int64_t grace, rt::WallTime now) {
   const bool already = api::find(object, "metadata.deletionTimestamp") != nullptr;
@@ -69,9 +76,8 @@ bool mark_deleting(Json& object, std::int64_t grace, rt::WallTime now) {
   rt::WallTime since = now;
   if (const auto end =
           already ? rt::parse_time(api::str(object, "metadata.deletionTimestamp")) : std::nullopt)
-    since = *end - std::chrono::seconds(old_grace);
-  api::set(object, "metadata.deletionTimestamp",
-           api::text(rt::format_time(since + std::chrono::seconds(grace))));
+    since = *end - grace_duration(old_grace);
+  api::set(object, "metadata.deletionTimestamp", api::text(rt::format_time(since + grace_duration(grace))));
   api::set(object, "metadata.deletionGracePeriodSeconds", grace);
   const std::int64_t generation = api::num(object, "metadata.generation");
   if (!already && generation > 0) api::set(object, "metadata.generation", generation + 1);

@@ -7,6 +7,7 @@
 #include "mk/api/schema.h"
 #include "mk/api/validation.h"
 #include "mk/base/strings.h"
+#include "view/pod_view.h"
 
 namespace mk::kubelet {
 
@@ -185,7 +186,7 @@ Json deleted_at(const Json& static_pod, rt::WallTime now) {
   Json out = static_pod;
   const auto grace = api::num(static_pod, "spec.terminationGracePeriodSeconds", 30);
   api::set(out, "metadata.deletionGracePeriodSeconds", grace);
-  api::set(out, "metadata.deletionTimestamp", text(rt::format_time(now + std::chrono::seconds(grace))));
+  api::set(out, "metadata.deletionTimestamp", text(rt::format_time(now + bounded_seconds(grace))));
   return out;
 }
 
