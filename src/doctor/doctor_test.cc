@@ -2,6 +2,7 @@
 
 #include "mk/base/strings.h"
 #include "mk/doctor/doctor.h"
+#include "mk/pki/certificate.h"
 
 using namespace mk;
 
@@ -191,11 +192,20 @@ ingresses: [{metadata: {name: a, namespace: shop}, spec: {ingressClassName: mk, 
 )";
   CHECK_THAT(only(ingress + "services: []\ncertificates: []"), Catch::Contains("TLS Secret tls does not"));
   CHECK(examine(ingress + "services: []\ncertificates: [{metadata: {name: tls, namespace: shop}}]").empty());
-  const auto with_acme = [&ingress](const std::string& hosts) {
+  pki::CertificateRequest request;
+  request.common_name = "shop.example";
+  request.not_after = pki::kEarliest;
+  request.dns_names = {"shop.example", "*.shop.example"};
+  const auto issued = pki::issue(pki::make_lasting_ca("ca", pki::kEarliest), request).value();
+  const auto with_acme = [&](const std::string& hosts, const std::string& ns = "kube-system") {
     return replace_all(ingress, "secretName: tls", "secretName: tls, hosts: " + hosts) +
-           "services: []\ncertificates: [{metadata: {name: mk-acme-shop.example, namespace: kube-system}}]";
+           "services: []\ncertificates: [{metadata: {name: a, namespace: " + ns +
+           ", labels: {mk.io/acme: certificate}}, data: {tls.crt: " + base64_encode(issued.certificate_pem) +
+           "}}]";
   };
-  CHECK(examine(with_acme("[shop.example]")).empty());
+  CHECK(examine(with_acme("[shop.example, www.shop.example]")).empty());
+  CHECK_THAT(only(with_acme("[a.b.shop.example]")), Catch::Contains("TLS Secret tls does not"));
+  CHECK_THAT(only(with_acme("[shop.example]", "shop")), Catch::Contains("TLS Secret tls does not"));
   CHECK_THAT(only(with_acme("[shop.example, wiki.example]")), Catch::Contains("TLS Secret tls does not"));
   CHECK_THAT(only(ingress + R"(services: [{metadata: {name: traefik}, spec: {type: LoadBalancer,
       ports: [{port: 80}]}, status: {loadBalancer: {ingress: [{ip: 10.0.0.1}]}}}])"),

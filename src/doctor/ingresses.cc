@@ -2,7 +2,9 @@
 #include <set>
 
 #include "mk/api/gateway_service.h"
+#include "mk/api/secrets.h"
 #include "mk/base/strings.h"
+#include "mk/pki/certificate.h"
 #include "rules.h"
 
 namespace mk::doctor {
@@ -47,10 +49,21 @@ bool is_web_balancer(const Json& service) {
 }
 
 // The gateway serves a certificate of its ACME client in place of a missing Secret.
-bool has_acme_certificates(const std::set<std::string>& certificates, const Json& tls) {
+std::set<std::string> acme_hosts(const Cluster& cluster) {
+  std::set<std::string> out;
+  for (const Json& each : items(cluster, "certificates")) {
+    const api::Object secret(each);
+    if (secret.ns() != api::kGatewayNamespace || secret.label("mk.io/acme") != "certificate") continue;
+    if (const auto info = pki::parse_certificate(api::secret_value(secret, "tls.crt")); info.ok())
+      for (const std::string& name : info->dns_names) out.insert(to_lower(name));
+  }
+  return out;
+}
+
+bool covers_hosts(const std::set<std::string>& names, const Json& tls) {
   const auto hosts = api::strings(tls, "hosts");
-  return !hosts.empty() && std::ranges::all_of(hosts, [&certificates](const std::string& host) {
-    return certificates.contains("kube-system/mk-acme-" + to_lower(host));
+  return !hosts.empty() && std::ranges::all_of(hosts, [&names](const std::string& host) {
+    return names.contains(host) || names.contains("*" + host.substr(std::min(host.find('.'), host.size())));
   });
 }
 
@@ -83,6 +96,7 @@ Findings examine_ingresses(const Cluster& cluster) {
     if (is_web_balancer(*service)) web_balancers.push_back(service);
   std::set<std::string> certificates;
   for (const Json& secret : items(cluster, "certificates")) certificates.insert(name_of(secret));
+  const auto issued = acme_hosts(cluster);
   for (const Json& ingress : items(cluster, "ingresses")) {
     const auto ns = api::str(ingress, "metadata.namespace");
     std::set<std::string> problems;
@@ -99,7 +113,7 @@ Findings examine_ingresses(const Cluster& cluster) {
       for (const Json& tls : api::list(ingress, "spec.tls"))
         if (const std::string name(api::str(tls, "secretName"));
             !name.empty() && cluster.lists.contains("certificates") &&
-            !certificates.contains(std::string(ns) + "/" + name) && !has_acme_certificates(certificates, tls))
+            !certificates.contains(std::string(ns) + "/" + name) && !covers_hosts(issued, tls))
           problems.insert("the TLS Secret " + name + " does not exist, or its type is not kubernetes.io/tls");
       if (const Json* service = shadowing_service(web_balancers, ingress))
         problems.insert("the LoadBalancer Service " + name_of(*service) +
