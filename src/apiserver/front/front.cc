@@ -184,6 +184,10 @@ rt::Task<Result<void>> Front::appeal(Call& call) {
 }
 
 rt::Task<> Front::answer(Call& call) {
+  if (call.info.escaped_path.find('%') != std::string::npos && !url_decode(call.info.escaped_path, false)) {
+    co_await answer_error(call, Error(Reason::kBadRequest, "the request path has an invalid percent escape"));
+    co_return;
+  }
   // A node that joins has no credentials that the API knows yet.
   if (Join::handles(call.info)) {
     if (parts_.auditor != nullptr && Join::is_join(call.info)) {

@@ -58,6 +58,10 @@ TEST_CASE("errors are Status objects in Kubernetes' words") {
       "namespace \"default\"");
   check_status(server.send(server.anonymous(), TestServer::request("GET", "/metrics")), 403, "Forbidden",
                "forbidden: User \"system:anonymous\" cannot get path \"/metrics\"");
+  for (const char* name : {"/%", "/a%2", "/%zz"})
+    check_status(server.get(kMaps + name), 400, "BadRequest",
+                 "the request path has an invalid percent escape");
+  CHECK(server.get(kMaps + "/%61").status == 200);
   const auto missing = server.get(kMaps + "/none");
   check_status(missing, 404, "NotFound", "configmaps \"none\" not found");
   CHECK(api::str(missing.json(), "details.name") == "none");
