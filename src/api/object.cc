@@ -15,16 +15,26 @@ namespace {
 
 // The fields that caches, selectors and controllers read of every object. Their places in the text are found
 // once for each version. A field comes before the one that contains it.
-constexpr RawPath kHotFields[] = {{"metadata", "name"},        {"metadata", "namespace"},
-                                  {"metadata", "uid"},         {"metadata", "labels"},
-                                  {"metadata", "annotations"}, {"metadata", "ownerReferences"},
-                                  {"metadata", "finalizers"},  {"metadata", "deletionTimestamp"},
-                                  {"spec", "nodeName"},        {"spec", "volumes"},
-                                  {"spec", "resourceClaims"},  {"spec", ""},
-                                  {"status", "phase"},         {"status", "conditions"},
-                                  {"status", "podIP"},         {"status", ""}};
+constexpr RawPath kHotFields[] = {{"metadata", "name"},
+                                  {"metadata", "namespace"},
+                                  {"metadata", "uid"},
+                                  {"metadata", "labels"},
+                                  {"metadata", "annotations"},
+                                  {"metadata", "ownerReferences"},
+                                  {"metadata", "finalizers"},
+                                  {"metadata", "deletionTimestamp"},
+                                  {"spec", "nodeName"},
+                                  {"spec", "volumes"},
+                                  {"spec", "resourceClaims"},
+                                  {"spec", "subdomain"},
+                                  {"spec", ""},
+                                  {"status", "phase"},
+                                  {"status", "conditions"},
+                                  {"status", "podIP"},
+                                  {"status", ""}};
 
 thread_local ObjectWork work_of_thread;
+std::atomic<std::uint64_t> saved_by_all_cells = 0;
 
 std::string_view take_key(std::string_view& path) {
   const std::string_view key = path.substr(0, path.find('.'));
@@ -45,11 +55,23 @@ struct Object::Cell {
 
   mutable std::mutex mutex;
   mutable std::atomic<bool> has_bytes = false, has_spans = false;
-  mutable SharedBytes bytes;  // before has_bytes: closed, or empty
+  bool stays_closed = false;
+  mutable std::uint32_t saved = 0;  // its part of saved_by_all_cells
+  mutable SharedBytes bytes;        // before has_bytes: closed, or empty
   Open open = nullptr;
   std::int64_t number = 0;  // for open()
   mutable std::weak_ptr<const Json> parsed;
   mutable Spans spans;
+
+  ~Cell() { count_savings(0); }
+
+  // Follows each change of `bytes`.
+  void count_savings(std::size_t opened_size) const {
+    if (saved != 0) saved_by_all_cells -= std::exchange(saved, 0);
+    if (opened_size == 0 || opened_size <= bytes.size()) return;
+    saved = static_cast<std::uint32_t>(opened_size - bytes.size());
+    saved_by_all_cells += saved;
+  }
 
   const Spans& spans_in(std::string_view text) const {
     if (has_spans.load(std::memory_order_acquire)) return spans;
@@ -103,12 +125,31 @@ Object::Object(SharedBytes bytes) {
   cell_ = std::move(cell);
 }
 
-Object::Object(SharedBytes closed, std::int64_t number, Open open) {
+Object::Object(SharedBytes closed, std::int64_t number, Open open, std::size_t size) {
   auto cell = std::make_shared<Cell>();
   cell->bytes = std::move(closed);
   cell->number = number;
   cell->open = open;
+  cell->count_savings(size);
   cell_ = std::move(cell);
+}
+
+Object Object::compressible(SharedBytes bytes, Open open) {
+  auto cell = std::make_shared<Cell>();
+  cell->bytes = std::move(bytes);
+  cell->open = open;
+  cell->stays_closed = true;
+  Object out;
+  out.cell_ = std::move(cell);
+  return out;
+}
+
+void Object::compress(SharedBytes compressed) const {
+  MK_ASSERT(cell_ && cell_->stays_closed);
+  const std::size_t size = text().size();
+  const std::lock_guard lock(cell_->mutex);
+  cell_->bytes = std::move(compressed);
+  cell_->count_savings(size);
 }
 
 Object::Object(std::shared_ptr<const Cell> cell) : cell_(std::move(cell)) {
@@ -161,10 +202,12 @@ SharedBytes Object::bytes() const {
   if (!cell_) return {};
   if (cell_->has_bytes.load(std::memory_order_acquire)) return cell_->bytes;
   if (cell_->open != nullptr) (void)text();
+  if (cell_->stays_closed) return opened_;
   SharedBytes made = cell_->open != nullptr ? opened_ : SharedBytes(to_json(*parsed_));
   const std::lock_guard lock(cell_->mutex);
   if (!cell_->has_bytes) {
     cell_->bytes = std::move(made);
+    cell_->count_savings(0);
     cell_->has_bytes.store(true, std::memory_order_release);
   }
   return cell_->bytes;
@@ -241,6 +284,10 @@ std::optional<std::string_view> Object::entry(std::string_view map, std::string_
 
 ObjectWork object_work() {
   return work_of_thread;
+}
+
+std::uint64_t bytes_saved_by_compression() {
+  return saved_by_all_cells;
 }
 
 const Json* controller_of(const Json& object) {

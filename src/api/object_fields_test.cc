@@ -63,7 +63,7 @@ TEST_CASE("threads open, parse and serialize the same objects at once") {
   std::vector<Object> objects;
   for (int i = 0; i < 300; ++i) {
     objects.emplace_back(text);
-    objects.emplace_back(text, 0, copy);
+    objects.emplace_back(text, 0, copy, text.size());
     objects.emplace_back(parse_json(text).value());
   }
   std::atomic<int> right = 0;

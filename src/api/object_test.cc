@@ -66,10 +66,13 @@ TEST_CASE("a kept object is bytes; those who use it at the same time share one p
 TEST_CASE("a closed object is opened by each who looks into it, and for all by who asks for its bytes") {
   static int opened;
   opened = 0;
-  const Packed kept(Object(SharedBytes("closed"), 7, [](const SharedBytes& closed, std::int64_t number) {
-    ++opened;
-    return SharedBytes("{\"is\":\"" + std::string(closed.view()) + std::to_string(number) + "\"}");
-  }));
+  const Packed kept(Object(
+      SharedBytes("closed"), 7,
+      [](const SharedBytes& closed, std::int64_t number) {
+        ++opened;
+        return SharedBytes("{\"is\":\"" + std::string(closed.view()) + std::to_string(number) + "\"}");
+      },
+      16));
   CHECK(opened == 0);
   for (int i = 0; i < 2; ++i) {
     const Object looked = kept.open();

@@ -28,9 +28,14 @@ class Object {
   explicit Object(Json json);  // parsed form first
   // Serialized form first: one JSON object that parses, without repeated keys.
   explicit Object(SharedBytes bytes);
-  // Closed; `open(closed, number)` makes such bytes, and cannot fail.
+  // Closed; `open(closed, number)` makes such bytes, about `size` of them, and cannot fail.
   using Open = SharedBytes (*)(const SharedBytes& closed, std::int64_t number);
-  Object(SharedBytes closed, std::int64_t number, Open open);
+  Object(SharedBytes closed, std::int64_t number, Open open, std::size_t size);
+  // Closed permanently: bytes() opens it only for the calling handle. `open` accepts both `bytes` and the
+  // argument of a later compress().
+  static Object compressible(SharedBytes bytes, Open open);
+  // Replaces the shared bytes of such an object. Handles that have read the object keep their text.
+  void compress(SharedBytes compressed) const;
 
   // Not inline: thousands of places copy and destroy handles, and each would carry three reference counts.
   Object(const Object& other);
@@ -152,6 +157,9 @@ struct ObjectWork {
   std::uint64_t opened = 0, parsed = 0;
 };
 ObjectWork object_work();
+
+// How many more bytes the closed objects of this process would need if all of them were opened.
+std::uint64_t bytes_saved_by_compression();
 
 // The controlling owner (ownerReferences with controller: true), or nullptr.
 const Json* controller_of(const Json& object MK_INSIDE);

@@ -177,11 +177,10 @@ Result<void> ServiceAccountTokens::check_object(Bound& bound) const {
   if (!object) return unauthorized(what() + " does not exist: its tokens have been invalidated");
   SharedBytes bytes = object.bytes();
   if (bytes.view().data() != bound.seen.view().data()) {
-    const api::Object parsed_once(bytes);
-    if (parsed_once.uid() != bound.uid)
+    if (object.uid() != bound.uid)
       return unauthorized(
-          fmt::format("{}: UID ({}) does not match claim ({})", what(), parsed_once.uid(), bound.uid));
-    const auto deleted = rt::parse_time(api::str(parsed_once.json(), "metadata.deletionTimestamp"));
+          fmt::format("{}: UID ({}) does not match claim ({})", what(), object.uid(), bound.uid));
+    const auto deleted = rt::parse_time(object.text_at("metadata.deletionTimestamp"));
     bound.deleted_at = deleted ? rt::unix_seconds(*deleted) : 0;
     bound.seen = std::move(bytes);
   }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "mk/api/object.h"
 #include "mk/base/log.h"
 
 namespace mk::apiserver {
@@ -32,6 +33,13 @@ std::size_t MemoryBudget::request_bodies_max() const {
 // A connection takes up to 45 kB, so all of them take about a third of the limit.
 std::size_t MemoryBudget::connections_max() const {
   return limit_ / (128 << 10);
+}
+
+// Compressed objects count with their full size, because one list can decompress all of them.
+std::size_t MemoryBudget::used() const {
+  if (!meter_) return 0;
+  constexpr std::uint64_t kMost = SIZE_MAX / 16 * 15;  // callers add to the result
+  return std::min(meter_->used() + api::bytes_saved_by_compression(), kMost);
 }
 
 bool MemoryBudget::fits_below(std::size_t ceiling, std::size_t more) {

@@ -44,7 +44,7 @@ class MemoryBudget {
     std::size_t total = 0;
     std::map<std::string, std::size_t> by_user;
   };
-  std::size_t used() const { return meter_ ? meter_->used() : 0; }
+  std::size_t used() const;
   bool fits_below(std::size_t ceiling, std::size_t more = 0);
 
   std::size_t limit_;

@@ -89,11 +89,13 @@ api::Object decode_stored(std::string_view stored, store::Revision revision) {
 
 api::Object keep_stored(SharedBytes stored, store::Revision revision) {
   if (!store::is_packed(stored)) return decode_stored(stored, revision);
-  return api::Object(std::move(stored), revision, [](const SharedBytes& kept, std::int64_t number) {
+  const auto open = [](const SharedBytes& kept, std::int64_t number) {
     const auto plain = store::unpack(kept);
     MK_ASSERT(plain.ok());
     return with_revision(plain->view(), number);
-  });
+  };
+  const std::size_t size = store::unpacked_size(stored);
+  return api::Object(std::move(stored), revision, open, size);
 }
 
 api::Object at_revision(const api::Object& object, store::Revision revision) {

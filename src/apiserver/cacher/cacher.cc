@@ -512,6 +512,7 @@ void Cacher::feed(std::span<const store::Change> changes) {
     } else {
       continue;  // of what nobody here has seen
     }
+    if (change.key.starts_with("pods/")) compressor_.prepare(event, cache.objects_);
     cache.apply(std::move(event));
   }
 }

@@ -13,6 +13,7 @@
 #include "budget/memory_budget.h"
 #include "cacher/cache_watcher.h"
 #include "cacher/object_table.h"
+#include "cacher/pod_compressor.h"
 #include "cacher/watchers.h"
 #include "mk/api/resource.h"
 #include "mk/rt/channel.h"
@@ -171,6 +172,7 @@ class Cacher {
   MemoryBudget budget_;
   const std::shared_ptr<WatchMemory> watch_memory_ = std::make_shared<WatchMemory>();
   std::unordered_map<std::string, std::unique_ptr<ResourceCache>> resources_;
+  PodCompressor compressor_;
   store::Revision loaded_ = 0;
   bool loading_ = false;
 };

@@ -303,3 +303,20 @@ TEST_CASE("the source of an event is its component, or who reports it") {
   CHECK(selected_value(event("{reportingComponent: b}"), "source") == "b");
   CHECK(selected_value(event("{}"), "source").empty());
 }
+
+TEST_CASE("objects that a restart leaves compressed count towards the memory limit") {
+  struct NoMemory final : MemoryMeter {
+    std::size_t used() override { return 0; }
+    void release() override {}
+  };
+  MemoryBudget budget(1'000'000, std::make_shared<NoMemory>());
+  TestApi api;
+  const Object large = api.create(
+      "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}, data: {k: " + std::string(700'000, 'x') + "}}");
+  CHECK(budget.pressure() == MemoryPressure::kNone);
+  api.restart();
+  api.restart();  // the objects of the former cache no longer count
+  CHECK(budget.pressure() == MemoryPressure::kHigh);
+  CHECK(api.get(large).bytes().size() == large.bytes().size());
+  CHECK(budget.pressure() == MemoryPressure::kNone);  // a real meter sees the object now
+}

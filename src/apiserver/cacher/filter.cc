@@ -47,8 +47,8 @@ bool supported(const api::ResourceInfo& resource, std::string_view path) {
 }
 
 // A leaf as a field selector sees it: text, numbers and booleans spelled out, absent as "" (false for flags).
-std::string field_text(std::string_view object, std::string_view path) {
-  const std::string_view value = api::raw_find(object, path);
+std::string field_text(const api::Object& object, std::string_view path) {
+  const std::string_view value = object.json_at(path);
   if (value.empty() || value == "null")
     return path == "spec.unschedulable" || path == "spec.hostNetwork" ? "false" : "";
   if (value.front() == '{' || value.front() == '[') return "";
@@ -58,7 +58,7 @@ std::string field_text(std::string_view object, std::string_view path) {
   return parsed.ok() ? std::string(parsed->get_string()) : "";
 }
 
-std::string selected_text(std::string_view object, std::string_view path) {
+std::string selected_text(const api::Object& object, std::string_view path) {
   if (path == "status.successful") return field_text(object, "status.succeeded");
   if (path != "source") return field_text(object, path);
   // Events of the newer API have a reporting component instead.
@@ -69,15 +69,15 @@ std::string selected_text(std::string_view object, std::string_view path) {
 }  // namespace
 
 std::string selected_value(const api::Object& object, const std::string& path) {
-  return selected_text(object.bytes(), path);
+  return selected_text(object, path);
 }
 
 // Thousands of objects may be asked for each list: none is parsed for it.
 bool Filter::selects(const api::Object& object) const {
   if (!labels.everything() && !labels.matches(object)) return false;
-  const SharedBytes bytes = object.bytes();
+  (void)object.bytes();  // opens a closed object for the next list too
   return std::all_of(fields.begin(), fields.end(), [&](const api::FieldTerm& term) {
-    return (selected_text(bytes, term.path) == term.value) == term.equal;
+    return (selected_text(object, term.path) == term.value) == term.equal;
   });
 }
 
