@@ -68,7 +68,7 @@ struct Object::Cell {
   // Follows each change of `bytes`.
   void count_savings(std::size_t opened_size) const {
     if (saved != 0) saved_by_all_cells -= std::exchange(saved, 0);
-    if (opened_size == 0 || opened_size <= bytes.size()) return;
+    if (opened_size <= bytes.size()) return;
     saved = static_cast<std::uint32_t>(opened_size - bytes.size());
     saved_by_all_cells += saved;
   }

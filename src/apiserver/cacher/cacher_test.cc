@@ -4,6 +4,7 @@
 
 #include "testing/test_api.h"
 #include "testing/test_cluster.h"
+#include "testing/test_server.h"
 
 using namespace mk;
 using namespace mk::apiserver;
@@ -305,11 +306,7 @@ TEST_CASE("the source of an event is its component, or who reports it") {
 }
 
 TEST_CASE("objects that a restart leaves compressed count towards the memory limit") {
-  struct NoMemory final : MemoryMeter {
-    std::size_t used() override { return 0; }
-    void release() override {}
-  };
-  MemoryBudget budget(1'000'000, std::make_shared<NoMemory>());
+  MemoryBudget budget(1'000'000, std::make_shared<FakeMeter>());
   TestApi api;
   const Object large = api.create(
       "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}, data: {k: " + std::string(700'000, 'x') + "}}");

@@ -58,7 +58,9 @@ std::string field_text(const api::Object& object, std::string_view path) {
   return parsed.ok() ? std::string(parsed->get_string()) : "";
 }
 
-std::string selected_text(const api::Object& object, std::string_view path) {
+}  // namespace
+
+std::string selected_value(const api::Object& object, const std::string& path) {
   if (path == "status.successful") return field_text(object, "status.succeeded");
   if (path != "source") return field_text(object, path);
   // Events of the newer API have a reporting component instead.
@@ -66,18 +68,12 @@ std::string selected_text(const api::Object& object, std::string_view path) {
   return component.empty() ? field_text(object, "reportingComponent") : component;
 }
 
-}  // namespace
-
-std::string selected_value(const api::Object& object, const std::string& path) {
-  return selected_text(object, path);
-}
-
 // Thousands of objects may be asked for each list: none is parsed for it.
 bool Filter::selects(const api::Object& object) const {
   if (!labels.everything() && !labels.matches(object)) return false;
   (void)object.bytes();  // opens a closed object for the next list too
   return std::all_of(fields.begin(), fields.end(), [&](const api::FieldTerm& term) {
-    return (selected_text(object, term.path) == term.value) == term.equal;
+    return (selected_value(object, term.path) == term.value) == term.equal;
   });
 }
 

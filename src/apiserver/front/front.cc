@@ -184,7 +184,7 @@ rt::Task<Result<void>> Front::appeal(Call& call) {
 }
 
 rt::Task<> Front::answer(Call& call) {
-  if (call.info.escaped_path.find('%') != std::string::npos && !url_decode(call.info.escaped_path, false)) {
+  if (call.info.invalid_escape) {
     co_await answer_error(call, Error(Reason::kBadRequest, "the request path has an invalid percent escape"));
     co_return;
   }

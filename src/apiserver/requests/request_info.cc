@@ -99,7 +99,9 @@ RequestInfo parse_request(std::string_view method, std::string_view target) {
   info.method = method;
   info.escaped_path = target.substr(0, mark);
   if (mark != std::string_view::npos) info.query = target.substr(mark + 1);
-  info.path = url_decode(info.escaped_path, false).value_or(info.escaped_path);
+  auto decoded = url_decode(info.escaped_path, false);
+  info.invalid_escape = !decoded;
+  info.path = std::move(decoded).value_or(info.escaped_path);
   const std::string_view path = info.path;
   info.verb = to_lower(method);
   std::vector<std::string_view> parts = split(path.substr(path.empty() ? 0 : 1), '/');

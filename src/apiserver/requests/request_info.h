@@ -17,7 +17,8 @@ struct RequestInfo {
   // Of a resource: get, list, watch, create, update, patch, delete or deletecollection; empty for any other
   // method. Of a path: the method in lower case.
   std::string verb;
-  std::string path;  // decoded, without query
+  std::string path;             // decoded, without query
+  bool invalid_escape = false;  // `path` could not be decoded, and equals `escaped_path`
   std::string group, version, resource, ns, name, subresource;
   std::string rest;              // what follows the subresource ("proxy/a/b" -> "a/b")
   bool below_namespace = false;  // the path has "namespaces/NS/" before the resource
