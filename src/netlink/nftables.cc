@@ -5,20 +5,13 @@
 #include <linux/netfilter/nf_conntrack_common.h>
 #include <linux/netfilter/nf_tables.h>
 #include <netinet/in.h>
-#include <sys/socket.h>
 
 #include <algorithm>
-#include <cerrno>
-#include <cstring>
 
 #include "netfilter.h"
 
 namespace mk::netlink {
 namespace {
-
-constexpr int type_of(int message) {
-  return NFNL_SUBSYS_NFTABLES << 8 | message;
-}
 
 // As the program `nft` numbers them; the kernel only keeps them for it.
 constexpr std::uint32_t kAddressType[] = {7, 8}, kProtocolType = 12, kPortType = 13, kTypeBits = 6;
@@ -260,17 +253,7 @@ std::string protocol_key(int protocol) {
 }
 
 void FilterChanges::add(int type, int flags, std::string_view attributes) {
-  ++size_;
-  Attributes whole;
-  whole.text(NFTA_TABLE_NAME, table_);  // the first attribute of every message here
-  messages_ += netfilter_message(type_of(type), flags, words_of(family_).number, whole.raw(attributes));
-}
-
-void FilterChanges::add_table() {
-  add(NFT_MSG_NEWTABLE, NLM_F_CREATE, {});
-}
-void FilterChanges::remove_table() {
-  add(NFT_MSG_DELTABLE, 0, {});
+  messages_.push_back({type, flags, std::string(attributes)});
 }
 
 void FilterChanges::add_set(const std::string& name, const std::vector<PacketField>& fields) {
@@ -376,53 +359,6 @@ void FilterChanges::add_rule(const std::string& chain, const FilterRule& rule) {
           .text(NFTA_RULE_CHAIN, chain)
           .bytes(NFTA_RULE_EXPRESSIONS | NLA_F_NESTED, rule.expressions_)
           .data());
-}
-
-Result<void> FilterChanges::commit() const {
-  if (messages_.empty()) return ok();
-  const auto bound = [](int type) { return netfilter_message(type, 0, AF_UNSPEC, {}, NFNL_SUBSYS_NFTABLES); };
-  const std::string batch = bound(NFNL_MSG_BATCH_BEGIN) + messages_ + bound(NFNL_MSG_BATCH_END);
-  NetfilterSocket netlink;
-  // The kernel takes a batch in one piece, and has answered when send() returns: with what failed, or
-  // nothing.
-  const int room = static_cast<int>(std::min<std::size_t>(2 * batch.size() + (1 << 16), 1 << 30));
-  ::setsockopt(netlink.fd(), SOL_SOCKET, SO_SNDBUFFORCE, &room, sizeof room);
-  int code = 0;
-  if (!netlink.ready() || !netlink.send(batch)) code = errno;
-  if (code == 0) code = netlink.first_error();
-  if (code == 0) return ok();
-  const std::string hint = code == EOPNOTSUPP || code == EPROTONOSUPPORT || code == EINVAL
-                               ? " (this kernel may lack nftables: modprobe nf_tables must work)"
-                               : "";
-  return Error(Reason::kInternalError, "change nftables: " + std::string(std::strerror(code)) + hint);
-}
-
-bool has_filter_table(IpFamily family, const std::string& name) {
-  NetfilterSocket netlink;
-  bool found = false;
-  if (!netlink.ready() ||
-      !netlink.send(netfilter_message(type_of(NFT_MSG_GETTABLE), 0, words_of(family).number,
-                                      Attributes().text(NFTA_TABLE_NAME, name))))
-    return false;
-  netlink.receive([&](int type, std::string_view) {
-    found = type == type_of(NFT_MSG_NEWTABLE);
-    return false;
-  });
-  return found;
-}
-
-int count_filter_rules(IpFamily family, const std::string& table) {
-  NetfilterSocket netlink;
-  int rules = 0;
-  if (!netlink.ready() ||
-      !netlink.send(netfilter_message(type_of(NFT_MSG_GETRULE), NLM_F_DUMP, words_of(family).number,
-                                      Attributes().text(NFTA_RULE_TABLE, table))))
-    return 0;
-  netlink.receive([&rules](int type, std::string_view) {
-    if (type == type_of(NFT_MSG_NEWRULE)) ++rules;
-    return type == type_of(NFT_MSG_NEWRULE);
-  });
-  return rules;
 }
 
 }  // namespace mk::netlink

@@ -350,10 +350,7 @@ void Filter::write_node_chain(FilterChanges& out) const {
 }
 
 void Filter::write_everything(FilterChanges& out) {
-  // An old table goes in the same step, so that nothing passes in between.
-  out.add_table();
-  out.remove_table();
-  out.add_table();
+  out.replace_table();
   out.add_set(kThemselves, {PacketField::kSource, PacketField::kDestination});
   for (const int direction : {kIn, kOut}) {
     out.add_map(kChainOf[direction], kPodField[direction]);

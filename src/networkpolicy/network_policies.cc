@@ -58,12 +58,8 @@ Pod read_pod(IpFamily family, const api::Object& object, const std::string& node
 
 // Of both families, whatever pods have today.
 Result<void> remove_tables() {
-  for (const auto family : {IpFamily::kV4, IpFamily::kV6}) {
-    if (!netlink::has_filter_table(family, kTable)) continue;
-    netlink::FilterChanges changes(family, kTable);
-    changes.remove_table();
-    MK_TRY(changes.commit());
-  }
+  for (const auto family : {IpFamily::kV4, IpFamily::kV6})
+    MK_TRY(netlink::remove_filter_table(family, kTable));
   return ok();
 }
 

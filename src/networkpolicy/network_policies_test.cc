@@ -4,6 +4,7 @@
 
 #include <catch2/catch.hpp>
 #include <cstdio>
+#include <future>
 
 #include "mk/client/fake_client.h"
 #include "mk/netlink/nftables.h"
@@ -219,6 +220,33 @@ TEST_CASE("a new pod is closed before it runs, and all rules go with the last po
     CHECK(co_await node.soon(node.web_pod, "10.42.0.12", 8080, "shop 10.42.0.11") == "shop 10.42.0.11");
     CHECK_FALSE(netlink::has_filter_table(IpFamily::kV4, "mk-network-policies"));
   });
+}
+
+TEST_CASE("no denied packet passes while a restart replaces the rules", "[networkpolicy][root]") {
+  if (skipped()) return;
+  Node node;
+  node.policy("closed", "{podSelector: {}, policyTypes: [Ingress]}");
+  const auto restart = [&node] {
+    node.policies = make_network_policies(node.loop, *node.clock, *node.random, node.pool, node.client, "n1",
+                                          {IpFamily::kV4});
+    node.run([&]() -> rt::Task<> {
+      const auto pod = co_await node.client.get(kPods, api::Key("default", "web"));
+      const std::vector<std::string> addresses{"10.42.0.11"};
+      CHECK((co_await node.policies->admit(pod.value(), addresses)).ok());
+    });
+  };
+  restart();
+  sh("nft 'add table ip test; add chain ip test sent { type filter hook prerouting priority 0; };"
+     "add chain ip test passed { type filter hook postrouting priority 0; };"
+     "add rule ip test sent udp dport 9 counter; add rule ip test passed udp dport 9 counter drop'");
+  std::atomic<bool> done = false;
+  auto sender =
+      std::async(std::launch::async, [&] { node.far_pod.run([&] { flood_udp("10.42.0.11", 9, done); }); });
+  for (int i = 0; i < 100; ++i) restart();
+  done = true;
+  sender.get();
+  CHECK_THAT(output_of("nft list chain ip test sent"), !Catch::Contains("packets 0 "));
+  CHECK_THAT(output_of("nft list chain ip test passed"), Catch::Contains("packets 0 "));
 }
 
 TEST_CASE("rules that another program removes come back", "[networkpolicy][root]") {

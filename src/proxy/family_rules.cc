@@ -124,7 +124,9 @@ rt::Task<Result<void>> FamilyRules::apply() {
   bool everything = std::exchange(everything_, false);
   const bool had_maps = maps_.has_value();
   if (maps_) co_await update_maps(everything);
-  if (std::string text = everything ? "" : book_.changes(); !text.empty()) {
+  std::string text = everything ? "" : book_.changes();
+  const bool changes_iptables = everything || !text.empty();
+  if (!text.empty()) {
     const auto done = co_await iptables_.restore(std::move(text));
     if (!done.ok())
       kLog.warn("an incremental change failed; writing all rules", "error", done.error().message());
@@ -137,7 +139,10 @@ rt::Task<Result<void>> FamilyRules::apply() {
     MK_CO_TRY(std::move(done));
   }
   if (maps_) {
-    const auto removed = co_await commit(maps_->removals());
+    auto removals = maps_->removals();
+    // A packet that has passed the old iptables rules must still find its port in the maps.
+    if (changes_iptables && removals.size() > 0) co_await pool_.run(netlink::wait_for_packets_in_flight);
+    const auto removed = co_await commit(std::move(removals));
     if (!removed.ok()) everything_ = true;
   } else if (had_maps || everything) {
     const auto removed = co_await remove_maps();
@@ -169,9 +174,8 @@ rt::Task<> FamilyRules::update_maps(bool everything) {
 }
 
 rt::Task<Result<void>> FamilyRules::remove_maps() {
-  netlink::FilterChanges changes(family_, ServiceMaps::kTable);
-  if (netlink::has_filter_table(family_, ServiceMaps::kTable)) changes.remove_table();
-  return commit(std::move(changes));
+  const auto work = [family = family_] { return netlink::remove_filter_table(family, ServiceMaps::kTable); };
+  co_return co_await pool_.run(work);
 }
 
 rt::Task<Result<void>> FamilyRules::apply_everything() {

@@ -503,6 +503,8 @@ TEST_CASE("maps balance, masquerade and refuse in both families", "[proxy][root]
 TEST_CASE("no connection fails while a Service moves between iptables and the maps", "[proxy][root]") {
   if (skipped()) return;
   Node node;
+  // Masquerading reuses source ports at this rate, and a socket in TIME_WAIT can reject such a SYN.
+  node.pod1.sh("echo 0 > /proc/sys/net/ipv4/tcp_max_tw_buckets");
   // Earlier releases have these rules for every Service.
   ServicePort port;
   port.name = "ns/web", port.protocol = "tcp", port.cluster_ip = "10.43.0.7", port.port = 80;
@@ -539,6 +541,47 @@ TEST_CASE("no connection fails while a Service moves between iptables and the ma
   CHECK(answers.get() == std::set<std::string>{"one"});
 }
 
+TEST_CASE("every new flow is translated while a restart replaces the maps", "[proxy][root]") {
+  if (skipped()) return;
+  Node node;
+  node.service("web", "{clusterIP: 10.43.0.7, ports: [{port: 80, protocol: UDP}]}");
+  node.endpoints("web", kOne, "UDP");
+  auto restart = [&]() -> rt::Task<> {
+    node.make();
+    CHECK((co_await node.proxy->start()).ok());
+    co_await node.proxy->stop();
+  };
+  rt::run_until_done(node.loop, restart());
+  sh("nft 'add table ip test; add chain ip test out { type filter hook output priority -50; policy drop; };"
+     "add rule ip test out udp dport 80 counter; add rule ip test out udp dport 8080 counter'");
+  std::atomic<bool> done = false;
+  auto sender = std::async(std::launch::async, [&done] { flood_udp("10.43.0.7", 80, done); });
+  for (int i = 0; i < 40; ++i) rt::run_until_done(node.loop, restart());
+  done = true;
+  sender.get();
+  const std::string counters = output_of("nft list table ip test");
+  CHECK_THAT(counters, Catch::Contains("dport 80 counter packets 0 "));
+  CHECK_THAT(counters, !Catch::Contains("dport 8080 counter packets 0 "));
+}
+
+TEST_CASE("the standby table of an interrupted restart is removed", "[proxy][root]") {
+  if (skipped()) return;
+  Node node;
+  auto body = [&]() -> rt::Task<> {
+    for (int start = 0; start < 2; ++start) {  // without and with the main table
+      sh("nft add table ip mk-services-standby");
+      node.make();
+      CHECK((co_await node.proxy->start()).ok());
+      CHECK(output_of("nft list tables | grep mk-") == "table ip mk-services\n");
+      co_await node.proxy->stop();
+    }
+    sh("nft add table ip mk-services-standby");
+    CHECK((co_await node.proxy->tear_down()).ok());
+    CHECK(output_of("nft list tables | grep mk-") == "");
+  };
+  rt::run_until_done(node.loop, body());
+}
+
 TEST_CASE("iptables serves all ports where the kernel refuses the maps", "[proxy][root]") {
   if (skipped()) return;
   Node node;
@@ -552,6 +595,7 @@ TEST_CASE("iptables serves all ports where the kernel refuses the maps", "[proxy
     REQUIRE(co_await node.soon([] { return first_word(output_of("nft list tables")); }, "table") == "table");
     CHECK((co_await node.proxy->start()).ok());
     CHECK(saved().find("ns/web") != std::string::npos);
+    CHECK(output_of("nft list tables | grep standby") == "");
     node.endpoints("web", kTwo);
     CHECK(co_await node.soon([] { return first_word(call_tcp("10.43.0.7", 80)); }, "two") == "two");
     co_await node.proxy->stop();

@@ -66,10 +66,7 @@ std::vector<std::string> ServiceMaps::services() const {
 FilterChanges ServiceMaps::everything() {
   const IpFamily family = cluster_cidr_.family();
   FilterChanges out(family, kTable);
-  // An old table is replaced in the same transaction, so that traffic has no gap.
-  out.add_table();
-  out.remove_table();
-  out.add_table();
+  out.replace_table();
   const std::vector both_addresses{PacketField::kSource, PacketField::kDestination};
   out.add_set(kFrontendSet, frontend_fields());
   out.add_set(kHairpinSet, both_addresses);

@@ -199,6 +199,14 @@ std::string UdpClient::call(const std::string& ip, int port) {
   return read_answer(fd_);
 }
 
+void flood_udp(const std::string& ip, int port, const std::atomic<bool>& done) {
+  const auto address = address_of(ip, port);
+  const int fd = socket(AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+  for (int i = 0; i < 10'000'000 && (i == 0 || !done); ++i)
+    sendto(fd, "x", 1, 0, reinterpret_cast<const sockaddr*>(&address), sizeof address);
+  close(fd);
+}
+
 std::string in(const Namespace& where, const std::function<std::string()>& work) {
   std::string out;
   where.run([&] { out = work(); });

@@ -68,6 +68,9 @@ class UdpClient {
  private:
   int fd_;
 };
+// Sends UDP packets from the calling thread's namespace until `done`. While rules drop them, conntrack
+// takes each one for a new flow.
+void flood_udp(const std::string& ip, int port, const std::atomic<bool>& done);
 std::string in(const Namespace& where, const std::function<std::string()>& work);
 
 }  // namespace mk::testing

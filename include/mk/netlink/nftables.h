@@ -63,8 +63,8 @@ class FilterChanges {
  public:
   FilterChanges(IpFamily family, std::string table) : family_(family), table_(std::move(table)) {}
 
-  void add_table();     // fine when it is there
-  void remove_table();  // with all that is in it
+  // The changes start from an empty table, which replaces any existing one without a gap for packets.
+  void replace_table() { replaces_table_ = true; }
 
   void add_set(const std::string& name, const std::vector<PacketField>& fields);
   void add_map(const std::string& name, PacketField field);  // to chains
@@ -86,21 +86,32 @@ class FilterChanges {
   void remove_chain(const std::string& name);  // empty, and nothing jumps to it
   void add_rule(const std::string& chain, const FilterRule& rule);
 
-  int size() const { return size_; }
+  int size() const { return static_cast<int>(messages_.size()); }
   Result<void> commit() const;  // blocking
 
  private:
+  struct Message {
+    int type, flags;
+    std::string attributes;  // without the table's name
+  };
+
+  Result<void> commit_to(const std::string& table) const;
   void add(int type, int flags, std::string_view attributes);
   void change_elements(int type, const std::string& set, const std::vector<std::string>& keys);
   void add_elements_message(int type, const std::string& set, std::string_view list);
 
   IpFamily family_;
-  std::string table_, messages_;
-  int size_ = 0, sets_ = 0;
+  std::string table_;
+  std::vector<Message> messages_;
+  int sets_ = 0;
+  bool replaces_table_ = false;
 };
 
 // Blocking.
 bool has_filter_table(IpFamily family, const std::string& name);
 int count_filter_rules(IpFamily family, const std::string& table);
+Result<void> remove_filter_table(IpFamily family, const std::string& name);  // a missing one is no error
+// Returns when no packet can still be in the rules that preceded the last commit.
+void wait_for_packets_in_flight();
 
 }  // namespace mk::netlink
