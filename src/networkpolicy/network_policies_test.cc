@@ -1,9 +1,6 @@
 #include "mk/networkpolicy/network_policies.h"
 
-#include <unistd.h>
-
 #include <catch2/catch.hpp>
-#include <cstdio>
 #include <future>
 
 #include "mk/client/fake_client.h"
@@ -22,13 +19,6 @@ const api::Gvr kPolicies{"networking.k8s.io", "v1", "networkpolicies"};
 const api::Gvr kPods{"", "v1", "pods"};
 const api::Gvr kNamespaces{"", "v1", "namespaces"};
 
-bool skipped() {
-  if (geteuid() == 0 && can_make_namespaces()) return false;
-  std::fprintf(stderr,
-               "\n*** SKIPPED: networkpolicy [root] test: needs root to make network namespaces ***\n\n");
-  return true;
-}
-
 struct Node {
   NodeScope scope;
   Namespace web_pod, shop_pod, far_pod;
@@ -45,9 +35,9 @@ struct Node {
     sh("ip link set lo up; ip link add cbr0 type bridge; ip addr add 10.42.0.1/24 dev cbr0; ip link set cbr0 "
        "up;"
        "echo 1 > /proc/sys/net/ipv4/ip_forward; echo 1 > /proc/sys/net/bridge/bridge-nf-call-iptables");
-    connect(web_pod, "web", "master cbr0", "10.42.0.11/24", "10.42.0.1");
-    connect(shop_pod, "shop", "master cbr0", "10.42.0.12/24", "10.42.0.1");
-    connect(far_pod, "far", "", "10.42.1.5/24", "10.42.1.1");
+    web_pod.connect("web", "master cbr0", "10.42.0.11/24", "10.42.0.1");
+    shop_pod.connect("shop", "master cbr0", "10.42.0.12/24", "10.42.0.1");
+    far_pod.connect("far", "", "10.42.1.5/24", "10.42.1.1");
     sh("ip addr add 10.42.1.1/24 dev far");
     put(kNamespaces, "{apiVersion: v1, kind: Namespace, metadata: {name: default, labels: {team: front}}}");
     put(kNamespaces, "{apiVersion: v1, kind: Namespace, metadata: {name: other, labels: {team: back}}}");
@@ -56,14 +46,6 @@ struct Node {
     put_pod("other", "far", "n2", "10.42.1.5");
     policies = make_network_policies(loop, other_clock != nullptr ? *other_clock : *clock, *random, pool,
                                      client, "n1", {IpFamily::kV4, IpFamily::kV6});
-  }
-
-  void connect(const Namespace& peer, const std::string& device, const std::string& master,
-               const std::string& address, const std::string& gateway) {
-    sh("ip link add " + device + " type veth peer name eth0 netns " + peer.path() + "; ip link set " +
-       device + " up " + master);
-    peer.sh("ip link set lo up; ip link set eth0 up; ip addr add " + address +
-            " dev eth0; ip route add default via " + gateway);
   }
 
   void put(const api::Gvr& resource, const std::string& yaml) {

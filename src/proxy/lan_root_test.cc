@@ -43,10 +43,7 @@ std::set<int> turns_until(int last, Lan& lan, const std::function<void()>& send)
 }  // namespace
 
 TEST_CASE("machines of one network hear who has an address, and pods have no say in it", "[lan][root]") {
-  if (geteuid() != 0 || !can_make_namespaces()) {
-    std::fprintf(stderr, "\n*** SKIPPED: proxy [root] test: needs root to make network namespaces ***\n\n");
-    return;
-  }
+  if (skipped()) return;
   const NodeScope scope;
   Machine other, pod;
   sh("ip link set lo up; ip link add lan type veth peer name eth0 netns " + other.where.path() +

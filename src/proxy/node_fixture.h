@@ -1,8 +1,5 @@
 #pragma once
 
-#include <unistd.h>
-
-#include <cstdio>
 #include <set>
 
 #include "mk/client/fake_client.h"
@@ -17,12 +14,6 @@ using testing::Namespace, testing::NodeScope, testing::output_of, testing::Serve
 
 inline const api::Gvr kServices{"", "v1", "services"};
 inline const api::Gvr kSlices{"discovery.k8s.io", "v1", "endpointslices"};
-
-inline bool skipped() {
-  if (geteuid() == 0 && testing::can_make_namespaces()) return false;
-  std::fprintf(stderr, "\n*** SKIPPED: proxy [root] test: needs root to make network namespaces ***\n\n");
-  return true;
-}
 
 struct Node {
   NodeScope scope;
@@ -41,20 +32,12 @@ struct Node {
        "up;"
        "echo 1 > /proc/sys/net/ipv4/ip_forward; echo 0 > /proc/sys/net/ipv4/conf/all/send_redirects;"
        "echo 0 > /proc/sys/net/ipv4/conf/cbr0/send_redirects");
-    connect(pod1, "pod1", "master cbr0", "10.42.0.11/24", "10.42.0.1");
-    connect(pod2, "pod2", "master cbr0", "10.42.0.12/24", "10.42.0.1");
-    connect(outside, "out", "", "192.168.77.9/24", "192.168.77.1");
+    pod1.connect("pod1", "master cbr0", "10.42.0.11/24", "10.42.0.1");
+    pod2.connect("pod2", "master cbr0", "10.42.0.12/24", "10.42.0.1");
+    outside.connect("out", "", "192.168.77.9/24", "192.168.77.1");
     sh("ip addr add 192.168.77.1/24 dev out; ip route add default via 192.168.77.9; bridge link set dev pod1 "
        "hairpin on;"
        "bridge link set dev pod2 hairpin on");
-  }
-
-  void connect(const Namespace& peer, const std::string& device, const std::string& master,
-               const std::string& address, const std::string& gateway) {
-    sh("ip link add " + device + " type veth peer name eth0 netns " + peer.path() + "; ip link set " +
-       device + " up " + master);
-    peer.sh("ip link set lo up; ip link set eth0 up; ip addr add " + address +
-            " dev eth0; ip route add default via " + gateway);
   }
 
   // Pods at fd42::11 and ::12, the node at fd77::1, the other machine at fd77::9.

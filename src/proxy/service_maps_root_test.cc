@@ -1,5 +1,6 @@
 #include <atomic>
 #include <catch2/catch.hpp>
+#include <cstdio>
 #include <future>
 
 #include "node_fixture.h"
@@ -43,7 +44,8 @@ TEST_CASE("maps balance, masquerade and refuse in both families", "[proxy][root]
     CHECK(many(call) == std::set<std::string>{"one", "two"});
     // Administrators save the whole ruleset, and their firewall loads it at boot.
     CHECK(output_of(std::string("nft list table ip") + (v6 ? "6" : "") +
-                    " mk-services | unshare -n nft -f - 2>&1 | head").empty());
+                    " mk-services | unshare -n nft -f - 2>&1 | head")
+              .empty());
     set_pods("web", 0);
     CHECK(co_await node.soon([&] { return in(node.pod1, call); }, "refused") == "refused");
     CHECK(call() == "refused");

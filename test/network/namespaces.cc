@@ -62,10 +62,12 @@ std::string read_answer(int fd) {
 
 }  // namespace
 
-bool can_make_namespaces() {
+bool skipped() {
   bool can = false;
   std::thread([&] { can = unshare(CLONE_NEWNET) == 0; }).join();
-  return can;
+  if (geteuid() == 0 && can) return false;
+  std::fprintf(stderr, "\n*** SKIPPED: [root] test: needs root to make network namespaces ***\n\n");
+  return true;
 }
 
 Namespace::Namespace() {
@@ -93,6 +95,14 @@ void Namespace::sh(const std::string& commands) const {
   run([&] { code = std::system(("set -e; " + commands).c_str()); });
   INFO(commands);
   REQUIRE(code == 0);
+}
+
+void Namespace::connect(const std::string& device, const std::string& master, const std::string& address,
+                        const std::string& gateway) const {
+  testing::sh("ip link add " + device + " type veth peer name eth0 netns " + path() + "; ip link set " +
+              device + " up " + master);
+  sh("ip link set lo up; ip link set eth0 up; ip addr add " + address +
+     " dev eth0; ip route add default via " + gateway);
 }
 
 NodeScope::NodeScope() : before_(own_namespace()) {

@@ -11,7 +11,8 @@
 // root.
 namespace mk::testing {
 
-bool can_make_namespaces();
+// Whether a test lacks the right to make network namespaces. The skip is reported on standard error.
+bool skipped();
 
 // An open network namespace; gone when the last descriptor and thread are.
 class Namespace {
@@ -21,6 +22,9 @@ class Namespace {
   Namespace(const Namespace&) = delete;
   void run(const std::function<void()>& work) const;  // on a thread inside
   void sh(const std::string& commands) const;         // must succeed
+  // Joins this namespace to the calling thread's by a veth pair, whose outer end is `device`.
+  void connect(const std::string& device, const std::string& master, const std::string& address,
+               const std::string& gateway) const;
   std::string path() const;
 
  private:
