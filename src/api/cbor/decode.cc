@@ -7,7 +7,7 @@
 #include "cbor/wire.h"
 #include "mk/api/cbor.h"
 #include "mk/base/strings.h"
-#include "text/utf8.h"
+#include "mk/base/utf8.h"
 
 namespace mk::api {
 namespace cbor {
@@ -125,7 +125,7 @@ class Decoder {
 
   // Clients write text as byte strings where they do not know that it is UTF-8; it has to be all the same.
   bool string(const Head& at, std::string_view& out) {
-    return bytes(at, out) && (valid_utf8(out) || fail("a string that is not valid UTF-8"));
+    return bytes(at, out) && (is_valid_utf8(out) || fail("a string that is not valid UTF-8"));
   }
 
   // `out` lives until the next call.

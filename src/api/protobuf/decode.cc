@@ -4,10 +4,10 @@
 #include "mk/api/protobuf.h"
 #include "mk/api/quantity.h"
 #include "mk/base/strings.h"
+#include "mk/base/utf8.h"
 #include "protobuf/tables.h"
 #include "protobuf/wire.h"
 #include "schema/time_text.h"
-#include "text/utf8.h"
 
 namespace mk::api {
 namespace protobuf {
@@ -158,7 +158,7 @@ class Decoder {
       if (!entry.tag(number, entry_wire)) return broken(owner);
       if (number == 1) {
         if (!length_delimited(owner, field, entry_wire, entry, key)) return false;
-        if (!valid_utf8(key)) return fail(fmt::format("a key of {} is not valid UTF-8", field.name));
+        if (!is_valid_utf8(key)) return fail(fmt::format("a key of {} is not valid UTF-8", field.name));
       } else if (number == 2) {
         if (!element(owner, field, entry_wire, entry, value, depth)) return false;
         have_value = true;
@@ -206,7 +206,7 @@ class Decoder {
     switch (field.scalar) {
       case Scalar::kString:
         if (!length_delimited(owner, field, wire, in, bytes)) return false;
-        if (!valid_utf8(bytes))
+        if (!is_valid_utf8(bytes))
           return fail(fmt::format("field {} of {} is not valid UTF-8", field.name, owner.name));
         out = text(bytes);
         return true;
@@ -301,7 +301,7 @@ class Decoder {
 
   bool int_or_string(const Small& small, Json& out) {
     if (small.number[1] == 0) return out = static_cast<std::int32_t>(small.number[2]), true;
-    if (!valid_utf8(small.text[3])) return fail("an IntOrString is not valid UTF-8");
+    if (!is_valid_utf8(small.text[3])) return fail("an IntOrString is not valid UTF-8");
     out = text(small.text[3]);
     return true;
   }
@@ -366,7 +366,7 @@ Result<Envelope> open_envelope(std::string_view body) {
     out.api_version = meta.text[unknown::kApiVersion];
     out.kind = meta.text[unknown::kKind];
   }
-  if (!valid_utf8(out.api_version) || !valid_utf8(out.kind))
+  if (!is_valid_utf8(out.api_version) || !is_valid_utf8(out.kind))
     return malformed("runtime.TypeMeta is not valid UTF-8");
   if (!out.encoding.empty()) return malformed("contentEncoding must be empty: send the object uncompressed");
   return out;

@@ -5,7 +5,7 @@
 #include "mk/api/resource.h"
 #include "mk/api/schema.h"
 #include "mk/base/strings.h"
-#include "text/utf8.h"
+#include "mk/base/utf8.h"
 
 using namespace mk;
 using namespace mk::api;
@@ -322,8 +322,8 @@ TEST_CASE("nesting is bounded") {
 }
 
 TEST_CASE("UTF-8 as JSON allows it") {
-  CHECK(valid_utf8("a\xc3\xa4\xe2\x82\xac\xf0\x9f\x98\x80"));
+  CHECK(is_valid_utf8("a\xc3\xa4\xe2\x82\xac\xf0\x9f\x98\x80"));
   for (const char* bad :
        {"\x80", "\xc0\x80", "\xe0\x80\x80", "\xed\xa0\x80", "\xf4\x90\x80\x80", "\xc3", "\xff"})
-    CHECK_FALSE(valid_utf8(bad));
+    CHECK_FALSE(is_valid_utf8(bad));
 }

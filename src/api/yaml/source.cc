@@ -7,7 +7,7 @@
 
 #include "mk/api/encoding.h"
 #include "mk/base/strings.h"
-#include "text/utf8.h"
+#include "mk/base/utf8.h"
 
 namespace mk::api {
 namespace {
@@ -95,7 +95,7 @@ Error yaml_error(int line, std::string_view what) {
 std::size_t utf8_character_size(std::string_view text) {
   const auto first = static_cast<unsigned char>(text.front());
   const auto character = text.substr(0, first < 0x80 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4);
-  return valid_utf8(character) ? character.size() : 0;
+  return is_valid_utf8(character) ? character.size() : 0;
 }
 
 Result<std::string> file_to_utf8(std::string_view bytes) {
