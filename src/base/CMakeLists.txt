@@ -1,1 +1,4 @@
 mk_room(base FLOOR 0 LINK ${MK_FMT} ${MK_SPDLOG} ${MK_ZSTD_LIBRARY})
+if(CMAKE_BUILD_TYPE STREQUAL Dev)
+  target_compile_definitions(mk_base PRIVATE MK_FAILPOINTS)
+endif()

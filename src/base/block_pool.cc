@@ -101,7 +101,7 @@ class Spans {
       Span& span = spans_[range.offset_of(block) / kSpanSize];
       const std::uint32_t inside = range.offset_of(block) % kSpanSize, number = inside / size;
       const std::uint64_t bit = std::uint64_t{1} << number % 64;
-      MK_ASSERT(inside % size == 0 && (span.used[number / 64] & bit) != 0);
+      MK_INVARIANT(inside % size == 0 && (span.used[number / 64] & bit) != 0);
       span.used[number / 64] &= ~bit;
       if (span.free++ == 0) span.insert(partial_[size_class]);
       if (span.free < per_span) continue;
@@ -168,7 +168,7 @@ pthread_key_t thread_end;
 
 [[gnu::noinline]] ThreadCache& make_cache() {
   thread_cache = static_cast<ThreadCache*>(std::calloc(1, sizeof(ThreadCache)));
-  MK_ASSERT(thread_cache != nullptr);
+  MK_INVARIANT(thread_cache != nullptr);
   ::pthread_setspecific(thread_end, thread_cache);
   return *thread_cache;
 }
@@ -242,7 +242,7 @@ bool try_free(void* block) noexcept {
   if (offset >= range.size) return false;
   const bool freed_twice =
       std::exchange(*static_cast<std::uint64_t*>(block), free_mark(block)) == free_mark(block);
-  MK_ASSERT(!freed_twice);
+  MK_INVARIANT(!freed_twice);
   const std::size_t size_class = range.classes[offset / kSpanSize];
   ThreadCache& cache = own_cache();
   if (cache.counts[size_class] == cache.stack(size_class).size() ||

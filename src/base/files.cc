@@ -12,14 +12,17 @@
 #include "mk/base/ids.h"
 #include "mk/base/unique_fd.h"
 
+#include "errno_error.h"
+
 namespace mk {
-namespace {
 
 Error errno_error(const char* what, const std::string& path) {
   const int code = errno;
   const Reason reason = code == ENOENT ? Reason::kNotFound : Reason::kInternalError;
   return Error(reason, std::string(what) + " " + path + ": " + std::strerror(code));
 }
+
+namespace {
 
 bool write_all(int fd, std::string_view content) {
   while (!content.empty()) {

@@ -275,11 +275,11 @@ DiskVfs::DiskVfs(Disk& disk) : state_(std::make_unique<VfsState>(disk)) {
   vfs.xSleep = sleep;
   vfs.xCurrentTime = current_time;
   vfs.xGetLastError = last_error;
-  MK_ASSERT(sqlite3_vfs_register(&vfs, 0) == SQLITE_OK);
+  MK_INVARIANT(sqlite3_vfs_register(&vfs, 0) == SQLITE_OK);
 }
 
 DiskVfs::~DiskVfs() {
-  MK_ASSERT(state_->databases.empty());
+  MK_INVARIANT(state_->databases.empty());
   sqlite3_vfs_unregister(&state_->vfs);
 }
 

@@ -27,7 +27,7 @@ struct Free {
 struct Packer {
   Packer() : context(ZSTD_createCCtx()) {
     static const ZSTD_CDict* const text = ZSTD_createCDict(kPackingText.data(), kPackingText.size(), kLevel);
-    MK_ASSERT(context && text != nullptr && !ZSTD_isError(ZSTD_CCtx_refCDict(context.get(), text)));
+    MK_INVARIANT(context && text != nullptr && !ZSTD_isError(ZSTD_CCtx_refCDict(context.get(), text)));
   }
   std::unique_ptr<ZSTD_CCtx, Free> context;
   std::string room;
@@ -36,7 +36,7 @@ struct Packer {
 struct Unpacker {
   Unpacker() : context(ZSTD_createDCtx()) {
     static const ZSTD_DDict* const text = ZSTD_createDDict(kPackingText.data(), kPackingText.size());
-    MK_ASSERT(context && text != nullptr && !ZSTD_isError(ZSTD_DCtx_refDDict(context.get(), text)));
+    MK_INVARIANT(context && text != nullptr && !ZSTD_isError(ZSTD_DCtx_refDDict(context.get(), text)));
   }
   std::unique_ptr<ZSTD_DCtx, Free> context;
 };
@@ -61,7 +61,7 @@ SharedBytes pack(const SharedBytes& value) {
   if (packer.room.size() < most) packer.room.resize(most);
   const std::size_t size =
       ZSTD_compress2(packer.context.get(), packer.room.data(), packer.room.size(), from.data(), from.size());
-  MK_ASSERT(!ZSTD_isError(size));
+  MK_INVARIANT(!ZSTD_isError(size));
   SharedBytes out = size < from.size() || ambiguous ? SharedBytes(packer.room.substr(0, size)) : value;
   constexpr std::size_t kKeep = 256 << 10;  // one large value must not hold its memory for ever
   if (packer.room.size() > kKeep) packer.room = std::string();

@@ -103,7 +103,7 @@ class RealFile : public File {
     direct_ = ::open(path_.c_str(), O_RDWR | O_CLOEXEC | O_DIRECT);
     if (direct_ < 0) return false;
     buffer_.reset(static_cast<char*>(std::aligned_alloc(kAlignment, kBuffer)));
-    MK_ASSERT(buffer_ != nullptr);
+    MK_INVARIANT(buffer_ != nullptr);
     return true;
   }
 

@@ -34,7 +34,7 @@ class SimDiskImpl : public SimDisk {
   }
   void flip_bit(const std::string& path, std::uint64_t bit) override {
     const auto found = live_.find(path);
-    MK_ASSERT(found != live_.end());
+    MK_INVARIANT(found != live_.end());
     found->second->flip_bit(bit);
   }
   void set_lying_sync(bool lying) override { lying_ = lying; }

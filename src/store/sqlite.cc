@@ -40,24 +40,25 @@ Statement& Statement::operator=(Statement&& other) noexcept {
 }
 
 Statement& Statement::bind(int index, std::int64_t value) {
-  return MK_ASSERT(sqlite3_bind_int64(statement_, index, value) == SQLITE_OK || statement_ == nullptr), *this;
+  return MK_INVARIANT(sqlite3_bind_int64(statement_, index, value) == SQLITE_OK || statement_ == nullptr),
+         *this;
 }
 
 Statement& Statement::bind_text(int index, std::string_view value) {
   const int code =
       sqlite3_bind_text(statement_, index, value.data(), static_cast<int>(value.size()), SQLITE_STATIC);
-  return MK_ASSERT(code == SQLITE_OK || statement_ == nullptr), *this;
+  return MK_INVARIANT(code == SQLITE_OK || statement_ == nullptr), *this;
 }
 
 Statement& Statement::bind_blob(int index, std::string_view value) {
   // An empty blob must not become NULL, so it needs an address.
   const char* data = value.empty() ? "" : value.data();
   const int code = sqlite3_bind_blob(statement_, index, data, static_cast<int>(value.size()), SQLITE_STATIC);
-  return MK_ASSERT(code == SQLITE_OK || statement_ == nullptr), *this;
+  return MK_INVARIANT(code == SQLITE_OK || statement_ == nullptr), *this;
 }
 
 Statement& Statement::bind_null(int index) {
-  return MK_ASSERT(sqlite3_bind_null(statement_, index) == SQLITE_OK || statement_ == nullptr), *this;
+  return MK_INVARIANT(sqlite3_bind_null(statement_, index) == SQLITE_OK || statement_ == nullptr), *this;
 }
 
 Result<bool> Statement::step() {

@@ -8,7 +8,8 @@
 namespace mk::rt {
 
 // Owns running tasks: nothing is ever detached. A task that ends with an exception other than cancellation
-// is a bug of ours and stops the process (crash-only); what a caller can act on is a Result.
+// is a bug of ours and stops the process, unless a unit of work contains it (contain.h). What a caller can
+// act on is a Result.
 class Group {
  public:
   explicit Group(Executor executor);

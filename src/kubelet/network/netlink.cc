@@ -54,7 +54,7 @@ Result<Netlink> Netlink::open_in(const std::string& namespace_path, const std::f
   if (!own || !target || ::setns(target.get(), CLONE_NEWNET) != 0) return sys_error("enter", namespace_path);
   auto out = open();
   if (there) there();
-  MK_ASSERT(::setns(own.get(), CLONE_NEWNET) == 0);  // a thread in the wrong network must not go on
+  MK_INVARIANT(::setns(own.get(), CLONE_NEWNET) == 0);  // a thread in the wrong network must not go on
   return out;
 }
 

@@ -170,7 +170,7 @@ Result<int> dial_in_namespace(const std::string& path, int port) {
       out = std::move(second);
     }
   }
-  MK_ASSERT(::setns(own.get(), CLONE_NEWNET) == 0);  // a thread in the wrong network must not go on
+  MK_INVARIANT(::setns(own.get(), CLONE_NEWNET) == 0);  // a thread in the wrong network must not go on
   if (code == 0) return out.release();
   errno = code;
   return sys_error("connect to port", std::to_string(port) + " in the pod");

@@ -205,7 +205,7 @@ Result<void> Front::tell(const std::vector<Change>& packed) {
 }
 
 void Front::show(const std::vector<Change>& changes) {
-  MK_ASSERT(!changes.empty());
+  MK_INVARIANT(!changes.empty());
   revision_ = changes.back().revision;
   if (pipeline_.leading()) led_to_ = revision_;
   if (feed_) feed_(changes);

@@ -44,7 +44,7 @@ void Ledger::commit(const store::Change& change) {
 }
 
 void Ledger::load(std::string_view key, store::Revision create_revision, store::Revision revision) {
-  MK_ASSERT(revision > 0);
+  MK_INVARIANT(revision > 0);
   if (used_ * 8 >= slots_.size() * 7) grow();
   const Place place = place_of(key);
   Slot& slot = slots_[slot_of(place)];

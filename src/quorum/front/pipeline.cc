@@ -23,10 +23,10 @@ constexpr std::size_t kLazyBytes = 4 << 20;
 }  // namespace
 
 void Pipeline::lead(Revision logged, Revision start, Revision ceiling) {
-  MK_ASSERT(!leading_);
+  MK_INVARIANT(!leading_);
   // Everything of earlier terms has been delivered: what has not come back never will.
   lose_flights();
-  MK_ASSERT(tickets_.empty());
+  MK_INVARIANT(tickets_.empty());
   ledger_.forget_proposed();
   origins_.clear();
   bytes_ = 0;
@@ -63,9 +63,9 @@ std::optional<Pipeline::Conflict> Pipeline::conflict_of(const Operation& operati
 
 Pipeline::Verdict Pipeline::submit(const std::vector<Operation>& operations, Durability durability,
                                    Origin origin) {
-  MK_ASSERT(leading_);
+  MK_INVARIANT(leading_);
   // Every assigned revision is published or belongs to a ticket.
-  MK_ASSERT(next_ == (tickets_.empty() ? shown_ : tickets_.back()->last));
+  MK_INVARIANT(next_ == (tickets_.empty() ? shown_ : tickets_.back()->last));
   Verdict verdict;
   auto ticket = std::make_shared<Ticket>();
   Revision next = next_;
@@ -117,7 +117,7 @@ void Pipeline::compact(Revision up_to) {
 }
 
 void Pipeline::close() {
-  MK_ASSERT(leading_);
+  MK_INVARIANT(leading_);
   closing_ = true;
   ceiling_ = next_;  // what is shown from here on has been committed
 }
@@ -143,7 +143,7 @@ Command Pipeline::next_command() const {
 }
 
 Pipeline::Flight Pipeline::next_entry() const {
-  MK_ASSERT(leading_);
+  MK_INVARIANT(leading_);
   Flight flight;
   flight.command = next_command();
   for (auto& change : flight.command.changes) change.value = store::pack(change.value);
@@ -156,7 +156,7 @@ void Pipeline::refused(const Error& why) {
   wanted_ = !flights_.empty();
   if (wanted_) return;
   // Nobody has seen what was refused; its revisions are free again.
-  MK_ASSERT(committed_ <= shown_);
+  MK_INVARIANT(committed_ <= shown_);
   end_after(shown_, End::kFailed, &why);
   std::erase_if(origins_, [this](const Origin& origin) { return origin.revision > shown_; });
   next_ = shown_;
@@ -166,7 +166,7 @@ void Pipeline::refused(const Error& why) {
 }
 
 void Pipeline::proposed(Flight flight, Raft::Position position) {
-  MK_ASSERT(leading_);
+  MK_INVARIANT(leading_);
   wanted_ = flight.command.skipped_to != skipped_to_;  // there is more
   proposed_ = wanted_ ? skipped_to_ : next_;
   flight.position = position;
@@ -199,7 +199,7 @@ void Pipeline::lose_flights() {
 }
 
 void Pipeline::committed(const Flight& flight) {
-  MK_ASSERT(committed_ <= flight.last && flight.last <= proposed_);
+  MK_INVARIANT(committed_ <= flight.last && flight.last <= proposed_);
   if (flight.command.ceiling != 0 && !closing_) ceiling_ = flight.command.ceiling;
   committed_ = flight.last;
   ledger_.settle(committed_);
@@ -213,7 +213,7 @@ Pipeline::Ready Pipeline::take_ready() {
     const bool lazy = ticket.durability == Durability::kLazy && leading_ && ticket.last <= ceiling_;
     if (!lazy && ticket.last > committed_) break;
     // The revisions of one leader are published without a gap, and none twice.
-    MK_ASSERT(ticket.last == shown_ + std::ssize(ticket.changes));
+    MK_INVARIANT(ticket.last == shown_ + std::ssize(ticket.changes));
     if (lazy) add_preview(ticket, ready.previews);
     shown_ = ticket.last;
     for (auto& change : ticket.changes) ready.changes.push_back(std::move(change));
@@ -225,7 +225,7 @@ Pipeline::Ready Pipeline::take_ready() {
 
 void Pipeline::acknowledge(const Ready& ready) {
   for (const auto& ticket : ready.tickets) {
-    MK_ASSERT(ticket->durability == Durability::kLazy || ticket->last <= committed_);
+    MK_INVARIANT(ticket->durability == Durability::kLazy || ticket->last <= committed_);
     end(*ticket, End::kDone);
   }
 }

@@ -65,7 +65,7 @@ void BatchBuilder::place(std::string_view bytes) {
 }
 
 void BatchBuilder::put(std::string_view bytes) {
-  MK_ASSERT(bytes.size() < UINT32_MAX - length_);
+  MK_INVARIANT(bytes.size() < UINT32_MAX - length_);
   length_ += static_cast<std::uint32_t>(bytes.size());
   checksum_ = crc32c(bytes, checksum_);
   place(bytes);

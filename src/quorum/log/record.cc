@@ -118,7 +118,7 @@ Result<void> for_each_record(std::string_view records,
 }
 
 std::string encode_head(const SegmentHead& head) {
-  MK_ASSERT(head.cluster.size() <= kMaxCluster);
+  MK_INVARIANT(head.cluster.size() <= kMaxCluster);
   std::string out(kSector, '\0');
   char* at = out.data() + 4;
   at += kMagic.copy(at, kMagic.size());

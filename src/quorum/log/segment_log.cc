@@ -65,7 +65,7 @@ class SegmentLog : public Log {
     MK_TRY(check_room());
     replaced_from_ = std::min(replaced_from_, entries.front().index);
     for (const auto& entry : entries) {
-      MK_ASSERT(entry.index == state_.last + 1);
+      MK_INVARIANT(entry.index == state_.last + 1);
       terms_.extend(entry.index, entry.term);
       state_.last = entry.index;
       state_.last_term = entry.term;
@@ -82,7 +82,7 @@ class SegmentLog : public Log {
 
   Result<void> truncate_after(Index last) override {
     MK_TRY(usable());
-    MK_ASSERT(last >= state_.base);
+    MK_INVARIANT(last >= state_.base);
     if (last >= state_.last) return ok();
     state_.last_term = term_at(last);
     state_.last = last;

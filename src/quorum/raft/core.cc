@@ -19,7 +19,7 @@ Update Core::start(std::uint64_t now, Start from) {
   commit_ = delivered_ = from.applied;
   // The founders are the first entry of every server, and committed by being so.
   if (commit_ == 0 && log_.base() == 0 && log_.last() > 0) commit_ = 1;
-  MK_ASSERT(log_.base() <= commit_ && commit_ <= log_.last());
+  MK_INVARIANT(log_.base() <= commit_ && commit_ <= log_.last());
   restart_timer();
   // In a new term: it may have led the last one, and lost in a crash what a learner has of it.
   if (alone() && !rebuilding()) campaign(false, false);
@@ -66,7 +66,7 @@ Update Core::lost(std::uint64_t now, ServerId peer) {
 Update Core::written(std::uint64_t now, std::size_t writes) {
   now_ = now;
   for (; writes > 0; --writes) {
-    MK_ASSERT(!writes_.empty());
+    MK_INVARIANT(!writes_.empty());
     stored_ = std::max(stored_, writes_.front());
     writes_.pop_front();
   }
@@ -91,10 +91,10 @@ bool Core::alone() const {
 // What the event has led to.
 Update Core::take() {
   if (rebuilding()) finish_rebuilding();
-  MK_ASSERT(delivered_ <= commit_);  // the commit index never decreases
-  MK_ASSERT(stored_ <= log_.last());
-  MK_ASSERT(role_ == Role::kLeader ? leader_ == options_.id : followers_.empty());
-  for (const Follower& each : followers_) MK_ASSERT(each.match < each.next && each.match <= log_.last());
+  MK_INVARIANT(delivered_ <= commit_);  // the commit index never decreases
+  MK_INVARIANT(stored_ <= log_.last());
+  MK_INVARIANT(role_ == Role::kLeader ? leader_ == options_.id : followers_.empty());
+  for (const Follower& each : followers_) MK_INVARIANT(each.match < each.next && each.match <= log_.last());
   while (delivered_ < commit_) out_.committed.push_back(log_.at(++delivered_));
   while (memberships_.size() > 1 && memberships_[1].index <= commit_) {
     memberships_.erase(memberships_.begin());
@@ -107,15 +107,15 @@ void Core::add(const LogEntry& entry) {
   log_.append(entry);
   if (entry.kind != LogEntry::Kind::kMembership || entry.index <= members_index()) return;
   auto members = decode_members(entry.data.view());
-  MK_ASSERT(members.ok());  // checked when it was received, read or proposed
+  MK_INVARIANT(members.ok());  // checked when it was received, read or proposed
   memberships_.push_back({entry.index, std::move(*members)});
   out_.members_changed = true;
   if (role_ == Role::kLeader) meet_followers(entry.index);
 }
 
 void Core::truncate_after(Index last) {
-  MK_ASSERT(role_ == Role::kFollower);  // a leader only appends
-  MK_ASSERT(last >= commit_);
+  MK_INVARIANT(role_ == Role::kFollower);  // a leader only appends
+  MK_INVARIANT(last >= commit_);
   log_.truncate_after(last);
   stored_ = std::min(stored_, last);
   for (Index& write : writes_) write = std::min(write, last);
@@ -136,7 +136,7 @@ void Core::restart_timer() {
 }
 
 void Core::enter(Term term) {
-  MK_ASSERT(term > term_);
+  MK_INVARIANT(term > term_);
   term_ = term;
   vote_ = 0;
   matched_ = rebuild_to_ = 0;

@@ -95,7 +95,7 @@ Update Core::snapshot_received(std::uint64_t now, ServerId from, const SnapshotB
 Update Core::snapshot_installed(std::uint64_t now, Index index, Term term, std::vector<Member> members,
                                 Index members_index) {
   now_ = now;
-  MK_ASSERT(installing_ && role_ == Role::kFollower);
+  MK_INVARIANT(installing_ && role_ == Role::kFollower);
   installing_ = false;
   log_.reset(index, term);
   stored_ = commit_ = delivered_ = index;

@@ -13,7 +13,7 @@ constexpr std::size_t kAppendBytes = 512 << 10;  // of entries in one message, u
 }  // namespace
 
 void Core::lead() {
-  MK_ASSERT(role_ == Role::kCandidate && vote_ == options_.id);
+  MK_INVARIANT(role_ == Role::kCandidate && vote_ == options_.id);
   role_ = Role::kLeader;
   leader_ = options_.id;
   transferee_ = 0;
@@ -74,7 +74,7 @@ bool Core::hears_quorum() const {
 
 Update Core::submit(std::uint64_t now, std::vector<LogEntry> entries) {
   now_ = now;
-  MK_ASSERT(role_ == Role::kLeader && entries.front().index == log_.last() + 1);
+  MK_INVARIANT(role_ == Role::kLeader && entries.front().index == log_.last() + 1);
   write(std::move(entries));
   return take();
 }
@@ -166,7 +166,7 @@ Update Core::receive(std::uint64_t now, ServerId from, const AppendResult& resul
 
 // What most voters have stored. Entries of older terms only with one of this term after them.
 void Core::commit() {
-  MK_ASSERT(role_ == Role::kLeader);
+  MK_INVARIANT(role_ == Role::kLeader);
   std::array<Index, kMembersMax> stored;
   std::size_t voters = 0;
   for (const Member& member : members())

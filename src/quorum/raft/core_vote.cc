@@ -9,8 +9,8 @@ namespace mk::quorum {
 // A pre-vote asks who would vote, and changes nothing: a server that was cut off unseats nobody when it is
 // back. `disrupt`: the leader wants it so.
 void Core::campaign(bool pre_vote, bool disrupt) {
-  MK_ASSERT(role_ != Role::kLeader);
-  MK_ASSERT(!rebuilding());  // a server that lost its log may have voted already
+  MK_INVARIANT(role_ != Role::kLeader);
+  MK_INVARIANT(!rebuilding());  // a server that lost its log may have voted already
   role_ = Role::kCandidate;
   leader_ = 0;
   pre_votes_.clear();

@@ -12,18 +12,18 @@ void EntryCache::reset(Index base, Term base_term) {
 }
 
 void EntryCache::append(const LogEntry& entry) {
-  MK_ASSERT(entry.index == last() + 1);
+  MK_INVARIANT(entry.index == last() + 1);
   const std::size_t before = entries_.empty() ? base_end_ : entries_.back().end;
   entries_.push_back(Slot{entry, before + cost(entry)});
 }
 
 void EntryCache::truncate_after(Index last_kept) {
-  MK_ASSERT(last_kept >= base_);
+  MK_INVARIANT(last_kept >= base_);
   while (last() > last_kept) entries_.pop_back();
 }
 
 void EntryCache::drop_up_to(Index base) {
-  MK_ASSERT(base <= last());
+  MK_INVARIANT(base <= last());
   while (base_ < base) {
     base_term_ = entries_.front().entry.term;
     base_end_ = entries_.front().end;
@@ -33,7 +33,7 @@ void EntryCache::drop_up_to(Index base) {
 }
 
 const LogEntry& EntryCache::at(Index index) const {
-  MK_ASSERT(index > base_ && index <= last());
+  MK_INVARIANT(index > base_ && index <= last());
   return entries_[index - base_ - 1].entry;
 }
 
@@ -43,7 +43,7 @@ Term EntryCache::term_of(Index index) const {
 }
 
 std::size_t EntryCache::bytes_after(Index index) const {
-  MK_ASSERT(index >= base_);
+  MK_INVARIANT(index >= base_);
   if (index >= last()) return 0;
   return entries_.back().end - (index == base_ ? base_end_ : entries_[index - base_ - 1].end);
 }

@@ -110,7 +110,7 @@ void SnapshotsIn::finished(const std::shared_ptr<Incoming>& incoming) {
 }
 
 void SnapshotsIn::install() {
-  MK_ASSERT(incoming_ != nullptr);
+  MK_INVARIANT(incoming_ != nullptr);
   const auto node = node_.shared_from_this();
   node->spawn("raft install", put_in_place(node, incoming_));
 }

@@ -1,0 +1,35 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "mk/base/result.h"
+
+namespace mk {
+
+// After this call a fatal signal or an uncaught exception logs the build id, the thread, its units of work
+// (mk/base/fault.h) and a stack trace. The process then dies of the same signal.
+void install_crash_handler();
+// Lets the calling thread report the overflow of its own stack.
+void prepare_thread_for_crash();
+
+// The linker's build id in hexadecimal, which identifies the matching symbol file. "" if there is none.
+std::string build_id();
+
+struct InterruptedUnit {
+  std::string component, object;
+  bool operator==(const InterruptedUnit&) const = default;
+};
+
+// What a process was doing when it ended.
+struct LastWork {
+  std::string crashed_thread;  // "" if no handler ran, as after SIGKILL
+  // Those of the crashed thread, or of all threads if it is unknown. The one that began last is first.
+  std::vector<InterruptedUnit> units;
+};
+
+// Keeps the table of running units in a shared mapping of `path`, so that it survives even SIGKILL. Returns
+// what the previous process left there. No unit may be running during the call.
+Result<LastWork> record_work_in(const std::string& path);
+
+}  // namespace mk

@@ -1,0 +1,30 @@
+#pragma once
+
+#include <string>
+
+#include "mk/base/fault.h"
+#include "mk/rt/task.h"
+
+namespace mk::rt {
+
+bool is_cancellation(const std::exception& exception);
+
+// Runs `task` as a unit of work (mk/base/fault.h). A cancellation passes through.
+template <class T>
+Task<Contained<T>> contain(std::string component, std::string object, Task<T> task) {
+  const UnitOfWork unit(component, object);
+  try {
+    unit.check_failpoints();
+    if constexpr (std::is_void_v<T>) {
+      co_await std::move(task);
+      co_return ok();
+    } else {
+      co_return co_await std::move(task);
+    }
+  } catch (const std::exception& fault) {
+    if (is_cancellation(fault)) throw;
+    co_return unit.fail(fault);
+  }
+}
+
+}  // namespace mk::rt

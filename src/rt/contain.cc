@@ -1,0 +1,13 @@
+#include "mk/rt/contain.h"
+
+#include <boost/asio/error.hpp>
+#include <boost/system/system_error.hpp>
+
+namespace mk::rt {
+
+bool is_cancellation(const std::exception& exception) {
+  const auto* error = dynamic_cast<const boost::system::system_error*>(&exception);
+  return error != nullptr && error->code() == boost::asio::error::operation_aborted;
+}
+
+}  // namespace mk::rt
