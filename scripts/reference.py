@@ -24,6 +24,8 @@ USER_KEYS = {
     "mk.io/ignore-annotations": ("Ingress annotation", "annotations that the [ingress controller](ingress.md) may ignore"),
     "mk.io/offline-secrets": ("annotation of the Namespace `kube-system`",
                               "`true` lets nodes [save Secrets](unattended.md#a-node-starts-without-a-server)"),
+    "mk.io/unreadable": ("annotation of a placeholder",
+                         "why [a stored object cannot be read](troubleshooting.md#an-object-cannot-be-read)"),
     "mk.io/replace-pods-after": ("Node label",
                                  "a duration or `never`: when an [unreachable node](unattended.md#unreachable-nodes) loses pods"),
 }
@@ -52,6 +54,7 @@ MANAGED_KEYS = {
     "upgrade.mk.io/plan": ("Node annotation", "the Plan that the node must apply now"),
 }
 METRICS = {
+    "mk_contained_faults_total": "[internal errors](troubleshooting.md#internal-errors) by `component`",
     "mk_gateway_request_duration_seconds": "duration of requests by `route`, at the [gateway's port](ingress.md#settings)",
     "mk_gateway_requests_total": "requests by `route` and `code`, at the same port",
     "mk_memory_limit_bytes": "the server's [memory limit](overload.md)",

@@ -5,6 +5,8 @@
 #include <boost/json/parser.hpp>
 #include <cmath>
 
+#include "mk/base/utf8.h"
+
 namespace mk::api {
 namespace {
 
@@ -49,6 +51,7 @@ void write_escape(std::string& out, unsigned char c) {
 }
 
 void write_string(std::string& out, std::string_view text) {
+  if (!is_valid_utf8(text)) return write_string(out, to_valid_utf8(text));
   out += '"';
   std::size_t start = 0;
   for (std::size_t i = 0; i < text.size(); ++i) {

@@ -8,6 +8,7 @@
 #include <set>
 #include "mk/api/resource.h"
 #include "mk/base/log.h"
+#include "mk/base/utf8.h"
 #include "mk/rt/all.h"
 #include "mk/rt/channel.h"
 
@@ -211,7 +212,7 @@ void EventRecorder::warning(const api::Object& about, std::string reason, std::s
 
 void EventRecorder::record(api::Json involved, std::string type, std::string reason, std::string message) {
   if (state_->queue.size() >= kQueueMax || !state_->allowed(object_key(involved))) return;
-  if (message.size() > kMessageMax) message.resize(kMessageMax);
+  message = utf8_head(to_valid_utf8(message), kMessageMax);
   Occurrence event;
   event.involved = std::move(involved);
   event.type = std::move(type);

@@ -1,5 +1,6 @@
 #include "mk/client/informer.h"
 
+#include "mk/api/readable.h"
 #include "mk/base/log.h"
 
 namespace mk::client {
@@ -141,6 +142,7 @@ void Informer::apply(const WatchEvent& event) {
 }
 
 void Informer::put(api::Object object) {
+  if (api::is_unreadable(object)) return;  // a component would act on the placeholder's empty spec
   Entry& entry = *objects_.try_emplace(object.key()).first;
   const api::Object before = entry.second.object.open();
   if (before && before.resource_version() == object.resource_version() && before.uid() == object.uid())

@@ -9,6 +9,7 @@
 #include "http2_connection.h"
 #include "http_text.h"
 #include "mk/base/log.h"
+#include "mk/base/utf8.h"
 #include "mk/net/heartbeat.h"
 #include "mk/rt/compute.h"
 #include "raw_stream.h"
@@ -54,7 +55,7 @@ const std::string& ServerShared::date_now() {
 }
 
 Response status_response(int code, std::string_view reason, std::string_view message) {
-  const std::string text = boost::json::serialize(boost::json::string(message));
+  const std::string text = boost::json::serialize(boost::json::string(to_valid_utf8(message)));
   return Response(code, "application/json",
                   R"({"kind":"Status","apiVersion":"v1","metadata":{},"status":"Failure","message":)" + text +
                       R"(,"reason":")" + std::string(reason) + R"(","code":)" + std::to_string(code) + "}\n");

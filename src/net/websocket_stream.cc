@@ -4,6 +4,7 @@
 
 #include "mk/base/ids.h"
 #include "mk/base/strings.h"
+#include "mk/base/utf8.h"
 #include "mk/rt/event.h"
 
 namespace mk::net {
@@ -53,7 +54,7 @@ std::string encode_frame(unsigned opcode, std::string_view payload, bool mask) {
 
 std::string close_payload(int code, std::string_view reason) {
   std::string out{static_cast<char>(code >> 8), static_cast<char>(code)};
-  return out.append(reason.substr(0, 123));
+  return out.append(utf8_head(to_valid_utf8(reason), 123));
 }
 
 class WebSocketImpl : public WebSocket {

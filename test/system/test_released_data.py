@@ -2,26 +2,43 @@
 
 released/format-1.tar.xz is from commit 68344e7: `server`, the data directory of a server with encrypted Secrets and a
 snapshot in it, and `worker`, what an agent called worker2 keeps of its membership.
+
+released/format-1-latin-1.tar.xz is such a `server` from commit 42f3913b. Its objects were written by a field manager
+whose name is in Latin-1, which that release stored unchanged.
 """
 
+import glob
 import os
 import subprocess
 import unittest
 
-from lab import fixture
+from lab import fixture, servers
 from lab.cluster import Agent, Cluster
 from lab.wait import eventually
 
-ARCHIVE = os.path.join(os.path.dirname(__file__), "released", "format-1.tar.xz")
+RELEASED = os.path.join(os.path.dirname(__file__), "released")
 
 
-class Format1(unittest.TestCase):
+class Released(unittest.TestCase):
+    ARCHIVE = None
+
     def setUp(self):
         self.cluster = Cluster(fixture.lab, "kept", agent=False)
         self.addCleanup(self.cluster.host.end)
         self.old = self.cluster.host.folder + "/format-1"
         os.makedirs(self.old)
-        subprocess.run(["tar", "-xJf", ARCHIVE, "-C", self.old], check=True)
+        subprocess.run(["tar", "-xJf", os.path.join(RELEASED, self.ARCHIVE), "-C", self.old], check=True)
+
+    def restore_snapshot(self):
+        [snapshot] = glob.glob(self.old + "/server/server/snapshots/*")
+        with open(self.old + "/server/server/token", encoding="ascii") as known:
+            token = known.read().strip()
+        self.cluster.host.run(fixture.lab.mk, "snapshot", "restore", snapshot, "--token", token, "--data-dir",
+                              self.cluster.data, "--config", "/nonexistent")
+
+
+class Format1(Released):
+    ARCHIVE = "format-1.tar.xz"
 
     def check_objects(self):
         api, core = self.cluster.api, "/api/v1/namespaces/shop"
@@ -52,11 +69,37 @@ class Format1(unittest.TestCase):
         self.cluster.wait_ready("worker2")
 
     def test_a_snapshot_on_another_machine(self):
-        [name] = os.listdir(self.old + "/server/server/snapshots")
-        with open(self.old + "/server/server/token", encoding="ascii") as known:
-            token = known.read().strip()
-        snapshot = f"{self.old}/server/server/snapshots/{name}"
-        self.cluster.host.run(fixture.lab.mk, "snapshot", "restore", snapshot, "--token", token, "--data-dir",
-                              self.cluster.data, "--config", "/nonexistent")
+        self.restore_snapshot()
         self.cluster.start()
         self.check_objects()
+
+
+class InvalidUtf8(Released):
+    ARCHIVE = "format-1-latin-1.tar.xz"
+    SHOP = "/api/v1/namespaces/shop"
+
+    def check_objects(self, server):
+        stored = {each["metadata"]["name"]: each for kind in ("configmaps", "secrets")
+                  for each in server.api.get(f"{self.SHOP}/{kind}")["items"]}
+        for name, data in (("small", {"a": "Grüße"}), ("large", {"a": "x" * 5000}), ("till", {"code": "MTIzNA=="})):
+            self.assertEqual(stored[name]["data"], data)
+            self.assertEqual(stored[name]["metadata"]["managedFields"][0]["manager"], "caf\ufffd")
+        self.assertIn("small", server.mk_kubectl("-n", "shop", "get", "configmaps").stdout)
+
+    def test_a_data_directory_on_three_servers(self):
+        os.rename(self.old + "/server", self.cluster.data)
+        everyone = [self.cluster.start()]
+        for name in ("kept2", "kept3"):
+            everyone.append(servers.join(self.cluster, name))
+            self.addCleanup(everyone[-1].host.end)
+            everyone[-1].start()
+        for server in everyone:
+            self.check_objects(server)
+        everyone[1].api.patch("merge", self.SHOP + "/configmaps/small", {"data": {"b": "c"}})
+        everyone[2].api.delete(self.SHOP)
+        eventually(lambda: self.cluster.api.request("GET", self.SHOP).status == 404, 60, "the namespace's deletion")
+        self.assertTrue(all(each.server.running() for each in everyone))
+
+    def test_a_snapshot(self):
+        self.restore_snapshot()
+        self.check_objects(self.cluster.start())

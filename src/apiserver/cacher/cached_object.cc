@@ -4,9 +4,14 @@
 #include <cstring>
 
 #include "cacher/autoscaler_versions.h"
+#include "cacher/cacher.h"
 #include "cacher/event_versions.h"
 #include "mk/api/raw_json.h"
+#include "mk/api/readable.h"
+#include "mk/api/resource.h"
 #include "mk/base/assert.h"
+#include "mk/base/fault.h"
+#include "mk/base/utf8.h"
 #include "mk/store/packing.h"
 
 namespace mk::apiserver {
@@ -48,11 +53,31 @@ std::uint32_t append_metadata(std::string& out, const JsonObject& metadata) {
   return hole;
 }
 
-SharedBytes with_revision(std::string_view stored, store::Revision revision) {
+// The place of the resourceVersion, or 0 if `stored` has no valid header.
+std::uint32_t hole_in(std::string_view stored) {
   std::uint32_t hole = 0;
-  MK_ASSERT(stored.size() > sizeof hole);
-  std::memcpy(&hole, stored.data(), sizeof hole);
-  MK_ASSERT(hole > sizeof hole && hole < stored.size());
+  if (stored.size() > sizeof hole) std::memcpy(&hole, stored.data(), sizeof hole);
+  return hole > sizeof hole && hole < stored.size() ? hole : 0;
+}
+
+std::string_view text_in(std::string_view stored) {
+  return stored.substr(std::min(sizeof(std::uint32_t), stored.size()));
+}
+
+// The same value with U+FFFD for invalid bytes. Its header must be valid.
+std::string repaired(std::string_view stored) {
+  std::uint32_t hole = hole_in(stored);
+  std::string out(sizeof hole, '\0');
+  out += to_valid_utf8(text_in(stored.substr(0, hole)));
+  const std::string rest = to_valid_utf8(stored.substr(hole));
+  hole = static_cast<std::uint32_t>(out.size());
+  std::memcpy(out.data(), &hole, sizeof hole);
+  return out + rest;
+}
+
+SharedBytes with_revision(std::string_view stored, store::Revision revision) {
+  const std::uint32_t hole = hole_in(stored);
+  MK_ASSERT(hole != 0);
   const std::string number = std::to_string(revision);
   std::string out;
   out.reserve(stored.size() + kField.size() + number.size() + 2);
@@ -60,6 +85,45 @@ SharedBytes with_revision(std::string_view stored, store::Revision revision) {
   if (stored[hole] != '}') out.push_back(',');
   out.append(stored.substr(hole));
   return SharedBytes(std::move(out));
+}
+
+// What stands for an object that does not parse. Its type and UID come from whatever is left of the text.
+api::Object placeholder(std::string_view store_key, std::string_view text, store::Revision revision,
+                        const std::string& cause) {
+  const auto salvage = [&](std::string_view path) {
+    return api::text(api::raw_string(api::raw_find(text, path)).value_or(""));
+  };
+  Json out = JsonObject{{"apiVersion", salvage("apiVersion")}, {"kind", salvage("kind")}};
+  for (const api::ResourceInfo& builtin : api::builtin_resources()) {
+    if (!api::str(out, "kind").empty()) break;
+    if (store_key.starts_with(builtin.gvr.qualified() + "/"))
+      out = JsonObject{{"apiVersion", builtin.gvr.api_version()}, {"kind", builtin.kind}};
+  }
+  const api::Key key = Cacher::object_key(store_key);
+  api::set(out, "metadata.name", api::text(key.name));
+  if (!key.ns.empty()) api::set(out, "metadata.namespace", api::text(key.ns));
+  api::set(out, "metadata.uid", salvage("metadata.uid"));
+  api::set(out, "metadata.resourceVersion", api::text(std::to_string(revision)));
+  api::set(out, "metadata.annotations", JsonObject{{api::kUnreadableAnnotation, cause}});
+  return api::Object(SharedBytes(api::to_json(out)));
+}
+
+// Returns an empty object if `stored` is readable as it is. Earlier releases could store invalid UTF-8.
+api::Object substitute(std::string_view store_key, const Result<SharedBytes>& plain,
+                       store::Revision revision) {
+  const std::string_view stored = plain.ok() ? plain->view() : "";
+  Result<void> readable =
+      Error(Reason::kInternalError, plain.ok() ? "invalid header" : plain.error().message());
+  if (hole_in(stored) != 0) {
+    readable = api::check_json(text_in(stored));
+    if (readable.ok()) return {};
+    const std::string valid = repaired(stored);
+    readable = api::check_json(text_in(valid));
+    if (readable.ok()) return decode_stored(valid, revision);
+  }
+  const std::string cause = "the stored object cannot be read: " + readable.error().message();
+  (void)UnitOfWork("storage", store_key).fail(std::runtime_error(cause));
+  return placeholder(store_key, text_in(stored), revision, cause);
 }
 
 }  // namespace
@@ -80,14 +144,29 @@ SharedBytes encode_stored(const Json& object) {
   out.push_back('}');
   MK_ASSERT(hole != 0);
   std::memcpy(out.data(), &hole, sizeof hole);
-  return SharedBytes(std::move(out));
+  return SharedBytes(is_valid_utf8(text_in(out)) ? std::move(out) : repaired(out));
+}
+
+Result<void> check_storable(std::string_view stored) {
+  // Lists, watch events and admission reviews nest an object a few levels deeper, and must parse too.
+  constexpr int kDepthMax = 990;
+  const std::string_view text = text_in(stored);
+  if (const auto parsed = api::check_json(text, kDepthMax); !parsed.ok())
+    return Error(Reason::kBadRequest, "the object cannot be stored, because it is nested more than " +
+                                          std::to_string(kDepthMax) +
+                                          " levels deep or has an infinite number");
+  if (!api::raw_member(api::raw_find(text, "metadata.annotations"), api::kUnreadableAnnotation).empty())
+    return Error(Reason::kBadRequest,
+                 "the annotation mk.io/unreadable marks a placeholder and cannot be stored");
+  return ok();
 }
 
 api::Object decode_stored(std::string_view stored, store::Revision revision) {
   return api::Object(with_revision(stored, revision));
 }
 
-api::Object keep_stored(SharedBytes stored, store::Revision revision) {
+api::Object keep_stored(std::string_view store_key, SharedBytes stored, store::Revision revision) {
+  if (api::Object other = substitute(store_key, store::unpack(stored), revision)) return other;
   if (!store::is_packed(stored)) return decode_stored(stored, revision);
   const auto open = [](const SharedBytes& kept, std::int64_t number) {
     const auto plain = store::unpack(kept);

@@ -13,11 +13,14 @@ namespace mk::apiserver {
 // one copy, and from then on these bytes are what every GET, LIST and WATCH sends. Events are stored as
 // core/v1 and HorizontalPodAutoscalers as autoscaling/v2 whatever version they come in.
 SharedBytes encode_stored(const api::Json& object);
+// kBadRequest unless the object can be read back from this result of encode_stored().
+Result<void> check_storable(std::string_view stored);
+// `stored` must be readable.
 api::Object decode_stored(std::string_view stored, store::Revision revision);
 
-// The same for a value that may be packed: the object is closed then, as small as the store has it. The value
-// is known to be whole.
-api::Object keep_stored(SharedBytes stored, store::Revision revision);
+// The same for any value from the store. If it is packed, the object is closed, as small as the store has it.
+// Invalid UTF-8 becomes U+FFFD, and a value that still does not parse becomes a placeholder (api/readable.h).
+api::Object keep_stored(std::string_view store_key, SharedBytes stored, store::Revision revision);
 
 // The object with another resourceVersion.
 api::Object at_revision(const api::Object& object, store::Revision revision);

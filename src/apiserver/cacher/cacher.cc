@@ -318,9 +318,10 @@ rt::Task<Result<api::Objects>> Cacher::show_all(const api::ResourceInfo& resourc
                                                 std::vector<store::Entry> entries) {
   api::Objects out;
   const auto* late = late_view(resource);
-  for (const auto& entry : entries)
-    out.push_back(late ? decode_stored(entry.value.view(), entry.revision)
-                       : show(resource.gvr, entry.value.view(), entry.revision));
+  for (const auto& entry : entries) {
+    const api::Object object = keep_stored(entry.key, entry.value, entry.revision);
+    out.push_back(late ? object : show(resource.gvr, object));
+  }
   if (!late) co_return out;
   const auto convert = late->later.convert;
   co_return co_await convert(std::move(out));
@@ -445,7 +446,8 @@ rt::Task<> Cacher::take(const std::vector<store::Change>& changes) {
 }
 
 void Cacher::load_one(const store::Change& change) {
-  const api::Object object = change.removed ? api::Object() : keep_stored(change.value, change.revision);
+  const api::Object object =
+      change.removed ? api::Object() : keep_stored(change.key, change.value, change.revision);
   stored(change.key.substr(0, change.key.find('/')))
       .load(object_key(change.key), object, store::unpacked_size(change.value), change.revision);
 }
@@ -482,8 +484,7 @@ void Cacher::compact(store::Revision revision) {
   }
 }
 
-api::Object Cacher::show(const api::Gvr& gvr, std::string_view bytes, store::Revision revision) {
-  const api::Object object = decode_stored(bytes, revision);
+api::Object Cacher::show(const api::Gvr& gvr, const api::Object& object) {
   auto* view = stored(stored_as(gvr).qualified()).view(gvr);
   return view && view->show ? view->show(object) : object;
 }
@@ -506,7 +507,7 @@ void Cacher::feed(std::span<const store::Change> changes) {
     if (!change.removed) event.size = store::unpacked_size(change.value);
     ResourceCache& cache = stored(change.key.substr(0, change.key.find('/')));
     if (!change.removed || !change.value.empty()) {
-      event.after = keep_stored(change.value, change.revision);
+      event.after = keep_stored(change.key, change.value, change.revision);
     } else if (const api::Object before = cache.get(event.key)) {
       event.after = at_revision(before, change.revision);
     } else {

@@ -133,8 +133,8 @@ class Cacher {
   void end_watches();
   // What is stored, whatever the version of the resource; by its qualified name.
   ResourceCache& stored(const std::string& qualified);
-  // An entry of the store as this version of its resource shows it.
-  api::Object show(const api::Gvr& gvr, std::string_view stored, store::Revision revision);
+  // A stored object as this version of its resource shows it.
+  api::Object show(const api::Gvr& gvr, const api::Object& object);
   // The same of many, in their order, whoever has to be asked.
   rt::Task<Result<api::Objects>> show_all(const api::ResourceInfo& resource,
                                           std::vector<store::Entry> entries);

@@ -6,6 +6,7 @@
 #include "errors/errors.h"
 #include "mk/api/validation.h"
 #include "mk/base/strings.h"
+#include "mk/base/utf8.h"
 
 namespace mk::apiserver {
 
@@ -46,7 +47,7 @@ bool is_dry_run(const std::vector<std::string>& values, std::vector<Cause>& caus
 std::string default_manager(std::string_view user_agent) {
   const auto end = user_agent.find_first_of("/ ");
   const auto name = user_agent.substr(0, end);
-  return name.empty() ? "unknown" : std::string(name.substr(0, kManagerNameMax));
+  return name.empty() ? "unknown" : std::string(utf8_head(to_valid_utf8(name), kManagerNameMax));
 }
 
 Result<client::ListOptions> list_options(const Call& call) {
@@ -130,6 +131,7 @@ Result<WriteContext> write_context_of(const Call& call) {
   context.validation = field_validation(call.query.get("fieldValidation"), causes);
   context.field_manager = call.query.get("fieldManager");
   check_manager(context.field_manager, causes);
+  context.field_manager = utf8_head(to_valid_utf8(context.field_manager), kManagerNameMax);
   if (context.field_manager.empty())
     context.field_manager = default_manager(call.exchange->request().headers.get("User-Agent"));
   context.dry_run = is_dry_run(call.query.all("dryRun"), causes);

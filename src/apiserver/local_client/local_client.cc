@@ -1,6 +1,7 @@
 #include "local_client/local_client.h"
 
 #include "local_client/audit_trail.h"
+#include "mk/api/readable.h"
 #include "mk/client/request_text.h"
 
 namespace mk::apiserver {
@@ -173,6 +174,9 @@ class LocalClient : public client::Client {
     ResourceRequest asked = request(gvr, info);
     std::string query = query_of(options);
     asked.body = std::move(body);
+    // As over HTTP. Otherwise the body would differ from its stored form, and each repetition would be a
+    // change.
+    api::repair_utf8(asked.body);
     asked.patch_type = patch_type;
     asked.context.dry_run = options.dry_run;
     asked.context.force = options.force;

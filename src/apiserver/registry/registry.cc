@@ -7,6 +7,7 @@
 #include "cacher/cached_object.h"
 #include "custom_resources/custom_resource.h"
 #include "errors/errors.h"
+#include "mk/api/readable.h"
 #include "mk/api/validation.h"
 #include "mk/base/strings.h"
 #include "registry/decoding.h"
@@ -223,10 +224,10 @@ rt::Task<Result<void>> Registry::prepare_new(WriteContext& context, const api::T
   co_return ok();
 }
 
-rt::Task<Result<Written>> Registry::store_new(WriteContext& context, Json object) {
+rt::Task<Result<Written>> Registry::store_new(WriteContext& context, Json object, store::Revision replaced) {
   Strategy& strategy = strategies_.of(*context.resource);
   context.name = api::str(object, "metadata.name");
-  if (cacher_.get(context.resource->gvr, key_of(context))) {
+  if (replaced == store::Operation::kAbsent && cacher_.get(context.resource->gvr, key_of(context))) {
     // Admission refuses first: it may not let the author know that the name is taken.
     MK_CO_TRY(co_await admission_.validate(context, &object, nullptr));
     co_return Written{{}, false, true};
@@ -254,8 +255,7 @@ rt::Task<Result<Written>> Registry::store_new(WriteContext& context, Json object
     co_return fits.error();
   }
   store::Operation operation(store::Operation::Kind::kPut,
-                             Cacher::store_key(context.resource->gvr, key_of(context)), *bytes,
-                             store::Operation::kAbsent);
+                             Cacher::store_key(context.resource->gvr, key_of(context)), *bytes, replaced);
   ObjectChange change(std::move(operation), strategy.companions(context, &object, nullptr), nullptr, &object);
   auto revision = co_await commit(context, std::move(change));
   if (!revision.ok()) {
@@ -298,6 +298,9 @@ rt::Task<Result<Written>> Registry::update(WriteContext& context, Json object) {
     api::erase(object, "metadata.resourceVersion");
     co_return co_await create(context, std::move(object));
   }
+  if (Object stored = cacher_.get(gvr, key_of(context));
+      context.subresource.empty() && api::is_unreadable(stored))
+    co_return co_await replace_unreadable(context, std::move(stored), std::move(object));
   if (!conditional && needs_revision(*context.resource)) {
     if (!cacher_.get(gvr, key_of(context))) co_return not_found(gvr, context.name);
     co_return revision_missing(context);
@@ -315,6 +318,19 @@ rt::Task<Result<Written>> Registry::update(WriteContext& context, Json object) {
     if (!written.ok() || !written->raced) co_return written;
   }
   co_return write_conflict(gvr, context.name);
+}
+
+// Nothing can be compared with the stored state, so the object is checked as a new one. It keeps the UID, so
+// that its dependents stay.
+rt::Task<Result<Written>> Registry::replace_unreadable(WriteContext& context, Object placeholder,
+                                                       Json object) {
+  MK_CO_TRY(check_may_create(context));
+  MK_CO_TRY(check_revision(context, object, placeholder));
+  MK_CO_TRY(co_await prepare_new(context, type_of(*context.resource), object));
+  if (!placeholder.uid().empty()) api::set(object, "metadata.uid", api::text(placeholder.uid()));
+  MK_CO_ASSIGN(Written written, co_await store_new(context, std::move(object), revision_of(placeholder)));
+  if (written.raced) co_return write_conflict(context.resource->gvr, context.name);
+  co_return Written{std::move(written.object)};
 }
 
 rt::Task<Result<Written>> Registry::modify(WriteContext& context, Change change, Owners owners) {
@@ -373,6 +389,9 @@ bool Registry::unchanged(const WriteContext& context, const Json& object, const 
 
 rt::Task<Result<Written>> Registry::store_changed(WriteContext& context, Object current, Json object,
                                                   bool track) {
+  if (api::is_unreadable(current))
+    co_return Error(Reason::kBadRequest,
+                    "the stored object cannot be read, so it can only be replaced or deleted");
   Strategy& strategy = strategies_.of(*context.resource);
   MK_CO_TRY(co_await prepare_changed(context, type_of(*context.resource), current, object, track));
   MK_CO_TRY(strategy.allocate(context, object, &current.json()));

@@ -73,7 +73,10 @@ class Registry {
   // kNotFound; else the object as it is now, in the version of the request.
   rt::Task<Result<api::Object>> current(const WriteContext& context) const;
   // Written::raced: the name, or something that was allocated for the object, is taken.
-  rt::Task<Result<Written>> store_new(WriteContext& context, api::Json object);
+  rt::Task<Result<Written>> store_new(WriteContext& context, api::Json object,
+                                      store::Revision replaced = store::Operation::kAbsent);
+  rt::Task<Result<Written>> replace_unreadable(WriteContext& context, api::Object placeholder,
+                                               api::Json object);
   rt::Task<Result<void>> prepare_new(WriteContext& context, const api::Type& type, api::Json& object);
   rt::Task<Result<void>> prepare_changed(WriteContext& context, const api::Type& type,
                                          const api::Object& current, api::Json& object, bool track);

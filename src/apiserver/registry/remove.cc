@@ -2,6 +2,7 @@
 
 #include "cacher/cached_object.h"
 #include "errors/errors.h"
+#include "mk/api/readable.h"
 #include "registry/registry.h"
 #include "registry/tries.h"
 #include "strategies/metadata.h"
@@ -108,7 +109,9 @@ rt::Task<Result<Deleted>> Registry::remove_once(WriteContext& context, const Obj
   if (!before.deleting()) strategy.begin_deletion(context, object);
   apply_propagation(object, propagation_of(context.resource->gvr, object, options.propagation));
   const bool marked = mark_deleting(object, grace_for(strategy, object, options), clock_.now());
-  const bool goes = ready_to_go(object);
+  // A placeholder cannot be stored, so it cannot wait for finalizers. A request to orphan its dependents
+  // fails.
+  const bool goes = ready_to_go(object) || (api::is_unreadable(before) && !has_finalizer(object, kOrphan));
   if (context.dry_run) co_return Deleted{Object(std::move(object)), goes};
   if (!goes) {
     if (!marked && object == before.json()) co_return Deleted{before, false};

@@ -1,5 +1,6 @@
 #include "dra/device_health.h"
 
+#include "mk/base/utf8.h"
 #include "plugins/message.h"
 
 namespace mk::kubelet {
@@ -14,7 +15,7 @@ std::string state_name(std::int64_t state) {
 
 std::string shortened(std::string_view message) {
   if (message.size() <= kMessageMax) return std::string(message);
-  return std::string(message.substr(0, kMessageMax - 3)) + "...";
+  return std::string(utf8_head(message, kMessageMax - 3)) + "...";
 }
 
 }  // namespace

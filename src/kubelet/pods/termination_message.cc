@@ -8,6 +8,7 @@
 
 #include "files/open_below.h"
 #include "mk/base/strings.h"
+#include "mk/base/utf8.h"
 
 namespace mk::kubelet {
 
@@ -34,8 +35,7 @@ std::string log_tail(const std::string& path) {
   // Prefixes of about 45 bytes a line come off afterwards.
   std::string raw = read_part(path, kLogMax + kLogLines * 64, true);
   if (raw.size() == kLogMax + kLogLines * 64) raw.erase(0, raw.find('\n') + 1);
-  std::string text = strip_log_prefixes(raw);
-  if (text.size() > kLogMax) text.erase(0, text.size() - kLogMax);
+  std::string text(utf8_tail(strip_log_prefixes(raw), kLogMax));
   std::size_t lines = 0;
   for (std::size_t at = text.size(); at-- > 0;)
     if (text[at] == '\n' && at + 1 != text.size() && ++lines == kLogLines) return text.substr(at + 1);
@@ -68,7 +68,7 @@ std::vector<std::pair<std::string, std::string>> read_messages(
   for (const auto& source : sources) {
     std::string message = read_part(source.file, kTerminationFileMax, false);
     if (message.empty() && !source.log.empty()) message = log_tail(source.log);
-    out.emplace_back(source.id, std::move(message));
+    out.emplace_back(source.id, utf8_head(to_valid_utf8(message), kTerminationFileMax));
   }
   return out;
 }
