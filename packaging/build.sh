@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # packaging/build.sh URL [FOLDER [ARCHITECTURE...]]: the files of a release, to be put where URL says: static executables, a
-# package and a bill of materials for each architecture (amd64, arm64, arm), the install script that gets them from there,
+# symbol file, a package and a bill of materials for each architecture (amd64, arm64, arm), the install script that gets them from there,
 # and checksums, signed if MK_SIGNING_KEY names the file of a private key. FOLDER (build/dist) may hold the files of other
 # architectures already; they stay. Builds on Debian 12 or 13, x86-64.
 set -euo pipefail
@@ -11,7 +11,7 @@ url=${1%/}
 folder=${2:-build/dist}
 architectures=("${@:3}")
 [ "${#architectures[@]}" -gt 0 ] || architectures=(amd64 arm64 arm)
-size_max=32000000
+size_max=45000000
 
 # check FILE: it needs nothing of the machine it will run on, and has its size.
 check() {
@@ -40,6 +40,8 @@ for architecture in "${architectures[@]}"; do
   scripts/check_hardening.py "build/portable-$architecture/mk"
   llvm-strip-19 -o "$folder/mk-linux-$architecture" "build/portable-$architecture/mk"
   check "$folder/mk-linux-$architecture"
+  llvm-objcopy-19 --only-keep-debug "build/portable-$architecture/mk" "$folder/mk-linux-$architecture.debug"
+  chmod 644 "$folder/mk-linux-$architecture.debug"
   for program in crun iptables; do
     check "build/sysroot-$debian/programs/$program"
     install -m 755 "build/sysroot-$debian/programs/$program" "$folder/$program-linux-$architecture"

@@ -4,12 +4,13 @@
 
 #include <cstdio>
 #include <cstdlib>
-#include <stdexcept>
+
+#include "mk/base/crash.h"
 
 namespace mk::detail {
 
 void assert_failed(const char* condition, const char* file, int line) {
-  throw std::logic_error(fmt::format("assertion failed: {} ({}:{})", condition, file, line));
+  throw AssertionFailure(fmt::format("assertion failed: {} ({}:{})", condition, file, line));
 }
 
 void invariant_broken(const char* condition, const char* file, int line) noexcept {

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <csignal>
 #include <cstdlib>
+#include <ctime>
 #include <mutex>
 #include <stdexcept>
 
+#include "mk/base/crash.h"
 #include "mk/base/log.h"
 #include "mk/base/metrics.h"
 #include "mk/base/strings.h"
@@ -24,6 +26,7 @@ struct FaultHistory {
   std::mutex mutex;
   std::vector<ContainedFault> recent;
   MetricSet metrics;
+  FaultObserver observer;
 };
 
 FaultHistory& fault_history() {
@@ -40,13 +43,13 @@ bool remember_fault(ContainedFault fault) {
     return known.component == fault.component && known.object == fault.object &&
            known.message == fault.message;
   });
-  if (same != history.recent.end()) {
-    ++same->count;
-    return false;
-  }
-  if (history.recent.size() == kFaultsKept) history.recent.erase(history.recent.begin());
+  const bool is_new = same == history.recent.end();
+  if (!is_new) fault.count += same->count;
+  if (!is_new || history.recent.size() == kFaultsKept)
+    history.recent.erase(is_new ? history.recent.begin() : same);
   history.recent.push_back(std::move(fault));
-  return true;
+  if (history.observer) history.observer(history.recent);
+  return is_new;
 }
 
 }  // namespace
@@ -67,7 +70,12 @@ void UnitOfWork::check_failpoints() const {
     if (parts.size() != 3 || parts[1] != component_ || object_.find(parts[2]) == std::string_view::npos)
       continue;
     if (parts[0] == "throw") throw std::logic_error("a failpoint was reached");
-    (void)std::raise(parts[0] == "kill" ? SIGKILL : SIGSEGV);
+    if (parts[0] == "oom") {
+      // This is more than a test's memory limit, and does no harm where there is none.
+      const std::string filled(std::size_t{1} << 30, 'x');
+    } else {
+      (void)std::raise(SIGSEGV);
+    }
   }
 #endif
 }
@@ -75,15 +83,15 @@ void UnitOfWork::check_failpoints() const {
 Error UnitOfWork::fail(const std::exception& fault) const {
   const std::string object = to_valid_utf8(utf8_head(object_, kFaultTextMax));
   const std::string message = to_valid_utf8(utf8_head(fault.what(), kFaultTextMax));
-  if (remember_fault({std::string(component_), object, message, 1}))
-    kLog.error("an internal error was contained", "component", component_, "object", object, "error",
-               message);
+  if (remember_fault({std::string(component_), object, message, 1, std::time(nullptr)}))
+    kLog.error("an internal error was contained", "component", component_, "object", object, "error", message,
+               "stack", stack_of(fault));
   return {Reason::kInternalError, "internal error in mk: " + message};
 }
 
-std::vector<ContainedFault> contained_faults() {
+void observe_faults(FaultObserver observer) {
   const std::lock_guard lock(fault_history().mutex);
-  return fault_history().recent;
+  fault_history().observer = std::move(observer);
 }
 
 std::string fault_metrics() {

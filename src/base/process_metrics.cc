@@ -4,6 +4,7 @@
 #include <ctime>
 #include <filesystem>
 
+#include "mk/base/fault.h"
 #include "mk/base/files.h"
 #include "mk/base/metrics.h"
 #include "mk/base/strings.h"
@@ -64,7 +65,7 @@ std::string process_metrics() {
   for (const auto line : split(io, '\n')) {
     if (line.starts_with("write_bytes: ")) out.set(kWritten, "", number(line.substr(13)));
   }
-  return out.text();
+  return out.text() + fault_metrics();
 }
 
 }  // namespace mk

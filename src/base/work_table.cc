@@ -33,10 +33,9 @@ std::string load_text(const std::array<char, kSize>& field) {
 LastWork last_work_in(const WorkTable& table) {
   std::vector<const WorkTable::Slot*> running;
   for (const auto& slot : table.slots)
-    if (slot.order != 0 && (table.crashed_thread == 0 || slot.thread == table.crashed_thread))
-      running.push_back(&slot);
+    if (table.is_suspect(slot)) running.push_back(&slot);
   std::sort(running.begin(), running.end(), [](auto* a, auto* b) { return a->order > b->order; });
-  LastWork out{load_text(table.crashed_thread_name), {}};
+  LastWork out{table.crashed, load_text(table.crashed_thread_name), {}};
   for (const auto* slot : running) out.units.push_back({load_text(slot->component), load_text(slot->object)});
   return out;
 }
@@ -44,14 +43,13 @@ LastWork last_work_in(const WorkTable& table) {
 }  // namespace
 
 int WorkTable::enter(std::string_view component, std::string_view object) {
-  static thread_local const std::int32_t thread = ::gettid();
   const std::uint32_t order = entered.fetch_add(2, std::memory_order_relaxed) | 1U;  // odd, so never 0
   for (std::size_t i = 0; i < slots.size(); ++i) {
     Slot& slot = slots[i];
     std::uint32_t free = 0;
     if (slot.order.load(std::memory_order_relaxed) != 0 || !slot.order.compare_exchange_strong(free, order))
       continue;
-    slot.thread = thread;
+    slot.thread = ::pthread_self();
     store_text(slot.component, component);
     store_text(slot.object, object);
     return static_cast<int>(i);

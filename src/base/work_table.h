@@ -1,5 +1,7 @@
 #pragma once
 
+#include <pthread.h>
+
 #include <array>
 #include <atomic>
 #include <cstdint>
@@ -11,8 +13,8 @@ namespace mk::detail {
 struct WorkTable {
   struct Slot {
     std::atomic<std::uint32_t> order;  // 0: the slot is free
-    std::int32_t thread;
-    std::array<char, 56> component;  // both end with NUL
+    pthread_t thread;
+    std::array<char, 48> component;  // both end with NUL
     std::array<char, 384> object;
   };
   static constexpr int kNoSlot = -1;
@@ -20,9 +22,14 @@ struct WorkTable {
   // Returns kNoSlot if the table is full. The unit then runs unrecorded.
   int enter(std::string_view component, std::string_view object);
   void leave(int slot);
+  // Whether the slot's unit runs, and on the crashed thread if that is known.
+  bool is_suspect(const Slot& slot) const {
+    return slot.order != 0 && (crashed_thread == 0 || slot.thread == crashed_thread);
+  }
 
   std::atomic<std::uint32_t> entered;
-  std::int32_t crashed_thread;
+  std::atomic<bool> crashed;
+  pthread_t crashed_thread;  // 0 if it is unknown
   std::array<char, 16> crashed_thread_name;
   std::array<Slot, 256> slots;
 };

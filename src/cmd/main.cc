@@ -7,6 +7,7 @@
 #include <cstdlib>
 #include <functional>
 
+#include "mk/base/crash.h"
 #include "mk/base/heap.h"
 #include "mk/cmd/verbs.h"
 #include "mk/gateway/gateway.h"
@@ -81,6 +82,7 @@ int main(std::vector<std::string> arguments) {
   // flag.
   ::prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
   share_heap();
+  install_crash_handler();
   rt::enable_sandboxed_processes();
   // Called by another name (a symlink), mk is that program.
   const std::string self = arguments.empty() ? "mk" : arguments[0].substr(arguments[0].rfind('/') + 1);

@@ -9,7 +9,9 @@
 #include <string>
 
 #include "mk/base/assert.h"
+#include "mk/base/crash.h"
 #include "mk/base/log.h"
+#include "mk/rt/contain.h"
 #include "mk/rt/event.h"
 
 namespace mk::rt {
@@ -39,12 +41,9 @@ Group::~Group() {
 Task<> Group::guard(std::shared_ptr<State> state, std::string name, Task<> task) {
   try {
     co_await std::move(task);
-  } catch (const boost::system::system_error& error) {
-    if (error.code() == asio::error::operation_aborted) co_return;
-    kLog.error("task crashed", "task", name, "error", error.what());
-    std::abort();
   } catch (const std::exception& error) {
-    kLog.error("task crashed", "task", name, "error", error.what());
+    if (is_cancellation(error)) co_return;
+    kLog.error("task crashed", "task", name, "error", error.what(), "stack", stack_of(error));
     std::abort();
   }
 }

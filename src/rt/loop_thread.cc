@@ -11,6 +11,8 @@
 #include <boost/asio/use_awaitable.hpp>
 #include <future>
 
+#include "mk/base/crash.h"
+
 namespace mk::rt {
 
 namespace asio = boost::asio;
@@ -56,6 +58,7 @@ LoopThread::LoopThread(const char* name)
     : thread_([this] {
         const Executor keeps_running =
             asio::prefer(loop_.executor(), asio::execution::outstanding_work.tracked);
+        prepare_thread_for_crash();
         loop_.run();
       }) {
   ::pthread_setname_np(thread_.native_handle(), name);

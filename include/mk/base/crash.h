@@ -1,5 +1,6 @@
 #pragma once
 
+#include <stdexcept>
 #include <string>
 #include <vector>
 
@@ -13,8 +14,13 @@ void install_crash_handler();
 // Lets the calling thread report the overflow of its own stack.
 void prepare_thread_for_crash();
 
-// The linker's build id in hexadecimal, which identifies the matching symbol file. "" if there is none.
-std::string build_id();
+// What a failed MK_ASSERT throws.
+struct AssertionFailure : std::logic_error {
+  explicit AssertionFailure(const std::string& message);
+  std::string stack;  // offsets in the executable, as a crash logs them
+};
+// The stack of an AssertionFailure, and "" for any other exception.
+std::string stack_of(const std::exception& exception);
 
 struct InterruptedUnit {
   std::string component, object;
@@ -23,7 +29,8 @@ struct InterruptedUnit {
 
 // What a process was doing when it ended.
 struct LastWork {
-  std::string crashed_thread;  // "" if no handler ran, as after SIGKILL
+  bool crashed = false;        // false after an orderly exit and after SIGKILL
+  std::string crashed_thread;  // "" if it is unknown
   // Those of the crashed thread, or of all threads if it is unknown. The one that began last is first.
   std::vector<InterruptedUnit> units;
 };

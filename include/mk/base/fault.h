@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <exception>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -35,9 +36,12 @@ class UnitOfWork {
 struct ContainedFault {
   std::string component, object, message;
   std::uint64_t count = 0;
+  std::int64_t last_seen = 0;  // Unix time
 };
-// The most recent distinct faults of this process, oldest first.
-std::vector<ContainedFault> contained_faults();
+// After each fault, the observer gets the most recent distinct ones, oldest first. It runs on the thread of
+// the fault, one call at a time.
+using FaultObserver = std::function<void(const std::vector<ContainedFault>&)>;
+void observe_faults(FaultObserver observer);
 // mk_contained_faults_total, in Prometheus' text format.
 std::string fault_metrics();
 

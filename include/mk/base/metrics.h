@@ -51,7 +51,7 @@ class MetricSet {
   std::vector<std::function<std::string()>> sources_;
 };
 
-// process_* of this process, as every Prometheus client library has them.
+// process_* of this process, as every Prometheus client library has them, and its contained faults.
 std::string process_metrics();
 
 }  // namespace mk
