@@ -1,6 +1,7 @@
 #include "mk/client/informer.h"
 
 #include "mk/api/readable.h"
+#include "mk/base/fault.h"
 #include "mk/base/log.h"
 
 namespace mk::client {
@@ -162,7 +163,12 @@ void Informer::erase(const api::Key& key) {
 }
 
 void Informer::notify(const api::Object& before, const api::Object& after) {
-  for (const auto& handler : handlers_) handler(before, after);
+  const std::string name = unit_name(after ? after : before);
+  for (const auto& handler : handlers_) (void)contain("informer", name, [&] { handler(before, after); });
+}
+
+std::string Informer::unit_name(const api::Object& object) const {
+  return resource_.resource + " " + object.key().str();
 }
 
 api::Object Informer::get(const api::Key& key) const {

@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "mk/api/raw_json.h"
+#include "mk/base/fault.h"
 #include "mk/client/informer.h"
 
 namespace mk::client {
@@ -44,9 +45,13 @@ void Informer::reindex(Entry& entry, const api::Object& object) {
   std::vector<NamedBucket*>& before = entry.second.buckets;
   std::vector<NamedBucket*> now;
   now.reserve(before.size());
-  if (object) {
-    for (auto& [name, index] : indexes_) {
-      for (auto& value : index.function(object)) {
+  if (object && !indexes_.empty()) {
+    const std::string unit = unit_name(object);
+    for (auto& named : indexes_) {
+      Index& index = named.second;
+      auto values = contain("informer", unit, [&] { return index.function(object); });
+      if (!values.ok()) continue;
+      for (auto& value : *values) {
         now.push_back(&*index.buckets.try_emplace(std::move(value)).first);
         now.back()->second.index = &index;
       }

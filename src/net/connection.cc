@@ -12,6 +12,7 @@
 #include "mk/base/utf8.h"
 #include "mk/net/heartbeat.h"
 #include "mk/rt/compute.h"
+#include "mk/rt/contain.h"
 #include "raw_stream.h"
 
 namespace mk::net {
@@ -314,18 +315,13 @@ rt::Task<Result<std::string>> Connection::read_body(RequestParser& parser) {
 }
 
 rt::Task<> Connection::run_handler(std::shared_ptr<Exchange> exchange) {
-  std::string failure;
   try {
     co_await shared_->handler(exchange);
-  } catch (const boost::system::system_error& error) {
-    if (error.code() == boost::asio::error::operation_aborted) throw;
-    failure = error.what();
   } catch (const std::exception& error) {
-    failure = error.what();
+    if (rt::is_cancellation(error)) throw;
+    const auto& request = exchange->request();
+    (void)UnitOfWork("request", request.method + " " + std::string(request.path())).fail(error);
   }
-  if (failure.empty()) co_return;
-  const auto& request = exchange->request();
-  kLog.error("handler failed", "method", request.method, "path", request.path(), "error", failure);
 }
 
 Response Connection::handler_failed() {

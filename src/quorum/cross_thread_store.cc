@@ -2,8 +2,26 @@
 
 #include <atomic>
 
+#include "mk/base/crash.h"
+#include "mk/base/log.h"
+#include "mk/rt/contain.h"
+
 namespace mk::quorum {
 namespace {
+
+constexpr Log kLog("quorum");
+
+// The caller's unit of work would contain the exception, and leave the store in the middle of a change.
+template <class T>
+rt::Task<T> abort_on_exception(rt::Task<T> task) {
+  try {
+    co_return co_await std::move(task);
+  } catch (const std::exception& error) {
+    if (rt::is_cancellation(error)) throw;
+    kLog.error("the store crashed", "error", error.what(), "stack", stack_of(error));
+    std::abort();
+  }
+}
 
 // Everything that the consensus thread tells is posted to one queue, and so are the results of calls. A
 // commit or a read point therefore resumes its caller only after the feed has delivered what came before it.
@@ -107,7 +125,7 @@ class CrossThreadStore : public ReplicatedStore {
   template <class T, class Base, class... Arguments>
   rt::Task<T> call(rt::Task<T> (Base::*verb)(Arguments...), Arguments&... arguments) {
     return rt::run_on<T>(thread_.loop(), [this, verb, ... moved = std::move(arguments)]() mutable {
-      return (*inner_.*verb)(std::move(moved)...);
+      return abort_on_exception((*inner_.*verb)(std::move(moved)...));
     });
   }
 

@@ -8,6 +8,7 @@
 
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/rt/contain.h"
 
 namespace mk::scheduler {
 namespace {
@@ -266,39 +267,58 @@ rt::Task<> SchedulerImpl::schedule_loop() {
       current->nominated_node = std::move(node);
       pod = std::move(current);
     }
-    measures_.begin(pod->uid);
-    auto decision = schedule_one_.decide(pod, nominated_);
-    measures_.decided(pod->uid);
-    if (!decision.node.empty()) {
-      const auto start = measures_.now();
-      const auto reserved = reserve(*pod, decision.node);
-      measures_.extension_point("Reserve", start, reserved.ok());
-      if (!reserved.ok()) {
-        group_.spawn("refused", refused(pod, "running Reserve plugins: " + join(reserved.reasons(), ", ")));
-        continue;
-      }
-      auto assumed = std::make_shared<PodInfo>(*pod);
-      assumed->node = decision.node;
-      cache_.assume(assumed);
-      nominate(assumed, "");  // or it would be counted twice
-      group_.spawn("bind", bind(pod, decision.node));
-    } else {
-      measures_.end(pod->uid, "unschedulable");
-      const auto undoes = [&](const auto& plugin) {
-        return decision.diagnosis.plugins.contains(plugin->name()) && plugin->has_work_to_undo(*pod);
-      };
-      Preemption preemption;
-      if (std::none_of(plugins_.begin(), plugins_.end(), undoes))
-        preemption = plan_preemption(
-            plugins_, cache_, pod, decision.diagnosis, nominated_,
-            read_budgets(cache_.has_pod_below(pod->priority) ? budgets_.all() : api::Objects()));
-      if (!preemption.victims.empty()) measures_.preempted(preemption.victims.size());
-      // The node is reserved before the next decision, so that no other pod takes it.
-      if (!preemption.node.empty() || preemption.in_vain) nominate(pod, preemption.node);
-      group_.spawn("unschedulable", failed(pod, std::move(decision.diagnosis), std::move(preemption)));
-    }
+    if (auto attempted = contain("scheduler", "Pod " + pod->key.str(), [&] { attempt(pod); });
+        !attempted.ok())
+      group_.spawn("refused", abandon(pod, attempted.error().message()));
     co_await rt::yield();
   }
+}
+
+void SchedulerImpl::attempt(const PodPtr& pod) {
+  measures_.begin(pod->uid);
+  auto decision = schedule_one_.decide(pod, nominated_);
+  measures_.decided(pod->uid);
+  if (!decision.node.empty()) {
+    const auto start = measures_.now();
+    const auto reserved = reserve(*pod, decision.node);
+    measures_.extension_point("Reserve", start, reserved.ok());
+    if (!reserved.ok()) {
+      group_.spawn("refused", refused(pod, "running Reserve plugins: " + join(reserved.reasons(), ", ")));
+      return;
+    }
+    auto assumed = std::make_shared<PodInfo>(*pod);
+    assumed->node = decision.node;
+    cache_.assume(assumed);
+    nominate(assumed, "");  // or it would be counted twice
+    group_.spawn("bind", finish(pod, bind(pod, decision.node)));
+  } else {
+    measures_.end(pod->uid, "unschedulable");
+    const auto undoes = [&](const auto& plugin) {
+      return decision.diagnosis.plugins.contains(plugin->name()) && plugin->has_work_to_undo(*pod);
+    };
+    Preemption preemption;
+    if (std::none_of(plugins_.begin(), plugins_.end(), undoes))
+      preemption = plan_preemption(
+          plugins_, cache_, pod, decision.diagnosis, nominated_,
+          read_budgets(cache_.has_pod_below(pod->priority) ? budgets_.all() : api::Objects()));
+    if (!preemption.victims.empty()) measures_.preempted(preemption.victims.size());
+    // The node is reserved before the next decision, so that no other pod takes it.
+    if (!preemption.node.empty() || preemption.in_vain) nominate(pod, preemption.node);
+    group_.spawn("unschedulable",
+                 finish(pod, failed(pod, std::move(decision.diagnosis), std::move(preemption))));
+  }
+}
+
+rt::Task<> SchedulerImpl::finish(PodPtr pod, rt::Task<> step) {
+  const auto finished = co_await rt::contain("scheduler", "Pod " + pod->key.str(), std::move(step));
+  if (!finished.ok()) co_await abandon(pod, finished.error().message());
+}
+
+// Releases whatever an attempt has reserved before its internal error.
+rt::Task<> SchedulerImpl::abandon(PodPtr pod, std::string message) {
+  pre_binding_.erase(pod->uid);
+  forget_assumed(pod->uid);
+  return refused(std::move(pod), std::move(message));
 }
 
 Status SchedulerImpl::reserve(const PodInfo& pod, const std::string& node) {

@@ -41,6 +41,9 @@ class SchedulerImpl : public Scheduler {
   rt::Task<> outrank(PodPtr pod, std::string node);
 
   rt::Task<> schedule_loop();
+  void attempt(const PodPtr& pod);
+  rt::Task<> finish(PodPtr pod, rt::Task<> step);  // the part of an attempt that waits, as a unit of work
+  rt::Task<> abandon(PodPtr pod, std::string message);
   rt::Task<> tick_loop();
   void count_pending();
   Status reserve(const PodInfo& pod, const std::string& node);

@@ -86,6 +86,7 @@ class Informer {
   void put(api::Object object);
   void erase(const api::Key& key);
   void notify(const api::Object& before, const api::Object& after);
+  std::string unit_name(const api::Object& object) const;
   void reindex(Entry& entry, const api::Object& object);
   const Bucket& bucket(const std::string& index, const std::string& value) const;
 

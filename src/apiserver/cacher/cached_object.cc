@@ -88,8 +88,8 @@ SharedBytes with_revision(std::string_view stored, store::Revision revision) {
 }
 
 // What stands for an object that does not parse. Its type and UID come from whatever is left of the text.
-api::Object placeholder(std::string_view store_key, std::string_view text, store::Revision revision,
-                        const std::string& cause) {
+api::Object salvaged_placeholder(std::string_view store_key, std::string_view text, store::Revision revision,
+                                 const std::string& cause) {
   const auto salvage = [&](std::string_view path) {
     return api::text(api::raw_string(api::raw_find(text, path)).value_or(""));
   };
@@ -101,11 +101,11 @@ api::Object placeholder(std::string_view store_key, std::string_view text, store
   }
   const api::Key key = Cacher::object_key(store_key);
   api::set(out, "metadata.name", api::text(key.name));
-  if (!key.ns.empty()) api::set(out, "metadata.namespace", api::text(key.ns));
+  api::set(out, "metadata.namespace", api::text(key.ns));
   api::set(out, "metadata.uid", salvage("metadata.uid"));
   api::set(out, "metadata.resourceVersion", api::text(std::to_string(revision)));
-  api::set(out, "metadata.annotations", JsonObject{{api::kUnreadableAnnotation, cause}});
-  return api::Object(SharedBytes(api::to_json(out)));
+  const api::Object remains(std::move(out));
+  return placeholder_for(remains, remains.api_version(), cause);
 }
 
 // Returns an empty object if `stored` is readable as it is. Earlier releases could store invalid UTF-8.
@@ -123,7 +123,7 @@ api::Object substitute(std::string_view store_key, const Result<SharedBytes>& pl
   }
   const std::string cause = "the stored object cannot be read: " + readable.error().message();
   (void)UnitOfWork("storage", store_key).fail(std::runtime_error(cause));
-  return placeholder(store_key, text_in(stored), revision, cause);
+  return salvaged_placeholder(store_key, text_in(stored), revision, cause);
 }
 
 }  // namespace
@@ -175,6 +175,14 @@ api::Object keep_stored(std::string_view store_key, SharedBytes stored, store::R
   };
   const std::size_t size = store::unpacked_size(stored);
   return api::Object(std::move(stored), revision, open, size);
+}
+
+api::Object placeholder_for(const api::Object& object, std::string_view api_version, std::string_view cause) {
+  Json out = JsonObject{{"apiVersion", api_version}, {"kind", object.kind()}};
+  for (const char* path : {"metadata.name", "metadata.namespace", "metadata.uid", "metadata.resourceVersion"})
+    if (const auto value = object.text_at(path); !value.empty()) api::set(out, path, api::text(value));
+  api::set(out, "metadata.annotations", JsonObject{{api::kUnreadableAnnotation, cause}});
+  return api::Object(SharedBytes(api::to_json(out)));
 }
 
 api::Object at_revision(const api::Object& object, store::Revision revision) {

@@ -22,6 +22,9 @@ api::Object decode_stored(std::string_view stored, store::Revision revision);
 // Invalid UTF-8 becomes U+FFFD, and a value that still does not parse becomes a placeholder (api/readable.h).
 api::Object keep_stored(std::string_view store_key, SharedBytes stored, store::Revision revision);
 
+// The identity of `object` in that version, marked as unreadable (api/readable.h).
+api::Object placeholder_for(const api::Object& object, std::string_view api_version, std::string_view cause);
+
 // The object with another resourceVersion.
 api::Object at_revision(const api::Object& object, store::Revision revision);
 

@@ -6,6 +6,7 @@
 #include "cacher/autoscaler_versions.h"
 #include "cacher/cached_object.h"
 #include "cacher/event_versions.h"
+#include "mk/base/fault.h"
 #include "mk/base/strings.h"
 #include "mk/rt/all.h"
 #include "mk/store/packing.h"
@@ -155,7 +156,8 @@ void ResourceCache::apply(CacheEvent event) {
   // Successive changes of an object share a version; a removal has a copy of the last one.
   const std::size_t bytes = event.removed ? 2 * replaced.size : std::max(replaced.size, event.size);
   const auto charge = std::make_shared<const WatchCharge>(*memory_, bytes + kChangeOverhead);
-  for (const auto& handler : handlers_) handler(event);
+  const std::string name = handlers_.empty() ? "" : event.key.str();
+  for (const auto& handler : handlers_) (void)contain("storage", name, [&] { handler(event); });
   remember(event, charge);
   limit_histories();
   watchers_.for_each(event, [&](CacheWatcher& watcher) { watcher.offer(event, charge); });
@@ -175,7 +177,12 @@ void ResourceCache::forget_past(store::Revision now) {
 }
 
 void ResourceCache::add_view(std::string api_version, Show show) {
-  views_.push_back(View{std::move(api_version), std::move(show), {}, nullptr, nullptr});
+  auto contained = [api_version, show = std::move(show)](const api::Object& object) {
+    auto shown = contain("storage", object.key().str(), [&] { return show(object); });
+    return shown.ok() ? std::move(shown).value()
+                      : placeholder_for(object, api_version, shown.error().message());
+  };
+  views_.push_back(View{std::move(api_version), std::move(contained), {}, nullptr, nullptr});
 }
 
 void ResourceCache::add_view(std::string api_version, LateShow show) {

@@ -5,6 +5,7 @@
 #include "mk/base/assert.h"
 #include "mk/base/hash.h"
 #include "mk/base/log.h"
+#include "mk/rt/contain.h"
 #include "registry/remove_all.h"
 #include "strategies/definition_strategy.h"
 #include "strategies/metadata.h"
@@ -194,7 +195,7 @@ void Definitions::start(Registry& registry, rt::Clock& clock, rt::Group& group) 
 rt::Task<> Definitions::work() {
   for (;;) {
     const std::string name = co_await queue_->take();
-    const auto done = co_await reconcile(name);
+    const auto done = co_await rt::contain("definitions", name, reconcile(name));
     if (done.ok()) {
       queue_->forget(name);
     } else {

@@ -11,6 +11,7 @@
 #include "mk/base/strings.h"
 #include "mk/cel/value.h"
 #include "mk/client/socket_token.h"
+#include "mk/rt/contain.h"
 
 namespace mk::apiserver {
 
@@ -121,7 +122,8 @@ rt::Task<Front::Answered> Front::answer_whole(std::shared_ptr<net::Exchange> exc
   Call call(exchange);
   call.audit_id = audit_id(request);
   call.encoders = parts_.encoders;
-  co_await answer(call);
+  auto answered = co_await rt::contain("request", request.method + " " + call.info.path, answer(call));
+  if (!answered.ok() && call.status == 0) co_await answer_error(call, std::move(answered).error());
   call.seats = Seats();
   const Metrics::Request counted = countable(call);
   if (call.status == http_code(Reason::kTooManyRequests))

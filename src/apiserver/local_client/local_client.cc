@@ -3,6 +3,7 @@
 #include "local_client/audit_trail.h"
 #include "mk/api/readable.h"
 #include "mk/client/request_text.h"
+#include "mk/rt/contain.h"
 
 namespace mk::apiserver {
 
@@ -24,6 +25,10 @@ client::WatchEvent::Type event_type(WatchItem::Type type) {
       break;  // only watches over HTTP are reminded
   }
   return client::WatchEvent::Type::kAdded;
+}
+
+std::string unit_name(const RequestInfo& info) {
+  return info.verb + " " + info.resource + " " + api::Key(info.ns, info.name).str();
 }
 
 class LocalWatch : public client::Watch {
@@ -195,7 +200,7 @@ class LocalClient : public client::Client {
     }
     Result<ResourceReply> reply = ResourceReply();
     if (auto allowed = authorize(request.info, request.context.resource, record.get()); allowed.ok()) {
-      reply = co_await server_.verbs.answer(request);
+      reply = co_await rt::contain("request", unit_name(request.info), server_.verbs.answer(request));
     } else {
       reply = std::move(allowed).error();
     }
@@ -206,7 +211,8 @@ class LocalClient : public client::Client {
   rt::Task<Result<WatchStart>> start(const RequestInfo& info, ResourceRef resource,
                                      client::WatchOptions options, AuditRecord* record) {
     MK_CO_TRY(authorize(info, resource, record));
-    co_return co_await server_.verbs.watch(info, std::move(resource), std::move(options));
+    co_return co_await rt::contain("request", unit_name(info),
+                                   server_.verbs.watch(info, std::move(resource), std::move(options)));
   }
 
   rt::Task<std::unique_ptr<AuditRecord>> begin_audit(const RequestInfo& info, std::string query) {

@@ -4,6 +4,7 @@
 #include <boost/json/object.hpp>
 
 #include "kit/objects.h"
+#include "mk/rt/all.h"
 
 namespace mk::controller {
 
@@ -163,7 +164,7 @@ rt::Task<Result<void>> JobController::untrack(std::vector<api::Object> pods) {
   for (const auto& pod : pods) {
     if (job::tracked(pod)) tasks.push_back(untrack_one(pod, outcome));
   }
-  co_await run_all(std::move(tasks));
+  co_await rt::all(std::move(tasks));
   co_return *outcome;
 }
 

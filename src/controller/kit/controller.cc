@@ -1,7 +1,8 @@
 #include "kit/controller.h"
 
 #include <algorithm>
-#include "mk/rt/event.h"
+
+#include "mk/rt/contain.h"
 
 namespace mk::controller {
 
@@ -34,7 +35,8 @@ void Controller::start() {
 }
 
 client::Informer& Controller::watch(const api::Gvr& resource, Mapper mapper) {
-  return woken_by(context_.informers.informer(resource), std::move(mapper));
+  watched_.push_back(&context_.informers.informer(resource));
+  return woken_by(*watched_.back(), std::move(mapper));
 }
 
 client::Informer& Controller::watch_named(const api::Gvr& resource, const std::string& name, Mapper mapper) {
@@ -95,6 +97,10 @@ rt::Task<> Controller::work() {
   while (true) co_await handle(co_await queue_.take());
 }
 
+rt::Task<> Controller::reconcile_into(Result<void>& result, api::Key key) {
+  result = co_await reconcile(std::move(key));
+}
+
 rt::Task<> Controller::handle(std::string text) {
   // done() also when cancelled, so that a queue being torn down is consistent.
   struct Done {
@@ -103,7 +109,13 @@ rt::Task<> Controller::handle(std::string text) {
     ~Done() { queue.done(text); }
   } done{queue_, text};
 
-  const auto result = co_await reconcile(key_of_text(text));
+  const api::Key key = key_of_text(text);
+  Result<void> result;
+  if (const auto unit = co_await rt::contain(name_, key.str(), reconcile_into(result, key)); !unit.ok()) {
+    report_fault(key, unit.error());
+    queue_.add_rate_limited(text);
+    co_return;
+  }
   if (result.ok()) {
     queue_.forget(text);
     co_return;
@@ -116,21 +128,11 @@ rt::Task<> Controller::handle(std::string text) {
   queue_.add_rate_limited(text);
 }
 
-// How many of a set of tasks still run. Shared, so that tasks may outlive a cancelled waiter until their
-// group has ended them too.
-struct Controller::Join {
-  std::size_t running = 0;
-  rt::Event ended;
-};
-
-rt::Task<> Controller::joined(std::shared_ptr<Join> join, rt::Task<> task) {
-  struct Leave {
-    Join& join;
-    ~Leave() {
-      if (--join.running == 0) join.ended.notify_all();
-    }
-  } leave{*join};
-  co_await std::move(task);
+// The event goes to the first watched object of that name, which is normally the controller's own kind.
+void Controller::report_fault(const api::Key& key, const Error& fault) {
+  for (const client::Informer* informer : watched_)
+    if (const api::Object about = informer->get(key))
+      return event(about, "Warning", "InternalError", fault.message());
 }
 
 rt::Task<Result<void>> Controller::write_status(api::Gvr resource, api::Object before, api::Json changed) {
@@ -153,14 +155,6 @@ rt::Task<Result<void>> Controller::remove_at(rt::WallTime when, api::Gvr resourc
   auto gone = co_await client().remove(std::move(resource), object.key(), std::move(options));
   if (gone.ok() || gone.error().is(Reason::kNotFound)) co_return ok();
   co_return std::move(gone).error();
-}
-
-rt::Task<> Controller::run_all(std::vector<rt::Task<>> tasks) {
-  auto join = std::make_shared<Join>();
-  join->running = tasks.size();
-  for (auto& task : tasks) context_.group.spawn(name_, joined(join, std::move(task)));
-  tasks.clear();
-  while (join->running > 0) co_await join->ended.wait();
 }
 
 void Controller::event(const api::Object& about, std::string type, std::string reason, std::string message) {

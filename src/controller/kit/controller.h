@@ -68,9 +68,6 @@ class Controller {
   // Deletes the object when its time has come, and until then looks at it again.
   rt::Task<Result<void>> remove_at(rt::WallTime when, api::Gvr resource, api::Object object);
 
-  // Runs tasks side by side; returns when all have ended.
-  rt::Task<> run_all(std::vector<rt::Task<>> tasks);
-
   void event(const api::Object& about, std::string type, std::string reason, std::string message);
 
   Context& context() { return context_; }
@@ -81,10 +78,10 @@ class Controller {
   const Log& log() const { return log_; }
 
  private:
-  struct Join;
-  static rt::Task<> joined(std::shared_ptr<Join> join, rt::Task<> task);
   rt::Task<> work();
   rt::Task<> handle(std::string text);
+  rt::Task<> reconcile_into(Result<void>& result, api::Key key);
+  void report_fault(const api::Key& key, const Error& fault);
 
   Context& context_;
   std::string name_;
@@ -93,6 +90,7 @@ class Controller {
   client::WorkQueue queue_;
   client::EventRecorder recorder_;
   client::Expectations expectations_;
+  std::vector<client::Informer*> watched_;
   Log log_{"controller"};
 };
 

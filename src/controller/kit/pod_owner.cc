@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "kit/objects.h"
+#include "mk/rt/all.h"
 
 namespace mk::controller {
 
@@ -77,7 +78,7 @@ rt::Task<Problem> PodOwnerController::create_pods(api::Object owner, int count,
     batch = std::min(batch * (left == count ? 1 : 2), left);
     std::vector<rt::Task<>> tasks;
     for (int i = 0; i < batch; ++i) tasks.push_back(create_pod(owner, make(next++), attempt));
-    co_await run_all(std::move(tasks));
+    co_await rt::all(std::move(tasks));
     if (!attempt->problem.reason.empty()) {
       for (int i = batch; i < left; ++i) expectations().creation_observed(key);  // never tried
       break;
@@ -119,7 +120,7 @@ rt::Task<Problem> PodOwnerController::delete_pods(api::Object owner, std::vector
   auto attempt = std::make_shared<Attempt>();
   std::vector<rt::Task<>> tasks;
   for (auto& pod : pods) tasks.push_back(delete_pod(owner, pod, attempt));
-  co_await run_all(std::move(tasks));
+  co_await rt::all(std::move(tasks));
   co_return attempt->problem;
 }
 

@@ -7,6 +7,7 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/kubelet/images.h"
+#include "mk/rt/contain.h"
 
 namespace mk::kubelet {
 namespace {
@@ -190,7 +191,9 @@ rt::Task<Result<ImageInfo>> LocalImages::fetch(std::shared_ptr<ImageJob> job, Re
 
 rt::Task<> LocalImages::run_pull(std::string key, std::shared_ptr<Pull> pull, Reference reference,
                                  std::vector<RegistryAuth> credentials) {
-  auto result = co_await fetch(pull->job, std::move(reference), std::move(credentials));
+  const std::string unit = "image " + reference.str();
+  auto result =
+      co_await rt::contain("kubelet", unit, fetch(pull->job, std::move(reference), std::move(credentials)));
   if (const auto entry = pulls_.find(key); entry != pulls_.end() && entry->second == pull)
     pulls_.erase(entry);
   pull->job->lease.release();

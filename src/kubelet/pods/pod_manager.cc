@@ -8,6 +8,7 @@
 #include "context/events.h"
 #include "cpus/cpu_assignments.h"
 #include "mk/api/resource.h"
+#include "mk/base/fault.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "pods/admission.h"
@@ -227,7 +228,11 @@ void PodManager::add(const api::Object& pod) {
   if (is_static(pod.json())) worker->set_mirror(mirror);
   if (!terminal_phase(pod.json()) && !pod.deleting() &&
       api::list(pod.json(), "status.containerStatuses").empty()) {
-    const auto refused = admit_new(pod.json(), uid);
+    auto admission = contain("kubelet", "admission of Pod " + pod_key(pod.json()),
+                             [&] { return admit_new(pod.json(), uid); });
+    const auto refused = admission.ok()
+                             ? std::move(admission).value()
+                             : ReasonMessage{"UnexpectedAdmissionError", admission.error().message()};
     if (refused) {
       context_.events.pod(pod.json(), "Warning", refused->reason, refused->message);
       worker->reject(refused->reason, refused->message);

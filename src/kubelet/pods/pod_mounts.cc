@@ -2,6 +2,7 @@
 
 #include "context/events.h"
 #include "mk/base/log.h"
+#include "mk/rt/contain.h"
 #include "pods/pod_worker.h"
 
 // The part of PodWorker that sets up a pod's volumes and keeps their contents current.
@@ -84,9 +85,10 @@ rt::Task<> PodWorker::run_volume_updates() {
       continue;
     }
     volumes_dirty_ = false;
-    auto result = co_await volumes_.sync(pod(), pod_ips());
-    if (result.done() || result.state == SetUp::kAwaitsWatch) continue;
-    kLog.warn("volumes not updated", "pod", pod_key(spec()), "error", result.message);
+    const auto result =
+        co_await rt::contain("kubelet", "volumes of Pod " + pod_key(spec()), volumes_.sync(pod(), pod_ips()));
+    if (result.ok() && (result->done() || result->state == SetUp::kAwaitsWatch)) continue;
+    if (result.ok()) kLog.warn("volumes not updated", "pod", pod_key(spec()), "error", result->message);
     co_await rt::race(volumes_changed_.wait(), context_.clock.sleep_for(kMountRetry));
     volumes_dirty_ = true;
   }

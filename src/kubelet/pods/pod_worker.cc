@@ -4,10 +4,13 @@
 
 #include "context/events.h"
 #include "mk/kubelet/saved_pod.h"
+#include "mk/rt/contain.h"
 #include "pods/resize.h"
 #include "pods/termination_message.h"
 
 namespace mk::kubelet {
+
+constexpr const char* kFaultReason = "InternalError";
 
 PodWorker::PodWorker(PodContext& context, api::Object pod)
     : context_(context),
@@ -94,11 +97,24 @@ rt::Task<> PodWorker::run() {
     dirty_ = false;
     wake_at_.reset();
     const rt::MonoTime began = context_.clock.mono();
-    co_await sync();
+    const auto synced = co_await rt::contain("kubelet", "Pod " + pod_key(spec()), sync());
+    if (!synced.ok()) {
+      co_await report_fault(synced.error().message());
+      continue;
+    }
+    fault_.clear();  // sync() has requested a status, which is computed later
     measures_.synced(began, ending());
     if (!done()) co_await wait_for_work();
   }
   co_await stop();
+}
+
+// The containers stay as they are, and the next sync follows after a pause.
+rt::Task<> PodWorker::report_fault(std::string message) {
+  fault_ = std::move(message);
+  context_.events.pod(spec(), "Warning", kFaultReason, fault_);
+  co_await writer_.write_reason(kFaultReason, fault_);
+  co_await context_.clock.sleep_for(std::chrono::seconds(10));
 }
 
 rt::Task<> PodWorker::stop() {
@@ -280,7 +296,12 @@ Json PodWorker::make_status(const Json& pod) const {
   add_resize(pod, inputs);
   add_devices(inputs);
   inputs.now = context_.clock.now();
-  return make_pod_status(pod, inputs);
+  Json status = make_pod_status(pod, inputs);
+  if (!fault_.empty() && !failure_) {
+    api::set(status, "reason", kFaultReason);
+    api::set(status, "message", text(fault_));
+  }
+  return status;
 }
 
 }  // namespace mk::kubelet

@@ -92,6 +92,7 @@ class PodWorker {
 
   rt::Task<> wait_for_work();
   rt::Task<> sync();
+  rt::Task<> report_fault(std::string message);
   rt::Task<PodStage> run_stage();
   void enter(PodStage next);
   rt::Task<> refresh();
@@ -183,6 +184,7 @@ class PodWorker {
   std::set<std::string> must_restart_;  // container ids
   std::optional<ReasonMessage> resize_pending_;
   std::string resize_error_;
+  std::string fault_;  // the internal error of the last sync, or ""
   std::vector<std::string> last_ips_;
   std::string mount_problem_;
   int mount_failures_ = 0;  // since the volumes were last as they should be

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include "context/events.h"
+#include "mk/rt/contain.h"
 #include "probes/action.h"
 #include "view/snapshot.h"
 
@@ -94,7 +95,10 @@ rt::Task<> Prober::run(Probe probe, bool adopted) {
     }
     const auto next = context_.clock.mono() + period;
     if (!terminating_ || probe.type == ProbeType::kReadiness) {
-      const ActionResult result = co_await ask(probe, timeout);
+      auto asked =
+          co_await rt::contain("kubelet", "probe of Pod " + probe.pod.key().str(), ask(probe, timeout));
+      const ActionResult result = asked.ok() ? std::move(asked).value()
+                                             : ActionResult{ActionOutcome::kError, asked.error().message()};
       if (known_.count(probe.container_id) == 0) co_return;
       record(probe, result);
       const bool success = result.outcome == ActionOutcome::kSuccess;

@@ -5,6 +5,7 @@
 #include "mk/api/resource.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/rt/contain.h"
 #include "status/pod_status.h"
 
 namespace mk::kubelet {
@@ -64,6 +65,16 @@ rt::Task<Result<void>> StatusWriter::write_to(api::Object object, Json wanted) {
   co_return ok();
 }
 
+rt::Task<> StatusWriter::write_reason(std::string reason, std::string message) {
+  const api::Object object = static_ ? mirror_ : pod_;
+  if (!object || gone_) co_return;
+  Json status = api::object(object.json(), "status");
+  api::set(status, "reason", text(reason));
+  api::set(status, "message", text(message));
+  if (const auto written = co_await write_to(object, std::move(status)); !written.ok())
+    kLog.warn("cannot write pod status", "pod", pod_key(object.json()), "error", written.error().message());
+}
+
 rt::Task<> StatusWriter::run() {
   rt::Duration pause = std::chrono::milliseconds(500);
   const rt::Duration most = std::chrono::seconds(30);
@@ -75,7 +86,7 @@ rt::Task<> StatusWriter::run() {
     }
     pending_ = false;
     busy_ = true;
-    auto result = co_await write_once();
+    auto result = co_await rt::contain("kubelet", "status of Pod " + pod_key(pod_.json()), write_once());
     busy_ = false;
     if (result.ok()) {
       pause = std::chrono::milliseconds(500);

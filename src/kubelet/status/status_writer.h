@@ -24,7 +24,9 @@ class StatusWriter {
   bool writes_mirror() const { return static_; }
   void request();
   void delay_writes(rt::Duration by) { not_before_ = context_.clock.mono() + by; }
-  void pod_gone();     // nothing is written from now on
+  void pod_gone();  // nothing is written from now on
+  // Changes only these two fields of the status, once. It does not need run().
+  rt::Task<> write_reason(std::string reason, std::string message);
   rt::Task<> run();    // the writing task
   rt::Task<> flush();  // until what was requested is written, or the pod is gone
 

@@ -10,6 +10,7 @@
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/pki/certificate.h"
+#include "mk/rt/contain.h"
 
 namespace mk::node {
 namespace {
@@ -89,7 +90,7 @@ rt::Task<bool> ManifestFolder::apply_changes() {
     File& file = files_[name];
     if (file.done && file.mark == mark) continue;
     file = {mark, false};
-    const bool done = co_await apply_file(name);
+    const bool done = (co_await rt::contain("manifests", name, apply_file(name))).value_or(false);
     files_[name].done = done;
     fine = fine && done;
   }
