@@ -8,7 +8,8 @@
 namespace mk::instance {
 namespace {
 
-constexpr const char* kNoteFiles[] = {"/failure", "/quorum", "/snapshot", "/bucket"};
+constexpr const char* kNoteFiles[] = {"/failure", "/quorum",    "/snapshot", "/bucket",
+                                      "/faults",  "/safe-mode", "/crashes"};
 
 std::string g_notes_directory;
 
@@ -36,6 +37,15 @@ void set_health_note(HealthNote note, const std::string& text) {
   if (g_notes_directory.empty()) return;
   const std::string path = g_notes_directory + kNoteFiles[static_cast<int>(note)];
   if (text.empty() || !write_file(path, text, 0600).ok()) ::unlink(path.c_str());
+}
+
+std::string read_own_health_note(HealthNote note) {
+  if (g_notes_directory.empty()) return "";
+  return read_file(g_notes_directory + kNoteFiles[static_cast<int>(note)]).value_or("");
+}
+
+std::string own_health_notes() {
+  return g_notes_directory;
 }
 
 std::string read_health_note(const std::string& data_dir, HealthNote note) {

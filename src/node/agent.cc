@@ -4,6 +4,7 @@
 #include "agent_servers.h"
 #include "closed_folders.h"
 #include "component_manager.h"
+#include "health/fault_notes.h"
 #include "kubelet_tunnels.h"
 #include "mk/api/endpoints.h"
 #include "mk/api/nodes.h"
@@ -356,6 +357,7 @@ rt::Task<> AgentRole::keep_certificates(instance::Membership membership) {
 
 int run_agent(instance::Options options) {
   if (options.debug) Log::set_level(LogLevel::kDebug);
+  publish_faults();
   instance::Process process;
   AgentRole role(process, std::move(options));
   return instance::run(process, role);

@@ -28,20 +28,21 @@ void LeaderWork::begin_anew() {
 rt::Task<> LeaderWork::follow() {
   for (;;) {
     const bool outdated = std::exchange(outdated_, false);
-    if (controllers_ && (outdated || !leading_)) {
+    if (running_ && (outdated || !leading_)) {
       kLog.info(leading_ ? "restarting controllers and scheduler"
                          : "this server is no longer the leader: stopping controllers and scheduler");
       co_await end();
     }
-    if (leading_ && !controllers_) co_await begin();
-    while (!outdated_ && leading_ == (controllers_ != nullptr)) co_await changed_.wait();
+    if (leading_ && !running_) co_await begin();
+    while (!outdated_ && leading_ == running_) co_await changed_.wait();
   }
 }
 
 rt::Task<> LeaderWork::begin() {
   kLog.info("this server is the leader: starting controllers and scheduler");
   controllers_thread_.call([this] { controllers_ = make_controllers_(); });
-  co_await rt::run_on(controllers_thread_.loop(), [this] { return controllers_->start(); });
+  running_ = true;
+  if (controllers_) co_await rt::run_on(controllers_thread_.loop(), [this] { return controllers_->start(); });
   scheduler_thread_.call([this] { scheduler_ = make_scheduler_(); });
   if (scheduler_) co_await rt::run_on(scheduler_thread_.loop(), [this] { return scheduler_->start(); });
 }
@@ -51,6 +52,7 @@ rt::Task<> LeaderWork::end() {
   if (controllers_) co_await rt::run_on(controllers_thread_.loop(), [this] { return controllers_->stop(); });
   scheduler_thread_.call([this] { scheduler_.reset(); });
   controllers_thread_.call([this] { controllers_.reset(); });
+  running_ = false;
 }
 
 rt::Task<> LeaderWork::stop() {

@@ -19,7 +19,7 @@ class LeaderWork {
   using MakeControllers = std::function<std::unique_ptr<controller::Manager>()>;
   using MakeScheduler = std::function<std::unique_ptr<scheduler::Scheduler>()>;
 
-  // Each maker is called on its thread, while the caller's loop waits.
+  // Each maker is called on its thread, while the caller's loop waits. It may return nullptr.
   LeaderWork(rt::Executor executor, rt::LoopThread& controllers_thread, MakeControllers controllers,
              rt::LoopThread& scheduler_thread, MakeScheduler scheduler)
       : controllers_thread_(controllers_thread),
@@ -43,7 +43,7 @@ class LeaderWork {
   rt::LoopThread& scheduler_thread_;
   MakeControllers make_controllers_;
   MakeScheduler make_scheduler_;
-  bool leading_ = false, outdated_ = false;
+  bool leading_ = false, outdated_ = false, running_ = false;
   rt::Event changed_;
   std::unique_ptr<controller::Manager> controllers_;
   std::unique_ptr<scheduler::Scheduler> scheduler_;

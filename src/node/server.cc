@@ -1,6 +1,5 @@
 #include <cstdio>
 #include <cstdlib>
-#include <set>
 
 #include "account_key_keeper.h"
 #include "admin_kubeconfig.h"
@@ -11,6 +10,8 @@
 #include "components.h"
 #include "deleted_nodes.h"
 #include "encryption/encryption.h"
+#include "health/fault_notes.h"
+#include "health/safe_mode.h"
 #include "health/server_reports.h"
 #include "leader_work.h"
 #include "manifests/manifest_folder.h"
@@ -47,6 +48,7 @@
 #include "server_group.h"
 #include "server_join.h"
 #include "server_node.h"
+#include "serving_names.h"
 #include "store_metrics.h"
 #include "token_keeper.h"
 #include "worker.h"
@@ -113,6 +115,7 @@ class ServerRole : public instance::Role {
   client::Client& controller_client(const std::string& controller);
 
   instance::Process& process_;
+  const SafeMode safe_mode_{*process_.clock};
   // The main loop serves the API.
   ComponentThread consensus_{process_, "consensus"}, controllers_thread_{process_, "controllers"},
       scheduler_thread_{process_, "scheduler"}, node_thread_{process_, "node"};
@@ -157,7 +160,7 @@ Result<void> ServerRole::prepare() {
   MK_ASSIGN(const auto saving, offline::parse_saving(options_.offline_state));
   if (!options_.disable_agent && !node_)
     node_ = std::make_unique<ServerNode>(process_, node_thread_, options_, files_, network_, own_, node_name_,
-                                         saving);
+                                         saving, safe_mode_);
   MK_ASSIGN(network_, instance::check_network(options_));
   audit_ = {options_.audit_log_path, options_.audit_policy_file, options_.audit_log_maxsize,
             options_.audit_log_maxbackup, options_.audit_log_maxage};
@@ -171,29 +174,10 @@ Result<void> ServerRole::prepare() {
     if (Argument(argument).name != "bind-address")
       kLog.warn("this flag of kube-scheduler has no effect in mk", "flag", Argument(argument).name);
   MK_ASSIGN(own_, instance::choose_addresses(options_, network_));
-  names_ = {"localhost",
-            "kubernetes",
-            "kubernetes.default",
-            "kubernetes.default.svc",
-            "kubernetes.default.svc." + options_.cluster_domain,
-            node_name_};
-  std::set<std::string> addresses = {"127.0.0.1", own_.advertised};
   if (instance::is_every_address(options_.bind_address))
     options_.bind_address = instance::every_address(network_.cluster);
-  if (of_family(network_.cluster, IpFamily::kV6) != nullptr) addresses.insert("::1");
-  addresses.insert(own_.node.begin(), own_.node.end());
-  addresses.insert(network_.api_addresses.begin(), network_.api_addresses.end());
-  if (network_.virtual_ip) addresses.insert(network_.virtual_ip->str());
-  for (const auto& address : options_.node_external_ip)
-    if (instance::is_address(address)) addresses.insert(address);
-  for (const auto& san : options_.tls_san) {
-    if (instance::is_address(san)) {
-      addresses.insert(san);
-    } else {
-      names_.push_back(san);
-    }
-  }
-  addresses_.assign(addresses.begin(), addresses.end());
+  names_ = serving_names(options_, node_name_);
+  addresses_ = serving_addresses(options_, network_, own_);
   auto files = instance::load_server_files(options_, names_, addresses_, process_.now_seconds());
   if (!files.ok()) return std::move(files).error().wrap("cannot use the data directory " + options_.data_dir);
   files_ = std::move(files).value();
@@ -408,6 +392,7 @@ void ServerRole::use_authorities() {
 }
 
 std::unique_ptr<controller::Manager> ServerRole::make_controllers() {
+  if (safe_mode_.pauses(kControllersPart)) return nullptr;
   controller::ManagerOptions manager = controllers_;
   manager.ca_pem = files_.ca.trusted();
   manager.ca = files_.ca;
@@ -429,7 +414,7 @@ std::unique_ptr<controller::Manager> ServerRole::make_controllers() {
 }
 
 std::unique_ptr<scheduler::Scheduler> ServerRole::make_scheduler() {
-  if (options_.disable_scheduler) return nullptr;
+  if (options_.disable_scheduler || safe_mode_.pauses(kSchedulerPart)) return nullptr;
   return scheduler::make_scheduler(
       scheduler_thread_.loop(), *process_.clock, *scheduler_thread_.random,
       components_.measured(scheduler_thread_.client(api_->client_as("system:kube-scheduler", {})),
@@ -454,6 +439,7 @@ rt::Task<Result<void>> ServerRole::start() {
 // The tasks use all components.
 rt::Task<> ServerRole::stop() {
   co_await tasks_.stop();
+  safe_mode_.forget_crashes();
   co_await manager_.stop();
 }
 
@@ -552,6 +538,7 @@ rt::Task<Result<void>> ServerRole::start_maintenance() {
   tasks_.spawn("keep certificates", keep_certificates());
   authorities_.start(*admin_, [this] { return store_->status().leading; });
   MK_CO_TRY(apply_manifests(*admin_));
+  tasks_.spawn("safe mode", safe_mode_.run([this] { leader_work_->begin_anew(); }));
   started_ = true;
   kLog.info("mk started", "kubeconfig", options_.write_kubeconfig);
   co_return ok();
@@ -562,7 +549,7 @@ Result<void> ServerRole::apply_manifests(client::Client& admin) {
   const std::string folder = options_.paths().manifests();
   MK_TRY(make_dirs(folder, 0700));
   manifests_ = std::make_unique<ManifestFolder>(*process_.clock, process_.pool, admin, folder);
-  tasks_.spawn("apply manifests", manifests_->run());
+  tasks_.spawn("apply manifests", safe_mode_.run_part(kManifestsPart, manifests_->run()));
   return ok();
 }
 
@@ -585,6 +572,7 @@ int run_server(instance::Options options) {
   block_pool::reserve(
       pool, std::min<std::uint64_t>(3 * (instance::state_size(store).value_or(0) + instance::log_size(store)),
                                     pool / 2));
+  publish_faults();
   instance::Process process;
   ServerRole role(process, std::move(options));
   return instance::run(process, role);

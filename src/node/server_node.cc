@@ -13,13 +13,15 @@ constexpr std::string_view kControlPlane = "node-role.kubernetes.io/control-plan
 
 ServerNode::ServerNode(instance::Process& process, ComponentThread& thread, const instance::Options& options,
                        const instance::ServerFiles& files, const instance::NetworkSettings& network,
-                       const instance::OwnAddresses& own, std::string name, offline::Saving saving)
+                       const instance::OwnAddresses& own, std::string name, offline::Saving saving,
+                       const SafeMode& safe_mode)
     : process_(process),
       node_thread_(thread),
       options_(options),
       files_(files),
       network_(network),
       own_(own),
+      safe_mode_(safe_mode),
       node_name_(std::move(name)) {
   node_thread_.thread.call([&] {
     node_state_ =
@@ -30,7 +32,9 @@ ServerNode::ServerNode(instance::Process& process, ComponentThread& thread, cons
 rt::Task<Result<void>> ServerNode::start(apiserver::ApiServer& api, ClaimName claim_name) {
   api_ = &api;
   claim_name_ = std::move(claim_name);
-  return start_node();
+  if (!safe_mode_.pauses(kNodePart)) co_return co_await start_node();
+  tasks_.spawn("start the node after safe mode", safe_mode_.run_part(kNodePart, start_node_in_background()));
+  co_return ok();
 }
 
 rt::Task<> ServerNode::stop() {
@@ -82,6 +86,7 @@ std::unique_ptr<Worker> ServerNode::make_worker() {
   worker.kubelet_identity = kubelet_identity().value();
   worker.client_certificate = node_certificate(pki::Usage::kClient).value();
   worker.state = node_state_.get();
+  worker.gateway_start = safe_mode_.start_of(kGatewayPart);
   client::Client& proxy = node_state_->client(offline::NodeState::User::kProxy);
   Worker::Clients clients{node_state_->client(offline::NodeState::User::kKubelet), proxy, proxy,
                           node_state_->client(offline::NodeState::User::kGateway)};
@@ -122,7 +127,7 @@ void ServerNode::connect_node() {
 
 rt::Task<> ServerNode::start_node_offline() {
   co_await process_.clock->sleep_for(offline::kServerPatience);
-  if (has_quorum_) co_return;
+  if (has_quorum_ || safe_mode_.pauses(kNodePart)) co_return;
   const bool saved =
       co_await rt::run_on<bool>(node_thread_.loop(), [this] { return node_state_->start_offline(); });
   if (!saved || has_quorum_) co_return;
@@ -134,6 +139,10 @@ rt::Task<> ServerNode::start_node_offline() {
 
 rt::Task<> ServerNode::start_node_later() {
   co_await process_.clock->sleep_for(std::chrono::seconds(10));
+  co_await start_node_in_background();
+}
+
+rt::Task<> ServerNode::start_node_in_background() {
   const auto started = co_await start_node();
   if (!started.ok()) kLog.error("cannot start the node", "error", started.error().message());
 }

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "component_thread.h"
+#include "health/safe_mode.h"
 #include "mk/apiserver/server.h"
 #include "mk/client/informer.h"
 #include "mk/instance/own_addresses.h"
@@ -21,7 +22,8 @@ class ServerNode {
   // All references outlive the node.
   ServerNode(instance::Process& process, ComponentThread& thread, const instance::Options& options,
              const instance::ServerFiles& files, const instance::NetworkSettings& network,
-             const instance::OwnAddresses& own, std::string name, offline::Saving saving);
+             const instance::OwnAddresses& own, std::string name, offline::Saving saving,
+             const SafeMode& safe_mode);
 
   // Starts the node from its saved state unless quorum_found() is called in time.
   void start_without_quorum() { tasks_.spawn("start the node offline", start_node_offline()); }
@@ -37,6 +39,7 @@ class ServerNode {
   std::unique_ptr<Worker> make_worker();
   rt::Task<Result<void>> start_node();
   rt::Task<> start_node_later();
+  rt::Task<> start_node_in_background();
   rt::Task<> start_node_offline();
   void connect_node();
   void keep_role();
@@ -48,6 +51,7 @@ class ServerNode {
   const instance::ServerFiles& files_;
   const instance::NetworkSettings& network_;
   const instance::OwnAddresses& own_;
+  const SafeMode& safe_mode_;
   const std::string node_name_;
   apiserver::ApiServer* api_ = nullptr;
   ClaimName claim_name_;

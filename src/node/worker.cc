@@ -180,11 +180,21 @@ rt::Task<Result<void>> Worker::start() {
     kLog.warn("--gateway relay has no effect with CNI plugins; use --gateway full");
   // The gateway's first requests would delay the node. Without a server, the node may have to wait instead.
   const bool offline = options_.state->offline();
-  if (offline) gateway_->start();
+  if (offline) start_gateway();
   co_await start_again();
-  if (!offline) gateway_->start();
+  if (!offline) start_gateway();
   tasks_.spawn("look after the node", look_after());
   co_return ok();
+}
+
+void Worker::start_gateway() {
+  if (clock_.mono() >= options_.gateway_start) return gateway_->start();
+  tasks_.spawn("start the gateway after safe mode", start_gateway_later());
+}
+
+rt::Task<> Worker::start_gateway_later() {
+  co_await clock_.sleep_until(options_.gateway_start);
+  gateway_->start();
 }
 
 // The containers run on meanwhile, and are adopted.

@@ -33,6 +33,7 @@ struct WorkerOptions {
   pki::KeyPair client_certificate;            // this node's, for kubelets of others
   bool alone = false;                         // the process is nothing but this node
   const offline::NodeState* state = nullptr;  // required; it outlives the worker
+  rt::MonoTime gateway_start;                 // safe mode keeps the gateway's last routes until then
   std::function<void(const std::string&)> show_status = [](const std::string&) {
   };  // one line, after each change
 };
@@ -66,6 +67,8 @@ class Worker {
   rt::Task<> stop_parts();
   rt::Task<> drop_parts();
   rt::Task<> start_again();
+  void start_gateway();
+  rt::Task<> start_gateway_later();
   rt::Task<> give_up(Error why);
   rt::Task<> look_after();
   bool address_changed();

@@ -5,12 +5,14 @@
 // What a server or agent leaves for `mk doctor`. The notes are in /run, so they need no working data disk.
 namespace mk::instance {
 
-enum class HealthNote { kFailure, kQuorum, kSnapshot, kBucket };
+enum class HealthNote { kFailure, kQuorum, kSnapshot, kBucket, kFaults, kSafeMode, kCrashes };
 
 // Call this before threads start. Without it, without root, or beside another mk with this data directory,
 // the process writes no notes.
 void open_health_notes(const std::string& data_dir);
 void set_health_note(HealthNote note, const std::string& text);  // "" removes the note
+std::string read_own_health_note(HealthNote note);
+std::string own_health_notes();  // their directory, or "" if the process writes none
 
 std::string read_health_note(const std::string& data_dir, HealthNote note);
 bool has_mk_exited(const std::string& data_dir);  // it has run since the boot, and does not run now

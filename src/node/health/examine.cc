@@ -6,6 +6,7 @@
 #include <cstring>
 #include <set>
 
+#include "health/fault_notes.h"
 #include "mk/api/cron.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
@@ -90,6 +91,12 @@ std::vector<doctor::Finding> examine_machine(const instance::Options& options) {
   if (const auto why = instance::read_health_note(data, instance::HealthNote::kQuorum); !why.empty())
     out.push_back(
         machine_finding("QuorumLost", "mk waits for the other servers: " + why, doctor::kQuorumCure));
+  if (const auto why = instance::read_health_note(data, instance::HealthNote::kSafeMode); !why.empty())
+    out.push_back(machine_finding("SafeMode", why,
+                                  "systemctl restart mk    # after you deleted or corrected that object"));
+  for (std::string& fault : recent_faults(data))
+    out.push_back(machine_finding("InternalError", std::move(fault),
+                                  "mk support-bundle    # and report this bug of mk"));
   const std::string damaged = options.paths().damaged() + "/";
   for (const std::string& name : names_in(damaged)) {
     const std::string directory = damaged + name;

@@ -1,0 +1,36 @@
+#include "health/fault_notes.h"
+
+#include <fmt/format.h>
+
+#include <ctime>
+
+#include "mk/api/json.h"
+#include "mk/base/fault.h"
+#include "mk/instance/health_notes.h"
+
+namespace mk::node {
+
+void publish_faults() {
+  instance::set_health_note(instance::HealthNote::kFaults, "");
+  observe_faults([](const std::vector<ContainedFault>& faults) {
+    api::JsonArray note;
+    for (const ContainedFault& fault : faults)
+      note.push_back(api::JsonObject{
+          {"time", fault.last_seen},
+          {"text", fmt::format("{} failed on {}: {}", fault.component, fault.object, fault.message)}});
+    instance::set_health_note(instance::HealthNote::kFaults, api::to_json(note));
+  });
+}
+
+std::vector<std::string> recent_faults(const std::string& data_dir) {
+  constexpr std::int64_t kRecentSeconds = 3600;  // longer than any back-off, so a lasting fault stays listed
+  const api::Json note =
+      api::parse_json(instance::read_health_note(data_dir, instance::HealthNote::kFaults)).value_or(nullptr);
+  std::vector<std::string> out;
+  for (const api::Json& fault : api::list(note, ""))
+    if (api::num(fault, "time") > std::time(nullptr) - kRecentSeconds)
+      out.emplace_back(api::str(fault, "text"));
+  return out;
+}
+
+}  // namespace mk::node

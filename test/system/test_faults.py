@@ -1,0 +1,225 @@
+"""A bug that one object triggers costs that object, and safe mode covers the bugs that end the process.
+
+The faults are injected with MK_FAILPOINTS, which only development builds read.
+"""
+
+import http.client
+import json
+import os
+import re
+import signal
+import unittest
+
+from lab import fixture
+from lab.cluster import Cluster, is_ready
+from lab.host import run
+from lab.wait import eventually
+
+GUESTBOOK = os.path.join(os.path.dirname(__file__), "..", "..", "examples", "guestbook")
+CORE, APPS = "/api/v1/namespaces/default", "/apis/apps/v1/namespaces/default"
+CONTAINED = "an internal error was contained"
+
+
+class Faulty(Cluster):
+    failpoints = ()
+    cgroup = None
+
+    def environment(self):
+        return dict(super().environment() or os.environ, MK_FAILPOINTS=",".join(self.failpoints))
+
+    def server_words(self):
+        enter = ["sh", "-c", 'echo 0 > "$0/cgroup.procs" && exec "$@"', self.cgroup] if self.cgroup else []
+        return enter + super().server_words()
+
+    def limit_memory(self, mebibytes):
+        if os.path.exists("/sys/fs/cgroup/cgroup.controllers"):
+            self.cgroup, limits = f"/sys/fs/cgroup{self.host.cgroup}/server", ("memory.max", "memory.swap.max")
+            os.makedirs(self.cgroup)
+            self.host.run("sh", "-c", f"echo +memory > {self.cgroup}/../cgroup.subtree_control")
+        else:
+            self.cgroup = f"/sys/fs/cgroup/memory{self.host.cgroup}/server"
+            limits = ("memory.limit_in_bytes", "memory.memsw.limit_in_bytes")
+            os.makedirs(self.cgroup)
+        for name in limits:
+            if os.path.exists(f"{self.cgroup}/{name}"):
+                self.host.run("sh", "-c", f"echo {mebibytes << 20} > {self.cgroup}/{name}")
+
+    def log_text(self):
+        with open(self.log, encoding="utf-8", errors="replace") as opened:
+            return opened.read()
+
+    def findings(self, reason):
+        done = self.host.run(self.mk, "doctor", "--data-dir", self.data, "--config", "/nonexistent", "-o", "json", check=False)
+        return [each["what"] for each in json.loads(done.stdout)["items"] if each["reason"] == reason]
+
+
+class WithGuestbook(unittest.TestCase):
+    FAILPOINTS = ()
+
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = Faulty(fixture.lab, "faulty").with_clock()
+        cls.addClassCleanup(cls.cluster.host.end)
+        cls.cluster.failpoints = cls.FAILPOINTS
+        cls.cluster.start().with_node()
+        eventually(lambda: cls.cluster.api.get(CORE + "/serviceaccounts/default"))
+        cls.cluster.mk_kubectl("apply", "-f", GUESTBOOK)
+        eventually(lambda: sum(map(is_ready, cls.cluster.pods("default", "app=guestbook"))) == 4, 60, "the guestbook's pods")
+        eventually(cls.guestbook_answers, 30)
+
+    @classmethod
+    def guestbook_answers(cls):
+        connection = http.client.HTTPConnection(cls.cluster.host.address, 30080, timeout=10)
+        try:
+            connection.request("GET", "/cgi-bin/entries")
+            return connection.getresponse().status == 200
+        finally:
+            connection.close()
+
+    def containers(self):
+        return {each["status"]["containerStatuses"][0]["containerID"] for each in self.cluster.pods("default", "app=guestbook")}
+
+
+class Containment(WithGuestbook):
+    FAILPOINTS = ("throw:request:/bad-request", "throw:deployment-controller:bad-key", "throw:scheduler:bad-placement",
+                  "throw:kubelet:Pod default/bad-pod", "throw:kubelet:probe of Pod default/bad-probe",
+                  "throw:informer:services default/bad-change", "throw:storage:default/bad-view", "throw:manifests:bad-file")
+
+    def expect_fault(self, component, name):
+        """The fault is logged, counted and shown, and the rest of the cluster works."""
+        eventually(lambda: re.search(f'{CONTAINED} component="{component}" object="[^"]*{name}', self.cluster.log_text()))
+        self.assertIn(f'mk_contained_faults_total{{component="{component}"}}', self.cluster.api.request("GET", "/metrics").text)
+        self.assertTrue(any(name in each for each in self.cluster.findings("InternalError")))
+        self.assertTrue(self.guestbook_answers())
+
+    def expect_event(self, name, reason):
+        path = f"{CORE}/events?fieldSelector=involvedObject.name%3D{name},reason%3D{reason}"
+        eventually(lambda: any("internal error in mk" in each["message"] for each in self.cluster.api.get(path)["items"]),
+                   30, f"{reason} for {name}")
+
+    def expect_a_rollout(self, name):
+        self.cluster.api.create(APPS + "/deployments", fixture.deployment(name))
+        eventually(lambda: self.cluster.api.get(f"{APPS}/deployments/{name}")["status"].get("readyReplicas") == 1, 60, name)
+
+    def test_a_request(self):
+        for _ in range(3):
+            answer = self.cluster.api.expect(500, "GET", CORE + "/configmaps/bad-request")
+            self.assertEqual(answer.json["reason"], "InternalError")
+        self.expect_fault("request", "bad-request")
+        self.assertEqual(self.cluster.log_text().count("configmaps/bad-request"), 1)
+
+    def test_a_key_of_a_controller(self):
+        self.cluster.api.create(APPS + "/deployments", fixture.deployment("bad-key"))
+        self.expect_event("bad-key", "InternalError")
+        self.expect_fault("deployment-controller", "bad-key")
+        self.expect_a_rollout("beside-key")
+
+    def test_a_pod_in_the_scheduler(self):
+        self.cluster.api.create(CORE + "/pods", fixture.pod("bad-placement"))
+        self.expect_event("bad-placement", "FailedScheduling")
+        self.expect_fault("scheduler", "bad-placement")
+        self.expect_a_rollout("beside-placement")
+
+    def test_a_pod_in_the_kubelet(self):
+        # A pod with container statuses counts as admitted, so the fault hits its worker.
+        self.cluster.api.create(CORE + "/pods", fixture.pod("bad-pod", spec={"schedulerName": "nobody"}))
+        waiting = {"name": "main", "image": "a", "imageID": "", "ready": False, "restartCount": 0, "state": {"waiting": {}}}
+        self.cluster.api.patch("merge", CORE + "/pods/bad-pod/status", {"status": {"containerStatuses": [waiting]}})
+        self.cluster.api.create(CORE + "/pods/bad-pod/binding",
+                                {"metadata": {"name": "bad-pod"}, "target": {"name": self.cluster.host.name}})
+        eventually(lambda: self.cluster.pod("default", "bad-pod")["status"].get("reason") == "InternalError")
+        self.expect_event("bad-pod", "InternalError")
+        self.expect_fault("kubelet", "bad-pod")
+        self.expect_a_rollout("beside-pod")
+
+    def test_a_probe(self):
+        self.cluster.api.create(CORE + "/pods", fixture.pod("bad-probe", readinessProbe={"exec": {"command": ["true"]}}))
+        self.expect_event("bad-probe", "Unhealthy")
+        self.expect_fault("kubelet", "bad-probe")
+
+    def test_a_handler_of_an_informer(self):
+        self.cluster.api.create(CORE + "/services", {"metadata": {"name": "bad-change"}, "spec": {"ports": [{"port": 80}]}})
+        self.expect_fault("informer", "bad-change")
+
+    def test_a_conversion_in_the_cache(self):
+        self.cluster.api.create(CORE + "/events", {"metadata": {"name": "bad-view"}, "involvedObject": {"namespace": "default"}})
+        events = "/apis/events.k8s.io/v1/namespaces/default/events"
+        [shown] = [each["metadata"] for each in self.cluster.api.get(events)["items"] if each["metadata"]["name"] == "bad-view"]
+        self.assertIn("mk.io/unreadable", shown["annotations"])
+        self.expect_fault("storage", "bad-view")
+        self.cluster.api.expect(200, "DELETE", events + "/bad-view")
+
+    def test_a_manifest(self):
+        for name in ("bad-file", "good-file"):
+            with open(f"{self.cluster.data}/server/manifests/{name}.yaml", "w", encoding="ascii") as out:
+                out.write(f"{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {name}, namespace: default}}}}")
+        self.cluster.clock.advance(15)
+        eventually(lambda: self.cluster.api.get(CORE + "/configmaps/good-file"))
+        self.expect_fault("manifests", "bad-file")
+
+
+class SafeMode(WithGuestbook):
+    FAILPOINTS = ("segv:deployment-controller:poison", "segv:kubelet:Pod default/poison", "oom:scheduler:greedy")
+
+    def crash_until_safe_mode(self, path, body, exit_signal):
+        """Restarts the server as its service manager would. Returns the finding of mk doctor."""
+        cluster = self.cluster
+        self.before = self.containers()
+        try:
+            cluster.api.create(path, body)
+        except (OSError, http.client.HTTPException):
+            pass  # the crash was faster than the response
+        for _ in range(3):
+            self.assertEqual(cluster.server.wait(60), -exit_signal)
+            self.assertTrue(self.guestbook_answers())
+            cluster.begin()
+        cluster.wait_started()
+        [finding] = cluster.findings("SafeMode")
+        self.assertIn(finding, cluster.log_text())
+        self.assertTrue(self.guestbook_answers())
+        return finding
+
+    def expect_a_full_start(self, name):
+        cluster = self.cluster
+        cluster.clock.advance(120)
+        eventually(lambda: not cluster.findings("SafeMode"))
+        cluster.api.create(APPS + "/deployments", fixture.deployment(name))
+        eventually(lambda: cluster.api.get(f"{APPS}/deployments/{name}")["status"].get("readyReplicas") == 1, 60, name)
+        self.assertEqual(self.containers(), self.before)
+        eventually(self.guestbook_answers)
+        self.assertEqual(cluster.stop(), 0)  # which forgets the crashes
+        cluster.start()
+
+    def test_a_controller_that_crashes(self):
+        finding = self.crash_until_safe_mode(APPS + "/deployments", fixture.deployment("poison"), signal.SIGSEGV)
+        self.assertIn(": controllers; in work at the crash: deployment-controller default/poison", finding)
+        self.cluster.mk_kubectl("delete", "deployment", "poison")
+        self.expect_a_full_start("after-controller")
+
+    def test_a_kubelet_that_crashes(self):
+        finding = self.crash_until_safe_mode(CORE + "/pods", fixture.pod("poison"), signal.SIGSEGV)
+        self.assertRegex(finding, ": controllers, gateway, node; in work at the crash: kubelet .*Pod default/poison")
+        self.cluster.mk_kubectl("delete", "pod", "poison", "--force", "--grace-period=0")
+        self.expect_a_full_start("after-kubelet")
+
+    def test_a_scheduler_that_is_killed_for_its_memory(self):
+        self.cluster.stop()
+        self.cluster.limit_memory(400)
+        self.cluster.start()
+        finding = self.crash_until_safe_mode(CORE + "/pods", fixture.pod("greedy"), signal.SIGKILL)
+        self.assertIn(": scheduler; in work at the crash: scheduler Pod default/greedy", finding)
+        self.cluster.mk_kubectl("delete", "pod", "greedy")
+        self.expect_a_full_start("after-scheduler")
+
+
+class CrashReport(unittest.TestCase):
+    def test_the_stack_resolves_with_the_symbol_file(self):
+        cluster = Faulty(fixture.lab, "crash", agent=False)
+        self.addCleanup(cluster.host.end)
+        cluster.start().server.signal(signal.SIGABRT)
+        self.assertEqual(cluster.server.wait(), -signal.SIGABRT)
+        symbols = os.environ.get("MK_SYMBOLS", cluster.mk)
+        build_id = re.search(r"Build ID: (\w+)", run("readelf", "-n", symbols).stdout)[1]
+        self.assertIn(f"build id {build_id}\n", cluster.log_text())
+        stack = re.search(r"^mk: stack:(.*)", cluster.log_text(), re.M)[1].split()
+        self.assertIn("mk::rt::Loop::run", run("addr2line", "-fCe", symbols, *stack).stdout)
