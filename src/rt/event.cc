@@ -6,6 +6,8 @@
 #include <boost/asio/use_awaitable.hpp>
 #include <vector>
 
+#include "loop_owner.h"
+
 namespace mk::rt {
 
 namespace asio = boost::asio;
@@ -17,6 +19,12 @@ struct Waiter {
   explicit Waiter(const Executor& executor) : timer(executor, asio::steady_timer::time_point::max()) {}
   asio::steady_timer timer;
   bool notified = false;
+
+  void notify() {
+    LoopOwner::check(timer.get_executor());
+    notified = true;
+    timer.cancel();
+  }
 };
 
 }  // namespace
@@ -48,18 +56,14 @@ Task<> Event::wait_on(std::shared_ptr<State> state) {
 void Event::notify_all() {
   auto waiters = std::move(state_->waiters);
   state_->waiters.clear();
-  for (auto& waiter : waiters) {
-    waiter->notified = true;
-    waiter->timer.cancel();
-  }
+  for (auto& waiter : waiters) waiter->notify();
 }
 
 void Event::notify_one() {
   if (state_->waiters.empty()) return;
   auto waiter = std::move(state_->waiters.front());
   state_->waiters.erase(state_->waiters.begin());
-  waiter->notified = true;
-  waiter->timer.cancel();
+  waiter->notify();
 }
 
 }  // namespace mk::rt

@@ -8,6 +8,7 @@
 #include <list>
 #include <string>
 
+#include "loop_owner.h"
 #include "mk/base/assert.h"
 #include "mk/base/crash.h"
 #include "mk/base/log.h"
@@ -50,6 +51,7 @@ Task<> Group::guard(std::shared_ptr<State> state, std::string name, Task<> task)
 
 void Group::spawn(std::string_view name, Task<> task) {
   auto state = state_;
+  LoopOwner::check(state->executor);
   auto signal = state->signals.emplace(state->signals.end());
   auto done = [state, signal](std::exception_ptr) {
     state->signals.erase(signal);
@@ -65,6 +67,7 @@ void Group::spawn(std::string_view name, Task<> task) {
 }
 
 void Group::cancel() {
+  if (!state_->signals.empty()) LoopOwner::check(state_->executor);
   // emit() may run a task's handlers, but completions are posted, so the list does not change below us.
   for (auto& signal : state_->signals) signal.emit(asio::cancellation_type::terminal);
 }

@@ -5,6 +5,7 @@
 #include <boost/asio/post.hpp>
 
 #include "idle_queue.h"
+#include "loop_owner.h"
 
 namespace mk::rt {
 
@@ -22,6 +23,7 @@ struct Loop::State {
   // says that one thread runs it.
   asio::io_context context{1};
   IdleQueue& idle = asio::use_service<IdleQueue>(context);
+  LoopOwner& owner = asio::use_service<LoopOwner>(context);
 };
 
 Loop::Loop() : state_(std::make_unique<State>()) {}
@@ -35,6 +37,7 @@ void Loop::run() {
   // An earlier poll that ran dry, or an earlier stop(), must not end this run at once.
   asio::io_context& context = state_->context;
   context.restart();
+  state_->owner.thread = std::this_thread::get_id();
   while (!context.stopped()) {
     if (state_->idle.empty()) {
       context.run_one();
@@ -44,6 +47,7 @@ void Loop::run() {
     while (handled < kBeforeIdle && context.poll_one() > 0) ++handled;
     state_->idle.wake_one();
   }
+  state_->owner.thread = std::thread::id();
 }
 
 void Loop::stop() {

@@ -11,6 +11,7 @@
 #include <boost/asio/use_awaitable.hpp>
 #include <future>
 
+#include "loop_owner.h"
 #include "mk/base/crash.h"
 
 namespace mk::rt {
@@ -73,8 +74,10 @@ void LoopThread::call(const std::function<void()>& work) {
   const auto ended = std::make_shared<std::promise<void>>();
   const std::future<void> end = ended->get_future();
   ++blocked_callers_;
-  loop_.post([&work, ended] {
+  loop_.post([&work, ended, caller = std::this_thread::get_id()] {
+    LoopOwner::blocked_caller = caller;
     work();
+    LoopOwner::blocked_caller = {};
     ended->set_value();
   });
   end.wait();
