@@ -22,10 +22,12 @@ class Definitions {
 
   const ResourceTable& table() const { return table_; }
 
-  // What OpenAPI documents say of custom resources: all there is, or the schemas of one group version
-  // ("apis/example.com/v1") only. Without schemas it is enough for hashes and the index.
-  enum class Schemas { kNone, kAll, kOne };
-  api::OpenApiExtra openapi(Schemas schemas, std::string_view group_version = {}) const;
+  // What OpenAPI documents say of custom resources, without their schemas. It is enough for hashes and the
+  // index.
+  api::OpenApiExtra openapi() const;
+  // Returns a function that any thread may call later. It gives the present state with the schemas of one
+  // group version ("apis/example.com/v1"), or of all if that is "".
+  std::function<api::OpenApiExtra()> openapi_with_schemas(std::string_view group_version) const;
 
   // Serves for ever, and without storing anything, what has the form of a definition: its objects are made
   // when they are asked for, and can be read only.

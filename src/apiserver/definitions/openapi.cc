@@ -1,3 +1,5 @@
+#include <algorithm>
+
 #include "definitions/definitions.h"
 #include "mk/api/structural.h"
 
@@ -67,38 +69,50 @@ Json list_definition(const api::Gvk& kind, const std::string& list_kind, const s
                     {"x-kubernetes-group-version-kind", kind_marker({kind.group, kind.version, list_kind})}};
 }
 
+void add_schemas(api::OpenApiExtra& out, const api::Object& definition,
+                 const ResourceTable::Added& resources) {
+  for (const auto& resource : resources) {
+    const api::Gvk kind = resource->gvk();
+    const auto own_name = api::definition_name(kind);
+    for (const auto& version : api::list(definition.json(), "spec.versions")) {
+      if (api::str(version, "name") != kind.version) continue;
+      const Json* open_api = api::find(version, "schema.openAPIV3Schema");
+      out.definitions[own_name] = object_definition(kind, open_api ? *open_api : Json(), version);
+    }
+    // Published under the name that clients derive from the kind, whatever the definition calls its lists.
+    out.definitions[own_name + "List"] = list_definition(kind, kind.kind + "List", own_name);
+  }
+}
+
 }  // namespace
 
-api::OpenApiExtra Definitions::openapi(Schemas schemas, std::string_view group_version) const {
+api::OpenApiExtra Definitions::openapi() const {
   api::OpenApiExtra out;
   out.resources = table_.added();
   out.remote = table_.remote_documents();
-  for (const auto& [name, hash] : served_) {
-    bool asked = schemas == Schemas::kAll;
-    for (const auto& resource : table_.of(name)) {
-      const auto path = api::group_version_path(resource->gvr);
-      out.versions[path] += hash;
-      asked = asked || (schemas == Schemas::kOne && path == group_version);
-    }
-    if (!asked) continue;
-    const api::Gvr definitions{"apiextensions.k8s.io", "v1", "customresourcedefinitions"};
-    const auto computed = computed_.find(name);
-    const api::Object definition(
-        (computed != computed_.end() ? computed->second : cacher_.get(definitions, api::Key("", name)))
-            .bytes());
-    for (const auto& resource : table_.of(name)) {
-      const api::Gvk kind = resource->gvk();
-      const auto own_name = api::definition_name(kind);
-      for (const auto& version : api::list(definition.json(), "spec.versions")) {
-        if (api::str(version, "name") != kind.version) continue;
-        const Json* open_api = api::find(version, "schema.openAPIV3Schema");
-        out.definitions[own_name] = object_definition(kind, open_api ? *open_api : Json(), version);
-      }
-      // Published under the name that clients derive from the kind, whatever the definition calls its lists.
-      out.definitions[own_name + "List"] = list_definition(kind, kind.kind + "List", own_name);
-    }
-  }
+  for (const auto& [name, hash] : served_)
+    for (const auto& resource : table_.of(name)) out.versions[api::group_version_path(resource->gvr)] += hash;
   return out;
+}
+
+std::function<api::OpenApiExtra()> Definitions::openapi_with_schemas(std::string_view group_version) const {
+  const api::Gvr definitions{"apiextensions.k8s.io", "v1", "customresourcedefinitions"};
+  const auto is_wanted = [&](const auto& resource) {
+    return group_version.empty() || api::group_version_path(resource->gvr) == group_version;
+  };
+  std::vector<std::pair<api::Packed, ResourceTable::Added>> sources;
+  for (const auto& [name, hash] : served_) {
+    if (std::ranges::none_of(table_.of(name), is_wanted)) continue;
+    const auto computed = computed_.find(name);
+    sources.emplace_back(
+        computed != computed_.end() ? computed->second : cacher_.get(definitions, api::Key("", name)),
+        table_.of(name));
+  }
+  return [extra = openapi(), sources = std::move(sources)] {
+    api::OpenApiExtra out = extra;
+    for (const auto& [definition, resources] : sources) add_schemas(out, definition.open(), resources);
+    return out;
+  };
 }
 
 }  // namespace mk::apiserver

@@ -111,27 +111,28 @@ rt::Task<> Paths::discovery(Call& call) {
 rt::Task<> Paths::openapi(Call& call) {
   const std::string& path = call.info.path;
   constexpr std::string_view kGroups = "/openapi/v3/";
-  const bool one = path.starts_with(kGroups);
-  const std::string group_version = one ? path.substr(kGroups.size()) : "";
+  const std::string group_version = path.starts_with(kGroups) ? path.substr(kGroups.size()) : "";
   const bool protobuf = path == "/openapi/v2" && call.accepted.openapi_v2_protobuf;
   const std::string type =
       protobuf ? "application/com.github.proto-openapi.spec.v2.v1.0+protobuf" : "application/json";
-  const auto hash = api::openapi_hash(group_version, definitions_.openapi(Definitions::Schemas::kNone));
+  const auto hash = api::openapi_hash(group_version, definitions_.openapi());
   const std::string tag = fmt::format("\"{:016X}{}\"", hash, protobuf ? "P" : "");
   if (call.exchange->request().headers.get("If-None-Match") == tag) {
     co_await answer_tagged(call, type, tag, std::nullopt);
     co_return;
   }
-  using Schemas = Definitions::Schemas;
-  const auto wanted = one ? Schemas::kOne : path == "/openapi/v2" ? Schemas::kAll : Schemas::kNone;
-  const auto extra = definitions_.openapi(wanted, group_version);
-  std::optional<std::string> document;
+  std::optional<SharedBytes> document;
   if (path == "/openapi/v2") {
-    document = protobuf ? api::openapi_v2_protobuf(extra) : api::openapi_v2(extra);
+    const OpenApiDocuments::Build build = [extra = definitions_.openapi_with_schemas(""), protobuf] {
+      return protobuf ? api::openapi_v2_protobuf(extra()) : api::openapi_v2(extra());
+    };
+    document = co_await openapi_.cached(type, tag, build);
   } else if (path == "/openapi/v3") {
-    document = api::openapi_v3_index(extra);
-  } else if (one) {
-    document = api::openapi_v3(group_version, extra);
+    document = SharedBytes(api::openapi_v3_index(definitions_.openapi()));
+  } else if (!group_version.empty()) {
+    const OpenApiDocuments::Build build = [extra = definitions_.openapi_with_schemas(group_version),
+                                           group_version] { return api::openapi_v3(group_version, extra()); };
+    document = co_await openapi_.build(build);
   }
   if (document) {
     co_await answer_tagged(call, type, tag, std::move(document));

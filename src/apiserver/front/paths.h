@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "definitions/definitions.h"
+#include "discovery/openapi_documents.h"
 #include "http/call.h"
 #include "http/metrics.h"
 
@@ -62,6 +63,7 @@ class Paths {
   std::vector<Check> checks_;
   MetricSet asked_;  // how often checks were asked, and what they said
   Aggregated aggregated_[2];
+  OpenApiDocuments openapi_;
 };
 
 }  // namespace mk::apiserver
