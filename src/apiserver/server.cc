@@ -145,8 +145,8 @@ class Server : public ApiServer {
   std::unique_ptr<Front> front_;
   std::map<std::string, std::unique_ptr<client::Client>> clients_;  // by user
   rt::BlockingPool reader_{1};
-  // Separate pools, so that a flood of connections does not delay lists, nor the reverse.
-  rt::BlockingPool handshakes_{worker_count()}, encoders_{worker_count()};
+  // Separate pools, so that connections, lists and costly admission policies do not delay each other.
+  rt::BlockingPool handshakes_{worker_count()}, encoders_{worker_count()}, evaluators_{worker_count()};
   bool in_place_ = false;  // what every cluster has
   rt::Event own_changed_;
   rt::Group group_;
@@ -192,7 +192,7 @@ void Server::build() {
   admission_->add(make_claim_status_admission(*authorizer_));
   if (options_.access.admission.enabled.contains("OwnerReferencesPermissionEnforcement"))
     admission_->add(make_owner_references_admission(*authorizer_, table_));
-  const PolicyWorld world{cacher_, *authorizer_, table_};
+  const PolicyWorld world{cacher_, *authorizer_, table_, &evaluators_};
   admission_->add(make_policy_authorship(world));
   admission_->add(make_mutating_policies(world));
   admission_->add(make_validating_policies(world));

@@ -26,6 +26,21 @@ class AdmissionPlugin {
   }
 };
 
+// A plugin that evaluates users' expressions, and may wait for another thread to do so. These come after the
+// other plugins. The arguments outlive the tasks.
+class PolicyPlugin {
+ public:
+  virtual ~PolicyPlugin() = default;
+  virtual std::string_view name() const = 0;
+  virtual rt::Task<Result<void>> mutate(WriteContext& context, api::Json* object, const api::Json* old) {
+    co_return ok();
+  }
+  virtual rt::Task<Result<void>> validate(const WriteContext& context, const api::Json* object,
+                                          const api::Json* old) {
+    co_return ok();
+  }
+};
+
 // Others who judge a finished object, over the network. The arguments outlive the task.
 class RemoteJudge {
  public:
@@ -55,6 +70,7 @@ class AdmissionChain {
   explicit AdmissionChain(Cacher& cacher, const AdmissionOptions& options = {});
   // Those that need more than the cache (the authorizer); they come last.
   void add(std::unique_ptr<AdmissionPlugin> plugin);
+  void add(std::unique_ptr<PolicyPlugin> plugin);
   void set_remote(std::unique_ptr<RemoteAdmission> remote) { remote_ = std::move(remote); }
   void set_measures(AdmissionMeasures& measures) { measures_ = &measures; }
   // Asked before the webhooks that validate.
@@ -68,11 +84,13 @@ class AdmissionChain {
   Result<void> validate_here(const WriteContext& context, const api::Json* object, const api::Json* old);
 
  private:
+  rt::Task<Result<void>> mutate_locally(WriteContext& context, api::Json* object, const api::Json* old);
   rt::Task<Result<void>> change(WriteContext& context, api::Json* object, const api::Json* old);
   rt::Task<Result<void>> judge(const WriteContext& context, const api::Json* object, const api::Json* old);
 
   const std::set<std::string, std::less<>> disabled_;  // plugins that are never added
   std::vector<std::unique_ptr<AdmissionPlugin>> plugins_;
+  std::vector<std::unique_ptr<PolicyPlugin>> policies_;
   std::unique_ptr<RemoteAdmission> remote_;  // nullptr: nobody else is asked
   std::unique_ptr<RemoteJudge> judge_;       // so too
   AdmissionMeasures* measures_ = nullptr;    // nullptr: nothing is measured

@@ -37,6 +37,17 @@ void AdmissionChain::add(std::unique_ptr<AdmissionPlugin> plugin) {
   if (!disabled_.contains(plugin->name())) plugins_.push_back(std::move(plugin));
 }
 
+void AdmissionChain::add(std::unique_ptr<PolicyPlugin> plugin) {
+  if (!disabled_.contains(plugin->name())) policies_.push_back(std::move(plugin));
+}
+
+rt::Task<Result<void>> AdmissionChain::mutate_locally(WriteContext& context, api::Json* object,
+                                                      const api::Json* old) {
+  MK_CO_TRY(mutate_here(context, object, old));
+  for (auto& policies : policies_) MK_CO_TRY(co_await policies->mutate(context, object, old));
+  co_return ok();
+}
+
 Result<void> AdmissionChain::mutate_here(WriteContext& context, api::Json* object, const api::Json* old) {
   for (auto& plugin : plugins_) MK_TRY(plugin->mutate(context, object, old));
   return ok();
@@ -72,14 +83,14 @@ rt::Task<Result<void>> AdmissionChain::validate(const WriteContext& context, con
 // what they make of it for the webhooks that want to see it again.
 rt::Task<Result<void>> AdmissionChain::change(WriteContext& context, api::Json* object,
                                               const api::Json* old) {
-  MK_CO_TRY(mutate_here(context, object, old));
+  MK_CO_TRY(co_await mutate_locally(context, object, old));
   if (!remote_ || disabled_.contains("MutatingAdmissionWebhook")) co_return ok();
   RemoteAdmission::Rounds rounds;
   MK_CO_TRY(co_await remote_->mutate(context, object, old, rounds));
   if (!rounds.changed) co_return ok();
   const api::Json before = *object;
   context.second_round = true;
-  auto done = mutate_here(context, object, old);
+  auto done = co_await mutate_locally(context, object, old);
   context.second_round = false;
   MK_CO_TRY(std::move(done));
   if (*object != before) rounds.again.insert(rounds.asked.begin(), rounds.asked.end());
@@ -89,6 +100,7 @@ rt::Task<Result<void>> AdmissionChain::change(WriteContext& context, api::Json* 
 rt::Task<Result<void>> AdmissionChain::judge(const WriteContext& context, const api::Json* object,
                                              const api::Json* old) {
   MK_CO_TRY(validate_here(context, object, old));
+  for (auto& policies : policies_) MK_CO_TRY(co_await policies->validate(context, object, old));
   if (judge_) MK_CO_TRY(co_await judge_->validate(context, object, old));
   if (remote_ && !disabled_.contains("ValidatingAdmissionWebhook"))
     MK_CO_TRY(co_await remote_->validate(context, object, old));

@@ -2,8 +2,11 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "admission/policies/kinds.h"
 #include "admission/request.h"
+#include "mk/rt/compute.h"
 
 namespace mk::apiserver {
 
@@ -22,7 +25,40 @@ PolicyRequest::PolicyRequest(const WriteContext& context, const Json* object, co
                              const PolicyWorld& world, ResourceRef seen)
     : context_(context), object_(object), old_(old), world_(world), seen_(std::move(seen)) {}
 
+rt::Task<> PolicyRequest::evaluate(std::function<void()> work) const {
+  stage_ = Stage::kTrial;
+  work();
+  if (stage_ == Stage::kTrial) co_return;
+  (void)namespace_object();  // from the cache, which the other thread must not read
+  stage_ = Stage::kOtherThread;
+  for (;;) {
+    co_await rt::compute(world_.evaluators, work);
+    if (answers_.size() == queries_.size()) co_return;
+    while (answers_.size() < queries_.size()) answers_.push_back(ask_authorizer(queries_[answers_.size()]));
+  }
+}
+
+cel::Budget PolicyRequest::budget(std::uint64_t limit) const {
+  constexpr std::uint64_t kTrialCost = 50'000;  // about a millisecond
+  if (stage_ == Stage::kTooCostly) return cel::Budget(0);
+  return cel::Budget(stage_ == Stage::kTrial ? std::min(limit, kTrialCost) : limit);
+}
+
+Result<Value> PolicyRequest::run(const cel::Program& program, const cel::Bindings& bindings,
+                                 cel::Budget& budget) const {
+  auto value = program.evaluate(bindings, budget);
+  if (stage_ == Stage::kTrial && (budget.exceeded || budget.left == 0)) stage_ = Stage::kTooCostly;
+  return value;
+}
+
 cel::AuthorizationAnswer PolicyRequest::authorize(const cel::AuthorizationQuery& query) const {
+  if (stage_ != Stage::kOtherThread) return ask_authorizer(query);
+  const auto index = static_cast<std::size_t>(std::ranges::find(queries_, query) - queries_.begin());
+  if (index == queries_.size()) queries_.push_back(query);
+  return index < answers_.size() ? answers_[index] : cel::AuthorizationAnswer();  // this run will be repeated
+}
+
+cel::AuthorizationAnswer PolicyRequest::ask_authorizer(const cel::AuthorizationQuery& query) const {
   Attributes attributes;
   attributes.user = context_.user;
   if (!query.service_account_name.empty()) {
@@ -110,6 +146,7 @@ PolicyEvaluation::PolicyEvaluation(const Policy& policy, const PolicyRequest& re
     : policy_(policy),
       request_(request),
       params_(params),
+      budget_(request.budget(cel::limits::kCostBudget)),
       variables_(std::make_shared<const Variables>(*this)) {}
 
 Value PolicyEvaluation::get(std::size_t index) const {
@@ -136,9 +173,9 @@ Value PolicyEvaluation::get(std::size_t index) const {
 
 Result<bool> PolicyEvaluation::conditions_hold() const {
   std::optional<Error> failed;
-  cel::Budget budget(cel::limits::kMatchConditionsBudget);
+  cel::Budget budget = request_.budget(cel::limits::kMatchConditionsBudget);
   for (const auto& condition : policy_.conditions) {
-    const auto value = condition.program.evaluate(*this, budget);
+    const auto value = request_.run(condition.program, *this, budget);
     if (value.ok() && value->is_false()) return false;
     if (value.ok() && value->is_true()) continue;
     if (!failed)

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -19,6 +20,15 @@ class PolicyRequest : public cel::AuthorizationSource {
 
   cel::AuthorizationAnswer authorize(const cel::AuthorizationQuery& query) const override;
 
+  // Runs `work`, which evaluates expressions over this request. Cheap work runs at once. Costly work is
+  // stopped and repeated on another thread, so it must read only this request and what is immutable, and must
+  // replace its earlier result.
+  rt::Task<> evaluate(std::function<void()> work) const;
+  // The budget for expressions that may cost `limit`, and their evaluation within it.
+  cel::Budget budget(std::uint64_t limit) const;
+  Result<cel::Value> run(const cel::Program& program, const cel::Bindings& bindings,
+                         cel::Budget& budget) const;
+
   cel::Value object() const { return object_ ? cel::Value::json(*object_) : cel::Value::null(); }
   cel::Value old_object() const { return old_ ? cel::Value::json(*old_) : cel::Value::null(); }
   cel::Value request() const;
@@ -30,6 +40,9 @@ class PolicyRequest : public cel::AuthorizationSource {
   const api::ResourceInfo& seen() const { return *seen_; }
 
  private:
+  enum class Stage { kUnlimited, kTrial, kTooCostly, kOtherThread };
+  cel::AuthorizationAnswer ask_authorizer(const cel::AuthorizationQuery& query) const;
+
   const WriteContext& context_;
   const api::Json *object_, *old_;
   const PolicyWorld& world_;
@@ -37,6 +50,10 @@ class PolicyRequest : public cel::AuthorizationSource {
   // Made when first asked for.
   mutable std::optional<api::Json> request_;
   mutable std::optional<api::Object> namespace_;
+  mutable Stage stage_ = Stage::kUnlimited;
+  // The authorizer belongs to the API's thread, which answers the other thread's queries between its runs.
+  mutable std::vector<cel::AuthorizationQuery> queries_;
+  mutable std::vector<cel::AuthorizationAnswer> answers_;  // of the first queries
 };
 
 // One policy with one set of params, over a request: its variables are computed once, when used, and all its
@@ -47,7 +64,7 @@ class PolicyEvaluation : public cel::Bindings {
   PolicyEvaluation(const Policy& policy, const PolicyRequest& request, const api::Object& params);
 
   cel::Value get(std::size_t index) const override;
-  Result<cel::Value> run(const cel::Program& program) const { return program.evaluate(*this, budget_); }
+  Result<cel::Value> run(const cel::Program& program) const { return request_.run(program, *this, budget_); }
 
   // Nothing more can be evaluated: what all expressions may cost together is spent.
   bool out_of_budget() const { return budget_.left == 0; }

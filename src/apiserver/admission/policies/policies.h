@@ -4,6 +4,7 @@
 
 #include "admission/admission.h"
 #include "auth/authorizer.h"
+#include "mk/rt/blocking.h"
 #include "resources/resource_table.h"
 
 // Plugins that evaluate policies written in CEL (KEP-3488, KEP-3962). They come after the plugins that are
@@ -15,9 +16,10 @@ struct PolicyWorld {
   Cacher& cacher;
   Authorizer& authorizer;
   const ResourceTable& table;
+  rt::BlockingPool* evaluators = nullptr;  // for costly expressions; nullptr: the caller's thread
 };
-std::unique_ptr<AdmissionPlugin> make_validating_policies(PolicyWorld world);
-std::unique_ptr<AdmissionPlugin> make_mutating_policies(PolicyWorld world);
+std::unique_ptr<PolicyPlugin> make_validating_policies(PolicyWorld world);
+std::unique_ptr<PolicyPlugin> make_mutating_policies(PolicyWorld world);
 // Who may write policies and bindings that speak of params.
 std::unique_ptr<AdmissionPlugin> make_policy_authorship(PolicyWorld world);
 

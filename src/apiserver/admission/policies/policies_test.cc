@@ -1,5 +1,9 @@
 #include "admission/policies/policies.h"
 
+#include <future>
+#include <thread>
+
+#include "mk/rt/all.h"
 #include "testing/test_api.h"
 
 using namespace mk;
@@ -13,17 +17,21 @@ namespace {
 class Readers : public Authorizer {
  public:
   Decision authorize(const Attributes& attributes) override {
+    CHECK(std::this_thread::get_id() == thread_);
     const bool all = attributes.resource == "*";
     const bool secret = attributes.resource == "secrets" && attributes.name != "open";
     return {attributes.verb == "get" && !all && !secret, ""};
   }
   std::vector<PolicyRule> rules_for(const UserInfo&, const std::string&, bool&) override { return {}; }
+
+ private:
+  const std::thread::id thread_ = std::this_thread::get_id();
 };
 
 class PolicyApi : public TestApi {
  public:
   PolicyApi() {
-    const PolicyWorld world{cacher(), readers_, table_};
+    const PolicyWorld world{cacher(), readers_, table_, &evaluators_};
     admission().add(make_mutating_policies(world));
     admission().add(make_validating_policies(world));
     admission().add(make_policy_authorship(world));
@@ -83,11 +91,14 @@ class PolicyApi : public TestApi {
     return api::to_json(out);
   }
 
+  rt::BlockingPool& evaluators() { return evaluators_; }
+
   Reason reason = Reason::kUnknown;
 
  private:
   Readers readers_;
   ResourceTable table_;
+  rt::BlockingPool evaluators_{1};
   int next_ = 0;
 };
 
@@ -372,4 +383,42 @@ TEST_CASE("whoever writes policies about params must be able to read them") {
   const auto unknown = binding("u", "missing", "any");
   REQUIRE_FALSE(unknown.ok());
   CHECK(unknown.error().message().find("spec.paramRef: Forbidden: user ") != std::string::npos);
+}
+
+TEST_CASE("a costly policy waits for another thread, and other writes pass it") {
+  PolicyApi api;
+  const std::string costly = "object.data.n.split('').all(a, object.data.n.split('').all(b, a == b))";
+  if (GENERATE(false, true)) {
+    api.validating("{validations: [{expression: \"" + costly + "\"}]}");
+  } else {
+    api.mutating(
+        "{reinvocationPolicy: Never, mutations: [{patchType: JSONPatch, jsonPatch: {expression: "
+        "\"[JSONPatch{op: 'test', "
+        "path: '/data/ok', value: string(" +
+        costly + ")}]\"}}]}");
+  }
+  // The pool's only thread is busy until the cheap write has ended.
+  std::promise<void> cheap_done;
+  const auto cheap_end = cheap_done.get_future();
+  std::vector<std::string> order;
+  const auto write = [&](std::string name, std::size_t size) -> rt::Task<> {
+    Json object = PolicyApi::yaml("{apiVersion: v1, kind: ConfigMap, metadata: {name: " + name +
+                                  "}, data: {ok: 'true'}}");
+    api::set(object, "data.n", api::text(std::string(size, 'x')));
+    WriteContext context = api.context(object);
+    const auto written = co_await api.registry().create(context, std::move(object));
+    order.push_back(written.ok() ? name : written.error().message());
+    if (name == "cheap") cheap_done.set_value();
+  };
+  const auto all = [&]() -> rt::Task<bool> {
+    std::vector<rt::Task<>> tasks;
+    tasks.push_back(api.evaluators().run([&] { cheap_end.wait(); }));
+    tasks.push_back(write("costly", 200));
+    tasks.push_back(write("cheap", 2));
+    co_await rt::all(std::move(tasks));
+    co_return true;
+  };
+  api.run(all());
+  CHECK(order == std::vector<std::string>{"cheap", "costly"});
+  CHECK_FALSE(api.refusal("{ok: 'true', 'n': " + std::string(200, 'x') + "y}").empty());
 }

@@ -30,18 +30,17 @@ void PolicySet::rebuild() {
                          known->second->uid == object.uid();
     auto policy = current ? known->second : std::make_shared<const Policy>(object);
     compiled.emplace(name, policy);
-    bound_.push_back({std::move(policy), std::move(found->second)});
+    bound_.push_back(
+        std::make_shared<const BoundPolicy>(BoundPolicy{std::move(policy), std::move(found->second)}));
     return true;
   });
   compiled_ = std::move(compiled);
-  all_.clear();
-  for (const auto& bound : bound_) all_.push_back(&bound);
 }
 
-const std::vector<const BoundPolicy*>& PolicySet::about(const api::ResourceInfo& resource,
-                                                        const std::string& subresource) {
+std::vector<PolicySet::Handle> PolicySet::about(const api::ResourceInfo& resource,
+                                                const std::string& subresource) {
   if (stale_) rebuild();
-  return by_resource_.about(all_, resource, subresource, [&](const BoundPolicy* bound) {
+  return by_resource_.about(bound_, resource, subresource, [&](const Handle& bound) {
     return bound->policy->match.concerns(resource, subresource, table_);
   });
 }

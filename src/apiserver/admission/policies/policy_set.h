@@ -22,9 +22,9 @@ class PolicySet {
  public:
   PolicySet(Cacher& cacher, const ResourceTable& table, api::Gvr policies, api::Gvr bindings);
 
-  // In the order of names; until the next call.
-  const std::vector<const BoundPolicy*>& about(const api::ResourceInfo& resource,
-                                               const std::string& subresource);
+  // In the order of names. A request keeps them while it waits, even if they change meanwhile.
+  using Handle = std::shared_ptr<const BoundPolicy>;
+  std::vector<Handle> about(const api::ResourceInfo& resource, const std::string& subresource);
 
  private:
   void rebuild();
@@ -34,9 +34,8 @@ class PolicySet {
   const api::Gvr policies_gvr_, bindings_gvr_;
   bool stale_ = true;
   std::map<std::string, std::shared_ptr<const Policy>> compiled_;
-  std::vector<BoundPolicy> bound_;
-  std::vector<const BoundPolicy*> all_;  // of them
-  ByResource<const BoundPolicy*> by_resource_;
+  std::vector<Handle> bound_;
+  ByResource<Handle> by_resource_;
 };
 
 }  // namespace mk::apiserver

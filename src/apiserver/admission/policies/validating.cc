@@ -61,8 +61,11 @@ std::vector<Complaint> failed_as(const Policy& policy, std::string message) {
   return {Complaint{std::move(message), Reason::kInvalid}};
 }
 
+using AuditAnnotations = std::vector<std::pair<std::string, std::string>>;
+
 std::vector<Complaint> validate_with(const Policy& policy, const PolicyRequest& request,
-                                     const api::Object& params) {
+                                     const api::Object& params, AuditAnnotations& annotations) {
+  annotations.clear();
   const PolicyEvaluation evaluation(policy, request, params);
   const auto applies = evaluation.conditions_hold();
   if (!applies.ok()) return failed_as(policy, applies.error().message());
@@ -91,22 +94,27 @@ std::vector<Complaint> validate_with(const Policy& policy, const PolicyRequest& 
                                                       annotation.text, value.error().message())))
         out.push_back(std::move(each));
     } else if (value->is(cel::Value::Kind::kString) && !trim(value->as_string()).empty()) {
-      annotate(request.context(), policy.name + "/" + annotation.name, std::string(trim(value->as_string())));
+      annotations.emplace_back(policy.name + "/" + annotation.name, trim(value->as_string()));
     }
   }
   return out;
 }
 
-std::vector<Complaint> validate_binding(const Policy& policy, const PolicyBinding& binding,
-                                        const PolicyRequest& request) {
-  if (!policy.broken.empty()) return failed_as(policy, "failed to configure policy: " + policy.broken);
+rt::Task<std::vector<Complaint>> validate_binding(const Policy& policy, const PolicyBinding& binding,
+                                                  const PolicyRequest& request) {
+  if (!policy.broken.empty()) co_return failed_as(policy, "failed to configure policy: " + policy.broken);
   const auto params = find_params(policy, binding, request);
-  if (!params.ok()) return failed_as(policy, "failed to configure binding: " + params.error().message());
+  if (!params.ok()) co_return failed_as(policy, "failed to configure binding: " + params.error().message());
   std::vector<Complaint> out;
   for (const auto& object : *params) {
-    for (auto& each : validate_with(policy, request, object)) out.push_back(std::move(each));
+    std::vector<Complaint> complaints;
+    AuditAnnotations annotations;
+    const auto work = [&] { complaints = validate_with(policy, request, object, annotations); };
+    co_await request.evaluate(work);
+    for (auto& each : complaints) out.push_back(std::move(each));
+    for (const auto& [key, value] : annotations) annotate(request.context(), key, value);
   }
-  return out;
+  co_return out;
 }
 
 Error denied(const WriteContext& context, const Json* object, const Complaint& complaint,
@@ -121,33 +129,33 @@ Error denied(const WriteContext& context, const Json* object, const Complaint& c
   return out;
 }
 
-class ValidatingPolicies : public AdmissionPlugin {
+class ValidatingPolicies : public PolicyPlugin {
  public:
   explicit ValidatingPolicies(const PolicyWorld& world)
       : world_(world), policies_(world.cacher, world.table, kValidatingPolicies, kValidatingBindings) {}
   std::string_view name() const override { return "ValidatingAdmissionPolicy"; }
 
-  Result<void> validate(const WriteContext& context, const Json* object, const Json* old) override {
-    if (exempt_from_policies(context)) return ok();
-    const auto& candidates = policies_.about(*context.resource, context.subresource);
-    if (candidates.empty()) return ok();
+  rt::Task<Result<void>> validate(const WriteContext& context, const Json* object, const Json* old) override {
+    if (exempt_from_policies(context)) co_return ok();
+    const auto candidates = policies_.about(*context.resource, context.subresource);
+    if (candidates.empty()) co_return ok();
     const MatchInput input{context, object, old, world_.cacher, world_.table};
     std::map<std::string, View> views;  // by version: most policies ask for the same one
     std::optional<Error> refusal;
     api::JsonArray failures;
-    for (const auto* bound : candidates) {
+    for (const auto& bound : candidates) {
       const ResourceRef seen = bound->policy->match.matching(input);
       if (!seen) continue;
       for (const auto& binding : bound->bindings) {
         if (!binding.match.matches(input)) continue;
         const auto& view = views.try_emplace(seen->gvr.version, input, seen, world_).first->second;
-        enforce(*bound->policy, binding, view.request, object, refusal, failures);
+        co_await enforce(*bound->policy, binding, view.request, object, refusal, failures);
       }
     }
     if (!failures.empty())
       annotate(context, "validation.policy.admission.k8s.io/validation_failure", api::to_json(failures));
-    if (refusal) return std::move(*refusal);
-    return ok();
+    if (refusal) co_return std::move(*refusal);
+    co_return ok();
   }
 
  private:
@@ -171,12 +179,13 @@ class ValidatingPolicies : public AdmissionPlugin {
   };
 
   // Warnings are sent with whatever answer; of several refusals the first is it.
-  void enforce(const Policy& policy, const PolicyBinding& binding, const PolicyRequest& request,
-               const Json* object, std::optional<Error>& refusal, api::JsonArray& failures) {
+  rt::Task<> enforce(const Policy& policy, const PolicyBinding& binding, const PolicyRequest& request,
+                     const Json* object, std::optional<Error>& refusal, api::JsonArray& failures) {
     const WriteContext& context = request.context();
     const auto who =
         fmt::format("ValidatingAdmissionPolicy '{}' with binding '{}'", policy.name, binding.name);
-    for (const auto& complaint : validate_binding(policy, binding, request)) {
+    const auto complaints = co_await validate_binding(policy, binding, request);
+    for (const auto& complaint : complaints) {
       if (binding.actions.contains("Warn"))
         context.warnings.push_back(fmt::format("Validation failed for {}: {}", who, complaint.message));
       if (binding.actions.contains("Audit")) failures.push_back(failure(policy, binding, complaint));
@@ -205,7 +214,7 @@ bool exempt_from_policies(const WriteContext& context) {
          (gvr.resource.starts_with("validatingadmission") || gvr.resource.starts_with("mutatingadmission"));
 }
 
-std::unique_ptr<AdmissionPlugin> make_validating_policies(PolicyWorld world) {
+std::unique_ptr<PolicyPlugin> make_validating_policies(PolicyWorld world) {
   return std::make_unique<ValidatingPolicies>(world);
 }
 
