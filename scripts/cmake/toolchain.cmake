@@ -68,6 +68,14 @@ if(MK_SANITIZE)
   add_compile_definitions(BOOST_ASIO_DISABLE_AWAITABLE_FRAME_RECYCLING BOOST_ASIO_DISABLE_SMALL_BLOCK_RECYCLING)
 endif()
 
+option(MK_COVERAGE "count executed lines in profiles/ of the build folder (scripts/coverage.sh)" OFF)
+if(MK_COVERAGE)
+  # With %c the counters are a shared mapping of the file, so killed and sandboxed processes count too.
+  set(profile -fprofile-instr-generate=${CMAKE_BINARY_DIR}/profiles/%m%c.profraw)
+  add_compile_options("$<$<COMPILE_LANGUAGE:CXX>:${profile};-fcoverage-mapping;SHELL:-mllvm -runtime-counter-relocation>")
+  add_link_options($<$<LINK_LANGUAGE:CXX>:${profile}>)
+endif()
+
 find_program(MK_CCACHE ccache)
 if(MK_CCACHE)
   set(CMAKE_C_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR}

@@ -6,6 +6,9 @@ if(MK_SANITIZE)  # no sanitizer works in a static program without the C++ librar
   target_compile_options(mk-supervisor PRIVATE -fno-sanitize=all)
   target_link_options(mk-supervisor PRIVATE -fno-sanitize=all)
 endif()
+if(MK_COVERAGE)
+  target_compile_options(mk-supervisor PRIVATE -fno-profile-instr-generate -fno-coverage-mapping)
+endif()
 set_target_properties(mk-supervisor PROPERTIES LINKER_LANGUAGE C)
 
 mk_room(kubelet FLOOR 4 USES base rt api pki net netlink client LINK mk_archive mk_re2)
