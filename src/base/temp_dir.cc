@@ -2,19 +2,25 @@
 
 #include <cstdlib>
 
-#include "mk/base/assert.h"
+#include "errno_error.h"
 #include "mk/base/files.h"
 
 namespace mk {
 
-TempDir::TempDir() {
-  char pattern[] = "/tmp/mk-XXXXXX";
-  MK_ASSERT(::mkdtemp(pattern) != nullptr);
-  path_ = pattern;
+namespace {
+
+Result<std::string> make_temporary_directory() {
+  std::string pattern = "/tmp/mk-XXXXXX";
+  if (::mkdtemp(pattern.data()) == nullptr) return errno_error("cannot create a directory in", "/tmp");
+  return pattern;
 }
 
+}  // namespace
+
+TempDir::TempDir() : path_(make_temporary_directory()) {}
+
 TempDir::~TempDir() {
-  (void)remove_tree(path_);
+  if (path_.ok()) (void)remove_tree(*path_);
 }
 
 }  // namespace mk

@@ -38,11 +38,11 @@ bool is_set(const char* variable) {
 void open_browser(const TempDir& folder, const std::string& address) {
   const std::string opener = rt::find_program("xdg-open");
   if (opener.empty() || (!is_set("DISPLAY") && !is_set("WAYLAND_DISPLAY"))) return;
-  const std::string page = folder.path() + "/console.html";
+  const std::string page = folder.created().value_or("") + "/console.html";
   const std::string text =
       fmt::format("<!doctype html><meta http-equiv=refresh content='0;url={}'>", address);
   rt::Command command({opener, page});
-  if (!write_file(page, text, 0600).ok() || !rt::start_process(command, 0).ok())
+  if (!folder.created().ok() || !write_file(page, text, 0600).ok() || !rt::start_process(command, 0).ok())
     std::fputs("mk console: cannot start a browser; open the URL manually\n", stderr);
 }
 

@@ -51,6 +51,12 @@ void add_extension(X509* certificate, X509* issuer, int nid, const char* value) 
   MK_ASSERT(extension && X509_add_ext(certificate, extension.get(), -1) == 1);
 }
 
+// An operator's own CA may have no key identifier. Go's x509 package then omits this extension too.
+void add_authority_key_id(X509* certificate, X509* issuer) {
+  if (X509_get_ext_by_NID(issuer, NID_subject_key_identifier, -1) >= 0)
+    add_extension(certificate, issuer, NID_authority_key_identifier, "keyid:always");
+}
+
 const char* extended_usage(Usage usage) {
   switch (usage) {
     case Usage::kServer:
@@ -88,6 +94,9 @@ Result<Authority> open_authority(const KeyPair& ca) {
 Result<std::string> sign_leaf(const Authority& ca, EVP_PKEY* subject_key, const CertificateRequest& request) {
   if (request.not_after <= request.not_before)
     return Error(Reason::kInvalid, "a certificate must end after it begins");
+  constexpr std::int64_t kYear1000 = -30'610'224'000, kYear10000 = 253'402'300'800;
+  if (request.not_before < kYear1000 || request.not_after >= kYear10000)
+    return Error(Reason::kInvalid, "the validity of a certificate must lie in years of four digits");
   const X509Ptr leaf(X509_new());
   X509_set_version(leaf.get(), X509_VERSION_3);
   set_serial(leaf.get());
@@ -102,7 +111,7 @@ Result<std::string> sign_leaf(const Authority& ca, EVP_PKEY* subject_key, const 
                 rsa ? "critical,digitalSignature,keyEncipherment" : "critical,digitalSignature");
   add_extension(leaf.get(), issuer, NID_ext_key_usage, extended_usage(request.usage));
   add_extension(leaf.get(), issuer, NID_subject_key_identifier, "hash");
-  add_extension(leaf.get(), issuer, NID_authority_key_identifier, "keyid:always");
+  add_authority_key_id(leaf.get(), issuer);
   MK_ASSIGN(const GeneralNames names, general_names(request));
   if (sk_GENERAL_NAME_num(names.get()) > 0)
     MK_ASSERT(X509_add1_ext_i2d(leaf.get(), NID_subject_alt_name, names.get(), 0, 0) == 1);
@@ -118,7 +127,7 @@ std::string sign_authority(X509* ca, X509* issuer, EVP_PKEY* issuer_key) {
   add_extension(ca, issuer, NID_basic_constraints, "critical,CA:TRUE");
   add_extension(ca, issuer, NID_key_usage, "critical,digitalSignature,keyCertSign,cRLSign");
   add_extension(ca, issuer, NID_subject_key_identifier, "hash");
-  add_extension(ca, issuer, NID_authority_key_identifier, "keyid:always");
+  add_authority_key_id(ca, issuer);
   MK_ASSERT(X509_sign(ca, issuer_key, digest_for(issuer_key)) > 0);
   return certificate_to_pem(ca);
 }

@@ -1,5 +1,6 @@
 #include <catch2/catch.hpp>
 
+#include <openssl/pem.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -69,6 +70,29 @@ TEST_CASE("who knows an older CA alone is convinced by what its successor signed
   CHECK(!verifies(leaf + link, oldest));
   CHECK(verifies(leaf + link + pki::vouch_for(older.certificate_pem, oldest).value(), oldest));
   CHECK(!pki::vouch_for("nonsense", older).ok());
+}
+
+TEST_CASE("a CA without a key identifier signs, and a year of five digits is refused") {
+  pki::KeyPair ca = test_ca();
+  BIO* pem = BIO_new(BIO_s_mem());
+  BIO_puts(pem, (ca.certificate_pem + ca.key_pem).c_str());
+  X509* certificate = PEM_read_bio_X509(pem, nullptr, nullptr, nullptr);
+  EVP_PKEY* key = PEM_read_bio_PrivateKey(pem, nullptr, nullptr, nullptr);
+  for (const int nid : {NID_subject_key_identifier, NID_authority_key_identifier})
+    X509_EXTENSION_free(X509_delete_ext(certificate, X509_get_ext_by_NID(certificate, nid, -1)));
+  REQUIRE(X509_sign(certificate, key, EVP_sha256()) > 0);
+  PEM_write_bio_X509(pem, certificate);
+  ca.certificate_pem.resize(BIO_ctrl_pending(pem));
+  BIO_read(pem, ca.certificate_pem.data(), static_cast<int>(ca.certificate_pem.size()));
+  EVP_PKEY_free(key);
+  X509_free(certificate);
+  BIO_free(pem);
+
+  auto request = request_for("a", pki::Usage::kClient);
+  CHECK(pki::verify_certificate(pki::issue(ca, request).value().certificate_pem, ca.certificate_pem, kNow)
+            .ok());
+  request.not_after = INT64_MAX;
+  CHECK(pki::issue(ca, request).error().is(Reason::kInvalid));
 }
 
 TEST_CASE("verification says what is wrong") {

@@ -223,3 +223,12 @@ class CrashReport(unittest.TestCase):
         self.assertIn(f"build id {build_id}\n", cluster.log_text())
         stack = re.search(r"^mk: stack:(.*)", cluster.log_text(), re.M)[1].split()
         self.assertIn("mk::rt::Loop::run", run("addr2line", "-fCe", symbols, *stack).stdout)
+
+
+class WithoutTemporaryDirectory(fixture.OnSharedCluster):
+    def test_kubectl_diff_names_the_cause(self):
+        script = 'mount -t tmpfs -o ro none /tmp && exec /proc/self/fd/3 kubectl --kubeconfig /proc/self/fd/4 diff -f -'
+        words = ["unshare", "--mount", "sh", "-c", 'exec 3< "$0" 4< "$1" && ' + script, self.cluster.mk, self.cluster.kubeconfig]
+        done = self.cluster.run_tool(words, stdin="{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}", check=False)
+        self.assertEqual(done.returncode, 2, done.stderr)
+        self.assertIn("cannot create a directory in /tmp: Read-only file system", done.stderr)

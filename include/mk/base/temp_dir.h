@@ -2,6 +2,8 @@
 
 #include <string>
 
+#include "mk/base/result.h"
+
 namespace mk {
 
 // A new folder below /tmp that goes, with all that is in it, with the object. For tests and scratch work.
@@ -11,10 +13,12 @@ class TempDir {
   ~TempDir();
   TempDir(const TempDir&) = delete;
   TempDir& operator=(const TempDir&) = delete;
-  const std::string& path() const { return path_; }
+  // The path, or why the folder could not be created.
+  const Result<std::string>& created() const { return path_; }
+  const std::string& path() const { return path_.value(); }
 
  private:
-  std::string path_;
+  const Result<std::string> path_;
 };
 
 }  // namespace mk

@@ -78,6 +78,7 @@ class Comparison {
       for (const auto word : split(std::string_view(own), ' '))
         if (!word.empty()) words.emplace_back(word);
     }
+    MK_TRY(folder_.created());
     words.push_back(folder_.path() + "/LIVE");
     words.push_back(folder_.path() + "/MERGED");
     rt::Command command(std::move(words));
@@ -91,6 +92,7 @@ class Comparison {
 
  private:
   Result<void> write(const std::string& side, const std::string& name, Json object) const {
+    MK_TRY(folder_.created());
     MK_TRY(make_dirs(folder_.path() + "/" + side));
     if (object.is_null()) return ok();
     if (!managed_fields_) api::erase(object, "metadata.managedFields");

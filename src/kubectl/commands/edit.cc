@@ -86,6 +86,7 @@ class Editing {
 
  private:
   Result<std::string> let_edit(const std::string& text) const {
+    MK_TRY(folder_.created());
     const std::string file = folder_.path() + (flags_.printer.output == "json" ? "/edit.json" : "/edit.yaml");
     MK_TRY(write_file(file, text, 0600));
     call_.io.out.flush();

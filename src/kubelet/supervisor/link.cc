@@ -149,7 +149,8 @@ rt::Task<Result<PodLink::Answer>> PodLink::request(std::vector<std::string> fiel
   const std::string number = std::to_string(state->next_number++);
   std::string packet = number + '\0';
   for (const auto& field : fields) {
-    MK_ASSERT(field.find('\0') == std::string::npos);
+    if (field.find('\0') != std::string::npos)
+      co_return Error(Reason::kInvalid, "an argument for the pod's supervisor contains a NUL byte");
     packet += field + '\0';
   }
   if (packet.size() > supervisor::kMessageMax)
