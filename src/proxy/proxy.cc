@@ -121,6 +121,7 @@ ProxyImpl::ProxyImpl(rt::Loop& loop, rt::Clock& clock, rt::Random& random, rt::B
   servers_.on_change([this](const api::Object&, const api::Object&) { update_reservations(); });
   own_node_.on_change([this](const api::Object&, const api::Object& after) {
     if (!after) return;
+    update_reservations();
     if (auto bridges = api::bridge_addresses(after);
         options_.gateway_on_bridge && bridges != gateway_listeners_) {
       gateway_listeners_ = std::move(bridges);
@@ -203,7 +204,7 @@ std::vector<ServicePort> ProxyImpl::read(IpFamily family, const std::string& key
 }
 
 void ProxyImpl::update_reservations() {
-  Reservations next(options_, api_slice_, servers_.all());
+  Reservations next(options_, api_slice_, servers_.all(), own_node_.get(api::Key("", options_.node_name)));
   if (next == reservations_) return;
   reservations_ = std::move(next);
   for (const api::Object& service : services_.all()) touch(service.key().str());

@@ -6,19 +6,25 @@
 
 #include "mk/api/endpoints.h"
 #include "mk/api/nodes.h"
+#include "mk/api/overlay_ports.h"
 
 namespace mk::proxy {
 namespace {
 
 constexpr int kDefaultKubeletPort = 10250;
 constexpr const char* kPortReserved =
-    "the port is reserved for the cluster's servers and kubelets; choose another port";
+    "the port is reserved for the cluster's servers, kubelets or pod network; choose another port";
+
+bool is_wireguard_port(const ServicePort& port, int number) {
+  return port.protocol == "udp" && std::ranges::count(api::kWireGuardPorts, number) > 0;
+}
 
 }  // namespace
 
 Reservations::Reservations(const ProxyOptions& options, const api::Object& api_slice,
-                           const api::Objects& servers)
-    : kubelet_ports_{kDefaultKubeletPort, options.kubelet_port} {
+                           const api::Objects& servers, const api::Object& own_node)
+    : uses_wireguard_(api::requires_wireguard(own_node)),
+      kubelet_ports_{kDefaultKubeletPort, options.kubelet_port} {
   for (const auto* ranges : {&options.cluster_cidr, &options.service_cidr})
     for (const IpRange& range : *ranges) ranges_.emplace_back(range.address, range.prefix);
   if (options.virtual_ip) servers_.insert(*options.virtual_ip);
@@ -28,6 +34,7 @@ Reservations::Reservations(const ProxyOptions& options, const api::Object& api_s
   };
   // An agent's Node is not consulted: an agent could reserve any address and port by reporting them.
   for (const api::Object& node : servers) {
+    uses_wireguard_ |= api::requires_wireguard(node);
     add_servers(api::node_addresses(node.json(), "InternalIP"));
     add_servers(api::node_addresses(node.json(), "ExternalIP"));
     kubelet_ports_.insert(static_cast<int>(
@@ -39,6 +46,12 @@ Reservations::Reservations(const ProxyOptions& options, const api::Object& api_s
   for (const auto& port : api::list(api_slice.json(), "ports"))
     server_ports_.insert(static_cast<int>(api::num(port, "port")));
   for (const int port : api::peer_ports(api_slice)) server_ports_.insert(port);
+}
+
+bool Reservations::is_reserved(const ServicePort& port, int number) const {
+  if (port.protocol == "tcp") return has_port(number);
+  return (port.protocol == "udp" && number == api::kVxlanPort) ||
+         (uses_wireguard_ && is_wireguard_port(port, number));
 }
 
 bool Reservations::is_server(const std::string& address) const {
@@ -62,6 +75,8 @@ std::string Reservations::refuse_address(const std::string& ip) const {
 // API server on a port of ordinary websites is an exception, which is reserved at the known addresses.
 std::string Reservations::refuse_external_ip(const ServicePort& port, const std::string& ip) const {
   if (auto why = refuse_address(ip); !why.empty()) return why;
+  if (is_wireguard_port(port, port.port))
+    return kPortReserved;  // this node does not see which agents encrypt
   const bool web = port.port == 80 || port.port == 443;
   return is_reserved(port, port.port) && (!web || is_server(ip)) ? kPortReserved : "";
 }
@@ -71,7 +86,8 @@ std::string Reservations::refuse_load_balancer_ip(const ServicePort& port, const
   if (auto why = refuse_address(ip); !why.empty()) return why;
   if (!is_reserved(port, port.port)) return "";
   const bool own_address = std::find(port.pool_ips.begin(), port.pool_ips.end(), ip) != port.pool_ips.end();
-  return is_server(ip) || (kubelet_ports_.contains(port.port) && !own_address) ? kPortReserved : "";
+  const bool is_of_every_node = port.protocol == "udp" || kubelet_ports_.contains(port.port);
+  return is_server(ip) || (is_of_every_node && !own_address) ? kPortReserved : "";
 }
 
 std::vector<std::string> Reservations::enforce(std::vector<ServicePort>& ports) const {

@@ -70,6 +70,25 @@ TEST_CASE("no frontend of a Service gets rules for a server's API, peer or kubel
   CHECK_FALSE(balanced("192.0.2.50", "10250"));  // an agent
 }
 
+TEST_CASE("no frontend of a Service gets rules for a port of the pod network") {
+  for (const char* ip : {"192.0.2.1", "192.0.2.50"}) {
+    CHECK_FALSE(balanced(ip, "8472, protocol: UDP"));
+    for (const std::string port : {"8472", "51820", "51821"})
+      CHECK_FALSE(external(ip, port + ", protocol: UDP"));
+  }
+  CHECK_FALSE(gets_rules("ports: [{port: 80, protocol: UDP, nodePort: 8472}]"));
+  CHECK(balanced("192.0.2.1", "8472"));
+  CHECK(balanced("198.51.100.1", "8472, protocol: UDP", true));
+  CHECK(balanced("192.0.2.1", "51820, protocol: UDP"));  // a VPN server in a cluster with VXLAN
+
+  std::vector<ServicePort> ports(1);
+  ports[0].protocol = "udp";
+  ports[0].port = ports[0].node_port = 51820;
+  ports[0].load_balancer_ips = {"192.0.2.50"};
+  const auto node = object("{metadata: {annotations: {mk.io/pod-network: wireguard-native}}}");
+  CHECK(Reservations({}, {}, {}, node).enforce(ports).size() == 2);
+}
+
 TEST_CASE("other ports, UDP and a load balancer's own address are not reserved") {
   CHECK(external("192.0.2.1", "80"));
   CHECK(balanced("192.0.2.1", "80"));

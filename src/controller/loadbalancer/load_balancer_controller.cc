@@ -6,6 +6,7 @@
 #include "loadbalancer/pool_addresses.h"
 #include "mk/api/endpoints.h"
 #include "mk/api/load_balancers.h"
+#include "mk/api/overlay_ports.h"
 #include "mk/base/strings.h"
 
 namespace mk::controller {
@@ -57,7 +58,8 @@ LoadBalancerController::LoadBalancerController(Context& context_)
       enqueue_batched(kAll, std::ssize(nodes_));
   });
   nodes_.on_change([this](const Object& before, const Object& after) {
-    if (!same_for_traffic(before, after)) enqueue_batched(kAll, std::ssize(nodes_));
+    if (!same_for_traffic(before, after) || api::requires_wireguard(before) != api::requires_wireguard(after))
+      enqueue_batched(kAll, std::ssize(nodes_));
   });
   slices_.on_change([this](const Object& before, const Object& after) {
     for (const Object* slice : {&before, &after}) {

@@ -77,6 +77,19 @@ TEST_CASE("a port of a node belongs to the first service, and the cluster's own 
   CHECK(addresses(world, "earlier") + addresses(world, "second") == "10.0.0.1 ");
 }
 
+TEST_CASE("a load balancer gets no port that the pod network uses") {
+  World world;
+  add_node(world, "a", "10.0.0.1");
+  for (const std::string port : {"8472", "51820"})
+    world.put(kServices, ("{metadata: {namespace: default, name: udp" + port +
+                          "}, spec: {type: LoadBalancer, ports: [{protocol: UDP, port: " + port + "}]}}")
+                             .c_str());
+  CHECK(why(world, "udp8472") == "port UDP/8472 of node a belongs to the pod network");
+  CHECK(addresses(world, "udp51820") == "10.0.0.1 ");
+  world.put(kNodes, "{metadata: {name: b, annotations: {mk.io/pod-network: wireguard-native}}}");
+  CHECK(addresses(world, "udp51820").empty());
+}
+
 TEST_CASE("labels choose nodes as with k3s, and a local policy those with a pod") {
   World world;
   add_node(world, "a", "10.0.0.1",

@@ -9,6 +9,7 @@
 #include "mk/api/endpoints.h"
 #include "mk/api/load_balancers.h"
 #include "mk/api/nodes.h"
+#include "mk/api/overlay_ports.h"
 
 namespace mk::controller::loadbalancer {
 
@@ -64,6 +65,14 @@ void keep_server_ports(const std::vector<Object>& slices, std::vector<Place>& pl
   }
 }
 
+void keep_overlay_ports(const std::vector<Object>& nodes, std::vector<Place>& places) {
+  std::vector<int> ports{api::kVxlanPort};
+  if (std::any_of(nodes.begin(), nodes.end(), api::requires_wireguard))
+    ports.insert(ports.end(), api::kWireGuardPorts.begin(), api::kWireGuardPorts.end());
+  for (Place& place : places)
+    for (const int port : ports) place.ports[port_text("UDP", port)] = "the pod network";
+}
+
 // The addresses of the Service's families.
 std::vector<std::string> addresses_for(const Object& service, std::vector<std::string> out) {
   const auto families = api::strings(service.json(), "spec.ipFamilies");
@@ -112,6 +121,7 @@ std::map<std::string, Assignment> assign(std::vector<Object> services, const std
   put_in_turn(services);
   auto places = usable(nodes);
   keep_server_ports(slices, places);
+  keep_overlay_ports(nodes, places);
   for (const Object& service : services) {
     const std::string key = service.key().str();
     const api::WantedNodes wanted(service, slices);
