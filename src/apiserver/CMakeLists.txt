@@ -1,4 +1,4 @@
-mk_room(apiserver FLOOR 4 USES base rt api cel pki store net client quorum)
+mk_room(apiserver FLOOR 4 USES base rt api cel pki store net netlink client quorum)
 
 # bootstrap/*.yaml are linked in as they are; the assembler sees no dependencies by itself.
 set_source_files_properties(bootstrap/embedded.S PROPERTIES

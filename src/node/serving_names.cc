@@ -4,6 +4,7 @@
 
 namespace mk::node {
 
+// The order matters: a join takes the first name after those of the API for the node name.
 std::vector<std::string> serving_names(const instance::Options& options, const std::string& node_name) {
   std::vector<std::string> names = {"localhost",
                                     "kubernetes",

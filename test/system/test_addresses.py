@@ -80,6 +80,21 @@ class VirtualIp(WithHosts):
                          *cluster.node_flags(agent, os.path.join(agent.folder, "data")), check=False)
         self.assertIn("--tls-san", done.stdout + done.stderr)
 
+    def test_a_join_from_a_load_balancer_gets_no_name_or_address_of_the_api(self):
+        balancer = self.host("balancer")
+        cluster = self.make("balanced", "--tls-san", balancer.address, "--tls-san", "api.example", agent=False).start()
+        token = cluster.token()
+
+        def refusal(host, name):
+            return host.run("env", "MK_TOKEN=" + token, fixture.lab.mk, "agent", "--join", f"https://{cluster.host.at(PORT)}",
+                            "--node-name", name, "--node-ip", host.address, "--root-cgroup", host.cgroup,
+                            "--data-dir", os.path.join(host.folder, name), check=False).stderr
+
+        self.assertIn("is a name of this server", refusal(balancer, "api.example"))
+        self.assertIn("is a name of this server", refusal(balancer, cluster.host.name))
+        self.assertIn("is not node worker's own", refusal(balancer, "worker"))
+        self.assertIn("is a name of this server", refusal(cluster.host, "api.example"))
+
 
 class LoadBalancerAddresses(WithHosts):
     def start(self, *flags):

@@ -8,6 +8,7 @@
 #include "mk/base/ip.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/netlink/devices.h"
 #include "mk/pki/token.h"
 
 namespace mk::apiserver {
@@ -54,6 +55,16 @@ bool has_address(const pki::CertificateInfo& certificate, const std::optional<Ip
 bool has_dns_name(const pki::CertificateInfo& certificate, const std::string& name) {
   return std::any_of(certificate.dns_names.begin(), certificate.dns_names.end(),
                      [&name](const std::string& each) { return to_lower(each) == name; });
+}
+
+bool is_name_of_api(std::string_view name) {
+  return name == "localhost" || name == "kubernetes" || name.starts_with("kubernetes.default");
+}
+
+// A server's certificate lists its node name after the API's fixed names and before those of --tls-san.
+bool is_node_name_in(const pki::CertificateInfo& certificate, const std::string& name) {
+  const auto found = std::ranges::find_if_not(certificate.dns_names, is_name_of_api);
+  return found != certificate.dns_names.end() && to_lower(*found) == name;
 }
 
 void annotate_join(Call& call, const char* key, std::string_view value) {
@@ -156,10 +167,15 @@ Result<void> Join::check_names(const net::Exchange& exchange, const Applicant& a
   const std::string& name = applicant.name;
   const auto from = plain_address(exchange.remote_address());
   MK_ASSIGN(const auto own, pki::parse_certificate(options_.identity.certificate.certificate_pem));
-  // An agent may run beside a server, and then has its name.
-  const bool beside = has_address(own, from);
-  if (name == "localhost" || name == "kubernetes" || name.starts_with("kubernetes.default") ||
-      (!beside && has_dns_name(own, name)))
+  // An agent may run on a server's machine, and then has its name and address. Any other address of the
+  // certificate is that of a load balancer, through which every agent may come.
+  bool beside = from && !netlink::device_of(*from).empty();
+  const bool has_own_name = beside && is_node_name_in(own, name);
+  if (options_.servers != nullptr)
+    for (const auto& server : options_.servers->list())
+      beside |= from == plain_address(host_of(server.api_address));
+  const bool may_have_source = beside || !has_address(own, from);
+  if (is_name_of_api(name) || (!has_own_name && has_dns_name(own, name)))
     return Error(Reason::kForbidden,
                  "node name " + name + " is a name of this server; choose another with --node-name");
   if (name.ends_with(".svc") || name.ends_with(".svc." + options_.cluster_domain))
@@ -170,7 +186,7 @@ Result<void> Join::check_names(const net::Exchange& exchange, const Applicant& a
   addresses.push_back(name);
   for (const auto& text : addresses)
     if (const auto address = plain_address(text);
-        address && address != from && is_foreign(*address, name, own))
+        address && !(address == from && may_have_source) && is_foreign(*address, name, own))
       return Error(Reason::kForbidden,
                    "address " + text + " is not node " + name + "'s own; choose another with --node-ip");
   return ok();
