@@ -1,6 +1,7 @@
 #include "mk/gateway/annotations.h"
 
 #include <algorithm>
+#include <set>
 
 #include "dialects.h"
 #include "mk/base/strings.h"
@@ -55,14 +56,25 @@ bool is_listed(std::string_view list, std::string_view wanted) {
                      [wanted](std::string_view each) { return trim(each) == wanted; });
 }
 
+bool is_for_controllers(std::string_view key) {
+  const auto slash = key.find('/');
+  return key == "kubernetes.io/ingress.allow-http" ||
+         (slash != std::string_view::npos && is_controller_domain(key.substr(0, slash)));
+}
+
+std::set<std::string_view> listed_names(std::string_view list) {
+  std::set<std::string_view> out;
+  for (const std::string_view each : split(list, ',')) out.insert(trim(each));
+  return out;
+}
+
 enum class Effect { kNone, kHttpOnly, kHttpsOnly, kProtective, kOther };
 
 // `key` and `value` are in lower case.
 Effect effect_of(std::string_view key, std::string_view value) {
   if (key == "kubernetes.io/ingress.allow-http") return value == "false" ? Effect::kHttpsOnly : Effect::kNone;
-  const auto slash = key.find('/');
-  if (slash == std::string_view::npos || !is_controller_domain(key.substr(0, slash))) return Effect::kNone;
-  const std::string_view name = key.substr(slash + 1);
+  if (!is_for_controllers(key)) return Effect::kNone;
+  const std::string_view name = key.substr(key.find('/') + 1);
   // In k3s, Traefik's entry points "web" and "websecure" are the ports 80 and 443, open to every client.
   if (name == "router.entrypoints") {
     if (is_listed(value, "web")) return value == "web" ? Effect::kHttpOnly : Effect::kNone;
@@ -89,11 +101,11 @@ ForeignAnnotations foreign_annotations(const api::Json& ingress) {
     return value != nullptr && value->is_string() ? std::string_view(value->get_string())
                                                   : std::string_view();
   };
-  const std::string_view ignored = value_of(annotations.if_contains(kIgnoreAnnotations));
+  const auto ignored = listed_names(value_of(annotations.if_contains(kIgnoreAnnotations)));
   ForeignAnnotations out;
   for (const auto& each : annotations) {
     const Effect effect = effect_of(to_lower(each.key()), to_lower(trim(value_of(&each.value()))));
-    if (effect == Effect::kNone || is_listed(ignored, each.key())) continue;
+    if (effect == Effect::kNone || ignored.contains(each.key())) continue;
     if (effect == Effect::kHttpOnly) {
       out.http_only = true;
     } else if (effect == Effect::kHttpsOnly) {
@@ -108,9 +120,9 @@ ForeignAnnotations foreign_annotations(const api::Json& ingress) {
 }
 
 Annotations::Annotations(const api::Object& object) {
-  const std::string_view ignored = object.annotation(kIgnoreAnnotations);
+  const auto ignored = listed_names(object.annotation(kIgnoreAnnotations));
   for (const auto& each : api::object(object.json(), "metadata.annotations"))
-    if (each.value().is_string() && !is_listed(ignored, each.key()))
+    if (each.value().is_string() && is_for_controllers(to_lower(each.key())) && !ignored.contains(each.key()))
       entries_[to_lower(each.key())] = {std::string(each.key()),
                                         std::string(trim(each.value().get_string()))};
 }
@@ -129,6 +141,13 @@ std::optional<std::string> Annotations::take(const std::string& name) {
 
 void Annotations::take_all(const std::string& prefix) {
   std::erase_if(entries_, [&prefix](const auto& each) { return each.first.starts_with(prefix); });
+}
+
+std::size_t Annotations::bytes() const {
+  constexpr std::size_t kEntryBytes = 256;
+  std::size_t out = 0;
+  for (const auto& [lower, entry] : entries_) out += kEntryBytes + entry.second.size();
+  return out;
 }
 
 ForeignAnnotations Annotations::rest() const {

@@ -12,7 +12,8 @@ namespace {
 constexpr std::int64_t kCanaryTotalMax = 1'000'000;
 
 // A header goes before a cookie, and both go before the weight.
-Result<std::vector<Route>> split_route(Route& main, const Canary& canary) {
+Result<std::vector<Route>> split_route(Route& main, const Canary& canary, Budget& budget) {
+  if (!budget.read(canary.ingress.json_at("metadata.annotations").size())) return invalid("it is too large");
   const Annotations annotations(canary.ingress);
   const auto option = [&](const char* name) {
     return annotations.peek(kNginxPrefix + std::string(name)).value_or("");
@@ -48,36 +49,42 @@ Result<std::vector<Route>> split_route(Route& main, const Canary& canary) {
       std::clamp<std::int64_t>(parse_int(option("canary-weight-total")).value_or(100), 100, kCanaryTotalMax);
   const auto weight = option("canary-weight").empty() ? 0 : parse_int(option("canary-weight"));
   if (!weight) return invalid("canary-weight is not a number");
+  for (Route& each : out)
+    if (!budget.keep(each)) return invalid("it is too large");
   other.weight = std::clamp<std::int64_t>(*weight, 0, total);
   main.backends.front().weight = total - other.weight;
   main.backends.push_back(std::move(other));
   return out;
 }
 
+void add_canary(const Canary& canary, Translation& translation) {
+  std::vector<Route>& routes = translation.table.routes;
+  const std::string in_namespace = "ingress/" + std::string(canary.ingress.ns()) + "/";
+  const auto main = std::ranges::find_if(routes, [&](const Route& each) {
+    return each.host == canary.route.host && each.path == canary.route.path &&
+           each.name.starts_with(in_namespace) && each.values.empty();
+  });
+  Result<std::vector<Route>> more =
+      invalid("no other Ingress of its namespace has the path " + canary.route.path + " without a canary");
+  if (main != routes.end() && (canary.route.forbidden || (canary.route.guarded && !main->guarded))) {
+    more = invalid("it restricts access, and only the restrictions of the main Ingress would apply");
+  } else if (main != routes.end() && main->backends.size() == 1) {
+    more = split_route(*main, canary, translation.budget);
+  }
+  if (!more.ok())
+    return translation.note(canary.ingress, Finding::Kind::kIgnored,
+                            "This canary gets no requests, because " + more.error().message());
+  routes.insert(routes.end(), more->begin(), more->end());
+}
+
 }  // namespace
 
 void add_canaries(const std::vector<Canary>& canaries, Translation& translation) {
-  std::vector<Route>& routes = translation.table.routes;
-  for (const Canary& canary : canaries) {
-    const std::string in_namespace = "ingress/" + std::string(canary.ingress.ns()) + "/";
-    const auto main = std::ranges::find_if(routes, [&](const Route& each) {
-      return each.host == canary.route.host && each.path == canary.route.path &&
-             each.name.starts_with(in_namespace) && each.values.empty();
-    });
-    Result<std::vector<Route>> more =
-        invalid("no other Ingress of its namespace has the path " + canary.route.path + " without a canary");
-    if (main != routes.end() && (canary.route.forbidden || (canary.route.guarded && !main->guarded))) {
-      more = invalid("it restricts access, and only the restrictions of the main Ingress would apply");
-    } else if (main != routes.end() && main->backends.size() == 1) {
-      more = split_route(*main, canary);
-    }
-    if (!more.ok()) {
-      translation.note(canary.ingress, Finding::Kind::kIgnored,
-                       "This canary gets no requests, because " + more.error().message());
-      continue;
-    }
-    routes.insert(routes.end(), more->begin(), more->end());
-  }
+  api::Key failed;
+  for (const Canary& canary : canaries)
+    if (canary.ingress.key() != failed &&
+        !translation.run(canary.ingress, [&] { add_canary(canary, translation); }))
+      failed = canary.ingress.key();
 }
 
 }  // namespace mk::gateway

@@ -19,17 +19,20 @@ void add_store(Translation& translation) {
   api::Key key = translation.settings.default_certificate;
   if (const api::Object store = translation.find_default("TLSStore")) {
     const std::string ns(store.ns());
-    for (const api::Json& each : api::list(store.json(), "spec.certificates"))
-      if (!translation.add_certificate({ns, string_at(each, "secretName")}, {}))
-        translation.note(
-            store, Finding::Kind::kBroken,
-            "The TLS Secret " + string_at(each, "secretName") + " has no valid certificate and key");
+    translation.run(store, [&] {
+      for (const api::Json& each : api::list(store.json(), "spec.certificates"))
+        if (!translation.add_certificate({ns, string_at(each, "secretName")}, {}))
+          translation.note(
+              store, Finding::Kind::kBroken,
+              "The TLS Secret " + string_at(each, "secretName") + " has no valid certificate and key");
+    });
     if (key.name.empty()) key = {ns, string_at(store.json(), "spec.defaultCertificate.secretName")};
   }
   if (key.name.empty()) return;
   const std::size_t before = translation.table.certificates.size();
   if (translation.add_certificate(key, {""})) {
-    translation.table.certificates[before].for_http = false;
+    if (translation.table.certificates.size() > before)
+      translation.table.certificates.back().for_http = false;
   } else {
     translation.note({}, Finding::Kind::kBroken,
                      "The default certificate's Secret " + key.str() + " has no valid certificate and key");
@@ -71,8 +74,8 @@ void add_challenge(const api::Object& secret, Table& table) {
   route.rule = std::make_shared<const TraefikRule>(std::move(*rule));
   route.priority = INT64_MAX;
   route.ports = {kHttpPort};
-  route.steps.push_back(
-      {{"type", "respond"}, {"body", api::text(api::secret_value(secret, "authorization"))}});
+  route.steps.push_back(std::make_shared<const api::Json>(
+      api::JsonObject{{"type", "respond"}, {"body", api::text(api::secret_value(secret, "authorization"))}}));
   table.ranked.insert(table.ranked.begin(), std::move(route));
 }
 

@@ -77,7 +77,7 @@ struct Cluster {
       asked_ports = ports;
       return std::vector<std::string>{"192.0.2.1"};
     };
-    ObjectsByKind out = add_gateways(all, table);
+    ObjectsByKind out = add_gateways(all, table, findings);
     sort_routes(table.routes);
     return out;
   }
@@ -94,6 +94,7 @@ struct Cluster {
 
   World world;
   Table table;
+  std::vector<Finding> findings;
   std::vector<int> asked_ports;
 };
 

@@ -13,7 +13,8 @@ namespace mk::gateway {
 inline constexpr const char* kNginxPrefix = "nginx.ingress.kubernetes.io/";
 inline constexpr const char* kTraefikPrefix = "traefik.ingress.kubernetes.io/";
 
-// An object's annotations, without those that kIgnoreAnnotations lists. Names compare without case.
+// An object's annotations for Ingress controllers, without those that kIgnoreAnnotations lists. Names compare
+// without case.
 class Annotations {
  public:
   explicit Annotations(const api::Object& object);
@@ -22,9 +23,24 @@ class Annotations {
   std::optional<std::string> take(const std::string& name);        // the annotation counts as applied
   void take_all(const std::string& prefix);
   ForeignAnnotations rest() const;  // classifies those that were not taken
+  std::size_t bytes() const;        // an estimate of the memory of a copy
 
  private:
   std::map<std::string, std::pair<std::string, std::string>> entries_;  // lower-case name -> name, value
+};
+
+// The client certificates that nginx's annotations auth-tls-* of one Ingress ask for.
+struct ClientCertificateCheck {
+  Result<StepDescription> step;
+  bool is_required;
+  std::string source;  // names the annotation in messages
+};
+
+// What the Ingresses of a host set for all its paths, as in one server block of ingress-nginx.
+struct HostSettings {
+  bool has_patterns = false;  // its paths are regular expressions
+  std::optional<ClientCertificateCheck> client_certificates;
+  std::string refused;  // a protection of the whole host that cannot be enforced
 };
 
 // One path of an Ingress.
@@ -33,7 +49,13 @@ struct IngressPath {
   std::string_view class_name;
   std::string host, path;
   const api::Json& backend;
+  const HostSettings& host_settings;
 };
+
+// nullopt: the Ingress asks for no client certificates.
+std::optional<ClientCertificateCheck> read_client_certificates(const api::Object& ingress,
+                                                               Annotations& annotations,
+                                                               Translation& translation, Policy& policy);
 
 // `policy.route` has the path's one backend.
 void apply_nginx_annotations(const IngressPath& path, Annotations& annotations, Translation& translation,

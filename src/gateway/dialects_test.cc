@@ -116,7 +116,7 @@ TEST_CASE("for Traefik's class, only the protective annotations of nginx apply")
   const Site site({ingress("i", "kubernetes.io/ingress.class: traefik, " + kNginx + "rewrite-target: /x, " +
                                     kNginx + "allowlist-source-range: 10.0.0.0/8")});
   REQUIRE(site.table.routes.at(0).steps.size() == 1);
-  CHECK(api::str(site.table.routes[0].steps[0], "type") == "ipAllowList");
+  CHECK(api::str(*site.table.routes[0].steps[0], "type") == "ipAllowList");
   CHECK(site.says("rewrite-target"));
 }
 
@@ -158,7 +158,7 @@ TEST_CASE(
     };
     Table table;
     add_ingresses({object_of(ingress("i", ""))}, world, table, environment);
-    return join(table.routes.at(0).backends.at(0).endpoints, " ");
+    return join(table.routes.at(0).backends.at(0).endpoints.all(), " ");
   };
   CHECK(endpoints("db.shop.svc.cluster.local", false) == "10.42.0.7:80");
   CHECK(endpoints("db.bank.svc.cluster.local", true) == "10.42.0.7:80");

@@ -8,6 +8,7 @@
 #include "forwarded_headers.h"
 #include "mk/base/strings.h"
 #include "normalize.h"
+#include "traefik_rule.h"
 
 namespace mk::gateway {
 namespace {
@@ -140,6 +141,10 @@ const Backend* choose(const std::vector<Backend>& backends, std::uint32_t turn) 
   return nullptr;
 }
 
+bool is_catch_all(const Route& route) {
+  return route.host.empty() && (route.rule ? route.rule->hosts().empty() : route.path == "/");
+}
+
 // Version 1 of the PROXY protocol. A gateway reads only the source address.
 std::string proxy_header_for(const net::RawStream& client) {
   const std::string address = dynamic_cast<const net::RemotePeer&>(client).remote_address();
@@ -161,8 +166,10 @@ void Front::use(Table table) {
   table_ = std::make_shared<Table>(std::move(table));
   std::set<std::string> known;
   backends_.clear();
+  std::set<const std::vector<std::string>*> lists;
   for (Backend* backend : table_->backends()) {
-    known.insert(backend->endpoints.begin(), backend->endpoints.end());
+    const auto& endpoints = backend->endpoints.all();
+    if (lists.insert(&endpoints).second) known.insert(endpoints.begin(), endpoints.end());
     backends_[backend->source].push_back(backend);
   }
   forwarder_.keep_only(known);
@@ -172,11 +179,11 @@ void Front::use(Table table) {
 void Front::set_endpoints(const std::vector<Backend>& updates) {
   std::set<std::string> gone;
   for (const Backend& update : updates) {
-    for (Backend* backend : backends_[update.source]) {
-      gone.insert(backend->endpoints.begin(), backend->endpoints.end());
-      backend->endpoints = update.endpoints;
-    }
-    for (const auto& kept : update.endpoints) gone.erase(kept);
+    const std::vector<Backend*>& backends = backends_[update.source];
+    if (backends.empty()) continue;
+    gone.insert(backends.front()->endpoints.all().begin(), backends.front()->endpoints.all().end());
+    for (Backend* backend : backends) backend->endpoints = update.endpoints;
+    for (const auto& kept : update.endpoints.all()) gone.erase(kept);
   }
   if (!gone.empty()) forwarder_.close_idle(gone);
 }
@@ -231,6 +238,10 @@ rt::Task<> Front::answer(ExchangePtr exchange, Door door) {
     return respond(std::move(exchange), redirect_response(request.method == "GET" ? 301 : 308,
                                                           "https://" + asked.host + request.target));
   way.route = way.table->find(asked);
+  // A catch-all answers every request, so its 200 would count as a login.
+  if (way.route != nullptr && is_catch_all(*way.route) &&
+      request.headers.get(kAuthRequestHeader) == kOfNamedHost)
+    way.route = nullptr;
   if (options.logs_requests || options.metrics_port != 0 || (way.route != nullptr && way.route->needs_flow))
     return answer_with_flow(std::move(exchange), std::move(way));
   if (auto refused = refusal(way)) return respond(std::move(exchange), std::move(*refused));

@@ -71,7 +71,7 @@ class Front {
   rt::Clock& clock_;
   net::Forwarder forwarder_;
   StepContext context_{clock_, forwarder_};
-  std::map<std::string, std::shared_ptr<const Step>> steps_;  // by a digest of route and description
+  std::map<std::string, std::shared_ptr<const Step>> steps_;  // by a digest of the description
   MetricSet metrics_;
   std::shared_ptr<Table> table_ = std::make_shared<Table>();
   std::map<EndpointSource, std::vector<Backend*>> backends_;  // in `table_`

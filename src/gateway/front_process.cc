@@ -22,6 +22,8 @@ rt::ServerProcessOptions front_options(const std::string& bind_address) {
   // better.
   if (std::getenv("GLIBC_TUNABLES") == nullptr)
     out.environment.emplace_back("GLIBC_TUNABLES=glibc.malloc.tcache_count=256");
+  if (const char* failpoints = std::getenv("MK_FAILPOINTS"))  // only development builds act on it
+    out.environment.push_back(std::string("MK_FAILPOINTS=") + failpoints);
   return out;
 }
 
@@ -71,6 +73,9 @@ rt::Task<Result<std::set<int>>> FrontProcess::exchange(std::string line) {
   line.push_back('\n');
   MK_CO_TRY(co_await process_.channel().write_all(std::move(line)));
   MK_CO_ASSIGN(const std::string said, co_await hear());
+  if (said.starts_with(kFailureMark))
+    co_return Error(Reason::kInternalError,
+                    "the gateway's process did not apply the table: " + said.substr(1));
   std::set<int> taken;
   for (const auto word : split(said, ' '))
     if (const auto port = parse_int(word)) taken.insert(static_cast<int>(*port));

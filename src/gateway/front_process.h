@@ -11,6 +11,7 @@ namespace mk::gateway {
 inline constexpr rt::Sandbox kGatewaySandbox{"gateway", 2ULL << 30, rt::NetworkAccess::kListen, true};
 inline constexpr auto kDrainTime = std::chrono::minutes(10);  // for the connections of a replaced process
 inline constexpr std::string_view kStopLine = "stop";
+inline constexpr char kFailureMark = '!';  // begins the reply to a table that was not applied
 
 // The process that answers requests, as its parent has it. The process outlives this object.
 class FrontProcess {
@@ -24,7 +25,8 @@ class FrontProcess {
   rt::Task<Result<void>> start();
   rt::Task<> retire_predecessors() { return process_.retire_predecessors(kDrainTime); }
 
-  // A table of routes. The ports of it that another program has. A process that does not answer is killed.
+  // A table of routes. The ports of it that another program has. An error means that the table
+  // is not in force. A process that does not answer is killed.
   rt::Task<Result<std::set<int>>> tell(std::string line);
   rt::Task<> stop();  // ends the predecessors at once, and the process after its present requests
   void kill() { process_.kill(); }

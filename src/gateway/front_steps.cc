@@ -22,6 +22,7 @@ void begin_flow(Flow& flow, const Way& way) {
   if (from.headers.has("TE")) flow.request.headers.set("TE", std::string(from.headers.get("TE")));
   flow.request.body = flow.exchange.request().body;
   flow.host = host_of(from);
+  flow.authority = to_lower(from.headers.get("Host"));
   flow.target = from.target;
   flow.is_encrypted = way.door.encrypted;
   flow.is_https = client_uses_https(flow.exchange, *way.table, way.door);
@@ -63,7 +64,7 @@ std::size_t endpoint_for(const std::string& key, const std::vector<std::string>&
 
 void begin_session(Flow& flow, Way& way, std::size_t turn) {
   const Affinity& affinity = way.backend->affinity;
-  const auto& endpoints = way.backend->endpoints;
+  const auto& endpoints = way.backend->endpoints.all();
   if (endpoints.empty()) return;
   if (const auto key = expand_variables(affinity.hash_by, &flow); key.ok() && !affinity.hash_by.empty())
     way.first = endpoint_for(*key, endpoints);
@@ -78,19 +79,23 @@ void begin_session(Flow& flow, Way& way, std::size_t turn) {
 // A step that has not changed is kept, with the state of its limits.
 void Front::compile_steps(Table& table) {
   std::map<std::string, std::shared_ptr<const Step>> kept;
+  std::map<StepDescription, std::string> digests;
+  const PatternCache patterns;
   for (auto* routes : {&table.routes, &table.ranked}) {
     for (Route& route : *routes) {
-      for (const api::Json& description : route.steps) {
-        const std::string key = pki::sha256(route.name + api::to_json(description));
+      for (const StepDescription& description : route.steps) {
+        std::string& digest = digests[description];
+        if (digest.empty()) digest = pki::sha256(api::to_json(*description));
+        const std::string key = is_limit_step(*description) ? digest + route.name : digest;
         std::shared_ptr<const Step>& step = kept[key];
         if (const auto before = steps_.find(key); !step && before != steps_.end()) step = before->second;
         if (!step)
-          if (auto made = compile_step(description); made.ok())
+          if (auto made = compile_step(*description); made.ok())
             step = std::make_shared<const Step>(std::move(*made));
         route.forbidden |= step == nullptr;
         route.compiled.push_back(step);
       }
-      route.steps = api::JsonArray();
+      route.steps = {};
       route.needs_flow =
           !route.compiled.empty() || std::ranges::any_of(route.backends, [](const Backend& each) {
             return !each.affinity.cookie.empty() || !each.affinity.hash_by.empty() || each.timeout_ms > 0 ||

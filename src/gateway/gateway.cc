@@ -137,7 +137,8 @@ class GatewayImpl final : public Gateway {
   rt::Task<> know_kinds(bool first);
   rt::Task<Result<void>> open_front();
   rt::Task<Result<void>> lead(Table table);
-  ObjectsByKind judge(std::vector<Object> gateways, const World& world, Table& table);
+  ObjectsByKind judge(std::vector<Object> gateways, const World& world, Table& table,
+                      std::vector<Finding>& findings);
   rt::Task<> until_due(rt::Duration retry);
   rt::Task<> wait_for(rt::Duration retry);  // 0: for ever
   rt::Task<> wait_for_gateway_api();
@@ -305,9 +306,10 @@ rt::Task<> GatewayImpl::follow() {
     dependencies_ = Dependencies();
     registration_.refresh(services_->get(kOwnService), slices_->by_index(kByService, kOwnService.str()));
     const std::set<int> taken = taken_;
-    ObjectsByKind judged = judge(std::move(gateways), world, table);
+    std::vector<Finding> findings;
+    ObjectsByKind judged = judge(std::move(gateways), world, table, findings);
     const bool is_open = led.ok() && front_.is_running();
-    if (is_open && !co_await sources_.add_to(table, ingresses, classes_->all(), world)) {
+    if (is_open && !co_await sources_.add_to(table, ingresses, classes_->all(), world, findings)) {
       changed_ = true;
       continue;
     }
@@ -377,7 +379,8 @@ rt::Task<Result<std::set<int>>> GatewayImpl::tell_front(std::string line) {
   return front_.tell(std::move(line));
 }
 
-ObjectsByKind GatewayImpl::judge(std::vector<Object> gateways, const World& world, Table& table) {
+ObjectsByKind GatewayImpl::judge(std::vector<Object> gateways, const World& world, Table& table,
+                                 std::vector<Finding>& findings) {
   if (!knows_gateway_api_) return {};
   GatewayWorld all{world, {}, {}, {}, {}};
   for (const auto& [kind, informer] : gateway_api_) all.objects[kind] = informer->all();
@@ -389,7 +392,7 @@ ObjectsByKind GatewayImpl::judge(std::vector<Object> gateways, const World& worl
     return addresses(before, ports);
   };
   all.now = rt::format_time(clock_.now());
-  return add_gateways(all, table);
+  return add_gateways(all, table, findings);
 }
 
 // The next attempt after a failure, the end of the front among them. Without any, only news ends the wait.

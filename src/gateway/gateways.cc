@@ -4,6 +4,7 @@
 #include <iterator>
 #include <set>
 
+#include "mk/base/fault.h"
 #include "policies.h"
 #include "routes.h"
 
@@ -89,6 +90,33 @@ void add_listeners(std::vector<Parent>& parents, Table& out) {
   out.doors.assign(doors.begin(), doors.end());
 }
 
+// Returns the route with its status.
+Object add_route_object(const std::string& kind, const Object& object, std::vector<Parent>& parents,
+                        Policies& policies, const GatewayWorld& world, Table& out) {
+  const std::size_t routes = out.routes.size(), tunnels = out.tunnels.size();
+  Rules rules;
+  RouteReader reader(kind, object, rules, parents, world);
+  if (!reader.has_parent()) return reader.judge();  // it belongs to another controller
+  Object judged;
+  const Fault fault = world.run(object, [&] {
+    rules = read_rules(kind, object, policies, world);
+    judged = reader.judge();
+    reader.add_routes(out);
+  });
+  if (!fault) {
+    for (const api::Key& gateway : reader.gateways())
+      for (const api::Key& service : rules.services) policies.lead(gateway, service);
+    return judged;
+  }
+  out.routes.resize(routes);
+  out.tunnels.resize(tunnels);
+  reader.withdraw();
+  rules = {{}, {}, fault, {}};
+  const auto refused =
+      contain("gateway status", kind + " " + object.key().str(), [&] { return reader.judge(); });
+  return refused.ok() ? *refused : object;
+}
+
 }  // namespace
 
 Json gateway_class() {
@@ -104,9 +132,21 @@ const std::vector<Object>& GatewayWorld::all(std::string_view kind) const {
   return found == objects.end() ? none : found->second;
 }
 
-ObjectsByKind add_gateways(const GatewayWorld& world, Table& out) {
+Fault GatewayWorld::run(const Object& object, const std::function<void()>& translate) const {
+  auto failure = budget->run(object, translate);
+  if (!failure) return {};
+  findings->push_back(*failure);
+  return {failure->reason, std::move(failure->message)};
+}
+
+ObjectsByKind add_gateways(const GatewayWorld& given, Table& out, std::vector<Finding>& findings) {
+  Budget budget(given.world,
+                count_namespaces({&given.all("Gateway"), &given.all("ListenerSet"), &given.all("GRPCRoute"),
+                                  &given.all("HTTPRoute"), &given.all("TCPRoute"), &given.all("TLSRoute")}));
+  const GatewayWorld world{budget.world(), given.objects, given.ns, given.addresses,
+                           given.now,      &budget,       &findings};
   std::vector<Parent> parents = read_parents(world);
-  Policies policies(world.all("BackendTLSPolicy"), world.world);
+  Policies policies(world.all("BackendTLSPolicy"), world);
   std::vector<std::pair<std::string, Object>> routes;
   for (const char* kind : kRouteKinds)
     for (const Object& each : world.all(kind)) routes.emplace_back(kind, each);
@@ -116,14 +156,8 @@ ObjectsByKind add_gateways(const GatewayWorld& world, Table& out) {
   for (const Object& each : world.all("GatewayClass"))
     if (each.text_at("spec.controllerName") == kGatewayController)
       judged["GatewayClass"].push_back(judge_class(each, world.now));
-  for (const auto& [kind, object] : routes) {
-    const Rules rules = read_rules(kind, object, policies, world);
-    RouteReader reader(kind, object, rules, parents, world);
-    judged[kind].push_back(reader.judge());
-    reader.add_routes(out);
-    for (const api::Key& gateway : reader.gateways())
-      for (const api::Key& service : rules.services) policies.lead(gateway, service);
-  }
+  for (const auto& [kind, object] : routes)
+    judged[kind].push_back(add_route_object(kind, object, parents, policies, world, out));
   for (const Parent& each : parents) {
     if (each.kind == "Gateway") judged["Gateway"].push_back(judge_gateway(each, parents, world));
     if (each.kind == "ListenerSet") judged["ListenerSet"].push_back(judge_listener_set(each, world));

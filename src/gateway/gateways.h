@@ -5,6 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "budget.h"
+#include "conditions.h"
 #include "world.h"
 
 // The Gateway API: from Gateways and their routes to the table of routes, and to what their status says.
@@ -26,12 +28,17 @@ struct GatewayWorld {
   // Where it answers now on all of these ports, by what a status said before.
   std::function<std::vector<std::string>(std::vector<std::string> before, std::vector<int> ports)> addresses;
   std::string now;  // as metav1.Time
+  // add_gateways() sets these two.
+  Budget* budget = nullptr;
+  std::vector<Finding>* findings = nullptr;
 
   const std::vector<api::Object>& all(std::string_view kind) const;
+  // Runs the translation of one object within its budget. A fault means that its result must be discarded.
+  Fault run(const api::Object& object, const std::function<void()>& translate) const;
 };
 
 // Adds routes, tunnels, certificates and doors to the table. The objects with the status that they should
-// have; classes are this gateway's.
-ObjectsByKind add_gateways(const GatewayWorld& world, Table& out);
+// have; classes are this gateway's. An object that is beyond its budget or fails gets a finding.
+ObjectsByKind add_gateways(const GatewayWorld& world, Table& out, std::vector<Finding>& findings);
 
 }  // namespace mk::gateway

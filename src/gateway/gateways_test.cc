@@ -14,7 +14,7 @@ TEST_CASE("an HTTPRoute leads from a Gateway to pods, and both say so") {
       cluster.judge({gateway_of(kHttp)}, {route_of("hostnames: [Shop.example], rules: [{" + kToWeb + "}]")});
   const Route* route = cluster.find("shop.example");
   REQUIRE(route != nullptr);
-  CHECK(route->backends.at(0).endpoints == std::vector<std::string>{"10.42.0.7:8080"});
+  CHECK(route->backends.at(0).endpoints.all() == std::vector<std::string>{"10.42.0.7:8080"});
   CHECK(route->backends[0].protocol == net::Protocol::kHttp2);
   CHECK(cluster.find("shop.example", "/", kHttpsPort) == nullptr);
   CHECK(cluster.find("other.example") == nullptr);

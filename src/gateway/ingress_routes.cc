@@ -8,6 +8,7 @@ namespace mk::gateway {
 namespace {
 
 constexpr std::int64_t kWeightMax = 1'000'000;
+constexpr std::size_t kServiceBytes = 512;  // while its route is built
 constexpr std::string_view kServiceFields[] = {
     "kind",   "name",   "namespace",      "port",     "scheme",
     "weight", "sticky", "passHostHeader", "nativeLB", "serversTransport"};
@@ -62,23 +63,27 @@ void add_route_service(const api::Object& owner, const api::Json& service, Trans
 // might serve what it protects.
 Result<TraefikRule> closing_rule(std::string& text) {
   std::vector<std::string> hosts;
-  for (auto at = text.find("Host("); at != std::string::npos; at = text.find("Host(", at + 1))
+  for (auto at = text.find("Host("); at != std::string::npos; at = text.find("Host(", text.find(')', at)))
     hosts.push_back(text.substr(at, text.find(')', at) + 1 - at));
   text = join(hosts, "||");
   return TraefikRule::parse(text);
+}
+
+std::int64_t priority_of(const api::Json& route) {
+  const std::int64_t given = api::num(route, "priority");
+  return given != 0 ? given : static_cast<std::int64_t>(api::str(route, "match").size());
 }
 
 void add_ranked_route(const api::Object& owner, const api::Json& written, std::size_t index,
                       Translation& translation) {
   const api::Json& spec = *api::find(owner.json(), "spec");
   const std::string ns(owner.ns());
-  Policy policy;
+  Policy policy(translation.steps);
   Route& route = policy.route;
   route.name = "ingressroute/" + owner.key().str() + "/" + std::to_string(index);
   route.ports = entry_ports(spec);
   route.rule_text = string_at(written, "match");
-  route.priority = api::num(written, "priority");
-  if (route.priority == 0) route.priority = static_cast<std::int64_t>(route.rule_text.size());
+  route.priority = priority_of(written);
   auto rule = TraefikRule::parse(route.rule_text);
   if (!rule.ok()) {
     const std::string why = rule.error().message();
@@ -102,7 +107,8 @@ void add_ranked_route(const api::Object& owner, const api::Json& written, std::s
   for (const api::Json& each : api::list(written, "middlewares"))
     add_middleware("the route", translation.find_by_reference("Middleware", each, ns), translation, policy);
   for (const api::Json& each : api::list(written, "services"))
-    if (each.is_object()) add_route_service(owner, each, translation, policy);
+    if (each.is_object() && translation.budget.keep(kServiceBytes))
+      add_route_service(owner, each, translation, policy);
   if (!api::str(spec, "tls.certResolver").empty() ||
       (api::find(spec, "tls") != nullptr && api::str(spec, "tls.secretName").empty() &&
        translation.settings.acme.is_automatic()))
@@ -127,7 +133,35 @@ void add_ingress_route(const api::Object& owner, Translation& translation) {
                      "The TLS Secret " + secret + " does not exist, or has no valid certificate and key");
   std::size_t index = 0;
   for (const api::Json& each : api::list(*spec, "routes"))
-    if (each.is_object()) add_ranked_route(owner, each, index++, translation);
+    if (each.is_object() && !translation.budget.is_exceeded())
+      add_ranked_route(owner, each, index++, translation);
+}
+
+// Only a route with middlewares or TLS options can have a protection. No expression is compiled here.
+void close_ingress_route(const api::Object& owner, Translation& translation) {
+  const PatternCache no_patterns([](std::size_t) { return false; });
+  const bool has_options = api::find(owner.json(), "spec.tls.options") != nullptr;
+  std::vector<Route> routes;
+  std::set<std::string> hosts;
+  bool is_complete = true;
+  for (const api::Json& written : api::list(owner.json(), "spec.routes")) {
+    if (!has_options && api::find(written, "middlewares") == nullptr) continue;
+    Route route;
+    route.ports = entry_ports(*api::find(owner.json(), "spec"));
+    route.rule_text = string_at(written, "match");
+    route.priority = priority_of(written);
+    auto rule = TraefikRule::parse(route.rule_text);
+    is_complete = is_complete && rule.ok() && routes.size() < Closures::kRoutesMax;
+    if (!rule.ok()) rule = closing_rule(route.rule_text);
+    const auto named = rule.ok() ? rule->hosts() : std::vector<std::string>();
+    hosts.insert(named.begin(), named.end());
+    if (named.empty()) hosts.emplace();
+    if (!is_complete) continue;
+    route.rule = std::make_shared<const TraefikRule>(std::move(*rule));
+    routes.push_back(std::move(route));
+  }
+  if (is_complete && translation.closures.close_routes(owner, std::move(routes))) return;
+  for (const std::string& host : hosts) translation.closures.close_host(owner, host);
 }
 
 }  // namespace
@@ -138,7 +172,8 @@ void add_ingress_routes(Translation& translation) {
     sort_by_age(owners);
     for (const api::Object& each : owners) {
       if (kind == "IngressRoute") {
-        add_ingress_route(each, translation);
+        if (!translation.run(each, [&] { add_ingress_route(each, translation); }))
+          close_ingress_route(each, translation);
       } else {
         translation.note(each, Finding::Kind::kRefused,
                          "mk's gateway does not serve the kind " + kind +

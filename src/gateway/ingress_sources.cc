@@ -166,13 +166,12 @@ Environment IngressSources::environment(const api::Objects& classes, std::vector
 }
 
 rt::Task<bool> IngressSources::add_to(Table& table, std::vector<api::Object> ingresses, api::Objects classes,
-                                      World world) {
+                                      World world, std::vector<Finding> findings) {
   world.secret = [this, of_type_tls = world.secret](const api::Key& key) {
     const api::Object found = of_type_tls(key);
     return found ? found : lookups_.get(api::resources::kSecrets, key);
   };
   world.config_map = [this](const api::Key& key) { return lookups_.get(kMaps, key); };
-  std::vector<Finding> findings;
   const Environment present = environment(classes, findings);
   Report made = add_ingresses(std::move(ingresses), world, table, present);
   if (co_await lookups_.settle()) co_return false;
@@ -196,7 +195,8 @@ void IngressSources::record(const Finding& finding) {
                        : finding.kind == Finding::Kind::kBroken ? "BrokenReference"
                        : is_ingress                             ? "AnnotationIgnored"
                                                                 : "SettingIgnored";
-  if (finding.about) recorder_.warning(finding.about, reason, finding.message);
+  if (finding.about)
+    recorder_.warning(finding.about, finding.reason != nullptr ? finding.reason : reason, finding.message);
 }
 
 // A finding is recorded when it is new.

@@ -27,7 +27,8 @@ class IngressSources {
   rt::Task<> prepare();                                // call this before add_to()
   // False: the table is incomplete, because something was looked up for the first time, and has to be made
   // again. Only then does this function suspend.
-  rt::Task<bool> add_to(Table& table, std::vector<api::Object> ingresses, api::Objects classes, World world);
+  rt::Task<bool> add_to(Table& table, std::vector<api::Object> ingresses, api::Objects classes, World world,
+                        std::vector<Finding> findings);
   void rest();  // there is nothing to serve
 
  private:

@@ -5,6 +5,7 @@
 #include "canaries.h"
 #include "certificates.h"
 #include "dialects.h"
+#include "ingress_hosts.h"
 #include "mk/base/strings.h"
 #include "traefik_rule.h"
 
@@ -21,17 +22,6 @@ bool has_controller(const Object& ingress_class) {
   return ingress_class.text_at("spec.controller") == kController;
 }
 
-std::string_view class_of(const Object& ingress) {
-  const std::string_view name = ingress.text_at("spec.ingressClassName");
-  return name.empty() ? ingress.annotation("kubernetes.io/ingress.class") : name;
-}
-
-// The value of an annotation of nginx that is not a protection, and so does not apply to Traefik's class.
-std::string nginx_option(const Object& ingress, Annotations& annotations, const char* name) {
-  return class_of(ingress) == "traefik" ? ""
-                                        : annotations.take(kNginxPrefix + std::string(name)).value_or("");
-}
-
 // Other controllers may read a path as a regular expression. Every match of it begins with this text.
 std::string literal_prefix(const std::string& path) {
   if (path.find('|') < path.find('(')) return "/";
@@ -41,64 +31,103 @@ std::string literal_prefix(const std::string& path) {
   return path.substr(0, is_expression ? std::min(end, path.find('.')) : end);
 }
 
-bool share_a_pod(const Route& one, const Route& other) {
-  for (const Backend& own : one.backends)
-    for (const Backend& theirs : other.backends)
-      if (std::find_first_of(own.endpoints.begin(), own.endpoints.end(), theirs.endpoints.begin(),
-                             theirs.endpoints.end()) != own.endpoints.end())
-        return true;
+using PortAndPod = std::pair<int, std::string_view>;
+
+// Calls `visit` with each port of the route and each of its pods, until it returns true.
+template <class Visit>
+bool any_pod(const Route& route, const Visit& visit) {
+  for (const int port : route.ports)
+    for (const Backend& backend : route.backends)
+      for (const std::string& pod : backend.endpoints.all())
+        if (visit(PortAndPod(port, pod))) return true;
   return false;
 }
 
 // A route that precedes a forbidden one by its age alone must not open the same pods at the same path.
 void forbid_duplicates(std::vector<Route>& routes) {
-  const auto bare = [](std::string_view path) { return path.substr(0, path.find_last_not_of('/') + 1); };
-  for (Route& forbidden : routes) {
-    if (!forbidden.forbidden) continue;
-    for (Route& route : routes) {
-      if (route.forbidden || route.host != forbidden.host ||
-          std::min(route.type, Route::Path::kPrefix) != std::min(forbidden.type, Route::Path::kPrefix) ||
-          bare(route.path) != bare(forbidden.path) ||
-          std::ranges::find_first_of(route.ports, forbidden.ports) == route.ports.end())
-        continue;
-      route.forbidden = share_a_pod(route, forbidden);
-      for (Route* each : {&route, &forbidden})
-        for (Backend& backend : each->backends) backend.decides_access = true;
+  std::map<std::tuple<std::string_view, Route::Path, std::string_view>, std::vector<Route*>> groups;
+  for (Route& route : routes) {
+    const std::string_view path = route.path;
+    groups[{route.host, std::min(route.type, Route::Path::kPrefix),
+            path.substr(0, path.find_last_not_of('/') + 1)}]
+        .push_back(&route);
+  }
+  for (const auto& [place, group] : groups) {
+    const auto forbidden = std::ranges::count_if(group, [](const Route* each) { return each->forbidden; });
+    if (forbidden == 0 || forbidden == std::ssize(group)) continue;
+    std::set<PortAndPod> closed;
+    for (const Route* route : group)
+      if (route->forbidden)
+        any_pod(*route, [&closed](const PortAndPod& pod) {
+          closed.insert(pod);
+          return false;
+        });
+    for (Route* route : group) {
+      route->forbidden |= any_pod(*route, [&closed](const PortAndPod& pod) { return closed.contains(pod); });
+      for (Backend& backend : route->backends) backend.decides_access = true;
     }
   }
 }
 
-class IngressTranslator {
- public:
-  IngressTranslator(const std::vector<Object>& ingresses, Translation& translation)
-      : translation_(translation) {
-    for (const Object& ingress : ingresses) {
-      Annotations annotations(ingress);
-      const bool has_patterns = parse_boolean(nginx_option(ingress, annotations, "use-regex")) == true ||
-                                !nginx_option(ingress, annotations, "rewrite-target").empty();
-      for (const Json& rule : api::list(ingress.json(), "spec.rules"))
-        hosts_[to_lower(api::str(rule, "host"))] |= has_patterns;
+// Forbids the paths of an Ingress that could not be translated. A forbidden prefix does not rank like an
+// expression or a route with a priority, so those close their hosts.
+void close_ingress(const Object& ingress, Closures& closures) {
+  const Annotations annotations(ingress);
+  bool is_complete = !annotations.peek(kTraefikPrefix + std::string("router.priority")) &&
+                     !annotations.peek(kTraefikPrefix + std::string("router.pathmatcher"));
+  std::vector<Route> routes;
+  const api::JsonArray& rules = api::list(ingress.json(), "spec.rules");
+  for (const Json& rule : rules) {
+    for (const Json& path : api::list(rule, "http.paths")) {
+      if (!is_complete) break;
+      Route& route = routes.emplace_back();
+      route.host = to_lower(api::str(rule, "host"));
+      if (!api::str(path, "path").empty()) route.path = api::str(path, "path");
+      if (api::str(path, "pathType") == "Exact") route.type = Route::Path::kExact;
+      is_complete = routes.size() <= Closures::kRoutesMax && literal_prefix(route.path) == route.path;
     }
   }
+  if (is_complete && closures.close_routes(ingress, std::move(routes))) return;
+  for (const Json& rule : rules) closures.close_host(ingress, to_lower(api::str(rule, "host")));
+}
+
+class IngressTranslator {
+ public:
+  IngressTranslator(IngressHosts& hosts, Translation& translation)
+      : translation_(translation), hosts_(hosts) {}
 
   void add(const Object& ingress) {
-    for (const Json& rule : api::list(ingress.json(), "spec.rules"))
-      for (const Json& path : api::list(rule, "http.paths"))
-        add_path(ingress, to_lower(api::str(rule, "host")), path);
-    if (const Json* backend = api::find(ingress.json(), "spec.defaultBackend")) {
-      Annotations annotations(ingress);
-      Policy policy = policy_for({ingress, class_of(ingress), "", "/", *backend}, annotations);
-      defaults.push_back(conclude(ingress, annotations, std::move(policy), {}));
-    }
-    add_certificates(ingress);
+    const std::size_t defaults_before = defaults.size(), canaries_before = canaries.size();
+    if (!hosts_.has_failed(ingress) && translation_.run(ingress, [&] { translate(ingress); })) return;
+    defaults.resize(defaults_before);
+    canaries.resize(canaries_before);
+    Annotations annotations(ingress);
+    if (parse_boolean(nginx_option(ingress, annotations, "canary")) != true)
+      close_ingress(ingress, translation_.closures);
   }
 
   std::vector<Route> defaults;
   std::vector<Canary> canaries;
 
  private:
+  void translate(const Object& ingress) {
+    add_certificates(ingress);
+    Annotations all(ingress);
+    nginx_option(ingress, all, "server-alias");  // IngressHosts has applied it
+    const std::size_t read_per_path = all.bytes() + ingress.json_at("spec.tls").size();
+    for (const Json& rule : api::list(ingress.json(), "spec.rules"))
+      for (const Json& path : api::list(rule, "http.paths"))
+        if (translation_.budget.read(read_per_path))
+          add_path(ingress, to_lower(api::str(rule, "host")), path, all);
+    if (const Json* backend = api::find(ingress.json(), "spec.defaultBackend")) {
+      Policy policy = policy_for({ingress, class_of(ingress), "", "/", *backend, HostSettings()}, all);
+      defaults.push_back(conclude(ingress, all, std::move(policy), {}));
+    }
+  }
+
   Policy policy_for(const IngressPath& path, Annotations& annotations) {
-    Policy policy;
+    Policy policy(translation_.steps);
+    if (!path.host_settings.refused.empty()) policy.refused.insert(path.host_settings.refused);
     policy.route.name = "ingress/" + path.ingress.key().str();
     policy.route.host = path.host;
     policy.route.path = path.path;
@@ -130,7 +159,7 @@ class IngressTranslator {
     Route& route = policy.route;
     if (path_type == "Exact") {
       route.type = Route::Path::kExact;
-    } else if (hosts_[route.host]) {
+    } else if (hosts_.settings(route.host).has_patterns) {
       route.type = Route::Path::kPatternPrefix;
       route.compile_path();
       if (route.pattern) return;
@@ -166,12 +195,12 @@ class IngressTranslator {
     if (route.priority == 0) route.priority = static_cast<std::int64_t>(text.size());
   }
 
-  void add_path(const Object& ingress, const std::string& host, const Json& path) {
+  void add_path(const Object& ingress, const std::string& host, const Json& path, Annotations annotations) {
     const Json* backend = api::find(path, "backend");
     if (backend == nullptr) return;
-    Annotations annotations(ingress);
     const std::string written = api::str(path, "path").empty() ? "/" : string_at(path, "path");
-    Policy policy = policy_for({ingress, class_of(ingress), host, written, *backend}, annotations);
+    Policy policy =
+        policy_for({ingress, class_of(ingress), host, written, *backend, hosts_.settings(host)}, annotations);
     choose_path_type(ingress, api::str(path, "pathType"), policy);
     rank(annotations, policy);
     const bool is_canary = parse_boolean(nginx_option(ingress, annotations, "canary")) == true;
@@ -182,10 +211,7 @@ class IngressTranslator {
                            annotations.take(kPassthrough);
     const bool redirects_www =
         parse_boolean(nginx_option(ingress, annotations, "from-to-www-redirect")) == true;
-    std::vector<std::string> hosts{host};
-    for (const std::string& alias : split_list(to_lower(nginx_option(ingress, annotations, "server-alias"))))
-      if (!hosts_.contains(alias)) hosts.push_back(alias);
-    Route route = conclude(ingress, annotations, std::move(policy), hosts);
+    Route route = conclude(ingress, annotations, std::move(policy), {host});
     if (route.forbidden && (route.type == Route::Path::kPrefix || route.type == Route::Path::kTextPrefix)) {
       route.type = Route::Path::kPrefix;
       route.path = literal_prefix(route.path);
@@ -194,7 +220,7 @@ class IngressTranslator {
     if (route.rule) return translation_.table.ranked.push_back(std::move(route));
     if (redirects_www) add_www_redirect(route);
     if (is_tunnel && !route.forbidden) pass_through(route);
-    for (const std::string& each : hosts) translation_.table.routes.emplace_back(route).host = each;
+    translation_.table.routes.push_back(std::move(route));
   }
 
   void pass_through(Route& route) {
@@ -202,18 +228,23 @@ class IngressTranslator {
     tunnel.ports = {kHttpsPort};
     tunnel.steps.clear();
     route.ports = {kHttpPort};
-    route.steps = {Json({{"type", "redirect"}, {"location", "https://$host$request_uri"}, {"status", 308}})};
+    route.steps = {redirect_step("https://$host$request_uri")};
+    translation_.budget.keep(tunnel);
+  }
+
+  static StepDescription redirect_step(const std::string& location) {
+    return std::make_shared<const Json>(
+        api::JsonObject{{"type", "redirect"}, {"location", api::text(location)}, {"status", 308}});
   }
 
   void add_www_redirect(const Route& to) {
     const std::string other = to.host.starts_with("www.") ? to.host.substr(4) : "www." + to.host;
-    if (to.host.empty() || to.host.starts_with('*') || !hosts_.emplace(other, false).second) return;
+    if (to.host.empty() || to.host.starts_with('*') || !hosts_.reserve(other)) return;
     Route& route = translation_.table.routes.emplace_back();
     route.name = to.name;
     route.host = other;
-    route.steps.push_back({{"type", "redirect"},
-                           {"location", api::text("$scheme://" + to.host + "$request_uri")},
-                           {"status", 308}});
+    route.steps = {redirect_step("$scheme://" + to.host + "$request_uri")};
+    translation_.budget.keep(route);
   }
 
   void add_certificates(const Object& ingress) {
@@ -226,7 +257,7 @@ class IngressTranslator {
       const api::Key secret(std::string(ingress.ns()), string_at(tls, "secretName"));
       std::vector<std::string> hosts = api::strings(tls, "hosts");
       for (std::string& host : hosts) host = to_lower(host);
-      if (translation_.add_certificate(secret, hosts)) continue;
+      if (translation_.add_certificate(secret, hosts) || translation_.budget.is_exceeded()) continue;
       const bool exists = !secret.name.empty() && translation_.world.secret(secret);
       if (uses_acme && !exists) {
         translation_.want_acme(ingress, hosts);
@@ -240,7 +271,7 @@ class IngressTranslator {
 
   static constexpr const char* kPassthrough = "nginx.ingress.kubernetes.io/ssl-passthrough";
   Translation& translation_;
-  std::map<std::string, bool> hosts_;  // whether the paths of a host are regular expressions
+  IngressHosts& hosts_;
 };
 
 // A port that a Gateway has stays with it.
@@ -287,8 +318,12 @@ bool is_our_traefik_object(const Object& object, const api::Objects& classes) {
 Report add_ingresses(std::vector<Object> ingresses, const World& world, Table& out,
                      const Environment& environment) {
   sort_by_age(ingresses);
-  Translation translation(world, environment, out);
-  IngressTranslator translator(ingresses, translation);
+  const auto routes = environment.traefik.find("IngressRoute");
+  Translation translation(
+      world, environment, out,
+      count_namespaces({&ingresses, routes == environment.traefik.end() ? &ingresses : &routes->second}));
+  IngressHosts hosts(ingresses, translation);
+  IngressTranslator translator(hosts, translation);
   for (const Object& ingress : ingresses) translator.add(ingress);
   add_canaries(translator.canaries, translation);
   add_ingress_routes(translation);
@@ -299,6 +334,8 @@ Report add_ingresses(std::vector<Object> ingresses, const World& world, Table& o
   // The default backends take what no other route does.
   forbid_duplicates(translator.defaults);
   out.routes.insert(out.routes.end(), translator.defaults.begin(), translator.defaults.end());
+  translation.closures.apply();
+  hosts.share_tls_options();
   add_shared_certificates(translation);
   apply_settings(environment.settings, out);
   out.note_restrictions();

@@ -50,7 +50,7 @@ Table make_table(std::vector<Object> ingresses, const World& world) {
 }
 
 std::vector<std::string> found(const Table& table, const char* host, const char* path) {
-  return table.find(Asked{host, net::Request("GET", path), {}})->backends.at(0).endpoints;
+  return table.find(Asked{host, net::Request("GET", path), {}})->backends.at(0).endpoints.all();
 }
 
 std::string rule(const std::string& host, const std::string& path, const std::string& backend) {

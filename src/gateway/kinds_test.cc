@@ -85,7 +85,7 @@ TEST_CASE("a TLSRoute leads connections, with TLS or without") {
   const Route* plain = cluster.table.find_tunnel("x.b.example", 8443);
   REQUIRE(plain != nullptr);
   CHECK(plain->decrypted);
-  CHECK(plain->backends.at(0).endpoints == std::vector<std::string>{"10.42.0.7:8080"});
+  CHECK(plain->backends.at(0).endpoints.all() == std::vector<std::string>{"10.42.0.7:8080"});
   CHECK(cluster.table.find_tunnel("x.b.example", 443) == nullptr);
   CHECK(cluster.table.doors == std::vector<Door>{{8443, true}});
   CHECK(cluster.asked_ports == std::vector<int>{443, 8443});

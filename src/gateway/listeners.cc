@@ -56,6 +56,7 @@ Fault find_certificates(const std::string& kind, const Object& owner, const Json
     }
     found->port = static_cast<int>(out.port);
     found->for_http = out.protocol == "HTTPS";
+    if (!world.budget->keep(*found)) break;
     out.certificates.push_back(std::move(*found));
   }
   return {};

@@ -3,6 +3,7 @@
 #include "dialects.h"
 #include "mk/api/secrets.h"
 #include "mk/base/strings.h"
+#include "mk/base/utf8.h"
 #include "step.h"
 
 namespace mk::gateway {
@@ -46,6 +47,29 @@ class NginxAnnotations {
     rewrite();
     upstream(policy_.route.backends.front());
     session(policy_.route.backends.front());
+  }
+
+  std::optional<ClientCertificateCheck> own_client_certificates() {
+    const auto reference = take("auth-tls-secret");
+    if (!reference) return std::nullopt;
+    const std::string mode = take("auth-tls-verify-client").value_or("on");
+    const bool passes = flag("auth-tls-pass-certificate-to-upstream", false);
+    const std::int64_t depth = number("auth-tls-verify-depth", 1);
+    if (mode == "off") return std::nullopt;
+    const bool is_required = !mode.starts_with("optional");
+    const auto make = [&]() -> Result<api::Json> {
+      MK_ASSIGN(const api::Object found, secret(*reference));
+      if (!api::secret_value(found, "ca.crl").empty()) return invalid("revocation lists are not supported");
+      return api::Json{{"type", "clientCertificate"},
+                       {"ca", api::text(to_valid_utf8(api::secret_value(found, "ca.crt")))},
+                       {"required", is_required},
+                       {"verify", mode != "optional_no_ca"},
+                       {"depth", depth},
+                       {"headers", passes ? "nginx-pem" : "nginx"}};
+    };
+    const std::string ingress = path_.ingress.key().str();
+    return ClientCertificateCheck{policy_.steps.get("auth-tls-secret " + ingress, make), is_required,
+                                  full("auth-tls-secret") + " of the Ingress " + ingress};
   }
 
  private:
@@ -117,24 +141,16 @@ class NginxAnnotations {
     if (const auto url = take("permanent-redirect")) add("permanent-redirect", *url, permanent, "");
   }
 
+  // An Ingress keeps its own check. That of its host applies too, unless the own one is at least as strict.
   void client_certificate() {
-    const auto reference = take("auth-tls-secret");
-    if (!reference) return;
-    const std::string mode = take("auth-tls-verify-client").value_or("on");
-    const bool passes = flag("auth-tls-pass-certificate-to-upstream", false);
-    const std::int64_t depth = number("auth-tls-verify-depth", 1);
-    if (mode == "off") return;
-    const auto found = secret(*reference);
-    if (!found.ok()) return policy_.refuse(full("auth-tls-secret"), found.error().message());
-    if (!api::secret_value(*found, "ca.crl").empty())
-      return policy_.refuse(full("auth-tls-secret"), "revocation lists are not supported");
-    policy_.tls.asks_for_certificate = true;
-    policy_.guard(full("auth-tls-secret"), {{"type", "clientCertificate"},
-                                            {"ca", api::text(api::secret_value(*found, "ca.crt"))},
-                                            {"required", !mode.starts_with("optional")},
-                                            {"verify", mode != "optional_no_ca"},
-                                            {"depth", depth},
-                                            {"headers", passes ? "nginx-pem" : "nginx"}});
+    const auto own = own_client_certificates();
+    const auto& of_host = path_.host_settings.client_certificates;
+    const auto apply = [this](const ClientCertificateCheck& check, const std::string& source) {
+      policy_.tls.asks_for_certificate = true;
+      policy_.guard_shared(source, check.step);
+    };
+    if (of_host && (!own || (of_host->is_required && !own->is_required))) apply(*of_host, of_host->source);
+    if (own) apply(*own, full("auth-tls-secret"));
   }
 
   void addresses() {
@@ -210,14 +226,17 @@ class NginxAnnotations {
     if (annotations_.peek(full("auth-type")) != "basic") return;
     take("auth-type");
     const bool is_map = take("auth-secret-type") == "auth-map";
-    const auto found = secret(take("auth-secret").value_or(""));
-    if (!found.ok())
-      return policy_.refuse(full("auth-type") + " with " + full("auth-secret"), found.error().message());
-    std::string users = is_map ? "" : api::secret_value(*found, "auth");
-    for (const auto& each : api::object(found->json(), "data"))
-      if (is_map) users += std::string(each.key()) + ":" + api::secret_value(*found, each.key()) + "\n";
-    policy_.guard(full("auth-secret"),
-                  {{"type", "basicAuth"}, {"users", api::text(users)}, {"realm", api::text(realm)}});
+    const std::string reference = take("auth-secret").value_or("");
+    const auto make = [&]() -> Result<api::Json> {
+      MK_ASSIGN(const api::Object found, secret(reference));
+      std::string users = is_map ? "" : api::secret_value(found, "auth");
+      for (const auto& each : api::object(found.json(), "data"))
+        if (is_map) users += std::string(each.key()) + ":" + api::secret_value(found, each.key()) + "\n";
+      return api::Json{
+          {"type", "basicAuth"}, {"users", api::text(base64_encode(users))}, {"realm", api::text(realm)}};
+    };
+    policy_.guard_shared(full("auth-type") + " with " + full("auth-secret"),
+                         policy_.steps.get("auth-secret " + path_.ingress.key().str(), make));
   }
 
   void external_auth() {
@@ -327,6 +346,15 @@ class NginxAnnotations {
 };
 
 }  // namespace
+
+std::optional<ClientCertificateCheck> read_client_certificates(const api::Object& ingress,
+                                                               Annotations& annotations,
+                                                               Translation& translation, Policy& policy) {
+  const api::Json no_backend;
+  const HostSettings no_host;
+  const IngressPath path{ingress, "", "", "", no_backend, no_host};
+  return NginxAnnotations(path, annotations, translation, policy).own_client_certificates();
+}
 
 void apply_nginx_annotations(const IngressPath& path, Annotations& annotations, Translation& translation,
                              Policy& policy) {

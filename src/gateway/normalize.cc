@@ -52,6 +52,18 @@ Error bad_path(const char* why) {
   return Error(Reason::kBadRequest, std::string("the request's path ") + why);
 }
 
+// The length of the host before an optional ":PORT"; nullopt if the authority is malformed.
+std::optional<std::size_t> host_length(std::string_view authority) {
+  if (!std::ranges::all_of(authority, is_host_character)) return std::nullopt;
+  const std::size_t end =
+      authority.starts_with('[') ? authority.find(']') + 1 : std::min(authority.find(':'), authority.size());
+  const std::string_view host = authority.substr(0, end), port = authority.substr(end);
+  const bool has_valid_port =
+      port.empty() || (port[0] == ':' && port.find_first_not_of("0123456789", 1) == std::string_view::npos);
+  if (!has_valid_port || host.find("..") != std::string_view::npos) return std::nullopt;
+  return end;
+}
+
 // The length of "http://" or "https://" at the start of a target; 0 if it has neither.
 std::size_t scheme_length(std::string_view target) {
   const std::string start = to_lower(target.substr(0, 8));
@@ -109,14 +121,16 @@ Result<std::optional<net::Request>> normalize_request(const net::Request& reques
     host = path.substr(scheme, slash - scheme);
     path = slash == path.size() ? "/" : path.substr(slash);
   }
-  if (!std::all_of(host.begin(), host.end(), is_host_character))
-    return Error(Reason::kBadRequest, "the request's host is malformed");
-  if (scheme == 0 && is_plain_path(path)) return std::optional<net::Request>();
+  const auto length = host_length(host);
+  if (!length) return Error(Reason::kBadRequest, "the request's host is malformed");
+  const std::size_t dot = host.substr(0, *length).ends_with('.') ? 1 : 0;
+  const bool keeps_host = scheme == 0 && dot == 0;
+  if (keeps_host && is_plain_path(path)) return std::optional<net::Request>();
   MK_ASSIGN(std::string target, normalize_path(path));
-  if (scheme == 0 && target == path) return std::optional<net::Request>();
+  if (keeps_host && target == path) return std::optional<net::Request>();
   net::Request out(request.method, std::move(target.append(query)));
   out.headers = request.headers;
-  if (scheme > 0) out.headers.set("Host", std::string(host));
+  if (!keeps_host) out.headers.set("Host", std::string(host).erase(*length - dot, dot));
   return std::optional(std::move(out));
 }
 

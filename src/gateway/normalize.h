@@ -20,7 +20,8 @@ std::string normalize_escapes(std::string_view path);
 Result<std::string> normalize_path(std::string_view path);
 
 // The request with a normalized path and without its body; nullopt if the request needs no change. The host
-// of an absolute target ("http://shop.example/a") replaces the Host header. The query is never changed.
+// of an absolute target ("http://shop.example/a") replaces the Host header, and a host loses its final dot.
+// The query is never changed.
 Result<std::optional<net::Request>> normalize_request(const net::Request& request);
 
 }  // namespace mk::gateway

@@ -23,9 +23,19 @@ Fault find_unsupported(const Object& gateway) {
   return {};
 }
 
+void read_certificate(Parent& gateway, const GatewayWorld& world);
+
 void read_listeners(Parent& parent, const GatewayWorld& world) {
-  for (const Json& each : api::list(parent.object.json(), "spec.listeners"))
-    parent.listeners.push_back(read_listener(parent.kind, parent.object, each, world));
+  const Fault fault = world.run(parent.object, [&] {
+    for (const Json& each : api::list(parent.object.json(), "spec.listeners"))
+      if (world.budget->keep(sizeof(Listener)))
+        parent.listeners.push_back(read_listener(parent.kind, parent.object, each, world));
+    if (parent.kind == "Gateway") read_certificate(parent, world);
+  });
+  if (!fault) return;
+  parent.refused = fault;
+  parent.listeners.clear();
+  parent.certificate.reset();
 }
 
 bool belongs_to(const Object& set, const Object& gateway) {
@@ -55,7 +65,7 @@ void read_certificate(Parent& gateway, const GatewayWorld& world) {
   if (ref == nullptr) return;
   auto found = find_certificate_of(gateway.kind, gateway.object, *ref, world, "InvalidClientCertificateRef",
                                    gateway.unresolved);
-  if (found) gateway.certificate = std::move(found->pair);
+  if (found && world.budget->keep(*found)) gateway.certificate = std::move(found->pair);
 }
 
 // What can be told apart by hosts shares a port.
@@ -111,7 +121,6 @@ std::vector<Parent> read_parents(const GatewayWorld& world) {
     const std::size_t number = out.size();
     Parent gateway{"Gateway", object, number, find_unsupported(object), {}, {}, {}};
     read_listeners(gateway, world);
-    read_certificate(gateway, world);
     out.push_back(std::move(gateway));
     for (const Object& set : sets)
       if (belongs_to(set, object)) out.push_back(read_set(set, number, out[number], world));

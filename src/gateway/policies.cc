@@ -52,13 +52,19 @@ net::ServerProof proof_of(const Object& policy, std::string authorities) {
 
 }  // namespace
 
-Policies::Policies(std::vector<Object> policies, const World& world) : world_(world) {
+Policies::Policies(std::vector<Object> policies, const GatewayWorld& world) : world_(world.world) {
   sort_by_age(policies);
   for (Object& object : policies) {
     Policy policy{object, find_unknown(object), {}, nullptr, {}};
     const bool is_named = !api::list(object.json(), "spec.validation.caCertificateRefs").empty();
-    std::string authorities = find_authorities(object, world, policy.unresolved);
-    if (is_named && authorities.empty())
+    std::string authorities;
+    const Fault fault = world.run(object, [&] {
+      authorities = find_authorities(object, world_, policy.unresolved);
+      world.budget->keep(authorities.size());
+    });
+    if (fault)
+      policy.refused = fault;
+    else if (is_named && authorities.empty())
       policy.refused = {"NoValidCACertificate", "none of the CA certificates is valid"};
     if (!policy.refused)
       policy.proof = std::make_shared<const net::ServerProof>(proof_of(object, std::move(authorities)));

@@ -11,10 +11,12 @@
 
 namespace mk::gateway {
 
+struct GatewayWorld;
+
 // BackendTLSPolicies: the pods of which Services speak TLS, and who they must prove to be.
 class Policies {
  public:
-  Policies(std::vector<api::Object> policies, const World& world);
+  Policies(std::vector<api::Object> policies, const GatewayWorld& world);
 
   // `backend` is a port of a Service. Broken if the policy for it cannot be followed.
   void apply(const api::Key& service, const api::Json& port, Backend& backend) const;

@@ -30,9 +30,10 @@ std::string relay_table(const api::GatewayView& view, const GatewayOptions& opti
   for (const int port : {kHttpPort, kHttpsPort}) {
     Route& tunnel = table.tunnels.emplace_back();
     tunnel.ports = {port};
-    Backend& backend = tunnel.backends.emplace_back();
+    std::vector<std::string> endpoints;
     for (const auto* each : gateways)
-      if (const auto& bridge = each->bridge) backend.endpoints.push_back(endpoint_text(bridge->str(), port));
+      if (const auto& bridge = each->bridge) endpoints.push_back(endpoint_text(bridge->str(), port));
+    tunnel.backends.emplace_back().endpoints = std::move(endpoints);
   }
   return write_table(table);
 }

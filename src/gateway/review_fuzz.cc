@@ -31,6 +31,6 @@ MK_FUZZ_TARGET(ingress_objects, input) {
   if (!table.ok()) return;  // JSON takes only UTF-8, as the API does
   for (const auto* routes : {&table->routes, &table->ranked})
     for (const gateway::Route& route : *routes)
-      for (const api::Json& step : route.steps) MK_ASSERT(gateway::compile_step(step).ok());
+      for (const auto& step : route.steps) MK_ASSERT(gateway::compile_step(*step).ok());
   (void)table->find({"shop.example", net::Request("GET", "/a;b/c?d=e"), {}, "10.0.0.1"});
 }

@@ -25,6 +25,7 @@ bool is_taken(const Listener& listener, const std::string& kind, const std::vect
 }
 
 constexpr std::size_t kNoGateway = SIZE_MAX;
+constexpr std::size_t kHostBytes = 256;
 
 void show_certificate(const pki::KeyPair& pair, Backend& backend) {
   for (Mirror& each : backend.mirrors) show_certificate(pair, each.to);
@@ -45,6 +46,18 @@ RouteReader::RouteReader(std::string kind, Object route, const Rules& rules, std
       parents_(parents),
       world_(world),
       hostnames_(api::strings(route_.json(), "spec.hostnames")) {}
+
+bool RouteReader::has_parent() {
+  return std::ranges::any_of(api::list(route_.json(), "spec.parentRefs"),
+                             [this](const Json& ref) { return find_parent(ref) != nullptr; });
+}
+
+void RouteReader::withdraw() {
+  for (Listener* listener : std::exchange(attached_, {})) {
+    --listener->attached;
+    listener->hosts.pop_back();
+  }
+}
 
 Object RouteReader::judge() {
   const api::JsonArray& before = api::list(route_.json(), "status.parents");
@@ -72,6 +85,7 @@ void RouteReader::add_routes(Table& out) const {
         for (Backend& backend : route.backends) show_certificate(pair, backend);
         for (Mirror& mirror : route.mirrors) show_certificate(pair, mirror.to);
       }
+      if (!world_.budget->keep(route)) return;
       (is_tunnel() ? out.tunnels : out.routes).push_back(std::move(route));
     }
   }
@@ -114,9 +128,11 @@ Fault RouteReader::attach(const Json& ref, Parent& parent) {
   if (found.empty()) return {"NoMatchingListenerHostname", "no listener has one of these hostnames"};
   if (rules_.unsupported) return rules_.unsupported;
   for (auto& [listener, hosts] : found) {
-    ++listener->attached;
+    if (!world_.budget->keep(kHostBytes * hosts.size())) break;
     if (!parent.refused && listener->works()) lead(*listener, parent, hosts);
     listener->hosts.emplace_back(kind_, std::move(hosts));
+    ++listener->attached;
+    attached_.push_back(listener);
   }
   return {};
 }
@@ -132,7 +148,8 @@ void RouteReader::lead(const Listener& listener, const Parent& parent,
       is_elsewhere = is_elsewhere || covers(other, host);
       if (covers(host, other)) way.elsewhere.push_back(other);
     }
-    if (!is_elsewhere) ways_[std::move(way)].insert(static_cast<int>(listener.port));
+    if (!is_elsewhere && world_.budget->read(kHostBytes * way.elsewhere.size()))
+      ways_[std::move(way)].insert(static_cast<int>(listener.port));
   }
   if (!is_tunnel() || listener.decrypts)
     gateways_.emplace(std::string(gateway.object.ns()), std::string(gateway.object.name()));

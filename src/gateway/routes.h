@@ -18,8 +18,10 @@ class RouteReader {
   RouteReader(std::string kind, api::Object route, const Rules& rules, std::vector<Parent>& parents,
               const GatewayWorld& world);
 
+  bool has_parent();  // among `parents`
   // Attaches it to those listeners that take it. With its status.
   api::Object judge();
+  void withdraw();  // undoes judge()
   void add_routes(Table& out) const;
   // Those through which something reaches the pods that this gateway speaks to.
   const std::set<api::Key>& gateways() const { return gateways_; }
@@ -48,6 +50,7 @@ class RouteReader {
   const std::vector<std::string> hostnames_;
   std::map<Way, std::set<int>> ways_;  // with the ports
   std::set<api::Key> gateways_;
+  std::vector<Listener*> attached_;
 };
 
 }  // namespace mk::gateway

@@ -77,6 +77,7 @@ class RuleReader {
     if (const Json* filters = api::find(rule, "filters")) route.filters = *filters;
     route.mirrors = read_mirrors_of(rule);
     for (const Json& ref : api::list(rule, "backendRefs")) {
+      if (world_.budget->is_exceeded()) return;
       refuse(judge_filters(ref, true));
       Backend backend = find(ref);
       backend.weight = api::num(ref, "weight", 1);
@@ -86,7 +87,9 @@ class RuleReader {
     }
     const api::JsonArray& matches = api::list(rule, "matches");
     if (matches.empty()) rules_.routes.push_back(route);
-    for (const Json& match : matches) rules_.routes.push_back(read_match(match, route));
+    const std::size_t bytes = route_bytes(route);
+    for (const Json& match : matches)
+      if (world_.budget->read(bytes)) rules_.routes.push_back(read_match(match, route));
   }
   Rules finish() { return std::move(rules_); }
 

@@ -7,8 +7,10 @@
 
 #include "front.h"
 #include "front_process.h"
+#include "mk/base/fault.h"
 #include "mk/base/heap.h"
 #include "mk/base/log.h"
+#include "mk/base/strings.h"
 #include "mk/gateway/gateway.h"
 #include "mk/net/handover.h"
 #include "mk/net/machine_roots.h"
@@ -96,7 +98,8 @@ class Answering {
     } while (std::any_of(doors_.begin(), doors_.end(), is_busy));
   }
 
-  // Until the socket ends. Each table is answered by a line with the ports that cannot be had for it.
+  // Until the socket ends. Each table is answered by a line with the ports that cannot be had for it,
+  // or with kFailureMark and an error.
   rt::Task<> follow(rt::AsyncFd& tables) {
     std::string input;
     bool starting = true;
@@ -119,8 +122,10 @@ class Answering {
         if (!(co_await tables.write_all("\n")).ok()) co_return;
         continue;
       }
-      std::string taken = co_await use(std::move(line));
-      if (!(co_await tables.write_all(taken + "\n")).ok()) co_return;
+      const auto taken = co_await use(std::move(line));
+      const std::string reply =
+          taken.ok() ? *taken : kFailureMark + replace_all(taken.error().message(), "\n", " ");
+      if (!(co_await tables.write_all(reply + "\n")).ok()) co_return;
       return_unused_memory();  // reading a table takes ten times its size
       if (std::exchange(starting, false)) rt::release_startup_memory();
     }
@@ -180,12 +185,9 @@ class Answering {
   static rt::Task<> close(std::unique_ptr<net::HttpServer> server) { co_await server->stop(); }
 
   // The ports that cannot be had.
-  rt::Task<std::string> use(std::string line) {
-    auto table = read_table(line);
-    if (!table.ok()) {
-      kLog.error("cannot read the table of routes", "error", table.error().message());
-      co_return "";
-    }
+  rt::Task<Result<std::string>> use(std::string line) {
+    auto table = contain("gateway", "routing table", [&line] { return read_table(line); });
+    if (!table.ok()) co_return table.error();
     std::set<Door> wanted(table->doors.begin(), table->doors.end());
     wanted.insert(usual_.begin(), usual_.end());
     for (auto each = doors_.begin(); each != doors_.end();) {
@@ -205,15 +207,18 @@ class Answering {
       if (const auto opened = open(each); !opened.ok()) taken += std::to_string(each.port) + " ";
     }
     listeners_.clear();
+    Result<void> certified = ok();
     for (auto& [door, opened] : doors_) {
       const bool is_usual = std::ranges::count(usual_, door) > 0;
       opened.server->set_edge_options(is_usual ? table->edge : net::EdgeOptions());
       set_passages(*table, door.port, *opened.server);
-      if (door.encrypted) set_certificates(*table, door.port, opened);
+      if (!door.encrypted) continue;
+      if (auto set = set_certificates(*table, door.port, opened); !set.ok()) certified = std::move(set);
     }
     for (Certificate& each : table->certificates) each.pair = {};  // only their hosts matter from here on
     net::use_machine_roots(std::move(table->machine_roots));
     front_.use(std::move(*table));
+    MK_CO_TRY(certified);
     co_return taken;
   }
 
@@ -226,7 +231,7 @@ class Answering {
     server.set_passages(std::move(choice));
   }
 
-  void set_certificates(const Table& table, int port, Opened& door) {
+  Result<void> set_certificates(const Table& table, int port, Opened& door) {
     net::TlsIdentity wanted{own_, {}, {}};
     for (const Certificate& each : table.certificates)
       for (const auto& host : each.hosts) {
@@ -238,10 +243,16 @@ class Answering {
         }
       }
     std::string digest = digest_of(wanted, table.edge);
-    if (digest == door.certificates) return;
+    if (digest == door.certificates) return ok();
+    // A default certificate that OpenSSL refuses must not hold back the certificates and options of all
+    // hosts.
+    if (const auto set = door.server->set_identity(wanted); !set.ok()) {
+      kLog.error("cannot use the default certificate", "port", port, "error", set.error().message());
+      wanted.certificate = own_;
+      MK_TRY(door.server->set_identity(std::move(wanted)));
+    }
     door.certificates = std::move(digest);
-    if (const auto set = door.server->set_identity(std::move(wanted)); !set.ok())
-      kLog.error("cannot use the certificates of Ingresses and Gateways", "error", set.error().message());
+    return ok();
   }
 
   rt::Loop loop_;

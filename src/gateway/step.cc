@@ -67,7 +67,7 @@ struct Variable {
   std::string (*value)(const Flow&);
 };
 std::string host_header(const Flow& flow) {
-  return std::string(flow.exchange.request().headers.get("Host"));
+  return flow.authority;
 }
 std::string query_string(const Flow& flow) {
   return std::string(flow.request.query());
@@ -93,6 +93,11 @@ Result<Step> compile_step(const api::Json& description) {
   if (type == std::end(kStepTypes))
     return invalid("the type " + string_at(description, "type") + " is unknown");
   return type->make(description);
+}
+
+bool is_limit_step(const api::Json& description) {
+  const std::string_view type = api::str(description, "type");
+  return type == "rateLimit" || type == "inFlightReq";
 }
 
 net::Response plain_response(int status, std::string text) {

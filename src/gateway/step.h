@@ -15,6 +15,11 @@
 // middlewares where it has one, with the content of Secrets in place of their names.
 namespace mk::gateway {
 
+// Marks the request to an authentication server behind this gateway. It ends a loop if that server's route is
+// protected too. Its value is kOfNamedHost if the protected route names a host.
+inline constexpr const char* kAuthRequestHeader = "X-Mk-Auth-Request";
+inline constexpr const char* kOfNamedHost = "host";
+
 // What the requests of one process share.
 struct StepContext {
   rt::Clock& clock;
@@ -34,7 +39,8 @@ struct Flow {
   const net::Exchange& exchange;
   const Route& route;
   net::Request request = {};                    // as the backend will get it
-  std::string host = {};                        // as the client sent it, in lower case and without a port
+  std::string host = {};                        // that chose the route
+  std::string authority = {};                   // `host`, and the port if the client sent one
   std::string target = {};                      // normalized, before any step has changed it
   bool is_encrypted = false;                    // the connection to the gateway is
   bool is_https = false;                        // that of the client is, as far as a trusted proxy tells
@@ -60,6 +66,8 @@ struct Step {
 
 // kInvalid names what is wrong. Only running the step needs a network or a clock.
 Result<Step> compile_step(const api::Json& description);
+// Whether the step counts requests, so that the routes of different objects must not share it.
+bool is_limit_step(const api::Json& description);
 
 net::Response plain_response(int status, std::string text);
 net::Response redirect_response(int status, std::string location);
@@ -77,7 +85,7 @@ Result<Step> make_rewrite(const api::Json& description);
 Result<Step> make_headers(const api::Json& description);
 Result<Step> make_compress(const api::Json& description);
 Result<Step> make_address_list(const api::Json& description);
-Result<Step> make_basic_auth(const api::Json& description);
+Result<Step> make_basic_auth(const api::Json& description);  // "users" is in base64: it may be any bytes
 Result<Step> make_forward_auth(const api::Json& description);
 Result<Step> make_client_certificate(const api::Json& description);
 Result<Step> make_rate_limit(const api::Json& description);

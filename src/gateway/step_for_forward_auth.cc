@@ -11,8 +11,6 @@ namespace {
 
 constexpr auto kAuthTime = std::chrono::seconds(30);
 constexpr std::size_t kAuthBodyMax = 1 << 20, kAuthAttempts = 3;
-// An authentication server may be behind this gateway. The header ends a loop if its route is protected too.
-constexpr const char* kLoopHeader = "X-Mk-Auth-Request";
 
 struct ForwardAuth {
   std::size_t server = 0;                                  // in Route::auth_servers
@@ -28,7 +26,6 @@ net::Request auth_request(const ForwardAuth& auth, const Flow& flow) {
     return auth.is_nginx ? expand_variables(text, &flow).value() : text;
   };
   net::Request out(auth.method.empty() ? flow.request.method : auth.method, expanded(auth.target));
-  const std::string host(flow.request.headers.get("Host"));
   for (const auto& [name, value] : flow.request.headers.all()) {
     const std::string lower = to_lower(name);
     const bool is_listed = auth.request_headers.empty() || lower.starts_with("x-forwarded-") ||
@@ -38,9 +35,12 @@ net::Request auth_request(const ForwardAuth& auth, const Flow& flow) {
   out.headers.set("Host", expanded(auth.authority));
   out.headers.set("X-Forwarded-Method", flow.request.method);
   out.headers.set("X-Forwarded-Uri", auth.is_nginx ? flow.target : flow.request.target);
+  // Rules by host in the authentication server must see the spelling that chose the route.
+  if (const std::string host = to_lower(out.headers.get("X-Forwarded-Host")); host == flow.authority)
+    out.headers.set("X-Forwarded-Host", host);
   if (!auth.trusts_forwarded) {
     out.headers.set("X-Forwarded-For", flow.peer);
-    out.headers.set("X-Forwarded-Host", host);
+    out.headers.set("X-Forwarded-Host", to_lower(flow.request.headers.get("Host")));
     out.headers.set("X-Forwarded-Proto", flow.is_encrypted ? "https" : "http");
   }
   // Some servers prefer these to the X-Forwarded headers, so a client must not choose them.
@@ -51,7 +51,7 @@ net::Request auth_request(const ForwardAuth& auth, const Flow& flow) {
     out.headers.add("X-Original-Method", flow.request.method);
     out.headers.set("X-Auth-Request-Redirect", flow.target);
   }
-  if (auth.is_loopback) out.headers.set(kLoopHeader, "1");
+  if (auth.is_loopback) out.headers.set(kAuthRequestHeader, flow.route.host.empty() ? "1" : kOfNamedHost);
   return out;
 }
 
@@ -116,7 +116,7 @@ void take_identity(const ForwardAuth& auth, Flow& flow, const net::Headers& gran
 }
 
 rt::Task<Verdict> authorize_request(std::shared_ptr<ForwardAuth> auth, Flow& flow) {
-  if (flow.request.headers.has(kLoopHeader))
+  if (flow.request.headers.has(kAuthRequestHeader))
     co_return plain_response(500, "the route of the authentication server requires authentication itself");
   auto asked = co_await rt::with_timeout(flow.context.clock, kAuthTime, ask_auth_server(*auth, flow));
   if (!asked || !asked->ok() || (*asked)->status < 200)

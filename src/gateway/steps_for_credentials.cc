@@ -129,7 +129,8 @@ struct ClientCertificates {
 
 Result<Step> make_basic_auth(const api::Json& description) {
   auto auth = std::make_shared<BasicAuth>();
-  std::string_view users = api::str(description, "users");
+  const std::string file = base64_decode(api::str(description, "users")).value_or("");
+  std::string_view users = file;
   if (users.starts_with("\xEF\xBB\xBF")) users.remove_prefix(3);
   int number = 0;
   for (const std::string_view line : split(users, '\n')) {

@@ -12,8 +12,6 @@
 namespace mk::gateway {
 namespace {
 
-constexpr std::int64_t kPatternMemory = 1 << 20;
-
 std::string_view without_slash(std::string_view path) {
   return path.ends_with('/') ? path.substr(0, path.size() - 1) : path;
 }
@@ -66,11 +64,31 @@ std::int64_t implied_priority(const Route& route) {
   return static_cast<std::int64_t>(host + route.path.size() + (route.type == Route::Path::kExact ? 8 : 14));
 }
 
+const std::pair<const std::string, std::string>* find_alias(const Table& table, const std::string& host) {
+  if (table.aliases.empty()) return nullptr;
+  const auto end = table.aliases.end();
+  auto found = table.aliases.find(host);
+  auto dot = host.find('.', 1);
+  if (found == end && dot != std::string::npos) found = table.aliases.find("*" + host.substr(dot));
+  for (; found == end && dot != std::string::npos; dot = host.find('.', dot + 1))
+    found = table.aliases.find(host.substr(dot));
+  return found == end ? nullptr : &*found;
+}
+
 const Route* best_route(const Table& table, const Asked& asked) {
   const Route* usual = first_that_fits(table.routes, asked);
+  // An alias yields to a route that names the request's host at least as exactly.
+  std::optional<Asked> aliased;
+  if (const auto* alias = find_alias(table, asked.host);
+      alias != nullptr && (usual == nullptr || rank_of_host(alias->first) < rank_of_host(usual->host))) {
+    aliased.emplace(Asked{alias->second, asked.request, asked.door, asked.peer});
+    const Route* route = first_that_fits(table.routes, *aliased);
+    if (route != nullptr && route->host == aliased->host) usual = route;
+  }
   for (const Route& route : table.ranked) {
     if (usual != nullptr && route.priority < implied_priority(*usual)) break;
-    if (route.has(asked.host, asked.door.port) && route.rule->matches(asked)) return &route;
+    const Asked& seen = aliased && !route.host.empty() && route.host == aliased->host ? *aliased : asked;
+    if (route.has(seen.host, seen.door.port) && route.rule->matches(seen)) return &route;
   }
   return usual;
 }
@@ -119,14 +137,6 @@ bool fits_host(std::string_view wanted, std::string_view host) {
   return dot != 0 && dot != std::string_view::npos && host.substr(dot) == wanted.substr(1);
 }
 
-std::shared_ptr<const re2::RE2> make_pattern(const std::string& text) {
-  re2::RE2::Options options;
-  options.set_log_errors(false);
-  options.set_max_mem(kPatternMemory);
-  auto out = std::make_shared<const re2::RE2>(text, options);
-  return out->ok() ? out : nullptr;
-}
-
 void Route::compile_path() {
   if (type == Path::kPattern) pattern = make_pattern(path);
   if (type == Path::kPatternPrefix && make_pattern(path)) pattern = make_pattern("(?i)(?:" + path + ").*");
@@ -147,13 +157,11 @@ bool Route::fits(const Asked& asked) const {
 
 const Route* Table::find(const Asked& asked) const {
   if (has_forbidden) {
-    std::string host = asked.host;
-    if (host.ends_with('.')) host.pop_back();
     net::Request resolved(asked.request.method, normalize_escapes(resolved_path(asked.request.path())));
-    if (host != asked.host || resolved.target != asked.request.path()) {
+    if (resolved.target != asked.request.path()) {
       resolved.target.append("?").append(asked.request.query());
       resolved.headers = asked.request.headers;
-      const Route* route = best_route(*this, {std::move(host), resolved, asked.door, asked.peer});
+      const Route* route = best_route(*this, {asked.host, resolved, asked.door, asked.peer});
       if (route != nullptr && route->forbidden) return route;
       // The backend gets the path as it was sent. If that belongs to another restricted route, neither
       // route's steps are enough.
@@ -229,6 +237,7 @@ bool Table::speaks_http(const std::string& host, int port) const {
     return !each.host.empty() && each.port == port && fits_host(each.host, host);
   };
   return std::any_of(own_hosts.begin(), own_hosts.end(), is_named) ||
+         (port == kHttpsPort && find_alias(*this, host) != nullptr) ||
          std::ranges::any_of(ranked, [&](const Route& route) { return route.has(host, port); }) ||
          std::any_of(routes.begin(), routes.end(), [&](const Route& route) { return route.has(host, port); });
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -10,10 +11,7 @@
 #include "mk/net/edge.h"
 #include "mk/net/forward.h"
 #include "mk/pki/certificate.h"
-
-namespace re2 {
-class RE2;
-}
+#include "patterns.h"
 
 namespace mk::gateway {
 
@@ -32,9 +30,31 @@ struct Affinity {
   std::string hash_by;             // text with nginx's variables
 };
 
+using StepDescription = std::shared_ptr<const api::Json>;  // see step.h; routes share equal ones
+
+// Addresses such as "10.42.0.5:8080". The list is immutable, and copies share it.
+class Endpoints {
+ public:
+  Endpoints() = default;
+  Endpoints(std::vector<std::string> all)
+      : all_(std::make_shared<const std::vector<std::string>>(std::move(all))) {}
+  Endpoints(std::initializer_list<std::string> all) : Endpoints(std::vector(all)) {}
+
+  const std::vector<std::string>& all() const {
+    static const std::vector<std::string> kNone;
+    return all_ ? *all_ : kNone;
+  }
+  bool empty() const { return size() == 0; }
+  std::size_t size() const { return all_ ? all_->size() : 0; }
+  const std::string& operator[](std::size_t index) const { return (*all_)[index]; }
+
+ private:
+  std::shared_ptr<const std::vector<std::string>> all_;
+};
+
 // Pods that answer alike.
 struct Backend {
-  std::vector<std::string> endpoints;  // "10.42.0.5:8080"; none: nobody is there to answer
+  Endpoints endpoints;  // none: nobody is there to answer
   net::Protocol protocol = net::Protocol::kHttp1;
   std::shared_ptr<const net::ServerProof> proof;  // nullptr: without TLS
   std::int64_t weight = 1;  // how often they are asked, beside the other backends of a route
@@ -61,9 +81,6 @@ struct Value {
   std::shared_ptr<const re2::RE2> pattern;  // the whole of it; nullptr: it is `value`
 };
 
-// An expression of a route (RE2); nullptr when it is none.
-std::shared_ptr<const re2::RE2> make_pattern(const std::string& text);
-
 struct Door {
   int port = kHttpPort;
   bool encrypted = false;
@@ -72,7 +89,7 @@ struct Door {
 };
 
 struct Asked {
-  std::string host;  // without a port, in lower case
+  std::string host;  // as host_of() returns it
   const net::Request& request;
   Door door;
   std::string peer = {};  // the client's address, if the table has ranked routes
@@ -104,8 +121,8 @@ struct Route {
   bool forbidden = false;
   bool guarded = false;  // a step restricts access, so the route also takes other spellings of its path
 
-  std::string name;      // "ingress/shop/front", for logs and metrics
-  api::JsonArray steps;  // see step.h
+  std::string name;  // "ingress/shop/front", for logs and metrics
+  std::vector<StepDescription> steps;
   std::vector<Backend> auth_servers;
   // A ranked route has a rule instead of a host and a path.
   std::string rule_text;
@@ -147,6 +164,8 @@ struct Table {
   // has a higher priority.
   std::vector<Route> ranked;
   std::vector<Route> tunnels;  // the same of connections that are passed on whole, by host and port
+  // Further names, written as in a Route, for all routes of a host.
+  std::map<std::string, std::string> aliases;
   std::vector<Certificate> certificates;
   std::vector<OwnHost> own_hosts;
   std::vector<Door> doors;  // beside those of Ingresses
@@ -160,7 +179,7 @@ struct Table {
 
   bool has_forbidden = false;  // whether any route is forbidden or guarded
 
-  // nullptr: nobody. A forbidden or guarded route also takes the other spellings of its host and path.
+  // nullptr: nobody. A forbidden or guarded route also takes the other spellings of its path.
   const Route* find(const Asked& asked) const;
   void note_restrictions();  // sets has_forbidden
   const Route* find_tunnel(const std::string& host, int port) const;

@@ -18,7 +18,7 @@ Route route(const std::string& host, const std::string& path, bool exact = false
 
 std::string found(const Table& table, const char* host, const net::Request& request, bool encrypted = false) {
   const Route* one = table.find(Asked{host, request, {encrypted ? kHttpsPort : kHttpPort, encrypted}});
-  return one == nullptr ? "nobody" : one->backends.at(0).endpoints.at(0);
+  return one == nullptr ? "nobody" : one->backends.at(0).endpoints.all().at(0);
 }
 
 std::string found(const Table& table, const char* host, const char* path) {

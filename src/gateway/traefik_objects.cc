@@ -4,6 +4,7 @@
 #include "dialects.h"
 #include "mk/api/secrets.h"
 #include "mk/base/strings.h"
+#include "mk/base/utf8.h"
 #include "mk/pki/web_clients.h"
 
 namespace mk::gateway {
@@ -107,16 +108,24 @@ struct TraefikObject {
     return found.ok() ? *found : api::Object();
   }
 
-  std::string users(const api::Json& fields) const {
-    const api::Object found = secret(api::str(fields, "secret"));
-    if (!found) return "";
+  Result<std::string> users(const api::Json& fields) const {
+    MK_ASSIGN(const api::Object found,
+              translation.secret({std::string(object.ns()), string_at(fields, "secret")}));
     if (found.text_at("type") == "kubernetes.io/basic-auth")
       return api::secret_value(found, "username") + ":" +
              pki::sha1_password_hash(api::secret_value(found, "password"));
     const api::JsonObject& data = api::object(found.json(), "data");
-    if (data.size() == 1) return api::secret_value(found, data.begin()->key());
-    policy.refuse(source, "the Secret must have exactly one key");
-    return "";
+    if (data.size() != 1) return invalid("the Secret must have exactly one key");
+    return api::secret_value(found, data.begin()->key());
+  }
+
+  void basic_auth(api::Json step) const {
+    policy.guard_shared(source,
+                        policy.steps.get("Middleware " + object.key().str(), [&]() -> Result<api::Json> {
+                          MK_ASSIGN(const std::string file, users(step));
+                          api::set(step, "users", api::text(base64_encode(file)));
+                          return step;
+                        }));
   }
 
   std::shared_ptr<const net::ServerProof> auth_tls(const api::Json& fields) const {
@@ -137,6 +146,7 @@ struct TraefikObject {
 void add_chained(const std::string& from, const Result<api::Object>& found, Translation& translation,
                  Policy& policy, int depth, int& count) {
   if (!found.ok()) return policy.refuse(from, found.error().message());
+  if (!translation.budget.read(found->bytes().size())) return;
   const TraefikObject middleware{*found, "the Middleware " + found->key().str() + " of " + from, translation,
                                  policy};
   const std::string& source = middleware.source;
@@ -160,8 +170,9 @@ void add_chained(const std::string& from, const Result<api::Object>& found, Tran
                                  policy);
   } else if (name == "passTLSClientCert") {
     if (api::flag(step, "pem")) policy.wish(source, {{"type", "clientCertificate"}, {"headers", "traefik"}});
+  } else if (name == "basicAuth") {
+    middleware.basic_auth(std::move(step));
   } else if (type->protects) {
-    if (name == "basicAuth") api::set(step, "users", api::text(middleware.users(step)));
     policy.guard(source, std::move(step));
   } else if (const auto added = policy.add(std::move(step)); !added.ok()) {
     policy.refuse(source, added.error().message());  // Traefik does not serve such a router either
@@ -170,6 +181,7 @@ void add_chained(const std::string& from, const Result<api::Object>& found, Tran
 
 void apply_tls_option(const TraefikObject& option) {
   Policy& policy = option.policy;
+  if (!option.translation.budget.read(option.object.bytes().size())) return;
   const api::Json spec = known_fields(option.source, option.object.part("spec"),
                                       {"spec", "s:minVersion l:cipherSuites o:clientAuth"}, policy);
   Result<void> read = policy.tls.policy.read_min_version(api::str(spec, "minVersion"));
@@ -187,12 +199,13 @@ void apply_tls_option(const TraefikObject& option) {
   for (const std::string& name : names) ca += ca_in(option.secret(name));
   policy.tls.asks_for_certificate = true;
   policy.guard(option.source, {{"type", "clientCertificate"},
-                               {"ca", api::text(ca)},
+                               {"ca", api::text(to_valid_utf8(ca))},
                                {"required", is_required},
                                {"verify", verifies}});
 }
 
 void apply_transport(const TraefikObject& transport, Backend& backend) {
+  if (!transport.translation.budget.read(transport.object.bytes().size())) return;
   const api::Json spec =
       known_fields(transport.source, transport.object.part("spec"),
                    {"spec",

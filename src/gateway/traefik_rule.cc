@@ -40,12 +40,12 @@ std::string_view without_final_dot(std::string_view host) {
 }
 
 Result<TraefikRule> make_leaf(const Matcher& matcher, std::string name, const std::string& value) {
-  static const auto kPlaceholder = make_pattern(R"((^|[^pP])\{[A-Za-z_]\w*[:}])");
+  static const re2::RE2 kPlaceholder(R"((^|[^pP])\{[A-Za-z_]\w*[:}])");
   TraefikRule out;
   out.kind = matcher.kind;
   out.name = std::move(name);
   out.value = value;
-  if (out.name.empty() && matches_part(*kPlaceholder, value))
+  if (out.name.empty() && matches_part(kPlaceholder, value))
     return invalid(value + " has a placeholder of Traefik 2; use HostRegexp or PathRegexp");
   if (matcher.is_pattern) {
     MK_ASSIGN(out.pattern, compile_pattern(value));

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "mk/base/strings.h"
+#include "mk/base/utf8.h"
 #include "mk/gateway/annotations.h"
 #include "mk/net/client.h"
 #include "step.h"
@@ -11,7 +12,9 @@ namespace mk::gateway {
 namespace {
 
 constexpr std::size_t kStepsMax = 64;
-constexpr int kAliasesMax = 4;  // Services of type ExternalName that lead to each other
+constexpr std::size_t kFindingsMax = 16, kListMax = 1024,
+                      kMessageMax = 1536;  // of one kind and object; bytes
+constexpr int kAliasesMax = 4;             // Services of type ExternalName that lead to each other
 constexpr std::string_view kCrdProvider = "@kubernetescrd";
 
 // Traefik writes each run of other characters than letters and digits as one dash.
@@ -30,26 +33,72 @@ std::shared_ptr<const net::ServerProof> unverified_tls(const std::string& server
   return std::make_shared<const net::ServerProof>(net::ServerProof{true, "", server_name, {}, "", ""});
 }
 
-Result<void> Policy::add(api::Json step) {
+Result<StepDescription> StepPool::get(api::Json step) {
+  constexpr std::size_t kParsedFactor = 4;
+  const std::string text = api::to_json(step);
+  if (!budget_.read(text.size())) return invalid("the object is too large");
+  const std::string digest = pki::sha256(text);
+  if (const auto known = by_digest_.find(digest); known != by_digest_.end()) return known->second;
+  if (!budget_.keep(kParsedFactor * text.size())) return invalid("the object is too large");
+  const auto compiled = compile_step(step);
+  Result<StepDescription> out = std::make_shared<const api::Json>(std::move(step));
+  if (!compiled.ok()) out = compiled.error();
+  if (!budget_.is_exceeded()) by_digest_.emplace(digest, out);
+  return out;
+}
+
+Result<StepDescription> StepPool::get(const std::string& name,
+                                      const std::function<Result<api::Json>()>& make) {
+  if (const auto known = by_name_.find(name); known != by_name_.end()) return known->second;
+  auto made = make();
+  Result<StepDescription> out = made.ok() ? get(std::move(*made)) : made.error();
+  if (budget_.keep(name.size())) by_name_.emplace(name, out);
+  return out;
+}
+
+Result<void> Policy::add_shared(const Result<StepDescription>& step) {
   if (route.steps.size() >= kStepsMax) return invalid("a route can have at most 64 middlewares");
-  MK_TRY(compile_step(step));
-  route.steps.push_back(std::move(step));
+  if (!step.ok()) return step.error();
+  route.steps.push_back(*step);
   return ok();
 }
 
 void Policy::guard(const std::string& source, api::Json step) {
+  guard_shared(source, steps.get(std::move(step)));
+}
+
+void Policy::guard_shared(const std::string& source, const Result<StepDescription>& step) {
   route.guarded = true;
-  if (const auto added = add(std::move(step)); !added.ok()) refuse(source, added.error().message());
+  if (const auto added = add_shared(step); !added.ok()) refuse(source, added.error().message());
 }
 
 void Policy::wish(const std::string& source, api::Json step) {
   if (const auto added = add(std::move(step)); !added.ok()) ignore(source, added.error().message());
 }
 
-Translation::Translation(const World& world_, const Environment& environment_, Table& table_)
-    : world(world_), environment(environment_), settings(environment_.settings), table(table_) {
+Translation::Translation(const World& world_, const Environment& environment_, Table& table_,
+                         std::size_t namespaces)
+    : budget(world_, namespaces),
+      closures(table_, namespaces),
+      world(budget.world()),
+      environment(environment_),
+      settings(environment_.settings),
+      table(table_) {
   for (const auto& [kind, objects] : environment.traefik)
     for (const api::Object& each : objects) by_id_[{kind, traefik_id(each.key().str())}].push_back(each);
+}
+
+bool Translation::run(const api::Object& object, const std::function<void()>& translate) {
+  const std::size_t routes = table.routes.size(), ranked = table.ranked.size(),
+                    tunnels = table.tunnels.size(), findings = report.findings.size();
+  auto failure = budget.run(object, translate);
+  if (!failure) return true;
+  table.routes.resize(routes);
+  table.ranked.resize(ranked);
+  table.tunnels.resize(tunnels);
+  report.findings.resize(findings);  // they may be consequences of the failure
+  report.findings.push_back(std::move(*failure));
+  return false;
 }
 
 api::Object Translation::find(const std::string& kind, const api::Key& key) const {
@@ -146,12 +195,14 @@ Backend Translation::backend_at(const api::Object& about, const std::string& hos
     return {};
   }
   Backend out;
-  if (!is_address && !environment.resolve) return out;
+  if (!is_address && (!environment.resolve || !budget.watch("host " + name))) return out;
+  std::vector<std::string> endpoints;
   for (const std::string& each : is_address ? std::vector{name} : environment.resolve(name))
     if (const auto address = IpAddress::parse(each);
         address && address->names_one_machine() && !address->str().starts_with("::ffff:") &&
         !(is_confined && net::is_in_ranges(each, environment.cluster_ranges)))
-      out.endpoints.push_back(endpoint_text(each, port));
+      endpoints.push_back(endpoint_text(each, port));
+  out.endpoints = std::move(endpoints);
   if (out.endpoints.empty())
     note(about, Finding::Kind::kBroken,
          "The host " + name + " has no address, or only a loopback, link-local or cluster-internal one");
@@ -195,26 +246,34 @@ void Translation::add_forward_auth(const api::Object& about, const std::string& 
 }
 
 bool Translation::add_certificate(const api::Key& secret, const std::vector<std::string>& hosts) {
+  if (certified_.contains({secret, hosts})) return true;
   auto found = secret.name.empty() ? std::nullopt : find_certificate(secret, world);
   if (!found) return false;
   if (!hosts.empty()) {
     const bool names_more = std::ranges::any_of(
         found->hosts, [&](const std::string& own) { return std::ranges::count(hosts, own) == 0; });
-    if (names_more && certificates_.insert(secret).second) by_own_names.emplace_back(*found).for_http = false;
+    if (names_more && !certificates_.contains(secret) && budget.keep(*found)) {
+      certificates_.insert(secret);
+      by_own_names.emplace_back(*found).for_http = false;
+    }
     found->hosts = hosts;
   }
+  if (!budget.keep(*found)) return false;
+  certified_.emplace(secret, hosts);
   table.certificates.push_back(std::move(*found));
   return true;
 }
 
 void Translation::want_acme(const api::Object& about, const std::vector<std::string>& hosts) {
   for (const std::string& host : hosts)
-    if (!host.empty()) report.acme_hosts.try_emplace(host, AcmeHost{about});
+    if (!host.empty() && budget.keep(kListMax + host.size()))
+      report.acme_hosts.try_emplace(host, AcmeHost{about});
 }
 
 Route Translation::conclude(const api::Object& about, Policy policy, const std::vector<std::string>& hosts) {
   const auto listed = [](const std::set<std::string>& items) {
-    return join({items.begin(), items.end()}, ", ");
+    const std::string all = join({items.begin(), items.end()}, ", ");
+    return all.size() <= kListMax ? all : std::string(utf8_head(all, kListMax)) + "...";
   };
   const bool is_ingress = about.kind() != "IngressRoute";
   if (!policy.refused.empty()) {
@@ -244,11 +303,14 @@ Route Translation::conclude(const api::Object& about, Policy policy, const std::
       if (all.policy.tls12_ciphers.empty()) all.policy.tls12_ciphers = wanted.tls12_ciphers;
     }
   }
+  budget.keep(policy.route);
   return std::move(policy.route);
 }
 
 void Translation::note(const api::Object& about, Finding::Kind kind, std::string message) {
-  if (noted_.insert(std::string(about.kind()) + about.key().str() + message).second)
+  message = to_valid_utf8(utf8_head(message, kMessageMax));
+  auto& noted = noted_[{std::string(about.kind()) + " " + about.key().str(), kind}];
+  if (noted.size() < kFindingsMax && noted.insert(message).second)
     report.findings.push_back({about, kind, std::move(message)});
 }
 

@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "budget.h"
+#include "closures.h"
 #include "mk/gateway/review.h"
 #include "settings.h"
 #include "text.h"
@@ -37,8 +39,25 @@ struct Report {
   std::map<std::string, AcmeHost> acme_hosts;
 };
 
+// The steps of one table. Each distinct one is checked, stored and charged once.
+class StepPool {
+ public:
+  explicit StepPool(Budget& budget) : budget_(budget) {}
+
+  Result<StepDescription> get(api::Json step);  // kInvalid names what is wrong
+  // For a step with the content of a Secret: `make` runs once for each `name`.
+  Result<StepDescription> get(const std::string& name, const std::function<Result<api::Json>()>& make);
+
+ private:
+  Budget& budget_;
+  std::map<std::string, Result<StepDescription>> by_digest_, by_name_;
+};
+
 // What the annotations or middlewares of one route ask for.
 struct Policy {
+  explicit Policy(StepPool& pool) : steps(pool) {}
+
+  StepPool& steps;
   Route route;  // with its steps and authentication servers
   net::HostTls tls;
   std::set<std::string> refused, ignored;  // each names its cause
@@ -50,14 +69,21 @@ struct Policy {
     ignored.insert(source + " (" + why + ")");
   }
   // Appends a step if it is valid. `source` names a step in messages.
-  Result<void> add(api::Json step);
+  Result<void> add(api::Json step) { return add_shared(steps.get(std::move(step))); }
+  Result<void> add_shared(const Result<StepDescription>& step);
   void guard(const std::string& source, api::Json step);  // the route is refused if the step is not valid
-  void wish(const std::string& source, api::Json step);   // the route is served without it then
+  void guard_shared(const std::string& source, const Result<StepDescription>& step);
+  void wish(const std::string& source, api::Json step);  // the route is served without it then
 };
 
 class Translation {
  public:
-  Translation(const World& world_, const Environment& environment_, Table& table_);
+  // `namespaces` is the number of those that have Ingresses or IngressRoutes.
+  Translation(const World& world_, const Environment& environment_, Table& table_, std::size_t namespaces);
+
+  // Runs the translation of one object within its budget. If it fails, its routes are removed again, the
+  // object gets a finding, and the result is false.
+  bool run(const api::Object& object, const std::function<void()>& translate);
 
   api::Object find(const std::string& kind, const api::Key& key) const;
   // By Traefik's name for an object, "NAMESPACE-NAME@kubernetescrd".
@@ -83,6 +109,9 @@ class Translation {
   Route conclude(const api::Object& about, Policy policy, const std::vector<std::string>& hosts);
   void note(const api::Object& about, Finding::Kind kind, std::string message);
 
+  Budget budget;
+  StepPool steps{budget};
+  Closures closures;
   const World& world;
   const Environment& environment;
   const Settings& settings;
@@ -95,8 +124,9 @@ class Translation {
   Backend follow(const api::Object& about, const api::Key& service, const api::Json& port, int aliases);
 
   std::map<std::pair<std::string, std::string>, std::vector<api::Object>> by_id_;  // by kind and id
-  std::set<std::string> noted_;
-  std::set<api::Key> certificates_;
+  std::map<std::pair<std::string, Finding::Kind>, std::set<std::string>> noted_;   // by object
+  std::set<api::Key> certificates_;                                    // that are in `by_own_names`
+  std::set<std::pair<api::Key, std::vector<std::string>>> certified_;  // Secrets and hosts in the table
 };
 
 std::shared_ptr<const net::ServerProof> unverified_tls(const std::string& server_name);

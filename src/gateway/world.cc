@@ -47,7 +47,8 @@ Backend find_backend(const api::Key& key, const Json& wanted, const World& world
   return out;
 }
 
-std::vector<std::string> find_endpoints(const EndpointSource& source, const World& world) {
+Endpoints find_endpoints(const EndpointSource& source, const World& world) {
+  if (world.endpoints) return world.endpoints(source);
   auto out = api::ready_endpoints(world.slices(source.first), source.second);
   std::sort(out.begin(), out.end());
   return out;

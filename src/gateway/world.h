@@ -16,6 +16,8 @@ inline constexpr const char* kClassName = "mk";  // of Ingresses and Gateways
 struct World {
   std::function<api::Object(api::Key)> service, secret, config_map;
   std::function<std::vector<api::Object>(api::Key service)> slices;
+  std::function<Endpoints(const EndpointSource&)> endpoints =
+      nullptr;  // optional: a cache of find_endpoints()
 };
 
 // That of a Service: {"name": ...} or {"number": ...}; nullptr if there is none.
@@ -23,7 +25,7 @@ const api::Json* find_port(const api::Object& service MK_INSIDE, const api::Json
 
 // The ready pods behind a port of a Service. Broken if there is no such port.
 Backend find_backend(const api::Key& service, const api::Json& port, const World& world);
-std::vector<std::string> find_endpoints(const EndpointSource& source, const World& world);
+Endpoints find_endpoints(const EndpointSource& source, const World& world);
 
 // The certificate in a Secret, for the hosts that it names; nullopt if the Secret has no whole one.
 std::optional<Certificate> find_certificate(const api::Key& secret, const World& world);

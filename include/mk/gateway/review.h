@@ -17,7 +17,8 @@ struct Finding {
   };
   api::Object about;
   Kind kind;
-  std::string message;  // whole sentences
+  std::string message;           // whole sentences
+  const char* reason = nullptr;  // of its event, if the kind does not tell it
 };
 
 // Whether review() reads objects of a resource such as "ingresses.networking.k8s.io".

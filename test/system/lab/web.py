@@ -5,6 +5,7 @@ import hashlib
 import http.client
 import http.server
 import json
+import os
 import socket
 import ssl
 import threading
@@ -153,10 +154,14 @@ class OnOwnGateway(unittest.TestCase):
     backend each, and "both" has the two."""
 
     maxDiff = None
+    failpoints = None  # the value of MK_FAILPOINTS
 
     @classmethod
     def setUpClass(cls):
-        cls.cluster = Cluster(fixture.lab, cls.__name__.lower()[:12]).start()
+        cls.cluster = Cluster(fixture.lab, cls.__name__.lower()[:12])
+        if cls.failpoints:
+            cls.cluster.environment = lambda: {**os.environ, "MK_FAILPOINTS": cls.failpoints}
+        cls.cluster.start()
         cls.addClassCleanup(cls.cluster.host.end)
         cls.api, cls.host, cls.own = cls.cluster.api, cls.cluster.host, fixture.lab.NETWORK + ".1"
         second = fixture.lab.NETWORK + ".253"  # the endpoints of one Service need different addresses

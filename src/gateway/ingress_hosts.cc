@@ -1,0 +1,102 @@
+#include "ingress_hosts.h"
+
+#include <algorithm>
+
+#include "mk/base/strings.h"
+
+namespace mk::gateway {
+namespace {
+
+// The protections of a server block that the gateway cannot enforce.
+constexpr const char* kRefusedForHost[] = {"server-snippet", "auth-tls-match-cn", "ssl-ciphers"};
+constexpr std::size_t kAliasBytes = 256;
+
+std::set<std::string> hosts_of_ingress(const api::Object& ingress) {
+  std::set<std::string> out;
+  for (const api::Json& rule : api::list(ingress.json(), "spec.rules"))
+    out.insert(to_lower(api::str(rule, "host")));
+  return out;
+}
+
+std::string refusal_for_host(const api::Object& ingress, const Annotations& annotations) {
+  const ForeignAnnotations all = annotations.rest();
+  for (const std::string& name : all.protective)
+    for (const char* refused : kRefusedForHost)
+      if (to_lower(name) == kNginxPrefix + std::string(refused))
+        return name + " of the Ingress " + ingress.key().str() + " (it applies to the whole host)";
+  return "";
+}
+
+}  // namespace
+
+std::string_view class_of(const api::Object& ingress) {
+  const std::string_view name = ingress.text_at("spec.ingressClassName");
+  return name.empty() ? ingress.annotation("kubernetes.io/ingress.class") : name;
+}
+
+std::string nginx_option(const api::Object& ingress, Annotations& annotations, const char* name) {
+  return class_of(ingress) == "traefik" ? ""
+                                        : annotations.take(kNginxPrefix + std::string(name)).value_or("");
+}
+
+IngressHosts::IngressHosts(const std::vector<api::Object>& ingresses, Translation& translation)
+    : translation_(translation) {
+  for (const api::Object& ingress : ingresses)
+    for (const std::string& host : hosts_of_ingress(ingress)) hosts_.try_emplace(host);
+  for (const api::Object& ingress : ingresses) {
+    if (class_of(ingress) == "traefik") continue;  // Traefik applies none of these annotations to a host
+    const auto hosts = hosts_of_ingress(ingress);
+    if (!translation.run(ingress, [&] { merge(ingress, hosts); })) close(ingress, hosts);
+  }
+}
+
+void IngressHosts::merge(const api::Object& ingress, const std::set<std::string>& hosts) {
+  Annotations annotations(ingress);
+  const bool is_canary = parse_boolean(nginx_option(ingress, annotations, "canary")) == true;
+  const bool has_patterns = parse_boolean(nginx_option(ingress, annotations, "use-regex")) == true ||
+                            !nginx_option(ingress, annotations, "rewrite-target").empty();
+  const std::string refused = is_canary ? "" : refusal_for_host(ingress, annotations);
+  const auto aliases = split_list(to_lower(nginx_option(ingress, annotations, "server-alias")));
+  Policy unused(translation_.steps);
+  const auto certificates = read_client_certificates(ingress, annotations, translation_, unused);
+  if (translation_.budget.is_exceeded()) return;
+  for (const std::string& host : hosts) {
+    HostSettings& settings = hosts_.at(host);
+    settings.has_patterns |= has_patterns;
+    if (settings.refused.empty()) settings.refused = refused;
+    if (!settings.client_certificates) settings.client_certificates = certificates;
+  }
+  const api::JsonArray& rules = api::list(ingress.json(), "spec.rules");
+  if (is_canary || rules.empty()) return;
+  const std::string first_host = to_lower(api::str(rules.front(), "host"));
+  for (const std::string& alias : aliases)
+    if (!hosts_.contains(alias) && translation_.budget.keep(kAliasBytes + alias.size()))
+      translation_.table.aliases.try_emplace(alias, first_host);
+}
+
+// The other Ingresses of a host must not be served without a protection that this one may ask for.
+void IngressHosts::close(const api::Object& ingress, const std::set<std::string>& hosts) {
+  failed_.insert(ingress.key());
+  const Annotations annotations(ingress);
+  const auto has = [&](const char* name) {
+    return annotations.peek(kNginxPrefix + std::string(name)).has_value();
+  };
+  if (!has("auth-tls-secret") && std::ranges::none_of(kRefusedForHost, has)) return;
+  for (const std::string& host : hosts)
+    hosts_.at(host).refused = "the annotations of the Ingress " + ingress.key().str() + " for the whole host";
+}
+
+bool IngressHosts::reserve(const std::string& name) {
+  return !translation_.table.aliases.contains(name) && hosts_.try_emplace(name).second;
+}
+
+void IngressHosts::share_tls_options() const {
+  auto& options = translation_.table.edge.hosts;
+  for (const auto& [alias, host] : translation_.table.aliases)
+    if (const auto found = options.find(host); found != options.end()) {
+      const net::HostTls of_host = found->second;
+      options.try_emplace(alias, of_host).first->second.asks_for_certificate |= of_host.asks_for_certificate;
+    }
+}
+
+}  // namespace mk::gateway

@@ -1,0 +1,61 @@
+"""An object that is too large, malformed or the cause of an exception fails alone."""
+
+import base64
+import unittest
+
+from lab import fixture
+from lab.cluster import tail
+from lab.wait import eventually
+from lab.web import NGINX, OnOwnGateway
+
+INGRESSES = "/apis/networking.k8s.io/v1/namespaces/default/ingresses"
+
+
+def need_failpoints():
+    with open(fixture.lab.mk, "rb") as program:
+        if b"a failpoint was reached" not in program.read():
+            raise unittest.SkipTest("this build of mk has no failpoints")
+
+
+class LargeObjects(OnOwnGateway):
+    def many_paths(self, name, count, annotations):
+        backend = {"service": {"name": "one", "port": {"number": 80}}}
+        paths = [{"path": f"/{number}", "pathType": "Prefix", "backend": backend} for number in range(count)]
+        self.api.create(INGRESSES, {"metadata": {"name": name, "annotations": annotations},
+                                    "spec": {"rules": [{"host": name + ".example", "http": {"paths": paths}}]}})
+
+    def test_large_ingresses_and_a_latin_1_secret_leave_the_others_alone(self):
+        self.many_paths("aliases", 500, {NGINX + "server-alias": ",".join(f"a{n}.example" for n in range(3000))})
+        self.many_paths("huge", 6000, {})
+        users = base64.b64encode(b"ren\xe9:{SHA}HvQa9Bdf4WS/FKJg/fImIYlhwQY=\n").decode()
+        self.api.create("/api/v1/namespaces/default/secrets", {"metadata": {"name": "users"}, "data": {"auth": users}})
+        self.ingress("wiki", {NGINX + "auth-type": "basic", NGINX + "auth-secret": "users"})
+        self.ingress("shop")
+        self.answers("http://shop.example/")
+        self.answers("http://a2999.example/499")
+        self.answers("http://wiki.example/", headers={"Authorization": b"Basic " + base64.b64encode(b"ren\xe9:winter")})
+        self.answers("http://huge.example/1", 403)
+        self.sees_event("huge", "LimitExceeded", "8 MiB")
+
+
+class FaultyRoute(OnOwnGateway):
+    failpoints = "throw:gateway:Ingress default/faulty"
+
+    def test_an_exception_closes_one_ingress_and_the_others_answer(self):
+        need_failpoints()
+        self.ingress("shop")
+        self.ingress("faulty", host="shop.example", path="/admin")
+        self.answers("http://shop.example/admin", 403)
+        self.sees_event("faulty", "InternalError", "failpoint")
+        self.ingress("later")
+        self.answers("http://later.example/")
+        self.assertEqual(self.ask("http://shop.example/").status, 200)
+
+
+class UnreadTable(OnOwnGateway):
+    failpoints = "throw:gateway:routing table"
+
+    def test_a_table_that_was_not_applied_is_a_failure(self):
+        need_failpoints()
+        self.ingress("shop")
+        eventually(lambda: "did not apply the table" in tail(self.cluster.log, 100), 30, "the failure in the log")
