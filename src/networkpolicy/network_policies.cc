@@ -3,7 +3,9 @@
 #include <algorithm>
 
 #include "filter.h"
+#include "mk/base/fault.h"
 #include "mk/base/log.h"
+#include "mk/client/event_recorder.h"
 #include "mk/client/informer.h"
 #include "mk/netlink/firewall.h"
 #include "mk/rt/event.h"
@@ -80,6 +82,7 @@ class NetworkPoliciesImpl final : public NetworkPolicies {
  private:
   void touch();
   void see_policy(const api::Object& before, const api::Object& after);
+  void put_policy(const api::Object& object);
   void see_pod(const api::Object& before, const api::Object& after);
   void see_namespace(const api::Object& before, const api::Object& after);
   rt::Task<Result<void>> apply();
@@ -104,6 +107,7 @@ class NetworkPoliciesImpl final : public NetworkPolicies {
   std::string failure_;
   rt::Event changed_, applied_;
   rt::Group group_;
+  std::optional<client::EventRecorder> events_;  // made for the first event
 };
 
 NetworkPoliciesImpl::NetworkPoliciesImpl(rt::Loop& loop, rt::Clock& clock, rt::Random& random,
@@ -139,9 +143,25 @@ void NetworkPoliciesImpl::touch() {
 }
 
 void NetworkPoliciesImpl::see_policy(const api::Object& before, const api::Object& after) {
-  for (Filter& filter : filters_)
-    after ? filter.put_policy(after.key(), read_policy(after)) : filter.remove_policy(before.key());
+  if (after) {
+    put_policy(after);
+  } else {
+    for (Filter& filter : filters_) filter.remove_policy(before.key());
+  }
   touch();
+}
+
+void NetworkPoliciesImpl::put_policy(const api::Object& object) {
+  const auto put = contain("networkpolicy", "NetworkPolicy " + object.key().str(), [&]() -> Result<void> {
+    MK_ASSIGN(const Policy policy, read_policy(object));
+    for (Filter& filter : filters_) filter.put_policy(object.key(), policy);
+    return ok();
+  });
+  if (put.ok()) return;
+  for (Filter& filter : filters_) filter.put_policy(object.key(), read_closed_policy(object));
+  if (!events_) events_.emplace(client_, clock_, group_, "network-policies", node_name_);
+  events_->warning(object, put.error().is(Reason::kInvalid) ? "LimitExceeded" : "InternalError",
+                   "This NetworkPolicy isolates its pods but allows nothing: " + put.error().message());
 }
 
 void NetworkPoliciesImpl::see_pod(const api::Object& before, const api::Object& after) {

@@ -181,6 +181,28 @@ TEST_CASE("a policy keeps a pod from addresses, except some", "[networkpolicy][r
   });
 }
 
+TEST_CASE("a thousand exceptions are enforced, and a policy beyond the bound closes its pods",
+          "[networkpolicy][root]") {
+  if (skipped()) return;
+  std::string except = "10.42.1.5/32", ports = "{port: 8080}";
+  for (int i = 0; i < 1000; ++i)
+    except += ", 10.43." + std::to_string(i / 4) + "." + std::to_string(i % 4 * 8) + "/32";
+  for (int port = 10000; port < 30000; ++port) ports += ", {port: " + std::to_string(port) + "}";
+  Node node;
+  node.policy("out",
+              "{podSelector: {matchLabels: {app: shop}}, policyTypes: [Egress], egress: [{to: [{ipBlock: "
+              "{cidr: 10.42.0.0/15, except: [" +
+                  except + "]}}]}]}");
+  node.policy("huge",
+              "{podSelector: {matchLabels: {app: shop}}, policyTypes: [Ingress], ingress: [{ports: [" +
+                  ports + "]}]}");
+  node.run([&]() -> rt::Task<> {
+    CHECK(co_await node.soon(node.shop_pod, "10.42.1.5", 8080, "timeout") == "timeout");
+    CHECK(call(node.shop_pod, "10.42.0.11") == "web 10.42.0.12");
+    CHECK(call(node.far_pod, "10.42.0.12") == "timeout");
+  });
+}
+
 TEST_CASE("a new pod is closed before it runs, and all rules go with the last policy",
           "[networkpolicy][root]") {
   if (skipped()) return;

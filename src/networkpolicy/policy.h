@@ -7,6 +7,7 @@
 #include "mk/api/object.h"
 #include "mk/api/selector.h"
 #include "mk/base/ip.h"
+#include "mk/base/result.h"
 
 // NetworkPolicies as the API has them, read once.
 namespace mk::networkpolicy {
@@ -45,7 +46,10 @@ struct Policy {
   std::optional<std::vector<Rule>> ingress, egress;
 };
 
-Policy read_policy(const api::Object& object);
+// kInvalid: the policy needs too many rules or sets (docs/overload.md).
+Result<Policy> read_policy(const api::Object& object);
+// Isolates the same pods in the same directions, and allows nothing.
+Policy read_closed_policy(const api::Object& object);
 
 int protocol_number(std::string_view name);  // "": TCP
 
