@@ -10,7 +10,8 @@ namespace mk::dns {
 namespace {
 
 constexpr std::uint32_t kTtl = 5;
-constexpr int kChainMax = 8;  // ExternalNames that name each other
+constexpr int kChainMax = 8;                  // ExternalNames that name each other
+constexpr std::size_t kSrvRecordsMax = 4096;  // more than fit into the largest message
 constexpr std::string_view kVersion = "1.1.0";
 
 bool wants(std::uint16_t asked, std::uint16_t type) {
@@ -196,7 +197,7 @@ void Answerer::service_ports(const Question& question, const api::Key& key, cons
   for (const auto& candidate : service.ports) {
     if (!matches(candidate, port, protocol) || target.empty()) continue;
     any = true;
-    if (wants(question.type, kSrv))
+    if (wants(question.type, kSrv) && answer.answers.size() < kSrvRecordsMax)
       answer.answers.emplace_back(question.name, kSrv, kTtl, srv_rdata(0, 100, candidate.port, target));
   }
   if (!any && !protocol.empty()) answer.rcode = kNxDomain;
@@ -214,6 +215,10 @@ void Answerer::headless_ports(const Question& question, const api::Key& key, con
       any |= !slice.endpoints.empty();
       if (!wants(question.type, kSrv)) continue;
       for (const auto& endpoint : slice.endpoints) {
+        if (answer.answers.size() >= kSrvRecordsMax) {
+          answer.truncated = true;
+          break;
+        }
         const auto target = name_from_text(service_name(key, endpoint.label));
         if (!target) continue;
         answer.answers.emplace_back(question.name, kSrv, kTtl, srv_rdata(0, 100, candidate.port, *target));

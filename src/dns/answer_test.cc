@@ -208,3 +208,25 @@ TEST_CASE("the endpoints come in changing order", "[dns]") {
   CHECK(std::count(orders.begin(), orders.end(), "10.42.0.5") > 10);  // shuffled
   CHECK(std::count(orders.begin(), orders.end(), "10.42.0.6") > 10);
 }
+
+TEST_CASE("the records of a slice and of an answer are bounded") {
+  std::string ports = "{name: p0, port: 1}", endpoints;
+  for (int i = 1; i < 100; ++i)
+    ports += ", {name: p" + std::to_string(i) + ", port: " + std::to_string(i + 1) + "}";
+  for (int i = 0; i < 1000; ++i) {
+    const std::string end = std::to_string(i / 250) + "." + std::to_string(i % 250);
+    endpoints +=
+        (i > 0 ? ", " : "") + ("{addresses: [10.1." + end + ", 10.2." + end + ", 10.3." + end + "]}");
+  }
+  const std::string yaml =
+      "{metadata: {namespace: default, name: s, labels: {kubernetes.io/service-name: none}}, ports: [" +
+      ports + "], endpoints: [" + endpoints + "]}";
+  bool is_cut = false;
+  CHECK(read_slice(object(yaml), &is_cut).endpoints.size() == kSliceAddressesMax);
+  CHECK(is_cut);
+  Fixture fixture;
+  fixture.slice(yaml);
+  const Answer answer = fixture.ask("none.default.svc.cluster.local", kSrv);
+  CHECK(answer.answers.size() == 4096);
+  CHECK(answer.truncated);
+}

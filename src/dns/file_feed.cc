@@ -1,6 +1,7 @@
 #include "file_feed.h"
 
 #include "configuration.h"
+#include "mk/base/fault.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/dns/review.h"
@@ -38,7 +39,10 @@ FileFeed::FileFeed(client::Client& client, rt::Clock& clock, rt::Random& random,
       custom_(client, clock, random, {"", "v1", "configmaps"}, "kube-system", only_named("coredns-custom")),
       nodes_(client, clock, random, {"", "v1", "configmaps"}, "kube-system", only_named("mk-node-hosts")) {
   custom_.on_change([this, changed](const api::Object&, const api::Object& after) {
-    if (after) report(after);
+    if (after) {
+      const auto reported = contain("dns", "ConfigMap " + after.key().str(), [&] { report(after); });
+      if (!reported.ok()) warn(after, "InternalError", reported.error().message());
+    }
     custom_changed_ = true;
     changed();
   });
@@ -69,6 +73,10 @@ std::string FileFeed::take_updates() {
     append_files(out, kNodeHostsFile, files);
   }
   return out;
+}
+
+void FileFeed::warn(const api::Object& about, const char* reason, std::string message) {
+  if (events_) events_->warning(about, reason, std::move(message));
 }
 
 void FileFeed::report(const api::Object& custom) {

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "mk/base/fault.h"
+
 namespace mk::dns {
 
 namespace {
@@ -38,8 +40,12 @@ Query Responder::read(std::string_view packet, bool udp) {
     query.size_max =
         message.edns ? std::clamp<std::size_t>(message.edns->udp_size, kUdpMin, kUdpMax) : kUdpMin;
   query.resolution.answer.rcode = protocol_error(message);
-  if (query.resolution.answer.rcode == kNoError)
-    query.resolution = resolve(answerer_, synced_(), message.questions[0]);
+  if (query.resolution.answer.rcode == kNoError) {
+    auto resolved =
+        contain("dns", "query", [&] { return resolve(answerer_, synced_(), message.questions[0]); });
+    query.resolution.answer.rcode = kServFail;
+    if (resolved.ok()) query.resolution = std::move(*resolved);
+  }
   query.ready = !query.resolution.upstreams;
   if (query.ready) query.reply = encode_answer(query);
   return query;

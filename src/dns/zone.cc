@@ -55,7 +55,7 @@ Service read_service(const api::Object& object) {
 }
 
 // An absent `ready` counts as ready; publishNotReadyAddresses is already in it, by the slice's maker.
-Slice read_slice(const api::Object& object) {
+Slice read_slice(const api::Object& object, bool* is_cut) {
   Slice slice;
   slice.ports = read_ports(api::list(object.json(), "ports"));
   for (const auto& item : api::list(object.json(), "endpoints")) {
@@ -65,6 +65,10 @@ Slice read_slice(const api::Object& object) {
       if (!address.is_string()) continue;
       auto bytes = address_bytes(std::string_view(address.get_string().data(), address.get_string().size()));
       if (!bytes) continue;
+      if (slice.endpoints.size() == kSliceAddressesMax) {
+        if (is_cut != nullptr) *is_cut = true;
+        return slice;
+      }
       Endpoint endpoint;
       endpoint.label = hostname.empty() ? dashed(*bytes) : hostname;
       endpoint.address = std::move(*bytes);

@@ -44,7 +44,9 @@ struct AddressName {
 };
 
 Service read_service(const api::Object& object);
-Slice read_slice(const api::Object& object);
+inline constexpr std::size_t kSliceAddressesMax = 2000;
+// `is_cut` is set if the slice has more than kSliceAddressesMax ready addresses.
+Slice read_slice(const api::Object& object, bool* is_cut = nullptr);
 
 class Configuration;
 

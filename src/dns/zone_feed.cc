@@ -1,6 +1,7 @@
 #include "zone_feed.h"
 
 #include "mk/api/endpoints.h"
+#include "mk/base/fault.h"
 #include "updates.h"
 
 namespace mk::dns {
@@ -57,8 +58,9 @@ void ZoneFeed::mark_service(const api::Object& service, bool was_known) {
 }
 
 void ZoneFeed::on_service(const api::Object& before, const api::Object& after) {
+  const bool had_failed = failed_services_.erase((after ? after : before).key()) > 0;
   if (after) {
-    mark_service(after, static_cast<bool>(before));
+    mark_service(after, before && !had_failed);
   } else {
     changed_services_.insert(before.key());
   }
@@ -83,22 +85,43 @@ void ZoneFeed::rewind() {
   for (const auto& service : services_.all()) mark_service(service, false);
 }
 
+std::optional<Service> ZoneFeed::translate_service(const api::Object& object) {
+  const api::Key key = object.key();
+  auto read = contain("dns", "Service " + key.str(), [&] { return read_service(object); });
+  if (read.ok()) return std::move(*read);
+  failed_services_.insert(key);
+  files_.warn(object, "InternalError", "This Service has no DNS records: " + read.error().message());
+  return std::nullopt;
+}
+
+std::optional<Slice> ZoneFeed::translate_slice(const api::Object& object) {
+  bool is_cut = false;
+  auto read =
+      contain("dns", "EndpointSlice " + object.key().str(), [&] { return read_slice(object, &is_cut); });
+  if (is_cut)
+    files_.warn(object, "LimitExceeded",
+                "Only the first " + std::to_string(kSliceAddressesMax) + " addresses have DNS records");
+  if (read.ok()) return std::move(*read);
+  files_.warn(object, "InternalError", "This EndpointSlice has no DNS records: " + read.error().message());
+  return std::nullopt;
+}
+
 // Services go first, because a zone ignores the slices of a Service that it does not know.
 std::string ZoneFeed::take_updates() {
   std::string out = files_.take_updates();
   while (!changed_services_.empty() && out.size() < kBatchBytes) {
     const api::Key key = std::move(changed_services_.extract(changed_services_.begin()).value());
     const api::Object object = services_.get(key);
-    const Service service = object ? read_service(object) : Service();
-    append_service(out, key, object ? &service : nullptr);
+    const auto service = object ? translate_service(object) : std::nullopt;
+    append_service(out, key, service ? &*service : nullptr);
   }
   while (!changed_slices_.empty() && out.size() < kBatchBytes) {
     const auto [key, name] = std::move(changed_slices_.extract(changed_slices_.begin()).value());
     if (!services_.get(key)) continue;
     const api::Object object = slices_.get(api::Key(key.ns, name));
     const bool belongs = object && api::service_of_slice(object) == key;
-    const Slice slice = belongs ? read_slice(object) : Slice();
-    append_slice(out, key, name, belongs ? &slice : nullptr);
+    const auto slice = belongs ? translate_slice(object) : std::nullopt;
+    append_slice(out, key, name, slice ? &*slice : nullptr);
   }
   return out;
 }

@@ -6,6 +6,7 @@
 
 #include "file_feed.h"
 #include "mk/client/informer.h"
+#include "zone.h"
 
 namespace mk::dns {
 
@@ -35,12 +36,16 @@ class ZoneFeed {
   void on_slice(const api::Object& before, const api::Object& after);
   void mark_service(const api::Object& service, bool was_known);
   rt::Task<> report_sync();
+  // nullopt: the object has no records, and gets an event.
+  std::optional<Service> translate_service(const api::Object& object);
+  std::optional<Slice> translate_slice(const api::Object& object);
 
   client::Informer services_, slices_;
   std::function<void()> changed_;
   FileFeed files_;
   bool state_changed_ = false;
   std::set<api::Key> changed_services_;
+  std::set<api::Key> failed_services_;                         // the zone has neither them nor their slices
   std::set<std::pair<api::Key, std::string>> changed_slices_;  // the Service, and the slice's name
 };
 

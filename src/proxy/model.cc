@@ -149,11 +149,13 @@ ServicePort read_common(IpFamily family, const api::Object& service) {
 }  // namespace
 
 std::vector<ServicePort> read_service(IpFamily family, const api::Object& service,
-                                      const std::vector<api::Object>& slices, const Locality& here) {
+                                      const std::vector<api::Object>& slices, const Locality& here,
+                                      bool* is_cut) {
   std::vector<ServicePort> ports;
   if (!service || api::str(service.json(), "spec.type") == "ExternalName") return ports;
   const ServicePort common = read_common(family, service);
   if (common.cluster_ip.empty()) return ports;
+  std::size_t entries = 0;
   for (const auto& item : api::list(service.json(), "spec.ports")) {
     ServicePort port = common;
     const auto name = api::str(item, "name");
@@ -165,6 +167,12 @@ std::vector<ServicePort> read_service(IpFamily family, const api::Object& servic
     if (port.port < 1 || port.port > 65535 || port.node_port < 0 || port.node_port > 65535) continue;
     if (port.protocol != "tcp" && port.protocol != "udp" && port.protocol != "sctp") continue;
     port.endpoints = read_endpoints(family, slices, name, port.protocol, here);
+    entries += 1 + port.external_ips.size() + port.load_balancer_ips.size() + port.source_ranges.size() +
+               port.endpoints.size();
+    if (entries > kServiceEntriesMax) {
+      if (is_cut != nullptr) *is_cut = true;
+      break;
+    }
     ports.push_back(std::move(port));
   }
   return ports;

@@ -43,10 +43,14 @@ struct ServicePort {
   std::vector<Endpoint> endpoints;  // sorted, each target once
 };
 
+// Each port of a Service counts its addresses, source ranges and endpoints. An entry needs up to six rules.
+inline constexpr std::size_t kServiceEntriesMax = 50'000;
+
 // The ports of a Service that rules are made for: none for headless ones, ExternalName, or without an address
-// of the family.
+// of the family. The ports from the first one beyond kServiceEntriesMax on are missing, and `is_cut` is set.
 std::vector<ServicePort> read_service(IpFamily family, const api::Object& service,
-                                      const std::vector<api::Object>& slices, const Locality& here);
+                                      const std::vector<api::Object>& slices, const Locality& here,
+                                      bool* is_cut = nullptr);
 
 // For the gateway's Service, whose address lists depend on the client's address: no connection from outside
 // is masqueraded. It goes to `listener` on this node or, if that is nullptr, only to local endpoints.

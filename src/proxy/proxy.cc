@@ -8,6 +8,7 @@
 #include "health_ports.h"
 #include "kernel_settings.h"
 #include "mk/api/endpoints.h"
+#include "mk/base/fault.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/client/event_recorder.h"
@@ -25,6 +26,7 @@ constexpr auto kBurst = std::chrono::milliseconds(50);  // between two restores
 constexpr auto kCheckEvery = std::chrono::seconds(10);  // whether someone changed any rule
 constexpr int kLookEvery = 6;                           // checks: whether ours are there, whatever that said
 constexpr auto kRetryFirst = std::chrono::seconds(1), kRetryMost = std::chrono::seconds(30);
+constexpr std::size_t kRefusalEventsMax = 8;  // of one Service and family
 constexpr const char* kServiceIndex = "service";
 const std::string kGatewayKey = api::Key(api::kGatewayNamespace, api::kGatewayService).str();
 constexpr Metric kSync{"kubeproxy_sync_proxy_rules_duration_seconds", "histogram",
@@ -44,6 +46,12 @@ client::ListOptions named(const std::string& name) {
   client::ListOptions options;
   options.field_selector = "metadata.name=" + name;
   return options;
+}
+
+// Of "NAMESPACE/NAME"; empty for other text.
+api::Key key_of_service(const std::string& text) {
+  const auto slash = text.find('/');
+  return slash == std::string::npos ? api::Key() : api::Key(text.substr(0, slash), text.substr(slash + 1));
 }
 
 class ProxyImpl : public Proxy {
@@ -67,8 +75,10 @@ class ProxyImpl : public Proxy {
   std::unique_ptr<FamilyRules> make_rules_of(IpFamily family);
   std::vector<ServicePort> read(IpFamily family, const std::string& key);
   void update_reservations();
-  void report(const api::Object& service, const std::string& refusal);
-  void rebuild(const std::string& key);
+  void report(const api::Object& service, const std::string& message,
+              const char* reason = "FrontendReserved");
+  void translate(const api::Key& key, const std::function<void()>& work);
+  void rebuild(const api::Key& name);
   bool has_work() const;
   rt::Task<Result<void>> apply();
   rt::Task<Result<void>> apply(FamilyRules& rules);
@@ -187,19 +197,30 @@ void ProxyImpl::touch(const std::string& key) {
 
 std::unique_ptr<FamilyRules> ProxyImpl::make_rules_of(IpFamily family) {
   auto read_again = [this, family](const std::string& key) {
-    for (const auto& rules : families_)
-      if (rules->family() == family) rules->put(key, read(family, key));
+    translate(key_of_service(key), [&] {
+      for (const auto& rules : families_)
+        if (rules->family() == family) rules->put(key, read(family, key));
+    });
   };
   return std::make_unique<FamilyRules>(family, pool_, options_, std::move(read_again));
 }
 
 std::vector<ServicePort> ProxyImpl::read(IpFamily family, const std::string& key) {
-  const auto slash = key.find('/');
-  const api::Object service = services_.get(api::Key(key.substr(0, slash), key.substr(slash + 1)));
+  const api::Object service = services_.get(key_of_service(key));
   if (!service) return {};
-  auto ports = read_service(family, service, slices_.by_index(kServiceIndex, key), here_);
+  bool is_cut = false;
+  auto ports = read_service(family, service, slices_.by_index(kServiceIndex, key), here_, &is_cut);
+  if (is_cut)
+    report(service,
+           "Only the first " + std::to_string(ports.size()) +
+               " ports are served, because the addresses, source ranges "
+               "and endpoints of all ports exceed " +
+               std::to_string(kServiceEntriesMax),
+           "LimitExceeded");
   if (key == kGatewayKey) keep_client_addresses(ports, of_family(gateway_listeners_, family));
-  for (const auto& refusal : reservations_.enforce(ports)) report(service, refusal);
+  auto refusals = reservations_.enforce(ports);
+  refusals.resize(std::min(refusals.size(), kRefusalEventsMax));
+  for (const auto& refusal : refusals) report(service, refusal);
   return ports;
 }
 
@@ -211,24 +232,33 @@ void ProxyImpl::update_reservations() {
 }
 
 // The recorder limits the rate of events about one Service.
-void ProxyImpl::report(const api::Object& service, const std::string& refusal) {
+void ProxyImpl::report(const api::Object& service, const std::string& message, const char* reason) {
   if (!events_)
     events_ =
         std::make_unique<client::EventRecorder>(client_, clock_, group_, "kube-proxy", options_.node_name);
-  events_->warning(service, "FrontendReserved", refusal);
+  events_->warning(service, reason, message);
+}
+
+// Runs `work` as a unit. If it fails, the Service has no rules, health check or announced address.
+void ProxyImpl::translate(const api::Key& key, const std::function<void()>& work) {
+  const auto done = contain("proxy", "Service " + key.str(), work);
+  if (done.ok()) return;
+  for (const auto& rules : families_) rules->put(key.str(), {});
+  health_ports_.update(key, {}, {});
+  announcer_.see(key, {}, {});
+  if (const api::Object service = services_.get(key))
+    report(service, "This Service is not served: " + done.error().message(), "InternalError");
 }
 
 // One Service's rules anew, from the caches.
-void ProxyImpl::rebuild(const std::string& key) {
-  const auto slash = key.find('/');
-  if (slash == std::string::npos) return;
+void ProxyImpl::rebuild(const api::Key& name) {
+  const std::string key = name.str();
   std::vector<ServicePort> shown;
   for (const auto& rules : families_) {
     auto ports = read(rules->family(), key);
     if (shown.empty()) shown = ports;  // the same pods whatever the family
     rules->put(key, std::move(ports));
   }
-  const api::Key name(key.substr(0, slash), key.substr(slash + 1));
   const api::Object service = services_.get(name);
   const auto health_port =
       service ? static_cast<int>(api::num(service.json(), "spec.healthCheckNodePort")) : 0;
@@ -242,12 +272,16 @@ void ProxyImpl::rebuild(const std::string& key) {
       pooled.begin(), pooled.end(), [this](const std::string& ip) { return reservations_.is_server(ip); });
   if (takes_address)
     report(service, "the pool address is not announced: it belongs to a server; remove it from the pool");
-  announcer_.see(name, takes_address ? api::Object() : service, slices_.by_index(kServiceIndex, key));
+  // Without ports no rule keeps the node's own servers from answering at the address.
+  announcer_.see(name, takes_address || shown.empty() ? api::Object() : service,
+                 slices_.by_index(kServiceIndex, key));
 }
 
 rt::Task<Result<void>> ProxyImpl::apply() {
   const auto keys = std::exchange(dirty_, {});
-  for (const auto& key : keys) rebuild(key);
+  for (const auto& key : keys)
+    if (const api::Key name = key_of_service(key); !name.ns.empty() && !name.name.empty())
+      translate(name, [&] { rebuild(name); });
   if (keys.contains(kGatewayKey))
     options_.see_gateways(
         {api::gateway_endpoints(slices_.by_index(kServiceIndex, kGatewayKey)), gateway_listeners_});

@@ -390,3 +390,17 @@ TEST_CASE("programs and their arguments", "[proxy]") {
   CHECK(arguments_of("-m comment --comment \"mk services\" -j X") ==
         std::vector<std::string>{"-m", "comment", "--comment", "mk services", "-j", "X"});
 }
+
+TEST_CASE("the ports of a Service beyond the bound get no rules") {
+  std::string addresses = "198.51.100.0", ports = "{name: p0, port: 80}";
+  for (int i = 1; i < 249; ++i) addresses += ", 198.51.100." + std::to_string(i);
+  for (int i = 1; i < 1000; ++i)
+    ports += ", {name: p" + std::to_string(i) + ", port: " + std::to_string(1000 + i) + "}";
+  bool is_cut = false;
+  const auto big =
+      service("big", "{clusterIP: 10.43.0.7, externalIPs: [" + addresses + "], ports: [" + ports + "]}");
+  const auto read = read_service(IpFamily::kV4, big, {}, {"n1"}, &is_cut);
+  CHECK(is_cut);
+  CHECK(read.size() == kServiceEntriesMax / 250);
+  CHECK(read.at(0).port == 80);
+}

@@ -38,8 +38,22 @@ class LargeObjects(OnOwnGateway):
         self.sees_event("huge", "LimitExceeded", "8 MiB")
 
 
-class FaultyRoute(OnOwnGateway):
-    failpoints = "throw:gateway:Ingress default/faulty"
+class FaultyObjects(OnOwnGateway):
+    failpoints = ",".join(f"throw:{unit}" for unit in (
+        "gateway:Ingress default/faulty", "proxy:Service default/no-rules", "dns:Service default/no-records",
+        "networkpolicy:NetworkPolicy default/closed"))
+
+    def test_an_exception_fails_one_service_or_policy(self):
+        need_failpoints()
+        self.api.create("/apis/networking.k8s.io/v1/namespaces/default/networkpolicies", {
+            "metadata": {"name": "closed"}, "spec": {"podSelector": {}, "ingress": [{}]}})
+        for name in ("no-rules", "no-records", "sound"):
+            self.service(name, [self.one])
+        self.sees_event("closed", "InternalError", "allows nothing")
+        self.sees_event("no-rules", "InternalError", "not served")
+        self.sees_event("no-records", "InternalError", "no DNS records")
+        address = self.api.get("/api/v1/namespaces/default/services/sound")["spec"]["clusterIP"]
+        eventually(lambda: self.host.run("curl", "-sf", "-m", "2", f"http://{address}/").stdout, 30, "the other Service")
 
     def test_an_exception_closes_one_ingress_and_the_others_answer(self):
         need_failpoints()
