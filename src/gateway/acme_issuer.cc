@@ -62,10 +62,21 @@ std::string AcmeIssuer::next_host(rt::Duration& wait) const {
     rt::Duration left = std::chrono::seconds(std::clamp<std::int64_t>(wanted.renew_at - now, 0, 86400));
     if (const auto pause = pauses_.find(host); pause != pauses_.end())
       left = std::max<rt::Duration>(left, pause->second.until - clock_.mono());
+    if (wanted.renew_at == 0)
+      left = std::max(left, limit_.wait(std::string(wanted.about.ns()), clock_.mono()));
     if (left <= rt::Duration(0)) return host;
     wait = std::min(wait, left);
   }
   return "";
+}
+
+void AcmeIssuer::count_order(const api::Object& about) {
+  const std::string ns(about.ns());
+  limit_.count(ns, clock_.mono());
+  if (limit_.wait(ns, clock_.mono()) > rt::Duration(0))
+    recorder_.warning(about, "CertificatesDelayed",
+                      "This namespace has ordered " + std::to_string(OrderLimit::kOrdersMax) +
+                          " new certificates within an hour, so further orders wait");
 }
 
 rt::Task<> AcmeIssuer::news() {
@@ -82,6 +93,7 @@ rt::Task<> AcmeIssuer::run() {
       continue;
     }
     const api::Object about = hosts_.at(host).about;
+    const bool is_new = hosts_.at(host).renew_at == 0;
     const AcmeSettings used = settings_;
     const auto outcome = co_await issue(host);
     if (used != settings_) continue;
@@ -90,6 +102,7 @@ rt::Task<> AcmeIssuer::run() {
       pause.until = clock_.mono() + kLockedPause;
       continue;
     }
+    if (is_new) count_order(about);
     // A success pauses too, in case the new certificate is due at once.
     const auto length = kFirstPause * (1 << std::min(pause.failures++, kDoublingsMax));
     pause.until = clock_.mono() + length;

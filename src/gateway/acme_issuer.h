@@ -6,6 +6,7 @@
 #include "mk/client/event_recorder.h"
 #include "mk/rt/event.h"
 #include "mk/rt/loop.h"
+#include "order_limit.h"
 #include "translation.h"
 
 namespace mk::gateway {
@@ -34,6 +35,7 @@ class AcmeIssuer {
   enum class Outcome { kIssued, kOtherServerOrders };
 
   std::string next_host(rt::Duration& wait) const;
+  void count_order(const api::Object& about);
   rt::Task<> news();
   rt::Task<Result<Outcome>> issue(std::string host);
   rt::Task<Result<void>> order(std::string host, api::Object lock);
@@ -49,6 +51,7 @@ class AcmeIssuer {
   AcmeSettings settings_;
   std::map<std::string, AcmeHost> hosts_;
   std::map<std::string, Pause> pauses_;
+  OrderLimit limit_;  // renewals are exempt
   std::string served_challenge_;
   bool changed_ = false;
   rt::Event wake_;
