@@ -3,6 +3,7 @@
 #include "admin.h"
 #include "json_output.h"
 #include "mk/base/files.h"
+#include "mk/base/terminal_text.h"
 #include "mk/cmd/verbs.h"
 #include "mk/doctor/doctor.h"
 #include "mk/node/health.h"
@@ -79,7 +80,7 @@ int doctor(std::vector<std::string> arguments) {
     print_json_items(doctor::findings_json(findings));
   } else {
     for (const auto& each : findings)
-      std::printf("%s: %s\n    %s\n", each.about.c_str(), each.summary().c_str(), each.cure.c_str());
+      std::puts(terminal_text(each.about + ": " + each.summary() + "\n    " + each.cure).c_str());
     if (findings.empty())
       std::puts(is_agent ? "mk has recorded no failure, and its disk works" : "nothing is wrong");
   }

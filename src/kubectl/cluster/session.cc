@@ -5,6 +5,7 @@
 #include "cli/duration.h"
 #include "mk/api/resource.h"
 #include "mk/base/strings.h"
+#include "mk/base/terminal_text.h"
 #include "mk/base/version.h"
 #include "mk/client/https_client.h"
 #include "mk/client/request_text.h"
@@ -108,7 +109,7 @@ void Session::tell_warnings(const net::Headers& headers) {
       if (value[i] == '\\' && i + 1 < value.size()) ++i;
       text.push_back(value[i]);
     }
-    if (told_.insert(text).second) *warnings_ << "Warning: " << text << "\n";
+    if (told_.insert(text).second) *warnings_ << "Warning: " << terminal_text(text) << "\n";
   }
 }
 

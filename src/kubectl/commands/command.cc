@@ -8,6 +8,7 @@
 
 #include "commands/unsupported_flags.h"
 #include "mk/base/strings.h"
+#include "mk/base/terminal_text.h"
 #include "mk/kubectl/kubectl.h"
 
 namespace mk::kubectl {
@@ -90,7 +91,7 @@ int run_command(Io& io, const Command& command, std::vector<std::string> argumen
 }  // namespace
 
 std::string error_text(const Error& error) {
-  const std::string& message = error.message();
+  std::string message = terminal_text(error.message());
   for (std::string_view known : {"Error from server", "error:", "The connection to the server",
                                  "Unable to connect", "The request is invalid"}) {
     if (starts_with(message, known)) return message;

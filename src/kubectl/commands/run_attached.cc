@@ -8,6 +8,7 @@
 #include "cluster/gone.h"
 #include "cluster/watch.h"
 #include "mk/base/strings.h"
+#include "mk/base/terminal_text.h"
 
 namespace mk::kubectl {
 
@@ -73,7 +74,8 @@ class AttachedPod {
     if (status == nullptr) return has_ended(pod);
     const std::string message(api::str(*status, "state.waiting.message"));
     if (!message.empty() && message != waits_for_ && !options_.quiet)
-      call_.io.err << fmt::format("Warning: container {}: {}\n", container_, message) << std::flush;
+      call_.io.err << fmt::format("Warning: container {}: {}\n", container_, terminal_text(message))
+                   << std::flush;
     waits_for_ = message;
     return api::find(*status, "state.running") != nullptr || container_ended(pod);
   }

@@ -60,6 +60,17 @@ TEST_CASE("columns line up, and remember their widths") {
   CHECK(out.str() == "NAME          READY   AGE\na-long-name   1/1     5m\nb             0/1     1s\n");
 }
 
+TEST_CASE("tables and descriptions send no control characters to the terminal") {
+  const std::string text = "a\x1b[2J\r\b\x7f\xc2\x9b\x9b\xc2\xa9",
+                    shown = "a^[[2J\\r^H^?\xef\xbf\xbd\xef\xbf\xbd\xc2\xa9";
+  CHECK(align_tabs("k:\t" + text + "\n", 0, 2) == "k:  " + shown + "\n");
+  TabWriter table;
+  table.row({text});
+  std::ostringstream out;
+  table.flush(out);
+  CHECK(out.str() == shown + "\n");
+}
+
 TEST_CASE("tabs are elastic") {
   CHECK(align_tabs("Name:\tx\nNamespace:\ty\nplain\nA:\tb\n", 0, 2) ==
         "Name:       x\nNamespace:  y\nplain\nA:  b\n");

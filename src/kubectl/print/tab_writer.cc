@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "mk/base/strings.h"
+#include "mk/base/terminal_text.h"
 
 namespace mk::kubectl {
 
@@ -44,7 +45,8 @@ std::size_t text_width(std::string_view utf8) {
 
 std::string align_tabs(std::string_view text, std::size_t width_min, std::size_t padding) {
   Block block{{}, {}, width_min, padding};
-  for (const auto line : split(text, '\n')) block.lines.push_back(split(line, '\t'));
+  const std::string printable = terminal_text(text);
+  for (const auto line : split(printable, '\n')) block.lines.push_back(split(line, '\t'));
   block.widths.resize(block.lines.size());
   block.set_widths(0, block.lines.size(), 0);
   std::string out;
@@ -60,6 +62,7 @@ std::string align_tabs(std::string_view text, std::size_t width_min, std::size_t
 }
 
 void TabWriter::row(std::vector<std::string> cells) {
+  for (std::string& cell : cells) cell = terminal_text(cell);
   rows_.push_back(std::move(cells));
 }
 

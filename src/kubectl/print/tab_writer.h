@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+// Both kinds of table escape control characters (mk/base/terminal_text.h).
 namespace mk::kubectl {
 
 // Elastic tab stops: cells end with a tab, and a column is as wide as the widest cell of the neighbouring

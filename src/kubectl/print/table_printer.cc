@@ -28,8 +28,8 @@ std::string label_header(const std::string& key) {
 std::string cell_text(const Json& cell) {
   if (cell.is_null()) return "";
   if (cell.is_double()) return fmt::format("{}", cell.get_double());
-  // A cell ends at its first line break, and it cannot send commands to the terminal.
-  std::string text = replace_all(plain_text(cell), "\x1b", "^[");
+  // A cell ends at its first line break.
+  std::string text = plain_text(cell);
   const auto end = text.find_first_of("\f\n\r");
   return end == std::string::npos ? text : text.substr(0, end) + "...";
 }
