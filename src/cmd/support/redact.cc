@@ -23,9 +23,11 @@ struct Pattern {
 std::span<const Pattern> patterns() {
   static const Pattern kPatterns[] = {
       {R"((?s)-----BEGIN [A-Z ]*PRIVATE KEY-----.*?-----END [A-Z ]*PRIVATE KEY-----)", "(removed)"},
-      {R"(K10[0-9a-f]{16,}::[^\s"']+)", "(removed)"},               // join tokens
-      {R"(eyJ[\w-]{8,}\.[\w-]+\.[\w-]*)", "(removed)"},             // JSON web tokens
-      {R"((://[^/\s:@]*:)[^/\s@]+@)", R"(\1(removed)@)"},           // in URLs
+      {R"(K10[0-9a-f]{16,}::[^\s"']+)", "(removed)"},                                // join tokens
+      {R"(eyJ[\w-]{8,}\.[\w-]+\.[\w-]*)", "(removed)"},                              // JSON web tokens
+      {R"((://[^/\s:@]*:)[^/\s@]+@)", R"(\1(removed)@)"},                            // in URLs
+      {R"((?i)(_proxy["']?\s*[=:]\s*["']?[^/\s:@]*:)[^/\s]+@)", R"(\1(removed)@)"},  // without a scheme
+      {R"((?i)(\bbearer\s+)[\w.~+/=-]{16,})", R"(\1(removed))"},
       {R"((?i)(\bauthorization:\s*\w+\s+)\S+)", R"(\1(removed))"},  // in HTTP
       {R"re((?i)((?:password|passwd|secret|token|(?:api|secret|access)[_-]?key)["']?\s*[=:]\s*))re"
        R"re((?:"(?:[^"\\\n]|\\.)*"|'[^'\n]*'|["']?[^\s"',;&]+))re",
@@ -36,8 +38,9 @@ std::span<const Pattern> patterns() {
 }
 
 bool is_secret_name(std::string_view name) {
-  constexpr std::string_view kEnds[] = {"password", "passwd",    "passphrase", "token",       "secret",
-                                        "apikey",   "secretkey", "privatekey", "credentials", "accesskey"};
+  constexpr std::string_view kEnds[] = {"password",    "passwd",    "passphrase",   "token",
+                                        "secret",      "apikey",    "secretkey",    "privatekey",
+                                        "credentials", "accesskey", "authorization"};
   std::string plain;
   for (const char c : name) {
     if (std::isalnum(static_cast<unsigned char>(c)) != 0)
@@ -68,13 +71,29 @@ bool is_flag_with_secret(const Json& argument) {
 
 void redact(Json& value);
 
+void remove_leaves(Json& value) {
+  if (value.is_object()) {
+    for (auto& member : value.get_object()) remove_leaves(member.value());
+  } else if (value.is_array()) {
+    for (Json& each : value.get_array()) remove_leaves(each);
+  } else {
+    value = removed(value);
+  }
+}
+
+// Variables, and the headers of probes, hooks and HTTPRoutes, are lists of names and values.
+bool has_secret_values(std::string_view key) {
+  return key == "env" || key == "httpHeaders" || key == "headers" || key == "set" || key == "add";
+}
+
 void redact_member(std::string_view key, Json& value) {
-  if (key == "env" && value.is_array()) {
+  if (has_secret_values(key) && value.is_array()) {
     for (Json& variable : value.get_array()) {
       if (const Json* text = api::find(variable, "value")) api::set(variable, "value", removed(*text));
     }
-  } else if (key == "set" && value.is_object()) {  // of a HelmChart
-    for (auto& member : value.get_object()) member.value() = removed(member.value());
+    redact(value);
+  } else if (value.is_object() && (key == "set" || key == "values" || key == "customRequestHeaders")) {
+    remove_leaves(value);  // of a Helm chart or a Middleware
   } else if ((value.is_string() || value.is_number()) &&
              (is_secret_name(key) || key == "valuesContent" || key == "chartContent")) {
     value = removed(value);

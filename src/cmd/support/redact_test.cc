@@ -42,6 +42,19 @@ TEST_CASE("Values of Helm charts and arguments after a secret's flag are left ou
     CHECK(redacted(object).find("4711") == std::string::npos);
 }
 
+TEST_CASE("Values of request headers and a chart's structured values are left out", "[support]") {
+  for (const char* object :
+       {"spec: {headers: {customRequestHeaders: {X-Pin: '4711'}}}",
+        "httpGet: {httpHeaders: [{name: X-Pin, value: '4711'}]}",
+        "requestHeaderModifier: {set: [{name: X-Pin, value: '4711'}], add: [{name: X-Pin, value: '4711'}]}",
+        "spec: {values: {X-Pin: {list: [4711, {a: '4711'}]}}}"}) {
+    CHECK(redacted(object).find("4711") == std::string::npos);
+    CHECK(redacted(object).find("X-Pin") != std::string::npos);
+  }
+  CHECK(redacted("{matchExpressions: [{values: [kept]}], capabilities: {add: [kept]}}").find("removed") ==
+        std::string::npos);
+}
+
 TEST_CASE("Texts lose what looks like a secret, and nothing else", "[support]") {
   const std::pair<std::string, std::string> texts[] = {
       {"joined as van-2 in 3 s", "joined as van-2 in 3 s"},
@@ -52,6 +65,8 @@ TEST_CASE("Texts lose what looks like a secret, and nothing else", "[support]") 
       {"-----BEGIN EC PRIVATE KEY-----\nMHc\n-----END EC PRIVATE KEY-----\nmore", "(removed)\nmore"},
       {"password: \"two words\" more", "password: (removed) more"},
       {"secretKey: abc, S3_ACCESS_KEY='a b'", "secretKey: (removed), S3_ACCESS_KEY=(removed)"},
+      {"HTTP_PROXY=me:p@w@proxy:80", "HTTP_PROXY=me:(removed)@proxy:80"},
+      {"a bearer token: Bearer 0123456789abcdef", "a bearer token: (removed) (removed)"},
       {"Authorization: Bearer abc", "Authorization: Bearer (removed)"},
   };
   for (const auto& [text, expected] : texts) CHECK(cmd::redact_text(text) == expected);

@@ -112,6 +112,11 @@ std::string SettingsRedactor::variables(std::string_view bytes) {
     const Flag* flag = flags_.look_up_variable(name);
     if (flag != nullptr && flag->secret) value = remove(value);
     if (flag == nullptr && !to_lower(name).ends_with("_proxy")) value = kRemoved;
+    if (const auto at = value.rfind('@');
+        flag == nullptr && at != std::string::npos) {  // a proxy's credentials
+      const std::size_t user = value.find("://") < at ? value.find("://") + 3 : 0;
+      value = value.substr(0, user) + remove(value.substr(user, at - user)) + value.substr(at);
+    }
     out += name + "=" + value + "\n";
   }
   return out;

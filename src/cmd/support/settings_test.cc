@@ -61,6 +61,8 @@ TEST_CASE("No form of a secret setting reaches the support bundle", "[support]")
   }
   auto variables = node.flags().secret_variables();
   CHECK(std::count(variables.begin(), variables.end(), "AWS_SECRET_ACCESS_KEY") == 1);
+  for (const char* proxy : {"HTTP_PROXY=user:MARK@proxy:3128", "https_proxy='http://MARK:a/b@MARK@proxy'"})
+    CHECK_FALSE(leaks(redactor().variables(fill(proxy, ""))));
   variables.emplace_back("VAULT_ID");
   for (const std::string& name : variables)
     for (const char* form :
