@@ -141,8 +141,10 @@ const Backend* choose(const std::vector<Backend>& backends, std::uint32_t turn) 
   return nullptr;
 }
 
-bool is_catch_all(const Route& route) {
-  return route.host.empty() && (route.rule ? route.rule->hosts().empty() : route.path == "/");
+// A catch-all answers every request, so its 200 would count as a login to the named host.
+bool is_false_auth_server(const Route& route, const net::Request& request) {
+  return route.host.empty() && request.headers.get(kAuthRequestHeader) == kOfNamedHost &&
+         (route.rule ? route.rule->hosts().empty() : route.path == "/");
 }
 
 // Version 1 of the PROXY protocol. A gateway reads only the source address.
@@ -238,10 +240,7 @@ rt::Task<> Front::answer(ExchangePtr exchange, Door door) {
     return respond(std::move(exchange), redirect_response(request.method == "GET" ? 301 : 308,
                                                           "https://" + asked.host + request.target));
   way.route = way.table->find(asked);
-  // A catch-all answers every request, so its 200 would count as a login.
-  if (way.route != nullptr && is_catch_all(*way.route) &&
-      request.headers.get(kAuthRequestHeader) == kOfNamedHost)
-    way.route = nullptr;
+  if (way.route != nullptr && is_false_auth_server(*way.route, request)) way.route = nullptr;
   if (options.logs_requests || options.metrics_port != 0 || (way.route != nullptr && way.route->needs_flow))
     return answer_with_flow(std::move(exchange), std::move(way));
   if (auto refused = refusal(way)) return respond(std::move(exchange), std::move(*refused));

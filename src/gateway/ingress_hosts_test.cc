@@ -72,12 +72,15 @@ TEST_CASE("an alias has all paths of its host, and takes no other host") {
   site.ingress("a/admin", "h", {"/admin"}, kPassword);
   site.ingress("a/root", "h", {"/"}, {{"server-alias", "www, *.wild, named"}});
   site.ingress("a/ranked", "h", {"/ranked"}, {{kTraefikPrefix + std::string("router.priority"), "99"}});
+  site.traefik("a/rule", "IngressRoute",
+               api::parse_yaml("{routes: [{match: 'Host(`h`) && PathPrefix(`/rule`)'}]}").value());
   site.ingress("b/named", "named", {"/only"});
   site.ingress("b/any", "", {"/"});
   site.translate();
   for (const char* host : {"www", "x.wild"}) {
     CHECK(site.route(host) == "ingress/a/root");
     CHECK(site.route(host, "/admin;x") == "ingress/a/admin");
+    CHECK(site.route(host, "/rule") == "ingressroute/a/rule/0");
     CHECK(site.route(host, "/ranked") == "ingress/a/ranked");
   }
   CHECK(site.route("named") == "ingress/b/any");

@@ -85,10 +85,13 @@ const Route* best_route(const Table& table, const Asked& asked) {
     const Route* route = first_that_fits(table.routes, *aliased);
     if (route != nullptr && route->host == aliased->host) usual = route;
   }
+  const auto takes = [](const Route& route, const Asked& seen) {
+    return route.has(seen.host, seen.door.port) && route.rule->matches(seen);
+  };
   for (const Route& route : table.ranked) {
     if (usual != nullptr && route.priority < implied_priority(*usual)) break;
-    const Asked& seen = aliased && !route.host.empty() && route.host == aliased->host ? *aliased : asked;
-    if (route.has(seen.host, seen.door.port) && route.rule->matches(seen)) return &route;
+    // An alias must not lead past an IngressRoute that protects a path of its host.
+    if (takes(route, asked) || (aliased && takes(route, *aliased))) return &route;
   }
   return usual;
 }
