@@ -1,20 +1,15 @@
-"""An object that is too large, malformed or the cause of an exception fails alone."""
+"""An object that is too large, malformed or the cause of an exception fails alone.
+
+The exceptions are injected with MK_FAILPOINTS, which only development builds read.
+"""
 
 import base64
-import unittest
 
-from lab import fixture
 from lab.cluster import tail
 from lab.wait import eventually
 from lab.web import NGINX, OnOwnGateway
 
 INGRESSES = "/apis/networking.k8s.io/v1/namespaces/default/ingresses"
-
-
-def need_failpoints():
-    with open(fixture.lab.mk, "rb") as program:
-        if b"a failpoint was reached" not in program.read():
-            raise unittest.SkipTest("this build of mk has no failpoints")
 
 
 class LargeObjects(OnOwnGateway):
@@ -44,7 +39,6 @@ class FaultyObjects(OnOwnGateway):
         "networkpolicy:NetworkPolicy default/closed"))
 
     def test_an_exception_fails_one_service_or_policy(self):
-        need_failpoints()
         self.api.create("/apis/networking.k8s.io/v1/namespaces/default/networkpolicies", {
             "metadata": {"name": "closed"}, "spec": {"podSelector": {}, "ingress": [{}]}})
         for name in ("no-rules", "no-records", "sound"):
@@ -56,7 +50,6 @@ class FaultyObjects(OnOwnGateway):
         eventually(lambda: self.host.run("curl", "-sf", "-m", "2", f"http://{address}/").stdout, 30, "the other Service")
 
     def test_an_exception_closes_one_ingress_and_the_others_answer(self):
-        need_failpoints()
         self.ingress("shop")
         self.ingress("faulty", host="shop.example", path="/admin")
         self.answers("http://shop.example/admin", 403)
@@ -70,6 +63,5 @@ class UnreadTable(OnOwnGateway):
     failpoints = "throw:gateway:routing table"
 
     def test_a_table_that_was_not_applied_is_a_failure(self):
-        need_failpoints()
         self.ingress("shop")
         eventually(lambda: "did not apply the table" in tail(self.cluster.log, 100), 30, "the failure in the log")
