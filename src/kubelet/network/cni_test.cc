@@ -211,9 +211,12 @@ TEST_CASE("a node is ready with its first configuration, and keeps that while th
   rt::Group group(loop.executor());
   int changes = 0;
   network.start(group, [&changes] { ++changes; });
-  const auto until = [&](const std::function<bool()>& condition) {
-    for (int i = 0; i < 5000 && !condition(); ++i)
+  // A check that runs on another thread has not set its next timer yet, so the clock advances repeatedly.
+  const auto until = [&](const std::function<bool()>& condition, rt::Duration step = {}) {
+    for (int i = 0; i < 20000 && !condition(); ++i) {
+      clock.advance(step);
       if (loop.poll() == 0) ::usleep(1000);
+    }
     CHECK(condition());
   };
   CHECK_FALSE(network.ready());
@@ -222,12 +225,10 @@ TEST_CASE("a node is ready with its first configuration, and keeps that while th
   until([&] { return network.ready() && changes == 1; });
   REQUIRE(write_file(path, R"({"cniVersion": "1.1.0", "na)").ok());
   REQUIRE(write_file(programs.dir.path() + "/away", "").ok());
-  clock.advance(std::chrono::minutes(2));
-  until([&] { return !network.ready(); });
+  until([&] { return !network.ready(); }, std::chrono::minutes(2));
   CHECK(network.missing().ends_with("plugin type=\"first\" failed (status): exit code 1"));
   REQUIRE(remove_tree(programs.dir.path() + "/away").ok());
-  clock.advance(std::chrono::seconds(10));
-  until([&] { return network.ready(); });
+  until([&] { return network.ready(); }, std::chrono::seconds(10));
   run(loop, group.stop());
 }
 
