@@ -82,6 +82,16 @@ TEST_CASE("A chart's settings become Helm's arguments", "[helmchart]") {
   CHECK(api::str(plan.values, "stringData.HTTPS_PROXY") == "http://me:pw@proxy");
 }
 
+TEST_CASE("Server-side apply is automatic by default, and the default runs no installed chart again",
+          "[helmchart]") {
+  const Plan plan = plan_install(chart("{chart: web, forceConflicts: true}"), api::Object(), "", {});
+  CHECK(variable(plan.job, "SERVER_SIDE") == "auto");
+  CHECK(hash(plan.job) ==
+        "5eab865fef998bbc9f5825d0ddd00c37d993bdbaa33a406dd7f44e512bdb4b71");  // as v1.37.3+mk.1 stored it
+  const Plan chosen = plan_install(chart("{chart: web, serverSide: 'false'}"), api::Object(), "", {});
+  CHECK(variable(chosen.job, "SERVER_SIDE") == "false");
+}
+
 TEST_CASE("Values of a HelmChartConfig come behind those of its chart, and change the Job", "[helmchart]") {
   const auto plain = chart("{chart: web, valuesContent: 'a: 1'}");
   const auto config = object(

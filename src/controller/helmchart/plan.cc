@@ -121,10 +121,22 @@ class JobMaker {
     set("spec.template.spec.volumes", std::move(volumes_));
     const std::string hash = pki::sha256_hex(canonical_json(*api::find(job_, "spec")) + runs_with);
     set("metadata.annotations", JsonObject{{kHash, api::text(hash)}});
+    default_server_side();
     return std::move(job_);
   }
 
  private:
+  // Only with "auto" does the image's script drop --force-conflicts for a release that was applied
+  // client-side. The hash does not cover this default: installed and adopted charts have stored their hash
+  // without it, and another hash would run Helm for each of them.
+  void default_server_side() {
+    Json container = api::list(job_, "spec.template.spec.containers")[0];
+    for (Json& variable : container.at("env").as_array())
+      if (api::str(variable, "name") == "SERVER_SIDE" && api::str(variable, "value").empty())
+        api::set(variable, "value", "auto");
+    set("spec.template.spec.containers", JsonArray{std::move(container)});
+  }
+
   const Object& chart_;
   Json job_, container_;
   JsonArray variables_, arguments_, mounts_, volumes_;
