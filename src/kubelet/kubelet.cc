@@ -9,6 +9,7 @@
 #include "dra/dynamic_resources.h"
 #include "eviction/eviction_manager.h"
 #include "files/mounter.h"
+#include "files/propagation.h"
 #include "image_folder/image_folder.h"
 #include "image_gc/image_collector.h"
 #include "mk/api/resource.h"
@@ -66,6 +67,8 @@ class NodeKubelet : public Kubelet {
     MK_CO_ASSIGN(KubeletSettings settings, parse_kubelet_arguments(options_.arguments));
     MK_CO_TRY(apply(settings));
     MK_CO_TRY(load_credential_providers(settings));
+    if (const auto shared = make_shared_mount(options_.data_dir); !shared.ok())
+      kLog.warn("CSI drivers in pods cannot publish volumes", "error", shared.error().message());
     runtime_.containers->on_change([this](const std::string& uid) {
       pods_.runtime_changed(uid);
       cri_.changed(uid);

@@ -2,7 +2,10 @@
 
 import os
 import re
+import unittest
 
+from lab import fixture
+from lab.cluster import Cluster
 from lab.fixture import PodsOnSharedCluster, container, pod
 from lab.laboratory import TOOLS
 from lab.wait import eventually
@@ -114,6 +117,25 @@ class Volumes(PodsOnSharedCluster):
         self.assertEqual([self.shell("p", "ls /data/m", name) for name in ("sees", "blind")], ["file", ""])
         self.assertEqual(self.cluster.host.run("ls", self.folder + "/m").stdout, "file\n")
 
+    def test_propagation_from_a_private_mount_is_refused(self):
+        for name, propagation in (("both", "Bidirectional"), ("in", "HostToContainer")):
+            self.create(with_volume(name, {"hostPath": {"path": self.folder}},
+                                    [{"mountPath": "/data", "mountPropagation": propagation}],
+                                    securityContext={"privileged": True}))
+
+        def why(name):
+            return self.read(name)["status"]["containerStatuses"][0]["state"]["waiting"].get("message", "")
+        eventually(lambda: "needs a shared mount" in why("both") and "needs a shared or slave mount" in why("in"),
+                   20, "the refusals")
+
+    def test_a_drivers_mount_below_the_kubelets_directory_reaches_a_host_with_a_private_root(self):
+        plugins = self.cluster.data + "/agent/plugins"
+        both_ways = {"mountPath": "/data", "mountPropagation": "Bidirectional"}
+        self.start(with_volume("p", {"hostPath": {"path": plugins}}, [both_ways], securityContext={"privileged": True}))
+        self.shell("p", "mkdir /data/m && mount -t tmpfs t /data/m && touch /data/m/file")
+        self.assertEqual(self.cluster.host.run("ls", plugins + "/m").stdout, "file\n")
+        self.shell("p", "umount /data/m && rmdir /data/m")
+
     def share_folder(self):
         """Makes the test's folder a shared mount, as systemd does with /."""
         self.cluster.host.run("mount", "--bind", "--make-shared", self.folder, self.folder)
@@ -183,3 +205,16 @@ class Volumes(PodsOnSharedCluster):
                                [{"mountPath": "/image"}, {"mountPath": "/programs", "subPath": "bin"}]))
         self.assertEqual(self.shell("p", "test -x /image/bin/serve && test -x /programs/serve && "
                                          "touch /image/f 2>&1 | grep -c Read-only"), "1")
+
+
+class SharedDirectory(unittest.TestCase):
+    def test_the_mounts_of_running_pods_survive_when_the_kubelets_directory_becomes_shared(self):
+        cluster = Cluster(fixture.lab, "sharing")
+        self.addCleanup(cluster.host.end)
+        volume = cluster.data + "/agent/plugins/volume"
+        cluster.host.run("sh", "-ec", f"for at in {volume} {volume}/inner; do mkdir -p $at; mount -t tmpfs t $at; done; "
+                                      f"echo data > {volume}/inner/file")
+        cluster.start().wait_ready(cluster.host.name)
+        self.assertEqual(cluster.host.run("findmnt", "-no", "PROPAGATION", cluster.data + "/agent").stdout, "shared\n")
+        self.assertEqual(cluster.host.run("cat", volume + "/inner/file").stdout, "data\n")
+        cluster.host.run("sh", "-ec", f"umount {volume}/inner; umount {volume}; rmdir {volume}")

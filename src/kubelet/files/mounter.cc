@@ -89,9 +89,11 @@ class KernelMounter : public Mounter {
     const std::string source = fmt::format("/proc/self/fd/{}", fd);
     if (::mount(source.c_str(), target.c_str(), nullptr, MS_BIND, nullptr) != 0)
       return mount_error("bind mount on", target);
-    if (propagation == Propagation::kFromSource &&
-        ::mount(nullptr, target.c_str(), nullptr, MS_SLAVE, nullptr) != 0)
-      return mount_error("set the propagation of", target);
+    if (propagation == Propagation::kBothWays) return ok();
+    // A slave that is also shared passes mounts on to containers, and none back to its source.
+    for (const unsigned long type : {MS_SLAVE, MS_SHARED})
+      if (::mount(nullptr, target.c_str(), nullptr, type, nullptr) != 0)
+        return mount_error("set the propagation of", target);
     return ok();
   }
 

@@ -9,6 +9,7 @@
 
 #include "files/fs.h"
 #include "files/open_below.h"
+#include "files/propagation.h"
 #include "mk/base/strings.h"
 
 namespace mk::kubelet {
@@ -76,6 +77,7 @@ Result<void> check_mount_points(const std::string& rootfs, const std::vector<Mou
   for (const auto& mount : mounts) {
     if (!mount.type.empty()) continue;
     MK_TRY(check_mount_point(mount.container_path, mount.host_path));
+    MK_TRY(check_propagation(mount.host_path, mount.propagation));
     MK_ASSIGN(const std::string resolved, resolve_in_rootfs(root.get(), mount.container_path));
     if (auto checked = check_mount_point(resolved, mount.host_path); !checked.ok())
       return std::move(checked).error().wrap("mount path \"" + mount.container_path + "\" is a link");

@@ -1,0 +1,17 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "mk/base/result.h"
+
+// Mount propagation between the host and containers. Both functions block.
+namespace mk::kubelet {
+
+// Puts the directory on a shared mount, by binding it onto itself if necessary. Mounts below it stay.
+Result<void> make_shared_mount(const std::string& directory);
+
+// Fails if the mount that holds `source` cannot propagate as a volume mount's `mountPropagation` asks.
+Result<void> check_propagation(const std::string& source, std::string_view propagation);
+
+}  // namespace mk::kubelet
