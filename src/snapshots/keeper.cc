@@ -139,8 +139,7 @@ rt::Task<Result<Snapshot>> SnapshotKeeper::save(std::string kind, instance::Opti
   }
   Job job{places, {}, std::move(kind), files_.token, instance::share_secrets(files_, options_), 0};
   // What somebody has asked for goes when somebody says so.
-  if (job.kind == options_.snapshot_name)
-    job.keep = static_cast<std::size_t>(std::max(1, options.snapshot_retention));
+  if (job.kind == options_.snapshot_name) job.keep = static_cast<std::size_t>(options.snapshot_retention);
   job.facts.cluster = files_.cluster_id;
   job.facts.node = node_name_of(options_);
   job.facts.version = kVersion;

@@ -107,7 +107,7 @@ Result<std::vector<Snapshot>> Places::prune(Result<std::vector<Snapshot>> all, c
     if (name.starts_with(prefix) && parse_int(name.substr(prefix.size())))
       gone.push_back(std::move(snapshot));
   }
-  if (gone.size() <= keep) return std::vector<Snapshot>();
+  if (keep == 0 || gone.size() <= keep) return std::vector<Snapshot>();
   for (auto each = gone.begin(); each != gone.end();) {
     MK_ASSIGN(const bool ours, is_from_mk(*each));
     each = ours ? each + 1 : gone.erase(each);
@@ -121,7 +121,7 @@ Result<std::vector<Snapshot>> Places::prune(Result<std::vector<Snapshot>> all, c
 std::size_t bucket_retention(const instance::Options& options) {
   const auto given = parse_int(options.s3.retention);
   if (!given) return static_cast<std::size_t>(options.snapshot_retention);
-  return static_cast<std::size_t>(*given < 1 || *given > INT32_MAX ? INT32_MAX : *given);
+  return static_cast<std::size_t>(*given < 1 || *given > INT32_MAX ? 0 : *given);
 }
 
 std::string node_name_of(const instance::Options& options) {

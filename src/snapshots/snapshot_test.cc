@@ -6,6 +6,7 @@
 #include "mk/instance/cluster_secrets.h"
 #include "mk/pki/certificate.h"
 #include "mk/rt/random.h"
+#include "mk/snapshots/places.h"
 #include "mk/snapshots/snapshot_file.h"
 #include "mk/snapshots/snapshots.h"
 #include "mk/store/sim_disk.h"
@@ -160,6 +161,20 @@ TEST_CASE("pruning keeps the newest of one kind and node, and leaves the others 
   CHECK(snapshots::list_snapshots(options)->size() == 5);
   REQUIRE(snapshots::delete_snapshot(options, "a-n-4").ok());
   CHECK(snapshots::delete_snapshot(options, "a-n-4").error().is(Reason::kNotFound));
+}
+
+TEST_CASE("a retention of 0 keeps all snapshots, also in a bucket that has no retention of its own") {
+  Folder folder;
+  instance::Options options;
+  options.snapshot_dir = folder.dir.path();
+  options.node_name = "n";
+  options.snapshot_retention = 0;
+  for (const char* time : {"1", "2", "3"}) folder.save(std::string("a-n-") + time, "x", false, time);
+  CHECK(snapshots::prune_snapshots(options, "a").value().empty());
+  CHECK(snapshots::list_snapshots(options)->size() == 3);
+  CHECK(snapshots::bucket_retention(options) == 0);
+  options.s3.retention = "2";
+  CHECK(snapshots::bucket_retention(options) == 2);
 }
 
 TEST_CASE("pruning neither counts nor deletes snapshots of k3s") {

@@ -33,7 +33,8 @@ class Places {
   Result<void> download(const std::string& name, store::File& into) const;
   Result<void> remove(const Snapshot& snapshot) const;
   // Of here() or in_bucket(), all but the newest `keep` whose names are the prefix and a number; returns what
-  // went. Files that are not snapshots of mk, such as those of k3s, are neither counted nor deleted.
+  // went. Files that are not snapshots of mk, such as those of k3s, are neither counted nor deleted. A
+  // `keep` of 0 keeps all.
   Result<std::vector<Snapshot>> prune(Result<std::vector<Snapshot>> all, const std::string& prefix,
                                       std::size_t keep) const;
 
@@ -48,7 +49,7 @@ class Places {
   std::shared_ptr<store::Disk> disk_ = store::make_real_disk();
 };
 
-// How many snapshots of a kind the bucket keeps.
+// How many snapshots of a kind the bucket keeps; 0: all.
 std::size_t bucket_retention(const instance::Options& options);
 
 }  // namespace mk::snapshots
