@@ -214,7 +214,8 @@ void NodeFlags::add_snapshot_flags() {
       .text("snapshot-name", o.snapshot_name, "name prefix (kind) of scheduled snapshots")
       .text("snapshot-schedule-cron", o.snapshot_schedule_cron, "cron schedule of snapshots")
       .text("snapshot-dir", o.snapshot_dir, "directory of snapshots (default: server/snapshots in data-dir)")
-      .number("snapshot-retention", o.snapshot_retention, "number of snapshots of each kind to keep")
+      .number("snapshot-retention", o.snapshot_retention,
+              "number of snapshots of each kind to keep; 0 keeps all")
       .boolean("snapshot-compress", o.snapshot_compress, "compress snapshots: smaller files, more CPU time");
   flags_.group("Snapshots in S3", kForServers)
       .boolean("s3", o.s3.on, "save snapshots to an S3 bucket too")
@@ -239,6 +240,8 @@ void NodeFlags::add_snapshot_flags() {
   flags_.group("Recovery", kForServers)
       .boolean("cluster-reset", o.cluster_reset,
                "make this server the only member of its cluster and exit; use it after quorum is lost")
+      .boolean("cluster-reset-accept-losses", o.cluster_reset_accept_losses,
+               "with cluster-reset: reset this server although it has lost log entries")
       .text("cluster-reset-restore-path", o.cluster_reset_restore_path,
             "with cluster-reset: the snapshot to restore, as a file or by its name");
 }

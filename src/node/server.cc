@@ -193,7 +193,8 @@ Result<void> ServerRole::open_store() {
   store.id = files_.server_id;
   store.disk_reserve = snapshots::kStoreDiskReserve;
   // Who joined another cluster must never found one, whatever its flags say today.
-  if (!files_.joined) store.founders = {quorum::Member{group_->self(), quorum::Member::Role::kVoter}};
+  if (!files_.joined && options_.join.empty())
+    store.founders = {quorum::Member{group_->self(), quorum::Member::Role::kVoter}};
   auto make_worker = [this](const char* name) { return store::make_thread_worker(consensus_.loop(), name); };
   quorum::Doors dependencies{consensus_.loop(), *process_.clock,       *consensus_.random, disk_,
                              *group_,           std::move(make_worker)};
@@ -212,7 +213,7 @@ Result<void> ServerRole::open_store() {
 // for one that joins after it was taken in and has caught up, for one that comes back as soon as a majority
 // is there.
 rt::Task<Result<void>> ServerRole::enter_cluster() {
-  if (files_.joined) {
+  if (files_.joined || (!options_.join.empty() && !group_->is_member())) {
     MK_CO_TRY(group_->listen());
     if (!group_->is_member() && !options_.join.empty()) {
       apiserver::ServerInfo self;

@@ -53,6 +53,21 @@ Result<void> remove_log(store::Disk& disk, const std::string& dir) {
   return disk.sync_dir(dir);
 }
 
+// A server that is rebuilding has a store that opens, but lacks writes that it had acknowledged.
+Result<void> check_resettable(const StoreFiles& files, const Reset& reset) {
+  if (is_store_missing(files.disk, files.dir, files.cluster)) return incomplete_store(0);
+  MK_ASSIGN(const bool rebuilding, files.disk.exists(files.rebuilding()));
+  if (!rebuilding) return ok();
+  const Index last = salvageable_index(files.disk, files.dir, files.cluster);
+  if (last == 0 || !reset.accepts_losses) return incomplete_store(last);
+  return ok();
+}
+
+AcceptedLoss accepted_loss(const Reset& reset) {
+  if (!reset.snapshot.empty()) return AcceptedLoss::kEverything;
+  return reset.accepts_losses ? AcceptedLoss::kEndOfLog : AcceptedLoss::kEndOfLogWithoutPeers;
+}
+
 // The last entry of the old cluster and the first state of the new one.
 store::Transition founding(const store::Applied& applied, std::uint64_t term, const Peer& self,
                            Revision seen) {
@@ -74,9 +89,8 @@ store::Transition founding(const store::Applied& applied, std::uint64_t term, co
 rt::Task<Result<Revision>> reset_cluster(rt::Loop& loop, store::Disk& disk,
                                          std::unique_ptr<store::Worker> worker, Reset reset) {
   const StoreFiles files{disk, reset.dir, reset.cluster};
-  const auto repaired =
-      repair_store(files, reset.self.id, reset.time,
-                   reset.snapshot.empty() ? AcceptedLoss::kEndOfLog : AcceptedLoss::kEverything);
+  if (reset.snapshot.empty()) MK_CO_TRY(check_resettable(files, reset));
+  const auto repaired = repair_store(files, reset.self.id, reset.time, accepted_loss(reset));
   // A snapshot also replaces the log of another cluster.
   if (!repaired.ok() && !repaired.error().is(Reason::kInvalid)) co_return repaired.error();
   store::Applied applied;
@@ -95,9 +109,6 @@ rt::Task<Result<Revision>> reset_cluster(rt::Loop& loop, store::Disk& disk,
   MK_CO_ASSIGN(applied, co_await machine->applied());
   seen = std::max({seen, applied.revision, applied.ceiling});
   term = std::max(term, applied.term);
-  if (applied.index == 0 && files.size(files.rebuilding()) > 0)
-    co_return Error(Reason::kGone,
-                    "this server has lost its store; reset another server, or restore a snapshot");
   machine->apply(founding(applied, term, reset.self, seen));
   MK_CO_TRY(co_await machine->checkpoint());
   MK_CO_ASSIGN(applied, co_await machine->applied());

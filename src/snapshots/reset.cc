@@ -119,6 +119,7 @@ rt::Task<Result<void>> change(instance::Process& process, const instance::Option
   MK_CO_ASSIGN(const std::string address, instance::advertised_address(options));
   reset.self = quorum::Peer{files.server_id, endpoint_text(address, options.peer_port)};
   reset.snapshot = unpacked.state;
+  reset.accepts_losses = options.cluster_reset_accept_losses;
   reset.time = rt::format_time(process.clock->now());
   auto worker = store::make_thread_worker(process.loop, "state");
   MK_CO_TRY(co_await quorum::reset_cluster(process.loop, *disk, std::move(worker), std::move(reset)));

@@ -89,6 +89,36 @@ rt::Task<Result<void>> restore_or_advise(instance::Process& process, instance::O
   co_return restored;
 }
 
+// A first start that was interrupted has ids and no store either, but none of these files. Earlier releases
+// wrote no mark; they wrote the last two files once their store had a quorum.
+bool had_store(const instance::DataDirectory& paths) {
+  return file_exists(paths.store_mark()) || file_exists(paths.store_members()) ||
+         file_exists(paths.admin_kubeconfig()) || file_exists(paths.join_url());
+}
+
+// Without its list of servers, this one cannot tell whether others run. It must neither create a cluster,
+// vote, nor follow --auto-restore.
+Result<void> check_store_not_lost(const instance::Options& options) {
+  const instance::DataDirectory paths = options.paths();
+  const std::string cluster(trim(read_file(paths.cluster_id()).value_or("")));
+  if (!had_store(paths) || !quorum::is_store_missing(*store::make_real_disk(), paths.store(), cluster))
+    return ok();
+  return Error(
+      Reason::kInternalError,
+      fmt::format("this server has lost its store {} and its list of servers. If the cluster has other "
+                  "servers, run `mk members remove {}` on one of them, move {} away, and start with "
+                  "--join. If this was the only server, run `mk snapshot restore`, or remove {} to "
+                  "start an empty cluster",
+                  paths.store(), trim(read_file(paths.server_id()).value_or("ID")), paths.server(),
+                  options.data_dir));
+}
+
+void mark_store_created(const instance::DataDirectory& paths) {
+  const auto kept = instance::keep_file(paths.store_mark(),
+                                        "This server has had a store, and never creates another.\n", 0600);
+  if (!kept.ok()) kLog.warn("cannot record that the store exists", "error", kept.error().message());
+}
+
 void prune_damaged(const std::string& dir) {
   auto names = names_in(dir);
   std::sort(names.begin(), names.end());
@@ -103,11 +133,13 @@ rt::Task<Result<void>> open_or_restore(instance::Process& process, const instanc
                                        std::function<Result<void>()> open) {
   MK_CO_TRY(check_not_half_reset(options));
   MK_CO_TRY(instance::require_key_files(options.data_dir));
+  MK_CO_TRY(check_store_not_lost(options));
   auto opened = open();
   if (!opened.ok() && opened.error().is(Reason::kGone)) {
     opened = co_await restore_or_advise(process, options, opened.error().message());
     if (opened.ok()) opened = open();
   }
+  if (opened.ok()) mark_store_created(options.paths());
   prune_damaged(options.paths().damaged());
   co_return opened;
 }

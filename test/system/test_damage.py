@@ -23,9 +23,9 @@ def maps(cluster):
     return {each["metadata"]["name"] for each in cluster.api.get(MAPS)["items"]} - {"kube-root-ca.crt"}
 
 
-def mk(cluster, *words):
+def mk(cluster, *words, check=True):
     return cluster.host.run(fixture.lab.mk, *words, "--config", "/nonexistent", "--node-ip", cluster.host.address,
-                            "--write-kubeconfig", cluster.kubeconfig + ".local")
+                            "--write-kubeconfig", cluster.kubeconfig + ".local", check=check)
 
 
 def flip(path, at):
@@ -116,6 +116,70 @@ class Damage(unittest.TestCase):
             shutil.rmtree(Path(cluster.data, "server/db"))
             self.assertEqual(maps(cluster.start()), {"kept"})
             eventually(lambda: not Path(cluster.data, "server/db-rebuilding").exists(), 20, "its vote")  # noqa: B023
+
+    def test_a_server_that_lost_its_store_and_its_members_neither_founds_nor_votes(self):
+        first, second, _ = three(fixture.lab, self.addCleanup, "emptied")
+        create(first, "kept")
+        for cluster in (first, second):
+            cluster.stop()
+            shutil.rmtree(Path(cluster.data, "server/db"))
+        Path(first.data, "server/db-members").unlink()
+        Path(first.data, "server/store-created").unlink()  # as earlier releases left it
+        Path(second.data, "server/db-members").write_text("damaged")
+        first.flags += ["--auto-restore"]
+        for cluster in (first, second):
+            self.assertIn("has lost its store", self.refusal(cluster))
+            reset = mk(cluster, "server", "--cluster-reset", "--data-dir", cluster.data, check=False)
+            self.assertIn("has lost its store", reset.stderr)
+            self.assertIn("mk members remove", self.refusal(cluster))
+
+    def test_an_interrupted_first_start_is_completed_unless_it_is_told_to_join(self):
+        cluster, files = self.make("interrupted")
+        cluster.start().stop()
+
+        def keep_only_keys_and_ids():
+            shutil.rmtree(files / "db")
+            for name in ("db-members", "store-created", "admin.yaml", "join-url"):
+                (files / name).unlink(missing_ok=True)
+        keep_only_keys_and_ids()
+        create(cluster.start(), "new")
+        cluster.stop()
+        keep_only_keys_and_ids()
+        cluster.flags += ["--join", "https://127.0.0.1:1"]
+        cluster.begin()
+        eventually(lambda: "cannot join the cluster yet" in tail(cluster.log), 20, "an attempt to join")
+
+    def test_a_reset_is_refused_on_a_damaged_server_and_advised_on_the_intact_one(self):
+        intact, *damaged = clusters = three(fixture.lab, self.addCleanup, "cut")
+        for cluster in damaged:
+            cluster.stop()
+            cluster.start()
+        create(intact, "kept")
+        for cluster in damaged:
+            self.assertEqual(maps(cluster), {"kept"})
+        for cluster in clusters:
+            cluster.kill()
+        for cluster in damaged:
+            shutil.rmtree(Path(cluster.data, "server/db/log"))
+
+        def reset(cluster, *flags):
+            return mk(cluster, "server", "--cluster-reset", "--data-dir", cluster.data, *flags, check=False)
+
+        def doctor(cluster):
+            return cluster.host.run(fixture.lab.mk, "doctor", "--data-dir", cluster.data, "--config", "/nonexistent",
+                                    check=False).stdout
+        self.assertIn("would lose every change after log entry", reset(damaged[0]).stderr)
+        for cluster in clusters:
+            cluster.begin()
+        eventually(lambda: "--cluster-reset" in doctor(intact), 30, "the advice")
+        eventually(lambda: "StoreRebuilding" in doctor(damaged[0]), 20, "the finding")
+        self.assertNotIn("--cluster-reset", doctor(damaged[0]))
+        for cluster in clusters:
+            cluster.kill()
+        self.assertIn("would lose every change after log entry", reset(damaged[0]).stderr)
+        self.assertEqual(reset(damaged[1], "--cluster-reset-accept-losses").returncode, 0)
+        self.assertEqual(reset(intact).returncode, 0)
+        self.assertEqual(maps(intact.start()), {"kept"})
 
     def test_keys_and_ids_come_back_and_are_never_generated_again(self):
         cluster, files = self.make("keycopies")

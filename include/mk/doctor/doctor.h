@@ -27,7 +27,9 @@ inline constexpr const char* kHealthPath =
 inline constexpr const char* kTwoServers =
     "the cluster has two servers, so the loss of either stops all writes; add a third server or remove one";
 inline constexpr const char* kQuorumCure =
-    "mk server --cluster-reset    # with mk stopped, and only if the other servers cannot be started again";
+    "mk server --cluster-reset    # with mk stopped, on a server with an intact store, and only if the "
+    "others "
+    "are lost or damaged";
 
 // Lists that the rules read.
 struct Collection {

@@ -73,7 +73,7 @@ struct Options {
   bool secrets_encryption = false;
   std::vector<std::string> secrets_encryption_resources{"secrets"};
   // Instead of running: this server becomes the only one of its cluster, with what it has or with a snapshot.
-  bool cluster_reset = false;
+  bool cluster_reset = false, cluster_reset_accept_losses = false;
   std::string cluster_reset_restore_path;  // a file, or a snapshot's name
 
   // agent (and the node inside a server)

@@ -16,8 +16,12 @@ struct Reset {
   std::string cluster;   // whose log is there now
   Peer self;             // the only member from now on
   std::string snapshot;  // a state's file to begin with instead of what is there, and gone afterwards; or ""
-  std::string time = "reset";  // names the directory for damaged files
+  std::string time = "reset";   // names the directory for damaged files
+  bool accepts_losses = false;  // permits the reset of one of several servers that has lost log entries
 };
+
+// The directory has no log, no state and no record of the servers, so opening it would create a new store.
+bool is_store_missing(store::Disk& disk, const std::string& dir, const std::string& cluster);
 
 // The last log entry that a reset without a snapshot would keep of a damaged store; 0: nothing is left.
 std::uint64_t salvageable_index(store::Disk& disk, const std::string& dir, const std::string& cluster);

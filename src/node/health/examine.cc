@@ -88,7 +88,12 @@ std::vector<doctor::Finding> examine_machine(const instance::Options& options) {
   } else if (instance::has_mk_exited(data)) {
     out.push_back(machine_finding("NotRunning", "mk is not running", "systemctl start mk"));
   }
-  if (const auto why = instance::read_health_note(data, instance::HealthNote::kQuorum); !why.empty())
+  if (file_exists(options.paths().rebuilding_mark()))
+    out.push_back(machine_finding(
+        "StoreRebuilding",
+        "this server has lost log entries, and does not vote until a leader has rebuilt its store",
+        "mk doctor    # on the other servers, after you have started them; do not reset this one"));
+  else if (const auto why = instance::read_health_note(data, instance::HealthNote::kQuorum); !why.empty())
     out.push_back(
         machine_finding("QuorumLost", "mk waits for the other servers: " + why, doctor::kQuorumCure));
   if (const auto why = instance::read_health_note(data, instance::HealthNote::kSafeMode); !why.empty())

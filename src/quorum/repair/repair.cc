@@ -32,6 +32,9 @@ Result<Assessment> assess(const StoreFiles& files) {
   out.known.take_if_newer(out.base.membership_index, out.base.membership.view());
   LogOptions options = files.log();
   options.must_exist = files.size(files.members()) > 0 || out.known.members.size() > 1 || !out.damage.empty();
+  // Opening would create a log, and a lost store would then look like a new one.
+  if (!options.must_exist && out.base.index == 0 && !files.has_log() && files.size(options.end_file) == 0)
+    return out;
   LogContent log;
   const auto opened = open_log(files.disk, options, log);
   if (!opened.ok() && !opened.error().is(Reason::kInternalError)) return opened.error();
@@ -73,9 +76,28 @@ Result<void> copy_checkpoint(const StoreFiles& files) {
 
 }  // namespace
 
+Error incomplete_store(Index last) {
+  const std::string advice = "Reset a server with an intact store, or restore a snapshot";
+  if (last == 0) return Error(Reason::kGone, "this server has lost its store. " + advice);
+  return Error(
+      Reason::kGone,
+      fmt::format("this server has lost log entries that other servers may have, so a reset here would "
+                  "lose every change after log entry {}. {}. If all servers are damaged, add "
+                  "--cluster-reset-accept-losses on the one that names the highest entry",
+                  last, advice));
+}
+
 std::uint64_t salvageable_index(store::Disk& disk, const std::string& dir, const std::string& cluster) {
   const auto found = assess({disk, dir, cluster});
   return found.ok() ? found->reached() : 0;
+}
+
+bool is_store_missing(store::Disk& disk, const std::string& dir, const std::string& cluster) {
+  const StoreFiles files{disk, dir, cluster};
+  if (files.has_log() || !files.read_members(files.members()).members.empty() ||
+      !files.read_members(files.rebuilding()).members.empty())
+    return false;
+  return store::inspect_state_file(disk, files.state()).value_or(store::Applied()).index == 0;
 }
 
 Result<void> repair_store(const StoreFiles& files, ServerId self, const std::string& time,
@@ -86,16 +108,19 @@ Result<void> repair_store(const StoreFiles& files, ServerId self, const std::str
   MK_ASSIGN(Assessment found, assess(files));
   if (found.damage.empty()) return ok();
   const auto& members = found.known.members;
+  const bool has_peers = count_voters(members) > (is_voter(members, self) ? 1u : 0u);
   std::string outcome;
   if (accepted == AcceptedLoss::kEverything) {
     outcome = "A snapshot replaces the store.";
   } else if (found.keeps_log || (found.log.is_complete && found.reached() > 0)) {
     outcome = "The server rebuilds the store from its own files, without loss.";
-  } else if (accepted == AcceptedLoss::kNone && count_voters(members) > (is_voter(members, self) ? 1u : 0u)) {
+  } else if (accepted == AcceptedLoss::kNone && has_peers) {
     outcome =
         "The server rebuilds the store from the other servers, and does not vote until it has caught up.";
     MK_TRY(files.write_members(files.rebuilding(), found.known));
-  } else if (accepted == AcceptedLoss::kEndOfLog && found.reached() > 0) {
+  } else if (accepted == AcceptedLoss::kEndOfLogWithoutPeers && has_peers) {
+    return incomplete_store(found.reached());
+  } else if (accepted != AcceptedLoss::kNone && found.reached() > 0) {
     outcome = fmt::format("The changes after log entry {} are lost.", found.reached());
   } else {
     if (found.log.last == 0) return Error(Reason::kGone, found.damage);

@@ -4,7 +4,11 @@
 
 namespace mk::quorum {
 
-enum class AcceptedLoss { kNone, kEndOfLog, kEverything };
+// kEndOfLogWithoutPeers: the end of the log, unless the cluster has other voters, which may still have it.
+enum class AcceptedLoss { kNone, kEndOfLogWithoutPeers, kEndOfLog, kEverything };
+
+// The refusal (kGone) to reset one of several servers whose store is intact only up to the entry `last`.
+Error incomplete_store(Index last);
 
 // Makes a damaged store one that opens: from its checkpoint and its log, or else by marking it for a rebuild
 // from the other servers. The replaced files go to ../damaged/<time>. An intact store is left as it is.

@@ -1,5 +1,7 @@
 #include "repair/store_files.h"
 
+#include <algorithm>
+
 #include "mk/base/crc32c.h"
 #include "raft/members.h"
 #include "raft/wire.h"
@@ -24,6 +26,11 @@ LogOptions StoreFiles::log() const {
   out.end_file = dir + "/log-end";
   out.reserve_file = reserve();
   return out;
+}
+
+bool StoreFiles::has_log() const {
+  const auto names = disk.list(log().dir);
+  return names.ok() && std::ranges::any_of(*names, [](const auto& name) { return name.ends_with(".log"); });
 }
 
 StoreFiles::Members StoreFiles::read_members(const std::string& path) const {

@@ -21,6 +21,7 @@ struct StoreFiles {
   std::string rebuilding() const { return dir + "-rebuilding"; }
   LogOptions log() const;
 
+  bool has_log() const;                                 // at least one segment, which may be damaged
   Members read_members(const std::string& path) const;  // empty if the file is missing or damaged
   Result<void> write_members(const std::string& path, const Members& known) const;
   Result<void> write(const std::string& path, std::string_view content) const;  // atomic and durable
