@@ -73,3 +73,36 @@ TEST_CASE("a server answers and stops while a handshake waits for the pool") {
   };
   rt::run_until_done(fixture.loop, body());
 }
+
+TEST_CASE("the pool computes no handshake for a client that has left") {
+  net::Fixture fixture;
+  rt::BlockingPool pool(1);
+  fixture.limits.handshakes = &pool;
+  fixture.listen(name_client);
+  const auto body = [&]() -> rt::Task<> {
+    auto local = net::connect_locally(fixture.loop.executor()).value();
+    auto options = fixture.options();
+    options.dial = [&]() -> rt::Task<Result<int>> { co_return local.socket; };
+    const auto client = fixture.client(options);
+    std::string unused;
+    rt::Group group(fixture.loop.executor());
+    group.spawn("client", ask(*client, unused));
+    const std::string hello = (co_await local.stream->read_some(64 << 10)).value();
+
+    std::promise<void> release;
+    group.spawn("occupy", pool.run([released = release.get_future().share()] { released.wait(); }));
+    const int port = fixture.server->port();
+    const auto leaving =
+        (co_await net::connect_tcp(*fixture.clock, "127.0.0.1", port, std::chrono::minutes(1))).value();
+    const auto staying =
+        (co_await net::connect_tcp(*fixture.clock, "127.0.0.1", port, std::chrono::minutes(1))).value();
+    CHECK((co_await leaving->write_all(hello)).ok());
+    CHECK((co_await staying->write_all(hello)).ok());
+    leaving->close_write();
+    release.set_value();
+    CHECK((co_await leaving->read_some(4096)).value_or("").empty());
+    CHECK_FALSE((co_await staying->read_some(4096)).value().empty());
+    co_await group.stop();
+  };
+  fixture.run(body());
+}

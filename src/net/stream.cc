@@ -2,6 +2,7 @@
 
 #include <netinet/tcp.h>
 #include <openssl/err.h>
+#include <poll.h>
 
 #include <boost/asio/redirect_error.hpp>
 #include <boost/asio/use_awaitable.hpp>
@@ -33,6 +34,13 @@ void set_option(int fd, int level, int name, int value) {
 // queue, used or not.
 void forget_tls_errors() {
   if (ERR_peek_error() != 0) ERR_clear_error();
+}
+
+// A client that has stopped sending before the server's first reply can never finish its handshake. Later it
+// may have sent a whole request, so only a reset shows that it has left.
+bool has_client_left(int fd, bool before_first_reply) {
+  pollfd state{fd, static_cast<short>(before_first_reply ? POLLRDHUP : 0), 0};
+  return ::poll(&state, 1, 0) > 0;
 }
 
 std::string plain_address(const asio::ip::address& address) {
@@ -205,10 +213,16 @@ rt::Task<Result<void>> Stream::handshake() {
 
 // The loop moves the bytes, so the stream may be closed while the pool computes.
 rt::Task<Result<void>> Stream::handshake_on(rt::BlockingPool& pool) {
-  for (bool done = false; !done;) {
+  const int fd = socket_.fd();
+  for (bool done = false, replied = false; !done;) {
     if (end_.ahead.empty()) MK_CO_TRY(co_await receive_ahead());
     std::string output, error;
     co_await rt::compute(&pool, [&] {
+      // On a busy server the work has waited in the pool's queue, maybe longer than its client.
+      if (has_client_left(fd, !replied)) {
+        error = "the peer closed the connection";
+        return;
+      }
       ERR_clear_error();
       end_.detached_output = &output;
       const int result = SSL_do_handshake(ssl_.get());
@@ -216,6 +230,7 @@ rt::Task<Result<void>> Stream::handshake_on(rt::BlockingPool& pool) {
       done = result == 1;
       if (!done && SSL_get_error(ssl_.get(), result) != SSL_ERROR_WANT_READ) error = tls_error_text();
     });
+    replied = replied || !output.empty();
     MK_CO_TRY(co_await send_raw(output));
     if (!error.empty()) {
       failed_ = true;
