@@ -15,6 +15,7 @@
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/net/heartbeat.h"
+#include "multiplexer.h"
 #include "raw_stream.h"
 #include "websocket_stream.h"
 
@@ -41,11 +42,14 @@ struct Pool {
   int generation = 0;
   std::vector<ConnectionPtr> idle;
   rt::Duration idle_age = kIdleAge;
-  std::set<Stream*> streams;  // of the body readers
+  std::set<Stream*> streams;                 // of the body readers
+  std::unique_ptr<Multiplexer> multiplexer;  // nullptr without ClientOptions::multiplexed
+  int quiet_seconds = kKeepAliveSeconds;     // before a multiplexed connection is pinged
 
   // One lost connection suggests that the others are lost too, so they return to frequent probes.
   void probe_streams() {
     for (Stream* each : streams) each->set_keep_alive(kKeepAliveSeconds);
+    if (multiplexer) multiplexer->ping_all();
   }
   ConnectionPtr take();
   void give_back(ConnectionPtr connection);
@@ -94,25 +98,60 @@ rt::Task<Result<Socket>> open_socket(std::shared_ptr<Pool> pool) {
   co_return socket;
 }
 
-rt::Task<Result<ConnectionPtr>> connect_and_handshake(std::shared_ptr<Pool> pool) {
+rt::Task<Result<ConnectionPtr>> connect_and_handshake(std::shared_ptr<Pool> pool, bool offer_http2) {
   auto socket = co_await open_socket(pool);
   if (!socket) co_return std::move(socket).error();
   auto connection = std::make_unique<ClientConnection>(std::move(*socket), pool->tls, pool->generation);
   if (pool->tls) {
     const std::string name = pool->options.server_name.empty() ? pool->url.host : pool->options.server_name;
+    if (offer_http2) offer_protocols(connection->stream().ssl(), std::string(kAlpnHttp2).append(kAlpnHttp1));
     auto done = co_await connection->stream().connect_tls(name);
     if (!done.ok()) co_return std::move(done).error().wrap(endpoint_text(pool->url.host, pool->url.port));
   }
   co_return connection;
 }
 
-rt::Task<Result<ConnectionPtr>> open_connection(std::shared_ptr<Pool> pool) {
+rt::Task<Result<ConnectionPtr>> open_connection(std::shared_ptr<Pool> pool, bool offer_http2 = false) {
   const auto limit = pool->options.connect_timeout;
-  auto opened = co_await rt::with_timeout(pool->clock, limit, connect_and_handshake(pool));
+  auto opened = co_await rt::with_timeout(pool->clock, limit, connect_and_handshake(pool, offer_http2));
   if (!opened)
     co_return Error(Reason::kTimeout,
                     "cannot connect to " + endpoint_text(pool->url.host, pool->url.port) + " in time");
   co_return std::move(*opened);
+}
+
+// A Multiplexer::Connect. The caller of Multiplexer::open holds the pool.
+rt::Task<Result<std::shared_ptr<Stream>>> open_http2_connection(std::weak_ptr<Pool> owner) {
+  const auto pool = owner.lock();
+  MK_CO_ASSIGN(ConnectionPtr connection, co_await open_connection(pool, true));
+  if (!negotiated_http2(connection->stream().ssl())) co_return std::shared_ptr<Stream>();
+  co_return connection->release_stream();
+}
+
+// nullptr: the request needs a connection of HTTP/1.1.
+rt::Task<Result<std::unique_ptr<BodyReader>>> open_multiplexed(std::shared_ptr<Pool> pool,
+                                                               std::shared_ptr<const Request> request) {
+  if (!pool->multiplexer || !pool->options.multiplexed(*request)) co_return std::unique_ptr<BodyReader>();
+  if (const int heartbeat = heartbeat_seconds(*request); heartbeat > 0)
+    pool->quiet_seconds = kQuietKeepAliveSeconds + heartbeat / 2;
+  Request whole = *request;
+  std::ranges::replace_if(
+      whole.target, [](char c) { return c == ' ' || c == '\r' || c == '\n'; }, '+');
+  if (!whole.headers.has("Host")) whole.headers.add("Host", pool->host());
+  if (!pool->options.token.empty() && !whole.headers.has("Authorization"))
+    whole.headers.add("Authorization", "Bearer " + pool->options.token);
+  co_return co_await pool->multiplexer->open(pool, std::move(whole), pool->quiet_seconds);
+}
+
+rt::Task<Result<Response>> read_whole(std::unique_ptr<BodyReader> reader, std::size_t body_max) {
+  Response response = reader->head();
+  for (;;) {
+    MK_CO_ASSIGN(const std::string more, co_await reader->read_some());
+    if (more.empty()) co_return response;
+    if (more.size() > body_max - response.body.size())
+      co_return Error(Reason::kRequestEntityTooLarge, "the response is too large");
+    response.body += more;
+  }
 }
 
 // Sends the request and reads the answer's head; a kept connection that turns out dead is replaced once.
@@ -144,6 +183,8 @@ rt::Task<Result<ConnectionPtr>> exchange_heads(std::shared_ptr<Pool> pool,
 }
 
 rt::Task<Result<Response>> request_whole(std::shared_ptr<Pool> pool, std::shared_ptr<const Request> request) {
+  MK_CO_ASSIGN(auto multiplexed, co_await open_multiplexed(pool, request));
+  if (multiplexed) co_return co_await read_whole(std::move(multiplexed), pool->options.body_max);
   auto opened = co_await exchange_heads(pool, request);
   if (!opened) co_return std::move(opened).error();
   ConnectionPtr connection = std::move(*opened);
@@ -187,6 +228,15 @@ class BodyReaderImpl : public BodyReader {
   ConnectionPtr connection_;  // none after the end
   Response head_;
 };
+
+rt::Task<Result<std::unique_ptr<BodyReader>>> open_body(std::shared_ptr<Pool> pool,
+                                                        std::shared_ptr<const Request> request) {
+  MK_CO_ASSIGN(auto reader, co_await open_multiplexed(pool, request));
+  if (reader) co_return reader;
+  MK_CO_ASSIGN(ConnectionPtr connection, co_await exchange_heads(pool, request));
+  reader = std::make_unique<BodyReaderImpl>(pool, std::move(connection));
+  co_return reader;
+}
 
 // The answer to an upgrade that was refused, as an error with the server's words: a Status or plain text.
 rt::Task<Error> refused_upgrade(ConnectionPtr connection) {
@@ -237,11 +287,10 @@ class HttpClientImpl : public HttpClient {
     auto pool = pool_;
     auto shared = std::make_shared<const Request>(std::move(request));
     const auto limit = pool->options.request_timeout;
-    auto opened = co_await rt::with_timeout(pool->clock, limit, exchange_heads(pool, shared));
-    if (!opened) co_return Error(Reason::kTimeout, "no answer in time from " + pool->host());
-    if (!*opened) co_return std::move(*opened).error();
-    std::unique_ptr<BodyReader> reader = std::make_unique<BodyReaderImpl>(pool, std::move(**opened));
-    co_return reader;
+    auto opened = co_await rt::with_timeout(pool->clock, limit, open_body(pool, shared));
+    if (opened) co_return std::move(*opened);
+    pool->probe_streams();
+    co_return Error(Reason::kTimeout, "no answer in time from " + pool->host());
   }
 
   rt::Task<Result<std::unique_ptr<WebSocket>>> websocket(Request request,
@@ -309,6 +358,7 @@ void HttpClientImpl::set_credentials(pki::KeyPair client_certificate, std::strin
   pool_->options = std::move(options);
   ++pool_->generation;
   pool_->idle.clear();
+  if (pool_->multiplexer) pool_->multiplexer->retire_all();
 }
 
 }  // namespace
@@ -349,12 +399,17 @@ Result<Url> parse_url(std::string_view text) {
   return url;
 }
 
-Result<std::unique_ptr<HttpClient>> make_http_client(rt::Loop&, rt::Clock& clock, ClientOptions options) {
+Result<std::unique_ptr<HttpClient>> make_http_client(rt::Loop& loop, rt::Clock& clock,
+                                                     ClientOptions options) {
   auto pool = std::make_shared<Pool>(clock);
   MK_ASSIGN(pool->url, parse_url(options.base_url));
   if (pool->url.scheme == "https") {
     MK_ASSIGN(pool->tls, context_for(options));
   }
+  if (pool->tls && options.multiplexed)
+    pool->multiplexer =
+        std::make_unique<Multiplexer>(loop, clock, options.request_timeout,
+                                      [owner = std::weak_ptr(pool)] { return open_http2_connection(owner); });
   pool->options = std::move(options);
   return std::unique_ptr<HttpClient>(std::make_unique<HttpClientImpl>(std::move(pool)));
 }

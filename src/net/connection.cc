@@ -329,10 +329,14 @@ Response Connection::handler_failed() {
                          "an error on the server has prevented the request from succeeding");
 }
 
+void Connection::note_heartbeat(const Request& request) {
+  if (client_certificate_ && heartbeat_seconds(request) > 0)
+    stream_.set_keep_alive(kQuietClientKeepAliveSeconds);
+}
+
 // False when the connection is at its end (or belongs to somebody else now).
 rt::Task<bool> Connection::answer(std::unique_ptr<RequestParser> parser) {
-  if (client_certificate_ && heartbeat_seconds(parser->request) > 0)
-    stream_.set_keep_alive(kQuietClientKeepAliveSeconds);
+  note_heartbeat(parser->request);
   auto exchange =
       std::make_shared<HttpExchange>(shared_from_this(), std::move(parser->request), parser->version);
   if (!parser->keep_alive() || shared_->is_draining) exchange->refuse_keep_alive();

@@ -75,6 +75,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void recheck_client();
   void close() { stream_.close(); }
   // Tells a client that the connection ends, where its protocol can say so.
+  void note_heartbeat(const Request& request);  // a client that announces one needs few TCP probes
   void shut_down();
 
   // For the exchanges.

@@ -91,6 +91,7 @@ rt::Task<> Http2Connection::serve(std::shared_ptr<Connection> connection,
                                   std::shared_ptr<Http2Stream> stream) {
   const Running running(connection);
   const int refusal = stream->refusal;
+  connection->note_heartbeat(stream->request);
   auto exchange = std::make_shared<Http2Exchange>(connection, std::move(stream));
   if (refusal != 0) {
     (void)co_await exchange->respond(connection->refusal(refusal));

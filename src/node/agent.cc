@@ -10,6 +10,7 @@
 #include "mk/api/nodes.h"
 #include "mk/api/resource.h"
 #include "mk/base/files.h"
+#include "mk/base/heap.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/client/agent_client.h"
@@ -91,6 +92,14 @@ class AgentRole : public instance::Role {
   std::_Exit(1);
 }
 
+// glibc keeps the free pages in the middle of its heap. On a server the API's memory budget does this.
+rt::Task<> release_memory(rt::Clock& clock) {
+  for (;;) {
+    co_await clock.sleep_for(std::chrono::minutes(1));
+    return_unused_memory();
+  }
+}
+
 net::TlsIdentity identity_of(const instance::Membership& membership) {
   net::TlsIdentity out;
   out.certificate = membership.serving;
@@ -130,6 +139,10 @@ rt::Task<Result<void>> AgentRole::join_servers() {
   connection.request_timeout = std::chrono::seconds(15);
   tunnels_ = std::make_unique<KubeletTunnels>(process_, connection, options_.kubelet_port,
                                               options_.heartbeat_seconds);
+  // The Lease keeps a connection of its own, so that no watch or large response delays a heartbeat.
+  connection.multiplexed = [](const net::Request& request) {
+    return !request.target.starts_with("/apis/coordination.k8s.io/");
+  };
   MK_CO_ASSIGN(servers_,
                AgentServers::open(process_, std::move(connection), options_.paths().known_servers()));
   client_ = client::make_agent_client(servers_->http(), options_.heartbeat_seconds);
@@ -143,6 +156,7 @@ rt::Task<> AgentRole::leave_servers() {
 }
 
 rt::Task<Result<void>> AgentRole::start_node(instance::Membership membership) {
+  tasks_.spawn("release memory", release_memory(*process_.clock));
   network_plugins_ = file_exists(options_.paths().cni());
   const auto answered =
       co_await rt::with_timeout(*process_.clock, offline::kServerPatience, server_answers());

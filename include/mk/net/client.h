@@ -39,6 +39,9 @@ struct ClientOptions {
   // How connections are made, if not over the network to base_url: a connected socket for each, which is the
   // client's from then on.
   std::function<rt::Task<Result<int>>()> dial;
+  // Selects the requests that share HTTP/2 connections, if the server negotiates HTTP/2 in TLS. Such a
+  // connection ends when a ping has no answer within request_timeout. Empty: none; upgrades never do.
+  std::function<bool(const Request&)> multiplexed;
   rt::Duration connect_timeout = std::chrono::seconds(10);
   rt::Duration request_timeout = std::chrono::seconds(60);  // whole answers only, not streams
   std::size_t body_max = 1u << 30;
@@ -50,7 +53,7 @@ struct Upgraded {
   std::unique_ptr<RawStream> stream;
 };
 
-// Talks HTTP/1.1 to one server with a pool of kept-alive connections; requests may overlap. Redirects are not
+// Talks to one server with a pool of kept-alive connections; requests may overlap. Redirects are not
 // followed. Errors: kServiceUnavailable (cannot connect, reset), kTimeout, kUnauthorized (TLS refused).
 class HttpClient {
  public:
