@@ -46,22 +46,23 @@ std::string anchors(const std::vector<api::Object>& bundles) {
   return out;
 }
 
-const ObjectWatcher::Lease& watch_bundles(PodSite& site, const Json& source) {
-  const std::string name(api::str(source, "name")), signer(api::str(source, "signerName"));
-  auto& lease = site.leases[fmt::format("clustertrustbundle/{}/{}", name, signer)];
-  if (lease == nullptr) {
-    ObjectWatcher& objects = site.context.objects;
-    lease = name.empty()
-                ? objects.watch_selected(kTrustBundles, "", "spec.signerName=" + signer, site.changed)
-                : objects.watch(kTrustBundles, api::Key("", name), site.changed);
-  }
+// All pods of the node share one watch of all bundles, as in Kubernetes.
+const ObjectWatcher::Lease& watch_bundles(PodSite& site) {
+  auto& lease = site.leases["clustertrustbundles"];
+  if (lease == nullptr) lease = site.context.objects.watch_selected(kTrustBundles, "", "", site.changed);
   return *lease;
 }
 
 Result<std::vector<api::Object>> select_bundles(std::vector<api::Object> out, const Json& source) {
-  if (!api::str(source, "name").empty()) return out;
+  if (const auto name = api::str(source, "name"); !name.empty()) {
+    std::erase_if(out, [&](const api::Object& bundle) { return bundle.name() != name; });
+    return out;
+  }
   MK_ASSIGN(const auto labels, api::LabelSelector::from_json(api::find(source, "labelSelector")));
-  std::erase_if(out, [&](const api::Object& bundle) { return !labels.matches(bundle); });
+  std::erase_if(out, [&](const api::Object& bundle) {
+    return api::str(bundle.json(), "spec.signerName") != api::str(source, "signerName") ||
+           !labels.matches(bundle);
+  });
   return out;
 }
 
@@ -143,7 +144,7 @@ PayloadFile credential_file(const Json& pod, std::string content, unsigned mode)
 }
 
 SetUp add_trust_bundle(PodSite& site, Payload& payload, const Json& pod, const Json& source, unsigned mode) {
-  const ObjectWatcher::Lease& watch = watch_bundles(site, source);
+  const ObjectWatcher::Lease& watch = watch_bundles(site);
   if (!watch.known()) return SetUp(SetUp::kAwaitsWatch, "ClusterTrustBundles have not been read yet");
   MK_ASSIGN(const auto bundles, select_bundles(watch.objects(), source));
   if (bundles.empty() && !api::flag(source, "optional")) {

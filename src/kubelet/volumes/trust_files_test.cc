@@ -94,6 +94,8 @@ TEST_CASE("a pod gets the anchors of a bundle by its name, or of all that a sign
         "combination of signerName and labelSelector matched zero ClusterTrustBundles");
   CHECK(pod.bundle("{name: none, path: ca.pem}") == "clustertrustbundle \"none\" not found");
   CHECK(pod.bundle("{name: none, optional: true, path: ca.pem}").empty());
+  CHECK(pod.bundle("{signerName: a.b/other, labelSelector: {}, optional: true, path: ca.pem}").empty());
+  CHECK(pod.node.objects.size() == 1);  // one watch serves all sources
 }
 
 TEST_CASE("a pod's certificate is asked for, waited for, and renewed in time") {
