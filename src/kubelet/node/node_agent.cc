@@ -208,6 +208,8 @@ rt::Task<Result<void>> NodeAgent::write_status() {
   for (const Json& entry : api::list(wanted, "conditions"))
     if (is_own_condition(api::str(entry, "type"))) own.push_back(entry);
   status["conditions"] = std::move(own);
+  for (const auto& entry : api::object(node_.json(), "status.allocatable"))
+    status["allocatable"].as_object().emplace(entry.key(), nullptr);  // removes what has no capacity any more
   // A merge knows addresses by their type, of which there may be several.
   status["addresses"].as_array().push_back(JsonObject{{"$patch", "replace"}});
   JsonObject change{{"status", std::move(status)}};

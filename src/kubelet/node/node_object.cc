@@ -193,7 +193,7 @@ Json make_node_status(const KubeletOptions& options, const NodeStatusInputs& in,
   out["capacity"] =
       with_foreign(resource_list(in.facts, in.facts.capacity), api::object(current, "status.capacity"));
   out["allocatable"] =
-      with_foreign(resource_list(in.facts, in.facts.allocatable), api::object(current, "status.allocatable"));
+      with_foreign(resource_list(in.facts, in.facts.allocatable), api::object(current, "status.capacity"));
   for (const auto& [resource, count] : in.devices) {
     out["capacity"].as_object()[resource] = text(std::to_string(count.capacity));
     out["allocatable"].as_object()[resource] = text(std::to_string(count.allocatable));

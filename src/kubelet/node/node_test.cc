@@ -87,6 +87,30 @@ TEST_CASE("pods that wait hear of volumes that were attached to their node") {
   CHECK(test.news_for_pods == before + 1);
 }
 
+TEST_CASE("an extended resource is allocatable as long as the node has its capacity") {
+  AgentTest test;
+  test.set_cidr();
+  const auto allocatable_with = [&](const char* capacity) {
+    Json json = test.node().json();
+    JsonObject& resources = json.at("status").at("capacity").as_object();
+    resources.erase("example.com/dongle");
+    if (capacity != nullptr) resources["example.com/dongle"] = capacity;
+    test.api.put(res::kNodes, std::move(json));
+    test.settle();
+    test.clock.advance(10s);
+    test.settle();
+    const api::Object node = test.node();
+    const Json* amount = api::object(node.json(), "status.allocatable").if_contains("example.com/dongle");
+    return amount == nullptr ? "none" : api::to_json(*amount);
+  };
+  CHECK(allocatable_with("4") == R"("4")");
+  CHECK(allocatable_with("2") == R"("2")");
+  CHECK(allocatable_with(nullptr) == "none");
+  const auto patches = test.api.count("patch", res::kNodes);
+  CHECK(allocatable_with(nullptr) == "none");
+  CHECK(test.api.count("patch", res::kNodes) == patches);
+}
+
 TEST_CASE("an idle node writes its lease every 10 seconds and its status every hour") {
   AgentTest test;
   test.set_cidr();
