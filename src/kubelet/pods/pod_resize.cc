@@ -115,9 +115,9 @@ std::vector<std::pair<ContainerStatus, std::string>> PodWorker::unresized() cons
 }
 
 // True when the container was stopped to start anew.
-rt::Task<bool> PodWorker::resize_one(const ContainerStatus& status, const Json& container,
-                                     const Json& target) {
-  if (restarts_for(container, actual_resources(status), target)) {
+rt::Task<bool> PodWorker::resize_one(const ContainerStatus& status, const Json& container, const Json& target,
+                                     bool restart) {
+  if (restart) {
     must_restart_.insert(status.id);
     stop_deadline_ = context_.clock.now() + grace_period(spec());
     co_await stop_one(status.id, status.name, "Container " + status.name + " resize requires restart");
@@ -146,7 +146,7 @@ rt::Task<std::string> PodWorker::check_memory_decrease(Allocation before) {
     const Json* container = find_container_spec(wanted.json(), name);
     if (container == nullptr) continue;
     const auto limit = container_limit(wanted.json(), *container, "memory");
-    if (restarts_for(*container, before[name], target))
+    if (restarts_for(*container, before, granted_))
       restarts = true;
     else if (lowers(container_limit(current, *find_container_spec(current, name), "memory"), limit))
       lowered[name] = limit;
@@ -197,7 +197,9 @@ rt::Task<bool> PodWorker::apply_resize() {
   for (const auto& [status, name] : todo) {
     for (const auto& container : all_containers(pod.json()))
       if (container.name() == name && resize_error_.empty())
-        stopped = co_await resize_one(status, *container.spec, after.at(name)) || stopped;
+        stopped = co_await resize_one(status, *container.spec, after.at(name),
+                                      restarts_for(*container.spec, before, after)) ||
+                  stopped;
   }
   if (resize_error_.empty()) {
     auto narrowed = co_await runtime.update_sandbox_resources(group, target);

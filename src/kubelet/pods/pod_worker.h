@@ -136,7 +136,8 @@ class PodWorker {
   std::optional<ReasonMessage> refuse_cpu_resize() const;
   rt::Task<std::string> check_memory_decrease(Allocation before);  // the error, or ""
   rt::Task<bool> apply_resize();
-  rt::Task<bool> resize_one(const ContainerStatus& status, const Json& container, const Json& target);
+  rt::Task<bool> resize_one(const ContainerStatus& status, const Json& container, const Json& target,
+                            bool restart);
   Json actual_resources(const ContainerStatus& status) const;
   Json actual_whole() const;
   bool whole_unresized() const;

@@ -478,6 +478,25 @@ TEST_CASE("a container without a limit follows the pod's, also when that changes
   CHECK(node.containers().calls.size() == 3);
 }
 
+TEST_CASE("a change of the pod's limit restarts the containers that follow it and ask for a restart") {
+  PodsOnNode node;
+  const std::string policy =
+      R"("resizePolicy":[{"resourceName":"memory","restartPolicy":"RestartContainer"}])";
+  node.create("web", R"({"resources":{"limits":{"memory":"64Mi"}},"containers":[{"name":"a","image":"img",)" +
+                         policy +
+                         R"(},{"name":"own","image":"img","resources":{"limits":{"memory":"32Mi"}},)" +
+                         policy + "}]}");
+  node.containers().calls.clear();
+  Json pod = node.get("web").json();
+  api::set(pod, "spec.resources.limits.memory", "128Mi");
+  node.api.put(res::kPods, pod);
+  node.settle();
+  node.advance(30s);
+  CHECK(std::ranges::count(node.containers().calls, "start a") == 1);
+  CHECK(std::ranges::count(node.containers().calls, "start own") == 0);
+  CHECK(node.containers().configs["a"].resources.memory_limit == 128 << 20);
+}
+
 TEST_CASE("a resize that does not fit waits, or never comes") {
   PodsOnNode node;
   node.create("web", kSized);

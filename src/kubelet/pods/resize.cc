@@ -55,6 +55,19 @@ void put_resources(Json& owner, const Json& resources) {
   }
 }
 
+// A container with the resources that are in effect for the one of that name.
+Json with_pod_limits(const Allocation& resources, const std::string& name) {
+  const auto own = resources.find(name), whole = resources.find(kWholePod);
+  Json out = as_container(own == resources.end() ? Json(JsonObject{}) : own->second);
+  if (whole == resources.end()) return out;
+  for (const auto resource : kResources) {
+    const Json* limit = api::object(whole->second, "limits").if_contains(resource);
+    if (limit != nullptr && container_amount(out, "limits", resource) == 0)
+      api::set(out, "resources.limits." + std::string(resource), *limit);
+  }
+  return out;
+}
+
 bool amount_differs(const Json& a, const Json& b, std::string_view resource) {
   for (const auto part : kParts)
     if (container_amount(a, part, resource) != container_amount(b, part, resource)) return true;
@@ -145,8 +158,9 @@ std::optional<ReasonMessage> check_resize(const Json& pod, const std::vector<con
   return std::nullopt;
 }
 
-bool restarts_for(const Json& container, const Json& from, const Json& to) {
-  const Json before = as_container(from), after = as_container(to);
+bool restarts_for(const Json& container, const Allocation& from, const Allocation& to) {
+  const std::string name(api::str(container, "name"));
+  const Json before = with_pod_limits(from, name), after = with_pod_limits(to, name);
   for (const Json& policy : api::list(container, "resizePolicy"))
     if (api::str(policy, "restartPolicy") == "RestartContainer" &&
         amount_differs(before, after, api::str(policy, "resourceName")))

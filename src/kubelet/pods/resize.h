@@ -31,8 +31,8 @@ std::optional<ReasonMessage> check_resize(const Json& pod, const std::vector<con
                                           const NodeCapacity& node);
 // Of two pods that wait for room, the one that gets it first: by priority, QoS class, and how long it waits.
 bool resized_before(const Json& pod, const Json& other);
-// Must the container start again for this change (its resizePolicy)?
-bool restarts_for(const Json& container, const Json& from, const Json& to);
+// Must the container start again for this change (its resizePolicy)? A limit that it lacks is the pod's.
+bool restarts_for(const Json& container, const Allocation& from, const Allocation& to);
 // Room for either, resource by resource; 0 is no limit.
 LinuxResources widest(const LinuxResources& a, const LinuxResources& b);
 
