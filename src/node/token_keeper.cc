@@ -14,7 +14,6 @@ using api::JsonObject;
 namespace {
 
 constexpr Log kLog("node");
-constexpr const char* kTokenNamespace = "kube-system";
 constexpr instance::SharedSecret::Name kName{"join-tokens", "mk join tokens"};
 constexpr rt::Duration kFirstPause = std::chrono::milliseconds(200), kLongestPause = std::chrono::seconds(30);
 constexpr std::size_t kTokenLength = 32;
@@ -27,12 +26,12 @@ TokenKeeper::TokenKeeper(instance::Process& process, instance::ServerFiles& file
 }
 
 rt::Task<> TokenKeeper::start(client::Client& admin) {
-  admin_ = &admin;
   secret_ = std::make_unique<instance::SharedSecret>(process_, admin, kName, files_.encryption_key());
   const bool agreed = co_await try_to_agree();
   if (!agreed) group_.spawn("agree on the join tokens", keep_trying());
   secret_->follow(group_, [this](const api::Json& tokens) { (void)take(tokens); });
-  group_.spawn("remove bootstrap tokens that have ended", clean());
+  cleaner_ = std::make_unique<TokenCleaner>(admin, *process_.clock, *process_.random);
+  cleaner_->start(group_);
 }
 
 rt::Task<bool> TokenKeeper::try_to_agree() {
@@ -83,29 +82,6 @@ bool TokenKeeper::take(const api::Json& tokens) {
   if (const auto kept = instance::keep_tokens(files_, data_dir_); !kept.ok())
     kLog.warn("cannot write the join tokens to their files", "error", kept.error().message());
   return true;
-}
-
-rt::Task<> TokenKeeper::clean() {
-  for (;;) {
-    co_await process_.clock->sleep_for(std::chrono::hours(1));
-    const auto removed = co_await remove_ended();
-    if (!removed.ok()) kLog.warn("cannot delete expired tokens", "error", removed.error().message());
-  }
-}
-
-// Nobody takes them any more; upstream's tokencleaner removes them too.
-rt::Task<Result<void>> TokenKeeper::remove_ended() {
-  client::ListOptions tokens;
-  tokens.field_selector = "type=bootstrap.kubernetes.io/token";
-  MK_CO_ASSIGN(const auto found,
-               co_await admin_->list(api::resources::kSecrets, kTokenNamespace, std::move(tokens)));
-  for (const auto& token : found.items) {
-    const auto ends = rt::parse_time(base64_decode(api::str(token.json(), "data.expiration")).value_or(""));
-    if (!ends || *ends > process_.clock->now()) continue;
-    auto removed = co_await admin_->remove(api::resources::kSecrets, token.key(), client::DeleteOptions());
-    if (!removed.ok() && !removed.error().is(Reason::kNotFound)) co_return std::move(removed).error();
-  }
-  co_return ok();
 }
 
 rt::Task<Result<api::Json>> TokenKeeper::operate(apiserver::OperationCall call) {

@@ -9,6 +9,7 @@
 #include "mk/instance/server_files.h"
 #include "mk/instance/shared_secret.h"
 #include "mk/rt/group.h"
+#include "token_cleaner.h"
 
 namespace mk::node {
 
@@ -36,14 +37,12 @@ class TokenKeeper {
   rt::Task<Result<void>> agree();
   rt::Task<Result<void>> publish(std::string agent, std::string server, std::string version);
   bool take(const api::Json& tokens);
-  rt::Task<> clean();
-  rt::Task<Result<void>> remove_ended();
 
   instance::Process& process_;
   instance::ServerFiles& files_;
   const std::string data_dir_;
   apiserver::JoinTokens tokens_;
-  client::Client* admin_ = nullptr;
+  std::unique_ptr<TokenCleaner> cleaner_;
   std::unique_ptr<instance::SharedSecret> secret_;
   rt::Group group_;
 };
