@@ -122,7 +122,14 @@ Result<void> Netlink::add_vxlan(const Vxlan& vxlan) {
       .number<std::uint8_t>(IFLA_VXLAN_LEARNING, 0);
   message.end(data);
   message.end(info);
-  return add_link(message, "vxlan", vxlan.name, EEXIST);
+  MK_TRY(add_link(message, "vxlan", vxlan.name, EEXIST));
+  Message resize(RTM_NEWLINK, 0);  // the device may be of an earlier start
+  resize.body(ifinfomsg{}).text(IFLA_IFNAME, vxlan.name).number(IFLA_MTU, vxlan.mtu);
+  const auto present = link(vxlan.name);
+  // The kernel refuses more than the underlying device carries, and limits a new VXLAN to that itself.
+  const int most = device->mtu - (vxlan.local.is_v4() ? 50 : 70);
+  if (!present || present->mtu == vxlan.mtu || vxlan.mtu > most) return ok();
+  return perform(resize, "set the MTU of " + vxlan.name);
 }
 
 Result<void> Netlink::add_veth(const std::string& name, const std::string& peer, int peer_namespace,

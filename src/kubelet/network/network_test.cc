@@ -235,6 +235,22 @@ TEST_CASE("pods' rules stand before those of others, and behind the Services'") 
                   kJumps) == "filter " + ours + "filter -A MK-INPUT -i mk0 -j ACCEPT\n");
 }
 
+TEST_CASE("an existing VXLAN follows the MTU of the node's network card", "[root]") {
+  if (skip_without_network()) return;
+  const Namespace one, two;
+  connect(one, two);
+  NetNode node(one, "10.42.1.0/24", "192.168.77.1");
+  one.enter();
+  for (const int mtu : {1400, 1500}) {
+    REQUIRE(rt::run_process_blocking(rt::Command({"ip", "link", "set", "wan0", "mtu", std::to_string(mtu)}))
+                .ok());
+    REQUIRE(run(node.loop, node.network.configure(config_of("10.42.1.0/24", "192.168.77.1"))).ok());
+    CHECK(Netlink::open()->link("mkvx.1")->mtu == mtu - 50);
+  }
+  CHECK(run(node.loop, node.network.tear_down()).ok());
+  one.leave();
+}
+
 TEST_CASE("what others remove of the pod network is made again", "[root]") {
   if (skip_without_network()) return;
   const Namespace space;
