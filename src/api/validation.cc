@@ -301,8 +301,8 @@ bool is_known_finalizer(std::string_view name) {
 // Younger kinds let any finalizer through that is a qualified name.
 bool takes_any_finalizer(const Gvr& gvr) {
   return gvr.group == "admissionregistration.k8s.io" || gvr.group == "apiextensions.k8s.io" ||
-         gvr.group == "apiregistration.k8s.io" || gvr.resource == "poddisruptionbudgets" ||
-         find_builtin(gvr) == nullptr;
+         gvr.group == "apiregistration.k8s.io" || gvr.group == "coordination.k8s.io" ||
+         gvr.group == "node.k8s.io" || gvr.resource == "poddisruptionbudgets" || find_builtin(gvr) == nullptr;
 }
 
 void validate_finalizers(const ResourceInfo& resource, const Json& metadata, std::vector<Cause>& causes) {

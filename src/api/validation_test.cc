@@ -73,6 +73,8 @@ TEST_CASE("metadata") {
         "metadata.ownerReferences.uid;metadata.ownerReferences;");
   CHECK(causes_of(resources::kNodes, "metadata: {name: a, finalizers: [own, example.com/own]}") ==
         "metadata.finalizers[0];");
+  CHECK(causes_of(resources::kLeases, "metadata: {name: a, namespace: n, finalizers: [own]}").empty());
+  CHECK(causes_of({"node.k8s.io", "v1", "runtimeclasses"}, "metadata: {name: a, finalizers: [own]}").empty());
   CHECK(causes_of({"policy", "v1", "poddisruptionbudgets"},
                   "metadata: {name: A, namespace: n, finalizers: [own]}")
             .empty());
