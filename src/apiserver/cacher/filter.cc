@@ -46,11 +46,10 @@ bool supported(const api::ResourceInfo& resource, std::string_view path) {
          std::find(fields->second.begin(), fields->second.end(), path) != fields->second.end();
 }
 
-// A leaf as a field selector sees it: text, numbers and booleans spelled out, absent as "" (false for flags).
-std::string field_text(const api::Object& object, std::string_view path) {
+// A leaf as a field selector sees it: text, numbers and booleans spelled out, absent as `zero`.
+std::string field_text(const api::Object& object, std::string_view path, const char* zero = "") {
   const std::string_view value = object.json_at(path);
-  if (value.empty() || value == "null")
-    return path == "spec.unschedulable" || path == "spec.hostNetwork" ? "false" : "";
+  if (value.empty() || value == "null") return zero;
   if (value.front() == '{' || value.front() == '[') return "";
   if (value.front() != '"') return std::string(value);
   if (const auto plain = api::raw_string(value)) return std::string(*plain);
@@ -61,7 +60,12 @@ std::string field_text(const api::Object& object, std::string_view path) {
 }  // namespace
 
 std::string selected_value(const api::Object& object, const std::string& path) {
-  if (path == "status.successful") return field_text(object, "status.succeeded");
+  if (path == "status.successful") return field_text(object, "status.succeeded", "0");
+  if (path == "spec.unschedulable" || path == "spec.hostNetwork") return field_text(object, path, "false");
+  // A custom resource may declare this field too, and its absence is "" there.
+  if (path == "status.replicas" &&
+      (object.kind() == "ReplicaSet" || object.kind() == "ReplicationController"))
+    return field_text(object, path, "0");
   if (path != "source") return field_text(object, path);
   // Events of the newer API have a reporting component instead.
   auto component = field_text(object, "source.component");
