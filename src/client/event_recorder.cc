@@ -50,6 +50,13 @@ class Recent {
     places_[key] = order_.begin();
     return order_.front().second;
   }
+  template <class Predicate>
+  void forget_if(Predicate is_obsolete) {
+    std::erase_if(order_, [&](const auto& entry) {
+      return is_obsolete(entry.second) && places_.erase(entry.first) > 0;
+    });
+    if (places_.empty()) places_ = decltype(places_)();  // frees its table too
+  }
 
  private:
   std::list<std::pair<std::string, Value>> order_;
@@ -66,6 +73,10 @@ struct Bucket {
   double tokens = kBurst;
   rt::MonoTime since;
   bool used = false;
+
+  double tokens_at(rt::MonoTime now) const {
+    return std::min(kBurst, tokens + std::chrono::duration<double>(now - since).count() * kRefillPerSecond);
+  }
 };
 
 std::string object_key(const api::Json& involved) {
@@ -101,15 +112,25 @@ struct EventRecorder::State {
   bool allowed(const std::string& about);
   api::Json make_event(const Occurrence& event, const std::string& name) const;
   static rt::Task<> write(std::shared_ptr<State> state, Occurrence event);
+  static rt::Task<> write_queued(std::shared_ptr<State> state);
+  static rt::Task<> keep_forgetting(std::shared_ptr<State> state);
 };
+
+// An entry that no longer affects the next event would only keep its memory, for an object that may be gone.
+rt::Task<> EventRecorder::State::keep_forgetting(std::shared_ptr<State> state) {
+  for (;;) {
+    co_await state->clock.sleep_for(kAggregate / 2);
+    state->written.forget_if(
+        [now = state->clock.now()](const Written& event) { return now - event.last >= kAggregate; });
+    state->buckets.forget_if(
+        [now = state->clock.mono()](const Bucket& bucket) { return bucket.tokens_at(now) >= kBurst; });
+  }
+}
 
 bool EventRecorder::State::allowed(const std::string& about) {
   Bucket& bucket = buckets.get(about);
   const auto now = clock.mono();
-  if (bucket.used) {
-    const double seconds = std::chrono::duration<double>(now - bucket.since).count();
-    bucket.tokens = std::min(kBurst, bucket.tokens + seconds * kRefillPerSecond);
-  }
+  if (bucket.used) bucket.tokens = bucket.tokens_at(now);
   bucket.used = true;
   bucket.since = now;
   if (bucket.tokens < 1) return false;
@@ -174,6 +195,10 @@ EventRecorder::~EventRecorder() {
 }
 
 rt::Task<> EventRecorder::run(std::shared_ptr<State> state) {
+  co_await rt::race(State::write_queued(state), State::keep_forgetting(state));
+}
+
+rt::Task<> EventRecorder::State::write_queued(std::shared_ptr<State> state) {
   for (;;) {
     auto next = co_await state->queue.pop();
     if (!next) co_return;

@@ -1,3 +1,5 @@
+#include <malloc.h>
+
 #include <catch2/catch.hpp>
 
 #include "mk/client/event_recorder.h"
@@ -170,6 +172,32 @@ TEST_CASE("requests are counted by method and outcome") {
   CHECK(text.find(from + "\"201\"" + host + "\"POST\"} 1\n") != std::string::npos);
   CHECK(text.find(from + "\"200\"" + host + "\"GET\"} 2\n") != std::string::npos);
   CHECK(text.find(from + "\"404\"" + host + "\"GET\"} 1\n") != std::string::npos);
+}
+
+TEST_CASE("an idle event recorder frees what it knows of old events, but keeps its limits") {
+  rt::Loop loop;
+  rt::ManualClock clock;
+  rt::Group group(loop.executor());
+  client::FakeClient fake(clock);
+  client::EventRecorder recorder(fake, clock, group, "tester", "");
+  const auto noisy = fake.put(api::resources::kPods, pod("noisy"));
+  const auto make_noise = [&] {
+    const auto before = fake.all(api::resources::kEvents).size();
+    for (int i = 0; i < 100; ++i) recorder.normal(noisy, "Noise", std::to_string(i));
+    loop.poll();
+    return fake.all(api::resources::kEvents).size() - before;
+  };
+  CHECK(make_noise() == 25);
+  for (int i = 0; i < 500; ++i)
+    recorder.normal(fake.put(api::resources::kPods, pod(("p" + std::to_string(i)).c_str())), "Scheduled",
+                    "assigned");
+  loop.poll();
+  const std::size_t busy = ::mallinfo2().uordblks;  // 0 with a sanitizer's allocator
+  clock.advance(11min);
+  loop.poll();
+  CHECK((busy == 0 || ::mallinfo2().uordblks + 500 * 400 < busy));
+  CHECK(make_noise() == 2);
+  rt::run_until_done(loop, group.stop());
 }
 
 TEST_CASE("a backlog of events is written completely, and repeated events still count up") {
