@@ -137,6 +137,7 @@ TEST_CASE("multiplexed requests fill a connection before the next is opened, and
     std::vector<Reader> readers;
     const auto watch = [&]() -> rt::Task<> { readers.push_back(co_await link.open("/watch")); };
     std::vector<rt::Task<>> opening;
+    opening.reserve(250);
     for (int i = 0; i < 250; ++i) opening.push_back(watch());
     co_await rt::all(std::move(opening));
     CHECK(link.connections == 3);
@@ -234,6 +235,7 @@ TEST_CASE("multiplexed requests that wait for a connection share one attempt and
       CHECK((co_await link.call("GET", "/")).error().is(Reason::kTimeout));
     };
     std::vector<rt::Task<>> calls;
+    calls.reserve(51);
     for (int i = 0; i < 50; ++i) calls.push_back(fail());
     const auto expire = [&]() -> rt::Task<> {
       co_await link.until([&] { return link.connections == 1; });
