@@ -295,8 +295,9 @@ Copies Front::copy(const net::Exchange& exchange, const Way& way) {
         continue;
       net::Server server{each.to.endpoints[turn % each.to.endpoints.size()], each.to.protocol, each.to.proof};
       const auto copy = std::make_shared<Copy>();
-      copying_.spawn("copy of a request", Copy::send(copy, forwarder_, std::move(server),
-                                                     forwarded(exchange, way), exchange.body_follows()));
+      copying_.spawn_contained(
+          "gateway", "mirrored request",
+          Copy::send(copy, forwarder_, std::move(server), forwarded(exchange, way), exchange.body_follows()));
       out.add(copy);
     }
   }

@@ -74,8 +74,8 @@ rt::Task<Result<std::set<int>>> FrontProcess::exchange(std::string line) {
   MK_CO_TRY(co_await process_.channel().write_all(std::move(line)));
   MK_CO_ASSIGN(const std::string said, co_await hear());
   if (said.starts_with(kFailureMark))
-    co_return Error(Reason::kInternalError,
-                    "the gateway's process did not apply the table: " + said.substr(1));
+    co_return UnitOfWork("gateway", "routing table")
+        .fail(std::runtime_error("the gateway's process did not apply the table: " + said.substr(1)));
   std::set<int> taken;
   for (const auto word : split(said, ' '))
     if (const auto port = parse_int(word)) taken.insert(static_cast<int>(*port));

@@ -116,7 +116,8 @@ class TcpListenerImpl : public TcpListener {
       tune(socket);
       auto stream = std::make_shared<Stream>(std::move(socket), nullptr);
       Peer peer{stream->remote_address(), stream->remote_port()};
-      group_.spawn("tcp connection", serve(handler_, make_raw_stream(std::move(stream)), std::move(peer)));
+      group_.spawn_contained("network", "TCP connection",
+                             serve(handler_, make_raw_stream(std::move(stream)), std::move(peer)));
     }
   }
 

@@ -262,7 +262,7 @@ class GrpcServerImpl : public GrpcServer {
       if (fd < 0) continue;
       rt::AsyncFd connection(executor_, fd);
       auto made = std::make_shared<GrpcConnection>(make_fd_stream(std::move(connection)), handler_, group_);
-      group_.spawn("grpc connection", GrpcConnection::serve(std::move(made)));
+      group_.spawn_contained("network", "gRPC connection", GrpcConnection::serve(std::move(made)));
     }
   }
 

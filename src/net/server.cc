@@ -114,7 +114,7 @@ void HttpServerImpl::welcome(Socket socket) {
     displaced->stream().abort();
   }
   admitted.add(address, connection.get());
-  group_.spawn("http connection", Connection::serve(std::move(connection)));
+  group_.spawn_contained("network", "HTTP connection", Connection::serve(std::move(connection)));
 }
 
 // One timer for all connections. Deadlines lie at least the shortest limit ahead, so looking a few times

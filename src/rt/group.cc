@@ -21,7 +21,17 @@ namespace asio = boost::asio;
 
 namespace {
 constexpr Log kLog("rt");
+
+// Unlike contain(), this does not enter the work table while it runs: idle connections would fill it.
+Task<> contain_unlisted(std::string component, std::string name, Task<> task) {
+  try {
+    co_await std::move(task);
+  } catch (const std::exception& fault) {
+    if (is_cancellation(fault)) throw;
+    (void)UnitOfWork(component, name).fail(fault);
+  }
 }
+}  // namespace
 
 struct Group::State {
   explicit State(Executor where) : executor(std::move(where)) {}
@@ -64,6 +74,10 @@ void Group::spawn(std::string_view name, Task<> task) {
       asio::bind_cancellation_slot(signal->slot(), asio::bind_executor(state->executor, std::move(done))));
   // A task that is born while the group ends gets its cancellation as soon as it can receive one.
   if (state->stopping) signal->emit(asio::cancellation_type::terminal);
+}
+
+void Group::spawn_contained(std::string component, std::string_view name, Task<> task) {
+  spawn(name, contain_unlisted(std::move(component), std::string(name), std::move(task)));
 }
 
 void Group::cancel() {

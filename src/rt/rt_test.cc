@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include "mk/base/fault.h"
 #include "mk/rt/all.h"
 #include "mk/rt/blocking.h"
 #include "mk/rt/channel.h"
@@ -104,6 +105,21 @@ TEST_CASE("stopping a group cancels its tasks and waits for them") {
   CHECK(group.size() == 2);
   rt::run_until_done(loop, group.stop());
   CHECK(group.size() == 0);
+}
+
+TEST_CASE("an exception in a contained task is counted, and the group's other tasks continue") {
+  rt::Loop loop;
+  rt::Group group(loop.executor());
+  auto faulty = []() -> rt::Task<> {
+    co_await rt::yield();
+    throw std::runtime_error("a bug");
+  };
+  group.spawn_contained("group test", "waits", never());
+  group.spawn_contained("group test", "faulty", faulty());
+  loop.poll();
+  CHECK(group.size() == 1);
+  rt::run_until_done(loop, group.stop());
+  CHECK_THAT(fault_metrics(), Catch::Contains("mk_contained_faults_total{component=\"group test\"} 1\n"));
 }
 
 TEST_CASE("a task can be cancelled before the loop has started it") {

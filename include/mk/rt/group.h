@@ -17,6 +17,9 @@ class Group {
 
   // `name` is for the log line should the task crash.
   void spawn(std::string_view name, Task<> task);
+  // For a task that nothing waits for, such as one connection. An exception ends the task alone and counts as
+  // a contained fault of `component` (mk/base/fault.h).
+  void spawn_contained(std::string component, std::string_view name, Task<> task);
 
   // Cancels every task and waits until all have ended. Tasks spawned meanwhile are cancelled too.
   Task<> stop();
