@@ -74,8 +74,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   // no certificate, and a sweep soon closes the connection with its watches and streams.
   void recheck_client();
   void close() { stream_.close(); }
-  // Tells a client that the connection ends, where its protocol can say so.
   void note_heartbeat(const Request& request);  // a client that announces one needs few TCP probes
+  // Tells a client that the connection ends, where its protocol can say so.
   void shut_down();
 
   // For the exchanges.
