@@ -1,0 +1,1 @@
+"""The generated test of a whole cluster. README.md describes it."""
