@@ -197,8 +197,10 @@ rt::Task<bool> NetworkPoliciesImpl::is_refused() {
 
 rt::Task<Result<void>> NetworkPoliciesImpl::admit(api::Object pod, std::vector<std::string> addresses) {
   if (!policies_.synced() && co_await is_refused()) co_return ok();
-  // A static pod has to run without the API too.
-  if (!policies_.synced() && !pod.annotation("kubernetes.io/config.source").empty()) co_return ok();
+  // A static pod has to run without the API too. Unlike the annotation, a resource version is not the user's.
+  const bool is_static =
+      !pod.annotation("kubernetes.io/config.source").empty() && pod.resource_version().empty();
+  if (!policies_.synced() && is_static) co_return ok();
   co_await policies_.wait_synced();
   if (policies_.size() == 0) co_return ok();
   for (Filter& filter : filters_) {

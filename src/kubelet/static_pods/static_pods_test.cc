@@ -263,3 +263,14 @@ TEST_CASE("a static pod gets its room on a full node") {
   CHECK(node.phase("big") == "Failed");
   CHECK(api::str(node.get("big").json(), "status.reason") == "Preempting");
 }
+
+TEST_CASE("a pod of the API is not static, whatever its annotations say") {
+  Json manifest = *api::parse_yaml(kWeb);
+  api::set(manifest, "metadata.resourceVersion", "7");
+  auto pod = parse(api::to_json(manifest));
+  REQUIRE(pod.ok());
+  CHECK(is_static(*pod));
+  api::set(*pod, "metadata.resourceVersion", "7");
+  CHECK_FALSE(is_static(*pod));
+  CHECK_FALSE(is_critical(*pod));
+}

@@ -129,6 +129,7 @@ Result<Json> make_static_pod(std::string_view manifest, const std::string& path,
   default_to(pod, "metadata.namespace", "default");
   api::set(pod, "metadata.name", text(fmt::format("{}-{}", api::str(pod, "metadata.name"), to_lower(node))));
   api::set(pod, "metadata.uid", text(hash));
+  api::erase(pod, "metadata.resourceVersion");
   JsonObject annotations = api::object(pod, "metadata.annotations");
   annotations.erase(kConfigMirror);
   annotations[kConfigHash] = text(hash);
@@ -159,7 +160,9 @@ Json make_mirror(const Json& static_pod, const Json& node) {
 }
 
 bool is_static(const Json& pod) {
-  return annotation(pod, kConfigSource) == "file" && !is_mirror(pod);
+  // Any user can write the annotation, but only a pod from a file has no resource version.
+  return annotation(pod, kConfigSource) == "file" && !is_mirror(pod) &&
+         api::str(pod, "metadata.resourceVersion").empty();
 }
 
 bool is_mirror(const Json& pod) {
