@@ -15,7 +15,7 @@ from generated.trial import Trial
 from lab import fixture
 
 SOURCES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "src")
-SEEDS = (1, 2, 3, 4)  # together they have every theme
+SEEDS = (1, 6, 8, 19)  # together they have every theme
 SHRINK_SECONDS = 120
 
 
