@@ -56,3 +56,11 @@ class LargestNumbers(fixture.PodsOnSharedCluster):
                 eventually(lambda namespace=namespace: [each["status"]["phase"] for each in self.cluster.pods(namespace)]
                            == ["Running"], 20, "its one pod")
         self.start(pod("ordinary"))
+
+    def test_a_watch_with_the_longest_timeout_stays_open(self):
+        changes = self.api.watch(self.core + "/configmaps", timeoutSeconds=INT64, fieldSelector="metadata.name=watched")
+        self.addCleanup(changes.close)
+        self.api.create(self.core + "/configmaps", {"metadata": {"name": "watched"}})
+        self.assertEqual(next(changes)["type"], "ADDED")
+        self.api.delete(self.core + "/configmaps/watched")
+        self.assertEqual(next(changes)["type"], "DELETED")

@@ -205,7 +205,8 @@ rt::Task<> send_changes(Stream stream, const Cacher& cacher) {
 // What the client set; else between 30 and 60 minutes, so that watches of a restarted server do not all end
 // at once. An agent with a slow heartbeat gets that many times longer.
 rt::Duration time_limit(const client::WatchOptions& options, int heartbeat) {
-  if (options.timeout_seconds > 0) return std::chrono::seconds(options.timeout_seconds);
+  if (options.timeout_seconds > 0)
+    return std::chrono::seconds(std::min<std::int64_t>(options.timeout_seconds, INT32_MAX));
   return std::chrono::seconds(1800 + static_cast<unsigned char>(random_bytes(1)[0]) * 7) *
          std::max(1, heartbeat / net::kDefaultHeartbeatSeconds);
 }

@@ -126,6 +126,9 @@ TEST_CASE("requests that are done, or forgotten, go") {
   CHECK(
       until("{metadata: {creationTimestamp: '2026-01-01T00:00:00Z'}, status: {conditions: [{type: Approved, "
             "lastUpdateTime: '1970-01-01T00:05:00Z'}]}}") == at("2026-01-01T01:00:00Z"));
+  const auto endless = pki::make_ca("endless", 0, 253'402'300'799);
+  CHECK(until("{metadata: {creationTimestamp: '2026-01-01T00:00:00Z'}, status: {certificate: " +
+              base64_encode(endless.certificate_pem) + "}}") == at("2026-01-02T00:00:00Z"));
   SigningWorld world;
   world.put_request(csr(node_request(), "example.com/x", "[client auth]"));
   world.server.put(kRequests, world.server.find(kRequests, api::Key("", "r"))

@@ -130,7 +130,9 @@ rt::WallTime useless_from(const Json& csr) {
   const auto created = time_at(csr, "metadata.creationTimestamp").value_or(rt::WallTime());
   auto until = earliest.value_or(created + kKeepOpen);
   const auto info = pki::parse_certificate(base64_decode(certificate).value_or(""));
-  if (info.ok()) until = std::min(until, rt::WallTime(std::chrono::seconds(info->not_after)));
+  // A certificate may end in the year 9999, which a WallTime cannot hold.
+  if (info.ok() && info->not_after < rt::unix_seconds(until))
+    until = rt::WallTime(std::chrono::seconds(std::max<std::int64_t>(info->not_after, 0)));
   // The other times come from the clocks of approvers and signers, which may be wrong. Kubernetes cleans up
   // once an hour, so clients expect to read a new request whatever these times are.
   return std::max(until, created + kKeepDecided);

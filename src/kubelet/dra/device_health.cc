@@ -2,6 +2,7 @@
 
 #include "mk/base/utf8.h"
 #include "plugins/message.h"
+#include "view/pod_view.h"
 
 namespace mk::kubelet {
 namespace {
@@ -30,7 +31,7 @@ bool DeviceHealths::report(const std::string& driver, const std::string& message
     const auto device = Fields::parse(told.text(1)).value_or(Fields());
     const auto seconds = told.number(4);
     Health health{state_name(told.number(2)), shortened(told.text(5)),
-                  now + (seconds > 0 ? std::chrono::seconds(seconds) : kHealthTimeout)};
+                  now + (seconds > 0 ? bounded_seconds(seconds) : kHealthTimeout)};
     Health& before = known[std::string(device.text(1)) + "/" + std::string(device.text(2))];
     changed =
         changed || before.state != health.state || before.message != health.message || before.until < now;

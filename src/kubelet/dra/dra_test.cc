@@ -340,3 +340,11 @@ TEST_CASE("the state of claims is written as Kubernetes' kubelet does, and a bro
   REQUIRE_FALSE(from_checkpoint(broken).ok());
   CHECK(from_checkpoint(broken).error().message() == "checkpoint is corrupted");
 }
+
+TEST_CASE("a driver may give its report any lifetime") {
+  Message id, device, report;
+  device.message(1, id.text(1, "pool").text(2, "gpu-0")).number(2, 1).number(4, INT64_MAX);
+  DeviceHealths healths;
+  healths.report("d", report.message(1, device).bytes(), rt::MonoTime());
+  CHECK(healths.of("d", "pool", "gpu-0", rt::MonoTime() + 24h).at("health") == "Healthy");
+}

@@ -13,6 +13,7 @@
 #include "files/open_below.h"
 #include "mk/base/strings.h"
 #include "mk/rt/fd.h"
+#include "view/pod_view.h"
 
 namespace mk::kubelet {
 
@@ -87,7 +88,7 @@ Result<LogOptions> parse_log_options(const net::Query& query, rt::WallTime now) 
   MK_ASSIGN(out.tail_lines, number_option(query, "tailLines"));
   MK_ASSIGN(out.limit_bytes, number_option(query, "limitBytes"));
   MK_ASSIGN(const auto seconds, number_option(query, "sinceSeconds"));
-  if (seconds) out.since = now - std::chrono::seconds(*seconds);
+  if (seconds) out.since = now - bounded_seconds(*seconds);
   if (const auto time = query.get("sinceTime"); !time.empty()) {
     out.since = rt::parse_time(time);
     if (!out.since)

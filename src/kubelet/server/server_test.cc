@@ -88,6 +88,7 @@ TEST_CASE("log options") {
   CHECK(read_log(log.path, "limitBytes=1") == "o");
   CHECK(read_log(log.path, "stream=Stderr") == "two\n");
   CHECK(read_log(log.path, "sinceSeconds=1") == "three\n");
+  CHECK(read_log(log.path, "sinceSeconds=9223372036854775807") == "one\ntwo\nthree\n");
   CHECK(read_log(log.path, "sinceTime=2026-01-02T03:04:07Z&timestamps=true") ==
         "2026-01-02T03:04:07.1Z three\n");
   CHECK(!parse_log_options(net::Query("tailLines=x"), rt::WallTime()).ok());
