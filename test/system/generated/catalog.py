@@ -13,7 +13,8 @@ from differential.values import Schemas
 NAMESPACE = "n"  # of all generated objects; the seeds of the differential test name it too
 # The differential test stores its seeds and runs nothing. These changes keep them inside the laboratory.
 INTO_LABORATORY = {'"10.0.0.7': '"10.99.0.200', '"10.8.0.1"': '"10.43.9.9"', '"a:1"': '"<tools>"',
-                   '"image": "a"': '"image": "<tools>"', '"10.9.0.0/24"': '"10.43.9.0/24"', "127.0.0.1": "10.99.0.1"}
+                   '"image": "a"': '"image": "<tools>"', '"10.9.0.0/24"': '"10.43.9.0/24"', "127.0.0.1": "10.99.0.1",
+                   '"hostPath": {"path": "/a"}': '"csi": {"driver": "a.test", "volumeHandle": "b"}'}
 
 
 @dataclasses.dataclass
@@ -40,8 +41,13 @@ class Catalog:
             if not version.startswith("metrics."):
                 self._discover(api, version)
         definition = load("seeds", "custom.yaml")["definitions"][0]
-        schema = definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
-        self.custom = Kind("b.test/v1", "Thing", "things", True, ["create", "list"], ["status"], Schemas({}, {}), schema)
+        versions = definition["spec"]["versions"]
+        versions[0]["subresources"]["scale"] = {"specReplicasPath": ".spec.count", "statusReplicasPath": ".status.ready"}
+        versions.append(versions[0] | {"name": "v1beta1", "storage": False})
+        definition["spec"]["conversion"] = {"strategy": "Webhook",
+                                            "webhook": {"conversionReviewVersions": ["v1"], "clientConfig": "<webhook>"}}
+        schema = versions[0]["schema"]["openAPIV3Schema"]
+        self.custom = Kind("b.test/v1", "Thing", "things", True, ["create", "list"], ["scale", "status"], Schemas({}, {}), schema)
         self.kinds["b.test/v1", "Thing"] = self.custom
         self.themes = _themes()
         self.themes["custom"].insert(0,

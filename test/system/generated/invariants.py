@@ -139,7 +139,7 @@ class Invariants:
             if violation.invariant != "controllers come to rest":
                 raise
             newest = sorted(self._objects().items(), key=lambda each: -int(each[1]["resourceVersion"]))[:6]
-            raise Violation(violation.invariant, f"{violation}; written last: {[key[1:] for key, _ in newest]}") from None
+            raise Violation(violation.invariant, f"{violation.detail}; written last: {[key[1:] for key, _ in newest]}") from None
 
     def files_are_bounded(self):
         sizes = collections.Counter()
@@ -174,6 +174,9 @@ class Invariants:
             kept = [each for each in metadata["finalizers"] if each != "a.test/keep"]
             api.request("PATCH", path, {"metadata": {"finalizers": kept, "resourceVersion": metadata["resourceVersion"]}},
                         "application/merge-patch+json", 60 * BUSY)
+        if name == "HelmChart":  # an annotation can hand the chart and its finalizer to another controller
+            others = {"helmcharts.cattle.io/managed-by": None, "helmcharts.helm.cattle.io/unmanaged": None}
+            api.request("PATCH", path, {"metadata": {"annotations": others}}, "application/merge-patch+json", 60 * BUSY)
         if name == "Pod" and (pod := self._get(path)).status == 200:
             grace = int(pod.json["spec"].get("nodeName") == self.subject.host.name)  # no kubelet ends the pods of other nodes
             if metadata.get("deletionGracePeriodSeconds", 2) > grace:

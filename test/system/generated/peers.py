@@ -56,6 +56,8 @@ REVIEWS = [
     _patch([{"op": "add", "path": "/metadata/deletionTimestamp", "value": "9999-12-31T23:59:59Z"}]),
     _patch([{"op": "add", "path": "/metadata/managedFields", "value": [{"fieldsV1": {"k:{": 1}}]}]),
 ]
+# What a conversion changes besides the version.
+CONVERSIONS = [{}, {}, {"metadata": None}, {"metadata": {"labels": 1}}, {"spec": "caf\udce9"}, {"spec": [1e308]}, {"kind": 1}]
 
 
 def _chosen(answers, path):
@@ -79,7 +81,12 @@ class Webhook(http.server.BaseHTTPRequestHandler):
 
     def do_POST(self):
         review = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        answer = _chosen(REVIEWS, self.path)
+        if review["kind"] == "ConversionReview":
+            version = {"apiVersion": review["request"]["desiredAPIVersion"]}
+            converted = [each | version | _chosen(CONVERSIONS, self.path) for each in review["request"]["objects"]]
+            answer = {"result": {"status": "Success"}, "convertedObjects": converted}
+        else:
+            answer = _chosen(REVIEWS, self.path)
         response = answer and {"uid": review["request"]["uid"]} | answer
         body = json.dumps({"apiVersion": review["apiVersion"], "kind": review["kind"], "response": response}, ensure_ascii=False)
         self.wfile.write(_response(b"200 OK", values.raw(body), b"Content-Type: application/json\r\n"))

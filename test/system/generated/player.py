@@ -10,6 +10,7 @@ import re
 import socket
 import subprocess
 import sys
+import time
 import urllib.parse
 import zlib
 
@@ -37,9 +38,10 @@ class Player:
         run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-subj",
             "/CN=a.test", "-addext", "subjectAltName=DNS:a.test", "-keyout", key, "-out", certificate)
         run("openssl", "req", "-new", "-key", key, "-subj", "/CN=a", "-out", request)
+        der = "".join(_text_of(request).splitlines()[1:-1])
         self._words = {"tools": TOOLS, "node": subject.host.name, "webhooks": peers.webhooks.url, "key": _text_of(key),
                        "certificate": _text_of(certificate), "certificate request": _base64_of(request),
-                       "webhook ca": _base64_of(peers.webhooks.certificate)}
+                       "DER request": der, "webhook ca": _base64_of(peers.webhooks.certificate)}
 
     def play(self, step):
         """Leaves in the step only the edits that the server accepted."""
@@ -87,12 +89,12 @@ class Player:
 
     def _write(self, step, attempt):
         """Repeats attempt(edits) without the edits that the server objects to."""
-        for _ in range(ATTEMPTS):
+        for left in reversed(range(ATTEMPTS)):
             answer = attempt(step["edits"])
-            if answer is None or answer.status not in (400, 409, 413, 422) or not step["edits"]:
+            if not left or answer is None or answer.status not in (400, 403, 409, 413, 422, 500) or not step["edits"]:
                 break
-            if answer.status != 409 or step["do"] == "create":
-                step["edits"] = _repaired(step["edits"], answer)
+            if answer.status != 409:  # a conflict needs only another attempt
+                step["edits"] = _repaired(step["edits"], answer) if left > 2 else step["edits"][:len(step["edits"]) // 2]
         self.counts[answer.status if answer else "closed"] += 1
         if answer and answer.status in (200, 201):
             with contextlib.suppress(ValueError, KeyError):  # the check of all lists reports a response that does not parse
@@ -136,6 +138,10 @@ class Player:
             self._send({}, "PUT", path, current.body.replace(MARK.encode(), values.raw(step["text"]).ljust(8, b"a")[:8]),
                        encoding)
 
+    @staticmethod
+    def _pause(step):
+        time.sleep(step["seconds"])
+
     def _post(self, step):
         self._send(step, "POST", self._path(step), values.expand(step["body"]))
 
@@ -145,6 +151,8 @@ class Player:
     def _read(self, step):
         if "watch" not in step["query"]:
             self._send(step, "GET", self._path(step))
+            if step["object"]["kind"] == "Thing":  # the other version needs a conversion
+                self._send(step, "GET", self._path(step).replace("/v1/", "/v1beta1/"))
             return
         query = urllib.parse.urlencode({key: values.raw(text)[:8000] for key, text in values.expand(step["query"]).items()})
         with contextlib.closing(self.subject.api.connect(5)) as connection, contextlib.suppress(OSError,
@@ -213,7 +221,8 @@ def _repaired(edits, refusal):
         path = [int(part) if part.isdigit() else part for pair in re.findall(r"\[([^]]*)]|([^.[]+)", field)
                 for part in pair if part]
         supported = re.findall(r'"([^"]*)"', message.partition("supported values: ")[2])
-        if supported and path and isinstance(path[-1], str) and len(causes) < 20:
+        if supported and any(edit[0] == path[:len(edit[0])] for edit in kept) and isinstance(path[-1], str):
+            kept = [edit for edit in kept if edit[0] != path]
             added.append([path, supported[zlib.crc32(message.encode(errors="replace")) % len(supported)]])
             continue
         for length in range(len(path), 1, -1):  # the edits nearest to the field
@@ -221,7 +230,6 @@ def _repaired(edits, refusal):
             if blamed:
                 kept = [edit for edit in kept if edit not in (blamed if len(blamed) < 3 else blamed[len(blamed) // 2:])]
                 break
-    added = [edit for edit in added if edit not in edits]
     return kept + added if added or len(kept) < len(edits) else edits[:len(edits) // 2]
 
 

@@ -65,6 +65,8 @@ class Scenario:
             text = text.replace(word, replacement)
         body = json.loads(text)
         kind = self.catalog.of(body)
+        if "name" in body.get("metadata", {}) and any(each["metadata"] == body["metadata"] for each in self.created):
+            return self.update()
         if "list" in kind.verbs:
             body.setdefault("metadata", {}).setdefault("name", self._name(kind))
             self.created.append(body)
@@ -103,7 +105,8 @@ class Scenario:
                                     {"httpGet": {"host": values.PEER, "port": values.PEER_PORT,
                                                  "path": f"/answer/{random.randrange(values.ANSWERS)}"}}])
             field = random.choice(["readinessProbe", "readinessProbe", "livenessProbe", "startupProbe", "postStart", "preStop"])
-            edits.append([path + [field], action] if field.endswith("Probe") else [path + ["lifecycle"], {field: action}])
+            probe = action | {"periodSeconds": 1, "failureThreshold": 1}
+            edits.append([path + [field], probe] if field.endswith("Probe") else [path + ["lifecycle"], {field: action}])
         if "pods" in self.themes and random.random() < 0.3:
             edits += [[path + ["image"], "<odd image>"]]
         return edits

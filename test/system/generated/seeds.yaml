@@ -256,9 +256,13 @@ core:
   - apiVersion: certificates.k8s.io/v1
     kind: PodCertificateRequest
     spec: {signerName: a.test/b, podName: a, podUID: <uid Pod a>, serviceAccountName: default, serviceAccountUID: a, nodeName: <node>, nodeUID: a,
-           maxExpirationSeconds: 3600, stubPKCS10Request: <certificate request>}
+           maxExpirationSeconds: 3600, stubPKCS10Request: <DER request>}
   - {apiVersion: storagemigration.k8s.io/v1, kind: StorageVersionMigration, spec: {resource: {resource: podtemplates}}}
   - {apiVersion: upgrade.mk.io/v1, kind: Plan, spec: {version: v1.37.3+mk.9, url: "https://10.99.0.1:18080/", concurrency: 1}}
   - *config
 
-custom: []
+custom:
+  - apiVersion: b.test/v1
+    kind: Thing
+    spec: {word: a, url: "https://a.test/", ip: 10.99.0.1, at: "2020-01-01T00:00:00Z", ratio: 2, port: 1, raw: {a: 1}, map: {a: a}, set: [a]}
+  - {apiVersion: b.test/v1, kind: Thing, spec: {word: a, one: {a: a}, inner: {apiVersion: v1, kind: A}, list: [{name: a, port: 1}]}}

@@ -26,7 +26,7 @@ class Violation(Exception):
 
     def __init__(self, invariant, detail):
         super().__init__(f"{invariant}: {detail}")
-        self.invariant = invariant
+        self.invariant, self.detail = invariant, detail
 
 
 def has_sanitizer(program):

@@ -35,8 +35,9 @@ class Trial:
         self.subject.host.end()
 
     def steps(self, seed, count=STEPS):
-        """Every other scenario restarts the server."""
-        return steps_of(seed, self.catalog, count) + [{"do": "restart"}] * (seed % 2)
+        """Every other scenario restarts the server. Every fifth gives periodic work, such as autoscaling, time to run."""
+        pause = [{"do": "pause", "seconds": 20}] * (seed % 5 == 0)
+        return steps_of(seed, self.catalog, count) + pause + [{"do": "restart"}] * (seed % 2)
 
     def play(self, steps):
         """Returns the first Violation, or None."""
