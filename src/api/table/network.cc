@@ -61,18 +61,25 @@ std::string shortened(const std::vector<std::string>& parts, std::size_t shown) 
 }
 
 void endpoints(const RowContext& row, JsonArray& out) {
+  // Each address pairs with each port, which can make billions of pairs. Only the first ones are built.
+  constexpr std::size_t kShown = 3;
   std::vector<std::string> parts;
+  std::size_t pairs = 0;
   for (const auto& subset : list(row.object, "subsets")) {
     const auto& ports = list(subset, "ports");
     const auto& addresses = list(subset, "addresses");
-    if (ports.empty())
-      for (const auto& address : addresses) parts.emplace_back(str(address, "ip"));
-    for (const auto& port : ports)
-      for (const auto& address : addresses)
-        parts.push_back(endpoint_text(str(address, "ip"), num(port, "port")));
+    const std::size_t count = addresses.size() * std::max<std::size_t>(ports.size(), 1);
+    for (std::size_t i = 0; i < count && parts.size() < kShown; ++i) {
+      const auto ip = str(addresses[i % addresses.size()], "ip");
+      parts.push_back(ports.empty() ? std::string(ip)
+                                    : endpoint_text(ip, num(ports[i / addresses.size()], "port")));
+    }
+    pairs += count;
   }
+  std::string text = list(row.object, "subsets").empty() ? "<none>" : join(parts, ",");
+  if (pairs > kShown) text += fmt::format(" + {} more...", pairs - kShown);
   out.emplace_back(object_name(row));
-  out.emplace_back(list(row.object, "subsets").empty() ? "<none>" : shortened(parts, 3));
+  out.emplace_back(text);
   out.emplace_back(age_of(row));
 }
 

@@ -146,3 +146,10 @@ TEST_CASE("a pod's row shows a failed container, and not the restarts of finishe
                    "containerStatuses: [{state: {terminated: {exitCode: 0, reason: Completed}}}, "
                    "{state: {terminated: {exitCode: 1, reason: Error}}}]}}") == R"(["0/2","Error","0"])");
 }
+
+TEST_CASE("a row of Endpoints counts the pairs of addresses and ports without building them") {
+  const Json subset{{"addresses", JsonArray(30'000, Json{{"ip", "a"}})},
+                    {"ports", JsonArray(30'000, Json{{"port", 1}})}};
+  const Json endpoints{{"subsets", JsonArray(1, subset)}};
+  CHECK(table_cells({"", "v1", "Endpoints"}, endpoints, 0).at(1) == "a:1,a:1,a:1 + 899999997 more...");
+}
