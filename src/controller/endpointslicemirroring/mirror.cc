@@ -13,6 +13,8 @@ using api::Object;
 
 namespace {
 
+constexpr std::size_t kPlanBytes = 4 << 20;  // of metadata in the slices that one plan writes
+
 Json mirrored_endpoint(const Json& address, bool ready) {
   api::JsonObject conditions, endpoint;
   conditions["ready"] = ready;
@@ -50,14 +52,16 @@ std::map<std::string, Wanted> wanted_slices(const Json& endpoints) {
   std::map<std::string, Wanted> wanted;
   for (const auto& subset : api::list(endpoints, "subsets")) {
     const auto ports = mirrored_ports(subset);
+    std::map<std::string, Wanted*> by_family;  // so that the ports are not compared for each address
     for (const bool ready : {true, false}) {
       for (const auto& address : api::list(subset, ready ? "addresses" : "notReadyAddresses")) {
         const std::string family = words_of(family_of(api::str(address, "ip"))).name;
-        auto& slice = wanted[family + canonical_json(ports)];
-        slice.family = family;
-        slice.ports = ports;
-        if (slice.endpoints.size() < kEndpointsMax)
-          slice.endpoints.push_back(mirrored_endpoint(address, ready));
+        Wanted*& slice = by_family[family];
+        if (slice == nullptr)
+          slice =
+              &wanted.try_emplace(family + canonical_json(ports), Wanted{family, ports, {}}).first->second;
+        if (slice->endpoints.size() < kEndpointsMax)
+          slice->endpoints.push_back(mirrored_endpoint(address, ready));
       }
     }
   }
@@ -120,6 +124,9 @@ bool wants_mirror(const Object& endpoints, const Object& service) {
 Changes plan(const Object& endpoints, const std::vector<Object>& existing) {
   Changes changes;
   auto wanted = wanted_slices(endpoints.json());
+  // Every slice repeats the labels and annotations, and there may be thousands of slices.
+  const std::size_t most =
+      kPlanBytes / (api::to_json(api::object(endpoints.json(), "metadata")).size() + 1) + 1;
   for (const auto& slice : existing) {
     const auto found = wanted.find(std::string(api::str(slice.json(), "addressType")) +
                                    canonical_json(api::list(slice.json(), "ports")));
@@ -128,10 +135,11 @@ Changes plan(const Object& endpoints, const std::vector<Object>& existing) {
       continue;
     }
     auto json = changed_slice(endpoints, slice, std::move(found->second));
-    if (json != slice.json()) changes.update.push_back(std::move(json));
+    if (json != slice.json() && changes.update.size() < most) changes.update.push_back(std::move(json));
     wanted.erase(found);
   }
-  for (auto& [key, slice] : wanted) changes.create.push_back(make_slice(endpoints, std::move(slice)));
+  for (auto& [key, slice] : wanted)
+    if (changes.create.size() < most) changes.create.push_back(make_slice(endpoints, std::move(slice)));
   return changes;
 }
 

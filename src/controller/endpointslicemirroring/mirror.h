@@ -18,6 +18,7 @@ struct Changes {
   std::vector<api::Object> remove;
 };
 // One slice for each address family and set of ports; what exists is reused where these are the same.
+// Large changes take several plans; the events of the written slices start the next one.
 Changes plan(const api::Object& endpoints, const std::vector<api::Object>& existing);
 
 }  // namespace mk::controller::mirror

@@ -81,3 +81,18 @@ TEST_CASE("what is not mirrored: services with selectors, leaders' locks, who as
   CHECK_FALSE(mirror::wants_mirror(api::Object(api::parse_yaml(endpoints_with("[]")).value()), selecting));
   CHECK_FALSE(mirror::wants_mirror(api::Object(api::parse_yaml(endpoints_with("[]")).value()), {}));
 }
+
+TEST_CASE("Endpoints with large annotations and many sets of ports are mirrored in several steps") {
+  std::string subsets;
+  for (int port = 1; port <= 30; ++port)
+    subsets += "{addresses: [{ip: 10.1.1.1}], ports: [{port: " + std::to_string(port) + "}]},";
+  api::Json endpoints = api::parse_yaml(endpoints_with("[" + subsets + "]")).value();
+  api::set(endpoints, "metadata.annotations.note", api::text(std::string(250'000, 'a')));
+  CHECK(mirror::plan(api::Object(endpoints), {}).create.size() < 20);
+
+  World world;
+  world.put(kServices, kService);
+  world.server.put(kEndpoints, std::move(endpoints));
+  world.settle();
+  CHECK(world.server.all(kEndpointSlices).size() == 30);
+}
