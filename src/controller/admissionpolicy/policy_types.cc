@@ -1,7 +1,8 @@
 #include "admissionpolicy/policy_types.h"
 
 #include <algorithm>
-#include <optional>
+#include <map>
+#include <set>
 
 #include "mk/api/resource.h"
 
@@ -21,43 +22,48 @@ const Json* served_version(const Json& definition, std::string_view version) {
   return nullptr;
 }
 
-std::optional<api::Gvk> kind_of(const api::Gvr& gvr, const std::vector<api::Object>& definitions) {
-  if (const auto* builtin = api::find_builtin(gvr)) return builtin->gvk();
+std::map<api::Gvr, api::Gvk> served_kinds(const std::vector<api::Object>& definitions) {
+  std::map<api::Gvr, api::Gvk> out;
+  for (const auto& builtin : api::builtin_resources()) out.emplace(builtin.gvr, builtin.gvk());
   for (const auto& definition : definitions) {
     const Json& json = definition.json();
-    if (api::str(json, "spec.group") != gvr.group || api::str(json, "spec.names.plural") != gvr.resource)
-      continue;
-    if (served_version(json, gvr.version))
-      return api::Gvk{gvr.group, gvr.version, std::string(api::str(json, "spec.names.kind"))};
+    const std::string group(api::str(json, "spec.group")), plural(api::str(json, "spec.names.plural")),
+        kind(api::str(json, "spec.names.kind"));
+    for (const auto& each : api::list(json, "spec.versions")) {
+      const std::string version(api::str(each, "name"));
+      if (api::flag(each, "served"))
+        out.emplace(api::Gvr{group, version, plural}, api::Gvk{group, version, kind});
+    }
   }
-  return std::nullopt;
+  return out;
 }
 
 // The texts of a list; none when a wildcard is among them.
-std::vector<std::string> named(const Json& rule, std::string_view field) {
-  std::vector<std::string> out;
+std::set<std::string> named(const Json& rule, std::string_view field) {
+  std::set<std::string> out;
   for (const auto& each : api::list(rule, field)) {
     if (!each.is_string()) continue;
     std::string text(each.get_string());
     if (text.find('*') != std::string::npos) return {};
-    out.push_back(std::move(text));
+    out.insert(std::move(text));
   }
   return out;
 }
 
 }  // namespace
 
+// The served kinds are compared with each rule, because a rule's own lists can make billions of combinations.
 std::vector<api::Gvk> kinds_of_rules(const Json& spec, const std::vector<api::Object>& definitions) {
+  const auto served = served_kinds(definitions);
   std::vector<api::Gvk> out;
   for (const auto& rule : api::list(spec, "matchConstraints.resourceRules")) {
-    for (const auto& group : named(rule, "apiGroups")) {
-      for (const auto& version : named(rule, "apiVersions")) {
-        for (const auto& resource : named(rule, "resources")) {
-          const auto kind = kind_of(api::Gvr{group, version, resource}, definitions);
-          if (kind && out.size() < kKindsMax && std::find(out.begin(), out.end(), *kind) == out.end())
-            out.push_back(*kind);
-        }
-      }
+    const auto groups = named(rule, "apiGroups"), versions = named(rule, "apiVersions"),
+               resources = named(rule, "resources");
+    for (const auto& [gvr, kind] : served) {
+      if (!groups.contains(gvr.group) || !versions.contains(gvr.version) || !resources.contains(gvr.resource))
+        continue;
+      if (std::find(out.begin(), out.end(), kind) == out.end()) out.push_back(kind);
+      if (out.size() == kKindsMax) return out;
     }
   }
   return out;

@@ -1,5 +1,7 @@
 #include "admissionpolicy/status_controller.h"
 
+#include <map>
+
 #include "admissionpolicy/policy_types.h"
 #include "mk/cel/admission.h"
 
@@ -25,6 +27,7 @@ Json type_check_policy(const Json& policy, const std::vector<api::Object>& defin
   const Json& spec = found != nullptr ? *found : empty;
   // By field, in the order of the policy; a field's complaints about several kinds are one warning.
   std::vector<std::pair<std::string, std::string>> warnings;
+  std::map<std::string, std::size_t> positions;
   for (const auto& gvk : kinds_of_rules(spec, definitions)) {
     const PolicyTypes provider(spec, gvk, definitions);
     cel::AdmissionTypes types(&provider, provider.object(), provider.params());
@@ -34,9 +37,8 @@ Json type_check_policy(const Json& policy, const std::vector<api::Object>& defin
       constexpr std::string_view kHead = "compilation failed: ";
       if (message.starts_with(kHead)) message.remove_prefix(kHead.size());
       auto text = gvk.api_version() + ", Kind=" + gvk.kind + ": " + std::string(message);
-      for (auto& [field, known] : warnings) {
-        if (field == source.path) return void(known.append("\n").append(text));
-      }
+      const auto [position, is_new] = positions.try_emplace(source.path, warnings.size());
+      if (!is_new) return void(warnings[position->second].second.append("\n").append(text));
       warnings.emplace_back(source.path, std::move(text));
     });
   }

@@ -94,3 +94,14 @@ spec:
   CHECK(found[1].second.find("undefined field 'maxRetries'") != std::string::npos);
   CHECK(found[2].second.find("'_==_' applied to '(string, int)'") != std::string::npos);
 }
+
+TEST_CASE("the combinations of a rule's long lists are not enumerated") {
+  Json wide = policy("{validations: [{expression: object.missing}]}");
+  for (const std::string field : {"apiGroups", "apiVersions", "resources"}) {
+    auto& names = wide.at_pointer("/spec/matchConstraints/resourceRules/0/" + field).get_array();
+    for (int i = 0; i < 3000; ++i) names.emplace_back("name" + std::to_string(i));
+  }
+  const auto found = warnings(controller::type_check_policy(wide, {}));
+  REQUIRE(found.size() == 1);
+  CHECK(found[0].second.starts_with("apps/v1, Kind=Deployment: "));
+}
