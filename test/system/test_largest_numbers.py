@@ -64,3 +64,16 @@ class LargestNumbers(fixture.PodsOnSharedCluster):
         self.assertEqual(next(changes)["type"], "ADDED")
         self.api.delete(self.core + "/configmaps/watched")
         self.assertEqual(next(changes)["type"], "DELETED")
+
+    def test_a_role_with_billions_of_combinations_is_refused_to_a_tenant(self):
+        rbac = f"/apis/rbac.authorization.k8s.io/v1/namespaces/{self.namespace}"
+        self.api.create(rbac + "/rolebindings", {"metadata": {"name": "ada"}, "subjects": [{"kind": "User", "name": "ada"}],
+                                                 "roleRef": {"kind": "ClusterRole", "name": "admin"}})
+
+        def create(name, **rule):
+            role = {"metadata": {"name": name}, "rules": [{"apiGroups": [""], "resources": ["pods"], "verbs": ["get"]} | rule]}
+            return self.api.request("POST", rbac + "/roles", role, headers={"Impersonate-User": "ada"})
+
+        names = [f"name{number}" for number in range(3000)]
+        eventually(lambda: create("long", resourceNames=names).status == 201, 20, "a role with one long list")
+        self.assertIn("too many combinations", create("wide", apiGroups=names, resources=names, resourceNames=names).text)

@@ -136,10 +136,30 @@ class RbacEscalation : public AdmissionPlugin {
   Authorizer& authorizer_;
 };
 
+// The check compares each combination of a verb, a group, a resource and a name. This is their total size.
+double expanded_bytes(const PolicyRule& rule) {
+  double combinations = 1, bytes_of_each = 128;
+  for (const auto* list : {&rule.verbs, &rule.groups, &rule.resources, &rule.names, &rule.paths}) {
+    const auto count = static_cast<double>(std::max<std::size_t>(list->size(), 1));
+    combinations *= count;
+    for (const auto& item : *list) bytes_of_each += static_cast<double>(item.size()) / count;
+  }
+  return combinations * bytes_of_each;
+}
+
 }  // namespace
 
 Result<void> check_escalation(const UserInfo& user, const std::vector<PolicyRule>& held,
                               const std::vector<PolicyRule>& wanted) {
+  constexpr double kExpandedBytesMax = 16 << 20;  // about 100,000 combinations
+  double bytes = 0;
+  for (const auto& rule : wanted) bytes += expanded_bytes(rule);
+  if (bytes > kExpandedBytesMax)
+    return Error(
+        Reason::kForbidden,
+        fmt::format("the role has too many combinations of verbs, groups, resources and names to compare "
+                    "them with the permissions of user \"{}\"; split the role",
+                    user.name));
   const auto missing = uncovered_rules(held, wanted);
   if (missing.empty()) return ok();
   std::string text = fmt::format(
