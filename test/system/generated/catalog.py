@@ -11,6 +11,7 @@ from differential.comparison import load
 from differential.values import Schemas
 
 NAMESPACE = "n"  # of all generated objects; the seeds of the differential test name it too
+TENANT = "careless"  # a user with the role "admin" in that namespace
 # The differential test stores its seeds and runs nothing. These changes keep them inside the laboratory.
 INTO_LABORATORY = {'"10.0.0.7': '"10.99.0.200', '"10.8.0.1"': '"10.43.9.9"', '"a:1"': '"<tools>"',
                    '"image": "a"': '"image": "<tools>"', '"10.9.0.0/24"': '"10.43.9.0/24"', "127.0.0.1": "10.99.0.1",

@@ -10,7 +10,7 @@ import socket
 import time
 
 from generated import decoding
-from generated.catalog import NAMESPACE
+from generated.catalog import NAMESPACE, TENANT
 from generated.subject import ORDINARY_HOST, Violation
 from lab import web
 from lab.wait import BUSY
@@ -62,6 +62,9 @@ class Invariants:
         api, core = self.subject.api, f"/api/v1/namespaces/{NAMESPACE}"
         api.create("/api/v1/namespaces", {"metadata": {"name": NAMESPACE}})
         api.create(core + "/resourcequotas", {"metadata": {"name": "the-bound"}, "spec": {"hard": QUOTA}})
+        api.create(f"/apis/rbac.authorization.k8s.io/v1/namespaces/{NAMESPACE}/rolebindings", {
+            "metadata": {"name": TENANT}, "roleRef": {"kind": "ClusterRole", "name": "admin"},
+            "subjects": [{"kind": "User", "name": TENANT}]})
         self.wait("controllers work", lambda: api.request("GET", core + "/serviceaccounts/default").status != 200
                   or not api.get(core + "/resourcequotas/the-bound").get("status", {}).get("used"))
 

@@ -15,7 +15,7 @@ import urllib.parse
 import zlib
 
 from generated import decoding, mutations, values
-from generated.catalog import NAMESPACE
+from generated.catalog import NAMESPACE, TENANT
 from generated.confinement import confine, outside_addresses
 from generated.subject import Violation
 from lab import web
@@ -91,6 +91,8 @@ class Player:
         """Repeats attempt(edits) without the edits that the server objects to."""
         for left in reversed(range(ATTEMPTS)):
             answer = attempt(step["edits"])
+            if answer and answer.status == 403 and step.pop("tenant", False):
+                answer = attempt(step["edits"])
             if not left or answer is None or answer.status not in (400, 403, 409, 413, 422, 500) or not step["edits"]:
                 break
             if answer.status != 409:  # a conflict needs only another attempt
@@ -205,7 +207,8 @@ class Player:
 
 
 def _headers(step):
-    return {name: re.sub(rb"[\r\n\0]", b"", values.raw(text))[:20000].strip()
+    identity = {"Impersonate-User": TENANT.encode()} if step.get("tenant") else {}
+    return identity | {name: re.sub(rb"[\r\n\0]", b"", values.raw(text))[:20000].strip()
             for name, text in values.expand(step.get("headers", {})).items()}
 
 

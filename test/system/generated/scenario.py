@@ -87,6 +87,7 @@ class Scenario:
             manner["headers"] = {random.choice(["User-Agent", "Audit-ID", "a"]): values.text(random)}
         if random.random() < 0.1:
             manner["raw"] = True  # bytes that are not UTF-8 are sent as they are, not as escapes
+        manner["tenant"] = random.random() < 0.4  # the namespace's administrator writes, where that role may
         return manner
 
     def _programs(self, body):

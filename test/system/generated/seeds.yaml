@@ -236,6 +236,7 @@ policy:
       reinvocationPolicy: IfNeeded
       mutations: [{patchType: JSONPatch, jsonPatch: {expression: "[]"}}]
   - {apiVersion: admissionregistration.k8s.io/v1, kind: MutatingAdmissionPolicyBinding, spec: {policyName: a}}
+  - {apiVersion: rbac.authorization.k8s.io/v1, kind: Role, rules: [{apiGroups: [""], resources: [pods], resourceNames: [a], verbs: [get]}]}
   - {apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: *labels, aggregationRule: {clusterRoleSelectors: [{matchLabels: {app: a}}]}}
   - *config
 

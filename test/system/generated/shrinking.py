@@ -28,7 +28,7 @@ def shrink(steps, fails):
         step = steps[index]
         if step.get("edits"):
             step = step | {"edits": _fewer(step["edits"], lambda edits, step=step: fails_with(step | {"edits": edits}))}
-        for option in ("query", "headers", "raw", "apply") if step["do"] in ("create", "update") else ():
+        for option in ("query", "headers", "raw", "apply", "tenant") if step["do"] in ("create", "update") else ():
             plainer = {key: value for key, value in step.items() if key != option}
             if step.get(option) and fails_with(plainer):
                 step = plainer
