@@ -157,7 +157,7 @@ class Cluster {
   }
   void deliver() {
     for (auto& [id, server] : servers) {
-      if (server.raft == nullptr || cut.contains(id)) continue;
+      if (server.raft == nullptr || cut.contains(id) || stalled.contains(id)) continue;
       std::vector<LogEntry> entries;
       for (Index at = server.raft->delivered_; at < committed; ++at) {
         entries.push_back(log[at]);
@@ -243,6 +243,7 @@ class Cluster {
   bool hold = false;                                // entries wait for commit()
   bool refuse = false;                              // no space
   std::set<ServerId> cut;                           // receive nothing
+  std::set<ServerId> stalled;                       // receive frames, but no entries
   double frame_loss = 0;                            // of those between fronts
   std::function<void(ServerId, LogEntry&)> tamper;  // with what a server is given
   std::function<void(ServerId from, ServerId to, const SharedBytes& frame)>

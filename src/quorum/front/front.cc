@@ -148,12 +148,17 @@ rt::Task<> Front::run_read_points() {
 rt::Task<Result<void>> Front::read_point() {
   auto index = co_await raft_->read_index();
   if (!index.ok()) co_return std::move(index).error();
-  co_await wait_delivered(*index);
-  co_return ok();
+  co_return co_await wait_delivered(*index);
 }
 
-rt::Task<> Front::wait_delivered(Index index) {
-  while (delivered_ < index) co_await news_.wait();
+rt::Task<Result<void>> Front::wait_delivered(Index index) {
+  const rt::MonoTime deadline = doors_.clock.mono() + kPatience;
+  while (delivered_ < index) {
+    if (doors_.clock.mono() >= deadline)
+      co_return Error(Reason::kServiceUnavailable, "this server has not caught up with the leader");
+    co_await rt::race(news_.wait(), doors_.clock.sleep_until(deadline));
+  }
+  co_return ok();
 }
 
 // The state machine holds what is little until somebody reads; nobody may for a long time.

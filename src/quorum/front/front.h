@@ -92,7 +92,7 @@ class Front : public ReplicatedStore {
   rt::Task<Result<void>> reach_point(bool into_log);
   rt::Task<Result<void>> read_point();
   rt::Task<> run_read_points();
-  rt::Task<> wait_delivered(Index index);
+  rt::Task<Result<void>> wait_delivered(Index index);
   rt::Task<> keep_applying();
 
   // front_write.cc: validate

@@ -142,9 +142,10 @@ rt::Task<> Front::serve_ask(ServerId from, FrontMessage message) {
   raft_->send_front(from, encode(out));
 }
 
-// False: a preview must have been lost.
+// False: a preview must have been lost, or this server is far behind.
 rt::Task<bool> Front::wait_shown(Shown shown) {
-  co_await wait_delivered(shown.index);
+  const auto delivered = co_await wait_delivered(shown.index);
+  if (!delivered.ok()) co_return false;
   const rt::MonoTime end = doors_.clock.mono() + kPreviewTakes;
   while (revision_ < shown.revision && doors_.clock.mono() < end)
     co_await rt::race(news_.wait(), doors_.clock.sleep_for(kPreviewTakes));

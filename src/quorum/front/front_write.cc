@@ -13,12 +13,18 @@ using store::Operation;
 using store::Revision;
 
 constexpr auto kRetryDelay = std::chrono::milliseconds(20);  // before another try
+// Followers may answer heartbeats and store nothing. The limit is kube-apiserver's for a request.
+constexpr auto kQuorumWaitMax = std::chrono::seconds(60);
 // Bytes that may wait for the database before writers do.
 constexpr std::size_t kBacklogMax = 32 << 20;
 
 store::Transition audited(store::Transition transition) {
   transition.tell_hash = Audit::due(transition.index);
   return transition;
+}
+
+rt::Task<> either_event(rt::Event& first, rt::Event& second) {
+  co_await rt::race(first.wait(), second.wait());
 }
 
 }  // namespace
@@ -47,8 +53,14 @@ rt::Task<Front::MaybeRevision> Front::commit_here(const std::vector<Operation>& 
     co_return MaybeRevision(verdict.conflict->error);
   }
   const auto ticket = verdict.ticket;
-  while (ticket->end == Pipeline::End::kOpen) co_await ticket->ended.wait();
+  const rt::MonoTime deadline = doors_.clock.mono() + kQuorumWaitMax;
+  while (ticket->end == Pipeline::End::kOpen && sole_voter_) co_await ticket->ended.wait();
+  while (ticket->end == Pipeline::End::kOpen && doors_.clock.mono() < deadline)
+    co_await rt::race(ticket->ended.wait(), doors_.clock.sleep_until(deadline));
   switch (ticket->end) {
+    case Pipeline::End::kOpen:
+      co_return MaybeRevision(Error(
+          Reason::kTimeout, "no quorum of servers has stored this write in time; it may still be stored"));
     case Pipeline::End::kDone:
       co_return MaybeRevision(ticket->last);
     case Pipeline::End::kFailed:
@@ -76,8 +88,11 @@ rt::Task<bool> Front::conflict_stands(Revision since) {
       co_return false;
     }
   }
-  while (epoch == epoch_ && refusals == refusals_ && revision_ < since)
-    co_await rt::race(news_.wait(), refused_.wait());
+  const rt::MonoTime deadline = doors_.clock.mono() + kQuorumWaitMax;
+  while (epoch == epoch_ && refusals == refusals_ && revision_ < since) {
+    if (doors_.clock.mono() >= deadline) co_return false;
+    co_await rt::race(either_event(news_, refused_), doors_.clock.sleep_until(deadline));
+  }
   co_return epoch == epoch_&& refusals == refusals_;
 }
 
