@@ -31,6 +31,11 @@ bool unreachable(const Error& error) {
   return error.is(Reason::kServiceUnavailable) || error.is(Reason::kTimeout);
 }
 
+// Any other 503 may come from a webhook or an aggregated API, which no other server would reach either.
+bool is_unserved(const net::Response& response) {
+  return response.status == 503 && !response.headers.get(kUnservedHeader).empty();
+}
+
 // A stream that ends when its server is given up, instead of waiting for the kernel to notice.
 class Reader : public net::BodyReader {
  public:
@@ -79,9 +84,9 @@ class AnyServerImpl : public AnyServer {
     for (std::size_t tried = 1;; ++tried) {
       const auto use = use_;
       auto answer = co_await use->http->request(request);
-      if (answer.ok() || !unreachable(answer.error())) co_return answer;
+      if (answer.ok() ? !is_unserved(*answer) : !unreachable(answer.error())) co_return answer;
       give_up(use);
-      if (!repeatable || tried >= urls_.size()) co_return answer;
+      if ((!answer.ok() && !repeatable) || tried >= urls_.size()) co_return answer;
     }
   }
 
@@ -90,6 +95,10 @@ class AnyServerImpl : public AnyServer {
     for (std::size_t tried = 1;; ++tried) {
       const auto use = use_;
       auto reader = co_await use->http->stream(request);
+      if (reader.ok() && is_unserved((*reader)->head())) {
+        give_up(use);
+        if (tried < urls_.size()) continue;
+      }
       if (reader.ok()) {
         std::unique_ptr<net::BodyReader> out = std::make_unique<Reader>(use, std::move(reader).value());
         co_return out;

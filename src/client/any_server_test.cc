@@ -18,6 +18,12 @@ struct Servers {
   }
 
   rt::Task<> answer(std::string name, ExchangePtr exchange) {
+    if (name == failing) {
+      net::Response response(503, "text/plain", "refused");
+      if (unserved) response.headers.set(client::kUnservedHeader, "true");
+      (void)co_await exchange->respond(std::move(response));
+      co_return;
+    }
     if (exchange->request().path() != "/watch") {
       (void)co_await exchange->respond(net::Response(200, "text/plain", name));
       co_return;
@@ -40,6 +46,8 @@ struct Servers {
     return out;
   }
 
+  std::string failing;
+  bool unserved = false;
   rt::Loop loop;
   std::unique_ptr<rt::Clock> clock = rt::make_real_clock();
   std::unique_ptr<net::HttpServer> one = start("one"), two = start("two");
@@ -74,6 +82,29 @@ TEST_CASE("a write is not repeated elsewhere, but the next one goes there") {
     co_await all.one->stop();
     CHECK(co_await ask(any, "POST") == "error");
     CHECK(co_await ask(any, "POST") == "two");
+    co_await all.two->stop();
+  };
+  rt::run_until_done(servers.loop, body(servers, *http));
+}
+
+TEST_CASE("any request goes to the next server when the first says that it cannot serve") {
+  Servers servers;
+  auto http = servers.client();
+  auto body = [](Servers& all, client::AnyServer& any) -> rt::Task<> {
+    all.failing = "one";
+    CHECK(co_await ask(any, "GET") == "refused");
+    CHECK(any.current() == all.url(*all.one));
+    all.unserved = true;
+    CHECK(co_await ask(any, "POST") == "two");
+    all.failing = "two";
+    net::Request watch("GET", "/watch");
+    auto stream = (co_await any.stream(watch)).value();
+    CHECK((co_await stream->read_some()).value() == "one");
+    stream.reset();
+    all.failing = "one";
+    any.set_servers({all.url(*all.one)});
+    CHECK(co_await ask(any, "POST") == "refused");
+    co_await all.one->stop();
     co_await all.two->stop();
   };
   rt::run_until_done(servers.loop, body(servers, *http));

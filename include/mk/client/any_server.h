@@ -8,10 +8,13 @@
 
 namespace mk::client {
 
+// On the 503 of a server that cannot serve and has done nothing with the request.
+inline constexpr const char* kUnservedHeader = "Mk-Server-Unavailable";
+
 // One HTTP client for the several servers of a cluster: it speaks to one of them, and to the next when that
 // one does not answer. A request that changes nothing is then sent again, at most once to each server; of any
 // other the caller gets the error, because it may have been done. Streams from a server that was given up
-// end.
+// end. A server that answers with kUnservedHeader is given up too, and any request is then sent again.
 class AnyServer : public net::HttpClient {
  public:
   // "https://10.0.0.1:6443", ... : replaces the list; the server in use stays in use if it is still there. An
