@@ -32,6 +32,8 @@ class PeerLinks : public Links {
   virtual int port() const = 0;  // in use (asked for 0: the one the kernel chose)
   // A peer hears of us within the last seconds; for status and health.
   virtual bool connected(ServerId id) const = 0;
+  // The peer is connected, and its release understands the reports of health.h.
+  virtual bool accepts_health(ServerId id) const = 0;
   // With other certificates, which new connections show and trust.
   virtual Result<void> set_identity(PeerIdentity identity) = 0;
   virtual rt::Task<> stop() = 0;

@@ -1,6 +1,7 @@
 #include "front/front.h"
 #include "log/salvage.h"
 #include "mk/base/log.h"
+#include "mk/quorum/health.h"
 #include "raft/pending.h"
 
 // Keeps a running store repairable (repair/), and usable on a full or failing disk.
@@ -12,7 +13,7 @@ constexpr auto kFirstCheck = std::chrono::minutes(10), kCheckEvery = std::chrono
 constexpr auto kCheckPause = std::chrono::milliseconds(100);
 constexpr std::size_t kCheckRows = 64;  // between two pauses
 constexpr auto kProbeEvery = std::chrono::seconds(5);
-constexpr std::uint64_t kFreeForGrowth = 16 << 20, kFreeForCopies = 64 << 20;
+constexpr std::uint64_t kFreeForCopies = 64 << 20;
 constexpr std::size_t kSmallUpdate = 64 << 10;
 
 std::uint64_t log_bytes(const StoreFiles& files) {

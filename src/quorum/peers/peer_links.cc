@@ -68,6 +68,10 @@ class HttpsPeerLinks : public PeerLinks {
     const auto found = wires_.find(id);
     return found != wires_.end() && found->second->wire.connected();
   }
+  bool accepts_health(ServerId id) const override {
+    const auto found = wires_.find(id);
+    return found != wires_.end() && found->second->wire.accepts_health();
+  }
 
   rt::Task<> stop() override {
     co_await server_->stop();
@@ -233,6 +237,7 @@ rt::Task<> HttpsPeerLinks::accept(std::shared_ptr<net::Exchange> exchange) {
   }
   const ServerId from = peer_of(exchange->client_certificate());
   net::Headers headers;
+  headers.set(kHealthHeader, "1");
   auto stream = co_await exchange->upgrade(kPeerProtocol, std::move(headers));
   if (!stream.ok()) co_return;
   Caller caller(*this, from, std::string(exchange->request().headers.get(kAddressHeader)));

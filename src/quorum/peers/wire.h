@@ -15,6 +15,7 @@ constexpr const char* kPeerPath = "/mk-peer/v1";
 constexpr const char* kClusterHeader = "Mk-Cluster";
 constexpr const char* kToHeader = "Mk-Peer-To";
 constexpr const char* kAddressHeader = "Mk-Peer-Address";  // of who dials
+constexpr const char* kHealthHeader = "Mk-Peer-Health";    // in the response: it accepts health reports
 
 // On the wire: the length in 4 bytes, little endian, then the frame. A length of 0 is only a sign of life.
 constexpr std::size_t kPeerFrameMax = 32 << 20;
@@ -48,6 +49,7 @@ class Wire {
   void send(SharedBytes frame);
   std::size_t queued() const { return queued_; }
   bool connected() const { return connected_; }
+  bool accepts_health() const { return connected_ && accepts_health_; }
   rt::Task<> run();  // until cancelled
 
  private:
@@ -68,7 +70,7 @@ class Wire {
   const Links::Lost& lost_;
   std::deque<SharedBytes> queue_;
   std::size_t queued_ = 0;
-  bool connected_ = false;
+  bool connected_ = false, accepts_health_ = false;
   rt::MonoTime heard_;  // of the peer, on this connection
   rt::Event more_;
 };

@@ -325,10 +325,12 @@ Figures Node::figures() const {
   Figures out;
   out.leader_changes = leader_changes_;
   out.proposals = proposals_;
+  out.log_full = !log_->has_space();
   if (!leading_) return out;
   for (const Member& member : members()) {
     const ServerId server = member.peer.id;
-    if (server != id()) out.lags.push_back({server, core_.last_index() - core_.match_index(server)});
+    const Index stored = core_.match_index(server);
+    if (server != id()) out.lags.push_back({server, core_.last_index() - stored, stored});
   }
   return out;
 }

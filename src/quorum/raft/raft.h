@@ -14,7 +14,7 @@
 namespace mk::quorum {
 
 // First byte of every frame between servers.
-enum class Channel : std::uint8_t { kRaft = 1, kFront = 2, kSnapshot = 3 };
+enum class Channel : std::uint8_t { kRaft = 1, kFront = 2, kSnapshot = 3, kHealth = 4 };
 
 class Raft {
  public:
