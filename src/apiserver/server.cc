@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <set>
 
 #include "admission/admission.h"
@@ -22,6 +23,7 @@
 #include "auth/removed_nodes.h"
 #include "auth/reviews.h"
 #include "auth/token_issuer.h"
+#include "bootstrap/api_endpoints.h"
 #include "bootstrap/bootstrapper.h"
 #include "component_statuses.h"
 #include "flow/flow_status.h"
@@ -51,6 +53,9 @@ constexpr Log kLog("apiserver");
 
 // How much of the past the store keeps: what Kubernetes keeps, five minutes.
 constexpr auto kCompactEvery = std::chrono::minutes(5);
+
+// A server that returns is heard before its report arrives that it is still starting.
+constexpr auto kReadinessSettles = std::chrono::milliseconds(500);
 
 // The loop cannot keep more workers busy, and each of them may hold a parsed object.
 std::size_t worker_count() {
@@ -101,10 +106,11 @@ class Server : public ApiServer {
   Result<void> listen();
   rt::Task<> compact();
   rt::Task<> keep_bootstrapped();
+  rt::Task<> keep_endpoints_ready();
   void keep_going();
   rt::Task<Result<void>> put_in_place();
   rt::Task<Result<void>> bootstrap_with_others();
-  BootstrapOptions bootstrap_options() const;
+  BootstrapOptions bootstrap_options();
   std::vector<std::string> issuers() const;
   rt::Task<Result<Json>> issue_token(WriteContext& context, Json request) const;
   rt::Task<Result<Json>> review_any_token(Json review) const;
@@ -148,7 +154,7 @@ class Server : public ApiServer {
   // Separate pools, so that connections, lists and costly admission policies do not delay each other.
   rt::BlockingPool handshakes_{worker_count()}, encoders_{worker_count()}, evaluators_{worker_count()};
   bool in_place_ = false;  // what every cluster has
-  rt::Event own_changed_;
+  rt::Event own_changed_, readiness_changed_;
   rt::Group group_;
   std::unique_ptr<net::HttpServer> http_;
   std::vector<std::unique_ptr<net::HttpServer>> components_;
@@ -236,7 +242,7 @@ void Server::build() {
   front_ = std::make_unique<Front>(
       Front::Parts{*authenticator_, *authorizer_, table_, *resources_, *paths_, *join_, *nodes_,
                    *server_paths_, *aggregator_, metrics_, *fairness_, clock_, auditor_.get(), delegated_,
-                   options_.access.request_timeout, &encoders_, options_.static_dir});
+                   options_.access.request_timeout, &encoders_, options_.static_dir, options_.servers});
 }
 
 rt::Task<Result<Json>> Server::issue_token(WriteContext& context, Json request) const {
@@ -334,6 +340,7 @@ rt::Task<Result<void>> Server::start() {
   keep_going();
   if (!is_new) MK_CO_TRY(co_await bootstrap_with_others());
   group_.spawn("keep bootstrapped", keep_bootstrapped());
+  if (options_.servers != nullptr) group_.spawn("keep endpoints ready", keep_endpoints_ready());
   co_return ok();
 }
 
@@ -372,15 +379,17 @@ rt::Task<Result<void>> Server::bootstrap_with_others() {
   }
 }
 
-BootstrapOptions Server::bootstrap_options() const {
+BootstrapOptions Server::bootstrap_options() {
   BootstrapOptions out;
   out.service_cidr = options_.service_cidr;
   out.port = options_.port;
   out.pod_network = options_.pod_network;
   // Once a start: whoever deletes the Service to make another one is not hindered.
   if (!in_place_ && options_.creates_dns_service) out.cluster_dns = options_.cluster_dns;
-  for (const auto& server :
-       options_.servers != nullptr ? options_.servers->list() : std::vector<ServerInfo>()) {
+  const auto servers = options_.servers != nullptr ? options_.servers->list() : std::vector<ServerInfo>();
+  out.unready = unready_addresses(
+      servers, cacher_.get(api::resources::kEndpointSlices, api::Key("default", "kubernetes")));
+  for (const auto& server : servers) {
     out.addresses.push_back(host_of(server.api_address));
     out.peer_ports.insert(server.peer_address.substr(server.peer_address.rfind(':') + 1));
   }
@@ -422,6 +431,40 @@ rt::Task<> Server::keep_bootstrapped() {
     auto restored = co_await put_in_place();
     if (!restored.ok())
       kLog.warn("cannot restore the cluster's default objects", "error", restored.error().message());
+  }
+}
+
+// Also ends the watches of a server that cannot serve, so that their clients go to another.
+rt::Task<> Server::keep_endpoints_ready() {
+  const api::Key own("default", "kubernetes");
+  const std::array kinds{api::resources::kEndpoints, api::resources::kEndpointSlices};
+  options_.servers->set_health_changed([this] {
+    if (!options_.servers->check_serving().ok()) cacher_.end_watches();
+    readiness_changed_.notify_all();
+  });
+  // Only the leader corrects what others write, so that two servers never contend.
+  for (const auto& kind : kinds) {
+    cacher_.resource(kind).on_change([this, own](const CacheEvent& event) {
+      if (event.after.key() != own) return;
+      const auto leads = [](const ServerInfo& server) { return server.self && server.leader; };
+      if (std::ranges::any_of(options_.servers->list(), leads)) readiness_changed_.notify_all();
+    });
+  }
+  for (;;) {
+    co_await clock_.sleep_for(kReadinessSettles);
+    const BootstrapOptions wanted = bootstrap_options();
+    const auto differs = [&](const api::Gvr& kind) {
+      const api::Object stored = cacher_.get(kind, own);
+      return stored && stored_unready_addresses(stored) != wanted.unready;
+    };
+    if (!std::ranges::any_of(kinds, differs) || !decides_readiness(options_.servers->list())) {
+      co_await readiness_changed_.wait();
+      continue;
+    }
+    // The next round finds out whether this has worked, and what has changed meanwhile.
+    const auto put = co_await put_api_endpoints(*registry_, wanted);
+    if (!put.ok())
+      kLog.debug("cannot update the API's endpoints, will retry", "error", put.error().message());
   }
 }
 

@@ -46,6 +46,8 @@ void print(const std::string& kubeconfig, const api::Json& list) {
     std::printf("%-18s %-8s %-10s %-14s %-24s %s\n", text("id").c_str(), text("role").c_str(),
                 reachable ? "yes" : "no", reachable ? version_of(kubeconfig, server).c_str() : "unknown",
                 text("peerAddress").c_str(), text("apiAddress").c_str());
+    if (reachable)
+      for (const auto& problem : api::strings(server, "problems")) std::printf("  ^ %s\n", problem.c_str());
     if (api::flag(server, "differs"))
       std::printf(
           "  ^ state differs from the other servers: remove it, and rejoin it with an empty data "

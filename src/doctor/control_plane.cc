@@ -12,18 +12,25 @@ Findings examine_control_plane(const Cluster& cluster) {
     if (seen.insert(field("about") + field("what")).second)
       out.push_back({field("about"), field("what"), field("cure"), field("reason")});
   }
-  int voters = 0, reachable = 0;
+  int voters = 0, reachable = 0, working = 0;
   for (const api::Json& server : items(cluster, "servers")) {
     const auto role = api::str(server, "role");
     if (role != "voter" && role != "leader") continue;
     ++voters;
-    if (api::flag(server, "reachable")) ++reachable;
+    if (!api::flag(server, "reachable")) continue;
+    ++reachable;
+    if (api::flag(server, "countsForQuorum", true)) ++working;
   }
   if (voters > 0 && 2 * reachable <= voters) {
     out.push_back({"cluster",
                    "only " + std::to_string(reachable) + " of " + std::to_string(voters) +
                        " servers can be reached, and writes need more than half",
                    kQuorumCure, "QuorumLost"});
+  } else if (voters > 0 && 2 * working <= voters) {
+    out.push_back({"cluster",
+                   "only " + std::to_string(working) + " of " + std::to_string(voters) +
+                       " servers can store writes, and writes need more than half",
+                   "mk members    # and repair the servers that it marks", "QuorumUnhealthy"});
   } else if (voters == 2) {
     out.push_back({"cluster", kTwoServers, "mk members", "TwoServers"});
   }

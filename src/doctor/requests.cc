@@ -15,6 +15,10 @@ void examine_servers(const Cluster& cluster, Findings& out) {
     else if (!api::flag(server, "reachable", true))
       out.push_back({"server " + id, "the other servers cannot reach it at " + place,
                      "systemctl status mk    # on that machine"});
+    else
+      for (auto& problem : api::strings(server, "problems"))
+        out.push_back({"server " + id, std::move(problem), "mk doctor    # on the machine at " + place,
+                       "ServerUnhealthy"});
     for (const auto& flag : api::strings(server, "otherFlags"))
       out.push_back({"server " + id, "a flag differs from the leader's: " + flag,
                      "systemctl restart mk    # on that machine, with the others' flags"});

@@ -59,10 +59,8 @@ Result<void> Components::listen(apiserver::ApiServer& api, const instance::Optio
   return ok();
 }
 
-void Components::show(apiserver::ApiServer& api, bool has_scheduler, const std::function<bool()>& leads) {
-  const auto check = [leads] {
-    return std::string(leads() ? "" : "no leader: a quorum of servers is unreachable");
-  };
+void Components::show(apiserver::ApiServer& api, bool has_scheduler,
+                      const std::function<std::string()>& check) {
   api.add_component("controller-manager", check);
   api.add_component("etcd-0", check);
   if (has_scheduler) api.add_component("scheduler", check);

@@ -26,8 +26,8 @@ class Components {
   // Each listens on the bind-address among its arguments, or else on the API's. A port that another program
   // has is said in the log, and done without. kInvalid: a bind-address is no IP address.
   Result<void> listen(apiserver::ApiServer& api, const instance::Options& options) const;
-  // What componentstatuses tell. All parts work as long as a server `leads`, wherever that is.
-  static void show(apiserver::ApiServer& api, bool has_scheduler, const std::function<bool()>& leads);
+  // What componentstatuses tell. All parts share one `check`, which returns the problem or "".
+  static void show(apiserver::ApiServer& api, bool has_scheduler, const std::function<std::string()>& check);
 
  private:
   rt::Clock& clock_;

@@ -199,7 +199,9 @@ Result<void> ServerRole::open_store() {
   quorum::Doors dependencies{consensus_.loop(), *process_.clock,       *consensus_.random, disk_,
                              *group_,           std::move(make_worker)};
   auto opened = quorum::open_cross_thread_store(process_.loop, consensus_.thread, [&] {
-    return quorum::open_replicated_store(std::move(dependencies), std::move(store));
+    auto inner = quorum::open_replicated_store(std::move(dependencies), std::move(store));
+    if (inner.ok()) group_->monitor_health(**inner, disk_, safe_mode_);
+    return inner;
   });
   if (!opened.ok())
     return std::move(opened).error().wrap("cannot use the data directory " + options_.data_dir);
@@ -341,7 +343,7 @@ void ServerRole::hold_virtual_ip() {
   if (!network_.virtual_ip) return;
   tasks_.spawn("hold the virtual IP", proxy::hold_virtual_ip(*process_.clock, *network_.virtual_ip, [this] {
                  const auto status = store_->status();
-                 if (status.leader == 0) return proxy::Standing::kNoQuorum;
+                 if (status.leader == 0 || !group_->check_serving().ok()) return proxy::Standing::kNoQuorum;
                  return status.leading ? proxy::Standing::kLeader : proxy::Standing::kFollower;
                }));
 }
@@ -476,6 +478,7 @@ rt::Task<Result<void>> ServerRole::start_api() {
                                                            *store_);  // the API has its route
   api_ = apiserver::make_api_server(process_.loop, *process_.clock, *encrypted_, server_options());
   MK_CO_TRY(co_await api_->start());
+  group_->api_started();
   admin_ = &api_->client_as("system:mk", {"system:masters"});
   node_names_ = std::make_unique<apiserver::NodeNames>(*admin_, *process_.clock);
   api_->add_metrics([this, store = instance::store_dir(options_)] {
@@ -510,7 +513,10 @@ rt::Task<> ServerRole::stop_sharing() {
 rt::Task<Result<void>> ServerRole::start_leader_work() {
   deleted_nodes_ = std::make_unique<DeletedNodes>(process_, *admin_, *group_, node_name_, tasks_);
   MK_CO_TRY(components_.listen(*api_, options_));
-  Components::show(*api_, !options_.disable_scheduler, [this] { return store_->status().leader != 0; });
+  Components::show(*api_, !options_.disable_scheduler, [this]() -> std::string {
+    if (const auto serving = group_->check_serving(); !serving.ok()) return serving.error().message();
+    return store_->status().leader != 0 ? "" : "no leader: a quorum of servers is unreachable";
+  });
   write_join_url();
   hold_virtual_ip();
   MK_CO_TRY(write_admin_kubeconfigs(options_, files_, api_->port()));

@@ -4,6 +4,7 @@
 
 #include "mk/base/ip.h"
 #include "mk/base/log.h"
+#include "mk/base/strings.h"
 #include "mk/doctor/doctor.h"
 #include "mk/instance/cluster_secrets.h"
 #include "mk/instance/cluster_settings.h"
@@ -36,18 +37,18 @@ rt::Task<> warn_of_quorum(rt::Clock& clock, const quorum::ReplicatedStore& store
 }  // namespace
 
 Result<void> check_quorum_without(const std::vector<apiserver::ServerInfo>& servers, std::uint64_t id) {
-  int voters = 0, reachable = 0;
+  int voters = 0, working = 0;
   for (const auto& server : servers) {
     if (!server.voter || server.id == id) continue;
     ++voters;
-    if (server.reachable) ++reachable;
+    if (server.reachable && server.stores) ++working;
   }
   if (voters == 0)
     return Error(Reason::kForbidden, "the last voter cannot be removed: add another one first");
-  if (2 * reachable > voters) return ok();
-  return Error(
-      Reason::kServiceUnavailable,
-      "the cluster would have no quorum without this server; start or remove the unreachable servers first");
+  if (2 * working > voters) return ok();
+  return Error(Reason::kServiceUnavailable,
+               "the cluster would have no quorum without this server; start, repair or remove the "
+               "unreachable and unhealthy servers first");
 }
 
 ServerGroup::ServerGroup(instance::Process& process, ComponentThread& consensus,
@@ -129,17 +130,59 @@ void ServerGroup::attach(quorum::ReplicatedStore& store) {
   group_.spawn("keep our address known", keep_address_known());
 }
 
+void ServerGroup::monitor_health(quorum::ReplicatedStore& store, store::Disk& disk,
+                                 const SafeMode& safe_mode) {
+  auto in_safe_mode = [&safe_mode] {
+    return safe_mode.pauses(kControllersPart) || safe_mode.pauses(kSchedulerPart);
+  };
+  auto changed = [&loop = process_.loop, weak = std::weak_ptr(health_changed_)] {
+    loop.post([weak] {
+      if (const auto handler = weak.lock(); handler && *handler) (*handler)();
+    });
+  };
+  health_ = std::make_unique<HealthMonitor>(
+      HealthMonitor::Parts{consensus_.loop(), *process_.clock, files_.server_id, store, links_, disk,
+                           instance::store_dir(options_), in_safe_mode, changed});
+}
+
+void ServerGroup::api_started() {
+  consensus_.thread.call([this] { health_->api_started(); });
+}
+
+Result<void> ServerGroup::check_serving() const {
+  if (health_->served()) return ok();
+  quorum::Health health;
+  consensus_.thread.call([&] {
+    health_->announce_changes();  // so that a relapse before the next tick is a change too
+    health = health_->of(files_.server_id);
+  });
+  health.conditions &= ~std::uint32_t{quorum::Health::kStarting};  // the caller is the API
+  if (health.serves()) return ok();
+  Error error(Reason::kServiceUnavailable,
+              "this server cannot serve requests: " + join(health.problems(), "; "));
+  error.retry_after_seconds = 1;
+  return error;
+}
+
 rt::Task<> ServerGroup::stop() {
+  *health_changed_ = nullptr;
   co_await group_.stop();
   co_await rt::run_on(consensus_.loop(), [this] { return stop_links(); });
 }
 
 rt::Task<> ServerGroup::stop_links() {
+  if (health_) co_await health_->stop();
   if (links_) co_await links_->stop();
 }
 
 void ServerGroup::set_received(Received received) {
-  received_ = std::move(received);
+  received_ = nullptr;
+  if (received) {
+    received_ = [this, to_store = std::move(received)](quorum::ServerId from, SharedBytes frame) {
+      if (!health_ || health_->receive(from, frame.view()) == quorum::ClusterHealth::Frame::kOther)
+        to_store(from, std::move(frame));
+    };
+  }
   if (links_) links_->set_received(received_);
 }
 
@@ -150,6 +193,7 @@ void ServerGroup::set_lost(Lost lost) {
 
 void ServerGroup::set_peers(std::vector<quorum::Peer> peers) {
   peers_ = std::move(peers);
+  if (health_) health_->members_changed();
   const bool others =
       std::any_of(peers_.begin(), peers_.end(), [this](const auto& peer) { return peer.id != identity_.id; });
   if (others && !links_) {
@@ -196,9 +240,16 @@ std::vector<apiserver::ServerInfo> ServerGroup::list() const {
     server.api_address = api_address(member.peer);
     server.voter = !is_learner(member);
     server.leader = member.peer.id == status.leader;
-    server.reachable = server.id == files_.server_id;
-    if (!server.reachable)
-      consensus_.thread.call([&] { server.reachable = links_ && links_->connected(server.id); });
+    server.self = server.id == files_.server_id;
+    quorum::Health health;
+    consensus_.thread.call([&] {
+      server.reachable = server.self || (links_ && links_->connected(server.id));
+      server.reports_health = server.self || (links_ && links_->accepts_health(server.id));
+      health = health_->of(server.id);
+    });
+    server.serves = health.serves();
+    server.stores = health.stores();
+    server.problems = health.problems();
     server.differs =
         std::find(status.differing.begin(), status.differing.end(), server.id) != status.differing.end();
     server.other_flags = other_flags(server.id, status.leader);

@@ -8,6 +8,8 @@
 #include <vector>
 
 #include "component_thread.h"
+#include "health/health_monitor.h"
+#include "health/safe_mode.h"
 #include "mk/apiserver/servers.h"
 #include "mk/instance/options.h"
 #include "mk/instance/process.h"
@@ -19,7 +21,7 @@
 
 namespace mk::node {
 
-// Fails unless a majority of the voters other than `id` is reachable.
+// Fails unless a majority of the voters other than `id` votes and stores entries.
 Result<void> check_quorum_without(const std::vector<apiserver::ServerInfo>& servers, std::uint64_t id);
 
 // This server among the others: its links, which open when there is somebody to speak to, and what its API
@@ -38,6 +40,9 @@ class ServerGroup : public apiserver::Servers, public quorum::Links {
   Result<void> use_certificates();
   // From here on the store answers for the members; before, only the links work.
   void attach(quorum::ReplicatedStore& store);
+  // Call it on the consensus thread, with that thread's form of the store, before attach().
+  void monitor_health(quorum::ReplicatedStore& store, store::Disk& disk, const SafeMode& safe_mode);
+  void api_started();
   rt::Task<> stop();
 
   // quorum::Links
@@ -51,6 +56,8 @@ class ServerGroup : public apiserver::Servers, public quorum::Links {
   Result<std::string> secrets() override;
   std::vector<apiserver::ServerInfo> list() const override;
   void set_changed(std::function<void()> changed) override { changed_ = std::move(changed); }
+  void set_health_changed(std::function<void()> changed) override { *health_changed_ = std::move(changed); }
+  Result<void> check_serving() const override;
   bool is_member() const;
   bool is_leading() const { return store_->status().leading; }
   std::optional<apiserver::ServerInfo> find(std::uint64_t id) const;
@@ -77,15 +84,17 @@ class ServerGroup : public apiserver::Servers, public quorum::Links {
   const instance::Options& options_;
   const instance::ServerFiles& files_;
   std::string host_;  // how others reach this server
-  // The consensus thread owns these five.
+  // The consensus thread owns these six.
   quorum::PeerIdentity identity_;
   Received received_;
   Lost lost_;
   std::vector<quorum::Peer> peers_;
   std::unique_ptr<quorum::PeerLinks> links_;
+  std::unique_ptr<HealthMonitor> health_;
 
   quorum::ReplicatedStore* store_ = nullptr;
   std::function<void()> changed_;
+  const std::shared_ptr<std::function<void()>> health_changed_ = std::make_shared<std::function<void()>>();
   std::map<std::uint64_t, api::Json> flags_;
   rt::Event members_changed_;
   rt::Group group_;

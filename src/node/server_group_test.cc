@@ -4,8 +4,9 @@
 
 using namespace mk;
 
-TEST_CASE("a server may be removed only if a majority of the other voters is reachable") {
-  // The first server is removed. "V" is a reachable voter, "v" an unreachable one, and "L" a learner.
+TEST_CASE("a server may be removed only if a majority of the other voters works") {
+  // The first server is removed. "V" is a reachable voter, "v" an unreachable one, "F" one that
+  // stores nothing, and "L" a learner.
   const auto may_remove = [](std::string_view members) {
     std::vector<apiserver::ServerInfo> servers;
     for (const char each : members) {
@@ -13,9 +14,10 @@ TEST_CASE("a server may be removed only if a majority of the other voters is rea
       server.id = servers.size();
       server.voter = each != 'L';
       server.reachable = each != 'v';
+      server.stores = each != 'F';
     }
     return node::check_quorum_without(servers, 1).ok();
   };
-  for (const char* members : {"VV", "VVV", "vVV", "LV", "VVVv", "vVVVv"}) CHECK(may_remove(members));
-  for (const char* members : {"V", "VL", "VVv", "VVvL", "VVVvv"}) CHECK_FALSE(may_remove(members));
+  for (const char* members : {"VV", "VVV", "vVV", "LV", "VVVv", "vVVVv", "FVV"}) CHECK(may_remove(members));
+  for (const char* members : {"V", "VL", "VVv", "VVvL", "VVVvv", "VVF"}) CHECK_FALSE(may_remove(members));
 }

@@ -24,7 +24,12 @@ struct ServerInfo {
   std::uint64_t id = 0;
   std::string peer_address, api_address;  // host:port
   bool voter = false, leader = false, reachable = false;
-  bool differs = false;  // its state is not that of the others: it has ended, and must join anew
+  bool self = false;
+  // From its health (mk/quorum/health.h): it answers consistent reads; it counts for a quorum.
+  bool serves = true, stores = true;
+  std::vector<std::string> problems;
+  bool reports_health = true;  // false: it is unreachable, or of a release without health reports
+  bool differs = false;        // its state is not that of the others: it has ended, and must join anew
   // Those that say something else for the whole cluster than the leader's, which hold: `--disable is "a", not
   // "b"`.
   std::vector<std::string> other_flags;
@@ -37,6 +42,10 @@ class Servers {
   virtual Result<std::string> secrets() = 0;
   virtual std::vector<ServerInfo> list() const = 0;
   virtual void set_changed(std::function<void()> changed) = 0;  // the list did
+  // Called when the health of a server or the leader has changed.
+  virtual void set_health_changed(std::function<void()> changed) = 0;
+  // Fails with the reason if this server cannot serve and clients should use another. Cheap while it can.
+  virtual Result<void> check_serving() const = 0;
   // Returns once it is a member; it becomes a voter when it has caught up. Again: its addresses are changed.
   virtual rt::Task<Result<void>> add(ServerInfo server) = 0;
   virtual rt::Task<Result<void>> remove(std::uint64_t id) = 0;

@@ -166,16 +166,17 @@ Json kubernetes_endpoints(const BootstrapOptions& options) {
   JsonObject meta = metadata("kubernetes", "default");
   meta["labels"] = std::move(labels);
   JsonObject port, subset;
-  JsonArray addresses;
+  JsonArray addresses, unready;
   for (const auto& each : options.addresses) {
     JsonObject address;
     address["ip"] = api::text(each);
-    addresses.push_back(std::move(address));
+    (options.unready.contains(each) ? unready : addresses).push_back(std::move(address));
   }
   port["name"] = "https";
   port["port"] = options.port;
   port["protocol"] = "TCP";
   subset["addresses"] = std::move(addresses);
+  if (!unready.empty()) subset["notReadyAddresses"] = std::move(unready);
   subset["ports"] = JsonArray{std::move(port)};
   JsonObject out;
   out["apiVersion"] = "v1";
@@ -197,7 +198,8 @@ Json kubernetes_slice(const BootstrapOptions& options) {
   JsonArray endpoints;
   for (const auto& each : options.addresses) {
     JsonObject endpoint, conditions;
-    conditions["ready"] = true;
+    conditions["ready"] = !options.unready.contains(each);
+    if (options.unready.contains(each)) conditions["serving"] = false;
     endpoint["addresses"] = JsonArray{api::text(each)};
     endpoint["conditions"] = std::move(conditions);
     endpoints.push_back(std::move(endpoint));
@@ -231,6 +233,13 @@ DefaultObjects read_default_objects() {
   return DefaultObjects{bootstrap_objects(), bootstrap_policy()};
 }
 
+rt::Task<Result<void>> put_api_endpoints(Registry& registry, BootstrapOptions options) {
+  std::vector<rt::Task<Result<void>>> both;
+  both.push_back(put(registry, kubernetes_endpoints(options)));
+  both.push_back(put(registry, kubernetes_slice(options)));
+  co_return co_await rt::all(std::move(both));
+}
+
 rt::Task<Result<void>> bootstrap(Registry& registry, BootstrapOptions options, DefaultObjects defaults) {
   // Namespaces first: the rest lives in them.
   std::vector<rt::Task<Result<void>>> namespaces, rest;
@@ -242,8 +251,7 @@ rt::Task<Result<void>> bootstrap(Registry& registry, BootstrapOptions options, D
   rest.push_back(put_service_cidr(registry, kubernetes_service_cidr(options)));
   rest.push_back(ensure(registry, kubernetes_service(options)));
   rest.push_back(ensure_dns_service(registry, options.cluster_dns));
-  rest.push_back(put(registry, kubernetes_endpoints(options)));
-  rest.push_back(put(registry, kubernetes_slice(options)));
+  rest.push_back(put_api_endpoints(registry, options));
   // Side by side, so that they share the store's syncs.
   MK_CO_TRY(co_await rt::all(std::move(namespaces)));
   MK_CO_TRY(co_await rt::all(std::move(rest)));

@@ -10,6 +10,7 @@ namespace mk::apiserver {
 struct BootstrapOptions {
   std::vector<IpRange> service_cidr;   // one of each family that Services have
   std::vector<std::string> addresses;  // of the servers, sorted: endpoints of the kubernetes Service
+  std::set<std::string> unready;       // those of them that get no connections
   int port = 6443;
   std::set<std::string> peer_ports;      // of the servers; published so that no Service gets rules for them
   std::string pod_network;               // label of these endpoints, for agents; "": none
@@ -27,5 +28,8 @@ DefaultObjects read_default_objects();
 // classes, the kubernetes Service with its endpoints, the Service kube-dns. Runs at each start; writes
 // nothing when all is there.
 rt::Task<Result<void>> bootstrap(Registry& registry, BootstrapOptions options, DefaultObjects defaults);
+
+// Writes only the Endpoints and the EndpointSlice of the kubernetes Service.
+rt::Task<Result<void>> put_api_endpoints(Registry& registry, BootstrapOptions options);
 
 }  // namespace mk::apiserver

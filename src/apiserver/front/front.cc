@@ -86,6 +86,15 @@ bool creates_stream(const RequestInfo& info) {
          (info.subresource == "exec" || info.subresource == "attach" || info.subresource == "portforward");
 }
 
+// Without the store, a server can still answer reviews, reach kubelets, and read old data for a client that
+// accepts it.
+bool needs_current_store(const Call& call) {
+  const RequestInfo& info = call.info;
+  if (info.group == "authentication.k8s.io" || info.group == "authorization.k8s.io") return false;
+  if (NodeProxy::handles(info) || (info.group.empty() && info.resource == "componentstatuses")) return false;
+  return (info.verb != "get" && info.verb != "list") || call.query.get("resourceVersion") != "0";
+}
+
 }  // namespace
 
 // All of a call that is left when a watch runs is where it is counted at its end.
@@ -276,6 +285,12 @@ rt::Task<> Front::answer_in_turn(Call& call, Result<Accepted> accepted) {
       co_return;
     }
     call.accepted = Accepted(*call.accepted.otherwise);
+  }
+  if (auto serving = parts_.members != nullptr ? parts_.members->check_serving() : ok();
+      !serving.ok() && needs_current_store(call)) {
+    call.unserved = true;
+    co_await answer_error(call, std::move(serving).error());
+    co_return;
   }
   if (Fairness::is_long_running(call.info)) call.lasting = parts_.metrics.lasts(countable(call));
   co_await parts_.resources.handle(call);

@@ -38,6 +38,7 @@ class Front {
     rt::Duration request_timeout{0};  // 0: none
     rt::BlockingPool* encoders = nullptr;
     std::string static_dir = {};
+    const Servers* members = nullptr;  // nullptr: this server always serves
   };
   explicit Front(Parts parts) : parts_(std::move(parts)) {}
 

@@ -19,6 +19,9 @@ Json server_json(const ServerInfo& server) {
   out["apiAddress"] = api::text(server.api_address);
   out["role"] = server.leader ? "leader" : server.voter ? "voter" : "learner";
   out["reachable"] = server.reachable;
+  out["ready"] = server.serves;
+  out["countsForQuorum"] = server.voter && server.stores;
+  if (!server.problems.empty()) out["problems"] = api::texts(server.problems);
   if (server.differs) out["differs"] = true;
   if (!server.other_flags.empty()) out["otherFlags"] = api::texts(server.other_flags);
   return Json(std::move(out));

@@ -4,6 +4,7 @@
 #include "http/presentation.h"
 #include "mk/api/cbor.h"
 #include "mk/api/protobuf.h"
+#include "mk/client/any_server.h"
 #include "mk/net/gzip.h"
 #include "mk/rt/compute.h"
 
@@ -171,6 +172,7 @@ rt::Task<> answer_error(Call& call, Error error) {
   const api::Json status = status_of(error);
   Encoded encoded = encode(call, status);
   net::Headers headers = answer_headers(call, encoded.content_type);
+  if (call.unserved) headers.set(client::kUnservedHeader, "true");
   if (error.retry_after_seconds > 0) headers.set("Retry-After", std::to_string(error.retry_after_seconds));
   std::vector<SharedBytes> chunks;
   chunks.emplace_back(std::move(encoded.text));

@@ -44,6 +44,7 @@ struct Call {
   // For metrics: as answered, and how much of a body (before it is packed).
   int status = 0;
   std::size_t sent = 0;
+  bool unserved = false;     // the response tells the client to use another server
   bool deprecated = false;   // it asked for something that is
   Metrics::Lasting lasting;  // of a watch or stream, once it is known what it is about
   // The long part of a watch. It runs when this call is gone and has given its memory back: there may be tens

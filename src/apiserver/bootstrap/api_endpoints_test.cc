@@ -1,0 +1,38 @@
+#include "bootstrap/api_endpoints.h"
+
+#include <catch2/catch.hpp>
+
+#include "mk/base/strings.h"
+
+using namespace mk;
+
+TEST_CASE("the leader decides which servers are ready endpoints, and one always is") {
+  const api::Object slice(api::parse_json(R"({"metadata": {"name": "kubernetes"}, "endpoints": [
+      {"addresses": ["a"], "conditions": {"ready": true}}, {"addresses": ["b"], "conditions": {"ready": false}}]})",
+                                          8)
+                              .value());
+  // "a" is this server. An upper-case letter is a server that serves.
+  const auto unready = [&slice](std::string_view members, char leader, bool leader_is_old = false) {
+    std::vector<apiserver::ServerInfo> servers;
+    for (const char each : members) {
+      const char name = static_cast<char>(each | 0x20);
+      auto& server = servers.emplace_back();
+      server.api_address = std::string(1, name) + ":6443";
+      server.self = name == 'a';
+      server.leader = name == leader;
+      server.reachable = true;
+      server.serves = each != name;
+      server.reports_health = !(server.leader && leader_is_old);
+    }
+    const auto out = apiserver::unready_addresses(servers, slice);
+    return join({out.begin(), out.end()}, "");
+  };
+  CHECK(unready("ABC", 'a').empty());
+  CHECK(unready("ABc", 'a') == "c");
+  CHECK(unready("abc", 'a') == "bc");
+  CHECK(unready("a", 'a').empty());
+  CHECK(unready("ABc", 'b') == "b");
+  CHECK(unready("ABc", ' ') == "b");
+  CHECK(unready("ABc", 'b', true) == "c");
+  CHECK(unready("b", 'b').empty());
+}
