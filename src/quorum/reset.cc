@@ -17,6 +17,14 @@ using store::Revision;
 // same.
 constexpr Revision kRevisionsMaybeSeen = 1'000'000'000;
 
+// Two restores of one snapshot know nothing of each other, so only the clock can keep their revisions apart.
+// No cluster uses more than one revision a microsecond. A clock that is evidently wrong is not used.
+Revision last_maybe_seen(Revision known, rt::WallTime now) {
+  constexpr std::chrono::sys_days kEpoch = std::chrono::year(2025) / 1 / 1;
+  const Revision by_clock = std::chrono::duration_cast<std::chrono::microseconds>(now - kEpoch).count();
+  return by_clock > std::max(known, kRevisionsMaybeSeen * 1000) ? by_clock : known + kRevisionsMaybeSeen;
+}
+
 // What the log has beyond the state. Where it ends is not known to be committed, but may have been
 // acknowledged by servers that are gone.
 Result<void> apply_log(store::Disk& disk, const Reset& reset, store::StateMachine& machine,
@@ -72,7 +80,7 @@ AcceptedLoss accepted_loss(const Reset& reset) {
 store::Transition founding(const store::Applied& applied, std::uint64_t term, const Peer& self,
                            Revision seen) {
   store::Change mark;
-  mark.revision = mark.create_revision = seen + kRevisionsMaybeSeen;
+  mark.revision = mark.create_revision = seen + 1;
   mark.key = "mk-reset//";
   mark.removed = true;
   store::Transition out;
@@ -107,7 +115,7 @@ rt::Task<Result<Revision>> reset_cluster(rt::Loop& loop, store::Disk& disk,
     MK_CO_TRY(co_await machine->install(reset.snapshot));
   }
   MK_CO_ASSIGN(applied, co_await machine->applied());
-  seen = std::max({seen, applied.revision, applied.ceiling});
+  seen = last_maybe_seen(std::max({seen, applied.revision, applied.ceiling}), reset.now);
   term = std::max(term, applied.term);
   machine->apply(founding(applied, term, reset.self, seen));
   MK_CO_TRY(co_await machine->checkpoint());

@@ -39,10 +39,10 @@ struct Life {
   std::unique_ptr<ReplicatedStore> store;
 };
 
-Result<store::Revision> reset(const TempDir& dir, const std::string& snapshot, ServerId id = 1) {
+Result<store::Revision> reset(const TempDir& dir, const std::string& snapshot, rt::WallTime now = {}) {
   rt::Loop loop;
   const auto disk = store::make_real_disk();
-  Reset options{dir.path() + "/db", "old", Peer{id, "10.0.0.1:2380"}, snapshot};
+  Reset options{dir.path() + "/db", "old", now, Peer{1, "10.0.0.1:2380"}, snapshot};
   return run_task(loop,
                   reset_cluster(loop, *disk, store::make_thread_worker(loop, "state"), std::move(options)));
 }
@@ -96,6 +96,31 @@ TEST_CASE("a snapshot makes a server of an empty directory") {
   }
   REQUIRE(reset(dir, file).ok());
   CHECK(Life(dir, "new").state() == "a=1 ");
+}
+
+TEST_CASE("each restore of a snapshot gets revisions above those of the one before") {
+  TempDir first, second, third;
+  const std::string file = first.path() + "/snapshot";
+  const auto restore = [&file](const TempDir& dir, rt::WallTime now) {
+    REQUIRE(write_file(file + ".copy", read_file(file).value()).ok());
+    return reset(dir, file + ".copy", now).value();
+  };
+  rt::WallTime now = std::chrono::sys_days(std::chrono::year(2026) / 6 / 1);
+  {
+    Life life(first, "old");
+    REQUIRE(life.put("a", "1").ok());
+    REQUIRE(run_task(life.loop, life.store->save_snapshot(file)).ok());
+  }
+  restore(second, now);
+  const store::Revision used = Life(second, "new").put("b", "2").value();
+  CHECK(restore(third, now + std::chrono::seconds(5)) > used);
+
+  // A clock that has gone back is not used.
+  {
+    Life life(third, "new");
+    REQUIRE(run_task(life.loop, life.store->save_snapshot(file)).ok());
+  }
+  CHECK(restore(TempDir(), now - std::chrono::hours(24)) > used + 1'000'000'000);
 }
 
 TEST_CASE("what is no snapshot is refused, and the state stays") {

@@ -116,6 +116,7 @@ rt::Task<Result<void>> change(instance::Process& process, const instance::Option
   quorum::Reset reset;
   reset.dir = instance::store_dir(options);
   reset.cluster = files.cluster_id;
+  reset.now = process.clock->now();
   MK_CO_ASSIGN(const std::string address, instance::advertised_address(options));
   reset.self = quorum::Peer{files.server_id, endpoint_text(address, options.peer_port)};
   reset.snapshot = unpacked.state;

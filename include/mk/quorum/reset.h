@@ -4,6 +4,7 @@
 #include <string>
 
 #include "mk/quorum/links.h"
+#include "mk/rt/clock.h"
 #include "mk/rt/loop.h"
 #include "mk/store/disk.h"
 #include "mk/store/store.h"
@@ -14,6 +15,7 @@ namespace mk::quorum {
 struct Reset {
   std::string dir;       // as Options::dir, used by nobody else; made if missing
   std::string cluster;   // whose log is there now
+  rt::WallTime now;      // the new revisions are derived from it
   Peer self;             // the only member from now on
   std::string snapshot;  // a state's file to begin with instead of what is there, and gone afterwards; or ""
   std::string time = "reset";   // names the directory for damaged files
