@@ -25,9 +25,12 @@ constexpr store::Revision kReplayMax = 5000;
 // nobody depends on. Leases of other namespaces may elect a leader.
 constexpr std::string_view kLazyKeys[] = {"events/", "leases.coordination.k8s.io/kube-node-lease/"};
 
+bool is_lazy_key(std::string_view key) {
+  return std::ranges::any_of(kLazyKeys, [key](std::string_view keys) { return key.starts_with(keys); });
+}
+
 bool is_lazy(const store::Operation& operation) {
-  return std::any_of(std::begin(kLazyKeys), std::end(kLazyKeys),
-                     [&](std::string_view keys) { return operation.key.starts_with(keys); });
+  return is_lazy_key(operation.key);
 }
 
 }  // namespace
@@ -152,7 +155,7 @@ void ResourceCache::apply(CacheEvent event) {
   }
   const auto replaced = objects_.put(event.key, event.removed ? api::Object() : event.after, event.size);
   event.before = replaced.object.open();
-  changed_ = event.revision;
+  changed_ = std::max(changed_, event.revision);
   // Successive changes of an object share a version; a removal has a copy of the last one.
   const std::size_t bytes = event.removed ? 2 * replaced.size : std::max(replaced.size, event.size);
   const auto charge = std::make_shared<const WatchCharge>(*memory_, bytes + kChangeOverhead);
@@ -371,6 +374,13 @@ void Cacher::skipped(store::Revision up_to) {
 // What differs is gathered first and then applied at once: nobody sees half of it.
 rt::Task<Result<void>> Cacher::renew(store::Revision now) {
   const store::Revision known = store_.revision();
+  // The cache may hold a lazy update or removal that the cluster has lost. The stored object is then the
+  // older.
+  const auto lacks = [this](const store::Entry& entry) {
+    if (!is_lazy_key(entry.key)) return false;
+    const api::Object cached = stored(entry.key.substr(0, entry.key.find('/'))).get(object_key(entry.key));
+    return !cached || parse_int(cached.resource_version()) != entry.revision;
+  };
   std::set<std::string> live;
   std::vector<store::Change> news;
   std::string after;
@@ -380,7 +390,7 @@ rt::Task<Result<void>> Cacher::renew(store::Revision now) {
     if (more) after = page.entries.back().key;
     for (auto& entry : page.entries) {
       live.insert(entry.key);
-      if (entry.revision <= known) continue;
+      if (entry.revision <= known && !lacks(entry)) continue;
       news.push_back({entry.revision, std::move(entry.key), entry.create_revision, false, entry.value});
     }
   }

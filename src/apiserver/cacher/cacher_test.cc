@@ -245,6 +245,33 @@ TEST_CASE("a cache whose store has skipped its history shows the new state, and 
   CHECK(maps.watch(filter(""), 100).ok());
 }
 
+TEST_CASE("a reload undoes lazy changes that the cluster has lost") {
+  FakeStore store;
+  Cacher cacher(store);
+  auto& leases = cacher.resource(api::resources::kLeases);
+  const std::string prefix = "leases.coordination.k8s.io/kube-node-lease/";
+  const auto lease = [](const std::string& name) {
+    return encode_stored(
+        api::parse_yaml("{apiVersion: coordination.k8s.io/v1, kind: Lease, metadata: {name: " + name +
+                        ", namespace: kube-node-lease}}")
+            .value());
+  };
+  for (const char* name : {"same", "updated", "removed"}) {
+    store.change(prefix + name, lease(name), false);
+    store.state.push_back({prefix + name, store.revision(), store.revision(), lease(name)});
+  }
+  store.change(prefix + "updated", lease("updated"), false);
+  store.change(prefix + "removed", lease("removed"), true);
+  Texts seen;
+  leases.on_change([&](const CacheEvent& event) {
+    seen.push_back(event.key.name + "@" + std::string(event.after.resource_version()));
+  });
+  store.renew(100);
+  CHECK(seen == Texts{"updated@2", "removed@3"});
+  CHECK(leases.get(api::Key("kube-node-lease", "updated")).resource_version() == "2");
+  CHECK(leases.changed() == 5);
+}
+
 TEST_CASE("filters: fields a kind has, and errors of those it has not") {
   const auto bad = make_filter(*api::find_builtin(kMaps), "", "", "spec.foo=1");
   REQUIRE(!bad.ok());
