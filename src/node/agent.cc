@@ -21,6 +21,7 @@
 #include "mk/instance/own_addresses.h"
 #include "mk/node/commands.h"
 #include "mk/rt/group.h"
+#include "removal.h"
 #include "twin.h"
 #include "worker.h"
 
@@ -372,9 +373,8 @@ rt::Task<> AgentRole::keep_certificates(instance::Membership membership) {
 int run_agent(instance::Options options) {
   if (options.debug) Log::set_level(LogLevel::kDebug);
   publish_faults();
-  instance::Process process;
-  AgentRole role(process, std::move(options));
-  return instance::run(process, role);
+  return run_unless_removed(
+      options, [&](instance::Process& process) { return std::make_unique<AgentRole>(process, options); });
 }
 
 }  // namespace mk::node

@@ -43,6 +43,7 @@
 #include "mk/rt/server_process.h"
 #include "mk/snapshots/keeper.h"
 #include "mk/snapshots/store_recovery.h"
+#include "removal.h"
 #include "server_console.h"
 #include "server_flags.h"
 #include "server_group.h"
@@ -580,9 +581,8 @@ int run_server(instance::Options options) {
       pool, std::min<std::uint64_t>(3 * (instance::state_size(store).value_or(0) + instance::log_size(store)),
                                     pool / 2));
   publish_faults();
-  instance::Process process;
-  ServerRole role(process, std::move(options));
-  return instance::run(process, role);
+  return run_unless_removed(
+      options, [&](instance::Process& process) { return std::make_unique<ServerRole>(process, options); });
 }
 
 }  // namespace mk::node
