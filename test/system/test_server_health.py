@@ -1,7 +1,9 @@
-"""One of three servers is cut off, dead, full or in safe mode, and clients reach one that works."""
+"""One of three servers is cut off, dead, full, damaged or in safe mode, and clients reach one that works."""
 
+import base64
 import json
 import os
+import random
 import signal
 import unittest
 
@@ -116,6 +118,30 @@ class FullDisk(OnThree):
         full.host.run("sh", "-c", f"rm {full.data}/filler*")
         eventually(lambda: create(full), 30, "a write through the server that was full")
         self.expect_endpoints(full)
+
+
+class DamagedLeader(unittest.TestCase):
+    def test_it_hands_over_and_the_intact_server_sends_the_state(self):
+        damaged, intact, behind = three(fixture.lab, self.addCleanup, "d")
+        behind.stop()
+        make_leader(damaged)
+        generator = random.Random(1)
+        for number in range(20):  # more than the log keeps for a follower
+            value = base64.b64encode(generator.randbytes(700_000)).decode()
+            body = {"metadata": {"name": f"large-{number}"}, "binaryData": {"k": value}}
+            eventually(lambda: damaged.api.request("POST", MAPS, body).status in (201, 409))  # noqa: B023
+        make_leader(damaged)
+        damaged.host.run(damaged.mk, "snapshot", "save", "--data-dir", damaged.data)  # writes all to state.db
+        with open(damaged.data + "/server/db/state.db", "r+b") as state:
+            self.assertGreater(os.path.getsize(state.name), 5 << 20)  # so the bit is in one of the values
+            state.seek(os.path.getsize(state.name) // 3 // 4096 * 4096 + 2000)
+            byte = state.read(1)[0]
+            state.seek(-1, os.SEEK_CUR)
+            state.write(bytes([byte ^ 4]))
+        behind.begin()
+        behind.wait_started(60)
+        self.assertEqual(behind.api.request("GET", MAPS + "/large-19").status, 200)
+        self.assertIn("its state is damaged", str(member(intact, damaged).get("problems")))
 
 
 class LeaderInSafeMode(unittest.TestCase):

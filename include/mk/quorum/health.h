@@ -21,6 +21,7 @@ struct Health {
     kRebuilding = 1 << 5,  // it has lost its log, and does not vote
     kStarting = 1 << 6,    // its API is not open yet
     kSafeMode = 1 << 7,    // it would run no controllers or no scheduler as the leader
+    kDamaged = 1 << 8,     // it cannot send its state to a server that needs it
   };
   std::uint32_t conditions = 0;
   bool leader = false;
@@ -102,6 +103,7 @@ class ClusterHealth {
   Environment& environment_;
   std::map<ServerId, Peer> peers_;
   int leaderless_ = 0, log_full_ = 0;  // ticks for which each has lasted
+  bool damaged_ = false;
   ServerId successor_ = 0;
   int successor_age_ = 0;  // negative after an attempt
 };

@@ -70,8 +70,9 @@ struct Figures {
     std::uint64_t entries = 0;  // of the log that it has not yet stored, as far as is known
     std::uint64_t stored = 0;   // the index of the last entry that it has stored
   };
-  std::vector<Lag> lags;  // of the others, while this server leads
-  bool log_full = false;  // the log takes no entries for lack of space
+  std::vector<Lag> lags;       // of the others, while this server leads
+  bool log_full = false;       // the log takes no entries for lack of space
+  bool state_damaged = false;  // found while a copy was made for another server
   // What the state was after this log entry (0: not known yet); the same on every server.
   std::uint64_t hashed_index = 0, hash = 0;
 };

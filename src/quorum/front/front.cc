@@ -200,6 +200,7 @@ Figures Front::figures() const {
   Figures out = raft_->figures();
   out.durable_commits = pipeline_.durable_commits();
   out.lazy_commits = pipeline_.lazy_commits();
+  out.state_damaged = state_damaged_;
   out.hashed_index = hashed_index_;
   out.hash = audit_.hash_of(options_.id, hashed_index_).value_or(0);
   return out;

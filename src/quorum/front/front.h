@@ -217,7 +217,7 @@ class Front : public ReplicatedStore {
   std::vector<ServerId> differing_;
 
   std::size_t since_trim_ = 0;
-  bool trimming_ = false;
+  bool trimming_ = false, state_damaged_ = false;
 
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
   rt::Group group_;

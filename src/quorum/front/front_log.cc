@@ -79,9 +79,24 @@ rt::Task<> Front::give_up_later(std::uint64_t epoch) {
   if (epoch == epoch_) pipeline_.give_up();
 }
 
+// A damaged leader keeps running, because the quorum may need its log. It reports the damage, and a server
+// with an intact state takes over (health.h).
 rt::Task<Result<store::SnapshotFile>> Front::make_snapshot() {
+  if (state_damaged_) co_return Error(Reason::kInternalError, files_.state() + " is damaged");
   MK_CO_TRY(doors_.disk.make_dirs(options_.dir + "/snapshots"));
-  co_return co_await machine_->snapshot(options_.dir + "/snapshots/outgoing.db");
+  const std::string path = options_.dir + "/snapshots/outgoing.db";
+  auto copy = co_await machine_->snapshot(path);
+  if (!copy.ok() || !upkeep_) co_return copy;
+  FileJob verify = [path](const StoreFiles& files) {
+    auto sound = store::verify_state_file(files.disk, path);
+    if (!sound.ok()) (void)files.disk.remove(path);
+    return sound;
+  };
+  const auto sound = co_await on_files(std::move(verify));
+  if (sound.ok()) co_return copy;
+  const auto original = co_await machine_->verify();
+  state_damaged_ = !original.ok() && original.error().is(Reason::kInternalError);
+  co_return Error(sound.error()).wrap("the copy of " + files_.state() + " is damaged");
 }
 
 rt::Task<Result<store::Applied>> Front::install_snapshot(std::string path) {

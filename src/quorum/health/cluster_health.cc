@@ -30,8 +30,9 @@ int count_while(bool holds, int ticks) {
 
 // Leadership moves only to a lower value, so it cannot go round in circles.
 int handicap(Health health) {
-  if (health.has(Health::kLogFull)) return 3;
-  if (health.has(Health::kDiskLow)) return 2;
+  if (health.has(Health::kLogFull)) return 4;
+  if (health.has(Health::kDiskLow)) return 3;
+  if (health.has(Health::kDamaged)) return 2;
   return health.has(Health::kSafeMode) ? 1 : 0;
 }
 
@@ -73,6 +74,7 @@ std::vector<std::string> Health::problems() const {
     if (has(kDiskLow)) out.emplace_back("its disk is almost full");
   }
   if (has(kRebuilding)) out.emplace_back("it is rebuilding its store, and does not vote");
+  if (has(kDamaged)) out.emplace_back("its state is damaged; restart it while the other servers are healthy");
   if (has(kStarting)) out.emplace_back("its API has not started yet");
   if (has(kSafeMode)) out.emplace_back("it runs in safe mode");
   return out;
@@ -97,6 +99,7 @@ void ClusterHealth::tick() {
   note_progress(figures);
   leaderless_ = count_while(lacks_leader(status), leaderless_);
   log_full_ = count_while(figures.log_full, log_full_);
+  damaged_ = figures.state_damaged;
   const ServerId best = best_successor(status);
   successor_age_ =
       successor_age_ < 0 ? successor_age_ + 1 : count_while(best != 0 && best == successor_, successor_age_);
@@ -184,6 +187,7 @@ std::uint32_t ClusterHealth::own_conditions(const Status& status) const {
   std::uint32_t out = environment_.local_conditions() | (reported(status.leader, self_) & Health::kStalled);
   if (leaderless_ >= kLeaderlessTicks && lacks_leader(status)) out |= Health::kNoLeader;
   if (log_full_ >= kLogFullTicks && environment_.figures().log_full) out |= Health::kLogFull;
+  if (damaged_) out |= Health::kDamaged;
   if (status.rebuilding) out |= Health::kRebuilding;
   return out;
 }
