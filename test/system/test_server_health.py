@@ -87,7 +87,8 @@ class LostServer(OnThree):
 
 class FullDisk(OnThree):
     def fill(self, server, free_mebibytes):
-        server.host.run("mountpoint", server.data)  # never fill the disk of the machine
+        kind = server.host.run("stat", "-f", "-c", "%T", server.data).stdout.strip()
+        self.assertEqual(kind, "tmpfs")  # never fill the disk of the machine
         script = 'free=$(df -B1 --output=avail "$0" | tail -1); [ $free -le $1 ] || fallocate -l $((free - $1)) "$0/filler$$"'
         server.host.run("sh", "-c", script, server.data, str(free_mebibytes << 20))
 
