@@ -1,6 +1,6 @@
 """What must hold whatever a scenario has done. Each check raises a Violation.
 
-A check waits for its condition and fails only at a distant deadline, so a slow machine cannot fail it.
+A check waits for its condition, and fails only at a distant deadline.
 """
 
 import collections
@@ -129,11 +129,17 @@ class Invariants:
         def commits():
             return self.subject.metric('mk_store_commits_total{durability="durable"')
 
-        before, busy, began = commits(), self.subject.busy_seconds(), time.monotonic()
+        before, times, began = commits(), self.subject.thread_times(), time.monotonic()
         time.sleep(QUIET_SECONDS)
-        load = (self.subject.busy_seconds() - busy) / (time.monotonic() - began)
-        written = commits() - before
-        return (written or load > 0.5) and f"{written:.0f} writes and {load:.0%} of a processor in {QUIET_SECONDS} s"
+        spent = [(ran - times[thread][0], waited - times[thread][1])
+                 for thread, (ran, waited) in self.subject.thread_times().items() if thread in times]
+        seconds, written = time.monotonic() - began, commits() - before
+        load = sum(ran for ran, _ in spent) / seconds
+        # On a busy machine a thread that never sleeps gets little processor time, and waits for the rest.
+        busiest = max(map(sum, spent), default=0) / seconds
+        if written or load > 0.5 or busiest > 0.7:
+            return f"{written:.0f} writes, {load:.0%} of a processor, a thread awake for {busiest:.0%} of {QUIET_SECONDS} s"
+        return None
 
     def comes_to_rest(self):
         try:

@@ -208,8 +208,8 @@ class Player:
 
 def _headers(step):
     identity = {"Impersonate-User": TENANT.encode()} if step.get("tenant") else {}
-    return identity | {name: re.sub(rb"[\r\n\0]", b"", values.raw(text))[:20000].strip()
-            for name, text in values.expand(step.get("headers", {})).items()}
+    chosen = values.expand(step.get("headers", {}))
+    return identity | {name: re.sub(rb"[\r\n\0]", b"", values.raw(text))[:20000].strip() for name, text in chosen.items()}
 
 
 def _repaired(edits, refusal):

@@ -134,16 +134,16 @@ class Subject(Cluster):
         """Anonymous memory in MiB."""
         return self._sum("status", lambda text: int(re.search(r"RssAnon:\s*(\d+)", text)[1])) >> 10
 
-    def busy_seconds(self):
-        """The time for which threads have run or waited for a processor. It does not depend on the machine's load."""
-        total = 0
+    def thread_times(self):
+        """Thread id -> the seconds for which it has run, and those for which it has waited for a processor."""
+        times = {}
         for pid in self.processes():
             try:
                 for thread in os.listdir(f"/proc/{pid}/task"):
-                    total += sum(map(int, _read(f"/proc/{pid}/task/{thread}/schedstat").split()[:2]))
+                    times[thread] = [int(each) / 1e9 for each in _read(f"/proc/{pid}/task/{thread}/schedstat").split()[:2]]
             except OSError:  # the thread has just ended
                 pass
-        return total / 1e9
+        return times
 
     def metric(self, name):
         """The sum of the series that begin with `name`."""
