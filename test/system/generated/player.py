@@ -195,7 +195,7 @@ class Player:
 
     def _plugin_is_registered(self, log):
         assert self._process.running(), _text_of(log)
-        return "registered" in _text_of(log).split()
+        return "registered" in _text_of(log)  # other threads may print into the same line
 
     def _plugin(self, step):
         file, log = (os.path.join(self.subject.host.folder, name) for name in ("plugin.json", "plugin.log"))
