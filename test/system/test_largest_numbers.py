@@ -77,3 +77,10 @@ class LargestNumbers(fixture.PodsOnSharedCluster):
         names = [f"name{number}" for number in range(3000)]
         eventually(lambda: create("long", resourceNames=names).status == 201, 20, "a role with one long list")
         self.assertIn("too many combinations", create("wide", apiGroups=names, resources=names, resourceNames=names).text)
+
+    def test_times_beyond_the_first_and_the_last_year_stay_readable(self):
+        leases = f"/apis/coordination.k8s.io/v1/namespaces/{self.namespace}/leases"
+        times = {"acquireTime": "0000-01-01T00:00:00.000000+14:00", "renewTime": "9999-12-31T23:59:59.000000-12:00"}
+        stored = self.api.create(leases, {"metadata": {"name": "far"}, "spec": times})["spec"]
+        self.assertEqual(stored, {"acquireTime": "0000-01-01T00:00:00.000000Z", "renewTime": "9999-12-31T23:59:59.000000Z"})
+        self.api.expect(200, "GET", leases, headers={"Accept": "application/vnd.kubernetes.protobuf"})

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <chrono>
 
 namespace mk::api {
@@ -42,7 +43,9 @@ std::optional<std::int64_t> offset_seconds(std::string_view zone) {
 }
 
 std::string civil_text(std::int64_t seconds_since_epoch) {
-  const auto point = sys_seconds(seconds(seconds_since_epoch));
+  // RFC 3339 has only the years 0000 to 9999. A zone's offset or a protobuf message can lead beyond them.
+  constexpr std::int64_t kFirst = -62'167'219'200, kLast = 253'402'300'799;
+  const auto point = sys_seconds(seconds(std::clamp(seconds_since_epoch, kFirst, kLast)));
   const auto day = floor<days>(point);
   const year_month_day date(day);
   const hh_mm_ss clock(point - day);
