@@ -84,3 +84,10 @@ class LargestNumbers(fixture.PodsOnSharedCluster):
         stored = self.api.create(leases, {"metadata": {"name": "far"}, "spec": times})["spec"]
         self.assertEqual(stored, {"acquireTime": "0000-01-01T00:00:00.000000Z", "renewTime": "9999-12-31T23:59:59.000000Z"})
         self.api.expect(200, "GET", leases, headers={"Accept": "application/vnd.kubernetes.protobuf"})
+
+    def test_an_expression_with_an_error_at_every_character_gets_a_short_answer(self):
+        rule = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]}
+        spec = {"matchConstraints": {"resourceRules": [rule]}, "validations": [{"expression": "$" * 50_000}]}
+        answer = self.api.expect(422, "POST", "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies",
+                                 {"metadata": {"name": "wrong"}, "spec": spec})
+        self.assertLess(len(answer.body), 500_000)
