@@ -96,12 +96,17 @@ TEST_CASE("the pool computes no handshake for a client that has left") {
         (co_await net::connect_tcp(*fixture.clock, "127.0.0.1", port, std::chrono::minutes(1))).value();
     const auto staying =
         (co_await net::connect_tcp(*fixture.clock, "127.0.0.1", port, std::chrono::minutes(1))).value();
+    const auto plain =
+        (co_await net::connect_tcp(*fixture.clock, "127.0.0.1", port, std::chrono::minutes(1))).value();
+    CHECK((co_await plain->write_all("GET / HTTP/1.0\r\n\r\n")).ok());
+    plain->close_write();
     CHECK((co_await leaving->write_all(hello)).ok());
     CHECK((co_await staying->write_all(hello)).ok());
     leaving->close_write();
     release.set_value();
     CHECK((co_await leaving->read_some(4096)).value_or("").empty());
     CHECK_FALSE((co_await staying->read_some(4096)).value().empty());
+    CHECK_THAT((co_await plain->read_some(4096)).value_or(""), Catch::Contains(" 400 "));
     co_await group.stop();
   };
   fixture.run(body());

@@ -214,12 +214,14 @@ rt::Task<Result<void>> Stream::handshake() {
 // The loop moves the bytes, so the stream may be closed while the pool computes.
 rt::Task<Result<void>> Stream::handshake_on(rt::BlockingPool& pool) {
   const int fd = socket_.fd();
-  for (bool done = false, replied = false; !done;) {
+  for (bool done = false, replied = false, is_tls = false; !done;) {
     if (end_.ahead.empty()) MK_CO_TRY(co_await receive_ahead());
+    // A client of plain HTTP may have sent its whole request, and still waits for the 400.
+    is_tls = is_tls || end_.ahead.starts_with(char{SSL3_RT_HANDSHAKE});
     std::string output, error;
     co_await rt::compute(&pool, [&] {
       // On a busy server the work has waited in the pool's queue, maybe longer than its client.
-      if (has_client_left(fd, !replied)) {
+      if (is_tls && has_client_left(fd, !replied)) {
         error = "the peer closed the connection";
         return;
       }
