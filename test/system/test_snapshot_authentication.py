@@ -9,7 +9,7 @@ import unittest
 
 from lab import fixture
 from lab.cluster import Cluster
-from test_released_data import ARCHIVE
+from test_released_data import RELEASED
 from test_snapshots import run, saved_name
 
 
@@ -44,7 +44,7 @@ class SnapshotAuthentication(unittest.TestCase):
 
     def test_a_snapshot_of_an_earlier_release_is_restored_with_a_warning(self):
         folder = self.cluster.host.folder
-        subprocess.run(["tar", "-xJf", ARCHIVE, "-C", folder], check=True)
+        subprocess.run(["tar", "-xJf", RELEASED + "/format-1.tar.xz", "-C", folder], check=True)
         [snapshot] = glob.glob(folder + "/server/server/snapshots/*")
         with open(folder + "/server/server/token", encoding="ascii") as known:
             restored = run(self.cluster, "snapshot", "restore", snapshot, "--token", known.read().strip())
