@@ -17,7 +17,8 @@ api::Object plant(TestApi& api, std::string value) {
   std::vector<store::Operation> operations;
   operations.emplace_back(store::Operation::Kind::kPut, "configmaps/default/note",
                           SharedBytes(std::move(value)), store::Operation::kAny);
-  REQUIRE(api.run(api.cacher().commit(std::move(operations))).ok());
+  const auto committed = api.run(api.cacher().commit(std::move(operations)));
+  REQUIRE(committed.ok());
   return api.get(api::Object(TestApi::yaml(kNote)));
 }
 

@@ -11,7 +11,7 @@ constexpr auto kFirstPause = std::chrono::minutes(2), kLongestPause = std::chron
 
 // The part that a crash points to, or "" if it points to none.
 std::string blamed_part(const std::string& thread, const std::vector<InterruptedUnit>& suspects) {
-  const std::string component = suspects.empty() ? "" : suspects.front().component;
+  std::string component = suspects.empty() ? "" : suspects.front().component;
   if (thread == kControllersPart || thread == kSchedulerPart) return thread;
   if (component == kGatewayPart || component == kSchedulerPart || component == kManifestsPart)
     return component;
