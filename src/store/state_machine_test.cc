@@ -1,4 +1,5 @@
 #include <catch2/catch.hpp>
+#include <filesystem>
 
 #include "mk/base/files.h"
 #include "mk/base/temp_dir.h"
@@ -215,6 +216,35 @@ TEST_CASE("large values are read and compacted a few at a time, and the file shr
   CHECK(read_file(dir.path() + "/state.db").value().size() < (7 << 20));
   CHECK(table->check_integrity().ok());
   CHECK(table->apply(transition(2, {put(41, "new", "v")})).ok());
+}
+
+TEST_CASE("the state machine shrinks its file after a compaction, and keeps the content") {
+  TempDir dir;
+  const auto file_size = [&] { return std::filesystem::file_size(dir.path() + "/state.db"); };
+  const std::string large(1 << 20, 'x');
+  {
+    Fixture f(dir.path());
+    std::vector<Change> changes;
+    for (Revision at = 1; at <= 48; ++at) changes.push_back(put(at, "/large", large, 1));
+    f.machine().apply(transition(1, std::move(changes)));
+    CHECK(f.applied().revision == 48);
+  }
+  REQUIRE(file_size() > (40 << 20));
+  {
+    Fixture f(dir.path());
+    Transition compact = transition(2);
+    compact.compact_to = 48;
+    f.machine().apply(std::move(compact));
+    // Each request lets a step of the compaction run.
+    for (int round = 0; round < 1000 && file_size() > (4 << 20); ++round) (void)f.applied();
+    CHECK(file_size() <= (4 << 20));
+    f.machine().apply(transition(3, {put(49, "/new", "v")}));
+    CHECK(f.applied().revision == 49);
+  }
+  Fixture f(dir.path());
+  REQUIRE(f.all().size() == 2);
+  CHECK((f.all()[0].value.view() == large));
+  CHECK(f.applied().hash == hash_of(f.all()));
 }
 
 TEST_CASE("a replay from nothing gives the state, also when compaction has taken some of it") {

@@ -40,6 +40,11 @@ TEST_CASE("verification finds a flipped bit in a live value and in the history")
     CHECK_FALSE(verify_state_file(*disk, path).ok());
   }
   CHECK_FALSE(verify_state_file(*disk, dir.path() + "/missing.db").ok());
+
+  // Every remaining row is sound, and only the hash of the state shows the loss.
+  REQUIRE(write_file(path, whole).ok());
+  REQUIRE(Database::open(path).value()->execute("DELETE FROM changes WHERE revision = 40").ok());
+  CHECK_THAT(verify_state_file(*disk, path).error().message(), Catch::Contains("differs from its hash"));
 }
 
 TEST_CASE("a flipped bit anywhere in a state is harmless or is reported as damage") {

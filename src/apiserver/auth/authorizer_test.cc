@@ -187,6 +187,15 @@ TEST_CASE("the Node authorizer lets a node reach what its pods need") {
       "{apiVersion: v1, kind: PersistentVolume, metadata: {name: pv}, spec: {claimRef: {namespace: ns, name: "
       "claim}, "
       "csi: {driver: d, nodeStageSecretRef: {namespace: store, name: stage}}}}");
+  for (const std::string owner : {"n1", "n2"}) {
+    const std::string spec = "}, spec: {nodeName: " + owner + "}}", name = "metadata: {name: of-" + owner;
+    cluster.put("{apiVersion: resource.k8s.io/v1, kind: ResourceSlice, " + name + spec);
+    cluster.put("{apiVersion: storage.k8s.io/v1, kind: VolumeAttachment, " + name + spec);
+    cluster.put("{apiVersion: certificates.k8s.io/v1, kind: PodCertificateRequest, " + name +
+                ", namespace: ns" + spec);
+  }
+  const char* const slices = "resource.k8s.io:resourceslices";
+  const char* const requests = "certificates.k8s.io:podcertificaterequests";
   struct Row {
     const char* verb;
     const char* what;
@@ -236,6 +245,27 @@ TEST_CASE("the Node authorizer lets a node reach what its pods need") {
       {"update", "coordination.k8s.io:leases", "kube-node-lease", "n1", "", true},
       {"update", "coordination.k8s.io:leases", "kube-node-lease", "n2", "", false},
       {"update", "coordination.k8s.io:leases", "kube-system", "n1", "", false},
+      {"list", "coordination.k8s.io:leases", "kube-node-lease", "n1", "", false},
+      {"patch", "persistentvolumeclaims/status", "ns", "other", "", false},
+      {"delete", "persistentvolumeclaims/status", "ns", "claim", "", false},
+      {"get", "storage.k8s.io:volumeattachments", "", "of-n1", "", true},
+      {"get", "storage.k8s.io:volumeattachments", "", "of-n2", "", false},
+      {"delete", "storage.k8s.io:volumeattachments", "", "of-n1", "", false},
+      {"update", "storage.k8s.io:csinodes", "", "n1", "", true},
+      {"update", "storage.k8s.io:csinodes", "", "n2", "", false},
+      {"list", "storage.k8s.io:csinodes", "", "n1", "", false},
+      {"update", slices, "", "of-n1", "", true},
+      {"update", slices, "", "of-n2", "", false},
+      {"get", slices, "", "missing", "", false},
+      {"escalate", slices, "", "of-n1", "", false},
+      {"deletecollection", slices, "", "", "spec.nodeName=n1", true},
+      {"deletecollection", slices, "", "", "spec.nodeName=n2", false},
+      {"list", slices, "", "", "", false},
+      {"get", requests, "ns", "of-n1", "", true},
+      {"get", requests, "ns", "of-n2", "", false},
+      {"update", requests, "ns", "of-n1", "", false},
+      {"watch", requests, "", "", "spec.nodeName=n2", false},
+      {"update", "certificates.k8s.io:podcertificaterequests/status", "ns", "of-n1", "", false},
       {"list", "services", "", "", "", true},
       {"create", "events", "ns", "", "", true},
       {"create", "certificates.k8s.io:certificatesigningrequests", "", "", "", true},
