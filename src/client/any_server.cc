@@ -78,12 +78,14 @@ class AnyServerImpl : public AnyServer {
     if (std::find(urls_.begin(), urls_.end(), use_->url) == urls_.end()) give_up(use_);
   }
   std::string current() const override { return use_->url; }
+  void set_unauthorized(std::function<void()> told) override { unauthorized_ = std::move(told); }
 
   rt::Task<Result<net::Response>> request(net::Request request) override {
     const bool repeatable = request.method == "GET" || request.method == "HEAD";
     for (std::size_t tried = 1;; ++tried) {
       const auto use = use_;
       auto answer = co_await use->http->request(request);
+      if (answer.ok()) notice(*answer);
       if (answer.ok() ? !is_unserved(*answer) : !unreachable(answer.error())) co_return answer;
       give_up(use);
       if ((!answer.ok() && !repeatable) || tried >= urls_.size()) co_return answer;
@@ -100,6 +102,7 @@ class AnyServerImpl : public AnyServer {
         if (tried < urls_.size()) continue;
       }
       if (reader.ok()) {
+        notice((*reader)->head());
         std::unique_ptr<net::BodyReader> out = std::make_unique<Reader>(use, std::move(reader).value());
         co_return out;
       }
@@ -127,6 +130,10 @@ class AnyServerImpl : public AnyServer {
   }
 
  private:
+  void notice(const net::Response& response) const {
+    if (response.status == 401 && unauthorized_) unauthorized_();
+  }
+
   // To the next of the list. Several callers find out at once; the first of them moves.
   void give_up(std::shared_ptr<Use> use) {
     if (use != use_) return;
@@ -147,6 +154,7 @@ class AnyServerImpl : public AnyServer {
   net::ClientOptions options_;
   std::vector<std::string> urls_;
   std::shared_ptr<Use> use_;
+  std::function<void()> unauthorized_;
 };
 
 }  // namespace

@@ -20,6 +20,7 @@
 #include "mk/instance/network_settings.h"
 #include "mk/instance/own_addresses.h"
 #include "mk/node/commands.h"
+#include "mk/rt/event.h"
 #include "mk/rt/group.h"
 #include "removal.h"
 #include "twin.h"
@@ -60,6 +61,7 @@ class AgentRole : public instance::Role {
   Result<std::vector<std::string>> own_addresses(const instance::Membership& membership) const;
   rt::Task<Result<void>> check_membership(instance::Membership& membership);
   void connect();
+  rt::Task<> watch_for_removal();
   rt::Task<> connect_later(instance::Membership membership);
   Result<void> make_worker(const instance::Membership& membership);
   rt::Task<> start_worker_offline();
@@ -83,6 +85,8 @@ class AgentRole : public instance::Role {
   std::optional<Reason> last_failure_;                 // of server_answers()
   std::int64_t client_until_ = 0, serving_until_ = 0;  // of the kubelet's certificates
   instance::Membership joined_;                        // until the node starts
+  bool unauthorized_ = false;                          // a server has answered 401 since the last look
+  rt::Event refused_;
   ComponentManager manager_;
   rt::Group tasks_{process_.loop.executor()};
 };
@@ -172,6 +176,7 @@ rt::Task<Result<void>> AgentRole::start_node(instance::Membership membership) {
   network_plugins_ = co_await has_network_plugins();
   MK_CO_TRY(make_worker(membership));
   MK_CO_TRY(co_await worker_->start());
+  tasks_.spawn("watch for a removal", watch_for_removal());
   tasks_.spawn("keep certificates", keep_certificates(std::move(membership)));
   co_return ok();
 }
@@ -222,6 +227,25 @@ void AgentRole::connect() {
   state_->connect(*client_, *client_, *client_);
 }
 
+// A removal ends all watches, so a 401 follows at once. An expired certificate or a restored CA also gets
+// 401, so only the server's words prove the removal.
+rt::Task<> AgentRole::watch_for_removal() {
+  servers_->http().set_unauthorized([this] {
+    unauthorized_ = true;
+    refused_.notify_all();
+  });
+  for (;;) {
+    while (!std::exchange(unauthorized_, false)) co_await refused_.wait();
+    const api::Key key("", applicant_.node_name);
+    const auto node = co_await client_->get(api::resources::kNodes, key);
+    if (!node.ok() && is_removal(node.error())) {
+      co_await state_->discard();
+      co_return exit_as_removed(node.error());
+    }
+    co_await process_.clock->sleep_for(std::chrono::seconds(10));
+  }
+}
+
 rt::Task<> AgentRole::start_worker_offline() {
   if (const auto started = co_await worker_->start(); !started.ok()) exit_agent(started.error().message());
 }
@@ -230,6 +254,7 @@ rt::Task<> AgentRole::connect_later(instance::Membership membership) {
   while (!co_await server_answers()) co_await process_.clock->sleep_for(std::chrono::seconds(2));
   const auto ranges = membership.cluster.cluster_cidr;
   auto accepted = co_await check_membership(membership);
+  if (!accepted.ok() && is_removal(accepted.error())) co_return exit_as_removed(accepted.error());
   if (accepted.ok()) accepted = worker_->set_identity(identity_of(membership), membership.client);
   if (!accepted.ok()) exit_agent(accepted.error().message());
   const bool plugins = co_await has_network_plugins();
@@ -238,6 +263,7 @@ rt::Task<> AgentRole::connect_later(instance::Membership membership) {
     exit_agent("the cluster's pod network has changed, and the next start applies the change");
   note_certificates(membership);
   connect();
+  tasks_.spawn("watch for a removal", watch_for_removal());
   co_await keep_certificates(std::move(membership));
 }
 
@@ -269,8 +295,10 @@ rt::Task<Result<api::Object>> AgentRole::see_node(instance::Membership& membersh
   const api::Key key("", applicant_.node_name);
   auto known = co_await client_->get(api::resources::kNodes, key);
   if (!known.ok() && known.error().is(Reason::kUnauthorized)) {
-    MK_CO_ASSIGN(membership, co_await instance::renew_membership(process_, options_, servers_->http(),
-                                                                 membership, applicant_));
+    auto renewed =
+        co_await instance::renew_membership(process_, options_, servers_->http(), membership, applicant_);
+    if (!renewed.ok()) co_return is_removal(known.error()) ? known.error() : renewed.error();
+    membership = std::move(*renewed);
     show(membership);
     known = co_await client_->get(api::resources::kNodes, key);
   }

@@ -21,7 +21,7 @@ class AgentServers {
                                                     std::string file);
   AgentServers(instance::Process& process, std::unique_ptr<client::AnyServer> http, std::string file);
 
-  net::HttpClient& http() { return *http_; }
+  client::AnyServer& http() { return *http_; }
   // Follows the Service's endpoints through `client`, which speaks over http(). `told` hears of all servers.
   using Told = std::function<void(const std::vector<std::string>& urls)>;
   void follow(client::Client& client, Told told);

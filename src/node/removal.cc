@@ -1,6 +1,13 @@
 #include "removal.h"
 
+#include <unistd.h>
+
+#include <atomic>
+#include <csignal>
+
 #include "mk/base/log.h"
+#include "mk/base/removal.h"
+#include "mk/instance/health_notes.h"
 #include "mk/node/commands.h"
 
 namespace mk::node {
@@ -8,45 +15,51 @@ namespace {
 
 constexpr Log kLog("node");
 
-// No other refusal proves a removal. The words are the same in earlier releases, both in a server's answer to
-// an agent and in the note that a removed server leaves in its store.
-bool is_removal(const Error& error) {
-  return error.is(Reason::kForbidden) &&
-         error.message().find("was removed from the cluster") != std::string::npos;
-}
+std::atomic<bool> g_removed = false;
 
 class RemovalDetector : public instance::Role {
  public:
-  RemovalDetector(instance::Role& role, bool& removed) : role_(role), removed_(removed) {}
+  explicit RemovalDetector(instance::Role& role) : role_(role) {}
 
   rt::Task<Result<void>> start() override {
     auto started = co_await role_.start();
-    removed_ = !started.ok() && is_removal(started.error());
+    if (!started.ok() && is_removal(started.error())) g_removed = true;
     co_return started;
   }
   rt::Task<> stop() override { return role_.stop(); }
 
  private:
   instance::Role& role_;
-  bool& removed_;
 };
 
 }  // namespace
 
+bool is_removal(const Error& error) {
+  return (error.is(Reason::kForbidden) || error.is(Reason::kUnauthorized)) &&
+         error.message().find(kRemovedFromCluster) != std::string::npos;
+}
+
+void exit_as_removed(const Error& why) {
+  kLog.error("the cluster has removed this node", "why", why.message());
+  instance::set_health_note(instance::HealthNote::kFailure, "mk exited: " + why.message());
+  g_removed = true;
+  ::kill(::getpid(), SIGTERM);
+}
+
 int run_unless_removed(const instance::Options& options, const MakeRole& make_role) {
-  bool removed = false;
   int exit_code = 0;
   {
     instance::Process process;
     const auto role = make_role(process);
-    RemovalDetector detector(*role, removed);
+    RemovalDetector detector(*role);
     exit_code = instance::run(process, detector);
   }
-  if (removed && !options.disable_agent) {
+  if (!g_removed) return exit_code;
+  if (!options.disable_agent) {
     kLog.info("stopping the pods of this removed node");
     stop_pods(options);
   }
-  return exit_code;
+  return 1;
 }
 
 }  // namespace mk::node

@@ -31,6 +31,16 @@ class RemovedNodes(unittest.TestCase):
         self.assertEqual(agent.process.wait(60), 1)
         self.assertFalse(runs(), tail(agent.log))
 
+    def test_a_connected_agent_stops_its_pods_when_it_is_removed(self):
+        cluster = Cluster(fixture.lab, "remover", agent=False).start()
+        self.addCleanup(cluster.host.end)
+        agent = cluster.join("connected")
+        self.addCleanup(agent.host.end)
+        runs = self.start_pod(cluster, agent.host)
+        cluster.api.delete("/mk/v1/nodes/" + agent.host.name)
+        self.assertEqual(agent.process.wait(60), 1)
+        self.assertFalse(runs(), tail(agent.log))
+
     def test_a_removed_server_stops_its_pods(self):
         first = Cluster(fixture.lab, "first", agent=False).start()
         self.addCleanup(first.host.end)

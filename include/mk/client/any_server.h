@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -21,6 +22,8 @@ class AnyServer : public net::HttpClient {
   // empty list is ignored.
   virtual void set_servers(std::vector<std::string> urls) = 0;
   virtual std::string current() const = 0;
+  // Called whenever a server answers a request or a stream with 401.
+  virtual void set_unauthorized(std::function<void()> told) = 0;
 };
 
 // `options.base_url` is the first server; the others have the same CA and accept the same credentials.

@@ -7,6 +7,7 @@
 #include "auth/removed_nodes.h"
 #include "auth/service_account_tokens.h"
 #include "mk/base/log.h"
+#include "mk/base/removal.h"
 #include "mk/base/strings.h"
 #include "mk/pki/certificate.h"
 
@@ -20,6 +21,13 @@ constexpr std::string_view kUnauthenticated = "system:unauthenticated";
 // What clients hear, whatever was wrong: details would help only those who guess.
 Error unauthorized() {
   return Error(Reason::kUnauthorized, "Unauthorized");
+}
+
+// Only the holder of the revoked certificate hears this, and stops its pods for it.
+Error node_removed() {
+  return Error(Reason::kUnauthorized,
+               std::string("Unauthorized: this machine ") + kRemovedFromCluster +
+                   "; to let it join again, delete the folder \"agent\" in its data directory");
 }
 
 UserInfo certificate_user(const pki::CertificateInfo& certificate) {
@@ -37,7 +45,7 @@ class ClusterAuthenticator : public Authenticator {
 
   Result<UserInfo> authenticate(const Credentials& credentials) override {
     if (credentials.certificate && is_refused(options_.cacher, *credentials.certificate))
-      return unauthorized();
+      return node_removed();
     if (credentials.certificate && !credentials.certificate->common_name.empty())
       return certificate_user(*credentials.certificate);
     const std::string token = bearer_token(credentials.authorization);
