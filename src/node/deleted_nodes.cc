@@ -12,6 +12,7 @@ constexpr Log kLog("node");
 // A running server is removed only as the direct result of a deletion, never long after it.
 constexpr auto kDeletionIsRecent = std::chrono::seconds(10);
 constexpr auto kUnreachableBeforeRemoval = std::chrono::seconds(30);
+constexpr auto kDeletedTogether = std::chrono::seconds(60);
 
 client::ListOptions only_claims() {
   client::ListOptions out;
@@ -35,8 +36,14 @@ DeletedNodes::DeletedNodes(instance::Process& process, client::Client& admin, Se
     return pending_[std::string(name)] = Pending();
   };
   nodes_.on_change([this, enqueue](const api::Object& before, const api::Object& after) {
-    if (!before) enqueue(after.name());
-    if (!after) enqueue(before.name()).deleted_at = clock_.mono();
+    if (!before) {
+      enqueue(after.name());
+      deleted_together_.erase(std::string(after.name()));
+    }
+    if (!after) {
+      enqueue(before.name()).deleted_at = clock_.mono();
+      note_deletion(std::string(before.name()));
+    }
   });
   claims_.on_change([enqueue](const api::Object&, const api::Object& after) {
     if (const auto name = apiserver::read_node_claim(after).name; !name.empty()) enqueue(name);
@@ -44,6 +51,32 @@ DeletedNodes::DeletedNodes(instance::Process& process, client::Client& admin, Se
   nodes_.start(group);
   claims_.start(group);
   group.spawn("react to deleted nodes", run());
+}
+
+// A server that is no member counts as running, because the leader may have removed it already.
+void DeletedNodes::note_deletion(const std::string& name) {
+  const auto server = apiserver::read_node_claim(claims_.get(apiserver::node_claim_key(name))).server;
+  if (server == 0) return;
+  const auto member = servers_.find(server);
+  if (member && !member->reachable) return;
+  const auto now = clock_.mono();
+  if (member && running_deleted_at_ && now - *running_deleted_at_ < kDeletedTogether)
+    deleted_together_.insert(name);
+  running_deleted_at_ = now;
+}
+
+std::vector<doctor::Finding> DeletedNodes::findings() const {
+  std::vector<doctor::Finding> out;
+  for (const api::Object secret : claims_.all()) {
+    const auto claim = apiserver::read_node_claim(secret);
+    if (!claim.held || !servers_.find(claim.server)) continue;
+    out.push_back({"server " + claim.name,
+                   "its Node was deleted together with that of another running server, so it stays a member",
+                   "mk members remove " + std::to_string(claim.server) +
+                       "    # or restart mk there, which creates the Node again",
+                   "RemovalHeld"});
+  }
+  return out;
 }
 
 rt::Task<> DeletedNodes::run() {
@@ -72,10 +105,12 @@ rt::Task<Result<DeletedNodes::Progress>> DeletedNodes::reconcile(std::string nam
   if (!secret) co_return Progress::kDone;
   auto claim = apiserver::read_node_claim(secret);
   const bool exists = static_cast<bool>(nodes_.get(node_key));
+  const bool was_held = claim.held;
   if (claim.server == servers_.self().id && name != own_name_) {
     claim.server = 0;  // this server was renamed, so deleting its former Node must not remove it
   } else {
-    const bool settled = exists ? claim.registered : !claim.registered || !servers_.find(claim.server);
+    const bool settled = exists ? claim.registered && !claim.held
+                                : claim.held || !claim.registered || !servers_.find(claim.server);
     if (settled) co_return Progress::kDone;
     if (!servers_.is_leading()) {
       pending.unreachable_since.reset();
@@ -86,11 +121,15 @@ rt::Task<Result<DeletedNodes::Progress>> DeletedNodes::reconcile(std::string nam
     if (!node.ok() && !node.error().is(Reason::kNotFound)) co_return node.error();
     if (node.ok() != exists) co_return Progress::kLater;
     claim.registered = true;
+    claim.held = !exists && deleted_together_.contains(name);
   }
-  if (exists || claim.server == 0) {
+  if (exists || claim.server == 0 || claim.held) {
     api::Object changed = apiserver::with_node_claim(secret, claim);
     MK_CO_TRY(
         co_await admin_.update(api::resources::kSecrets, std::move(changed), "", client::WriteOptions()));
+    if (claim.held && !was_held)
+      kLog.warn("the Nodes of several running servers were deleted together, so this server stays a member",
+                "node", name, "to_remove_it", "mk members remove " + std::to_string(claim.server));
     co_return Progress::kDone;
   }
   if (const auto allowed = check_removal(claim.server, pending); !allowed.ok()) {

@@ -30,6 +30,7 @@ struct StoredNodeClaim {
   std::string name;          // of the node; empty if the Secret is absent or is not a claim
   std::uint64_t server = 0;  // 0: an agent
   bool registered = false;   // the Node has existed since the claim, so its absence means a deletion
+  bool held = false;         // the Node was deleted with those of other running servers, so its server stays
 };
 api::Key node_claim_key(const std::string& node);
 StoredNodeClaim read_node_claim(const api::Object& secret);

@@ -6,6 +6,7 @@
 #include "mk/api/resource.h"
 #include "mk/api/secrets.h"
 #include "mk/api/validation.h"
+#include "mk/base/removal.h"
 #include "mk/base/strings.h"
 #include "mk/pki/certificate.h"
 #include "mk/pki/foreign.h"
@@ -64,13 +65,15 @@ api::Key node_claim_key(const std::string& node) {
 StoredNodeClaim read_node_claim(const api::Object& secret) {
   if (!secret || !secret.name().ends_with(kNodePasswordSuffix)) return {};
   return {std::string(secret.name().substr(0, secret.name().rfind(kNodePasswordSuffix))), owner_of(secret),
-          !api::secret_value(secret, "registered").empty()};
+          !api::secret_value(secret, "registered").empty(), !api::secret_value(secret, "held").empty()};
 }
 
 api::Object with_node_claim(const api::Object& secret, const StoredNodeClaim& claim) {
   JsonObject data = api::object(secret.json(), "data");
   if (claim.server == 0) data.erase("server");
   if (claim.registered) data["registered"] = encoded("true");
+  data.erase("held");
+  if (claim.held) data["held"] = encoded("true");
   return secret.with([&data](api::Json& json) { api::set(json, "data", std::move(data)); });
 }
 
@@ -112,9 +115,9 @@ rt::Task<Result<void>> NodeNames::claim(NodeClaim claim) {
   const std::string hash = pki::sha256_hex(claim.password);
   MK_CO_ASSIGN(const api::Object removed, co_await find(claim.name + kNodeRemovedSuffix));
   if (claim.server == 0 && pki::equal_secrets(api::secret_value(removed, "hash"), hash))
-    co_return Error(Reason::kForbidden,
-                    "this machine was removed from the cluster; to let it join again, delete "
-                    "the folder \"agent\" in its data directory");
+    co_return Error(Reason::kForbidden, "this machine " + std::string(kRemovedFromCluster) +
+                                            "; to let it join again, delete "
+                                            "the folder \"agent\" in its data directory");
   MK_CO_ASSIGN(const api::Object known, co_await find(claim.name + kNodePasswordSuffix));
   const bool same_machine = pki::equal_secrets(api::secret_value(known, "hash"), hash);
   // A machine that has become a server, or has joined under a new id, records that id.
