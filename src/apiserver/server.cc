@@ -89,6 +89,7 @@ class Server : public ApiServer {
   rt::Task<> stop() override;
   int port() const override { return http_->port(); }
   Result<void> set_certificates(Certificates certificates) override;
+  void set_advertise_address(std::string address) override;
   void set_service_account_keys(std::vector<std::string> keys) override;
   client::Client& client_as(const std::string& user, const std::vector<std::string>& groups) override;
   rt::Task<Result<std::optional<api::Json>>> get_aggregated(const std::string& user,
@@ -219,7 +220,7 @@ void Server::build() {
   resources_ = std::make_unique<ResourceHandlers>(*verbs_, *registry_, virtuals_, *nodes_);
   Paths::Options paths;
   paths.version = options_.version;
-  paths.server_address = options_.advertise_address + ":" + std::to_string(options_.port);
+  paths.server_address = endpoint_text(options_.advertise_address, options_.port);
   paths.issuer = issuers().front();
   paths.jwks = pki::jwks_json(options_.service_account_keys);
   paths_ = std::make_unique<Paths>(std::move(paths), cacher_, *definitions_, metrics_);
@@ -475,6 +476,11 @@ Result<void> Server::set_certificates(Certificates certificates) {
   own_changed_.notify_all();
   for (const auto& component : components_) MK_TRY(component->set_identity(options_.identity));
   return http_->set_identity(options_.identity);
+}
+
+void Server::set_advertise_address(std::string address) {
+  paths_->set_server_address(endpoint_text(address, options_.port));
+  options_.advertise_address = std::move(address);
 }
 
 void Server::set_service_account_keys(std::vector<std::string> keys) {

@@ -8,8 +8,8 @@
 namespace mk::instance {
 namespace {
 
-constexpr const char* kNoteFiles[] = {"/failure", "/quorum",    "/snapshot", "/bucket",
-                                      "/faults",  "/safe-mode", "/crashes"};
+constexpr const char* kNoteFiles[] = {"/failure",   "/quorum",  "/snapshot",     "/bucket",        "/faults",
+                                      "/safe-mode", "/crashes", "/reset-source", "/former-members"};
 
 std::string g_notes_directory;
 
@@ -30,7 +30,8 @@ void open_health_notes(const std::string& data_dir) {
   if (::fcntl(file.get(), F_OFD_SETLK, &lock) != 0) return;
   file.release();  // the lock ends with the process
   g_notes_directory = directory;
-  set_health_note(HealthNote::kQuorum, "");
+  for (const auto note : {HealthNote::kQuorum, HealthNote::kResetSource, HealthNote::kFormerMembers})
+    set_health_note(note, "");
 }
 
 void set_health_note(HealthNote note, const std::string& text) {

@@ -1,5 +1,4 @@
 #include <cstdio>
-#include <cstdlib>
 
 #include "account_key_keeper.h"
 #include "admin_kubeconfig.h"
@@ -26,7 +25,6 @@
 #include "mk/base/version.h"
 #include "mk/instance/cluster_secrets.h"
 #include "mk/instance/disabled.h"
-#include "mk/instance/health_notes.h"
 #include "mk/instance/host.h"
 #include "mk/instance/join.h"
 #include "mk/instance/key_copies.h"
@@ -44,6 +42,7 @@
 #include "mk/snapshots/keeper.h"
 #include "mk/snapshots/store_recovery.h"
 #include "removal.h"
+#include "server_address.h"
 #include "server_console.h"
 #include "server_flags.h"
 #include "server_group.h"
@@ -61,13 +60,6 @@ constexpr Log kLog("node");
 
 std::string time_of(std::int64_t seconds) {
   return rt::format_time(rt::WallTime(std::chrono::seconds(seconds)));
-}
-
-void end_at_once(Error why) {
-  kLog.error("the store has failed, stopping", "error", why.message());
-  instance::set_health_note(instance::HealthNote::kFailure,
-                            "mk exited because its store failed: " + why.message());
-  std::_Exit(1);
 }
 
 Result<void> read_api_arguments(const instance::Options& options, apiserver::AuditOptions& audit,
@@ -103,8 +95,7 @@ class ServerRole : public instance::Role {
   std::unique_ptr<scheduler::Scheduler> make_scheduler();
   apiserver::ServerOptions server_options();
   rt::Task<Result<void>> claim_node_name();
-  rt::Task<> await_network();
-  void write_join_url() const;
+  rt::Task<> use_addresses();
   void hold_virtual_ip();
   Result<void> apply_manifests(client::Client& admin);
   rt::Task<Result<api::Json>> operate_on_nodes(apiserver::OperationCall call);
@@ -207,7 +198,7 @@ Result<void> ServerRole::open_store() {
   if (!opened.ok())
     return std::move(opened).error().wrap("cannot use the data directory " + options_.data_dir);
   store_ = std::move(opened).value();
-  store_->set_failed(end_at_once);  // crash-only: the next start reads the log, and repairs damage
+  store_->set_failed(end_at_once);
   group_->attach(*store_);
   return ok();
 }
@@ -287,7 +278,10 @@ apiserver::ServerOptions ServerRole::server_options() {
   out.operations["nodes"] = [this](apiserver::OperationCall call) {
     return operate_on_nodes(std::move(call));
   };
-  out.operations["health"] = std::bind_front(report_health, std::ref(process_), std::cref(options_));
+  out.operations["health"] = [this](apiserver::OperationCall call) {
+    auto held = deleted_nodes_ ? deleted_nodes_->findings() : std::vector<doctor::Finding>();
+    return report_health(process_, options_, std::move(held), std::move(call));
+  };
   if (console_) out.console = console_->handler();
   return out;
 }
@@ -317,27 +311,16 @@ rt::Task<Result<void>> ServerRole::claim_node_name() {
   co_return co_await node_names_->claim(std::move(claim));
 }
 
-rt::Task<> ServerRole::await_network() {
-  while (own_.placeholder) {
-    co_await process_.clock->sleep_for(std::chrono::seconds(1));
-    own_ = instance::arrived_addresses(options_, network_).value_or(own_);
-  }
-  kLog.info("this server has a network now", "address", own_.advertised);
-  addresses_.insert(addresses_.end(), own_.node.begin(), own_.node.end());
+rt::Task<> ServerRole::use_addresses() {
+  addresses_ = serving_addresses(options_, network_, own_);
   auto used = instance::renew_certificates(files_, options_, names_, addresses_, process_.now_seconds());
   if (used.ok()) used = group_->set_host(own_.advertised);  // the quorum may depend on it
   while (!started_) co_await process_.clock->sleep_for(std::chrono::seconds(1));
   if (used.ok()) used = use_certificates();
   if (!used.ok())
     kLog.error("this server cannot use its address; restart it", "error", used.error().message());
-  write_join_url();
-}
-
-void ServerRole::write_join_url() const {
-  const std::string& address = network_.virtual_ip ? options_.virtual_ip : own_.advertised;
-  const auto kept = instance::keep_file(options_.paths().join_url(),
-                                        "https://" + endpoint_text(address, api_->port()) + "\n", 0600);
-  if (!kept.ok()) kLog.warn("cannot save the URL for the join command", "error", kept.error().message());
+  api_->set_advertise_address(own_.advertised);
+  write_join_url(options_, own_, api_->port());
 }
 
 void ServerRole::hold_virtual_ip() {
@@ -455,7 +438,8 @@ rt::Task<Result<void>> ServerRole::start_store() {
   is_new_cluster_ =
       !file_exists(options_.paths().cluster_id()) && !file_exists(instance::store_dir(options_));
   MK_CO_TRY(co_await snapshots::open_or_restore(process_, options_, [this] { return prepare(); }));
-  if (own_.placeholder) tasks_.spawn("wait for the network", await_network());
+  tasks_.spawn("follow the address", follow_addresses(*process_.clock, options_, network_, own_,
+                                                      [this] { return use_addresses(); }));
   if (node_) node_->start_without_quorum();
   MK_CO_TRY(co_await enter_cluster());
   if (node_) node_->quorum_found();
@@ -518,7 +502,7 @@ rt::Task<Result<void>> ServerRole::start_leader_work() {
     if (const auto serving = group_->check_serving(); !serving.ok()) return serving.error().message();
     return store_->status().leader != 0 ? "" : "no leader: a quorum of servers is unreachable";
   });
-  write_join_url();
+  write_join_url(options_, own_, api_->port());
   hold_virtual_ip();
   MK_CO_TRY(write_admin_kubeconfigs(options_, files_, api_->port()));
   leader_work_ = std::make_unique<LeaderWork>(

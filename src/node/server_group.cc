@@ -2,12 +2,14 @@
 
 #include <algorithm>
 
+#include "health/server_reports.h"
 #include "mk/base/ip.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/doctor/doctor.h"
 #include "mk/instance/cluster_secrets.h"
 #include "mk/instance/cluster_settings.h"
+#include "mk/quorum/reset.h"
 
 namespace mk::node {
 
@@ -110,7 +112,18 @@ Result<void> ServerGroup::open_links() {
   links_->set_received(received_);
   links_->set_lost(lost_);
   links_->set_peers(peers_);
+  start_finder();
   return ok();
+}
+
+void ServerGroup::start_finder() {
+  if (finder_ || !links_ || consensus_store_ == nullptr) return;
+  auto retire = [dir = instance::store_dir(options_)](Error why) {
+    end_at_once(quorum::retire_store(*store::make_real_disk(), dir, std::move(why)));
+  };
+  finder_ = std::make_unique<PeerFinder>(
+      PeerFinder::Parts{consensus_.loop(), *process_.clock, options_, identity_, peers_, *consensus_store_,
+                        *links_, instance::read_replaced_clusters(options_.paths()), retire});
 }
 
 bool ServerGroup::is_member() const {
@@ -143,6 +156,12 @@ void ServerGroup::monitor_health(quorum::ReplicatedStore& store, store::Disk& di
   health_ = std::make_unique<HealthMonitor>(
       HealthMonitor::Parts{consensus_.loop(), *process_.clock, files_.server_id, store, links_, disk,
                            instance::store_dir(options_), in_safe_mode, changed});
+  consensus_store_ = &store;
+  start_finder();
+  // Former members must be able to ask, also while this is the only server.
+  if (!instance::read_replaced_clusters(options_.paths()).ids.empty())
+    if (const auto opened = open_links(); !opened.ok())
+      kLog.error("cannot listen for former servers", "error", opened.error().message());
 }
 
 void ServerGroup::api_started() {
@@ -172,6 +191,7 @@ rt::Task<> ServerGroup::stop() {
 
 rt::Task<> ServerGroup::stop_links() {
   if (health_) co_await health_->stop();
+  if (finder_) co_await finder_->stop();
   if (links_) co_await links_->stop();
 }
 
@@ -194,6 +214,7 @@ void ServerGroup::set_lost(Lost lost) {
 void ServerGroup::set_peers(std::vector<quorum::Peer> peers) {
   peers_ = std::move(peers);
   if (health_) health_->members_changed();
+  if (finder_) finder_->members_changed();
   const bool others =
       std::any_of(peers_.begin(), peers_.end(), [this](const auto& peer) { return peer.id != identity_.id; });
   if (others && !links_) {

@@ -18,6 +18,7 @@
 #include "mk/quorum/replicated_store.h"
 #include "mk/rt/event.h"
 #include "mk/rt/group.h"
+#include "peer_finder.h"
 
 namespace mk::node {
 
@@ -72,6 +73,7 @@ class ServerGroup : public apiserver::Servers, public quorum::Links {
 
  private:
   Result<void> open_links();
+  void start_finder();
   rt::Task<> stop_links();
   rt::Task<> promote_learners();
   rt::Task<> keep_address_known();
@@ -84,13 +86,15 @@ class ServerGroup : public apiserver::Servers, public quorum::Links {
   const instance::Options& options_;
   const instance::ServerFiles& files_;
   std::string host_;  // how others reach this server
-  // The consensus thread owns these six.
+  // The consensus thread owns these.
   quorum::PeerIdentity identity_;
   Received received_;
   Lost lost_;
   std::vector<quorum::Peer> peers_;
   std::unique_ptr<quorum::PeerLinks> links_;
   std::unique_ptr<HealthMonitor> health_;
+  quorum::ReplicatedStore* consensus_store_ = nullptr;
+  std::unique_ptr<PeerFinder> finder_;  // exists once there are links and a store
 
   quorum::ReplicatedStore* store_ = nullptr;
   std::function<void()> changed_;

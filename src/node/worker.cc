@@ -8,6 +8,7 @@
 #include "mk/client/measured_client.h"
 #include "mk/instance/host.h"
 #include "mk/instance/network_settings.h"
+#include "mk/instance/own_addresses.h"
 #include "mk/kubelet/measured_runtime.h"
 #include "mk/kubelet/resolv_conf.h"
 #include "mk/rt/process.h"
@@ -229,22 +230,11 @@ void Worker::hold_address() {
   }
 }
 
-// After another lease, or when the network comes later than mk. An address that is gone without another one
-// in its place, as with a pulled cable, will be back.
+// After another lease, or when the network comes later than mk.
 bool Worker::address_changed() {
   if (!options_.options.node_ip.empty()) return false;
-  std::vector<std::string> now;
-  for (const auto& range : options_.cluster.cluster_cidr) {
-    const auto* known = instance::address_of(options_.node_ips, range.family());
-    std::string address = known == nullptr ? "" : *known;
-    if (address.empty() || instance::interface_of(address).empty()) {
-      const std::string& chosen = options_.options.flannel_iface;
-      std::string other = chosen.empty() ? instance::routed_address(range.family(), interface_)
-                                         : instance::address_on(chosen, range.family());
-      if (!other.empty()) address = std::move(other);
-    }
-    if (!address.empty()) now.push_back(std::move(address));
-  }
+  auto now = instance::present_addresses(
+      options_.options, instance::families_of(options_.cluster.cluster_cidr), options_.node_ips, interface_);
   if (now.empty() || now == options_.node_ips) return false;
   kLog.warn("the address of this machine has changed", "before", join(options_.node_ips, ", "), "now",
             join(now, ", "));

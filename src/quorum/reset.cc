@@ -3,7 +3,9 @@
 #include <algorithm>
 
 #include "front/command.h"
+#include "front/ending.h"
 #include "log/log.h"
+#include "log/salvage.h"
 #include "mk/store/state_machine.h"
 #include "raft/members.h"
 #include "repair/repair.h"
@@ -61,9 +63,20 @@ Result<void> remove_log(store::Disk& disk, const std::string& dir) {
   return disk.sync_dir(dir);
 }
 
+Options options_of(const std::string& dir) {
+  Options out;
+  out.dir = dir;
+  return out;
+}
+
 // A server that is rebuilding has a store that opens, but lacks writes that it had acknowledged.
 Result<void> check_resettable(const StoreFiles& files, const Reset& reset) {
   if (is_store_missing(files.disk, files.dir, files.cluster)) return incomplete_store(0);
+  if (const auto usable = check_not_ended(files.disk, options_of(files.dir));
+      !usable.ok() && !reset.accepts_losses)
+    return Error(Reason::kGone, usable.error().message() +
+                                    ". To create a cluster from its outdated store nevertheless, add "
+                                    "--cluster-reset-accept-losses");
   MK_ASSIGN(const bool rebuilding, files.disk.exists(files.rebuilding()));
   if (!rebuilding) return ok();
   const Index last = salvageable_index(files.disk, files.dir, files.cluster);
@@ -92,7 +105,38 @@ store::Transition founding(const store::Applied& applied, std::uint64_t term, co
   return out;
 }
 
+void append_peers(std::vector<Peer>& peers, const std::vector<Member>& members) {
+  for (const Member& member : members) peers.push_back(member.peer);
+}
+
+std::vector<Member> members_of(const store::Applied& applied) {
+  return decode_members(applied.membership.view()).value_or(std::vector<Member>());
+}
+
 }  // namespace
+
+Result<StoreSummary> inspect_store(store::Disk& disk, const std::string& dir, const std::string& cluster) {
+  const StoreFiles files{disk, dir, cluster};
+  const auto state = store::inspect_state_file(disk, files.state());
+  if (!state.ok() && !state.error().is(Reason::kNotFound) && !state.error().is(Reason::kInternalError))
+    return state.error();
+  const store::Applied base = state.value_or(store::Applied());
+  const Salvage log = salvage_log(disk, files.log(), base.index, base.term);
+  auto known = files.read_members(files.members());
+  known.take_if_newer(base.membership_index, base.membership.view());
+  known.take_if_newer(log.membership.index, log.membership.data.view());
+  MK_ASSIGN(const bool rebuilding, disk.exists(files.rebuilding()));
+  StoreSummary out;
+  append_peers(out.members, known.members);
+  out.last_index = base.index + log.content.entries.size();
+  out.last_term = log.content.entries.empty() ? base.term : log.content.entries.back().term;
+  out.intact = log.is_complete && !rebuilding;
+  return out;
+}
+
+Error retire_store(store::Disk& disk, const std::string& dir, Error why) {
+  return note_end(disk, options_of(dir), std::move(why));
+}
 
 rt::Task<Result<Revision>> reset_cluster(rt::Loop& loop, store::Disk& disk,
                                          std::unique_ptr<store::Worker> worker, Reset reset) {
@@ -108,6 +152,7 @@ rt::Task<Result<Revision>> reset_cluster(rt::Loop& loop, store::Disk& disk,
                store::open_state_machine(loop, disk, std::move(worker), std::move(options), applied));
   Revision seen = std::max(applied.revision, applied.ceiling);
   std::uint64_t term = applied.term;
+  const std::vector<Member> before = members_of(applied);
   if (reset.snapshot.empty()) {
     MK_CO_TRY(apply_log(disk, reset, *machine, applied));
     term = std::max(term, applied.term);
@@ -117,11 +162,15 @@ rt::Task<Result<Revision>> reset_cluster(rt::Loop& loop, store::Disk& disk,
   MK_CO_ASSIGN(applied, co_await machine->applied());
   seen = last_maybe_seen(std::max({seen, applied.revision, applied.ceiling}), reset.now);
   term = std::max(term, applied.term);
+  std::vector<Peer> former;  // the latest address of each is last
+  for (const auto& members : {before, members_of(applied), files.read_members(files.members()).members})
+    append_peers(former, members);
+  if (reset.record_members) MK_CO_TRY(reset.record_members(std::move(former)));
   machine->apply(founding(applied, term, reset.self, seen));
   MK_CO_TRY(co_await machine->checkpoint());
   MK_CO_ASSIGN(applied, co_await machine->applied());
   const std::vector<std::string> stale{files.checkpoint(), files.members(), files.rebuilding(),
-                                       files.log().end_file};
+                                       files.log().end_file, reset.dir + kEndedFile};
   for (const auto& path : stale) MK_CO_TRY(files.remove(path));
   MK_CO_TRY(remove_log(disk, reset.dir + "/log"));
   co_return applied.revision;

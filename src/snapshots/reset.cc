@@ -1,5 +1,6 @@
 #include "mk/snapshots/reset.h"
 
+#include <algorithm>
 #include <cstdio>
 
 #include "authentication.h"
@@ -11,12 +12,14 @@
 #include "mk/instance/network_settings.h"
 #include "mk/instance/own_addresses.h"
 #include "mk/instance/process.h"
+#include "mk/instance/replaced_clusters.h"
 #include "mk/instance/server_files.h"
 #include "mk/pki/token.h"
 #include "mk/quorum/reset.h"
 #include "mk/snapshots/places.h"
 #include "mk/snapshots/snapshot_file.h"
 #include "mk/snapshots/snapshots.h"
+#include "reset_advice.h"
 
 // `mk server --cluster-reset` and `mk snapshot restore`.
 namespace mk::snapshots {
@@ -60,6 +63,7 @@ Result<std::string> password_here(const instance::Options& options) {
 
 struct Unpacked {
   std::string state, secrets;  // a file; what servers share
+  std::string cluster = {};    // the id that the cluster had then
 };
 
 Result<Unpacked> unpack(const instance::Options& options) {
@@ -70,6 +74,7 @@ Result<Unpacked> unpack(const instance::Options& options) {
   MK_ASSIGN(const std::string password, password_here(options));
   MK_ASSIGN(OpenedSnapshot opened, open_snapshot(facts, password));
   out.secrets = std::move(opened.secrets);
+  out.cluster = facts.cluster;
   if (!opened.authenticated)
     std::fprintf(stderr,
                  "mk: warning: %s is not authenticated. Earlier releases of mk saved snapshots without "
@@ -107,11 +112,27 @@ Result<void> remove_for_good(const std::string& path) {
   return disk->sync_dir(path.substr(0, path.rfind('/')));
 }
 
+// Former members that ask this server learn from the record that they must stop.
+Result<void> record_replaced(const instance::Options& options, const quorum::Peer& self,
+                             instance::ReplacedClusters known, instance::ReplacedClusters now) {
+  const auto differs = [&now](const quorum::Peer& each) { return each.id != now.members.front().id; };
+  if (known.ids.empty() && std::ranges::none_of(now.members, differs)) return ok();  // there was one server
+  known.add(now);
+  std::erase_if(known.members, [&self](const quorum::Peer& each) { return each.id == self.id; });
+  return instance::write_replaced_clusters(options.paths(), known);
+}
+
 rt::Task<Result<void>> change(instance::Process& process, const instance::Options& options,
                               const Unpacked& unpacked) {
+  instance::ReplacedClusters replaced = instance::read_replaced_clusters(options.paths());
   if (!unpacked.secrets.empty()) MK_CO_TRY(instance::restore_secrets(unpacked.secrets, options));
+  replaced.add(instance::read_replaced_clusters(options.paths()));  // the snapshot's
   MK_CO_ASSIGN(const instance::ServerFiles files,
                instance::load_server_files(options, {}, {}, process.now_seconds()));
+  if (unpacked.state.empty()) {
+    const ResetSurvey survey = co_await survey_members(process, options, files);
+    std::fputs(describe_reset_losses(survey).c_str(), stderr);
+  }
   const auto disk = store::make_real_disk();
   quorum::Reset reset;
   reset.dir = instance::store_dir(options);
@@ -122,6 +143,11 @@ rt::Task<Result<void>> change(instance::Process& process, const instance::Option
   reset.snapshot = unpacked.state;
   reset.accepts_losses = options.cluster_reset_accept_losses;
   reset.time = rt::format_time(process.clock->now());
+  std::vector<std::string> ids{files.cluster_id};
+  if (!unpacked.cluster.empty()) ids.push_back(unpacked.cluster);
+  reset.record_members = [&, self = reset.self](std::vector<quorum::Peer> members) {
+    return record_replaced(options, self, replaced, {ids, std::move(members)});
+  };
   auto worker = store::make_thread_worker(process.loop, "state");
   MK_CO_TRY(co_await quorum::reset_cluster(process.loop, *disk, std::move(worker), std::move(reset)));
   // From here on the former members are strangers.
@@ -164,8 +190,8 @@ rt::Task<> reset_and_tell(instance::Process& process, const instance::Options& o
   std::puts(
       "This server is now the only one of its cluster. Start it again with its usual flags, without "
       "--cluster-reset.\n"
-      "Former servers are refused: they join again with an empty data directory. Agents reconnect "
-      "automatically.");
+      "Former servers stop when they reach it, and join again with an empty data directory. Agents "
+      "reconnect automatically.");
 }
 
 }  // namespace

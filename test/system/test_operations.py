@@ -31,11 +31,11 @@ class MostServersLost(unittest.TestCase):
         eventually(lambda: roles(third) == ["leader", "voter"], 30, "a second server")
         self.assertEqual(maps(again.api), {"before", "alone"})
 
-        # One of the lost ones comes back as it was: it changes nothing, and is told why.
+        # One of the lost ones comes back as it was: it changes nothing, and stops.
         second.server = second.host.start(second.log, *second.server_words())
-        eventually(lambda: "of another cluster" in tail(second.log, 200), 30, "it is told")
+        self.assertEqual(second.server.wait(30), 1)
+        self.assertIn("by a reset or a restore", tail(second.log))
         self.assertEqual(roles(third), ["leader", "voter"])
-        self.assertTrue(second.server.running())
 
 
 class HalfReset(unittest.TestCase):

@@ -86,6 +86,23 @@ class ReplaceMachines(unittest.TestCase):
         eventually(lambda: roles(first) == ["leader", "voter"], 30, "two voters")
         eventually(lambda: claim(first, third.host.name)["server"] != former, 30, "the claim of the new member")
 
+    def test_deleting_all_nodes_removes_only_one_server(self):
+        clusters = self.three_nodes()
+        leader = eventually(lambda: leader_of(clusters))
+        others = [each for each in clusters if each is not leader]
+        for each in (leader, *others):  # the next leader must hold the further removals
+            delete_node(others[0], each.host.name)
+        self.assertEqual(leader.server.wait(30), 1)
+        for each in others:
+            eventually(lambda each=each: "held" in claim(others[0], each.host.name), 30, "the held removal")
+        wait_logged("were deleted together", *others)
+        self.assertEqual(roles(others[0]), ["leader", "voter"])
+        [held] = [each["id"] for each in servers(others[0]) if each["apiAddress"].startswith(others[1].host.address + ":")]
+        self.assertIn(f"mk members remove {held}", shell(others[0], "mk doctor", check=False).stdout)
+        others[1].stop()
+        others[1].start()
+        eventually(lambda: "held" not in claim(others[0], others[1].host.name), 30, "the end of the hold")
+
     @fixture.long
     def test_a_running_leader_is_removed_with_its_node(self):
         clusters = self.three_nodes()

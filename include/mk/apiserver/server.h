@@ -79,6 +79,7 @@ class ApiServer {
   virtual int port() const = 0;
   // New connections see them. Open connections end if their client's CA is no longer trusted.
   virtual Result<void> set_certificates(Certificates certificates) = 0;
+  virtual void set_advertise_address(std::string address) = 0;
   // As ServerOptions::service_account_keys. Watches end if a key is withdrawn, so that clients authenticate
   // again.
   virtual void set_service_account_keys(std::vector<std::string> keys) = 0;

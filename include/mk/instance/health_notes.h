@@ -5,7 +5,17 @@
 // What a server or agent leaves for `mk doctor`. The notes are in /run, so they need no working data disk.
 namespace mk::instance {
 
-enum class HealthNote { kFailure, kQuorum, kSnapshot, kBucket, kFaults, kSafeMode, kCrashes };
+enum class HealthNote {
+  kFailure,
+  kQuorum,
+  kSnapshot,
+  kBucket,
+  kFaults,
+  kSafeMode,
+  kCrashes,
+  kResetSource,
+  kFormerMembers
+};
 
 // Call this before threads start. Without it, without root, or beside another mk with this data directory,
 // the process writes no notes.

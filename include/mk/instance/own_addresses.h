@@ -13,6 +13,12 @@ namespace mk::instance {
 Result<std::vector<std::string>> node_addresses(const Options& options,
                                                 const std::vector<IpFamily>& families);
 
+// What has become of the `known` addresses, the first of which was on `interface`. An address that is gone
+// without another one in its place, as with a pulled cable, stays.
+std::vector<std::string> present_addresses(const Options& options, const std::vector<IpFamily>& families,
+                                           const std::vector<std::string>& known,
+                                           const std::string& interface);
+
 // Where other servers find this one: --advertise-address, or the node's address of the Services' first
 // family.
 Result<std::string> advertised_address(const Options& options);

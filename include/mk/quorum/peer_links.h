@@ -27,6 +27,8 @@ std::string peer_name(ServerId id);
 // The request of such a certificate; the caller gives its times.
 pki::CertificateRequest peer_certificate(ServerId id);
 
+struct PeerStatus;
+
 class PeerLinks : public Links {
  public:
   virtual int port() const = 0;  // in use (asked for 0: the one the kernel chose)
@@ -34,7 +36,13 @@ class PeerLinks : public Links {
   virtual bool connected(ServerId id) const = 0;
   // The peer is connected, and its release understands the reports of health.h.
   virtual bool accepts_health(ServerId id) const = 0;
-  // With other certificates, which new connections show and trust.
+  // The connected members, at the addresses that work.
+  virtual std::vector<Peer> connected_peers() const = 0;
+  // Dials a member that is not connected at this address from now on.
+  virtual void try_address(const Peer& peer) = 0;
+  // Gives the answers to ask_peer() of peer_status.h.
+  virtual void set_status(std::function<PeerStatus()> status) = 0;
+  // With other certificates, which new connections show and trust. Another address renews all connections.
   virtual Result<void> set_identity(PeerIdentity identity) = 0;
   virtual rt::Task<> stop() = 0;
 };

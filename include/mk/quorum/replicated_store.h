@@ -54,7 +54,8 @@ struct Doors {
 struct Status {
   ServerId leader = 0;  // 0: none known
   std::uint64_t term = 0, applied = 0, committed = 0;
-  bool leading = false;     // and every entry of earlier terms is applied: may decide
+  std::uint64_t last_term = 0, last_index = 0;  // of the last entry in its log
+  bool leading = false;                         // and every entry of earlier terms is applied: may decide
   bool rebuilding = false;  // it has lost its log, and does not vote until it has caught up
   std::vector<Member> members;
   std::vector<ServerId> differing;  // have another state than the others, and have ended for it

@@ -1,7 +1,9 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "mk/quorum/links.h"
 #include "mk/rt/clock.h"
@@ -20,7 +22,20 @@ struct Reset {
   std::string snapshot;  // a state's file to begin with instead of what is there, and gone afterwards; or ""
   std::string time = "reset";   // names the directory for damaged files
   bool accepts_losses = false;  // permits the reset of one of several servers that has lost log entries
+  // Gets the members of the former store and of the snapshot, before the reset forgets them.
+  std::function<Result<void>(std::vector<Peer>)> record_members = nullptr;
 };
+
+struct StoreSummary {
+  std::vector<Peer> members;
+  std::uint64_t last_term = 0, last_index = 0;  // of the last entry that a reset would keep
+  bool intact = false;                          // no later entry was lost
+};
+// Changes nothing. It fails while a server uses the store, and must not be called by that server.
+Result<StoreSummary> inspect_store(store::Disk& disk, const std::string& dir, const std::string& cluster);
+
+// Makes every later opening of the store fail with `why`, until it is reset. Returns `why`.
+Error retire_store(store::Disk& disk, const std::string& dir, Error why);
 
 // The directory has no log, no state and no record of the servers, so opening it would create a new store.
 bool is_store_missing(store::Disk& disk, const std::string& dir, const std::string& cluster);

@@ -31,6 +31,7 @@ class Paths {
   void add_check(std::string name, bool live, HealthCheck check) {
     checks_.push_back({std::move(name), live, std::move(check)});
   }
+  void set_server_address(std::string address) { options_.server_address = std::move(address); }
   void set_jwks(std::string jwks) { options_.jwks = std::move(jwks); }
   rt::Task<> handle(Call& call);
 

@@ -37,6 +37,23 @@ Result<std::vector<std::string>> node_addresses(const Options& options,
   return out;
 }
 
+std::vector<std::string> present_addresses(const Options& options, const std::vector<IpFamily>& families,
+                                           const std::vector<std::string>& known,
+                                           const std::string& interface) {
+  std::vector<std::string> out;
+  for (const IpFamily family : families) {
+    const auto* before = address_of(known, family);
+    std::string address = before == nullptr ? "" : *before;
+    if (address.empty() || interface_of(address).empty()) {
+      const std::string& chosen = options.flannel_iface;
+      std::string other = chosen.empty() ? routed_address(family, interface) : address_on(chosen, family);
+      if (!other.empty()) address = std::move(other);
+    }
+    if (!address.empty()) out.push_back(std::move(address));
+  }
+  return out;
+}
+
 Result<std::string> advertised_address(const Options& options) {
   if (!options.advertise_address.empty()) return options.advertise_address;
   MK_ASSIGN(const auto network, check_network(options));

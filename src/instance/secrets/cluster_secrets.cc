@@ -8,6 +8,7 @@
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/instance/cluster_settings.h"
+#include "mk/instance/replaced_clusters.h"
 #include "mk/pki/seal.h"
 
 namespace mk::instance {
@@ -37,6 +38,7 @@ constexpr SharedFile kShared[] = {
     {"tls/encryption.key", 0600},
     {kOlderClientCas, 0644, false, true},
     {kOlderServiceAccountKeys, 0644, false, true},
+    {kReplacedClusters, 0600, true, true},
     {"token", 0600, true},
     {"agent-token", 0600, true},
     {"cluster-id", 0600},
@@ -163,6 +165,8 @@ std::string share_secrets(const ServerFiles& files, const Options& options) {
     contents[kAccountKeys] = api::text(api::to_json(to_json(files.account_keys)));
   if (!files.account_keys.older.empty())
     contents[kOlderServiceAccountKeys] = api::text(join(files.account_keys.older, "\n"));
+  if (const auto replaced = read_file(options.paths().server() + "/" + kReplacedClusters); replaced.ok())
+    contents[kReplacedClusters] = api::text(*replaced);
   settings[kAgentTokenSetting] = api::text(options.agent_token.empty() ? "" : files.agent_token);
   out["files"] = std::move(contents);
   out["settings"] = std::move(settings);

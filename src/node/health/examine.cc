@@ -96,6 +96,12 @@ std::vector<doctor::Finding> examine_machine(const instance::Options& options) {
   else if (const auto why = instance::read_health_note(data, instance::HealthNote::kQuorum); !why.empty())
     out.push_back(
         machine_finding("QuorumLost", "mk waits for the other servers: " + why, doctor::kQuorumCure));
+  if (const auto why = instance::read_health_note(data, instance::HealthNote::kResetSource); !why.empty())
+    out.push_back(machine_finding("BetterResetSource", "a reset here could lose writes: " + why,
+                                  "mk doctor    # on that server"));
+  if (const auto at = instance::read_health_note(data, instance::HealthNote::kFormerMembers); !at.empty())
+    out.push_back({"cluster", "servers from before a reset or a restore still run another cluster at " + at,
+                   "systemctl stop mk    # on each of them; then rejoin it", "FormerServersRunning"});
   if (const auto why = instance::read_health_note(data, instance::HealthNote::kSafeMode); !why.empty())
     out.push_back(machine_finding("SafeMode", why,
                                   "systemctl restart mk    # after you deleted or corrected that object"));

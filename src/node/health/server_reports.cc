@@ -1,5 +1,7 @@
 #include "health/server_reports.h"
 
+#include <cstdlib>
+
 #include "mk/base/log.h"
 #include "mk/instance/health_notes.h"
 #include "mk/node/health.h"
@@ -22,12 +24,21 @@ rt::Task<Result<void>> wait_for_quorum(instance::Process& process, quorum::Repli
   }
 }
 
+void end_at_once(const Error& why) {
+  Log("node").error("the store has failed, stopping", "error", why.message());
+  instance::set_health_note(instance::HealthNote::kFailure,
+                            "mk exited because its store failed: " + why.message());
+  std::_Exit(1);
+}
+
 rt::Task<Result<api::Json>> report_health(instance::Process& process, const instance::Options& options,
-                                          apiserver::OperationCall call) {
+                                          std::vector<doctor::Finding> more, apiserver::OperationCall call) {
   if (call.method != "GET" || !call.rest.empty())
     co_return Error(Reason::kMethodNotAllowed, "a server's health is read with GET /mk/v1/health");
   auto examine = [options, now = process.now_seconds()] { return server_health(options, now); };
-  co_return co_await process.pool.run(std::move(examine));
+  api::Json out = co_await process.pool.run(std::move(examine));
+  for (api::Json& each : doctor::findings_json(more)) out.at("items").as_array().push_back(std::move(each));
+  co_return out;
 }
 
 }  // namespace mk::node

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "mk/apiserver/server.h"
+#include "mk/doctor/doctor.h"
 #include "mk/instance/options.h"
 #include "mk/instance/process.h"
 #include "mk/quorum/replicated_store.h"
@@ -11,8 +12,11 @@ namespace mk::node {
 // Waits until the store is current, and says so in the log and in a health note meanwhile.
 rt::Task<Result<void>> wait_for_quorum(instance::Process& process, quorum::ReplicatedStore& store);
 
-// GET /mk/v1/health
+// Exits without stopping anything. The next start reads the log, and repairs damage.
+[[noreturn]] void end_at_once(const Error& why);
+
+// GET /mk/v1/health: the findings about this machine, and `more`.
 rt::Task<Result<api::Json>> report_health(instance::Process& process, const instance::Options& options,
-                                          apiserver::OperationCall call);
+                                          std::vector<doctor::Finding> more, apiserver::OperationCall call);
 
 }  // namespace mk::node

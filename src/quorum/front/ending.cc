@@ -8,7 +8,7 @@ namespace {
 constexpr mk::Log kLog("quorum");
 
 std::string path_of(const Options& options) {
-  return options.dir + "/ended";
+  return options.dir + kEndedFile;
 }
 
 Result<void> write(store::Disk& disk, const std::string& path, const std::string& text) {

@@ -6,6 +6,7 @@
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/net/server.h"
+#include "mk/quorum/peer_status.h"
 #include "mk/rt/group.h"
 #include "peers/wire.h"
 
@@ -53,7 +54,11 @@ class HttpsPeerLinks : public PeerLinks {
 
   int port() const override { return server_->port(); }
   Result<void> set_identity(PeerIdentity identity) override {
+    const bool moved = identity.address != identity_.address;
     identity_ = std::move(identity);
+    // A peer learns the address only when a connection begins.
+    if (moved)
+      for (auto& [id, line] : wires_) redial(line, line->wire.peer());
     return server_->set_identity(tls_identity());
   }
   void set_received(Received received) override { received_ = std::move(received); }
@@ -73,6 +78,10 @@ class HttpsPeerLinks : public PeerLinks {
     return found != wires_.end() && found->second->wire.accepts_health();
   }
 
+  std::vector<Peer> connected_peers() const override;
+  void try_address(const Peer& peer) override;
+  void set_status(std::function<PeerStatus()> status) override { status_ = std::move(status); }
+
   rt::Task<> stop() override {
     co_await server_->stop();
     co_await group_.stop();
@@ -82,7 +91,8 @@ class HttpsPeerLinks : public PeerLinks {
  private:
   struct Line {
     Line(HttpsPeerLinks& links, Peer peer)
-        : wire(links.loop_, links.clock_, links.random_, links.identity_, std::move(peer), links.lost_) {}
+        : wire(links.loop_, links.clock_, links.random_, links.identity_, std::move(peer), links.line_lost_) {
+    }
     Wire wire;
     rt::Event end;
     bool ended = false;
@@ -120,6 +130,8 @@ class HttpsPeerLinks : public PeerLinks {
   }
   std::shared_ptr<Line> begin_line(Peer peer);
   static void end_line(Line& line);
+  void redial(std::shared_ptr<Line>& line, Peer peer);
+  void lost(ServerId id);
   // A server that joins hears of the others from the leader, and must answer it before it knows any of them.
   void caller_came(ServerId from, std::string address);
   void caller_left(ServerId from);
@@ -134,6 +146,8 @@ class HttpsPeerLinks : public PeerLinks {
   PeerIdentity identity_;
   Received received_;
   Lost lost_;
+  const Lost line_lost_ = [this](ServerId id) { lost(id); };
+  std::function<PeerStatus()> status_;
   std::unique_ptr<net::HttpServer> server_;
   std::map<ServerId, std::shared_ptr<Line>> wires_;
   // Of set_peers(), with the address it gave; the others in wires_ are callers we did not know.
@@ -182,15 +196,39 @@ void HttpsPeerLinks::end_line(Line& line) {
   line.end.notify_all();
 }
 
+void HttpsPeerLinks::redial(std::shared_ptr<Line>& line, Peer peer) {
+  end_line(*line);
+  line = begin_line(std::move(peer));
+}
+
+// A server that has moved may call from its new address before the line to its old one falls silent.
+void HttpsPeerLinks::lost(ServerId id) {
+  if (const auto callers = callers_.find(id); callers != callers_.end())
+    try_address(Peer{id, callers->second.address});
+  if (lost_) lost_(id);
+}
+
+void HttpsPeerLinks::try_address(const Peer& peer) {
+  const auto found = wires_.find(peer.id);
+  if (found == wires_.end() || peer.address.empty()) return;
+  const Wire& wire = found->second->wire;
+  if (!wire.connected() && wire.peer().address != peer.address) redial(found->second, peer);
+}
+
+std::vector<Peer> HttpsPeerLinks::connected_peers() const {
+  std::vector<Peer> out;
+  for (const auto& [id, line] : wires_)
+    if (line->wire.connected() && members_.contains(id)) out.push_back(line->wire.peer());
+  return out;
+}
+
 void HttpsPeerLinks::caller_came(ServerId from, std::string address) {
   Callers& callers = callers_[from];
   ++callers.connections;
   if (!address.empty()) callers.address = std::move(address);
-  auto& line = wires_[from];
-  const bool moved = line && !line->wire.connected() && !callers.address.empty() &&
-                     line->wire.peer().address != callers.address;
-  if (moved) end_line(*line);
-  if (!line || moved) line = begin_line(Peer{from, callers.address});
+  const Peer caller{from, callers.address};
+  if (!wires_.contains(from)) wires_[from] = begin_line(caller);
+  try_address(caller);
 }
 
 void HttpsPeerLinks::caller_left(ServerId from) {
@@ -229,13 +267,19 @@ std::string HttpsPeerLinks::refusal(const net::Exchange& exchange) const {
 }
 
 rt::Task<> HttpsPeerLinks::accept(std::shared_ptr<net::Exchange> exchange) {
+  const ServerId from = peer_of(exchange->client_certificate());
+  if (from != 0 && status_ && exchange->request().method == "GET" &&
+      exchange->request().path() == kStatusPath) {
+    net::Response response(200, "application/octet-stream", encode_peer_status(status_()));
+    (void)co_await exchange->respond(std::move(response));
+    co_return;
+  }
   if (const std::string why = refusal(*exchange); !why.empty()) {
     kLog.warn("refused a connection from another server", "from", exchange->remote_address(), "why", why);
     net::Response response(403, "text/plain", why + "\n");
     (void)co_await exchange->respond(std::move(response));
     co_return;
   }
-  const ServerId from = peer_of(exchange->client_certificate());
   net::Headers headers;
   headers.set(kHealthHeader, "1");
   auto stream = co_await exchange->upgrade(kPeerProtocol, std::move(headers));
@@ -282,7 +326,7 @@ pki::CertificateRequest peer_certificate(ServerId id) {
   pki::CertificateRequest request;
   request.common_name = peer_name(id);
   request.organizations = {kOrganization};
-  request.dns_names = {peer_name(id)};
+  request.dns_names = {peer_name(id), kAnyPeerName};
   request.usage = pki::Usage::kBoth;
   return request;
 }

@@ -4,6 +4,7 @@
 
 #include "mk/net/client.h"
 #include "mk/net/datagram.h"
+#include "mk/quorum/peer_status.h"
 #include "peers/wire.h"
 
 namespace mk::quorum {
@@ -229,6 +230,68 @@ TEST_CASE("servers of another cluster, of another CA and for another id are refu
   cluster.run(body(cluster, one, right));
   REQUIRE(one.frames.size() == 1);
   CHECK(one.frames[0] == std::make_pair(ServerId(5), std::string("yes")));
+}
+
+TEST_CASE("every server of the same CA may read the status, and nobody else") {
+  Cluster cluster;
+  Server& one = cluster.start(cluster.identity(1));
+  Server& earlier_release = cluster.start(cluster.identity(2));
+  one.links->set_status([] {
+    return PeerStatus{{1, "a:1"}, "c1", {"c0"}, 2, 30, true, false, {{4, "b:1"}}};
+  });
+  auto body = [](Cluster& c, Server& asked, Server& silent) -> rt::Task<> {
+    const Peer anyone = Cluster::at(0, asked), another = Cluster::at(9, asked), old = Cluster::at(2, silent);
+    const auto status = co_await ask_peer(c.loop, *c.clock, c.identity(3, "c0"), anyone);
+    REQUIRE(status.ok());
+    CHECK((status->replaces("c0") && status->last_index == 30 && status->connected.at(0).address == "b:1"));
+    PeerIdentity anonymous = c.identity(3);
+    anonymous.certificate = {};
+    const std::vector<PeerIdentity> strangers{anonymous, c.identity_by(c.make_ca(), 3, "c1")};
+    for (const auto& stranger : strangers) {
+      const auto refused = co_await ask_peer(c.loop, *c.clock, stranger, anyone);
+      CHECK_FALSE(refused.ok());
+    }
+    const auto wrong = co_await ask_peer(c.loop, *c.clock, c.identity(3), another);
+    CHECK(wrong.error().is(Reason::kUnauthorized));
+    const auto none = co_await ask_peer(c.loop, *c.clock, c.identity(3), old);
+    CHECK(none.error().is(Reason::kNotFound));
+  };
+  cluster.run(body(cluster, one, earlier_release));
+}
+
+TEST_CASE("a status from a server of another CA is not believed") {
+  Cluster cluster;
+  Server& foreign = cluster.start(cluster.identity_by(cluster.make_ca(), 1, "c2"));
+  foreign.links->set_status([] { return PeerStatus{{1, "a:1"}, "c2", {"c1"}, 1, 1, true, true, {}}; });
+  auto body = [](Cluster& c, Peer asked) -> rt::Task<> {
+    const auto status = co_await ask_peer(c.loop, *c.clock, c.identity(2), asked);
+    CHECK(status.error().is(Reason::kUnauthorized));
+  };
+  cluster.run(body(cluster, Cluster::at(0, foreign)));
+}
+
+TEST_CASE("a status that is cut short is refused, and no cluster replaces itself") {
+  const PeerStatus status{{1, "a:1"}, "c1", {"c0", "c1"}, 2, 30, true, false, {{4, "b:1"}}};
+  const std::string bytes = encode_peer_status(status);
+  for (std::size_t size = 0; size < bytes.size(); ++size)
+    CHECK_FALSE(decode_peer_status(bytes.substr(0, size)).ok());
+  CHECK(decode_peer_status(bytes + "later").ok());
+  CHECK_FALSE(status.replaces("c1"));
+  CHECK_FALSE(status.replaces("c2"));
+}
+
+TEST_CASE("the best source for a reset is intact, and has the latest term and then the longest log") {
+  const auto log = [](ServerId id, std::uint64_t term, std::uint64_t index, bool intact,
+                      std::string cluster) {
+    return PeerStatus{{id, ""}, std::move(cluster), {}, term, index, intact, false, {}};
+  };
+  const auto best = [&](const std::vector<PeerStatus>& others) {
+    const auto* found = better_reset_source(log(1, 5, 100, true, "c"), others);
+    return found == nullptr ? 1 : found->self.id;
+  };
+  CHECK(best({log(2, 5, 100, true, "c"), log(3, 4, 200, true, "c")}) == 1);
+  CHECK(best({log(2, 6, 200, false, "c"), log(3, 6, 200, true, "other")}) == 1);
+  CHECK(best({log(2, 5, 101, true, "c"), log(3, 6, 90, true, "c")}) == 3);
 }
 
 TEST_CASE("a link comes back when its peer does, at another address too") {

@@ -28,6 +28,16 @@ void put_length(std::string& out, std::size_t length) {
 
 }  // namespace
 
+net::ClientOptions peer_client_options(const PeerIdentity& identity, const Peer& peer) {
+  net::ClientOptions options;
+  options.base_url = "https://" + peer.address;
+  options.ca_pem = identity.ca_pem;
+  options.client_certificate = identity.certificate;
+  options.server_name = peer.id == 0 ? kAnyPeerName : peer_name(peer.id);
+  options.connect_timeout = kDialTimeout;
+  return options;
+}
+
 Result<std::optional<SharedBytes>> FrameReader::next() {
   for (;;) {
     const std::string_view rest = std::string_view(buffer_).substr(used_);
@@ -71,13 +81,7 @@ std::string Wire::take_batch() {
 }
 
 rt::Task<Result<std::unique_ptr<net::RawStream>>> Wire::dial() {
-  net::ClientOptions options;
-  options.base_url = "https://" + peer_.address;
-  options.ca_pem = identity_.ca_pem;
-  options.client_certificate = identity_.certificate;
-  options.server_name = peer_name(peer_.id);  // whoever answers there must be that server
-  options.connect_timeout = kDialTimeout;
-  MK_CO_ASSIGN(auto client, net::make_http_client(loop_, clock_, std::move(options)));
+  MK_CO_ASSIGN(auto client, net::make_http_client(loop_, clock_, peer_client_options(identity_, peer_)));
   net::Request request("GET", kPeerPath);
   request.headers.set("Connection", "Upgrade");
   request.headers.set("Upgrade", kPeerProtocol);

@@ -12,6 +12,8 @@ namespace mk::quorum {
 
 constexpr const char* kPeerProtocol = "mk-peer/1";
 constexpr const char* kPeerPath = "/mk-peer/v1";
+constexpr const char* kStatusPath = "/mk-peer/v1/status";
+constexpr const char* kAnyPeerName = "mk-peer";  // in the certificate of every server
 constexpr const char* kClusterHeader = "Mk-Cluster";
 constexpr const char* kToHeader = "Mk-Peer-To";
 constexpr const char* kAddressHeader = "Mk-Peer-Address";  // of who dials
@@ -19,6 +21,9 @@ constexpr const char* kHealthHeader = "Mk-Peer-Health";    // in the response: i
 
 // On the wire: the length in 4 bytes, little endian, then the frame. A length of 0 is only a sign of life.
 constexpr std::size_t kPeerFrameMax = 32 << 20;
+
+// Whoever answers must be `peer.id`, or any server of the same CA if that is 0.
+net::ClientOptions peer_client_options(const PeerIdentity& identity, const Peer& peer);
 
 // Cuts a stream of bytes into frames.
 class FrameReader {

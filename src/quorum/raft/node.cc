@@ -315,6 +315,8 @@ Status Node::status() const {
   out.term = core_.term();
   out.applied = delivered_;
   out.committed = core_.commit_index();
+  out.last_index = core_.last_index();
+  out.last_term = core_.log().term_of(out.last_index);
   out.leading = leading_;
   out.rebuilding = core_.rebuilding();
   out.members = members();

@@ -1,0 +1,146 @@
+#include "peer_finder.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+
+#include "mk/base/ip.h"
+#include "mk/base/log.h"
+#include "mk/base/removal.h"
+#include "mk/base/strings.h"
+#include "mk/instance/health_notes.h"
+#include "mk/net/client.h"
+#include "mk/rt/all.h"
+
+namespace mk::node {
+namespace {
+
+constexpr Log kLog("node");
+constexpr auto kSearchPeriod = std::chrono::seconds(2), kFormerMembersPeriod = std::chrono::seconds(10);
+
+// The host of --join, with each port that a server of this cluster uses for its peers.
+std::set<std::string> join_addresses(const instance::Options& options,
+                                     const std::vector<quorum::Peer>& members) {
+  const auto url = net::parse_url(options.join);
+  if (!url.ok()) return {};
+  std::set<std::string> out{endpoint_text(url->host, options.peer_port)};
+  for (const auto& member : members)
+    if (const auto port = parse_int(std::string_view(member.address).substr(member.address.rfind(':') + 1)))
+      out.insert(endpoint_text(url->host, *port));
+  return out;
+}
+
+Error replaced_by(const std::string& address, const instance::Options& options) {
+  const std::string host = host_of(address);
+  return Error(Reason::kForbidden,
+               fmt::format("this server {} by a reset or a restore, as the server at {} reports. To rejoin, "
+                           "stop mk, move {} away, and start mk with --join https://{} and the server token",
+                           kRemovedFromCluster, host, options.paths().server(),
+                           endpoint_text(host, options.https_listen_port)));
+}
+
+}  // namespace
+
+PeerFinder::PeerFinder(Parts parts) : parts_(std::move(parts)), tasks_(parts_.loop.executor()) {
+  parts_.links.set_status([this] { return own_status(); });
+  tasks_.spawn("search for servers", search());
+  if (!parts_.replaced.members.empty()) tasks_.spawn("watch former members", watch_former_members());
+}
+
+quorum::PeerStatus PeerFinder::own_status() const {
+  const quorum::Status store = parts_.store.status();
+  quorum::PeerStatus out;
+  out.self = {parts_.identity.id, parts_.identity.address};
+  out.cluster = parts_.identity.cluster;
+  out.replaced = parts_.replaced.ids;
+  out.last_term = store.last_term;
+  out.last_index = store.last_index;
+  out.intact = !store.rebuilding;
+  out.has_leader = store.leader != 0;
+  out.connected = parts_.links.connected_peers();
+  return out;
+}
+
+rt::Task<> PeerFinder::search() {
+  for (bool was_leaderless = false;;) {
+    answers_.clear();
+    co_await rt::all(questions());
+    const bool leaderless = parts_.store.status().leader == 0;
+    note_reset_source(std::exchange(was_leaderless, leaderless) && leaderless);
+    while (parts_.members.size() < 2) co_await members_changed_.wait();
+    co_await parts_.clock.sleep_for(kSearchPeriod);
+  }
+}
+
+// There are none while the cluster has a leader and all members are connected.
+std::vector<rt::Task<>> PeerFinder::questions() {
+  const bool leaderless = parts_.store.status().leader == 0;
+  std::vector<rt::Task<>> out;
+  std::set<std::string> asked{parts_.identity.address};
+  bool misses_one = false;
+  for (const auto& member : parts_.members) {
+    if (member.id == parts_.identity.id) continue;
+    const bool missing = !parts_.links.connected(member.id);
+    misses_one = misses_one || missing;
+    if ((missing || leaderless) && asked.insert(member.address).second)
+      out.push_back(ask(member.address, Source::kMember));
+  }
+  if (!misses_one) return out;
+  for (const auto& address : join_addresses(parts_.options, parts_.members))
+    if (asked.insert(address).second) out.push_back(ask(address, Source::kJoin));
+  return out;
+}
+
+// Only the server at a member's address can retire this one. A snapshot that is restored elsewhere for a test
+// also replaces this cluster's id, and must not stop the real cluster.
+rt::Task<> PeerFinder::ask(std::string address, Source source) {
+  const quorum::Peer anyone{0, address};
+  auto status = co_await quorum::ask_peer(parts_.loop, parts_.clock, parts_.identity, anyone);
+  if (!status.ok()) co_return;
+  if (source == Source::kMember && status->replaces(parts_.identity.cluster))
+    parts_.retire(replaced_by(address, parts_.options));
+  if (status->cluster != parts_.identity.cluster) co_return;
+  parts_.links.try_address(status->self);
+  for (const auto& peer : status->connected) parts_.links.try_address(peer);
+  answers_.push_back(std::move(*status));
+}
+
+void PeerFinder::note_reset_source(bool leaderless) {
+  const quorum::PeerStatus own = own_status();
+  const auto* best = leaderless ? quorum::better_reset_source(own, answers_) : nullptr;
+  std::string note;
+  if (best != nullptr)
+    note = fmt::format("the server at {} has {} log up to entry {}, and this one {} log up to entry {}",
+                       host_of(best->self.address), best->intact ? "an intact" : "a damaged",
+                       best->last_index, own.intact ? "an intact" : "a damaged", own.last_index);
+  if (std::exchange(reset_source_, note) != note)
+    instance::set_health_note(instance::HealthNote::kResetSource, note);
+}
+
+rt::Task<> PeerFinder::watch_former_members() {
+  for (std::string reported;;) {
+    std::vector<std::string> running;
+    std::vector<rt::Task<>> asking;
+    for (const auto& former : parts_.replaced.members) {
+      const auto has_its_address = [&former](const auto& member) { return member.address == former.address; };
+      if (std::ranges::none_of(parts_.members, has_its_address))
+        asking.push_back(ask_former_member(former, running));
+    }
+    co_await rt::all(std::move(asking));
+    std::ranges::sort(running);
+    if (const std::string hosts = join(running, ", "); std::exchange(reported, hosts) != hosts) {
+      if (!hosts.empty()) kLog.warn("servers from before a reset or a restore still run", "addresses", hosts);
+      instance::set_health_note(instance::HealthNote::kFormerMembers, hosts);
+    }
+    co_await parts_.clock.sleep_for(kFormerMembersPeriod);
+  }
+}
+
+rt::Task<> PeerFinder::ask_former_member(quorum::Peer member, std::vector<std::string>& running) {
+  const auto status = co_await quorum::ask_peer(parts_.loop, parts_.clock, parts_.identity, member);
+  if (status.ok() ? status->cluster != parts_.identity.cluster : status.error().is(Reason::kNotFound))
+    running.push_back(host_of(member.address));
+}
+
+}  // namespace mk::node

@@ -1,0 +1,76 @@
+"""Servers from before a reset or a restore stop, and a reset says what it loses."""
+
+import os
+import shutil
+import unittest
+
+from lab import fixture
+from lab.cluster import Cluster, tail
+from lab.servers import MAPS, roles, server_token, three
+from lab.wait import eventually
+from test_snapshots import maps, run
+
+
+def doctor(cluster):
+    return cluster.host.run(fixture.lab.mk, "doctor", "--data-dir", cluster.data, "--config", "/nonexistent",
+                            check=False).stdout
+
+
+def create(cluster, name):
+    eventually(lambda: cluster.api.request("POST", MAPS, {"metadata": {"name": name}}).status in (201, 409), 30, name)
+
+
+class FormerServers(unittest.TestCase):
+    def expect_stop(self, cluster):
+        self.assertEqual(cluster.server.wait(30), 1)
+        self.assertIn("by a reset or a restore", tail(cluster.log, 3))
+        self.assertIn("--join", tail(cluster.log, 3))
+
+    def test_a_reset_names_the_best_source_and_stops_the_former_members(self):
+        ahead, lost, behind = three(fixture.lab, self.addCleanup, "fr")
+        behind.stop()
+        create(ahead, "late")
+        lost.kill()
+        said = run(behind, "server", "--cluster-reset").stderr
+        self.assertIn(f"the best source is the server at {ahead.host.address}", said)
+        self.assertIn(f"{lost.host.address} does not answer", said)
+        record = os.path.join(behind.data, "server", "replaced-clusters.json")
+        self.assertEqual(os.stat(record).st_mode & 0o777, 0o600)
+        behind.start()
+        self.expect_stop(ahead)
+        lost.begin()
+        self.expect_stop(lost)
+        create(behind, "new")
+
+        behind.stop()
+        for each in (ahead, lost):  # they remember it
+            each.begin()
+            self.expect_stop(each)
+
+        # Neither of two resets comes after the other, so both clusters run.
+        self.assertIn("--cluster-reset-accept-losses", run(ahead, "server", "--cluster-reset", check=False).stderr)
+        run(ahead, "server", "--cluster-reset", "--cluster-reset-accept-losses")
+        self.assertEqual(maps(ahead.start().api), {"late"})
+        behind.start()
+        eventually(lambda: "still run another cluster at " + ahead.host.address in doctor(behind), 30, "the finding")
+        self.assertTrue(ahead.server.running())
+
+    def test_a_restore_stops_the_former_members_only_at_the_address_of_one(self):
+        first, second, third = three(fixture.lab, self.addCleanup, "fs")
+        snapshot = os.path.join(first.data, "server", "snapshots", run(first, "snapshot", "save").stdout.split()[1])
+        token = server_token(first)
+        trial = Cluster(fixture.lab, "trial", agent=False)
+        self.addCleanup(trial.host.end)
+        run(trial, "snapshot", "restore", snapshot, "--token", token)
+        trial.start()
+        eventually(lambda: "FormerServersRunning" in doctor(trial), 30, "the finding")
+        create(second, "still")
+        self.assertEqual(roles(second), ["leader", "voter", "voter"])
+
+        third.kill()
+        shutil.rmtree(third.data)
+        third.flags = []
+        run(third, "snapshot", "restore", snapshot, "--token", token)
+        third.start()
+        self.expect_stop(first)
+        self.expect_stop(second)
