@@ -1,5 +1,6 @@
 #include "front/front.h"
 
+#include "front/ending.h"
 #include "mk/base/log.h"
 
 namespace mk::quorum {
@@ -13,9 +14,6 @@ using store::Revision;
 // says that it does not know.
 constexpr auto kPatience = std::chrono::seconds(10);
 constexpr auto kAgain = std::chrono::milliseconds(300);
-// How long a few changes may be in the log alone: until they are in memory's state, and in its file.
-constexpr auto kApplyEvery = std::chrono::minutes(5);
-constexpr int kAppliesToCheckpoint = 12;
 
 }  // namespace
 
@@ -24,7 +22,10 @@ Front::Front(Doors doors, Options options, Parts parts)
       options_(std::move(options)),
       machine_(std::move(parts.machine)),
       ledger_(std::move(parts.ledger)),
-      pipeline_(*ledger_, unwritten_),
+      lazy_(doors_.clock, options_, *ledger_, group_, lazy_hooks()),
+      pipeline_(*ledger_, lazy_.unwritten()),
+      auditor_(options_.id, auditor_hooks()),
+      maintenance_(doors_, options_, *machine_, std::move(parts.upkeep), group_, maintenance_hooks()),
       forwarder_({doors_.clock, [this] { return status(); },
                   [this](ServerId to, SharedBytes frame) { raft_->send_front(to, std::move(frame)); },
                   [this] { return read_point(); },
@@ -34,15 +35,47 @@ Front::Front(Doors doors, Options options, Parts parts)
                  options_.id, static_cast<std::uint32_t>(doors_.random.next())),
       born_in_(parts.term),
       group_(doors_.loop.executor()) {
-  upkeep_ = std::move(parts.upkeep);
-  record_members(parts.applied.membership_index, parts.applied.membership);
+  maintenance_.record_members(parts.applied.membership_index, parts.applied.membership);
   revision_ = parts.applied.revision;
   compacted_ = parts.applied.compacted;
   ceiling_ = parts.applied.ceiling;
   delivered_ = parts.applied.index;
   logged_ = parts.applied.revision;
   machine_->set_failed([this](Error why) { fail(std::move(why)); });
-  machine_->set_hashed([this](Index index, std::uint64_t hash) { hashed(index, hash); });
+  machine_->set_hashed([this](Index index, std::uint64_t hash) { auditor_.hashed(index, hash); });
+}
+
+LazyWrites::Hooks Front::lazy_hooks() {
+  LazyWrites::Hooks out;
+  out.status = [this] { return status(); };
+  out.send = [this](ServerId to, SharedBytes frame) { raft_->send_front(to, std::move(frame)); };
+  out.waiting = [this] { return pipeline_.waiting(); };
+  out.flush = [this] { flush(); };
+  out.ending = [this] { return stopping_ || failure_; };
+  out.commit_lazily = [this](std::vector<Operation> operations) {
+    return commit(std::move(operations), Durability::kLazy);
+  };
+  return out;
+}
+
+StateAuditor::Hooks Front::auditor_hooks() {
+  StateAuditor::Hooks out;
+  out.status = [this] { return status(); };
+  out.send = [this](ServerId to, SharedBytes frame) { raft_->send_front(to, std::move(frame)); };
+  out.diverged = [this](Error why) {
+    if (!failure_) fail(note_end(doors_.disk, options_, std::move(why)));
+  };
+  return out;
+}
+
+Maintenance::Hooks Front::maintenance_hooks() {
+  Maintenance::Hooks out;
+  out.sole_voter = [this] { return sole_voter_; };
+  out.delivered = [this] { return delivered_; };
+  out.failed = [this] { return failure_.has_value(); };
+  out.fail = [this](Error why) { fail(std::move(why)); };
+  out.trim_log = [this](Index proven) { raft_->trim(proven); };
+  return out;
 }
 
 void Front::post(std::function<void()> work) {
@@ -53,17 +86,15 @@ void Front::post(std::function<void()> work) {
 
 Front::~Front() {
   raft_.reset();  // it calls us
-  upkeep_.reset();
+  maintenance_.close();
 }
 
 void Front::attach(std::unique_ptr<Raft> raft, std::function<std::uint64_t()> sync_count) {
   raft_ = std::move(raft);
   sync_count_ = std::move(sync_count);
   note_voters();
-  group_.spawn("flush lazy changes", keep_flushing());
-  group_.spawn("apply what is held", keep_applying());
-  if (upkeep_) group_.spawn("check the store", keep_checking());
-  keep_reserve();
+  lazy_.start();
+  maintenance_.start();
 }
 
 rt::Task<Result<Revision>> Front::commit(std::vector<Operation> operations, Durability durability) {
@@ -115,65 +146,6 @@ rt::Task<Result<void>> Front::compact(Revision up_to) {
   co_return ok();
 }
 
-rt::Task<Result<void>> Front::linearize() {
-  return reach_point(false);
-}
-
-rt::Task<Result<void>> Front::reach_point(bool into_log) {
-  if (failure_ && !read_only_) co_return *failure_;
-  if (current()) co_return ok();
-  // Whoever comes while a read point is being asked for needs a later one.
-  if (!next_point_) next_point_ = std::make_shared<ReadPoint>();
-  const auto point = next_point_;
-  point->into_log = point->into_log || into_log;
-  if (!points_run_) {
-    points_run_ = true;
-    group_.spawn("read points", run_read_points());
-  }
-  while (!point->done) co_await point->event.wait();
-  co_return point->result;
-}
-
-rt::Task<> Front::run_read_points() {
-  while (next_point_) {
-    const auto point = std::exchange(next_point_, nullptr);
-    point->result = co_await catch_up(point->into_log);
-    point->done = true;
-    point->event.notify_all();
-  }
-  points_run_ = false;
-}
-
-// Everything of the log that was acknowledged before this is delivered here.
-rt::Task<Result<void>> Front::read_point() {
-  auto index = co_await raft_->read_index();
-  if (!index.ok()) co_return std::move(index).error();
-  co_return co_await wait_delivered(*index);
-}
-
-rt::Task<Result<void>> Front::wait_delivered(Index index) {
-  const rt::MonoTime deadline = doors_.clock.mono() + kPatience;
-  while (delivered_ < index) {
-    if (doors_.clock.mono() >= deadline)
-      co_return Error(Reason::kServiceUnavailable, "this server has not caught up with the leader");
-    co_await rt::race(news_.wait(), doors_.clock.sleep_until(deadline));
-  }
-  co_return ok();
-}
-
-// The state machine holds what is little until somebody reads; nobody may for a long time.
-rt::Task<> Front::keep_applying() {
-  for (int count = 1;; ++count) {
-    co_await doors_.clock.sleep_for(kApplyEvery);
-    keep_reserve();
-    if (count % kAppliesToCheckpoint == 0) {
-      (void)co_await machine_->checkpoint();
-    } else if (machine_->backlog() > 0) {
-      (void)co_await machine_->applied();
-    }
-  }
-}
-
 rt::Task<> Front::stop() {
   stopping_ = true;
   if (pipeline_.leading() && !failure_) {
@@ -192,7 +164,7 @@ rt::Task<> Front::stop() {
 Status Front::status() const {
   Status out = raft_->status();
   out.leading = pipeline_.leading();
-  out.differing = differing_;
+  out.differing = auditor_.differing();
   return out;
 }
 
@@ -200,9 +172,9 @@ Figures Front::figures() const {
   Figures out = raft_->figures();
   out.durable_commits = pipeline_.durable_commits();
   out.lazy_commits = pipeline_.lazy_commits();
-  out.state_damaged = state_damaged_;
-  out.hashed_index = hashed_index_;
-  out.hash = audit_.hash_of(options_.id, hashed_index_).value_or(0);
+  out.state_damaged = maintenance_.state_damaged();
+  out.hashed_index = auditor_.hashed_index();
+  out.hash = auditor_.hash();
   return out;
 }
 
@@ -236,9 +208,19 @@ void Front::fail(Error why) {
   pipeline_.give_up();
   news_.notify_all();
   // Clients of one of several servers are better served by another.
-  read_only_ = upkeep_ && raft_ && !stopping_ && current() && raft_->status().members.size() == 1;
+  read_only_ =
+      maintenance_.has_files() && raft_ && !stopping_ && current() && raft_->status().members.size() == 1;
   if (read_only_) return group_.spawn("serve reads", serve_reads_until_writable());
   if (failed_) std::exchange(failed_, nullptr)(*failure_);
+}
+
+// A failed write is never repeated: the process ends, but not before a new one could open the store.
+rt::Task<> Front::serve_reads_until_writable() {
+  const Error cause = *failure_;
+  failure_ = Error(Reason::kServiceUnavailable, "the store is read-only: " + cause.message());
+  co_await maintenance_.wait_until_writable(cause);
+  read_only_ = false;
+  if (failed_) std::exchange(failed_, nullptr)(cause);
 }
 
 }  // namespace mk::quorum

@@ -6,18 +6,17 @@
 #include <string>
 #include <vector>
 
-#include "front/audit.h"
 #include "front/forwarder.h"
+#include "front/lazy_writes.h"
 #include "front/ledger.h"
+#include "front/maintenance.h"
 #include "front/pipeline.h"
-#include "front/preview.h"
-#include "front/unwritten.h"
+#include "front/state_auditor.h"
 #include "mk/quorum/replicated_store.h"
 #include "mk/rt/event.h"
 #include "mk/rt/group.h"
 #include "mk/store/state_machine.h"
 #include "raft/raft.h"
-#include "repair/store_files.h"
 
 namespace mk::quorum {
 
@@ -29,7 +28,7 @@ class Front : public ReplicatedStore {
     store::Applied applied;  // of it
     std::unique_ptr<Ledger> ledger;
     Term term = 0;                          // what the log ended in: this server may have led it
-    std::unique_ptr<store::Worker> upkeep;  // for front_upkeep.cc; tests of the rest have none
+    std::unique_ptr<store::Worker> upkeep;  // for Maintenance; tests of the rest have none
   };
 
   Front(Doors doors, Options options, Parts parts);
@@ -87,13 +86,13 @@ class Front : public ReplicatedStore {
   };
   using MaybeRevision = std::optional<Result<store::Revision>>;
 
-  // front.cc: reads
+  // front.cc
+  LazyWrites::Hooks lazy_hooks();
+  StateAuditor::Hooks auditor_hooks();
+  Maintenance::Hooks maintenance_hooks();
   void post(std::function<void()> work);
-  rt::Task<Result<void>> reach_point(bool into_log);
-  rt::Task<Result<void>> read_point();
-  rt::Task<> run_read_points();
-  rt::Task<Result<void>> wait_delivered(Index index);
-  rt::Task<> keep_applying();
+  void fail(Error why);
+  rt::Task<> serve_reads_until_writable();
 
   // front_write.cc: validate
   rt::Task<MaybeRevision> commit_here(const std::vector<store::Operation>& operations,
@@ -104,7 +103,6 @@ class Front : public ReplicatedStore {
   void flush();
   void schedule_proposal();
   void propose();
-  Result<Raft::Position> try_to_propose(SharedBytes command);
   // commit
   void committed(std::vector<LogEntry> entries);
   void apply(LogEntry entry);
@@ -113,6 +111,7 @@ class Front : public ReplicatedStore {
   void note(const Command& command);
   // publish
   void publish_ready();
+  void show_previews();
   Result<void> tell(const std::vector<store::Change>& packed);
   void show(const std::vector<store::Change>& changes);
   void skip_to(store::Revision revision);
@@ -121,11 +120,8 @@ class Front : public ReplicatedStore {
   void role_changed(bool leading);
   void note_voters();
   rt::Task<> give_up_later(std::uint64_t epoch);
-  rt::Task<Result<store::SnapshotFile>> make_snapshot();
   rt::Task<Result<store::Applied>> install_snapshot(std::string path);
   rt::Task<Result<void>> catch_up_feed(store::Revision up_to, bool lost);
-  void trim_if_due();
-  void fail(Error why);
 
   // front_peers.cc: what other servers ask and say
   void frame_received(ServerId from, SharedBytes frame);
@@ -133,45 +129,25 @@ class Front : public ReplicatedStore {
   rt::Task<> serve_commit(ServerId from, FrontMessage message);
   FrontMessage refusal(const FrontMessage& request, Reason reason, std::string text) const;
 
-  // front_lazy.cc: what is shown before the log has it
-  void send_previews(std::vector<Preview::Batch> batches);
-  void show_previews();
-  rt::Task<> keep_flushing();
+  // front_read.cc: consistent reads
+  rt::Task<Result<void>> reach_point(bool into_log);
+  rt::Task<Result<void>> read_point();
+  rt::Task<> run_read_points();
+  rt::Task<Result<void>> wait_delivered(Index index);
   rt::Task<Result<void>> settle(store::Revision up_to);
   rt::Task<Result<void>> catch_up(bool into_log);
   rt::Task<Result<Shown>> ask_leader(bool into_log);
   rt::Task<> serve_ask(ServerId from, FrontMessage message);
   rt::Task<bool> wait_shown(Shown shown);
-  void offer_lost(Term now);
-  rt::Task<> keep_offering();
-
-  // front_audit.cc: have all the same state?
-  void hashed(Index index, std::uint64_t hash);
-  void judge(Index index);
-  void differs(const FrontMessage& message);
-
-  // front_upkeep.cc: checks, the checkpoint, and full or failing disks
-  using FileJob = std::function<Result<void>(const StoreFiles&)>;
-  rt::Task<Result<void>> on_files(FileJob job);
-  void record_members(Index index, SharedBytes members);
-  void keep_reserve();
-  Result<void> check_space(const std::vector<store::Operation>& operations) const;
-  rt::Task<> trim();
-  rt::Task<Result<void>> renew_checkpoint();
-  rt::Task<Result<void>> check_state();
-  rt::Task<Result<void>> check_fallback();
-  rt::Task<> keep_checking();
-  rt::Task<> serve_reads_until_writable();
 
   const Doors doors_;
   const Options options_;
-  const StoreFiles files_{doors_.disk, options_.dir, options_.cluster};
-  const LogOptions log_options_ = files_.log();
-  std::unique_ptr<store::Worker> upkeep_;
   const std::unique_ptr<store::StateMachine> machine_;
   std::unique_ptr<Ledger> ledger_;
-  Unwritten unwritten_;
+  LazyWrites lazy_;
   Pipeline pipeline_;
+  StateAuditor auditor_;
+  Maintenance maintenance_;
   Forwarder forwarder_;
 
   Feed feed_;
@@ -195,29 +171,17 @@ class Front : public ReplicatedStore {
   bool proposal_scheduled_ = false;
   bool sole_voter_ = false;
   bool stopping_ = false;
-  bool read_only_ = false;    // it has failed, and still serves reads
-  bool lazy_is_new_ = false;  // a lazy change since the last flush has created a key
-  rt::Event news_;            // delivered_, revision_ or epoch_ has changed
-  rt::Event lazy_;
+  bool read_only_ = false;  // it has failed, and still serves reads
+  rt::Event news_;          // delivered_, revision_ or epoch_ has changed
 
   std::shared_ptr<ReadPoint> next_point_;
   bool points_run_ = false;
-  std::map<std::string, store::Operation> offers_;  // by key
-  bool offering_ = false;
 
   // The requests of this term, and what was refused of them: another copy gets the same answer.
   Term served_in_ = 0;
   std::map<std::pair<ServerId, std::uint64_t>, Served> served_;  // by server and its life
   std::uint64_t question_ = 0;                                   // the last one to the leader
   std::optional<Shown> answer_;
-  Preview preview_;  // while another server leads
-
-  Audit audit_;
-  Index hashed_index_ = 0;  // of the last own hash
-  std::vector<ServerId> differing_;
-
-  std::size_t since_trim_ = 0;
-  bool trimming_ = false, state_damaged_ = false;
 
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
   rt::Group group_;

@@ -15,8 +15,6 @@ using store::Revision;
 
 // After a change of leaders, how long those whose outcome is open wait to see it in the log.
 constexpr auto kUndecided = std::chrono::seconds(3);
-// Bytes of commands between two trims of the log.
-constexpr std::size_t kTrimEvery = 8 << 20;
 constexpr std::size_t kFeedPage = 500;
 
 }  // namespace
@@ -26,11 +24,11 @@ Raft::Handlers Front::handlers() {
   out.committed = [this](std::vector<LogEntry> entries) { committed(std::move(entries)); };
   out.role_changed = [this](bool leading) { role_changed(leading); };
   out.front_frame = [this](ServerId from, SharedBytes frame) { frame_received(from, std::move(frame)); };
-  out.make_snapshot = [this] { return make_snapshot(); };
+  out.make_snapshot = [this] { return maintenance_.copy_state(); };
   out.install_snapshot = [this](std::string path) { return install_snapshot(std::move(path)); };
   out.failed = [this](Error why) { fail(std::move(why)); };
   out.rebuilt = [this] {
-    if (auto removed = files_.remove(files_.rebuilding()); !removed.ok()) return fail(removed.error());
+    if (auto removed = maintenance_.finish_rebuilding(); !removed.ok()) return fail(removed.error());
     kLog.info("rebuilt the store from the other servers");
   };
   out.removed = [this] {
@@ -52,7 +50,7 @@ void Front::role_changed(bool leading) {
     const Revision start = std::max(revision_, ceiling_);
     pipeline_.lead(logged_, start, ceiling_);
     // Among several servers `start` names a state only when the log has what is unwritten, and says so.
-    if (sole_voter_ && start > revision_ && !unwritten_.any(start)) skip_to(start);
+    if (sole_voter_ && start > revision_ && !lazy_.unwritten().any(start)) skip_to(start);
     flush();
     kLog.info("accepting writes as the leader", "revision", revision_);
   } else {
@@ -79,26 +77,6 @@ rt::Task<> Front::give_up_later(std::uint64_t epoch) {
   if (epoch == epoch_) pipeline_.give_up();
 }
 
-// A damaged leader keeps running, because the quorum may need its log. It reports the damage, and a server
-// with an intact state takes over (health.h).
-rt::Task<Result<store::SnapshotFile>> Front::make_snapshot() {
-  if (state_damaged_) co_return Error(Reason::kInternalError, files_.state() + " is damaged");
-  MK_CO_TRY(doors_.disk.make_dirs(options_.dir + "/snapshots"));
-  const std::string path = options_.dir + "/snapshots/outgoing.db";
-  auto copy = co_await machine_->snapshot(path);
-  if (!copy.ok() || !upkeep_) co_return copy;
-  FileJob verify = [path](const StoreFiles& files) {
-    auto sound = store::verify_state_file(files.disk, path);
-    if (!sound.ok()) (void)files.disk.remove(path);
-    return sound;
-  };
-  const auto sound = co_await on_files(std::move(verify));
-  if (sound.ok()) co_return copy;
-  const auto original = co_await machine_->verify();
-  state_damaged_ = !original.ok() && original.error().is(Reason::kInternalError);
-  co_return Error(sound.error()).wrap("the copy of " + files_.state() + " is damaged");
-}
-
 rt::Task<Result<store::Applied>> Front::install_snapshot(std::string path) {
   pipeline_.follow();
   MK_CO_ASSIGN(store::Applied applied, co_await machine_->install(std::move(path)));
@@ -113,14 +91,14 @@ rt::Task<Result<store::Applied>> Front::install_snapshot(std::string path) {
   forwarder_.skip_entries();
   // Whether the entries that were skipped had what was shown before them is known only if its leader wrote
   // them, or nobody wrote any.
-  if (applied.revision <= revision_) offer_lost(applied.term);
-  const bool lost = !unwritten_.take_lost(applied.term).empty();
-  unwritten_.written(applied.revision);
+  if (applied.revision <= revision_) lazy_.offer_lost(applied.term);
+  const bool lost = lazy_.drop_lost(applied.term);
+  lazy_.written(applied.revision);
   if (auto told = co_await catch_up_feed(applied.revision, lost); !told.ok()) {
     fail(told.error());
     co_return std::move(told).error();
   }
-  record_members(applied.membership_index, applied.membership);
+  maintenance_.record_members(applied.membership_index, applied.membership);
   delivered_ = applied.index;
   compacted_ = applied.compacted;
   ceiling_ = applied.ceiling;
@@ -148,14 +126,6 @@ rt::Task<Result<void>> Front::catch_up_feed(Revision up_to, bool lost) {
   }
   if (skipped_) skipped_(revision_);  // of lazy changes history has the last only
   co_return ok();
-}
-
-// Not all servers at the same entry.
-void Front::trim_if_due() {
-  if (trimming_ || since_trim_ < kTrimEvery + kTrimEvery / 8 * (options_.id % 8)) return;
-  trimming_ = true;
-  since_trim_ = 0;
-  group_.spawn("trim the log", trim());
 }
 
 }  // namespace mk::quorum

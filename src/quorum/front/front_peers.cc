@@ -29,16 +29,12 @@ void Front::frame_received(ServerId from, SharedBytes frame) {
       if (message.request == question_) answer_ = Shown{message.index, message.revision};
       return news_.notify_all();
     case FrontMessage::Kind::kPreview:
-      preview_.hear({message.term, message.revision, std::move(message.command.changes),
-                     std::move(message.command.origins)});
+      lazy_.receive_preview({message.term, message.revision, std::move(message.command.changes),
+                             std::move(message.command.origins)});
       return show_previews();
     case FrontMessage::Kind::kHash:
-      audit_.note(from, message.index, message.hash);
-      if (pipeline_.leading()) judge(message.index);
-      return;
     case FrontMessage::Kind::kDiffers:
-      if (from == raft_->status().leader) differs(message);
-      return;
+      return auditor_.receive(from, message);
   }
 }
 

@@ -37,16 +37,16 @@ rt::Task<Front::MaybeRevision> Front::commit_here(const std::vector<Operation>& 
   if (machine_->backlog() > kBacklogMax) co_await make_room();
   if (!pipeline_.leading()) co_return std::nullopt;
   if (durability == Durability::kDurable) {
-    if (auto space = check_space(operations); !space.ok()) co_return MaybeRevision(std::move(space).error());
+    if (auto space = maintenance_.check_space(operations); !space.ok())
+      co_return MaybeRevision(std::move(space).error());
   } else {
-    for (const auto& operation : operations) lazy_is_new_ |= ledger_->find(operation.key).revision == 0;
+    lazy_.note_commit(operations);
   }
   const auto verdict = pipeline_.submit(operations, durability, origin);
   if (verdict.ticket) {
     schedule_proposal();
     publish_ready();  // a lazy write does not wait for the log
   }
-  if (durability == Durability::kLazy) lazy_.notify_all();
   if (verdict.conflict) {
     const bool stands = co_await conflict_stands(verdict.conflict->since);
     if (!stands) co_return std::nullopt;
@@ -119,22 +119,12 @@ void Front::schedule_proposal() {
 
 void Front::propose() {
   Pipeline::Flight flight = pipeline_.next_entry();
-  const auto position = try_to_propose(flight.bytes);
+  const auto space = maintenance_.check_log_space();
+  const auto position = space.ok() ? raft_->propose(flight.bytes) : Result<Raft::Position>(space.error());
   if (position.ok()) return pipeline_.proposed(std::move(flight), *position);
   ++refusals_;
   post([this] { refused_.notify_all(); });  // after the refused writers have their result
   pipeline_.refused(position.error());
-}
-
-// An entry that the log cannot write ends the process, so a disk that somebody has filled is noticed before.
-Result<Raft::Position> Front::try_to_propose(SharedBytes command) {
-  MK_ASSIGN(const std::uint64_t free,
-            upkeep_ ? usable_bytes(doors_.disk, log_options_) : doors_.disk.free_bytes(options_.dir));
-  if (free < log_options_.reserve)
-    return Error(Reason::kServiceUnavailable, "the disk is full: only " + std::to_string(free >> 20) +
-                                                  " MiB are free below " + options_.dir +
-                                                  ": writes are refused until there is more");
-  return raft_->propose(std::move(command));
 }
 
 // 3. Commit: Raft delivers the entries that a quorum has stored.
@@ -146,12 +136,12 @@ void Front::committed(std::vector<LogEntry> entries) {
     if (entry.index > delivered_) apply(std::move(entry));
   }
   news_.notify_all();
-  trim_if_due();
+  maintenance_.trim_if_due();
 }
 
 void Front::apply(LogEntry entry) {
   delivered_ = entry.index;
-  since_trim_ += entry.data.size() + 64;
+  maintenance_.count_entry(entry);
   if (entry.kind == LogEntry::Kind::kCommand) return apply_command(entry);
   store::Transition transition;
   transition.index = entry.index;
@@ -159,7 +149,7 @@ void Front::apply(LogEntry entry) {
   if (entry.kind == LogEntry::Kind::kMembership) transition.membership = entry.data;
   machine_->apply(audited(std::move(transition)));
   if (entry.kind != LogEntry::Kind::kMembership) return;
-  record_members(entry.index, entry.data);
+  maintenance_.record_members(entry.index, entry.data);
   note_voters();
 }
 
@@ -169,7 +159,7 @@ void Front::apply_command(const LogEntry& entry) {
   if (pipeline_.leading()) pipeline_.follow();
   auto command = decode_command(entry.data.view());
   if (!command.ok()) return fail(std::move(command).error().wrap("log entry " + std::to_string(entry.index)));
-  if (command->skipped_to != 0) offer_lost(entry.term);
+  if (command->skipped_to != 0) lazy_.offer_lost(entry.term);
   note(*command);
   if (const auto told = tell(command->changes); !told.ok()) return fail(told.error());
   machine_->apply(audited(transition_of(entry, *command, std::move(command->changes))));
@@ -188,7 +178,7 @@ void Front::apply_ours(Pipeline::Flight flight, const LogEntry& entry) {
 void Front::note(const Command& command) {
   for (const auto& change : command.changes) ledger_->commit(change);
   logged_ = std::max(logged_, command.skipped_to);
-  if (!command.changes.empty()) unwritten_.written(logged_ = command.changes.back().revision);
+  if (!command.changes.empty()) lazy_.written(logged_ = command.changes.back().revision);
   if (command.ceiling != 0) ceiling_ = command.ceiling;
   if (command.compact_to > compacted_) compacted_ = command.compact_to;
   if (command.skipped_to > revision_) skip_to(command.skipped_to);
@@ -198,9 +188,24 @@ void Front::note(const Command& command) {
 
 void Front::publish_ready() {
   Pipeline::Ready ready = pipeline_.take_ready();
-  if (!ready.previews.empty()) send_previews(std::move(ready.previews));
+  if (!ready.previews.empty()) lazy_.send_previews(led_in_, std::move(ready.previews));
   if (!ready.changes.empty()) show(ready.changes);
   pipeline_.acknowledge(ready);
+}
+
+// The lazy changes of another leader.
+void Front::show_previews() {
+  if (!lazy_.has_previews() || pipeline_.leading() || failure_) return;
+  const Term term = raft_->status().term;
+  for (;;) {
+    const auto next = lazy_.next_preview(revision_, term);
+    if (!next.ok()) return fail(next.error());
+    const auto& batch = *next;
+    if (!batch) return;
+    if (!batch->changes.empty()) show(batch->changes);
+    forwarder_.resolve(batch->origins);
+    news_.notify_all();
+  }
 }
 
 // What the log says to who follows the feed, except for what was shown before it was there.
