@@ -57,6 +57,18 @@ Result<Raft::Start> start_of(const store::Applied& applied, LogContent log, cons
   return start;
 }
 
+// A membership that is newer than the log's base is also in the log, or is committed beyond its end.
+Raft::Start start_without_state(const StoreFiles::Members& known, LogContent log) {
+  Raft::Start start;
+  start.lacks_state = true;
+  start.applied = log.base_index;
+  start.applied_term = log.base_term;
+  start.members = known.members;
+  start.members_index = std::min(known.index, log.base_index);
+  start.log = std::move(log);
+  return start;
+}
+
 // Who is the only server has nobody to send old entries to: what its state holds need not be read again.
 Index known_entries(const store::Applied& applied) {
   if (applied.membership.empty()) return 0;
@@ -84,14 +96,21 @@ Result<OpenedStore> open_files(Doors& doors, const Options& options, const Store
   log_options.must_exist = log_options.must_exist || known.members.size() > 1;
   LogContent content;
   MK_ASSIGN(out.log, open_log(doors.disk, std::move(log_options), content));
-  if (applied.index < content.base_index)
-    return Error(Reason::kInternalError, files.state() + " is older than its log");
   out.parts.term = content.term;
-  MK_ASSIGN(out.start, start_of(applied, std::move(content), options));
+  if (applied.index >= content.base_index) {
+    MK_ASSIGN(out.start, start_of(applied, std::move(content), options));
+  } else if (applied.index == 0 && has_other_voters(known.members, options.id) &&
+             files.size(files.checkpoint()) == 0) {
+    kLog.warn("this server has its log but no state; it votes, and gets the state from the leader");
+    out.start = start_without_state(known, std::move(content));
+  } else {
+    return Error(Reason::kInternalError, files.state() + " is older than its log");
+  }
   MK_ASSIGN(const bool rebuilding, doors.disk.exists(files.rebuilding()));
   if (!rebuilding) return out;
   const auto noted = files.read_members(files.rebuilding());
   out.start.rebuild_from = noted.index >= known.index ? noted.members : known.members;
+  out.start.rebuild_index = std::max(noted.index, known.index);
   if (out.start.rebuild_from.empty()) return Error(Reason::kGone, files.rebuilding() + " is damaged");
   kLog.warn(
       "this server has lost its log, and waits for a leader among the other servers; if they cannot elect "

@@ -331,6 +331,33 @@ TEST_CASE("a snapshot taken while the state is written is the whole state at one
   CHECK(hash_of(other.all()) == other.applied().hash);
 }
 
+TEST_CASE("a scrubbed snapshot has the same state, and no byte of a compacted change") {
+  TempDir dir;
+  Fixture f(dir.path() + "/db");
+  std::vector<Change> first, second;
+  for (Revision each = 1; each <= 1000; ++each) {
+    const std::string key = "/k" + std::to_string(each);
+    first.push_back(put(each, key, "plain text" + std::string(each * 7, '.') + "plain text"));
+    second.push_back(each % 2 == 0 ? put(1000 + each, key, "sealed", each) : removal(1000 + each, key, each));
+  }
+  f.machine().apply(transition(1, std::move(first)));
+  REQUIRE(f.run(f.machine().checkpoint()).ok());
+  Transition last = transition(2, std::move(second));
+  last.compact_to = 2000;
+  f.machine().apply(std::move(last));
+  const std::string path = dir.path() + "/snapshot";
+  const auto made = f.run(f.machine().snapshot(path));
+  REQUIRE(made.ok());
+  REQUIRE(scrub_state_file(*make_real_disk(), path).ok());
+  CHECK(read_file(path).value().find("plain text") == std::string::npos);
+  CHECK(names_in(dir.path()).size() == 2);
+  Fixture other(dir.path() + "/other");
+  const auto installed = other.run(other.machine().install(path));
+  REQUIRE(installed.ok());
+  CHECK(installed->hash == made->applied.hash);
+  CHECK(other.all().size() == 500);
+}
+
 TEST_CASE("a file that is no snapshot is refused and the state stays") {
   TempDir dir;
   Fixture f(dir.path() + "/db");

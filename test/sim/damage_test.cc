@@ -44,6 +44,19 @@ void write_state(World& world, Server& server) {
   world.pass(1s);
 }
 
+rt::Task<> hand_over(Server* leader, quorum::ServerId to) {
+  CHECK((co_await leader->store().transfer_leadership(to)).ok());
+}
+
+// `fresh` 0: the server is only removed.
+rt::Task<> replace(Server* leader, quorum::ServerId old, quorum::ServerId fresh) {
+  if (fresh != 0) {
+    CHECK((co_await leader->store().add(peer_of(fresh))).ok());
+    CHECK((co_await leader->store().promote(fresh)).ok());
+  }
+  CHECK((co_await leader->store().remove(old)).ok());
+}
+
 void expect_no_loss(World& world) {
   world.settle();
   CAPTURE(world.violations());
@@ -79,6 +92,7 @@ TEST_CASE("damage: one of three servers loses its state, its log or both, and no
       REQUIRE(server.start());
       world.pass(10s);
       REQUIRE(!server.store().status().rebuilding);
+      REQUIRE(!server.store().status().lacks_state);
     }
     expect_no_loss(world);
   }
@@ -98,6 +112,102 @@ TEST_CASE("damage: a server that lost its log does not elect one that lacks ackn
   REQUIRE((damaged.start() && behind.start()));
   world.pass(3min);
   CHECK(world.leader() == nullptr);
+  expect_no_loss(world);
+}
+
+TEST_CASE("damage: a server that lost only its state keeps the quorum while the third is down") {
+  const Quiet quiet;
+  for (std::uint64_t seed = 1; seed <= 2 * seeds(); ++seed) {
+    INFO("seed " << seed);
+    World world(seed, {.servers = 3, .calm = true, .witness = seed % 4 >= 2});
+    world.pass(3s);
+    Server& other = *world.leader();
+    Server& damaged = *world.servers().at(other.id() == 1 ? 2 : 1);
+    damaged.kill();
+    world.run(1000);  // it then needs a snapshot, and its log begins there
+    REQUIRE(damaged.start());
+    world.pass(3s);
+    for (auto& [id, server] : world.servers())
+      if (id != other.id() && id != damaged.id()) server->kill();
+    if (seed % 2 == 0) {  // its log is then the longest, so that only it can win an election
+      other.spawn("transfer", hand_over(&other, damaged.id()));
+      world.pass(1s);
+      REQUIRE(damaged.leads());
+      world.house().network->isolate(other.id());
+    }
+    world.run(20);
+    damaged.kill();
+    harm(world, damaged, "/db/state.db", any_harm(world) == Harm::kRemove ? Harm::kRemove : Harm::kShorten);
+    world.house().network->heal();
+    REQUIRE(damaged.start());
+    REQUIRE(damaged.store().status().lacks_state);
+    if (seed % 3 == 0) {
+      world.pass(std::chrono::milliseconds(world.house().random->below(1500)));
+      damaged.cut_power();
+      REQUIRE(damaged.start());
+    }
+    for (int round = 0; round < 8; ++round) {
+      world.run(10);
+      world.pass(1s);
+    }
+    CHECK(damaged.ready());
+    CHECK(world.leader() != nullptr);
+    expect_no_loss(world);
+  }
+}
+
+TEST_CASE("damage: a server that lost its log learns that a member was replaced meanwhile") {
+  const Quiet quiet;
+  World world(1, {3, Plant::kNone, true});
+  Server& leader = *world.leader();
+  Server& replaced = *world.servers().at(leader.id() % 3 + 1);
+  Server& damaged = *world.servers().at(replaced.id() % 3 + 1);
+  world.run(20);
+  damaged.kill();
+  auto& fresh = world.servers()[4] =
+      std::make_unique<Server>(world.house(), 4, std::vector<quorum::Member>());
+  REQUIRE(fresh->start());
+  leader.spawn("replace", replace(&leader, replaced.id(), 4));
+  world.pass(5s);
+  replaced.kill();
+  world.run(20);
+  harm(world, damaged, newest_segment(damaged), Harm::kRemove);
+  REQUIRE(damaged.start());
+  REQUIRE(damaged.store().status().rebuilding);
+  world.pass(5s);
+  CHECK(!damaged.store().status().rebuilding);
+  CHECK(damaged.ready());
+  expect_no_loss(world);
+}
+
+TEST_CASE("damage: a server that lost its whole store learns that it was removed meanwhile") {
+  const Quiet quiet;
+  World world(1, {3, Plant::kNone, true});
+  Server& leader = *world.leader();
+  Server& damaged = *world.servers().at(leader.id() % 3 + 1);
+  world.run(20);
+  damaged.kill();
+  leader.spawn("remove", replace(&leader, damaged.id(), 0));
+  world.pass(2s);
+  harm(world, damaged, newest_segment(damaged), Harm::kRemove);
+  harm(world, damaged, "/db/state.db", Harm::kRemove);
+  REQUIRE(damaged.start());
+  world.pass(5s);
+  REQUIRE(damaged.failure());
+  CHECK(damaged.failure()->is(Reason::kForbidden));
+}
+
+TEST_CASE("damage: one of three servers keeps running when its background check finds it") {
+  const Quiet quiet;
+  World world(1, {3, Plant::kNone, true});
+  Server& server = *world.servers().at(world.leader()->id() % 3 + 1);
+  world.run(50);
+  write_state(world, server);
+  harm(world, server, "/db/state.db", Harm::kShorten);
+  world.house().clock.run(world.house().loop, 11min);
+  CHECK(!server.failure());
+  CHECK(server.store().figures().state_damaged);
+  server.kill();
   expect_no_loss(world);
 }
 

@@ -93,7 +93,7 @@ void World::strike_clock(Server& server) {
 // Asked of any server. Those that were removed stay gone: their ids are not used again.
 void World::change_members(Server& server) {
   const auto members = server.store().status().members;
-  const ServerId next = servers_.rbegin()->first + 1;
+  const ServerId next = servers_.size() + 1;
   const auto choice = house_.random->below(4);
   if (choice < 2 && next <= 7 && members.size() < 5) {
     servers_[next] = std::make_unique<Server>(house_, next, std::vector<Member>());

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "mk/quorum/witness.h"
+
 namespace mk::sim {
 namespace {
 
@@ -19,8 +21,9 @@ World::World(std::uint64_t seed, Options options) : house_(seed), calm_(options.
   const std::size_t count = options.servers != 0 ? options.servers : 1 + house_.random->below(5);
   std::vector<quorum::Member> founders;
   for (quorum::ServerId id = 1; id <= count; ++id)
-    founders.push_back(quorum::Member{peer_of(id), quorum::Member::Role::kVoter});
-  for (quorum::ServerId id = 1; id <= count; ++id) {
+    founders.push_back({peer_of(options.witness && id == count ? id | quorum::kWitnessBit : id)});
+  for (const quorum::Member& founder : founders) {
+    const quorum::ServerId id = founder.peer.id;
     servers_[id] = std::make_unique<Server>(house_, id, founders);
     servers_[id]->start();
   }

@@ -17,7 +17,8 @@ class World {
   struct Options {
     std::size_t servers = 0;  // 0: one to five, by chance
     Plant plant = Plant::kNone;
-    bool calm = false;  // nothing happens but what the test does
+    bool calm = false;     // nothing happens but what the test does
+    bool witness = false;  // the last server is a witness (mk/quorum/witness.h)
   };
   explicit World(std::uint64_t seed) : World(seed, Options()) {}
   World(std::uint64_t seed, Options options);

@@ -18,18 +18,21 @@ struct Health {
     kNoLeader = 1 << 2,    // it has had no contact with a leader for longer than an election takes
     kLogFull = 1 << 3,     // its log takes no entries
     kDiskLow = 1 << 4,     // it would refuse new objects as the leader
-    kRebuilding = 1 << 5,  // it has lost its log, and does not vote
+    kRebuilding = 1 << 5,  // it gets its log or its state from the leader
     kStarting = 1 << 6,    // its API is not open yet
     kSafeMode = 1 << 7,    // it would run no controllers or no scheduler as the leader
     kDamaged = 1 << 8,     // it cannot send its state to a server that needs it
+    kSlow = 1 << 9,        // its disk lags behind a quorum, or its timers are late
   };
   std::uint32_t conditions = 0;
-  bool leader = false;
+  bool leader = false, witness = false;
 
   bool operator==(const Health&) const = default;
   bool has(std::uint32_t any) const { return (conditions & any) != 0; }
   // It can answer consistent reads. A leader has all entries, even if it cannot add any.
-  bool serves() const { return !has(kSilent | kStalled | kNoLeader | kStarting | (leader ? 0U : kLogFull)); }
+  bool serves() const {
+    return !witness && !has(kSilent | kStalled | kNoLeader | kStarting | (leader ? 0U : kLogFull));
+  }
   // It votes and stores entries, so it counts for a quorum.
   bool stores() const { return !has(kSilent | kStalled | kNoLeader | kLogFull | kRebuilding); }
   // One sentence for each condition.
@@ -65,8 +68,8 @@ class ClusterHealth {
   // Call it with every frame from another server. A report is of no use to the store.
   enum class Frame { kReport, kOther };
   Frame receive(ServerId from, std::string_view frame);
-  // Call it every kTick, unless alone().
-  void tick();
+  // Call it every kTick, unless alone(), with the time by which this call is late.
+  void tick(rt::Duration late = {});
   // Sends the report without waiting for the next tick.
   void publish();
 
@@ -75,6 +78,8 @@ class ClusterHealth {
   Health of(ServerId id) const;
   // A voter that would lead better than this leader, or 0. After naming one, it names none for a while.
   ServerId take_successor();
+  // This server's state is damaged, and the others can do without it while a restart repairs that.
+  bool should_restart() const;
 
  private:
   using Report = std::map<ServerId, std::uint32_t>;  // only servers with conditions
@@ -97,13 +102,16 @@ class ClusterHealth {
   bool lacks_leader(const Status& status) const;
   void age_peers(const Status& status);
   void note_progress(const Figures& figures);
+  void note_speed(const Status& status, const Figures& figures, rt::Duration late);
   ServerId best_successor(const Status& status) const;
 
   const ServerId self_;
   Environment& environment_;
   std::map<ServerId, Peer> peers_;
   int leaderless_ = 0, log_full_ = 0;  // ticks for which each has lasted
-  bool damaged_ = false;
+  bool damaged_ = false, slow_ = false;
+  int slowness_ = 0;             // rises with each slow tick, and falls with each other one
+  std::uint64_t committed_ = 0;  // at the last tick
   ServerId successor_ = 0;
   int successor_age_ = 0;  // negative after an attempt
 };

@@ -55,8 +55,9 @@ struct Status {
   ServerId leader = 0;  // 0: none known
   std::uint64_t term = 0, applied = 0, committed = 0;
   std::uint64_t last_term = 0, last_index = 0;  // of the last entry in its log
-  bool leading = false;                         // and every entry of earlier terms is applied: may decide
-  bool rebuilding = false;  // it has lost its log, and does not vote until it has caught up
+  bool leading = false;      // and every entry of earlier terms is applied: may decide
+  bool rebuilding = false;   // it has lost its log, and does not vote until it has caught up
+  bool lacks_state = false;  // it has its log and votes, and waits for the leader's state
   std::vector<Member> members;
   std::vector<ServerId> differing;  // have another state than the others, and have ended for it
 };
@@ -72,8 +73,9 @@ struct Figures {
     std::uint64_t stored = 0;   // the index of the last entry that it has stored
   };
   std::vector<Lag> lags;       // of the others, while this server leads
+  std::uint64_t stored = 0;    // the index of the last entry that this server has stored
   bool log_full = false;       // the log takes no entries for lack of space
-  bool state_damaged = false;  // found while a copy was made for another server
+  bool state_damaged = false;  // while there are other voters; a restart repairs it
   // What the state was after this log entry (0: not known yet); the same on every server.
   std::uint64_t hashed_index = 0, hash = 0;
 };

@@ -30,9 +30,10 @@ class SimNetwork {
   virtual std::unique_ptr<Links> attach(ServerId id) = 0;
 
   virtual void set_faults(Faults faults) = 0;
-  virtual void cut(ServerId from, ServerId to) = 0;         // in this direction
-  virtual void isolate(ServerId id) = 0;                    // from everybody, both directions
-  virtual void heal() = 0;                                  // all cuts
+  virtual void set_extra_delay(ServerId id, rt::Duration delay) = 0;  // of each frame from or to it
+  virtual void cut(ServerId from, ServerId to) = 0;                   // in this direction
+  virtual void isolate(ServerId id) = 0;                              // from everybody, both directions
+  virtual void heal() = 0;                                            // all cuts
   virtual void disconnect(ServerId from, ServerId to) = 0;  // `to` sees its connection to `from` end
   // Called for each frame that is sent; false loses it.
   virtual void set_filter(std::function<bool(ServerId from, ServerId to, SharedBytes frame)> filter) = 0;

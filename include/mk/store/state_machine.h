@@ -111,5 +111,8 @@ Result<std::unique_ptr<StateMachine>> open_state_machine(rt::Loop& loop, Disk& d
 Result<void> verify_state_file(Disk& disk, const std::string& path);
 // The same, and returns where the state stands.
 Result<Applied> inspect_state_file(Disk& disk, const std::string& path);
+// Rewrites a file that StateMachine::snapshot() wrote, so that it keeps no byte of a compacted change.
+// Blocking.
+Result<void> scrub_state_file(Disk& disk, const std::string& path);
 
 }  // namespace mk::store

@@ -1,5 +1,6 @@
 #include "health/health_monitor.h"
 
+#include "health/store_failure.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 
@@ -45,11 +46,16 @@ rt::Task<> HealthMonitor::run() {
       announce_changes();
       co_await members_changed_.wait();
     }
-    co_await parts_.clock.sleep_for(quorum::ClusterHealth::kTick);
+    const rt::MonoTime due = parts_.clock.mono() + quorum::ClusterHealth::kTick;
+    co_await parts_.clock.sleep_until(due);
+    const rt::Duration late = parts_.clock.mono() - due;
     const auto free = parts_.disk.free_bytes(parts_.store_dir);
     disk_low_ = free.ok() && *free < quorum::kFreeForGrowth;
-    health_.tick();
+    health_.tick(late);
     announce_changes();
+    if (health_.should_restart())
+      exit_after_store_failure(Error(
+          Reason::kInternalError, parts_.store_dir + "/state.db is damaged, and the next start repairs it"));
     if (const auto to = health_.take_successor(); to != 0) tasks_.spawn("hand over", hand_over(to));
   }
 }

@@ -2,6 +2,7 @@
 
 #include "front/ending.h"
 #include "mk/base/log.h"
+#include "mk/quorum/witness.h"
 
 namespace mk::quorum {
 namespace {
@@ -71,6 +72,10 @@ StateAuditor::Hooks Front::auditor_hooks() {
 Maintenance::Hooks Front::maintenance_hooks() {
   Maintenance::Hooks out;
   out.sole_voter = [this] { return sole_voter_; };
+  out.has_witness = [this] {
+    return std::ranges::any_of(status().members,
+                               [](const Member& member) { return is_witness(member.peer.id); });
+  };
   out.delivered = [this] { return delivered_; };
   out.failed = [this] { return failure_.has_value(); };
   out.fail = [this](Error why) { fail(std::move(why)); };

@@ -187,10 +187,23 @@ rt::Task<Result<store::SnapshotFile>> Maintenance::copy_state() {
     return sound;
   };
   const auto sound = co_await on_files(std::move(verify));
+  if (sound.ok() && hooks_.has_witness()) co_return co_await scrubbed(std::move(*copy));
   if (sound.ok()) co_return copy;
   const auto original = co_await machine_.verify();
   state_damaged_ = !original.ok() && original.error().is(Reason::kInternalError);
   co_return Error(sound.error()).wrap("the copy of " + files_.state() + " is damaged");
+}
+
+// Compacted rows and free pages may hold Secrets from before they were encrypted.
+rt::Task<Result<store::SnapshotFile>> Maintenance::scrubbed(store::SnapshotFile copy) {
+  FileJob scrub = [path = copy.path](const StoreFiles& files) {
+    auto done = store::scrub_state_file(files.disk, path);
+    if (!done.ok()) (void)files.disk.remove(path);
+    return done;
+  };
+  MK_CO_TRY(co_await on_files(std::move(scrub)));
+  copy.size = files_.size(copy.path);
+  co_return copy;
 }
 
 // The rows come from the device slowly, so that the full check finds them in the page cache.
@@ -228,6 +241,12 @@ rt::Task<> Maintenance::keep_checking() {
     Result<void> fallback;
     if (hooks_.sole_voter()) fallback = co_await check_fallback();
     if (hooks_.failed()) co_return;
+    if (!state.ok() && !hooks_.sole_voter()) {
+      kLog.error("this server's state is damaged; it exits for a repair when the quorum does not need it",
+                 "why", state.error().message());
+      state_damaged_ = true;
+      continue;
+    }
     if (!state.ok() && fallback.ok())
       co_return hooks_.fail(
           Error(state.error()).wrap(files_.state() + " is damaged, and the next start repairs it"));

@@ -15,7 +15,7 @@ namespace mk::quorum {
 class Maintenance {
  public:
   struct Hooks {
-    std::function<bool()> sole_voter;
+    std::function<bool()> sole_voter, has_witness;
     std::function<Index()> delivered;
     std::function<bool()> failed;
     std::function<void(Error)> fail;
@@ -49,6 +49,7 @@ class Maintenance {
  private:
   using FileJob = std::function<Result<void>(const StoreFiles&)>;
   rt::Task<Result<void>> on_files(FileJob job);
+  rt::Task<Result<store::SnapshotFile>> scrubbed(store::SnapshotFile copy);
   void keep_reserve();
   rt::Task<> keep_applying();
   rt::Task<> trim();

@@ -2,6 +2,7 @@
 #include <optional>
 
 #include "mk/quorum/health.h"
+#include "mk/quorum/witness.h"
 #include "raft/members.h"
 #include "raft/raft.h"
 #include "raft/wire.h"
@@ -21,6 +22,9 @@ constexpr int kRepeatTicks = ticks_in(1), kExpiryTicks = ticks_in(5);
 // The first is longer than the report of a server that has just connected takes.
 constexpr int kSuccessorTicks = ticks_in(1), kHandOverPauseTicks = ticks_in(10);
 constexpr int kTicksMax = ticks_in(60);
+// A server becomes slow after three slow seconds, or if more than one tick in five is slow for longer.
+constexpr int kSlowTickWeight = 4, kSlowFrom = kSlowTickWeight * ticks_in(3);
+constexpr auto kLateTick = std::chrono::milliseconds(100);
 
 constexpr std::uint32_t kObserved = Health::kSilent | Health::kStalled;  // by the leader
 
@@ -30,10 +34,11 @@ int count_while(bool holds, int ticks) {
 
 // Leadership moves only to a lower value, so it cannot go round in circles.
 int handicap(Health health) {
-  if (health.has(Health::kLogFull)) return 4;
-  if (health.has(Health::kDiskLow)) return 3;
-  if (health.has(Health::kDamaged)) return 2;
-  return health.has(Health::kSafeMode) ? 1 : 0;
+  if (health.has(Health::kLogFull)) return 5;
+  if (health.has(Health::kDiskLow)) return 4;
+  if (health.has(Health::kDamaged)) return 3;
+  if (health.has(Health::kSafeMode)) return 2;
+  return health.has(Health::kSlow) ? 1 : 0;
 }
 
 SharedBytes encode_report(const std::map<ServerId, std::uint32_t>& report) {
@@ -73,8 +78,13 @@ std::vector<std::string> Health::problems() const {
     if (has(kStalled)) out.emplace_back("it does not store the leader's writes");
     if (has(kDiskLow)) out.emplace_back("its disk is almost full");
   }
-  if (has(kRebuilding)) out.emplace_back("it is rebuilding its store, and does not vote");
-  if (has(kDamaged)) out.emplace_back("its state is damaged; restart it while the other servers are healthy");
+  if (has(kRebuilding)) out.emplace_back("it is rebuilding its store from the other servers");
+  if (has(kDamaged))
+    out.emplace_back(
+        "its state is damaged; it exits for a repair once the other servers have a quorum without it");
+  if (has(kSlow))
+    out.emplace_back(
+        "it is slow: its disk lags behind the other servers', or it gets too little processor time");
   if (has(kStarting)) out.emplace_back("its API has not started yet");
   if (has(kSafeMode)) out.emplace_back("it runs in safe mode");
   return out;
@@ -92,11 +102,12 @@ ClusterHealth::Frame ClusterHealth::receive(ServerId from, std::string_view fram
   return is_report ? Frame::kReport : Frame::kOther;
 }
 
-void ClusterHealth::tick() {
+void ClusterHealth::tick(rt::Duration late) {
   const Status status = environment_.status();
   const Figures figures = environment_.figures();
   age_peers(status);
   note_progress(figures);
+  note_speed(status, figures, late);
   leaderless_ = count_while(lacks_leader(status), leaderless_);
   log_full_ = count_while(figures.log_full, log_full_);
   damaged_ = figures.state_damaged;
@@ -137,6 +148,13 @@ void ClusterHealth::note_progress(const Figures& figures) {
   }
 }
 
+// An entry that was committed a tick ago and is not stored here was stored much sooner by a quorum of others.
+void ClusterHealth::note_speed(const Status& status, const Figures& figures, rt::Duration late) {
+  const bool is_slow = figures.stored < std::exchange(committed_, status.committed) || late >= kLateTick;
+  slowness_ = std::clamp(slowness_ + (is_slow ? kSlowTickWeight : -1), 0, kTicksMax);
+  slow_ = slowness_ >= (slow_ ? 1 : kSlowFrom);
+}
+
 void ClusterHealth::publish() {
   const Status status = environment_.status();
   Report report;
@@ -167,7 +185,7 @@ bool ClusterHealth::is_alone(const Status& status) const {
 
 Health ClusterHealth::of(ServerId id) const {
   const Status status = environment_.status();
-  return Health{conditions_of(id, status), id == status.leader};
+  return Health{conditions_of(id, status), id == status.leader, is_witness(id)};
 }
 
 std::uint32_t ClusterHealth::conditions_of(ServerId id, const Status& status) const {
@@ -188,7 +206,8 @@ std::uint32_t ClusterHealth::own_conditions(const Status& status) const {
   if (leaderless_ >= kLeaderlessTicks && lacks_leader(status)) out |= Health::kNoLeader;
   if (log_full_ >= kLogFullTicks && environment_.figures().log_full) out |= Health::kLogFull;
   if (damaged_) out |= Health::kDamaged;
-  if (status.rebuilding) out |= Health::kRebuilding;
+  if (slow_) out |= Health::kSlow;
+  if (status.rebuilding || status.lacks_state) out |= Health::kRebuilding;
   return out;
 }
 
@@ -213,17 +232,26 @@ bool ClusterHealth::lacks_leader(const Status& status) const {
 }
 
 ServerId ClusterHealth::best_successor(const Status& status) const {
-  if (!status.leading) return 0;
+  if (!status.leading || is_witness(self_)) return 0;  // a witness hands over by itself
   ServerId best = 0;
   int lowest = handicap({conditions_of(self_, status)});
   for (const Member& member : status.members) {
     if (lowest == 0 || member.peer.id == self_ || member.role != Member::Role::kVoter) continue;
-    const Health health{conditions_of(member.peer.id, status)};
+    const Health health{conditions_of(member.peer.id, status), false, is_witness(member.peer.id)};
     if (!health.serves() || !health.stores() || handicap(health) >= lowest) continue;
     best = member.peer.id;
     lowest = handicap(health);
   }
   return best;
+}
+
+// Only a leader with health reports sends a state on request.
+bool ClusterHealth::should_restart() const {
+  if (!damaged_) return false;
+  const Status status = environment_.status();
+  const auto stores = [&](ServerId id) { return id != self_ && Health{conditions_of(id, status)}.stores(); };
+  return status.leader != 0 && status.leader != self_ && environment_.accepts_health(status.leader) &&
+         (conditions_of(status.leader, status) & Health::kDamaged) == 0 && majority(status.members, stores);
 }
 
 // A transfer holds up writes, so one that fails is not repeated at once.

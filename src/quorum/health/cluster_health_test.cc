@@ -21,12 +21,15 @@ class Trio {
       out.leader = trio.passes(trio.leader, id) ? trio.leader : 0;
       out.leading = trio.leader == id;
       out.rebuilding = rebuilding;
+      out.committed = trio.last_index;
       for (ServerId each = 1; each <= trio.size; ++each) out.members.push_back({Peer{each, ""}});
       return out;
     }
     Figures figures() const override {
       Figures out;
       out.log_full = log_full;
+      out.state_damaged = damaged;
+      out.stored = trio.last_index - disk_lag;
       for (const Server& other : trio.servers)
         if (trio.leader == id && other.id != id)
           out.lags.push_back({other.id, trio.last_index - other.stored, other.stored});
@@ -48,8 +51,9 @@ class Trio {
     const ServerId id;
     ClusterHealth health{id, *this};
     std::uint32_t local = 0;
-    std::uint64_t stored = 0;
-    bool log_full = false, rebuilding = false, old = false, paused = false;
+    std::uint64_t stored = 0, disk_lag = 0;
+    rt::Duration late{};
+    bool damaged = false, log_full = false, rebuilding = false, old = false, paused = false;
   };
 
   Trio() {
@@ -71,7 +75,7 @@ class Trio {
         if (passes(each.id, leader)) (*this)[leader].health.receive(each.id, "\x01");
       }
       for (Server& each : servers)
-        if (!each.paused) each.health.tick();
+        if (!each.paused) each.health.tick(each.late);
       for (; !in_flight.empty(); in_flight.pop_front()) {
         const Frame frame = in_flight.front();
         CHECK((*this)[frame.to].health.receive(frame.from, frame.bytes.view()) ==
@@ -246,4 +250,46 @@ TEST_CASE("health: malformed reports are dropped, and unknown conditions and fie
   trio[1].health.receive(2, "\x04\x01\x02\x80\x40later");
   CHECK(trio[1].health.of(2).serves());
   CHECK(trio[1].health.of(2).problems().empty());
+}
+
+TEST_CASE("health: a leader that is much slower than its followers hands over, but not after one hiccup") {
+  Trio trio;
+  trio.last_index = trio[2].stored = trio[3].stored = 100;
+  const bool of_disk = GENERATE(false, true);
+  const auto slow_for = [&](ServerId id, double seconds) {
+    trio[id].disk_lag = of_disk ? 5 : 0;
+    trio[id].late = std::chrono::milliseconds(of_disk ? 0 : 300);
+    trio.pass(seconds);
+    trio[id].disk_lag = 0;
+    trio[id].late = {};
+  };
+  for (int round = 0; round < 10; ++round) {
+    slow_for(1, 2);
+    trio.pass(10);
+    CHECK(trio[1].health.take_successor() == 0);
+  }
+  slow_for(2, 10);
+  slow_for(1, 5);
+  CHECK(trio[3].health.of(1).has(Health::kSlow));
+  CHECK(trio.serving(1) == "yyy");
+  CHECK(trio[1].health.take_successor() == 3);
+  trio.pass(61);
+  CHECK(trio[3].health.of(1).conditions == 0);
+}
+
+TEST_CASE("health: a damaged server restarts only if the others have a quorum and an intact leader") {
+  Trio trio;
+  trio[2].damaged = true;
+  trio.isolate(3);
+  trio.pass(5);
+  CHECK_FALSE(trio[2].health.should_restart());
+  trio.dropped.clear();
+  trio[1].damaged = true;
+  trio.pass(2);
+  CHECK_FALSE(trio[1].health.should_restart());
+  CHECK_FALSE(trio[2].health.should_restart());
+  trio[1].damaged = false;
+  trio.pass(2);
+  CHECK(trio[2].health.should_restart());
+  CHECK_FALSE(trio[3].health.should_restart());
 }

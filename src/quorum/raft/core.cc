@@ -11,6 +11,7 @@ Update Core::start(std::uint64_t now, Start from) {
   term_ = from.term;
   vote_ = from.vote;
   rebuild_from_ = std::move(from.rebuild_from);
+  rebuild_index_ = from.rebuild_index;
   memberships_ = {Membership{from.members_index, std::move(from.members)}};
   log_.reset(from.base, from.base_term);
   out_.members_changed = true;

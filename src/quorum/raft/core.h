@@ -12,6 +12,10 @@
 // and membership changed one server at a time (4.1).
 namespace mk::quorum {
 
+// Term 1 has no election, so this request only makes a server tell its term. Earlier releases would answer a
+// pre-vote with the term of the request.
+inline constexpr VoteRequest kTermQuestion{1, 0, 0, false, false};
+
 struct Outgoing {
   std::vector<ServerId> to;
   Message message;
@@ -54,6 +58,7 @@ class Core {
     std::vector<LogEntry> entries;
     // Not empty: this server has lost its log or its vote, and these were the members (core_rebuild.cc).
     std::vector<Member> rebuild_from = {};
+    Index rebuild_index = 0;  // of that membership
   };
 
   explicit Core(const Options& options) : options_(options), chance_(options.seed | 1) {}
@@ -67,6 +72,8 @@ class Core {
   Update receive(std::uint64_t now, ServerId from, const TimeoutNow& timeout);
   Result<Update> receive(std::uint64_t now, ServerId from, Append append);
   Update receive(std::uint64_t now, ServerId from, const AppendResult& result);
+  // Another server says that this membership is committed. Only a server that is rebuilding needs to know.
+  Update learn_members(std::uint64_t now, Index index, std::vector<Member> members);
   Update lost(std::uint64_t now, ServerId peer);  // the connection to it has ended: most likely it has
   // The oldest `writes` of those on their way (an update's entries are one) are durable.
   Update written(std::uint64_t now, std::size_t writes);
@@ -100,6 +107,7 @@ class Core {
   Index match_index(ServerId id) const;           // leader: stored there; 0 for an unknown server
   bool rebuilding() const { return !rebuild_from_.empty(); }
   const std::vector<Member>& rebuild_from() const { return rebuild_from_; }
+  Index rebuild_index() const { return rebuild_index_; }
   bool installing() const { return installing_; }
   std::uint64_t next_timeout() const { return deadline_; }
   const EntryCache& log() const { return log_; }
@@ -199,6 +207,7 @@ class Core {
 
   // While rebuilding.
   std::vector<Member> rebuild_from_;
+  Index rebuild_index_ = 0;
   std::vector<ServerId> told_term_;
   std::uint64_t first_asked_ = 0;  // 0: not yet
   Index rebuild_to_ = 0;           // this term's leader may count on us for entries up to here

@@ -32,7 +32,11 @@ bool Core::contradicts(Index index, Term term) const {
 
 Result<Update> Core::receive(std::uint64_t now, ServerId from, Append append) {
   now_ = now;
-  if (!knows_term()) return take();
+  if (!knows_term()) {
+    // All the servers that this one remembers may have been replaced.
+    if (find_member(rebuild_from_, from) == nullptr) send(from, kTermQuestion);
+    return take();
+  }
   if (append.term < term_) {  // it will see that it leads no more
     send(from, AppendResult{term_, append.prev_index, append.prev_index == 0 ? 0 : append.prev_index - 1,
                             log_.last(), false});

@@ -4,6 +4,7 @@
 
 #include "core.h"
 #include "mk/base/assert.h"
+#include "mk/quorum/witness.h"
 
 namespace mk::quorum {
 namespace {
@@ -194,9 +195,10 @@ Result<Update> Core::transfer(std::uint64_t now, ServerId to) {
   if (role_ != Role::kLeader || transferee_ != 0)
     return Error(Reason::kServiceUnavailable, "this server is not the leader");
   const Follower* best = nullptr;
+  const auto rank = [](const Follower& each) { return std::pair(!is_witness(each.id), each.match); };
   for (const Follower& each : followers_) {
     const bool fits = is_voter(members(), each.id) && (to == 0 || to == each.id);
-    if (fits && (best == nullptr || each.match > best->match)) best = &each;
+    if (fits && (best == nullptr || rank(each) > rank(*best))) best = &each;
   }
   if (best == nullptr && to == 0) return Error(Reason::kInvalid, "there is no other voter");
   if (best == nullptr) return Error(Reason::kNotFound, "no such voter");

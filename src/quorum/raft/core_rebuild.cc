@@ -6,12 +6,24 @@
 // the one in which it last voted, and it does not vote until it again has all that it may have acknowledged.
 namespace mk::quorum {
 
-// Term 1 has no election, so this request only makes a server tell its term. Earlier releases would answer a
-// pre-vote with the term of the request.
 void Core::ask_for_terms() {
   if (first_asked_ == 0) first_asked_ = now_;
   for (const Member& member : rebuild_from_)
-    if (member.peer.id != options_.id) send(member.peer.id, VoteRequest{1, 0, 0, false, false});
+    if (member.peer.id != options_.id) send(member.peer.id, kTermQuestion);
+}
+
+// A server that is not in a committed membership can win no later election, and a majority of that membership
+// knows a term at least as high as any that it won before. Its answer is therefore not needed.
+Update Core::learn_members(std::uint64_t now, Index index, std::vector<Member> members) {
+  now_ = now;
+  if (!rebuilding() || knows_term() || index <= rebuild_index_ ||
+      find_member(members, options_.id) == nullptr)
+    return take();
+  rebuild_from_ = std::move(members);
+  rebuild_index_ = index;
+  out_.members_changed = true;
+  ask_for_terms();
+  return take();
 }
 
 void Core::note_term_of(ServerId peer) {

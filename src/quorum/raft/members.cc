@@ -54,6 +54,10 @@ std::size_t count_voters(const std::vector<Member>& members) {
   return static_cast<std::size_t>(std::count_if(members.begin(), members.end(), votes));
 }
 
+bool has_other_voters(const std::vector<Member>& members, ServerId self) {
+  return count_voters(members) > (is_voter(members, self) ? 1U : 0U);
+}
+
 bool is_voter(const std::vector<Member>& members, ServerId id) {
   const Member* member = find_member(members, id);
   return member != nullptr && member->role == Member::Role::kVoter;

@@ -18,6 +18,7 @@ inline constexpr std::size_t kMembersMax = 64;  // voters and learners
 
 const Member* find_member(const std::vector<Member>& members, ServerId id);
 std::size_t count_voters(const std::vector<Member>& members);
+bool has_other_voters(const std::vector<Member>& members, ServerId self);
 bool is_voter(const std::vector<Member>& members, ServerId id);
 
 // Do most voters `agree`?

@@ -92,6 +92,12 @@ template <class Fields, class M>
 void fields(Fields&& f, M&& m, const SnapshotHave*) {
   f.number(m.id), f.number(m.offset), f.flag(m.gap);
 }
+template <class Fields, class M>
+void fields(Fields&& f, M&& m, const CommittedMembers*) {
+  f.number(m.index), f.shared(m.members);
+}
+template <class Fields, class M>
+void fields(Fields&&, M&&, const StateRequest*) {}
 
 void write(std::string& out, const Append& append) {
   for (const std::uint64_t number : {append.term, append.prev_index, append.prev_term, append.commit})
@@ -160,7 +166,12 @@ bool makes_sense(const M&) {
 }
 
 constexpr std::size_t kKinds = std::variant_size_v<Message>;
-constexpr std::size_t kFirstOfSnapshots = kKinds - 3;
+constexpr std::size_t kFirstOfSnapshots = 12, kLastOfSnapshots = 14;
+static_assert(std::is_same_v<std::variant_alternative_t<kFirstOfSnapshots, Message>, SnapshotBegin>);
+
+Channel channel_of(std::size_t kind) {
+  return kind >= kFirstOfSnapshots && kind <= kLastOfSnapshots ? Channel::kSnapshot : Channel::kRaft;
+}
 
 template <std::size_t kKind = 0>
 bool read_kind(std::size_t kind, WireReader& in, Message& out) {
@@ -177,8 +188,7 @@ bool read_kind(std::size_t kind, WireReader& in, Message& out) {
 
 SharedBytes encode_message(const Message& message) {
   std::string out;
-  const bool snapshots = message.index() >= kFirstOfSnapshots;
-  out.push_back(static_cast<char>(snapshots ? Channel::kSnapshot : Channel::kRaft));
+  out.push_back(static_cast<char>(channel_of(message.index())));
   put_number(out, kFormatVersion);
   put_number(out, message.index());
   const auto write_it = [&out](const auto& it) { write(out, it); };
@@ -194,7 +204,7 @@ Result<Message> decode_message(std::string_view frame) {
   if (in.number() != kFormatVersion) return malformed;
   const std::uint64_t kind = in.number();
   if (!in.good() || kind >= kKinds) return malformed;
-  if (channel != (kind >= kFirstOfSnapshots ? Channel::kSnapshot : Channel::kRaft)) return malformed;
+  if (channel != channel_of(kind)) return malformed;
   Message message;
   if (!read_kind(kind, in, message)) return malformed;
   return message;

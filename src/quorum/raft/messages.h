@@ -101,9 +101,19 @@ struct SnapshotHave {
   bool gap = false;                  // what came was not what follows: send again from here
 };
 
+// Release v1.37.3+mk.1 drops the following kinds as malformed.
+// The answer to a server that has lost its log and asks for the term: the committed membership (members.h).
+struct CommittedMembers {
+  Index index = 0;
+  SharedBytes members;
+};
+// A follower that has its log but no state asks the leader for a snapshot.
+struct StateRequest {};
+
+// A kind's position here is its number in a frame.
 using Message = std::variant<VoteRequest, VoteResult, Append, AppendResult, TimeoutNow, Probe, ProbeResult,
                              ReadRequest, ReadResult, ControlRequest, ControlResult, Removed, SnapshotBegin,
-                             SnapshotChunk, SnapshotHave>;
+                             SnapshotChunk, SnapshotHave, CommittedMembers, StateRequest>;
 
 inline constexpr std::size_t kFrameMax = 16 << 20;
 inline constexpr std::size_t kEntriesMax = 4096;  // of one Append

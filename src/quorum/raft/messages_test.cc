@@ -47,7 +47,9 @@ std::vector<Message> one_of_each() {
           Removed{12},
           SnapshotBegin{8, 7, 44, 7, 1 << 30},
           SnapshotChunk{8, 65536, 0xdeadbeef, "bytes"},
-          SnapshotHave{8, 65541, true}};
+          SnapshotHave{8, 65541, true},
+          CommittedMembers{12, SharedBytes(std::string("servers"))},
+          StateRequest{}};
 }
 
 }  // namespace

@@ -205,7 +205,8 @@ void Node::finish(Update update) {
     const SharedBytes frame = encode_message(outgoing.message);
     for (const ServerId to : outgoing.to) doors_.links.send(to, frame);
   }
-  for (const ServerId to : update.behind) snapshots_out_.want(to);
+  if (!lacks_state_)
+    for (const ServerId to : update.behind) snapshots_out_.want(to);
   if (update.install_snapshot) snapshots_in_.install();
   if (!update.committed.empty()) deliver(std::move(update.committed));
   if (!closed_) watch_role();
@@ -216,6 +217,7 @@ void Node::send(ServerId to, const Message& message) {
 }
 
 void Node::deliver(std::vector<LogEntry> entries) {
+  if (lacks_state_) return evict();  // restored() takes them from the log
   std::erase_if(entries, [](const LogEntry& entry) { return entry.kind == LogEntry::Kind::kBarrier; });
   if (entries.empty()) return;
   delivered_ = entries.back().index;
@@ -243,10 +245,25 @@ void Node::installed(const store::Applied& applied, std::vector<Member> members)
     if (!node || node->closed_ || node->failed_) return;
     node->enqueue([raw = node.get(), applied, held] {
       raw->delivered_ = raw->trimmed_ = applied.index;
+      raw->lacks_state_ = false;
       raw->member_ = find_member(held, raw->id()) != nullptr;
       raw->carry_out(raw->core_.snapshot_installed(raw->now_ms(), applied.index, applied.term, held,
                                                    applied.membership_index));
     });
+  });
+}
+
+void Node::restored(const store::Applied& applied, std::vector<Member> members) {
+  enqueue([this, index = applied.index, held = std::move(members)] {
+    snapshots_in_.close();
+    lacks_state_ = false;
+    delivered_ = index;
+    member_ = find_member(held, id()) != nullptr;
+    std::vector<LogEntry> entries;
+    for (Index next = index + 1; next <= core_.commit_index(); ++next)
+      entries.push_back(core_.log().at(next));
+    deliver(std::move(entries));
+    if (!closed_) watch_role();
   });
 }
 
@@ -255,6 +272,11 @@ void Node::evict() {
   const EntryCache& log = core_.log();
   const std::size_t limit = members().size() <= 1 ? options_.cache_bytes / 8 : options_.cache_bytes;
   if (log.bytes() <= limit) return;
+  if (lacks_state_) {  // the snapshot that it waits for needs the entries after it
+    if (log.bytes() > 4 * limit && !snapshots_in_.installing())
+      core_.forget(log.base_for(3 * limit, std::min(core_.commit_index(), core_.stored_index())));
+    return;
+  }
   Index most = std::min(delivered_, core_.stored_index());  // a follower delivers what it has yet to store
   if (log.bytes() <= 4 * limit) most = std::min(most, snapshots_out_.pinned());
   core_.forget(log.base_for(limit - limit / 4, most));
@@ -284,6 +306,8 @@ void Node::watch_role() {
   if (const ServerId now = core_.leader(); now != 0 && now != last_leader_) {
     ++leader_changes_;
     last_leader_ = now;
+    next_state_request_ = {};
+    request_state();
   }
   if (core_.role() != last_role_) {
     last_role_ = core_.role();
@@ -298,7 +322,7 @@ void Node::watch_role() {
     handlers_.role_changed(false);
     if (closed_) return;
   }
-  if (core_.leads() && !leading_) {
+  if (core_.leads() && !leading_ && !lacks_state_) {
     leading_ = true;
     led_term_ = core_.term();
     reads_.role_changed();
@@ -319,6 +343,7 @@ Status Node::status() const {
   out.last_term = core_.log().term_of(out.last_index);
   out.leading = leading_;
   out.rebuilding = core_.rebuilding();
+  out.lacks_state = lacks_state_;
   out.members = members();
   return out;
 }
@@ -327,6 +352,7 @@ Figures Node::figures() const {
   Figures out;
   out.leader_changes = leader_changes_;
   out.proposals = proposals_;
+  out.stored = core_.stored_index();
   out.log_full = !log_->has_space();
   if (!leading_) return out;
   for (const Member& member : members()) {

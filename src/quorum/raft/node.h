@@ -6,6 +6,7 @@
 
 #include "changes.h"
 #include "core.h"
+#include "hand_over.h"
 #include "log/log_writer.h"
 #include "mk/rt/group.h"
 #include "mk/rt/loop.h"
@@ -44,11 +45,14 @@ class Node : public std::enable_shared_from_this<Node> {
   void fail(Error error);
   // The state is a received snapshot now; the log follows.
   void installed(const store::Applied& applied, std::vector<Member> members);
+  // The same for a server that lacked its state, and whose log continues from the snapshot.
+  void restored(const store::Applied& applied, std::vector<Member> members);
 
   std::uint64_t now_ms() const;
   bool closed() const { return closed_; }
   bool leading() const { return leading_; }
   bool leads_alone() const;
+  bool lacks_state() const { return lacks_state_; }
   ServerId id() const { return options_.id; }
   Index delivered() const { return delivered_; }
   bool heard_lately(ServerId peer) const;  // within some heartbeats
@@ -93,6 +97,8 @@ class Node : public std::enable_shared_from_this<Node> {
   void receive(ServerId from, TimeoutNow& timeout);
   void receive(ServerId from, ReadRequest& request);
   void receive(ServerId from, Removed& removed);
+  void receive(ServerId from, CommittedMembers& committed);
+  void receive(ServerId from, StateRequest& request);
   void receive(ServerId from, VoteResult& it) { carry_out(core_.receive(now_ms(), from, it)); }
   void receive(ServerId from, Probe& it) { reads_.receive(from, it); }
   void receive(ServerId from, ProbeResult& it) { reads_.receive(from, it); }
@@ -102,10 +108,13 @@ class Node : public std::enable_shared_from_this<Node> {
   void receive(ServerId from, SnapshotBegin& it) { snapshots_in_.receive(from, it); }
   void receive(ServerId from, SnapshotChunk& it) { snapshots_in_.receive(from, it); }
   void receive(ServerId from, SnapshotHave& it) { snapshots_out_.receive(from, it); }
+  bool prepare_witness(ServerId witness);
+  void request_state();
   bool tell_removed(ServerId from);
   void leave();
   static rt::Task<> run_ticks(std::shared_ptr<Node> node);
   rt::Duration next_tick() const;
+  rt::Duration until_election() const;
   void tick();
 
   Doors doors_;
@@ -117,6 +126,7 @@ class Node : public std::enable_shared_from_this<Node> {
   Changes changes_;
   SnapshotsOut snapshots_out_;
   SnapshotsIn snapshots_in_;
+  HandOver hand_over_{*this};
   std::unique_ptr<store::Worker> file_worker_;
   rt::Group tasks_;
 
@@ -130,6 +140,8 @@ class Node : public std::enable_shared_from_this<Node> {
 
   Index delivered_ = 0;  // to handlers_.committed
   Index proven_ = 0, trimmed_ = 0;
+  bool lacks_state_ = false;  // as in Raft::Start
+  rt::MonoTime next_state_request_;
 
   std::uint64_t leader_changes_ = 0, proposals_ = 0;
   ServerId last_leader_ = 0;

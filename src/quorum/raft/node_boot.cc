@@ -32,6 +32,7 @@ Result<Core::Start> Node::prepare(Raft::Start start) {
   from.term = log.term;
   from.vote = log.vote;
   from.rebuild_from = std::move(start.rebuild_from);
+  from.rebuild_index = start.rebuild_index;
   if (from.term < start.applied_term) {
     if (from.term != 0 || !log.entries.empty())
       return Error(Reason::kInternalError,
@@ -76,8 +77,9 @@ void Node::found(Core::Start& from, const std::vector<Member>& founders) {
 }
 
 Result<void> Node::boot(Raft::Start start) {
+  lacks_state_ = start.lacks_state;
   MK_ASSIGN(Core::Start from, prepare(std::move(start)));
-  delivered_ = from.applied;
+  delivered_ = lacks_state_ ? 0 : from.applied;
   trimmed_ = from.base;
   member_ = find_member(from.members, id()) != nullptr;
   auto first = std::make_shared<Update>(core_.start(now_ms(), std::move(from)));

@@ -2,6 +2,7 @@
 
 #include "members.h"
 #include "mk/base/log.h"
+#include "mk/quorum/witness.h"
 #include "node.h"
 
 namespace mk::quorum {
@@ -40,7 +41,37 @@ void Node::receive(ServerId from, VoteRequest& request) {
   // Not known to us is not yet removed (we may be behind): told, and answered by Raft's own rules, unless we
   // lead.
   if (tell_removed(from) && core_.role() == Core::Role::kLeader) return;
+  if (request.term == kTermQuestion.term && !request.pre_vote && !core_.members_uncommitted() &&
+      !members().empty())
+    send(from, CommittedMembers{core_.members_index(), encode_members(members())});
   carry_out(core_.receive(now_ms(), from, request));
+}
+
+void Node::receive(ServerId, CommittedMembers& committed) {
+  if (auto members = decode_members(committed.members.view()); members.ok())
+    carry_out(core_.learn_members(now_ms(), committed.index, std::move(*members)));
+}
+
+void Node::request_state() {
+  const rt::MonoTime now = doors_.clock.mono();
+  if (!lacks_state_ || snapshots_in_.installing() || now < next_state_request_) return;
+  next_state_request_ = now + options_.timing.election;
+  send(core_.leader(), StateRequest{});
+}
+
+void Node::receive(ServerId from, StateRequest&) {
+  if (leading_ && find_member(members(), from) != nullptr) snapshots_out_.want(from);
+}
+
+// Entries from before a witness joined may hold Secrets in plain text. The leader forgets them, so that an
+// empty witness begins with a snapshot. False: that is not possible yet.
+bool Node::prepare_witness(ServerId witness) {
+  const Index joined = core_.committed_members_index();
+  if (find_member(core_.committed_members(), witness) == nullptr || lacks_state_ ||
+      joined > std::min(delivered_, core_.stored_index()))
+    return false;
+  if (joined > core_.log().base()) core_.forget(joined);
+  return true;
 }
 
 void Node::receive(ServerId from, Append& append) {
@@ -56,6 +87,7 @@ void Node::receive(ServerId from, Append& append) {
 }
 
 void Node::receive(ServerId from, AppendResult& result) {
+  if (is_witness(from) && result.log_last == 0 && !prepare_witness(from)) return;
   if (result.term == core_.term() && result.log_last < core_.match_index(from))
     kLog.error("a server has lost log entries that it had stored; check its disk", "server", from, "has",
                result.log_last, "had", core_.match_index(from));
@@ -64,7 +96,7 @@ void Node::receive(ServerId from, AppendResult& result) {
 }
 
 void Node::receive(ServerId from, TimeoutNow& timeout) {
-  if (log_->has_space()) carry_out(core_.receive(now_ms(), from, timeout));
+  if (log_->has_space() && !lacks_state_) carry_out(core_.receive(now_ms(), from, timeout));
 }
 
 void Node::receive(ServerId from, ReadRequest& request) {
@@ -82,7 +114,9 @@ bool Node::tell_removed(ServerId from) {
 
 void Node::receive(ServerId, Removed& removed) {
   // Only what is newer than all we know: a server that is behind may not have heard yet that we were added.
-  if (removed.members_index > core_.members_index() && find_member(members(), id()) != nullptr) leave();
+  const bool was_member =
+      find_member(members(), id()) != nullptr || find_member(core_.rebuild_from(), id()) != nullptr;
+  if (was_member && removed.members_index > std::max(core_.members_index(), core_.rebuild_index())) leave();
 }
 
 void Node::leave() {
@@ -109,21 +143,27 @@ rt::Duration Node::next_tick() const {
   const rt::Duration soon = options_.timing.heartbeat / 4;
   if (reads_.lately()) return 2 * soon;  // asks again if a frame was lost
   if (core_.role() == Core::Role::kLeader) return options_.timing.heartbeat;
-  const std::uint64_t now = now_ms(), timeout = core_.next_timeout();
-  return std::max<rt::Duration>(soon, std::chrono::milliseconds(timeout > now ? timeout - now : 0));
+  return std::max<rt::Duration>(soon, until_election());
+}
+
+rt::Duration Node::until_election() const {
+  using std::chrono::milliseconds;
+  return milliseconds(core_.next_timeout()) - milliseconds(now_ms()) + hand_over_.election_delay();
 }
 
 void Node::tick() {
   tick_queued_ = false;
   reads_.tick();
   changes_.tick();
+  request_state();
   const bool leader = core_.role() == Core::Role::kLeader;
   // One that could not write what it would have to as a leader does not stand for it; nor one that was
   // removed.
-  if (!leader && (removed_ || !log_->has_space())) return;
+  if (!leader && (removed_ || !log_->has_space() || until_election() > rt::Duration::zero())) return;
   const rt::MonoTime now = doors_.clock.mono();
   if (leader && now - heartbeat_ < options_.timing.heartbeat) return;
   heartbeat_ = now;
+  hand_over_.tick();
   carry_out(core_.tick(now_ms()));
 }
 

@@ -46,6 +46,10 @@ class Raft {
     std::vector<Member> members;  // as of the state (or the founders of a new cluster)
     Index members_index = 0;
     std::vector<Member> rebuild_from;  // as in Core::Start
+    Index rebuild_index = 0;
+    // The state is empty and the log, which is intact, begins later. `applied` and `members` then describe
+    // the log's base. The server votes and stores entries, and `committed` begins after `install_snapshot`.
+    bool lacks_state = false;
   };
 
   virtual ~Raft() = default;
@@ -61,8 +65,8 @@ class Raft {
 
   // A linearizable read point, from any server: once `committed` has delivered this index, the state is at
   // least as new as every write acknowledged before the call. One probe of a quorum serves all callers
-  // waiting (ReadIndex, Ongaro's thesis 6.4). kServiceUnavailable without a quorum within the election
-  // timeout.
+  // waiting (ReadIndex, Ongaro's thesis 6.4). kServiceUnavailable without a quorum within three election
+  // timeouts.
   virtual rt::Task<Result<Index>> read_index() = 0;
 
   virtual void send_front(ServerId to, SharedBytes frame) = 0;

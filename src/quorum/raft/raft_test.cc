@@ -88,7 +88,7 @@ TEST_CASE("without a quorum nothing is acknowledged and reads are refused in tim
   REQUIRE(cluster.propose(leader, "alone"));
   const rt::MonoTime begun = cluster.clock.mono();
   CHECK(cluster.outcome(leader.raft->read_index()).error().is(Reason::kServiceUnavailable));
-  CHECK(cluster.clock.mono() - begun <= 600ms);
+  CHECK(cluster.clock.mono() - begun <= 1600ms);
   cluster.run(2s);
   CHECK_FALSE(leader.leading);
   CHECK(cluster.acknowledged.size() == acknowledged);

@@ -4,6 +4,12 @@
 #include "node.h"
 
 namespace mk::quorum {
+namespace {
+
+// A read may wait for two round trips, and the only other voter may be a distant witness.
+constexpr int kElectionsPerRead = 3;
+
+}  // namespace
 
 // Numbers go on from anywhere: an answer to this server's last life must not be one to this.
 Reads::Reads(Node& node) : node_(node), number_(node.random().next() >> 32) {}
@@ -13,7 +19,8 @@ void Reads::ask(Answer answer) {
   const bool resting = !lately();
   asked_since_tick_ = true;
   if (resting) node_.wake();
-  waiting_.push_back(Waiting{std::move(answer), node_.clock().mono() + node_.timing().election});
+  waiting_.push_back(
+      Waiting{std::move(answer), node_.clock().mono() + kElectionsPerRead * node_.timing().election});
   node_.schedule();
 }
 

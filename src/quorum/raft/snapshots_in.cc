@@ -14,6 +14,11 @@ constexpr mk::Log kLog("raft");
 
 void SnapshotsIn::close() {
   incoming_.reset();
+  restoring_ = false;
+}
+
+bool SnapshotsIn::installing() const {
+  return restoring_ || node_.core().installing();
 }
 
 std::string SnapshotsIn::path() const {
@@ -23,7 +28,8 @@ std::string SnapshotsIn::path() const {
 void SnapshotsIn::receive(ServerId from, const SnapshotBegin& begin) {
   if (begin.term < node_.core().term()) return;
   // What it holds is here already, or is just being put in place: nothing need be sent.
-  const bool superfluous = begin.index <= node_.core().commit_index() || node_.core().installing();
+  const bool superfluous =
+      (begin.index <= node_.core().commit_index() && !node_.lacks_state()) || installing();
   if (superfluous) return node_.send(from, SnapshotHave{begin.id, begin.size});
   if (incoming_ && incoming_->from == from && incoming_->begin.id == begin.id && !incoming_->broken) {
     incoming_->begin.term = begin.term;
@@ -54,7 +60,7 @@ void SnapshotsIn::open(std::shared_ptr<Incoming> incoming) {
 
 void SnapshotsIn::receive(ServerId from, const SnapshotChunk& chunk) {
   if (!incoming_ || incoming_->from != from || incoming_->begin.id != chunk.id || incoming_->broken ||
-      node_.core().installing())
+      installing())
     return;
   const auto incoming = incoming_;
   const bool fits = chunk.offset == incoming->accepted && !chunk.bytes.empty() &&
@@ -101,12 +107,17 @@ void SnapshotsIn::written(const std::shared_ptr<Incoming>& incoming, std::uint64
 }
 
 void SnapshotsIn::finished(const std::shared_ptr<Incoming>& incoming) {
-  if (incoming != incoming_ || node_.core().installing()) return;
+  if (incoming != incoming_ || installing()) return;
   // In one turn: what the leader hears after this says that it is being installed.
   node_.send(incoming->from, SnapshotHave{incoming->begin.id, incoming->written});
   node_.carry_out(node_.core().snapshot_received(node_.now_ms(), incoming->from, incoming->begin));
+  if (installing() || incoming != incoming_) return;
   // Of an older term, or what it holds had come otherwise: the core did not take it.
-  if (!node_.core().installing() && incoming == incoming_) incoming_.reset();
+  const Index index = incoming->begin.index;
+  restoring_ =
+      node_.lacks_state() && index >= node_.core().log().base() && index <= node_.core().commit_index();
+  if (restoring_) return install();
+  incoming_.reset();
 }
 
 void SnapshotsIn::install() {
@@ -131,6 +142,7 @@ rt::Task<> SnapshotsIn::put_in_place(std::shared_ptr<Node> node, std::shared_ptr
   };
   node->file_worker().submit(remove, [] {});
   kLog.info("installed a snapshot from the leader", "id", node->id(), "index", begin.index);
+  if (node->snapshots_in().restoring_) co_return node->restored(*applied, std::move(*members));
   node->installed(*applied, std::move(*members));
 }
 

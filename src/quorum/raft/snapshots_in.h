@@ -17,11 +17,12 @@ class Node;
 class SnapshotsIn {
  public:
   explicit SnapshotsIn(Node& node) : node_(node) {}
-  void close();
+  void close();  // also ends a restore
 
   void receive(ServerId from, const SnapshotBegin& begin);
   void receive(ServerId from, const SnapshotChunk& chunk);
   void install();  // the core says so
+  bool installing() const;
 
  private:
   struct Incoming {
@@ -41,6 +42,7 @@ class SnapshotsIn {
 
   Node& node_;
   std::shared_ptr<Incoming> incoming_;
+  bool restoring_ = false;  // it is installed beside the log, which stays
 };
 
 }  // namespace mk::quorum

@@ -20,6 +20,7 @@ class SnapshotsOut {
   explicit SnapshotsOut(Node& node) : node_(node) {}
   void close();
 
+  bool sends_to(ServerId id) const { return transfers_.contains(id); }
   void want(ServerId to);
   void receive(ServerId from, const SnapshotHave& have);
   // `from` has refused entries, and is not installing: whatever was sent is in place, or lost.

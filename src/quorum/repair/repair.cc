@@ -15,6 +15,7 @@ constexpr mk::Log kLog("quorum");
 struct Assessment {
   std::string damage;  // empty: none
   bool keeps_state = false, keeps_log = false;
+  bool log_is_intact = false;  // but it may begin after `base`
   store::Applied base;  // of the state if it is kept, else of the checkpoint; index 0: there is neither
   Salvage log;
   StoreFiles::Members known;
@@ -45,6 +46,7 @@ Result<Assessment> assess(const StoreFiles& files) {
   if (!out.keeps_state)
     out.base = store::inspect_state_file(files.disk, files.checkpoint()).value_or(store::Applied());
   out.log = salvage_log(files.disk, options, out.base.index, out.base.term);
+  out.log_is_intact = opened.ok() && log.base_index > 0;
   out.keeps_log = opened.ok() && log.base_index <= out.base.index && log.base_index + log.entries.size() > 0;
   out.known.take_if_newer(out.log.membership.index, out.log.membership.data.view());
   return out;
@@ -108,12 +110,18 @@ Result<void> repair_store(const StoreFiles& files, ServerId self, const std::str
   MK_ASSIGN(Assessment found, assess(files));
   if (found.damage.empty()) return ok();
   const auto& members = found.known.members;
-  const bool has_peers = count_voters(members) > (is_voter(members, self) ? 1u : 0u);
+  const bool has_peers = has_other_voters(members, self);
   std::string outcome;
   if (accepted == AcceptedLoss::kEverything) {
     outcome = "A snapshot replaces the store.";
   } else if (found.keeps_log || (found.log.is_complete && found.reached() > 0)) {
     outcome = "The server rebuilds the store from its own files, without loss.";
+  } else if (accepted == AcceptedLoss::kNone && has_peers && found.log_is_intact) {
+    outcome = "The server keeps its log and its vote, and gets the state from the leader.";
+    MK_TRY(files.write_members(files.members(), found.known));
+    MK_TRY(files.remove(files.checkpoint()));
+    found.keeps_log = true;
+    found.base = {};
   } else if (accepted == AcceptedLoss::kNone && has_peers) {
     outcome =
         "The server rebuilds the store from the other servers, and does not vote until it has caught up.";

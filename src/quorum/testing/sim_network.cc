@@ -34,6 +34,7 @@ struct Net {
   std::map<ServerId, std::weak_ptr<Endpoint>> endpoints;
   std::map<Pair, Wire> wires;
   std::set<Pair> cuts;
+  std::map<ServerId, rt::Duration> extra_delays;
   std::set<ServerId> known;
   std::function<bool(ServerId, ServerId, SharedBytes)> filter;
   std::uint64_t frames = 0, bytes = 0;
@@ -70,6 +71,7 @@ void transmit(const std::shared_ptr<Net>& net, ServerId from, ServerId to, Share
   if (net->loses(from, to, frame) || wire.queued + frame.size() > faults.queue_max) return;
   const auto span = static_cast<std::uint64_t>((faults.longest - faults.shortest).count()) + 1;
   rt::Duration delay = faults.shortest + rt::Duration(static_cast<std::int64_t>(net->random.below(span)));
+  delay += net->extra_delays[from] + net->extra_delays[to];
   rt::MonoTime arrives = net->clock.mono() + delay;
   if (faults.bytes_per_second > 0) {
     const auto nanoseconds = frame.size() * 1'000'000'000 / faults.bytes_per_second;
@@ -115,6 +117,7 @@ class Network : public SimNetwork {
 
   std::unique_ptr<Links> attach(ServerId id) override { return std::make_unique<SimLinks>(net_, id); }
   void set_faults(Faults faults) override { net_->faults = faults; }
+  void set_extra_delay(ServerId id, rt::Duration delay) override { net_->extra_delays[id] = delay; }
   void cut(ServerId from, ServerId to) override { net_->cuts.insert({from, to}); }
   void isolate(ServerId id) override {
     for (const ServerId other : net_->known) {
