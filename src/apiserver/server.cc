@@ -387,7 +387,8 @@ BootstrapOptions Server::bootstrap_options() {
   out.pod_network = options_.pod_network;
   // Once a start: whoever deletes the Service to make another one is not hindered.
   if (!in_place_ && options_.creates_dns_service) out.cluster_dns = options_.cluster_dns;
-  const auto servers = options_.servers != nullptr ? options_.servers->list() : std::vector<ServerInfo>();
+  auto servers = options_.servers != nullptr ? options_.servers->list() : std::vector<ServerInfo>();
+  std::erase_if(servers, [](const ServerInfo& server) { return server.witness; });
   out.unready = unready_addresses(
       servers, cacher_.get(api::resources::kEndpointSlices, api::Key("default", "kubernetes")));
   for (const auto& server : servers) {

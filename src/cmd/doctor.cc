@@ -6,6 +6,7 @@
 #include "mk/base/terminal_text.h"
 #include "mk/cmd/verbs.h"
 #include "mk/doctor/doctor.h"
+#include "mk/instance/witness_files.h"
 #include "mk/node/health.h"
 #include "protections.h"
 #include "usage.h"
@@ -47,7 +48,7 @@ void add_machines(const AdminFlags& flags, doctor::Cluster& cluster) {
     add(doctor::findings_json(node::examine_machine(flags.options())));
   const auto& servers = api::list(cluster.lists["servers"], "items");
   for (const api::Json& server : servers) {
-    if (servers.size() == 1 || !api::flag(server, "reachable")) continue;
+    if (servers.size() == 1 || !api::flag(server, "reachable") || api::flag(server, "witness")) continue;
     const std::string url = "https://" + std::string(api::str(server, "apiAddress"));
     const auto health = ask_server(flags.kubeconfig(), Question{"GET", doctor::kHealthPath, "", 10, url});
     if (health.ok())
@@ -66,8 +67,10 @@ int doctor(std::vector<std::string> arguments) {
   const auto read = flags.read(std::move(arguments));
   if (!read.ok() || flags.wants_help() || !flags.positional().empty()) return show_usage(kUsage, flags, read);
   const std::string& data = flags.options().data_dir;
-  const bool is_agent = file_exists(data + "/agent") && !file_exists(data + "/server") &&
-                        !flags.flags().is_named("kubeconfig") && !file_exists(flags.kubeconfig());
+  const bool has_no_api = instance::is_witness_directory(flags.options().paths()) ||
+                          (file_exists(data + "/agent") && !file_exists(data + "/server"));
+  const bool is_agent =
+      has_no_api && !flags.flags().is_named("kubeconfig") && !file_exists(flags.kubeconfig());
   if (is_agent)
     std::fputs("mk doctor: only this machine is examined; run it on a server for the cluster\n", stderr);
   doctor::Cluster cluster = is_agent ? doctor::Cluster() : read_cluster(flags.kubeconfig());

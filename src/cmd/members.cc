@@ -31,6 +31,7 @@ std::optional<Question> question_of(const std::vector<std::string>& words) {
 
 // Each server says its own.
 std::string version_of(const std::string& kubeconfig, const api::Json& server) {
+  if (api::flag(server, "witness")) return "unknown";
   Question question{"GET", "/version"};
   question.server = "https://" + std::string(api::str(server, "apiAddress"));
   question.patience_seconds = 2;
@@ -45,7 +46,8 @@ void print(const std::string& kubeconfig, const api::Json& list) {
     const bool reachable = api::flag(server, "reachable");
     std::printf("%-18s %-8s %-10s %-14s %-24s %s\n", text("id").c_str(), text("role").c_str(),
                 reachable ? "yes" : "no", reachable ? version_of(kubeconfig, server).c_str() : "unknown",
-                text("peerAddress").c_str(), text("apiAddress").c_str());
+                text("peerAddress").c_str(),
+                api::flag(server, "witness") ? "none (witness)" : text("apiAddress").c_str());
     if (reachable)
       for (const auto& problem : api::strings(server, "problems")) std::printf("  ^ %s\n", problem.c_str());
     if (api::flag(server, "differs"))

@@ -154,6 +154,8 @@ void NodeFlags::add_server_flags() {
             "name of the cluster, user and context in that kubeconfig");
   flags_.group("Components", kForServers)
       .boolean("disable-agent", o.disable_agent, "run no pods on this server: it is a control plane only")
+      .boolean("witness", o.witness,
+               "only vote for the quorum of two servers: run no API, controllers or node; needs --join")
       .boolean("disable-scheduler", o.disable_scheduler, "leave scheduling to a scheduler of your own")
       .text("memory-limit", memory_limit_,
             "memory that the server's process may use, for example 512Mi; near it the API answers 429 "
@@ -308,6 +310,7 @@ Result<void> NodeFlags::read(std::vector<std::string> arguments) {
   MK_ASSIGN(options_.memory_limit, parse_memory_limit(memory_limit_));
   for (const auto& flag : flags_.all())
     if (!flag.given.empty()) options_.given.push_back(flag.name);
+  if (options_.witness) options_.disable_agent = true;
   add_credential_arguments();
   if (protect_kernel_defaults_) options_.kubelet_arg.emplace_back("protect-kernel-defaults=true");
   choose_ranges(options_);

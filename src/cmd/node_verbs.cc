@@ -35,8 +35,8 @@ const Usage kCheck{
     "Checks whether this machine can run mk: tests firewall rules and a container, and checks ports, memory, "
     "disk,\n"
     "clock and host name. Suggests commands that fix problems. Exit code 1: a requirement is missing.\n",
-    {"data-dir", "https-listen-port", "kubelet-port", "disable-agent", "join", "node-name", "root-cgroup",
-     "prefer-bundled-bin", "config"}};
+    {"data-dir", "https-listen-port", "kubelet-port", "disable-agent", "witness", "join", "node-name",
+     "root-cgroup", "prefer-bundled-bin", "config"}};
 const Usage kCleanup{
     "cleanup",
     "usage: mk cleanup [flags]\n\n"

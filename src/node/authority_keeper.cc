@@ -96,12 +96,16 @@ rt::Task<> AuthorityKeeper::replace_in_time(std::function<bool()> leads) {
   }
 }
 
-rt::Task<Result<api::Json>> AuthorityKeeper::operate(apiserver::OperationCall call) {
+rt::Task<Result<api::Json>> AuthorityKeeper::operate(apiserver::OperationCall call, bool has_witness) {
   if (call.method != "POST" || !call.rest.empty())
     co_return Error(Reason::kMethodNotAllowed, "CAs are replaced with POST");
   const bool retire = api::flag(call.body, "retire");
   if (retire && files_.ca.older.empty() && !files_.trusts_imported_cas())
     co_return Error(Reason::kConflict, "there is no earlier CA to retire");
+  if (retire && has_witness)
+    co_return Error(Reason::kConflict,
+                    "a witness cannot renew its certificate; remove it with `mk members remove`, "
+                    "retire the earlier CAs, and join it again");
   MK_CO_TRY(co_await replace(retire));
   co_return api::Json(api::JsonObject());
 }

@@ -27,7 +27,7 @@ class AuthorityKeeper {
 
   // POST /mk/v1/authorities: new CAs, which those before them vouch for. With {"retire": true}: those before
   // count no longer, and neither do the client CAs of a migration.
-  rt::Task<Result<api::Json>> operate(apiserver::OperationCall call);
+  rt::Task<Result<api::Json>> operate(apiserver::OperationCall call, bool has_witness);
 
  private:
   rt::Task<> agree();

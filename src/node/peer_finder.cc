@@ -56,7 +56,7 @@ quorum::PeerStatus PeerFinder::own_status() const {
   out.replaced = parts_.replaced.ids;
   out.last_term = store.last_term;
   out.last_index = store.last_index;
-  out.intact = !store.rebuilding;
+  out.intact = !store.rebuilding && !store.lacks_state;
   out.has_leader = store.leader != 0;
   out.connected = parts_.links.connected_peers();
   return out;

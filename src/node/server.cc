@@ -33,10 +33,11 @@
 #include "mk/instance/own_addresses.h"
 #include "mk/instance/process.h"
 #include "mk/instance/server_files.h"
+#include "mk/instance/witness_files.h"
 #include "mk/node/commands.h"
 #include "mk/proxy/virtual_ip.h"
-#include "mk/quorum/cross_thread_store.h"
 #include "mk/quorum/replicated_store.h"
+#include "mk/quorum/witness.h"
 #include "mk/rt/group.h"
 #include "mk/rt/server_process.h"
 #include "mk/snapshots/keeper.h"
@@ -51,6 +52,7 @@
 #include "serving_names.h"
 #include "store_metrics.h"
 #include "token_keeper.h"
+#include "witness.h"
 #include "worker.h"
 
 namespace mk::node {
@@ -180,26 +182,13 @@ Result<void> ServerRole::prepare() {
 
 Result<void> ServerRole::open_store() {
   quorum::Options store;
-  store.dir = instance::store_dir(options_);
-  store.cluster = files_.cluster_id;
-  store.id = files_.server_id;
-  store.disk_reserve = snapshots::kStoreDiskReserve;
   // Who joined another cluster must never found one, whatever its flags say today.
   if (!files_.joined && options_.join.empty())
     store.founders = {quorum::Member{group_->self(), quorum::Member::Role::kVoter}};
-  auto make_worker = [this](const char* name) { return store::make_thread_worker(consensus_.loop(), name); };
-  quorum::Doors dependencies{consensus_.loop(), *process_.clock,       *consensus_.random, disk_,
-                             *group_,           std::move(make_worker)};
-  auto opened = quorum::open_cross_thread_store(process_.loop, consensus_.thread, [&] {
-    auto inner = quorum::open_replicated_store(std::move(dependencies), std::move(store));
-    if (inner.ok()) group_->monitor_health(**inner, disk_, safe_mode_);
-    return inner;
-  });
-  if (!opened.ok())
-    return std::move(opened).error().wrap("cannot use the data directory " + options_.data_dir);
-  store_ = std::move(opened).value();
-  store_->set_failed(end_at_once);
-  group_->attach(*store_);
+  auto in_safe_mode = [this] {
+    return safe_mode_.pauses(kControllersPart) || safe_mode_.pauses(kSchedulerPart);
+  };
+  MK_ASSIGN(store_, group_->open_store(std::move(store), disk_, std::move(in_safe_mode)));
   return ok();
 }
 
@@ -270,7 +259,7 @@ apiserver::ServerOptions ServerRole::server_options() {
     return tokens_.operate(std::move(call));
   };
   out.operations["authorities"] = [this](apiserver::OperationCall call) {
-    return authorities_.operate(std::move(call));
+    return authorities_.operate(std::move(call), quorum::has_witness(store_->status().members));
   };
   out.operations["service-account-keys"] = [this](apiserver::OperationCall call) {
     return account_keys_.operate(std::move(call));
@@ -455,6 +444,7 @@ rt::Task<> ServerRole::stop_store() {
 rt::Task<Result<void>> ServerRole::start_encryption() {
   encrypted_ = std::make_unique<EncryptedStore>(*store_, files_.encryption_key(), end_at_once);
   encryption_ = std::make_unique<Encryption>(process_, *store_, *encrypted_);
+  group_->set_witness_check([this] { return encryption_->protect_secrets(); });
   return encryption_->start(options_.secrets_encryption, options_.secrets_encryption_resources);
 }
 
@@ -548,6 +538,11 @@ Result<void> ServerRole::apply_manifests(client::Client& admin) {
 }  // namespace
 
 int run_server(instance::Options options) {
+  if (const auto kind = instance::check_server_kind(options.paths(), options.witness); !kind.ok()) {
+    std::fprintf(stderr, "mk server: %s\n", kind.error().message().c_str());
+    return 2;
+  }
+  if (options.witness) return run_witness(std::move(options));
   if (options.cluster_reset) return snapshots::reset_cluster(std::move(options));
   if (!options.cluster_reset_restore_path.empty()) {
     std::fputs("mk: --cluster-reset-restore-path needs --cluster-reset\n", stderr);

@@ -9,7 +9,10 @@
 #include "mk/doctor/doctor.h"
 #include "mk/instance/cluster_secrets.h"
 #include "mk/instance/cluster_settings.h"
+#include "mk/quorum/cross_thread_store.h"
 #include "mk/quorum/reset.h"
+#include "mk/quorum/witness.h"
+#include "mk/snapshots/store_recovery.h"
 
 namespace mk::node {
 
@@ -30,7 +33,7 @@ rt::Task<> warn_of_quorum(rt::Clock& clock, const quorum::ReplicatedStore& store
     const auto status = store.status();
     const bool has_two = std::ssize(status.members) - std::ranges::count_if(status.members, is_learner) == 2;
     if (!std::exchange(had_two, has_two) && has_two) kLog.warn(doctor::kTwoServers);
-    leaderless = status.leader == 0 ? leaderless + 1 : 0;
+    leaderless = status.leader == 0 && !status.rebuilding ? leaderless + 1 : 0;
     if (leaderless == 2)
       kLog.error("the cluster has no leader; start the other servers", "last_resort", doctor::kQuorumCure);
   }
@@ -40,14 +43,20 @@ rt::Task<> warn_of_quorum(rt::Clock& clock, const quorum::ReplicatedStore& store
 
 Result<void> check_quorum_without(const std::vector<apiserver::ServerInfo>& servers, std::uint64_t id) {
   int voters = 0, working = 0;
+  bool has_api = false;
   for (const auto& server : servers) {
     if (!server.voter || server.id == id) continue;
     ++voters;
-    if (server.reachable && server.stores) ++working;
+    if (!server.reachable || !server.stores) continue;
+    ++working;
+    has_api = has_api || !server.witness;
   }
   if (voters == 0)
     return Error(Reason::kForbidden, "the last voter cannot be removed: add another one first");
-  if (2 * working > voters) return ok();
+  if (2 * working > voters && has_api) return ok();
+  if (2 * working > voters)
+    return Error(Reason::kForbidden,
+                 "only a witness would be left, which runs no API: add another server first");
   return Error(Reason::kServiceUnavailable,
                "the cluster would have no quorum without this server; start, repair or remove the "
                "unreachable and unhealthy servers first");
@@ -132,6 +141,28 @@ bool ServerGroup::is_member() const {
                      [this](const auto& member) { return member.peer.id == files_.server_id; });
 }
 
+Result<std::unique_ptr<quorum::ReplicatedStore>> ServerGroup::open_store(quorum::Options store,
+                                                                         store::Disk& disk,
+                                                                         std::function<bool()> in_safe_mode) {
+  store.dir = instance::store_dir(options_);
+  store.cluster = files_.cluster_id;
+  store.id = files_.server_id;
+  store.disk_reserve = snapshots::kStoreDiskReserve;
+  auto make_worker = [this](const char* name) { return store::make_thread_worker(consensus_.loop(), name); };
+  quorum::Doors dependencies{consensus_.loop(),     *process_.clock, *consensus_.random, disk, *this,
+                             std::move(make_worker)};
+  auto opened = quorum::open_cross_thread_store(process_.loop, consensus_.thread, [&] {
+    auto inner = quorum::open_replicated_store(std::move(dependencies), std::move(store));
+    if (inner.ok()) monitor_health(**inner, disk, std::move(in_safe_mode));
+    return inner;
+  });
+  if (!opened.ok())
+    return std::move(opened).error().wrap("cannot use the data directory " + options_.data_dir);
+  (*opened)->set_failed(end_at_once);
+  attach(**opened);
+  return opened;
+}
+
 void ServerGroup::attach(quorum::ReplicatedStore& store) {
   store_ = &store;
   store.set_members_changed([this] {
@@ -144,10 +175,7 @@ void ServerGroup::attach(quorum::ReplicatedStore& store) {
 }
 
 void ServerGroup::monitor_health(quorum::ReplicatedStore& store, store::Disk& disk,
-                                 const SafeMode& safe_mode) {
-  auto in_safe_mode = [&safe_mode] {
-    return safe_mode.pauses(kControllersPart) || safe_mode.pauses(kSchedulerPart);
-  };
+                                 std::function<bool()> in_safe_mode) {
   auto changed = [&loop = process_.loop, weak = std::weak_ptr(health_changed_)] {
     loop.post([weak] {
       if (const auto handler = weak.lock(); handler && *handler) (*handler)();
@@ -155,7 +183,7 @@ void ServerGroup::monitor_health(quorum::ReplicatedStore& store, store::Disk& di
   };
   health_ = std::make_unique<HealthMonitor>(
       HealthMonitor::Parts{consensus_.loop(), *process_.clock, files_.server_id, store, links_, disk,
-                           instance::store_dir(options_), in_safe_mode, changed});
+                           instance::store_dir(options_), std::move(in_safe_mode), changed});
   consensus_store_ = &store;
   start_finder();
   // Former members must be able to ask, also while this is the only server.
@@ -258,7 +286,8 @@ std::vector<apiserver::ServerInfo> ServerGroup::list() const {
     apiserver::ServerInfo server;
     server.id = member.peer.id;
     server.peer_address = member.peer.address;
-    server.api_address = api_address(member.peer);
+    server.witness = quorum::is_witness(server.id);
+    if (!server.witness) server.api_address = api_address(member.peer);
     server.voter = !is_learner(member);
     server.leader = member.peer.id == status.leader;
     server.self = server.id == files_.server_id;
@@ -299,8 +328,20 @@ rt::Task<Result<void>> ServerGroup::add(apiserver::ServerInfo server) {
                                              std::to_string(other.id) + "`");
     MK_CO_TRY(co_await store_->remove(other.id));
   }
+  if (quorum::is_witness(server.id) && !find(server.id)) MK_CO_TRY(co_await admit_witness());
   quorum::Peer peer{server.id, server.peer_address};
   co_return co_await store_->add(std::move(peer));
+}
+
+// A leader of an earlier release would send the witness log entries from before Secrets were encrypted.
+rt::Task<Result<void>> ServerGroup::admit_witness() {
+  for (const auto& server : list())
+    if (server.voter && !server.reports_health)
+      co_return Error(Reason::kConflict,
+                      "a witness joins when all servers are reachable and run a release that "
+                      "supports witnesses, which the one at " +
+                          server.peer_address + " does not");
+  co_return co_await prepare_witness_();
 }
 
 rt::Task<Result<void>> ServerGroup::remove(std::uint64_t id) {
@@ -315,7 +356,8 @@ rt::Task<Result<void>> ServerGroup::remove(std::uint64_t id) {
 }
 
 rt::Task<Result<void>> ServerGroup::lead(std::uint64_t id) {
-  return store_->transfer_leadership(id);
+  if (quorum::is_witness(id)) co_return Error(Reason::kInvalid, "a witness cannot be made the leader");
+  co_return co_await store_->transfer_leadership(id);
 }
 
 // By whoever leads, so that it goes on after a change of leader.

@@ -9,7 +9,6 @@
 
 #include "component_thread.h"
 #include "health/health_monitor.h"
-#include "health/safe_mode.h"
 #include "mk/apiserver/servers.h"
 #include "mk/instance/options.h"
 #include "mk/instance/process.h"
@@ -22,7 +21,8 @@
 
 namespace mk::node {
 
-// Fails unless a majority of the voters other than `id` votes and stores entries.
+// Fails unless a majority of the voters other than `id` votes and stores entries, and one of those is no
+// witness.
 Result<void> check_quorum_without(const std::vector<apiserver::ServerInfo>& servers, std::uint64_t id);
 
 // This server among the others: its links, which open when there is somebody to speak to, and what its API
@@ -39,10 +39,15 @@ class ServerGroup : public apiserver::Servers, public quorum::Links {
   Result<void> set_host(std::string host);
   // Those of the files may have changed.
   Result<void> use_certificates();
-  // From here on the store answers for the members; before, only the links work.
-  void attach(quorum::ReplicatedStore& store);
-  // Call it on the consensus thread, with that thread's form of the store, before attach().
-  void monitor_health(quorum::ReplicatedStore& store, store::Disk& disk, const SafeMode& safe_mode);
+  // Opens this server's store on the consensus thread, and returns the main loop's form of it. From here on
+  // the store answers for the members; before, only the links work. The directory and the ids are added to
+  // `store`.
+  Result<std::unique_ptr<quorum::ReplicatedStore>> open_store(quorum::Options store, store::Disk& disk,
+                                                              std::function<bool()> in_safe_mode);
+  // A witness is added only when `prepare` succeeds.
+  void set_witness_check(std::function<rt::Task<Result<void>>()> prepare) {
+    prepare_witness_ = std::move(prepare);
+  }
   void api_started();
   rt::Task<> stop();
 
@@ -72,6 +77,9 @@ class ServerGroup : public apiserver::Servers, public quorum::Links {
   rt::Task<Result<void>> lead(std::uint64_t id) override;
 
  private:
+  void attach(quorum::ReplicatedStore& store);
+  void monitor_health(quorum::ReplicatedStore& store, store::Disk& disk, std::function<bool()> in_safe_mode);
+  rt::Task<Result<void>> admit_witness();
   Result<void> open_links();
   void start_finder();
   rt::Task<> stop_links();
@@ -98,6 +106,7 @@ class ServerGroup : public apiserver::Servers, public quorum::Links {
 
   quorum::ReplicatedStore* store_ = nullptr;
   std::function<void()> changed_;
+  std::function<rt::Task<Result<void>>()> prepare_witness_;
   const std::shared_ptr<std::function<void()>> health_changed_ = std::make_shared<std::function<void()>>();
   std::map<std::uint64_t, api::Json> flags_;
   rt::Event members_changed_;

@@ -6,7 +6,7 @@ using namespace mk;
 
 TEST_CASE("a server may be removed only if a majority of the other voters works") {
   // The first server is removed. "V" is a reachable voter, "v" an unreachable one, "F" one that
-  // stores nothing, and "L" a learner.
+  // stores nothing, "L" a learner, and "W" a witness.
   const auto may_remove = [](std::string_view members) {
     std::vector<apiserver::ServerInfo> servers;
     for (const char each : members) {
@@ -15,9 +15,12 @@ TEST_CASE("a server may be removed only if a majority of the other voters works"
       server.voter = each != 'L';
       server.reachable = each != 'v';
       server.stores = each != 'F';
+      server.witness = each == 'W';
     }
     return node::check_quorum_without(servers, 1).ok();
   };
-  for (const char* members : {"VV", "VVV", "vVV", "LV", "VVVv", "vVVVv", "FVV"}) CHECK(may_remove(members));
-  for (const char* members : {"V", "VL", "VVv", "VVvL", "VVVvv", "VVF"}) CHECK_FALSE(may_remove(members));
+  for (const char* members : {"VV", "VVV", "vVV", "LV", "VVVv", "vVVVv", "FVV", "vVW", "WVV"})
+    CHECK(may_remove(members));
+  for (const char* members : {"V", "VL", "VVv", "VVvL", "VVVvv", "VVF", "VW", "VvW"})
+    CHECK_FALSE(may_remove(members));
 }

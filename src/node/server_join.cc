@@ -47,13 +47,17 @@ rt::Task<Result<void>> fetch_secrets(instance::Process& process, instance::Optio
   const std::string server = options.paths().server();
   if (read_file(server + "/cluster-id").ok() && read_file(server + "/tls/encryption.key").ok())
     co_return ok();
+  MK_CO_ASSIGN(const std::string secrets, co_await request_secrets(process, options));
+  co_return instance::take_secrets(secrets, options);
+}
+
+rt::Task<Result<std::string>> request_secrets(instance::Process& process, const instance::Options& options) {
   if (options.token.empty())
     co_return Error(Reason::kInvalid,
                     "a server that joins needs --token; the first server's file server-token holds it");
   for (;;) {
     auto secrets = co_await ask_secrets(process, options);
-    if (secrets.ok()) co_return instance::take_secrets(*secrets, options);
-    if (!may_pass(secrets.error())) co_return std::move(secrets).error();
+    if (secrets.ok() || !may_pass(secrets.error())) co_return secrets;
     kLog.warn("cannot join yet, will retry", "server", options.join, "error", secrets.error().message());
     co_await process.clock->sleep_for(kRetryAfter);
   }

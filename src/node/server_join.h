@@ -10,6 +10,8 @@ namespace mk::node {
 // Asks options.join for what the cluster's servers share, and keeps it (take_secrets). With a data directory
 // that has it already, asks nobody. Waits for a server that is not there yet.
 rt::Task<Result<void>> fetch_secrets(instance::Process& process, instance::Options& options);
+// The same without keeping anything: the text of share_secrets().
+rt::Task<Result<std::string>> request_secrets(instance::Process& process, const instance::Options& options);
 
 // Asks options.join to take this server in; `admin` is a certificate for system:masters.
 rt::Task<Result<void>> ask_to_be_added(instance::Process& process, const instance::Options& options,

@@ -139,9 +139,14 @@ rt::Task<Result<void>> open_or_restore(instance::Process& process, const instanc
     opened = co_await restore_or_advise(process, options, opened.error().message());
     if (opened.ok()) opened = open();
   }
-  if (opened.ok()) mark_store_created(options.paths());
-  prune_damaged(options.paths().damaged());
+  if (opened.ok()) note_store_opened(options.paths());
+  if (!opened.ok()) prune_damaged(options.paths().damaged());
   co_return opened;
+}
+
+void note_store_opened(const instance::DataDirectory& paths) {
+  mark_store_created(paths);
+  prune_damaged(paths.damaged());
 }
 
 }  // namespace mk::snapshots

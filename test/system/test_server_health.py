@@ -121,28 +121,43 @@ class FullDisk(OnThree):
         self.expect_endpoints(full)
 
 
-class DamagedLeader(unittest.TestCase):
-    def test_it_hands_over_and_the_intact_server_sends_the_state(self):
-        damaged, intact, behind = three(fixture.lab, self.addCleanup, "d")
-        behind.stop()
+class DamagedState(unittest.TestCase):
+    def damage(self, server):
+        """Afterwards its log no longer begins at the first entry, and one bit of its state is flipped."""
         generator = random.Random(1)
-        for number in range(20):  # more than the log keeps for a follower
+        for number in range(36):  # more than the log keeps for a follower, and than it keeps on disk
             value = base64.b64encode(generator.randbytes(700_000)).decode()
             body = {"metadata": {"name": f"large-{number}"}, "binaryData": {"k": value}}
-            eventually(lambda: damaged.api.request("POST", MAPS, body).status in (201, 409))  # noqa: B023
-        eventually(lambda: damaged.host.run(damaged.mk, "snapshot", "save", "--data-dir", damaged.data))  # writes state.db
-        with open(damaged.data + "/server/db/state.db", "r+b") as state:
+            eventually(lambda: server.api.request("POST", MAPS, body).status in (201, 409))  # noqa: B023
+        eventually(lambda: server.host.run(server.mk, "snapshot", "save", "--data-dir", server.data))  # writes state.db
+        with open(server.data + "/server/db/state.db", "r+b") as state:
             self.assertGreater(os.path.getsize(state.name), 5 << 20)  # so the bit is in one of the values
             state.seek(os.path.getsize(state.name) // 3 // 4096 * 4096 + 2000)
             byte = state.read(1)[0]
             state.seek(-1, os.SEEK_CUR)
             state.write(bytes([byte ^ 4]))
+
+    def test_a_leader_hands_over_and_is_repaired_without_costing_the_quorum(self):
+        damaged, intact, behind = three(fixture.lab, self.addCleanup, "d")
+        behind.stop()
+        self.damage(damaged)
         make_leader(damaged)
         behind.begin()
         behind.wait_started(60)
-        eventually(lambda: behind.api.get(MAPS + "/large-19"))
-        if "cannot make a snapshot" in tail(damaged.log):  # unless a busy machine caused an election before
-            eventually(lambda: "its state is damaged" in str(member(intact, damaged).get("problems")))
+        eventually(lambda: behind.api.get(MAPS + "/large-35"))
+        if "cannot make a snapshot" in tail(damaged.log, 1000):  # unless a busy machine caused an election before
+            self.assertEqual(damaged.server.wait(), 1)
+            self.assertIn("the next start repairs it", tail(damaged.log))
+        else:
+            damaged.kill()
+
+        behind.kill()
+        damaged.begin()
+        eventually(lambda: create(intact), 30, "a write while the third server is down")
+        damaged.wait_started(60)
+        eventually(lambda: damaged.api.get(MAPS + "/large-35"))
+        findings = damaged.host.run(damaged.mk, "doctor", "--data-dir", damaged.data, check=False).stdout
+        self.assertIn("keeps its log and its vote", findings)
 
 
 class LeaderInSafeMode(unittest.TestCase):

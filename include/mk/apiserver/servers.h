@@ -25,6 +25,7 @@ struct ServerInfo {
   std::string peer_address, api_address;  // host:port
   bool voter = false, leader = false, reachable = false;
   bool self = false;
+  bool witness = false;  // it has no API, and `api_address` is empty
   // From its health (mk/quorum/health.h): it answers consistent reads; it counts for a quorum.
   bool serves = true, stores = true;
   std::vector<std::string> problems;

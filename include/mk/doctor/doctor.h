@@ -25,7 +25,8 @@ api::JsonArray findings_json(const std::vector<Finding>& findings);
 inline constexpr const char* kHealthPath =
     "/mk/v1/health";  // {"items": findings about that server's machine}
 inline constexpr const char* kTwoServers =
-    "the cluster has two servers, so the loss of either stops all writes; add a third server or remove one";
+    "the cluster has two servers, so the loss of either stops all writes; add a third server or a witness, "
+    "or remove one";
 inline constexpr const char* kQuorumCure =
     "mk server --cluster-reset    # with mk stopped, on a server with an intact store, and only if the "
     "others "

@@ -16,6 +16,8 @@ std::string share_secrets(const ServerFiles& files, const Options& options);
 // its networks into `options`. kConflict when the directory holds another cluster already, kInvalid when
 // flags say something else than the cluster has (check_settings).
 Result<void> take_secrets(const std::string& shared, Options& options);
+// Only `ca`, `peer_ca` and `cluster_id` are set. Nothing is written.
+Result<ServerFiles> read_authorities_and_id(const std::string& shared);
 // At every later start of a server that joined: what its cluster has for settings.
 Result<void> recall_settings(Options& options);
 

@@ -40,6 +40,7 @@ struct Options {
   std::string write_kubeconfig_group;        // "": that of who runs mk
   std::string write_kubeconfig_name = "mk";  // of the cluster, user and context in it
   bool disable_agent = false;
+  bool witness = false;  // only a voter of the store; implies disable_agent
   bool disable_scheduler = false;
   std::size_t memory_limit = 0;          // bytes; 0: that of the cgroup or the machine
   bool console = false;                  // pages for browsers at /console/ of the API

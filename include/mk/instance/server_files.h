@@ -51,6 +51,9 @@ std::string describe_authorities(const Authority& ca, const Authority& peer_ca);
 Result<void> read_authorities(const std::string& description, ServerFiles& files);
 Result<void> keep_authorities(const ServerFiles& files, const std::string& data_dir);
 
+// 48 random bits: servers choose without asking anybody.
+std::uint64_t make_server_id();
+
 // Where a server keeps the cluster's store.
 std::string store_dir(const Options& options);
 // Bytes of the state in it. Asked without opening the file: closing any descriptor of it would end SQLite's

@@ -14,5 +14,7 @@ inline constexpr std::uint64_t kStoreDiskReserve = 12 << 20;
 // accepts the loss, and calls `open` again.
 rt::Task<Result<void>> open_or_restore(instance::Process& process, const instance::Options& options,
                                        std::function<Result<void>()> open);
+// Records that this server has had a store, and deletes the oldest damaged files.
+void note_store_opened(const instance::DataDirectory& paths);
 
 }  // namespace mk::snapshots

@@ -173,7 +173,7 @@ Result<void> Join::check_names(const net::Exchange& exchange, const Applicant& a
   const bool has_own_name = beside && is_node_name_in(own, name);
   if (options_.servers != nullptr)
     for (const auto& server : options_.servers->list())
-      beside |= from == plain_address(host_of(server.api_address));
+      beside |= !server.witness && from == plain_address(host_of(server.api_address));
   const bool may_have_source = beside || !has_address(own, from);
   if (is_name_of_api(name) || (!has_own_name && has_dns_name(own, name)))
     return Error(Reason::kForbidden,

@@ -18,6 +18,7 @@ Json server_json(const ServerInfo& server) {
   out["peerAddress"] = api::text(server.peer_address);
   out["apiAddress"] = api::text(server.api_address);
   out["role"] = server.leader ? "leader" : server.voter ? "voter" : "learner";
+  if (server.witness) out["witness"] = true;
   out["reachable"] = server.reachable;
   out["ready"] = server.serves;
   out["countsForQuorum"] = server.voter && server.stores;

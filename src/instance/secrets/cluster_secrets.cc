@@ -9,6 +9,7 @@
 #include "mk/base/strings.h"
 #include "mk/instance/cluster_settings.h"
 #include "mk/instance/replaced_clusters.h"
+#include "mk/instance/witness_files.h"
 #include "mk/pki/seal.h"
 
 namespace mk::instance {
@@ -61,6 +62,11 @@ struct Shared {
   const Json* settings = nullptr;
 };
 
+std::string given_file(const Shared& shared, std::string_view name) {
+  const auto* found = shared.files->as_object().if_contains(name);
+  return std::string(found != nullptr && found->is_string() ? std::string_view(found->get_string()) : "");
+}
+
 // The cluster's CA as a server has it: `read` gives the content of a file.
 template <class Read>
 Authority authority_of(Read read) {
@@ -85,10 +91,7 @@ Later later_of(const Keys& given, const Keys& present) {
 // CAs and service account keys may have been replaced since one of the two states was written. The later
 // ones stay, so that a restore brings back no retired key. By the name of the file.
 std::map<std::string_view, Later> find_later(const Shared& shared, const std::string& server) {
-  const auto given = [&](const char* name) {
-    const auto* found = shared.files->as_object().if_contains(name);
-    return std::string(found != nullptr && found->is_string() ? std::string_view(found->get_string()) : "");
-  };
+  const auto given = [&](const char* name) { return given_file(shared, name); };
   const auto present = [&](const char* name) { return read_file(server + "/" + name).value_or(""); };
   const Later authorities = later_of(authority_of(given), authority_of(present));
   const Later account_keys = later_of(account_keys_of(given), account_keys_of(present));
@@ -100,6 +103,7 @@ std::map<std::string_view, Later> find_later(const Shared& shared, const std::st
 
 // All of them or, when one is another cluster's, none.
 Result<void> keep_files(const Shared& shared, const Options& options, bool joins) {
+  MK_TRY(check_server_kind(options.paths(), false));
   const std::string server = options.paths().server();
   std::vector<std::pair<SharedFile, std::string>> missing;
   auto later = find_later(shared, server);
@@ -179,6 +183,22 @@ Result<void> take_secrets(const std::string& shared, Options& options) {
   MK_TRY(keep_files(*parsed, options, true));
   take_settings(*parsed->settings, options);
   return ok();
+}
+
+Result<ServerFiles> read_authorities_and_id(const std::string& shared) {
+  MK_ASSIGN(const auto parsed, parse_shared(shared));
+  const auto given = [&parsed](std::string_view name) { return given_file(*parsed, name); };
+  ServerFiles out;
+  out.cluster_id = trim(given(kClusterId));
+  if (!read_authorities(given(kAuthorities), out).ok()) {
+    for (const auto& [name, ca] : {std::pair("tls/ca", &out.ca), std::pair("tls/peer-ca", &out.peer_ca)}) {
+      ca->certificate_pem = given(std::string(name) + ".crt");
+      ca->key_pem = given(std::string(name) + ".key");
+    }
+  }
+  if (out.cluster_id.empty() || !pki::key_matches(out.ca) || !pki::key_matches(out.peer_ca))
+    return Error(Reason::kInvalid, "the server's answer is incomplete; is it of another version?");
+  return out;
 }
 
 Result<void> recall_settings(Options& options) {

@@ -11,8 +11,10 @@
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/instance/key_copies.h"
+#include "mk/instance/witness_files.h"
 #include "mk/pki/token.h"
 #include "mk/quorum/peer_links.h"
+#include "mk/quorum/witness.h"
 
 namespace mk::instance {
 namespace {
@@ -147,13 +149,6 @@ Result<std::string> choose_token(const std::string& path, const std::string& giv
   return is_new ? given : kept;
 }
 
-// 48 random bits: servers choose without asking anybody.
-std::string make_server_id() {
-  std::uint64_t id = 1;
-  for (const char byte : random_bytes(6)) id = id << 8 | static_cast<unsigned char>(byte);
-  return std::to_string((id & ((1ull << 48) - 1)) | 1);
-}
-
 std::string join_token(const pki::KeyPair& ca, const char* user, const std::string& password) {
   pki::JoinToken join;
   join.ca_hash = pki::ca_hash(ca.certificate_pem);
@@ -189,6 +184,12 @@ Result<void> keep_authorities(const ServerFiles& files, const std::string& data_
   }
   update_key_copies(data_dir);
   return ok();
+}
+
+std::uint64_t make_server_id() {
+  std::uint64_t id = 1;
+  for (const char byte : random_bytes(6)) id = id << 8 | static_cast<unsigned char>(byte);
+  return (id & (quorum::kWitnessBit - 1)) | 1;
 }
 
 std::string store_dir(const Options& options) {
@@ -297,6 +298,7 @@ Result<ServerFiles> load_server_files(const Options& options, const std::vector<
     return Error(Reason::kConflict,
                  "it is k3s': `mk migrate --from k3s` takes its cluster over, --data-dir names "
                  "another folder");
+  MK_TRY(check_server_kind(options.paths(), false));
   ServerFiles out;
   MK_ASSIGN(out.token_flag, password_of(options.token));
   MK_ASSIGN(out.agent_token_flag, password_of(options.agent_token));
@@ -322,7 +324,8 @@ Result<ServerFiles> load_server_files(const Options& options, const std::vector<
   Folder tokens(server, now);
   MK_ASSIGN(out.cluster_id, tokens.secret("cluster-id", [] { return random_token(16); }));
   out.joined = read_file(server + "/joined").ok();
-  MK_ASSIGN(const std::string id, tokens.secret("server-id", [] { return make_server_id(); }));
+  MK_ASSIGN(const std::string id,
+            tokens.secret("server-id", [] { return std::to_string(make_server_id()); }));
   out.server_id = static_cast<std::uint64_t>(parse_int(id).value_or(0));
   if (out.server_id == 0)
     return Error(Reason::kInvalid, server + "/server-id does not hold a number; restore it from a backup");

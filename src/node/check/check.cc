@@ -50,17 +50,17 @@ class Check : public instance::OneOff {
         complete &= each.mark != Mark::kMissing;
       }
     };
-    tell(check_programs(instance::runtime_options(options_, "check")));
+    if (!options_.witness) tell(check_programs(instance::runtime_options(options_, "check")));
     const auto settings = instance::check_network(options_);
     if (!settings.ok()) tell({{Mark::kMissing, "settings", settings.error().message(), ""}});
-    if (complete) {
+    if (complete && !options_.witness) {
       const auto families = instance::families_of(settings->cluster);
       for (const auto family : families) tell({check_rules(family)});
       tell({check_network(options_, families)});
       tell(co_await check_containers());
     }
     tell(check_ports(options_));
-    tell(check_room(options_.data_dir));
+    if (!options_.witness) tell(check_room(options_.data_dir));
     tell(
         {check_clock(), check_name(options_.node_name.empty() ? instance::host_name() : options_.node_name)});
     if (is_json_)
@@ -100,7 +100,7 @@ class Check : public instance::OneOff {
 };
 
 int run_check(instance::Options options, bool is_json) {
-  if (::geteuid() == 0) return instance::run_one_off<Check>(std::move(options), is_json);
+  if (::geteuid() == 0 || options.witness) return instance::run_one_off<Check>(std::move(options), is_json);
   std::fputs("mk check: run it as root: it tries a container and firewall rules\n", stderr);
   return 2;
 }

@@ -142,6 +142,7 @@ Finding check_network(const instance::Options& options, const std::vector<IpFami
 }
 
 Findings check_ports(const instance::Options& options) {
+  if (options.witness) return {check_port(options.peer_port, "the other servers", "--peer-port")};
   // Who joins is an agent, as a rule; another server finds its ports as free as the first one did.
   const bool server = options.join.empty();
   Findings out;

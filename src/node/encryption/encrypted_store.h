@@ -19,6 +19,7 @@ class EncryptedStore : public store::Store {
   // Reads the key ring; before anything else.
   rt::Task<Result<void>> load();
   const KeyRing& ring() const { return ring_; }
+  store::Revision ring_revision() const { return ring_revision_; }
   bool has_ring() const { return ring_revision_ != 0; }
   // On every server, also those that others have made.
   void set_ring_changed(std::function<void()> changed) { ring_changed_ = std::move(changed); }

@@ -2,6 +2,7 @@
 
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/quorum/witness.h"
 
 namespace mk::node {
 namespace {
@@ -10,6 +11,12 @@ constexpr Log kLog("node");
 constexpr auto kAgain = std::chrono::seconds(1);
 // Another server may have prepared a write before it saw the new key ring; it gives up after ten seconds.
 constexpr auto kLateWrites = std::chrono::seconds(12);
+
+constexpr const char* kSecrets = "secrets";
+
+bool covers_secrets(const KeyRing& ring) {
+  return ring.covers(std::string(kSecrets) + "/");
+}
 
 }  // namespace
 
@@ -44,8 +51,32 @@ rt::Task<Result<api::Json>> Encryption::operate(apiserver::OperationCall call) {
     co_return Error(Reason::kMethodNotAllowed, "encryption is read with GET and changed with POST");
   MK_CO_TRY(co_await store_.linearize());
   MK_CO_ASSIGN(KeyRing ring, changed(call.body));
+  if (!covers_secrets(ring) && quorum::has_witness(raw_.status().members))
+    co_return Error(Reason::kConflict,
+                    "Secrets stay encrypted while the cluster has a witness; remove the witness first");
   MK_CO_TRY(co_await store_.change_ring(std::move(ring)));
   co_return status();
+}
+
+rt::Task<Result<void>> Encryption::protect_secrets() {
+  MK_CO_TRY(co_await store_.linearize());
+  KeyRing ring = store_.ring();
+  if (ring.rewritten && !covers_secrets(ring)) {
+    kLog.info("enabling the encryption of Secrets, because a witness joins");
+    if (!ring.enabled) ring.resources.clear();
+    ring.resources.emplace_back(kSecrets);
+    ring.enabled = true;
+    if (ring.keys.empty()) ring.rotate(process_.now_seconds());
+    ring.rewritten = false;
+    MK_CO_TRY(co_await store_.change_ring(std::move(ring)));
+  }
+  if (is_settled()) co_return ok();
+  co_return Error(Reason::kConflict, "the servers encrypt all Secrets before a witness may store them");
+}
+
+// No version of an object from before the last change of the ring is left, also in the history.
+bool Encryption::is_settled() const {
+  return store_.ring().rewritten && raw_.compacted() >= store_.ring_revision();
 }
 
 Result<KeyRing> Encryption::changed(const api::Json& request) const {
@@ -83,11 +114,11 @@ api::Json Encryption::status() const {
 
 rt::Task<> Encryption::keep_rewritten() {
   for (;;) {
-    if (!raw_.status().leading || store_.ring().rewritten) {
+    if (!raw_.status().leading || is_settled()) {
       co_await news_.wait();
       continue;
     }
-    const auto done = co_await rewrite();
+    const auto done = co_await (store_.ring().rewritten ? raw_.compact(store_.ring_revision()) : rewrite());
     if (done.ok()) continue;
     kLog.warn("cannot rewrite objects with the new encryption yet, will retry", "error",
               done.error().message());

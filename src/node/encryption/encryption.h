@@ -26,7 +26,11 @@ class Encryption {
   // "resources"}.
   rt::Task<Result<api::Json>> operate(apiserver::OperationCall call);
 
+  // Enables the encryption of Secrets. kConflict until the store holds none in plain text.
+  rt::Task<Result<void>> protect_secrets();
+
  private:
+  bool is_settled() const;
   Result<KeyRing> changed(const api::Json& request) const;
   api::Json status() const;
   rt::Task<> keep_rewritten();

@@ -1,6 +1,6 @@
 #include "health/health_monitor.h"
 
-#include "health/store_failure.h"
+#include "health/server_reports.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 
@@ -54,8 +54,8 @@ rt::Task<> HealthMonitor::run() {
     health_.tick(late);
     announce_changes();
     if (health_.should_restart())
-      exit_after_store_failure(Error(
-          Reason::kInternalError, parts_.store_dir + "/state.db is damaged, and the next start repairs it"));
+      end_at_once(Error(Reason::kInternalError,
+                        parts_.store_dir + "/state.db is damaged, and the next start repairs it"));
     if (const auto to = health_.take_successor(); to != 0) tasks_.spawn("hand over", hand_over(to));
   }
 }

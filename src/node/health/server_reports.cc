@@ -16,8 +16,13 @@ rt::Task<Result<void>> wait_for_quorum(instance::Process& process, quorum::Repli
       co_return known;
     }
     if (!std::exchange(said, true)) {
-      Log("node").warn("waiting for the other servers", "why", known.error().message(), "last_resort",
-                       doctor::kQuorumCure);
+      // A reset is no cure for a server that gets its store from the others.
+      if (const auto status = store.status();
+          status.rebuilding || status.lacks_state || status.members.empty())
+        Log("node").info("waiting for the leader to send the store", "why", known.error().message());
+      else
+        Log("node").warn("waiting for the other servers", "why", known.error().message(), "last_resort",
+                         doctor::kQuorumCure);
       instance::set_health_note(instance::HealthNote::kQuorum, known.error().message());
     }
     co_await process.clock->sleep_for(std::chrono::milliseconds(200));

@@ -72,10 +72,7 @@ StateAuditor::Hooks Front::auditor_hooks() {
 Maintenance::Hooks Front::maintenance_hooks() {
   Maintenance::Hooks out;
   out.sole_voter = [this] { return sole_voter_; };
-  out.has_witness = [this] {
-    return std::ranges::any_of(status().members,
-                               [](const Member& member) { return is_witness(member.peer.id); });
-  };
+  out.has_witness = [this] { return has_witness(status().members); };
   out.delivered = [this] { return delivered_; };
   out.failed = [this] { return failure_.has_value(); };
   out.fail = [this](Error why) { fail(std::move(why)); };

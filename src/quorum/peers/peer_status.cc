@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "mk/quorum/witness.h"
 #include "peers/wire.h"
 #include "raft/wire.h"
 
@@ -75,7 +76,7 @@ const PeerStatus* better_reset_source(const PeerStatus& own, const std::vector<P
   };
   const PeerStatus* best = &own;
   for (const PeerStatus& each : others)
-    if (each.cluster == own.cluster && rank(each) > rank(*best)) best = &each;
+    if (each.cluster == own.cluster && !is_witness(each.self.id) && rank(each) > rank(*best)) best = &each;
   return best == &own ? nullptr : best;
 }
 
