@@ -9,6 +9,23 @@ from lab.fixture import deployment
 from lab.wait import eventually
 
 
+class OwnDisk(unittest.TestCase):
+    def test_a_disk_at_the_agent_directory_stays_mounted(self):
+        cluster = Cluster(fixture.lab, "disk")
+        host, agent, disk = cluster.host, cluster.data + "/agent", cluster.host.folder + "/disk"
+        self.addCleanup(host.end)
+        host.run("mkdir", "-p", agent, disk)
+        host.run("mount", "--bind", disk, agent)
+        cluster.start().with_node()
+        eventually(lambda: cluster.api.create("/api/v1/namespaces/default/pods", fixture.pod("p")))
+        eventually(lambda: is_ready(cluster.pod("default", "p")), 40, "the pod")
+        cluster.stop()
+        host.run(fixture.lab.mk, "cleanup", "--data-dir", cluster.data, "--root-cgroup", host.cgroup, "--config", "/nonexistent")
+        points = [line.split()[4] for line in host.run("cat", "/proc/self/mountinfo").stdout.splitlines()]
+        self.assertEqual([each for each in points if each.startswith(host.folder)], [agent])
+        self.assertFalse(os.path.exists(disk + "/pods"))
+
+
 class Cleanup(unittest.TestCase):
     maxDiff = None
 

@@ -2,9 +2,12 @@
 
 #include <fcntl.h>
 #include <fmt/core.h>
+#include <sched.h>
 #include <sys/mount.h>
+#include <sys/stat.h>
 
 #include <set>
+#include <thread>
 
 #include "files/fs.h"
 #include "files/mounter.h"
@@ -41,6 +44,21 @@ Result<HoldingMount> mount_holding(const UniqueFd& file) {
   return Error(Reason::kNotFound, "its mount is not in /proc/self/mountinfo");
 }
 
+// Whether the mount at `path` shows the very directory that it covers. A thread uncovers that one in a
+// private mount namespace.
+bool is_bound_onto_itself(const std::string& path) {
+  bool same = false;
+  std::thread([&] {  // the new namespace ends with this thread
+    struct stat above {
+    }, below{};
+    same = ::unshare(CLONE_NEWNS) == 0 && make_private("/").ok() && ::stat(path.c_str(), &above) == 0 &&
+           ::umount2(path.c_str(), MNT_DETACH | UMOUNT_NOFOLLOW) == 0 && ::stat(path.c_str(), &below) == 0 &&
+           above.st_dev == below.st_dev && above.st_ino == below.st_ino;
+  })
+      .join();
+  return same;
+}
+
 // Running pods have mounts below the directory. The recursive bind copies them, and the covered originals are
 // detached through `original`, because they would keep their mount points from being removed.
 Result<void> bind_onto_itself(const std::string& directory, const UniqueFd& original) {
@@ -67,6 +85,14 @@ Result<void> make_shared_mount(const std::string& directory) {
   if (!is_mounted_at(path)) MK_TRY(bind_onto_itself(path, file));
   if (::mount(nullptr, path.c_str(), nullptr, MS_SHARED | MS_REC, nullptr) != 0)
     return sys_error("set the propagation of", path);
+  return ok();
+}
+
+Result<void> remove_shared_mount(const std::string& directory) {
+  const std::string path = real_path(directory);
+  MK_ASSIGN(const auto points, mounted_below(path));
+  if (points != std::vector{path} || !is_bound_onto_itself(path)) return ok();
+  if (::umount2(path.c_str(), MNT_DETACH | UMOUNT_NOFOLLOW) != 0) return sys_error("unmount", path);
   return ok();
 }
 

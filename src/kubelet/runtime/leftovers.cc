@@ -1,14 +1,18 @@
 #include "mk/kubelet/leftovers.h"
 
 #include "files/mounter.h"
+#include "files/propagation.h"
 #include "mk/base/files.h"
+#include "mk/base/real_path.h"
 #include "runtime/cgroups.h"
 
 namespace mk::kubelet {
 
 Result<void> remove_leftovers(const NodeRuntimeOptions& options) {
-  for (const auto& folder : {options.data_dir, options.run_dir})
-    MK_TRY(kernel_mounter().unmount_below(folder));
+  const std::string data_dir = real_path(options.data_dir);
+  for (const auto& name : names_in(data_dir)) MK_TRY(kernel_mounter().unmount_below(data_dir + "/" + name));
+  MK_TRY(kernel_mounter().unmount_below(options.run_dir));
+  MK_TRY(remove_shared_mount(data_dir));
   MK_TRY(remove_tree(options.data_dir + "/pods"));
   MK_TRY(remove_tree(options.run_dir));
   MK_ASSIGN(const Cgroups cgroups, Cgroups::detect(options.root_cgroup));
