@@ -1,6 +1,7 @@
 #include "mk/quorum/reset.h"
 
 #include <algorithm>
+#include <cstdlib>
 
 #include "front/command.h"
 #include "front/ending.h"
@@ -20,11 +21,14 @@ using store::Revision;
 constexpr Revision kRevisionsMaybeSeen = 1'000'000'000;
 
 // Two restores of one snapshot know nothing of each other, so only the clock can keep their revisions apart.
-// No cluster uses more than one revision a microsecond. A clock that is evidently wrong is not used.
+// No cluster uses more than one revision a microsecond. A clock that is evidently wrong still varies the
+// step, so that a client's revision from another restore is either compacted or far ahead.
 Revision last_maybe_seen(Revision known, rt::WallTime now) {
   constexpr std::chrono::sys_days kEpoch = std::chrono::year(2025) / 1 / 1;
   const Revision by_clock = std::chrono::duration_cast<std::chrono::microseconds>(now - kEpoch).count();
-  return by_clock > std::max(known, kRevisionsMaybeSeen * 1000) ? by_clock : known + kRevisionsMaybeSeen;
+  if (by_clock > std::max(known, kRevisionsMaybeSeen * 1000)) return by_clock;
+  const Revision nanoseconds = std::chrono::nanoseconds(now.time_since_epoch()).count();
+  return known + kRevisionsMaybeSeen + std::abs(nanoseconds % (kRevisionsMaybeSeen * 100));
 }
 
 // What the log has beyond the state. Where it ends is not known to be committed, but may have been

@@ -115,6 +115,10 @@ TEST_CASE("each restore of a snapshot gets revisions above those of the one befo
   const store::Revision used = Life(second, "new").put("b", "2").value();
   CHECK(restore(third, now + std::chrono::seconds(5)) > used);
 
+  // A machine without a clock boots into 1970.
+  const rt::WallTime booted{std::chrono::seconds(40)};
+  CHECK(restore(TempDir(), booted + std::chrono::milliseconds(10)) > restore(TempDir(), booted) + 1'000'000);
+
   // A clock that has gone back is not used.
   {
     Life life(third, "new");

@@ -80,6 +80,24 @@ class Snapshots(unittest.TestCase):
         cluster.api.patch("merge", scale, {"spec": {"replicas": 2}})
         eventually(lambda: len(ready()) == 2, 60, "the agent runs a second pod")
 
+    def test_an_agent_corrects_the_status_that_a_restore_brings_back(self):
+        cluster = self.start("rewound")
+        agent = cluster.join("knows")
+        self.addCleanup(agent.host.end)
+        pods, body = "/api/v1/namespaces/default/pods", fixture.pod("late")
+        body["spec"].update(nodeName=agent.host.name, volumes=[{"name": "v", "hostPath": {"path": agent.host.folder}}])
+        body["spec"]["containers"][0].update(volumeMounts=[{"name": "v", "mountPath": "/v"}], readinessProbe={
+            "exec": {"command": ["sh", "-c", "test -e /v/ready"]}, "periodSeconds": 1})
+        eventually(lambda: cluster.api.create(pods, body))
+        eventually(lambda: cluster.pod("default", "late")["status"]["phase"] == "Running", 40, "the pod")
+        saved = saved_name(run(cluster, "snapshot", "save"))
+        agent.host.run("touch", agent.host.folder + "/ready")
+        eventually(lambda: is_ready(cluster.pod("default", "late")), 20, "its readiness")
+        cluster.stop()
+        run(cluster, "snapshot", "restore", saved)
+        cluster.start()
+        eventually(lambda: is_ready(cluster.pod("default", "late")), 40, "its readiness after the restore")
+
     def test_they_are_saved_by_schedule_and_the_oldest_go(self):
         cluster = self.start("scheduled", "--snapshot-schedule-cron", "@every 1s", "--snapshot-retention", "2",
                              "--snapshot-compress")

@@ -185,6 +185,12 @@ Result<WatchStart> start_watch(Cacher& cacher, const api::ResourceInfo& resource
     start.bookmark_after_initial = options.send_initial_events && options.allow_bookmarks;
     since = start.revision;
   }
+  // Such a version is from before a restore with a wrong clock, and the watch would skip every change. Some
+  // clients add a little to the last version that they saw, which Kubernetes permits.
+  constexpr store::Revision kAheadMax = 1000;
+  if (since > start.revision + kAheadMax)
+    return Error(Reason::kExpired, "resource version " + std::to_string(since) +
+                                       " is from before a restore (" + std::to_string(start.revision) + ")");
   MK_ASSIGN(start.watcher, cache.watch(std::move(filter), since));
   return start;
 }

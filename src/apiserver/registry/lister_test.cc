@@ -164,6 +164,8 @@ TEST_CASE("watches start with what is there, with what comes, or with both marke
   CHECK(start("", true)->bookmark_after_initial);
   CHECK(start(std::string(a.resource_version()), true)->initial.size() == 1);
   CHECK(start("99999", true).error().is(Reason::kTimeout));
+  CHECK(start(std::to_string(api.cacher().revision() + 1), false).ok());
+  CHECK(start("99999", false).error().is(Reason::kExpired));
   const Object mark = bookmark(*api::find_builtin(kMaps), 7, true);
   CHECK(mark.resource_version() == "7");
   CHECK(mark.annotation("k8s.io/initial-events-end") == "true");

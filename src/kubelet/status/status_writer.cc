@@ -15,9 +15,21 @@ constexpr Log kLog("kubelet");
 }
 
 StatusWriter::StatusWriter(Context& context, api::Object pod, std::function<Json(const Json&)> make)
-    : context_(context), pod_(std::move(pod)), make_(std::move(make)) {}
+    : context_(context),
+      pod_(std::move(pod)),
+      make_(std::move(make)),
+      watched_(parse_int(pod_.resource_version()).value_or(0)) {}
 
+// Only a restore makes the watch go back. The snapshot's pod then counts, unless this one is terminating.
 bool StatusWriter::observe(api::Object pod) {
+  const auto version = parse_int(pod.resource_version());
+  const bool restored = version && *version < std::exchange(watched_, *version);
+  if (!restored || pod_.deleting()) return take_if_newer(std::move(pod));
+  pod_ = std::move(pod);
+  return true;
+}
+
+bool StatusWriter::take_if_newer(api::Object pod) {
   const auto have = parse_int(pod_.resource_version()), got = parse_int(pod.resource_version());
   if (have && got && *got < *have) return false;
   pod_ = std::move(pod);
@@ -59,7 +71,7 @@ rt::Task<Result<void>> StatusWriter::write_to(api::Object object, Json wanted) {
   if (!written.ok()) co_return std::move(written).error();
   if (written->uid() != object.uid()) co_return ok();
   if (!static_)
-    observe(std::move(*written));
+    take_if_newer(std::move(*written));
   else if (mirror_ && mirror_.uid() == written->uid())
     mirror_ = std::move(*written);
   co_return ok();

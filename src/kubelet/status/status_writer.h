@@ -16,7 +16,7 @@ class StatusWriter {
 
   // The pod as last seen, by the watch or by our own write, whichever is newer.
   const api::Object& pod() const { return pod_; }
-  // False: older than what is known already.
+  // Takes what the watch delivers. False: it is older than the result of our own write.
   bool observe(api::Object pod);
   // Makes this the writer of a static pod, which itself is known on this node alone: its status goes to its
   // mirror (empty: there is none now).
@@ -31,6 +31,7 @@ class StatusWriter {
   rt::Task<> flush();  // until what was requested is written, or the pod is gone
 
  private:
+  bool take_if_newer(api::Object pod);
   rt::Task<Result<void>> write_once();
   rt::Task<Result<void>> write_to(api::Object object, Json wanted);
 
@@ -38,6 +39,7 @@ class StatusWriter {
   api::Object pod_;
   std::function<Json(const Json&)> make_;
   api::Object mirror_;
+  std::int64_t watched_;  // the resource version that the watch delivered last
   bool pending_ = false, busy_ = false, gone_ = false, static_ = false;
   rt::MonoTime not_before_;
   rt::Event changed_;
