@@ -14,6 +14,7 @@ from lab.browser import Browser
 from lab.cluster import PORT, Cluster
 from lab.fixture import deployment, pod
 from lab.hooks import Hooks
+from lab.servers import join, roles
 from lab.wait import eventually
 from test_login import Issuer, encode
 
@@ -52,6 +53,19 @@ def let_browsers_sign_in(hooks, issuer):
     hooks.server.RequestHandlerClass = Handler
 
 
+def start_console(desk, name, kubeconfig, **environment):
+    """The address that it prints."""
+    log = f"{desk.folder}/{name}.log"
+    desk.start(log, fixture.lab.mk, "console", "--kubeconfig", kubeconfig,
+               environment={**os.environ, "DISPLAY": "", **environment})
+
+    def printed():
+        with open(log, encoding="utf-8") as opened:
+            return re.search(r"http://127.0.0.1:\d+/console/#key=\w+", opened.read()).group()
+
+    return eventually(printed, 20, "the console's address")
+
+
 class Console(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
@@ -84,16 +98,7 @@ class Console(unittest.TestCase):
 
     @classmethod
     def start_console(cls, name, kubeconfig, **environment):
-        """The address that it prints."""
-        log = f"{cls.desk.folder}/{name}.log"
-        cls.desk.start(log, fixture.lab.mk, "console", "--kubeconfig", kubeconfig,
-                       environment={**os.environ, "DISPLAY": "", **environment})
-
-        def printed():
-            with open(log, encoding="utf-8") as opened:
-                return re.search(r"http://127.0.0.1:\d+/console/#key=\w+", opened.read()).group()
-
-        return eventually(printed, 20, "the console's address")
+        return start_console(cls.desk, name, kubeconfig, **environment)
 
     def show(self, path):
         self.page.run(f"location.hash = {path!r}")
@@ -399,3 +404,20 @@ class Console(unittest.TestCase):
         page.run("location.hash = '/api/v1/nodes'")
         page.sees('nodes is forbidden: User "ann"')
         self.assertEqual(page.problems(), [])
+
+
+class ServersInTheConsole(unittest.TestCase):
+    def test_the_first_page_shows_the_health_of_each_server(self):
+        first = Cluster(fixture.lab, "seen1", agent=False).start()
+        self.addCleanup(first.host.end)
+        second = join(first, "seen2").start()
+        self.addCleanup(second.host.end)
+        eventually(lambda: roles(first) == ["leader", "voter"], 30, "two voters")
+        desk = fixture.lab.host("desk2")
+        self.addCleanup(desk.end)
+        browser = Browser(desk)
+        self.addCleanup(browser.end)
+        page = browser.open(start_console(desk, "console", first.kubeconfig))
+        page.sees("Servers 2", second.host.at(PORT), ": healthy")
+        second.kill()  # the page needs no quorum
+        page.sees(": it is unreachable", "no contact with a leader", seconds=30)

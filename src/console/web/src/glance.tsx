@@ -7,6 +7,7 @@ import { Feed, objects, Thing, useFeed } from './feed';
 import { text } from './grid';
 import { Age, Copied, lastSeen, Missing, newestFirst, Problem, Section, State } from './parts';
 import { linkTo } from './route';
+import { Servers } from './servers';
 import { space, Spaces } from './lists';
 import { use } from './store';
 import { mood, plural } from './words';
@@ -186,6 +187,7 @@ export function Glance(): JSX.Element {
           <States feed={pods} link="#/api/v1/pods" />
         </Section>
       </div>
+      <Servers />
       <Section title="Latest warnings">
         <Missing feed={warnings} />
         {warnings?.loaded && !events.length ? <p class="none">None in the last hour.</p> : null}
