@@ -39,9 +39,10 @@ std::string describe_reset_losses(const ResetSurvey& survey) {
                     same ? "has " + describe_log(each) : "has been reset already, and runs another cluster");
   }
   for (const auto& address : survey.silent)
-    out +=
-        fmt::format("The server at {} does not answer. A reset here loses any later entries that it has.\n",
-                    host_of(address));
+    out += fmt::format(
+        "The server at {} does not answer, or runs an earlier release. A reset here loses any later entries "
+        "that it has.\n",
+        host_of(address));
   if (has_leader)
     out += "Warning: the other servers still have a leader. They stop when this one starts after a reset.\n";
   if (const auto* best = quorum::better_reset_source(survey.own, survey.answers))

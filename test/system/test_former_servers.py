@@ -55,6 +55,19 @@ class FormerServers(unittest.TestCase):
         eventually(lambda: "still run another cluster at " + ahead.host.address in doctor(behind), 30, "the finding")
         self.assertTrue(ahead.server.running())
 
+    def test_the_doctor_names_the_intact_server_as_the_better_source(self):
+        intact, damaged, lost = three(fixture.lab, self.addCleanup, "fd")
+        for each in (lost, damaged):
+            each.kill()
+        shutil.rmtree(os.path.join(damaged.data, "server", "db"))
+        damaged.begin()
+        eventually(lambda: f"the server at {intact.host.address} has an intact log" in doctor(damaged), 30, "the finding")
+        self.assertNotIn("BetterResetSource", doctor(intact))
+        damaged.kill()
+        refused = run(damaged, "server", "--cluster-reset", check=False)
+        self.assertEqual(refused.returncode, 1)
+        self.assertIn(f"the best source is the server at {intact.host.address}", refused.stderr)
+
     def test_a_restore_stops_the_former_members_only_at_the_address_of_one(self):
         first, second, third = three(fixture.lab, self.addCleanup, "fs")
         snapshot = os.path.join(first.data, "server", "snapshots", run(first, "snapshot", "save").stdout.split()[1])

@@ -3,7 +3,7 @@
 import unittest
 
 from lab import fixture, servers
-from lab.cluster import Cluster, must_be_ready, tail
+from lab.cluster import Agent, Cluster, must_be_ready, tail
 from lab.wait import eventually
 
 PODS = "/api/v1/namespaces/default/pods"
@@ -40,6 +40,23 @@ class RemovedNodes(unittest.TestCase):
         cluster.api.delete("/mk/v1/nodes/" + agent.host.name)
         self.assertEqual(agent.process.wait(60), 1)
         self.assertFalse(runs(), tail(agent.log))
+
+    def test_a_connected_agent_stops_its_pods_when_another_machine_takes_its_name(self):
+        cluster = Cluster(fixture.lab, "namer", agent=False).start()
+        self.addCleanup(cluster.host.end)
+        agent = cluster.join("former")
+        self.addCleanup(agent.host.end)
+        runs = self.start_pod(cluster, agent.host)
+        successor = Agent(cluster, fixture.lab.host("successor"), ["--node-name", agent.host.name])
+        self.addCleanup(successor.host.end)
+        agent.process.pause()  # so that it cannot create its Node again
+        cluster.api.delete("/api/v1/nodes/" + agent.host.name)
+        successor.start()
+        cluster.wait_ready(agent.host.name)
+        agent.process.resume()
+        self.assertEqual(agent.process.wait(60), 1)
+        self.assertFalse(runs(), tail(agent.log))
+        self.assertTrue(successor.process.running())
 
     def test_a_removed_server_stops_its_pods(self):
         first = Cluster(fixture.lab, "first", agent=False).start()
