@@ -10,7 +10,13 @@ namespace {
 constexpr Log kLog("client");
 constexpr rt::Duration kDelayMin = std::chrono::milliseconds(800);
 constexpr rt::Duration kDelayMax = std::chrono::seconds(30);
+// After an outage, a node must not lag for half a minute behind a server that works again.
+constexpr rt::Duration kOutageDelayMax = std::chrono::seconds(2);
 constexpr std::size_t kYieldEvery = 32;  // objects; about a millisecond, when handlers look into them
+
+bool is_outage(const Error& error) {
+  return error.is(Reason::kServiceUnavailable) || error.is(Reason::kTimeout);
+}
 
 }  // namespace
 
@@ -41,11 +47,20 @@ rt::Task<> Informer::wait_synced() {
 // seen, unless the server has forgotten it.
 rt::Task<> Informer::run() {
   co_await rt::yield();  // many are started at once, and requests get in between
+  // Limits the next pause during an outage. Returns whether to log the error: the pauses of a long outage are
+  // too short for a line each.
+  const auto note_failure = [this](const Error& error) {
+    if (!is_outage(error)) return true;
+    const bool is_new = delay_ < kOutageDelayMax;
+    delay_ = std::min(delay_, kOutageDelayMax / 2);
+    return is_new;
+  };
   for (;;) {
     if (version_.empty()) {
       auto listed = co_await list();
       if (!listed.ok()) {
-        kLog.warn("list failed", "resource", resource_.qualified(), "error", listed.error().message());
+        if (note_failure(listed.error()))
+          kLog.warn("list failed", "resource", resource_.qualified(), "error", listed.error().message());
         co_await pause();
         continue;
       }
@@ -55,7 +70,7 @@ rt::Task<> Informer::run() {
     if (ended.is(Reason::kExpired)) {
       version_.clear();
       expired_ = true;
-    } else if (!ended.is(Reason::kGone)) {
+    } else if (!ended.is(Reason::kGone) && note_failure(ended)) {
       kLog.info("watch failed", "resource", resource_.qualified(), "error", ended.message());
     }
     if (!go_on_at_once(ended, clock_.mono() - began)) co_await pause();

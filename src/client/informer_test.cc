@@ -125,6 +125,22 @@ TEST_CASE_METHOD(InformerFixture, "failing lists are tried again with growing pa
   CHECK(informer.synced());
 }
 
+TEST_CASE_METHOD(InformerFixture, "an informer resumes within four seconds after a long outage") {
+  bool down = true;
+  fake.intercept = [&](const client::FakeClient::Action&) -> Result<void> {
+    if (down) return Error(Reason::kServiceUnavailable, "no quorum");
+    return ok();
+  };
+  informer.start(group);
+  for (int second = 0; second < 104; ++second) {
+    down = second < 100;
+    loop.poll();
+    clock.advance(1s);
+  }
+  loop.poll();
+  CHECK(informer.synced());
+}
+
 TEST_CASE("a filtered informer sees objects come and go as they match") {
   client::ListOptions filter;
   filter.field_selector = "spec.nodeName=n1";
