@@ -23,8 +23,22 @@ struct Use {
   }
 };
 
-Error lost(const Use& use) {
-  return Error(Reason::kServiceUnavailable, use.url + " does not answer any more");
+Error lost(const Use& use, Reason reason) {
+  return Error(reason, use.url + " does not answer any more");
+}
+
+template <class T>
+rt::Task<> keep_result(rt::Task<Result<T>> task, std::optional<Result<T>>& out) {
+  out.emplace(co_await std::move(task));
+}
+
+// Fails with `reason` when the server is given up, instead of waiting for a timeout.
+template <class T>
+rt::Task<Result<T>> while_in_use(std::shared_ptr<Use> use, rt::Task<Result<T>> task, Reason reason) {
+  std::optional<Result<T>> out;
+  co_await rt::race(keep_result(std::move(task), out), use->until_given_up());
+  if (!out) co_return lost(*use, reason);
+  co_return std::move(*out);
 }
 
 bool unreachable(const Error& error) {
@@ -43,16 +57,12 @@ class Reader : public net::BodyReader {
       : use_(std::move(use)), inner_(std::move(inner)) {}
   const net::Response& head() const override { return inner_->head(); }
 
+  // kGone is the regular end of a watch, which an informer resumes without a pause.
   rt::Task<Result<std::string>> read_some() override {
-    std::optional<Result<std::string>> out;
-    co_await rt::race(read_into(out), use_->until_given_up());
-    if (!out) co_return lost(*use_);
-    co_return std::move(*out);
+    return while_in_use(use_, inner_->read_some(), Reason::kGone);
   }
 
  private:
-  rt::Task<> read_into(std::optional<Result<std::string>>& out) { out.emplace(co_await inner_->read_some()); }
-
   const std::shared_ptr<Use> use_;
   const std::unique_ptr<net::BodyReader> inner_;
 };
@@ -78,13 +88,25 @@ class AnyServerImpl : public AnyServer {
     if (std::find(urls_.begin(), urls_.end(), use_->url) == urls_.end()) give_up(use_);
   }
   std::string current() const override { return use_->url; }
+  void switch_to(const std::string& url) override {
+    const auto use = use_;
+    if (url == use->url) return;
+    if (const auto opened = open(url); !opened.ok()) {
+      kLog.warn("cannot use a server", "server", url, "error", opened.error().message());
+      return;
+    }
+    kLog.warn("a server does not respond; trying another", "server", use->url, "other", url);
+    use->given_up = true;
+    use->gave_up.notify_all();
+  }
+
   void set_unauthorized(std::function<void()> told) override { unauthorized_ = std::move(told); }
 
   rt::Task<Result<net::Response>> request(net::Request request) override {
     const bool repeatable = request.method == "GET" || request.method == "HEAD";
     for (std::size_t tried = 1;; ++tried) {
       const auto use = use_;
-      auto answer = co_await use->http->request(request);
+      auto answer = co_await while_in_use(use, use->http->request(request), Reason::kServiceUnavailable);
       if (answer.ok()) notice(*answer);
       if (answer.ok() ? !is_unserved(*answer) : !unreachable(answer.error())) co_return answer;
       give_up(use);
@@ -96,7 +118,7 @@ class AnyServerImpl : public AnyServer {
     const bool repeatable = request.method == "GET";
     for (std::size_t tried = 1;; ++tried) {
       const auto use = use_;
-      auto reader = co_await use->http->stream(request);
+      auto reader = co_await while_in_use(use, use->http->stream(request), Reason::kServiceUnavailable);
       if (reader.ok() && is_unserved((*reader)->head())) {
         give_up(use);
         if (tried < urls_.size()) continue;
@@ -139,14 +161,7 @@ class AnyServerImpl : public AnyServer {
     if (use != use_) return;
     const auto found = std::find(urls_.begin(), urls_.end(), use->url);
     const std::size_t next = found == urls_.end() ? 0 : std::size_t(found - urls_.begin() + 1) % urls_.size();
-    if (urls_[next] == use->url) return;  // there is no other
-    if (const auto opened = open(urls_[next]); !opened.ok()) {
-      kLog.warn("cannot use a server", "server", urls_[next], "error", opened.error().message());
-      return;
-    }
-    kLog.warn("a server does not respond; trying another", "server", use->url, "other", use_->url);
-    use->given_up = true;
-    use->gave_up.notify_all();
+    switch_to(urls_[next]);
   }
 
   rt::Loop& loop_;

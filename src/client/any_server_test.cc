@@ -2,6 +2,7 @@
 
 #include "mk/client/any_server.h"
 #include "mk/net/server.h"
+#include "mk/rt/event.h"
 #include "mk/rt/group.h"
 #include "mk/rt/loop.h"
 
@@ -22,6 +23,11 @@ struct Servers {
       net::Response response(503, "text/plain", "refused");
       if (unserved) response.headers.set(client::kUnservedHeader, "true");
       (void)co_await exchange->respond(std::move(response));
+      co_return;
+    }
+    if (name == silent) {
+      asked.notify_all();
+      co_await exchange->client_gone();
       co_return;
     }
     if (exchange->request().path() != "/watch") {
@@ -46,7 +52,8 @@ struct Servers {
     return out;
   }
 
-  std::string failing;
+  std::string failing, silent;
+  rt::Event asked;  // the silent server has received a request
   bool unserved = false;
   rt::Loop loop;
   std::unique_ptr<rt::Clock> clock = rt::make_real_clock();
@@ -118,11 +125,31 @@ TEST_CASE("a stream ends when its server is taken off the list, and a new one co
     auto first = (co_await any.stream(watch)).value();
     CHECK((co_await first->read_some()).value() == "one");
     any.set_servers({all.url(*all.two)});
-    CHECK(!(co_await first->read_some()).ok());
+    CHECK((co_await first->read_some()).error().is(Reason::kGone));
     auto second = (co_await any.stream(watch)).value();
     CHECK((co_await second->read_some()).value() == "two");
     first.reset();
     second.reset();
+    co_await all.one->stop();
+    co_await all.two->stop();
+  };
+  rt::run_until_done(servers.loop, body(servers, *http));
+}
+
+TEST_CASE("a request does not wait for a silent server once the caller has chosen another") {
+  Servers servers;
+  servers.silent = "one";
+  auto http = servers.client();
+  auto choose = [](Servers& all, client::AnyServer& any) -> rt::Task<> {
+    co_await all.asked.wait();
+    any.switch_to(all.url(*all.two));
+  };
+  auto body = [&choose](Servers& all, client::AnyServer& any) -> rt::Task<> {
+    rt::Group group(all.loop.executor());
+    group.spawn("choose", choose(all, any));
+    const auto answer = co_await rt::with_timeout(*all.clock, std::chrono::seconds(10), ask(any, "GET"));
+    CHECK(answer == "two");
+    co_await group.stop();
     co_await all.one->stop();
     co_await all.two->stop();
   };

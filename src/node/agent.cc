@@ -222,7 +222,8 @@ rt::Task<Result<void>> AgentRole::check_membership(instance::Membership& members
 }
 
 void AgentRole::connect() {
-  servers_->follow(*client_, [this](const std::vector<std::string>& urls) { tunnels_->set_servers(urls); });
+  servers_->follow(*client_, options_.heartbeat_seconds,
+                   [this](const std::vector<std::string>& urls) { tunnels_->set_servers(urls); });
   // Services, slices and nodes are what a node may read anyway, so one identity serves all parts of it.
   state_->connect(*client_, *client_, *client_);
 }
@@ -343,7 +344,7 @@ rt::Task<bool> AgentRole::has_network_plugins() {
 
 // To the servers, from now on.
 void AgentRole::show(const instance::Membership& membership) {
-  servers_->http().set_credentials(membership.client, "", membership.ca_pem);
+  servers_->set_certificates(membership.client, membership.ca_pem);
   tunnels_->set_certificates(membership.client, membership.ca_pem);
 }
 

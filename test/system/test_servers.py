@@ -7,7 +7,7 @@ import unittest
 
 from lab import fixture
 from lab.cluster import Cluster, is_ready, tail
-from lab.fixture import deployment, long
+from lab.fixture import deployment
 from lab.servers import MAPS, Writers, join, leader_of, roles, server_token, servers, three
 from lab.wait import eventually
 
@@ -232,14 +232,13 @@ class AgentsOfThree(unittest.TestCase):
         eventually(scaled, 30, "a write through another server")
         eventually(lambda: len(ready(clusters[1])) == 2, 60, "a second pod, though the agent's server is gone")
 
-    @long
-    def test_an_agent_leaves_a_server_whose_connections_fall_silent(self):
+    def test_an_agent_leaves_a_silent_server_long_before_its_next_heartbeat(self):
         clusters = three(fixture.lab, self.addCleanup, "silent")
-        agent = clusters[0].join("worker")
+        agent = clusters[0].join("worker", ["--heartbeat-seconds", "120"])
         self.addCleanup(agent.host.end)
         space = clusters[1].namespace()
         clusters[0].host.unplug()
         path = f"/apis/apps/v1/namespaces/{space}/deployments"
         eventually(lambda: clusters[1].client().request("POST", path, deployment("d", 1), timeout=5).status in (201, 409), 30,
                    "a write through another server")
-        eventually(lambda: any(is_ready(each) for each in clusters[1].pods(space, "app=d")), 60, "a pod on the agent")
+        eventually(lambda: any(is_ready(each) for each in clusters[1].pods(space, "app=d")), 30, "a pod on the agent")
