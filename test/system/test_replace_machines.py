@@ -6,7 +6,6 @@ import unittest
 
 from lab import fixture
 from lab.cluster import Cluster
-from lab.host import run
 from lab.manual import section_blocks, shell
 from lab.servers import MAPS, leader_of, roles, servers, three
 from lab.wait import eventually
@@ -35,7 +34,6 @@ def delete_node(cluster, name):
 
 def erase(machine):
     machine.host.reboot(fixture.lab)
-    run("ip", "neigh", "flush", "to", machine.host.address)  # the host has a new MAC address
     shutil.rmtree(machine.data)
 
 

@@ -9,8 +9,7 @@ import unittest
 
 from lab import fixture
 from lab.cluster import tail
-from lab.servers import MAPS, leader_of, servers, three
-from lab.torment import small_disk
+from lab.servers import MAPS, leader_of, servers, small_disk, three
 from lab.wait import eventually
 
 SLICE = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes"
@@ -119,6 +118,27 @@ class FullDisk(OnThree):
         full.host.run("sh", "-c", f"rm {full.data}/filler*")
         eventually(lambda: create(full), 30, "a write through the server that was full")
         self.expect_endpoints(full)
+
+    def test_the_virtual_ip_leaves_a_full_follower(self):
+        def prepare(server):
+            small_disk(server, 128)
+            server.flags += ["--virtual-ip", "10.98.0.100"]
+
+        def holders():
+            return [each for each in self.servers if " 10.98.0.100/" in each.host.run("ip", "-o", "addr").stdout]
+
+        def stalls():
+            self.fill(full, 3)
+            return create(leader) and not member(leader, full)["countsForQuorum"]
+
+        # The leader is not attached to the address's network, so a follower has to hold it.
+        leader, full, other = self.servers = three(fixture.lab, self.addCleanup, "v", prepare)
+        make_leader(leader)
+        full.host.run("ip", "addr", "add", "10.98.0.2/24", "dev", "eth0")
+        eventually(lambda: holders() == [full], 30, "the address on the only server that can hold it")
+        other.host.run("ip", "addr", "add", "10.98.0.3/24", "dev", "eth0")
+        eventually(stalls, 30, "a full log")
+        eventually(lambda: holders() == [other], 30, "the address on the server that serves")
 
 
 class DamagedState(unittest.TestCase):

@@ -3,8 +3,8 @@
 import mmap
 import os
 import struct
-import subprocess
 
+from lab.preload import build_preload
 from lab.wait import eventually
 
 HERE = os.path.dirname(__file__)
@@ -13,9 +13,9 @@ OFFSETS = struct.Struct("qq")  # of the time of day, and of what measures interv
 
 class Clock:
     def __init__(self, folder, seconds=0):
-        self.library, self.path = os.path.join(folder, "clock.so"), os.path.join(folder, "clock.offset")
-        subprocess.run(["c++", "-std=c++20", "-O1", "-shared", "-fPIC", "-o", self.library,
-                        os.path.join(HERE, "shift.cc"), "-ldl"], check=True)
+        """`folder` is a host's. The hosts of a laboratory share the library."""
+        self.library = build_preload(os.path.dirname(folder), os.path.join(HERE, "shift.cc"))
+        self.path = os.path.join(folder, "clock.offset")
         with open(self.path, "wb") as out:
             out.write(OFFSETS.pack(seconds, 0))
         with open(self.path, "r+b") as opened:

@@ -12,7 +12,6 @@ from lab.cgroups import remove_cgroups
 from lab.cluster import Cluster, must_be_ready, tail
 from lab.fixture import pod
 from lab.gateway import WEB
-from lab.host import run
 from lab.wait import BUSY, eventually
 
 MEMORY_LIMIT = 1 << 30  # bytes for mk and its helper processes; a sanitizer gets twice as much
@@ -66,7 +65,6 @@ class Subject(Cluster):
         if self.server:
             self.host.reboot(self.lab)
             remove_cgroups(self.host.cgroup.lstrip("/"))
-            run("ip", "neigh", "flush", "dev", self.lab.BRIDGE)
             shutil.rmtree(self.data)
             for path in (self.log, self.kubeconfig + ".local"):
                 os.unlink(path)

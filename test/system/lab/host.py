@@ -28,23 +28,23 @@ class Host:
         self.address, self.address6 = f"{lab.NETWORK}.{10 + number}", f"{lab.NETWORK6}{10 + number}"
         self.addresses = [self.address]  # its node's
         self.cgroup = f"/{lab.cgroup}/{name}"
-        self._leg = f"lan{number}"
+        self._leg, self._mac = f"lan{number}", f"02:00:00:00:01:{number:02x}"  # a reboot keeps the MAC address
         self._processes = []
         os.makedirs(self.folder, exist_ok=True)
         self._boot(lab)
 
-    def _boot(self, lab):
+    def _boot(self, lab, plugged=True):
         self._init = subprocess.Popen(
             ["unshare", "--net", "--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc",
              "--propagation", "private", sys.executable, INIT, self.name, lab.resolv_conf], stdout=subprocess.PIPE)
         if self._init.stdout.readline() != b"ready\n":
             raise RuntimeError(f"cannot make namespaces for host {self.name}")
         self._pid = children(self._init.pid)[0]
-        self._connect(lab)
+        self._connect(lab, plugged)
         if os.environ.get("MK_PREFER_BUNDLED_BIN"):
             self.prepare_for_crun()
 
-    def reboot(self, lab):
+    def reboot(self, lab, plugged=True):
         """Only files remain: processes, mounts, interfaces and rules are gone, and the boot id is new."""
         run("ip", "link", "delete", self._leg)
         for process in self._processes:
@@ -53,12 +53,12 @@ class Host:
         self.end()
         select.select([first], [], [], 30 * BUSY)  # the first process ends after all others
         os.close(first)
-        self._boot(lab)
+        self._boot(lab, plugged)
         self.run("sh", "-c", "cd /proc/sys/kernel/random; cat uuid > /run/boot_id; mount --bind /run/boot_id boot_id")
 
-    def _connect(self, lab):
-        run("ip", "link", "add", self._leg, "type", "veth", "peer", "name", "eth0", "netns", str(self._pid))
-        run("ip", "link", "set", self._leg, "master", lab.BRIDGE, "up")
+    def _connect(self, lab, plugged):
+        run("ip", "link", "add", self._leg, "type", "veth", "peer", "name", "eth0", "address", self._mac, "netns", str(self._pid))
+        run("ip", "link", "set", self._leg, "master", lab.BRIDGE, "up" if plugged else "down")
         for words in (("addr", "add", self.address + "/24", "dev", "eth0"), ("link", "set", "eth0", "up"),
                       ("link", "set", "lo", "up"), ("route", "add", "default", "via", lab.NETWORK + ".1"),
                       ("addr", "add", self.address6 + "/64", "dev", "eth0", "nodad"),

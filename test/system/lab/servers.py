@@ -2,6 +2,7 @@
 
 import http.client
 import os
+import shutil
 import threading
 import time
 
@@ -52,6 +53,13 @@ def leader_of(clusters):
         if lead is not None:
             return next((each for each in clusters if lead["apiAddress"].startswith(each.host.address + ":")), None)
     return None
+
+
+def small_disk(cluster, mebibytes=256):
+    """For a server that has not started: its data directory is a file system of its own, which can be full."""
+    shutil.rmtree(cluster.data, ignore_errors=True)
+    os.makedirs(cluster.data)
+    cluster.host.run("mount", "-t", "tmpfs", "-o", f"size={mebibytes}m", "disk", cluster.data)
 
 
 class Writers:

@@ -2,7 +2,8 @@
 
 import os
 import struct
-import subprocess
+
+from lab.preload import build_preload
 
 HERE = os.path.dirname(__file__)
 SECTOR = 512
@@ -31,10 +32,7 @@ class Power:
 
 
 def build_library(folder):
-    path = os.path.join(folder, "power.so")
-    subprocess.run(["c++", "-std=c++20", "-O1", "-shared", "-fPIC", "-o", path, os.path.join(HERE, "journal.cc"), "-ldl"],
-                   check=True)
-    return path
+    return build_preload(folder, os.path.join(HERE, "journal.cc"))
 
 
 def read_records(path):

@@ -1,0 +1,1 @@
+"""The history test of real processes. README.md describes it."""

@@ -1,0 +1,13 @@
+"""Libraries that tests load into mk with LD_PRELOAD."""
+
+import functools
+import os
+import subprocess
+
+
+@functools.cache
+def build_preload(folder, source):
+    """Compiles the source once for each folder, and returns the library's path."""
+    path = os.path.join(folder, os.path.basename(source).removesuffix(".cc") + ".so")
+    subprocess.run(["c++", "-std=c++20", "-O1", "-shared", "-fPIC", "-o", path, source, "-ldl"], check=True)
+    return path
