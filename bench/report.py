@@ -24,6 +24,8 @@ TARGETS = {
     "volume update: change to file, p99": (None, 100),
     "agent with idle pods: processor": (None, 0.5),
     "agent: memory for each pod": (None, 1024),
+    **{f"server {fault}: {figure}": (target, None) for fault in ("killed", "without power", "cut off", "full", "damaged")
+       for figure, target in (("requests fail for", 5), ("other nodes NotReady", 0))},
 }
 
 
