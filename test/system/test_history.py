@@ -39,7 +39,7 @@ class ShortSeed(Seeds):
 
 @long
 class LongSeeds(Seeds):
-    def test_three_and_five_servers(self):
+    def test_three_servers_five_servers_and_two_with_a_witness(self):
         for seed in LONG_SEEDS:
             with self.subTest(seed=seed):
                 self.play(generate(seed, mixed=bool(PREVIOUS_RELEASE)))
@@ -229,9 +229,9 @@ class PlantedInHistories(unittest.TestCase):
         self.assertEqual(serving("abc", "abc", cut="ac"), "b")  # a or c may lead
         self.assertEqual(serving("abc", "ab", undecided="d"), "")  # d may be a voter already
 
-    def test_the_seeds_reach_every_action_and_both_sizes(self):
+    def test_the_seeds_reach_every_action_and_every_layout(self):
         schedules = [generate(seed, mixed=True) for seed in range(100)]
         self.assertEqual(schedules[1], generate(1, mixed=True))
-        self.assertEqual({each.layout.servers for each in schedules}, {3, 5})
+        self.assertEqual({each.layout.servers for each in schedules}, {2, 3, 5})
         self.assertEqual({step[:2] for each in schedules for steps in each.rounds for step in steps},
                          {(name, variant) for name, action in ACTIONS.items() for variant in action.variants})

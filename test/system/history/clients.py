@@ -18,6 +18,7 @@ CORE = f"/api/v1/namespaces/{NAMESPACE}"
 MAPS = CORE + "/configmaps"
 TIMEOUT = 2  # seconds
 PUBLISHED = "kube-root-ca.crt"  # the one ConfigMap that no client writes
+ANY_CLIENT = "a client that tries all servers"
 NO_ANSWER = (OSError, http.client.HTTPException)
 
 
@@ -73,6 +74,8 @@ class Clients:
         self.errors = []
         self._threads, self._stopping = [], threading.Event()
         self._lock, self._held, self._active = threading.Lock(), False, 0
+        self._any_wait = Period(ANY_CLIENT, time.monotonic())
+        history.waits.append(self._any_wait)
 
     def start(self, step, pause, holdable=True):
         def loop():
@@ -108,6 +111,13 @@ class Clients:
         finally:
             self._held = False
 
+    def note_served(self):
+        """One of the writers was served."""
+        with self._lock:
+            self._any_wait.ended = time.monotonic()
+            self._any_wait = Period(ANY_CLIENT, self._any_wait.ended)
+            self.history.waits.append(self._any_wait)
+
     def stop(self):
         self._stopping.set()
         for each in self._threads:
@@ -122,7 +132,7 @@ class Client:
 
     def pick_server(self):
         """Any that may answer, healthy or not."""
-        return self.random.choice([each for each in self.fleet.servers if each.in_use] or self.fleet.members)
+        return self.random.choice([each for each in self.fleet.servers if each.in_use] or self.fleet.servers[:1])
 
 
 class Writer(Client):
@@ -178,6 +188,7 @@ class Writer(Client):
         write.ended, write.outcome = time.monotonic(), outcome_of(answer)
         if write.outcome == "acknowledged":
             self.wait.ended, self.wait = write.ended, None
+            self.clients.note_served()
             write.revision = None if delete else revision_of(answer.json)
             self.known.pop(key) if delete else self.known.update({key: version_of(answer.json)})
 

@@ -8,8 +8,9 @@ import os
 import random
 import shutil
 
+from history.machines import PEER_PORT
+
 FAULTS = {}
-PEER_PORT = 2380
 
 
 def action(table, name, *variants, weight=1):

@@ -14,6 +14,7 @@ from lab.host import run
 from lab.preload import build_preload
 from lab.wait import BUSY, eventually
 
+PEER_PORT = 2380
 DISK_MEBIBYTES = 256
 RESTART_SECONDS = 2  # as in the unit that the install script writes
 FLAGS = ["--disable", "coredns,gateway,local-storage,servicelb", "--disable-helm-controller",
@@ -28,7 +29,7 @@ def kill(process):
 
 
 class Machine(Cluster):
-    """`role` is "server" or "agent". mk runs whenever nothing holds it."""
+    """`role` is "server", "witness" or "agent". mk runs whenever nothing holds it."""
 
     def __init__(self, lab, role):
         super().__init__(lab, role)
@@ -45,7 +46,7 @@ class Machine(Cluster):
         self.dropped = []  # (machine, iptables match) for packets that do not arrive
         self.free_bytes = None  # set while another program keeps the disk full
         self.starts, self.unexpected_exits = 0, []
-        self._exited = None
+        self._exited, self._log_size = None, 0
         self._lock = threading.RLock()
         if role != "agent":
             self.files.mkdir(parents=True, mode=0o700)
@@ -62,7 +63,7 @@ class Machine(Cluster):
     @property
     def in_use(self):
         """Whether clients try it."""
-        return self.membership != "none" and not self.holds
+        return self.role == "server" and self.membership != "none" and not self.holds
 
     @property
     def previous_release(self):
@@ -74,12 +75,16 @@ class Machine(Cluster):
             return self.server.pid if self.server and self.server.running() else None
 
     def begin(self):
+        self._log_size = os.path.getsize(self.log) if self.starts else 0
         super().begin()
         self.starts += 1
         self.server.find()
 
+    def has_started(self):
+        return b": mk started" in Path(self.log).read_bytes()[self._log_size:]
+
     def configure(self, through=None, token=None):
-        self.flags = [] if self.role == "agent" else list(FLAGS)
+        self.flags = list(FLAGS) if self.role == "server" else []
         if through:
             self.flags += ["--join", f"https://{through.host.at(PORT)}"]
         if token:
@@ -90,6 +95,8 @@ class Machine(Cluster):
     def server_words(self):
         if self.role == "agent":
             return [self.mk, "agent", *self.node_flags(self.host, self.data), "--gateway", "off", *self.flags]
+        if self.role == "witness":
+            return [self.mk, "server", "--witness", "--data-dir", self.data, "--config", "/nonexistent", *self.flags]
         return super().server_words()
 
     def environment(self):

@@ -74,6 +74,7 @@ def switch_release(trial, server, step):
 def join(trial, server, step):
     spare = next((each for each in trial.fleet.servers if each.membership == "none" and not each.leaving), None)
     if spare:
+        server = server if server.role == "server" else trial.fleet.any_server()
         trial.fleet.begin_join(spare, server)
         yield f"{spare} joins through {server}"
 
@@ -93,7 +94,7 @@ def remove(trial, server, step):
     server.membership, server.leaving = "undecided", True
     if trial.may_cut_off or server.previous_release:
         give_up(trial, server)
-    if step.variant.endswith("node"):
+    if step.variant.endswith("node") and server.role == "server":
         status = attempt(fleet, "DELETE", f"{NODES}/{server}")
     else:
         status = attempt(fleet, "DELETE", SERVERS + "/{id}", server)
@@ -128,7 +129,7 @@ def newest_revision_from(history, server):
 def recover(trial, preferred, snapshot, erase=False, returning=False):
     """Stops all servers, and makes one with an intact disk the only member."""
     fleet = trial.fleet
-    intact = [each for each in fleet.members if each.healthy]
+    intact = [each for each in fleet.api_members if each.healthy]
     if not intact:
         return
     survivor = preferred if preferred in intact else intact[0]
@@ -175,13 +176,6 @@ def wait_pods_stopped(machine):
              f"the end of the pods on {machine}, which is no longer in the cluster")
 
 
-def wait_repaired(server):
-    def repaired():
-        return server.api.request("GET", "/readyz", timeout=3).status == 200 and not (server.files / "db-rebuilding").exists()
-
-    wait_for(repaired, 40, f"the repair of {server}")
-
-
 def finish_removal(fleet, server):
     def removed():
         return fleet.entry(server) is None or attempt(fleet, "DELETE", SERVERS + "/{id}", server) == 200
@@ -207,8 +201,7 @@ def reinstall_agent(fleet, agent):
     agent.power_off("not installed")
     shutil.rmtree(agent.data)
     agent.host.plug()
-    fleet.begin_join(agent, fleet.any_server())
-    fleet.finish_join(agent)
+    fleet.join([agent])
 
 
 def retire(fleet, server):
@@ -224,7 +217,7 @@ def restore_layout(trial):
     leaving = [each for each in fleet.servers if each.leaving]
     for each in fleet.servers:
         if each.damaged and not each.leaving:
-            wait_repaired(each)
+            fleet.wait_working(each)
         each.damaged = False
     for each in fleet.servers:
         if each.membership == "undecided":
@@ -237,11 +230,10 @@ def restore_layout(trial):
         each.power_on("scrapped")
         each.erase_server_state()
         each.membership, each.leaving = "none", False
-    joining = leaving[:max(0, fleet.layout.servers - len(fleet.members))]
-    for each in leaving:
-        fleet.begin_join(each, fleet.any_server()) if each in joining else retire(fleet, each)
-    for each in joining:
-        fleet.finish_join(each)
+    surplus = [each for each in leaving if each.role == "server"][max(0, fleet.layout.servers - len(fleet.api_members)):]
+    for each in surplus:
+        retire(fleet, each)
+    fleet.join([each for each in leaving if each not in surplus])
     for each in fleet.agents:
         if each.leaving:
             reinstall_agent(fleet, each)

@@ -14,6 +14,7 @@ class Layout(NamedTuple):
     servers: int
     agents: int
     previous: int = 0  # servers that begin with the previous release
+    witnesses: int = 0
 
 
 class Step(NamedTuple):
@@ -43,6 +44,8 @@ def generate(seed, rounds=ROUNDS, mixed=False):
     servers = chance.choice((3, 3, 5))
     mixed = mixed and seed % 3 == 0
     layout = Layout(servers, 2, servers // 2 if mixed else 0)
+    if servers == 3 and not mixed and seed % 2 == 1:
+        layout = Layout(2, 2, witnesses=1)
     operations = [each for each in OPERATIONS if mixed or each != "switch release"]
 
     def step(action):

@@ -67,10 +67,11 @@ class Trial:
         self.informers = [Informer(clients) for _ in range(3)]
         for each in self.informers:
             clients.start(each.step, 0.2, holdable=False)
-        for each in fleet.servers:
-            clients.start(Writer(clients, each).step, 0.25)
         for each in fleet.machines:
-            clients.start(NodeProbe(clients, each).step, 0.3)
+            if each.role == "server":
+                clients.start(Writer(clients, each).step, 0.25)
+            if each.role != "witness":
+                clients.start(NodeProbe(clients, each).step, 0.3)
         clients.start(Allocator(clients).step, 3)
         clients.start(stateful.Churn(clients).step, 8)
         clients.start(lambda: stateful.sample_containers(self.history), 0.5, holdable=False)
@@ -135,12 +136,12 @@ class Trial:
         fleet = self.fleet
         fleet.withdraw_promises()
         with self.clients.held():
-            for each in fleet.members:
+            for each in fleet.api_members:
                 recorded_list(self, each)
             check_safety(self.history.copy())
             self.wait_equal(self.views)
             for path in CACHED:
-                self.wait_equal(lambda: {each.name: self.cached(each, path) for each in fleet.members})  # noqa: B023
+                self.wait_equal(lambda: {each.name: self.cached(each, path) for each in fleet.api_members})  # noqa: B023
             if pods:
                 wait_for(lambda: stateful.check_settled(fleet.any_server().api), 90, "the StatefulSet")
                 for each in self.history.unfenced:
@@ -149,7 +150,7 @@ class Trial:
 
     def views(self):
         views = {}
-        for each in self.fleet.members:
+        for each in self.fleet.api_members:
             views[each.name] = set(list_maps(each, each.api).items)
             views[f"the cache of {each}"] = set(list_maps(each, each.api, consistent=False).items)
         return views | {f"informer {number}": each.content() for number, each in enumerate(self.informers)}
