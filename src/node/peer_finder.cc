@@ -11,6 +11,7 @@
 #include "mk/base/strings.h"
 #include "mk/instance/health_notes.h"
 #include "mk/net/client.h"
+#include "mk/quorum/witness.h"
 #include "mk/rt/all.h"
 
 namespace mk::node {
@@ -108,7 +109,8 @@ rt::Task<> PeerFinder::ask(std::string address, Source source) {
 
 void PeerFinder::note_reset_source(bool leaderless) {
   const quorum::PeerStatus own = own_status();
-  const auto* best = leaderless ? quorum::better_reset_source(own, answers_) : nullptr;
+  const auto* best =
+      leaderless && !quorum::is_witness(own.self.id) ? quorum::better_reset_source(own, answers_) : nullptr;
   std::string note;
   if (best != nullptr)
     note = fmt::format("the server at {} has {} log up to entry {}, and this one {} log up to entry {}",

@@ -6,6 +6,7 @@
 
 #include "mk/base/ip.h"
 #include "mk/quorum/reset.h"
+#include "mk/quorum/witness.h"
 #include "mk/rt/all.h"
 
 namespace mk::snapshots {
@@ -35,7 +36,8 @@ std::string describe_reset_losses(const ResetSurvey& survey) {
     const bool same = each.cluster == survey.own.cluster;
     has_leader = has_leader || (same && each.has_leader);
     out +=
-        fmt::format("The server at {} {}.\n", host_of(each.self.address),
+        fmt::format("The {} at {} {}.\n", quorum::is_witness(each.self.id) ? "witness" : "server",
+                    host_of(each.self.address),
                     same ? "has " + describe_log(each) : "has been reset already, and runs another cluster");
   }
   for (const auto& address : survey.silent)
@@ -51,7 +53,7 @@ std::string describe_reset_losses(const ResetSurvey& survey) {
         "them, do not start this server: reset that one, and rejoin this one.\n",
         host_of(best->self.address), std::min(survey.own.last_index, best->last_index));
   else if (!survey.answers.empty())
-    out += "Of the servers that answer, this one is the best source.\n";
+    out += "Of the full servers that answer, this one is the best source.\n";
   return out;
 }
 

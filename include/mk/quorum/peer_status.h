@@ -25,11 +25,12 @@ struct PeerStatus {
 std::string encode_peer_status(const PeerStatus& status);
 Result<PeerStatus> decode_peer_status(std::string_view bytes);
 
-// Asks the server at `peer.address`, which must be `peer.id`; with the id 0, any server of the same CA will
-// do. kNotFound: that server runs, but its release has no status.
+// Asks the server at `peer.address`, which must be `peer.id`; with the id 0, any full server of the same CA
+// will do. kNotFound: that server runs, but its release has no status.
 rt::Task<Result<PeerStatus>> ask_peer(rt::Loop& loop, rt::Clock& clock, PeerIdentity identity, Peer peer);
 
-// The server of the same cluster at which a reset would lose least, or nullptr if none is better than `own`.
+// The full server of the same cluster at which a reset would lose least, or nullptr if none is better than
+// `own`.
 const PeerStatus* better_reset_source(const PeerStatus& own, const std::vector<PeerStatus>& others);
 
 }  // namespace mk::quorum

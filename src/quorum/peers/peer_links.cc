@@ -7,6 +7,7 @@
 #include "mk/base/strings.h"
 #include "mk/net/server.h"
 #include "mk/quorum/peer_status.h"
+#include "mk/quorum/witness.h"
 #include "mk/rt/group.h"
 #include "peers/wire.h"
 
@@ -326,7 +327,9 @@ pki::CertificateRequest peer_certificate(ServerId id) {
   pki::CertificateRequest request;
   request.common_name = peer_name(id);
   request.organizations = {kOrganization};
-  request.dns_names = {peer_name(id), kAnyPeerName};
+  request.dns_names = {peer_name(id)};
+  // The answer under this name can stop a server, and a witness is trusted less.
+  if (!is_witness(id)) request.dns_names.emplace_back(kAnyPeerName);
   request.usage = pki::Usage::kBoth;
   return request;
 }

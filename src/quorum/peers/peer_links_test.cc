@@ -5,6 +5,7 @@
 #include "mk/net/client.h"
 #include "mk/net/datagram.h"
 #include "mk/quorum/peer_status.h"
+#include "mk/quorum/witness.h"
 #include "peers/wire.h"
 
 namespace mk::quorum {
@@ -259,9 +260,11 @@ TEST_CASE("every server of the same CA may read the status, and nobody else") {
   cluster.run(body(cluster, one, earlier_release));
 }
 
-TEST_CASE("a status from a server of another CA is not believed") {
+TEST_CASE("neither a server of another CA nor a witness can answer for any server") {
   Cluster cluster;
-  Server& foreign = cluster.start(cluster.identity_by(cluster.make_ca(), 1, "c2"));
+  const bool witness = GENERATE(false, true);
+  Server& foreign = cluster.start(witness ? cluster.identity(kWitnessBit | 1, "c2")
+                                          : cluster.identity_by(cluster.make_ca(), 1, "c2"));
   foreign.links->set_status([] { return PeerStatus{{1, "a:1"}, "c2", {"c1"}, 1, 1, true, true, {}}; });
   auto body = [](Cluster& c, Peer asked) -> rt::Task<> {
     const auto status = co_await ask_peer(c.loop, *c.clock, c.identity(2), asked);
@@ -291,6 +294,7 @@ TEST_CASE("the best source for a reset is intact, and has the latest term and th
   };
   CHECK(best({log(2, 5, 100, true, "c"), log(3, 4, 200, true, "c")}) == 1);
   CHECK(best({log(2, 6, 200, false, "c"), log(3, 6, 200, true, "other")}) == 1);
+  CHECK(best({log(kWitnessBit | 2, 6, 200, true, "c")}) == 1);
   CHECK(best({log(2, 5, 101, true, "c"), log(3, 6, 90, true, "c")}) == 3);
 }
 

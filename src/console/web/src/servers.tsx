@@ -8,6 +8,8 @@ import { Section } from './parts';
 interface Server {
   id: string;
   apiAddress: string;
+  peerAddress: string;
+  witness?: boolean;
   role: string;
   reachable: boolean;
   problems?: string[];
@@ -55,7 +57,7 @@ export function Servers(): JSX.Element | null {
           const wrong = conditions(server).join('; ');
           return (
             <li key={server.id}>
-              <b>{server.apiAddress}</b> {server.role} {server.id}:{' '}
+              <b>{server.witness ? `witness at ${server.peerAddress}` : server.apiAddress}</b> {server.role} {server.id}:{' '}
               <span class={wrong ? 'bad' : 'fine'}>{wrong || 'healthy'}</span>
             </li>
           );
