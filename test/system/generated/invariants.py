@@ -194,20 +194,29 @@ class Invariants:
         elif (namespace != NAMESPACE or name == "Job") and "deletionTimestamp" not in metadata:
             api.request("DELETE", path, timeout=60 * BUSY)
 
+    def _obstacles(self, key, metadata):
+        """The finalizers of an object, and the conditions that hold for a namespace."""
+        obstacles = metadata.get("finalizers", [])
+        if key[1] == "Namespace" and (namespace := self._get("/api/v1/namespaces/" + key[3])).status == 200:
+            conditions = namespace.json.get("status", {}).get("conditions", [])
+            return obstacles + [each.get("message") for each in conditions if each["status"] == "True"]
+        return obstacles
+
     def everything_can_be_deleted(self):
         kinds = None  # those that had objects at the last look; all kinds at the first look and the last
 
         def remaining():
             nonlocal kinds
-            left = {key: metadata
-                    for key, metadata in self._added(kinds).items() if key[1] != "Event" and key[2] != "kube-node-lease"}
+            # Events outlive their objects, but one with a finalizer holds its namespace, in Kubernetes too.
+            left = {key: metadata for key, metadata in self._added(kinds).items()
+                    if (key[1] != "Event" or metadata.get("finalizers")) and key[2] != "kube-node-lease"}
             for key in sorted(left, key=lambda key: not key[0].startswith("admission")):
                 self._delete(key, left[key])
             was_complete, kinds = kinds is None, [self.catalog.kinds[each] for each in sorted({key[:2] for key in left})] or None
             stuck = sorted(left, key=lambda key: ("deletionTimestamp" not in left[key], key[1] != "Pod"))
             if not stuck and not was_complete:
                 return remaining()
-            return [f"{key[1]} {key[3][:40]} {left[key].get('finalizers', '')}" for key in stuck[:20]]
+            return [f"{key[1]} {key[3][:40]} {self._obstacles(key, left[key])}" for key in stuck[:20]]
 
         self.wait("everything can be deleted", remaining, 60)
         self.wait("everything can be deleted", lambda: self._folders() - self._pod_folders, 60)
