@@ -30,6 +30,10 @@ def confine(body):
     elif kind == "HelmChart":
         spec["jobImage"] = "registry.example/missing:v1"
         spec.pop("targetNamespace", None)
+    elif kind == "Service" and (spec.get("type") == "LoadBalancer" or spec.get("externalIPs")):
+        for port in spec.get("ports") or []:  # on the node's address, such a Service takes precedence over the gateway
+            if port.get("port") in (80, 443):
+                port["port"] += 9000
     elif kind == "Namespace":
         spec.pop("finalizers", None)
     elif kind.endswith("WebhookConfiguration"):
