@@ -152,7 +152,7 @@ class Server : public ApiServer {
   std::unique_ptr<Front> front_;
   std::map<std::string, std::unique_ptr<client::Client>> clients_;  // by user
   rt::BlockingPool reader_{1};
-  // Separate pools, so that connections, lists and costly admission policies do not delay each other.
+  // Separate pools, so that connections, lists and costly CEL expressions do not delay each other.
   rt::BlockingPool handshakes_{worker_count()}, encoders_{worker_count()}, evaluators_{worker_count()};
   bool in_place_ = false;  // what every cluster has
   rt::Event own_changed_, readiness_changed_;
@@ -210,7 +210,7 @@ void Server::build() {
   admission_->set_remote(make_webhooks(world, ask, &admission_measures_));
   admission_->set_measures(admission_measures_);
   metrics_.add_source([this] { return admission_measures_.text(); });
-  registry_ = std::make_unique<Registry>(cacher_, *strategies_, *admission_, clock_);
+  registry_ = std::make_unique<Registry>(cacher_, *strategies_, *admission_, clock_, &evaluators_);
   definitions_ = std::make_unique<Definitions>(cacher_, table_, ask);
   nodes_ = std::make_unique<NodeProxy>(loop_, clock_, cacher_, options_);
   const auto kubelets = [this](const std::string& node) { return nodes_->kubelet_of(node); };

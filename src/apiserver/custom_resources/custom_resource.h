@@ -10,6 +10,7 @@
 #include "mk/api/object.h"
 #include "mk/api/structural.h"
 #include "mk/api/table.h"
+#include "mk/rt/blocking.h"
 #include "strategies/cel_rules.h"
 #include "strategies/strategy.h"
 
@@ -89,5 +90,10 @@ inline const CustomResource* custom_of(const api::ResourceInfo& resource) {
 
 // The strategy of the objects of a custom resource, which outlives it.
 std::unique_ptr<Strategy> make_custom_strategy(const CustomResource& resource);
+
+// Adds the violations of the resource's CEL rules to `causes`, which holds what the strategy has found.
+// Costly rules run on `evaluators` (nullptr: the caller's thread). The arguments outlive the task.
+rt::Task<> check_custom_rules(const CustomResource& resource, const api::Json& object, const api::Json* old,
+                              rt::BlockingPool* evaluators, Strategy::Causes& causes);
 
 }  // namespace mk::apiserver

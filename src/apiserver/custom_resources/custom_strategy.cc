@@ -1,6 +1,9 @@
 #include <algorithm>
 
+#include "budget/expressions.h"
 #include "custom_resources/custom_resource.h"
+#include "mk/cel/env.h"
+#include "mk/rt/compute.h"
 
 // Objects of custom resources: what their definition says, and nothing else.
 namespace mk::apiserver {
@@ -8,6 +11,19 @@ namespace mk::apiserver {
 using api::Json;
 
 namespace {
+
+void name_whole_object(Strategy::Causes& causes) {
+  for (auto& cause : causes) {
+    if (cause.field.empty()) cause.field = "<nil>";  // Kubernetes' name for the whole object
+  }
+}
+
+// Rules rely on the types, required fields and size limits of the schema.
+bool blocks_rules(const Cause& cause) {
+  return cause.type == "FieldValueNotSupported" || cause.type == "FieldValueRequired" ||
+         cause.type == "FieldValueTooLong" || cause.type == "FieldValueTooMany" ||
+         cause.type == "FieldValueTypeInvalid";
+}
 
 class CustomStrategy final : public Strategy {
  public:
@@ -72,26 +88,7 @@ class CustomStrategy final : public Strategy {
   void check(const Json& object, const Json* old, Causes& causes) const {
     resource_.schema().validate(object, old, causes);
     if (resource_.scale()) check_replicas(object, old, causes);
-    if (const ObjectRules* rules = resource_.rules()) {
-      if (std::none_of(causes.begin(), causes.end(), blocks_rules)) {
-        rules->check(object, old, causes);
-      } else {
-        causes.push_back(
-            api::invalid("", "null",
-                         "some validation rules were not checked because the object was invalid; "
-                         "correct the existing errors to complete validation"));
-      }
-    }
-    for (auto& cause : causes) {
-      if (cause.field.empty()) cause.field = "<nil>";  // Kubernetes' name for the whole object
-    }
-  }
-
-  // Rules rely on the types, required fields and size limits of the schema.
-  static bool blocks_rules(const Cause& cause) {
-    return cause.type == "FieldValueNotSupported" || cause.type == "FieldValueRequired" ||
-           cause.type == "FieldValueTooLong" || cause.type == "FieldValueTooMany" ||
-           cause.type == "FieldValueTypeInvalid";
+    name_whole_object(causes);
   }
 
   void check_replicas(const Json& object, const Json* old, Causes& causes) const {
@@ -112,6 +109,29 @@ class CustomStrategy final : public Strategy {
 
 std::unique_ptr<Strategy> make_custom_strategy(const CustomResource& resource) {
   return std::make_unique<CustomStrategy>(resource);
+}
+
+rt::Task<> check_custom_rules(const CustomResource& resource, const Json& object, const Json* old,
+                              rt::BlockingPool* evaluators, Strategy::Causes& causes) {
+  const ObjectRules* rules = resource.rules();
+  if (rules == nullptr) co_return;
+  Strategy::Causes found;
+  if (std::any_of(causes.begin(), causes.end(), blocks_rules)) {
+    found.push_back(api::invalid("", "null",
+                                 "some validation rules were not checked because the object was invalid; "
+                                 "correct the existing errors to complete validation"));
+  } else {
+    cel::Budget budget(kTrialCost);
+    const auto work = [&] { rules->check(object, old, budget, found); };
+    work();
+    if (budget.exceeded || budget.left == 0) {
+      budget = cel::Budget();
+      found.clear();
+      co_await rt::compute(evaluators, work);
+    }
+  }
+  name_whole_object(found);
+  std::move(found.begin(), found.end(), std::back_inserter(causes));
 }
 
 }  // namespace mk::apiserver

@@ -4,6 +4,7 @@
 #include "fuzz/target.h"
 #include "mk/base/assert.h"
 #include "mk/base/strings.h"
+#include "mk/cel/env.h"
 
 namespace {
 
@@ -44,6 +45,7 @@ MK_FUZZ_TARGET(definition, input) {
   const auto shown = resource.show(api::Object(lines[1]));
   MK_ASSERT(resource.cells(shown.json(), 1'800'000'000).size() == resource.columns().size());
   if (resource.rules() == nullptr) return;
-  resource.rules()->check(shown.json(), nullptr, causes);
-  resource.rules()->check(shown.json(), &lines[2], causes);
+  cel::Budget budget;
+  resource.rules()->check(shown.json(), nullptr, budget, causes);
+  resource.rules()->check(shown.json(), &lines[2], budget, causes);
 }

@@ -144,11 +144,13 @@ Error invalid(const WriteContext& context, const Json& object, std::vector<Cause
 
 }  // namespace
 
-Registry::Registry(Cacher& cacher, StrategySet& strategies, AdmissionChain& admission, rt::Clock& clock)
+Registry::Registry(Cacher& cacher, StrategySet& strategies, AdmissionChain& admission, rt::Clock& clock,
+                   rt::BlockingPool* evaluators)
     : cacher_(cacher),
       strategies_(strategies),
       admission_(admission),
       clock_(clock),
+      evaluators_(evaluators),
       quotas_(cacher, clock) {}
 
 rt::Task<Result<store::Revision>> Registry::commit(const WriteContext& context, ObjectChange change) {
@@ -236,6 +238,8 @@ rt::Task<Result<Written>> Registry::store_new(WriteContext& context, Json object
   std::vector<Cause> causes;
   api::validate_metadata(*context.resource, object, causes);
   strategy.validate(context, object, causes);
+  if (const auto* custom = custom_of(*context.resource))
+    co_await check_custom_rules(*custom, object, nullptr, evaluators_, causes);
   if (!causes.empty()) {
     strategy.release(object);
     co_return invalid(context, object, std::move(causes));
@@ -370,6 +374,8 @@ rt::Task<Result<void>> Registry::check_changed(WriteContext& context, const Obje
                                                const Json& object) {
   Strategy& strategy = strategies_.of(*context.resource);
   auto causes = validate_change(strategy, context, object, current.json());
+  if (const auto* custom = custom_of(*context.resource))
+    co_await check_custom_rules(*custom, object, &current.json(), evaluators_, causes);
   if (!causes.empty()) co_return invalid(context, object, std::move(causes));
   add_warnings(strategy, context, object, &current.json());
   co_return co_await admission_.validate(context, &object, &current.json());

@@ -9,6 +9,7 @@
 #include "cacher/cacher.h"
 #include "mk/api/schema.h"
 #include "mk/client/client.h"
+#include "mk/rt/blocking.h"
 #include "mk/rt/clock.h"
 #include "quota/ledger.h"
 #include "registry/stored_form.h"
@@ -41,7 +42,9 @@ Result<api::Json> apply_patch(const api::Type& schema, client::PatchType type, c
 // object's revision it was computed from along to the store, and is computed again when somebody was faster.
 class Registry {
  public:
-  Registry(Cacher& cacher, StrategySet& strategies, AdmissionChain& admission, rt::Clock& clock);
+  // `evaluators` runs the costly CEL rules of custom resources; nullptr: the caller's thread.
+  Registry(Cacher& cacher, StrategySet& strategies, AdmissionChain& admission, rt::Clock& clock,
+           rt::BlockingPool* evaluators = nullptr);
 
   Result<api::Object> get(const api::ResourceInfo& resource, const api::Key& key) const;
 
@@ -96,6 +99,7 @@ class Registry {
   StrategySet& strategies_;
   AdmissionChain& admission_;
   rt::Clock& clock_;
+  rt::BlockingPool* const evaluators_;
   QuotaLedger quotas_;
 };
 

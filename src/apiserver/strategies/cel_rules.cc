@@ -237,28 +237,32 @@ class CelRules final : public ObjectRules {
     Compiler compiler(types_, causes);
     root_ = compiler.level(schema, path);
     compiler.check_total(path);
-    if (root_) check_defaults(*root_, schema, path, causes);
+    cel::Budget budget;
+    if (root_) (void)check_defaults(*root_, schema, path, budget, causes);
   }
 
   bool empty() const { return root_ == nullptr; }
 
-  void check(const Json& object, const Json* old, std::vector<Cause>& causes) const override {
-    cel::Budget budget;
+  void check(const Json& object, const Json* old, cel::Budget& budget,
+             std::vector<Cause>& causes) const override {
     check_level(*root_, object, old, "", budget, causes);
   }
 
  private:
-  // A default must pass the rules of its own level and those below.
-  static void check_defaults(const Level& level, const Json& schema, const std::string& path,
-                             std::vector<Cause>& causes) {
-    if (const Json* value = api::find(schema, "default")) {
-      cel::Budget budget;
-      (void)check_level(level, *value, nullptr, path + ".default", budget, causes);
+  // A default must pass the rules of its own level and those below. All defaults share one budget, and the
+  // result is false once it is used up.
+  static bool check_defaults(const Level& level, const Json& schema, const std::string& path,
+                             cel::Budget& budget, std::vector<Cause>& causes) {
+    const Json* value = api::find(schema, "default");
+    if (value != nullptr && !check_level(level, *value, nullptr, path + ".default", budget, causes))
+      return false;
+    for (const auto& [name, below] : level.properties) {
+      if (!check_defaults(*below, api::object(schema, "properties").at(name),
+                          fmt::format("{}.properties[{}]", path, name), budget, causes))
+        return false;
     }
-    for (const auto& [name, below] : level.properties)
-      check_defaults(*below, api::object(schema, "properties").at(name),
-                     fmt::format("{}.properties[{}]", path, name), causes);
-    if (level.items) check_defaults(*level.items, *api::find(schema, "items"), path + ".items", causes);
+    return !level.items ||
+           check_defaults(*level.items, *api::find(schema, "items"), path + ".items", budget, causes);
   }
 
   // False once the budget is used up: nothing more is looked at.
@@ -286,27 +290,33 @@ class CelRules final : public ObjectRules {
       }
     }
     const auto* elements = value.if_array();
-    for (std::size_t i = 0; elements && level.items && i < elements->size(); ++i) {
-      const Json* before = old_element(level, (*elements)[i], old);
+    if (elements == nullptr || !level.items) return true;
+    const auto old_elements = by_key(level, old);
+    for (std::size_t i = 0; i < elements->size(); ++i) {
+      const auto found =
+          old_elements.empty() ? old_elements.end() : old_elements.find(key_of(level, (*elements)[i]));
+      const Json* before = found == old_elements.end() ? nullptr : found->second;
       if (!check_level(*level.items, (*elements)[i], before, fmt::format("{}[{}]", path, i), budget, causes))
         return false;
     }
     return true;
   }
 
-  // The element of before with the same keys; lists that are no maps have none.
-  static const Json* old_element(const Level& level, const Json& element, const Json* old) {
-    const auto* elements = old ? old->if_array() : nullptr;
-    if (elements == nullptr || level.map_keys.empty()) return nullptr;
-    for (const auto& before : *elements) {
-      bool equal = true;
-      for (const auto& key : level.map_keys) {
-        const Json *left = api::member(element, key), *right = api::member(before, key);
-        equal = equal && (left == nullptr ? right == nullptr : right != nullptr && *left == *right);
-      }
-      if (equal) return &before;
+  static std::string key_of(const Level& level, const Json& element) {
+    std::string out;
+    for (const auto& key : level.map_keys) {
+      if (const Json* value = api::member(element, key)) out += api::to_json(*value);
+      out += ',';
     }
-    return nullptr;
+    return out;
+  }
+
+  // The elements of a list of type map. Those of other lists have no relation to their old values.
+  static std::map<std::string, const Json*> by_key(const Level& level, const Json* list) {
+    std::map<std::string, const Json*> out;
+    if (list == nullptr || !list->is_array() || level.map_keys.empty()) return out;
+    for (const auto& element : list->get_array()) out.emplace(key_of(level, element), &element);
+    return out;
   }
 
   static bool check_rule(const Level& level, const Rule& rule, const Json& value, const Json* old,

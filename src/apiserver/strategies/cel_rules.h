@@ -7,14 +7,19 @@
 #include "mk/api/json.h"
 #include "mk/base/result.h"
 
+namespace mk::cel {
+struct Budget;
+}
+
 namespace mk::apiserver {
 
 // Rules over whole objects that a schema carries beside its types (x-kubernetes-validations).
 class ObjectRules {
  public:
   virtual ~ObjectRules() = default;
-  // `old` is null for creates.
-  virtual void check(const api::Json& object, const api::Json* old, std::vector<Cause>& causes) const = 0;
+  // `old` is null for creates. Any thread may call this.
+  virtual void check(const api::Json& object, const api::Json* old, cel::Budget& budget,
+                     std::vector<Cause>& causes) const = 0;
 };
 
 // What x-kubernetes-validations of a schema say; nullptr where there are none. `causes` gets what does not

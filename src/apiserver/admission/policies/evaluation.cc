@@ -6,6 +6,7 @@
 
 #include "admission/policies/kinds.h"
 #include "admission/request.h"
+#include "budget/expressions.h"
 #include "mk/rt/compute.h"
 
 namespace mk::apiserver {
@@ -39,7 +40,6 @@ rt::Task<> PolicyRequest::evaluate(std::function<void()> work) const {
 }
 
 cel::Budget PolicyRequest::budget(std::uint64_t limit) const {
-  constexpr std::uint64_t kTrialCost = 50'000;  // about a millisecond
   if (stage_ == Stage::kTooCostly) return cel::Budget(0);
   return cel::Budget(stage_ == Stage::kTrial ? std::min(limit, kTrialCost) : limit);
 }

@@ -65,8 +65,8 @@ class Webhooks : public RemoteAdmission {
 
  private:
   // Does this webhook want to judge this write? An error: its conditions cannot tell.
-  Result<std::optional<Question>> question(const WebhookPtr& hook, const WriteContext& context,
-                                           const Json* object, const Json* old) const;
+  rt::Task<Result<std::optional<Question>>> question(WebhookPtr hook, const WriteContext& context,
+                                                     const Json* object, const Json* old) const;
   // Nothing: it failed, which it says is to be ignored.
   rt::Task<Result<std::optional<Verdict>>> judge(const Question& question, const WriteContext& context,
                                                  bool may_change) const;
@@ -82,22 +82,22 @@ class Webhooks : public RemoteAdmission {
   WebhookSet mutating_, validating_;
 };
 
-Result<std::optional<Question>> Webhooks::question(const WebhookPtr& hook, const WriteContext& context,
-                                                   const Json* object, const Json* old) const {
+rt::Task<Result<std::optional<Question>>> Webhooks::question(WebhookPtr hook, const WriteContext& context,
+                                                             const Json* object, const Json* old) const {
   const Policy& policy = hook->policy;
   const MatchInput input{context, object, old, world_.cacher, world_.table};
   const ResourceRef seen = policy.match.matching(input);
-  if (!seen) return std::optional<Question>();
+  if (!seen) co_return std::optional<Question>();
   Question out(hook, seen, object, old);
-  if (policy.conditions.empty() && policy.broken.empty()) return std::optional(std::move(out));
+  if (policy.conditions.empty() && policy.broken.empty()) co_return std::optional(std::move(out));
   const PolicyRequest request(context, out.object_or_none(), out.old_or_none(), world_, seen);
   const api::Object no_params;
-  const PolicyEvaluation evaluation(policy, request, no_params);
-  const auto holds = policy.broken.empty() ? evaluation.conditions_hold()
-                                           : Result<bool>(Error(Reason::kInvalid, policy.broken));
-  if (!holds.ok() && policy.fails_closed) return forbidden_by(context, object, holds.error().message());
-  if (!holds.ok() || !*holds) return std::optional<Question>();
-  return std::optional(std::move(out));
+  Result<bool> holds = Error(Reason::kInvalid, policy.broken);
+  const auto work = [&] { holds = PolicyEvaluation(policy, request, no_params).conditions_hold(); };
+  if (policy.broken.empty()) co_await request.evaluate(work);
+  if (!holds.ok() && policy.fails_closed) co_return forbidden_by(context, object, holds.error().message());
+  if (!holds.ok() || !*holds) co_return std::optional<Question>();
+  co_return std::optional(std::move(out));
 }
 
 rt::Task<Result<Verdict>> Webhooks::call(const Question& question, const WriteContext& context,
@@ -174,7 +174,7 @@ rt::Task<Result<void>> Webhooks::mutate(WriteContext& context, Json* object, con
   for (std::size_t i = 0; i < hooks.size(); ++i) {
     const std::string id = hooks[i]->configuration + "/" + hooks[i]->policy.name;
     if (again && !rounds.again.contains(id)) continue;
-    MK_CO_ASSIGN(const auto asked, question(hooks[i], context, object, old));
+    MK_CO_ASSIGN(const auto asked, co_await question(hooks[i], context, object, old));
     if (!asked) continue;
     MK_CO_ASSIGN(const auto verdict, co_await judge(*asked, context, true));
     bool changed = false;
@@ -202,8 +202,9 @@ rt::Task<Result<void>> Webhooks::may_pass(const Question& question, const WriteC
 rt::Task<Result<void>> Webhooks::validate(const WriteContext& context, const Json* object, const Json* old) {
   if (exempt_from_webhooks(context)) co_return ok();
   std::vector<Question> questions;
-  for (const auto& hook : validating_.about(*context.resource, context.subresource)) {
-    MK_CO_ASSIGN(auto asked, question(hook, context, object, old));
+  const auto hooks = validating_.about(*context.resource, context.subresource);
+  for (const auto& hook : hooks) {
+    MK_CO_ASSIGN(auto asked, co_await question(hook, context, object, old));
     if (asked) questions.push_back(std::move(*asked));
   }
   if (questions.empty()) co_return ok();  // as for nearly every write
