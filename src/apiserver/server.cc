@@ -25,6 +25,7 @@
 #include "auth/token_issuer.h"
 #include "bootstrap/api_endpoints.h"
 #include "bootstrap/bootstrapper.h"
+#include "compaction.h"
 #include "component_statuses.h"
 #include "flow/flow_status.h"
 #include "front/front.h"
@@ -52,7 +53,6 @@ namespace {
 constexpr Log kLog("apiserver");
 
 // How much of the past the store keeps: what Kubernetes keeps, five minutes.
-constexpr auto kCompactEvery = std::chrono::minutes(5);
 
 // A server that returns is heard before its report arrives that it is still starting.
 constexpr auto kReadinessSettles = std::chrono::milliseconds(500);
@@ -105,7 +105,6 @@ class Server : public ApiServer {
   void build();
   void add_virtual_resources();
   Result<void> listen();
-  rt::Task<> compact();
   rt::Task<> keep_bootstrapped();
   rt::Task<> keep_endpoints_ready();
   void keep_going();
@@ -348,7 +347,8 @@ rt::Task<Result<void>> Server::start() {
 void Server::keep_going() {
   delegated_.start();
   group_.spawn("follow access files", delegated_.follow(options_.access, options_.read_access));
-  group_.spawn("compact", compact());
+  group_.spawn("compact", compact_store(cacher_, clock_));
+  group_.spawn("expire caches", expire_caches(cacher_, metrics_, table_, clock_));
   if (options_.access.event_ttl.count() > 0) {
     event_expiry_ = std::make_unique<EventExpiry>(cacher_, clock_, options_.access.event_ttl);
     group_.spawn("expire events", event_expiry_->run());
@@ -535,21 +535,6 @@ rt::Task<> Server::stop() {
   if (http_) co_await http_->stop();
   if (auditor_) co_await auditor_->stop();
   if (registry_) co_await registry_->quotas().stop();
-}
-
-// Each round forgets what was already there a round ago, so that every change is kept for at least one.
-rt::Task<> Server::compact() {
-  store::Revision keep_from = store_.revision();
-  for (;;) {
-    co_await clock_.sleep_for(kCompactEvery);
-    const store::Revision now = store_.revision();
-    if (keep_from > store_.compacted()) {
-      auto done = co_await store_.compact(keep_from);
-      if (!done.ok()) kLog.warn("compaction failed", "error", done.error().message());
-    }
-    cacher_.compact(keep_from);
-    keep_from = now;
-  }
 }
 
 UserInfo in_process_user(const std::string& name, const std::vector<std::string>& groups) {

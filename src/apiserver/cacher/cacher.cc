@@ -16,7 +16,7 @@ namespace {
 
 constexpr std::size_t kLoadPage = 1000;
 constexpr std::size_t kChangeOverhead = 300;  // bytes around the object of a change that is kept
-// This much of a resource's history outlasts compaction, so that watches of quiet resources still resume.
+// This much of a resource's history never expires, so that watches of quiet resources still resume.
 constexpr std::size_t kLastingHistory = 128 << 10;
 const std::string kEvents = "events";
 // How much of the past is replayed at a start: enough for watches to resume, few enough to be ready at once.
@@ -27,6 +27,15 @@ constexpr std::string_view kLazyKeys[] = {"events/", "leases.coordination.k8s.io
 
 bool is_lazy_key(std::string_view key) {
   return std::ranges::any_of(kLazyKeys, [key](std::string_view keys) { return key.starts_with(keys); });
+}
+
+bool is_builtin(const std::string& qualified) {
+  static const auto kNames = [] {
+    std::set<std::string> out;
+    for (const auto& resource : api::builtin_resources()) out.insert(resource.gvr.qualified());
+    return out;
+  }();
+  return kNames.contains(qualified);
 }
 
 bool is_lazy(const store::Operation& operation) {
@@ -493,12 +502,22 @@ std::size_t Cacher::stored_size(const api::Gvr& gvr, const api::Key& key) {
   return found == entries.end() ? 0 : found->second.size;
 }
 
-void Cacher::compact(store::Revision revision) {
+void Cacher::expire_history(store::Revision revision) {
   for (ResourceCache* cache : watch_memory_->caches) {
     while (cache->recent_bytes_ > kLastingHistory && cache->recent_.front().revision <= revision)
       cache->forget_oldest();
-    cache->objects_.drop_unused_indexes();
   }
+  std::erase_if(resources_, [&](const auto& entry) {
+    const ResourceCache& cache = *entry.second;
+    const bool used = cache.size() != 0 || !cache.views_.empty() || !cache.handlers_.empty();
+    if (used || cache.changed_ > revision || is_builtin(entry.first)) return false;
+    dropped_ = std::max({dropped_, cache.changed_, cache.oldest_});
+    return true;
+  });
+}
+
+void Cacher::drop_unused_indexes() {
+  for (ResourceCache* cache : watch_memory_->caches) cache->objects_.drop_unused_indexes();
 }
 
 api::Object Cacher::show(const api::Gvr& gvr, const api::Object& object) {
@@ -510,7 +529,7 @@ ResourceCache& Cacher::stored(const std::string& qualified) {
   auto& cache = resources_[qualified];
   if (!cache) {
     cache = std::make_unique<ResourceCache>(watch_memory_);
-    cache->oldest_ = loaded_;
+    cache->oldest_ = is_builtin(qualified) ? loaded_ : std::max(loaded_, dropped_);
   }
   return *cache;
 }

@@ -54,6 +54,7 @@ class ResourceCache {
   Result<std::shared_ptr<CacheWatcher>> watch(Filter filter, store::Revision since);
   // For parts of the API server itself; runs before the writer resumes. Lives as long as the cache.
   void on_change(Handler handler) { handlers_.push_back(std::move(handler)); }
+  void drop_handlers() { handlers_.clear(); }
 
   // The revision of the resource's last change.
   store::Revision changed() const { return changed_; }
@@ -126,8 +127,11 @@ class Cacher {
   api::Object get(const api::Gvr& gvr, const api::Key& key);
   // Returns the uncompressed size of a stored object, or 0 if there is none.
   std::size_t stored_size(const api::Gvr& gvr, const api::Key& key);
-  // Frees most of the history up to `revision`, and the indexes that were not used since the last call.
-  void compact(store::Revision revision);
+  // Frees most of the history up to `revision`, and the caches of custom resources that have been empty and
+  // unserved since then. References to those caches must not be kept across a suspension.
+  void expire_history(store::Revision revision);
+  // Frees the indexes that were not used since the last call.
+  void drop_unused_indexes();
   MemoryBudget& budget() { return budget_; }
   // All of them; clients go on where they were, and are asked anew who they are.
   void end_watches();
@@ -174,6 +178,7 @@ class Cacher {
   std::unordered_map<std::string, std::unique_ptr<ResourceCache>> resources_;
   PodCompressor compressor_;
   store::Revision loaded_ = 0;
+  store::Revision dropped_ = 0;  // the last change of any cache that was freed
   bool loading_ = false;
 };
 

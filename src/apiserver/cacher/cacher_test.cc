@@ -130,7 +130,7 @@ TEST_CASE("history and watch buffers are bounded in bytes, at the cost of the la
   CHECK(drain(*other).size() == 1);
   CHECK(maps.watch(filter(""), cacher.revision() - 4).ok());
   CHECK(maps.watch(filter(""), cacher.revision() - 5).error().is(Reason::kExpired));
-  cacher.compact(cacher.revision());
+  cacher.expire_history(cacher.revision());
   CHECK(!maps.watch(filter(""), cacher.revision() - 1).ok());
   CHECK(maps.watch(filter(""), cacher.revision()).ok());
   CHECK(secrets.watch(filter(""), 0).ok());
@@ -168,7 +168,7 @@ TEST_CASE("pages by node, by label and of everything show one revision and visit
       for (int i = 0; i < (chosen.looks_inside() ? 100 : 3); ++i) change();
     } while (page.more);
     CHECK(listed == expected);
-    if (round % 4 == 3) cacher.compact(0);
+    if (round % 4 == 3) cacher.drop_unused_indexes();
   }
 }
 

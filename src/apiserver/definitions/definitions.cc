@@ -104,9 +104,12 @@ void Definitions::follow(const CacheEvent& event) {
   const Object definition = event.removed ? Object() : event.after;
   const std::string& name = event.key.name;
   publish(name, definition);
+  if (event.removed && watched_.erase(name) != 0) instances(name).drop_handlers();
   enqueue(name);
   // A definition is called after its plural and group.
-  if (note_names(name, definition)) enqueue_group(name.substr(name.find('.') + 1));
+  const std::string group = name.substr(name.find('.') + 1);
+  if (note_names(name, definition)) enqueue_group(group);
+  if (names_[group].empty()) names_.erase(group);
 }
 
 bool Definitions::note_names(const std::string& name, const Object& definition) {

@@ -135,13 +135,12 @@ rt::Task<Front::Answered> Front::answer_whole(std::shared_ptr<net::Exchange> exc
   if (!answered.ok() && call.status == 0) co_await answer_error(call, std::move(answered).error());
   call.seats = Seats();
   const Metrics::Request counted = countable(call);
-  if (call.status == http_code(Reason::kTooManyRequests))
-    parts_.metrics.request_refused(counted, call.status);
+  if (call.status == http_code(Reason::kTooManyRequests)) parts_.metrics.request_refused(counted);
   if (call.deprecated) parts_.metrics.deprecated_requested(counted.info);
-  Metrics::Series& series = parts_.metrics.series(counted, call.status);
+  auto series = parts_.metrics.series(counted, call.status);
   const bool reads = counted.info.verb == "get" || counted.info.verb == "list";
-  if (reads && call.resource != nullptr) series.latency->add_answer(call.sent);
-  co_return Answered(series, std::move(call.afterwards), std::move(call.lasting));
+  if (reads && call.resource != nullptr) series->latency->add_answer(call.sent);
+  co_return Answered(std::move(series), std::move(call.afterwards), std::move(call.lasting));
 }
 
 rt::Task<Result<void>> Front::identify(Call& call) {

@@ -48,9 +48,9 @@ class Front {
 
  private:
   struct Answered {
-    Answered(Metrics::Series& series_, rt::Task<> afterwards_, Metrics::Lasting lasting_)
-        : series(&series_), afterwards(std::move(afterwards_)), lasting(std::move(lasting_)) {}
-    Metrics::Series* series;
+    Answered(std::shared_ptr<Metrics::Series> series_, rt::Task<> afterwards_, Metrics::Lasting lasting_)
+        : series(std::move(series_)), afterwards(std::move(afterwards_)), lasting(std::move(lasting_)) {}
+    std::shared_ptr<Metrics::Series> series;
     rt::Task<> afterwards;
     Metrics::Lasting lasting;
   };

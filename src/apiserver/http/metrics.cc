@@ -52,12 +52,30 @@ std::string labels_of(const Metrics::Request& request) {
 
 }  // namespace
 
-Metrics::Series& Metrics::series(const Request& request, int code) {
-  std::string labels = labels_of(request);
-  Latency& latency = latencies_[labels];
-  Series& series = series_[{std::move(labels), code}];
-  series.latency = &latency;
+const std::shared_ptr<Metrics::Latency>& Metrics::latency(const std::string& labels,
+                                                          const RequestInfo& info) {
+  auto& latency = latencies_[labels];
+  if (!latency) {
+    latency = std::make_shared<Latency>();
+    if (info.resource_request) latency->resource = {info.group, info.version, info.resource};
+  }
+  return latency;
+}
+
+std::shared_ptr<Metrics::Series> Metrics::series(const Request& request, int code) {
+  auto& [key, series] = *series_.try_emplace({labels_of(request), code}).first;
+  if (!series) {
+    series = std::make_shared<Series>();
+    series->latency = latency(key.first, request.info);
+  }
   return series;
+}
+
+void Metrics::drop_unserved(const ResourceTable& table) {
+  const auto is_gone = [&](const api::Gvr& gvr) { return !gvr.resource.empty() && !table.find(gvr); };
+  std::erase_if(series_, [&](const auto& entry) { return is_gone(entry.second->latency->resource); });
+  std::erase_if(latencies_, [&](const auto& entry) { return is_gone(entry.second->resource); });
+  std::erase_if(deprecated_, [&](const auto& entry) { return is_gone(entry.second); });
 }
 
 void Metrics::Latency::add(rt::Duration took) {
@@ -79,19 +97,14 @@ void Metrics::Latency::add_answer(std::size_t size) {
 }
 
 Metrics::Lasting Metrics::lasts(const Request& request) {
-  return Lasting(latencies_[labels_of(request)]);
+  return Lasting(latency(labels_of(request), request.info));
 }
 
 void Metrics::deprecated_requested(const RequestInfo& info) {
-  static constexpr Metric kDeprecated{
-      "apiserver_requested_deprecated_apis", "gauge",
-      "Gauge of deprecated APIs that have been requested, broken out by API group, version, resource and "
-      "subresource."};
-  others_.set(
-      kDeprecated,
+  deprecated_.try_emplace(
       fmt::format("group=\"{}\",removed_release=\"\",resource=\"{}\",subresource=\"{}\",version=\"{}\"",
                   info.group, info.resource, info.subresource, info.version),
-      1);
+      api::Gvr{info.group, info.version, info.resource});
 }
 
 void Metrics::certificate_shown(std::int64_t seconds_left) {
@@ -103,13 +116,18 @@ void Metrics::certificate_shown(std::int64_t seconds_left) {
   others_.observe(kExpiration, "", static_cast<double>(seconds_left));
 }
 
-void Metrics::request_refused(const Request& request, int code) {
-  static constexpr Metric kTerminations{"apiserver_request_terminations_total", "counter",
-                                        "Number of requests which apiserver terminated in self-defense."};
-  others_.add(kTerminations, fmt::format("code=\"{}\",{}", code, labels_of(request)));
+void Metrics::request_refused(const Request& request) {
+  ++latency(labels_of(request), request.info)->refused;
 }
 
 namespace {
+
+constexpr Metric kDeprecated{
+    "apiserver_requested_deprecated_apis", "gauge",
+    "Gauge of deprecated APIs that have been requested, broken out by API group, version, resource and "
+    "subresource."};
+constexpr Metric kTerminations{"apiserver_request_terminations_total", "counter",
+                               "Number of requests which apiserver terminated in self-defense."};
 
 // A histogram's lines in the text format.
 void add_histogram(std::string& out, std::string_view name, std::string_view labels,
@@ -128,23 +146,24 @@ void add_histogram(std::string& out, std::string_view name, std::string_view lab
 std::string Metrics::text(Cacher& cacher) const {
   std::string out = "# TYPE apiserver_request_total counter\n";
   for (const auto& [key, series] : series_)
-    out +=
-        fmt::format("apiserver_request_total{{code=\"{}\",{}}} {}\n", key.second, key.first, series.requests);
+    out += fmt::format("apiserver_request_total{{code=\"{}\",{}}} {}\n", key.second, key.first,
+                       series->requests);
   // The second is Kubernetes' service level indicator; here it has the time of webhooks in it, too.
   for (const std::string name :
        {"apiserver_request_duration_seconds", "apiserver_request_sli_duration_seconds"}) {
     out += "# TYPE " + name + " histogram\n";
     for (const auto& [labels, latency] : latencies_)
-      if (latency.requests != 0) add_histogram(out, name, labels, kBounds, latency.buckets, latency.seconds);
+      if (latency->requests != 0)
+        add_histogram(out, name, labels, kBounds, latency->buckets, latency->seconds);
   }
   out += "# TYPE apiserver_response_sizes histogram\n";
   for (const auto& [labels, latency] : latencies_)
-    if (latency.answers != 0)
-      add_histogram(out, "apiserver_response_sizes", labels, kSizes, latency.sizes, latency.bytes);
+    if (latency->answers != 0)
+      add_histogram(out, "apiserver_response_sizes", labels, kSizes, latency->sizes, latency->bytes);
   out += "# TYPE apiserver_longrunning_requests gauge\n";
   for (const auto& [labels, latency] : latencies_)
-    if (latency.lasting != 0)
-      out += fmt::format("apiserver_longrunning_requests{{{}}} {}\n", labels, latency.lasting);
+    if (latency->lasting != 0)
+      out += fmt::format("apiserver_longrunning_requests{{{}}} {}\n", labels, latency->lasting);
   out += fmt::format(
       "# TYPE apiserver_current_inflight_requests gauge\napiserver_current_inflight_requests {}\n",
       in_flight_);
@@ -155,7 +174,12 @@ std::string Metrics::text(Cacher& cacher) const {
                        cacher.resource(resource.gvr).size());
   }
   for (const auto& source : sources_) out += source();
-  return out + others_.text() + process_metrics() + api::build_metrics();
+  MetricSet rare;
+  for (const auto& [labels, resource] : deprecated_) rare.set(kDeprecated, labels, 1);
+  for (const auto& [labels, latency] : latencies_)
+    if (latency->refused != 0)
+      rare.add(kTerminations, "code=\"429\"," + labels, static_cast<double>(latency->refused));
+  return out + rare.text() + others_.text() + process_metrics() + api::build_metrics();
 }
 
 }  // namespace mk::apiserver

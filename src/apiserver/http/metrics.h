@@ -4,6 +4,7 @@
 #include <functional>
 #include <iterator>
 #include <map>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -12,6 +13,7 @@
 #include "mk/base/metrics.h"
 #include "mk/rt/clock.h"
 #include "requests/request_info.h"
+#include "resources/resource_table.h"
 
 namespace mk::apiserver {
 
@@ -34,12 +36,14 @@ class Metrics {
     std::uint64_t answers = 0, sizes[std::size(kSizes) + 1] = {};
     double bytes = 0;
     std::int64_t lasting = 0;
+    std::uint64_t refused = 0;  // with 429
+    api::Gvr resource;          // without a name for requests that are about no resource
   };
   // A watch, a stream or the like: counted while this lives.
   class Lasting {
    public:
     Lasting() = default;
-    explicit Lasting(Latency& kind) : kind_(&kind) { ++kind.lasting; }
+    explicit Lasting(std::shared_ptr<Latency> kind) : kind_(std::move(kind)) { ++kind_->lasting; }
     ~Lasting() {
       if (kind_ != nullptr) --kind_->lasting;
     }
@@ -50,22 +54,22 @@ class Metrics {
     }
 
    private:
-    Latency* kind_ = nullptr;
+    std::shared_ptr<Latency> kind_;
   };
-  // Where requests of a kind with one outcome are counted; there as long as this is.
+  // Where requests of a kind with one outcome are counted.
   struct Series {
     void count(rt::Duration took) {
       ++requests;
       latency->add(took);
     }
     std::uint64_t requests = 0;
-    Latency* latency = nullptr;
+    std::shared_ptr<Latency> latency;
   };
   struct Request {
     RequestInfo info;
     bool applies = false, dry_run = false;
   };
-  Series& series(const Request& request, int code);
+  std::shared_ptr<Series> series(const Request& request, int code);
   Lasting lasts(const Request& request);
   // Somebody wants what Kubernetes would rather not have any more.
   void deprecated_requested(const RequestInfo& info);
@@ -74,14 +78,20 @@ class Metrics {
   // A client has shown a certificate that is good for so long.
   void certificate_shown(std::int64_t seconds_left);
   // A request was sent away to protect the server.
-  void request_refused(const Request& request, int code);
+  void request_refused(const Request& request);
+  // Drops the series of the resources that `table` no longer has.
+  void drop_unserved(const ResourceTable& table);
   std::string text(Cacher& cacher) const;
   // More text of the same format, asked for each time.
   void add_source(std::function<std::string()> source) { sources_.push_back(std::move(source)); }
 
  private:
-  std::map<std::string, Latency> latencies_;              // by labels, as they are written
-  std::map<std::pair<std::string, int>, Series> series_;  // by labels and code
+  const std::shared_ptr<Latency>& latency(const std::string& labels, const RequestInfo& info);
+
+  // A request in progress shares its series, which may be dropped before it ends.
+  std::map<std::string, std::shared_ptr<Latency>> latencies_;              // by labels, as they are written
+  std::map<std::pair<std::string, int>, std::shared_ptr<Series>> series_;  // by labels and code
+  std::map<std::string, api::Gvr> deprecated_;                             // by labels
   std::int64_t in_flight_ = 0;
   MetricSet others_;
   std::vector<std::function<std::string()>> sources_;
