@@ -7,6 +7,8 @@
 #include "kit/finalizers.h"
 #include "kit/objects.h"
 #include "kit/own_kinds.h"
+#include "mk/api/schema.h"
+#include "mk/base/strings.h"
 #include "mk/controller/adopted_chart.h"
 #include "mk/pki/certificate.h"
 
@@ -110,7 +112,7 @@ rt::Task<Result<void>> HelmChartController::reconcile(api::Key key) {
     co_return ok();
   }
   MK_CO_TRY(co_await prepare(std::move(plan)));
-  MK_CO_ASSIGN(Object running, co_await run(std::move(job)));
+  MK_CO_ASSIGN(Object running, co_await run(chart, std::move(job)));
   if (!running) co_return ok();
   co_return co_await tell(chart, std::move(running));
 }
@@ -146,8 +148,8 @@ rt::Task<Result<void>> HelmChartController::apply(api::Gvr resource, Json wanted
   co_return ok();
 }
 
-rt::Task<Result<Object>> HelmChartController::run(Json job) {
-  const Object wanted(std::move(job));
+rt::Task<Result<Object>> HelmChartController::run(Object chart, Json job) {
+  const Object wanted(job);
   const Object there = jobs_.get(wanted.key());
   if (there && there.deleting()) co_return Object();  // its end wakes us
   if (there && there.annotation(kHash) == wanted.annotation(kHash)) co_return there;
@@ -155,7 +157,16 @@ rt::Task<Result<Object>> HelmChartController::run(Json job) {
     MK_CO_TRY(co_await end(there));
     co_return Object();
   }
-  co_return co_await client().create(api::resources::kJobs, std::string(wanted.ns()), wanted,
+  // The chart's security contexts have no schema here. k3s has one for them, which prunes unknown fields.
+  api::FieldProblems unknown;
+  const auto decoded = api::decode(*api::builtin_schema().type(api::Gvk{"batch", "v1", "Job"}), job, unknown);
+  if (!decoded.ok()) {
+    event(chart, "Warning", "InvalidJob", decoded.error().message());
+    co_return decoded.error();
+  }
+  if (!unknown.empty())
+    event(chart, "Warning", "UnknownFields", "The Job omits these unknown fields: " + join(unknown, ", "));
+  co_return co_await client().create(api::resources::kJobs, std::string(wanted.ns()), Object(std::move(job)),
                                      client::WriteOptions());
 }
 
@@ -194,7 +205,7 @@ rt::Task<Result<void>> HelmChartController::uninstall(Object chart) {
   const api::Key binding = Object(plan.binding).key();
   Json job = std::move(plan.job);
   auto ready = co_await prepare(std::move(plan));
-  Result<Object> removal = ready.ok() ? co_await run(std::move(job)) : Result<Object>(ready.error());
+  Result<Object> removal = ready.ok() ? co_await run(chart, std::move(job)) : Result<Object>(ready.error());
   // A namespace that goes takes the release with it, and lets nobody run a Job.
   const bool all_goes = !removal.ok() && namespace_terminating(removal.error());
   if (!removal.ok() && !all_goes) co_return std::move(removal).error();

@@ -22,7 +22,7 @@ class HelmChartController : public Controller {
   rt::Task<Result<void>> prepare(helmchart::Plan plan);
   rt::Task<Result<void>> apply(api::Gvr resource, api::Json wanted);
   // The Job as it is; no object while an earlier one is on its way out.
-  rt::Task<Result<api::Object>> run(api::Json job);
+  rt::Task<Result<api::Object>> run(api::Object chart, api::Json job);
   rt::Task<Result<void>> end(api::Object job);
   rt::Task<Result<void>> tell(api::Object chart, api::Object job);
 

@@ -54,6 +54,17 @@ struct Alone {
   }
   ~Alone() { rt::run_until_done(loop, context.group.stop()); }
 
+  void serve_definitions() {
+    for (const auto& definition : definitions()) {
+      api::Json served = definition.json();
+      api::set(served, "status.conditions",
+               api::parse_yaml("[{type: Established, status: 'True'}, {type: NamesAccepted, status: 'True'}]")
+                   .value());
+      server.put({"apiextensions.k8s.io", "v1", "customresourcedefinitions"}, served);
+    }
+    settle(std::chrono::seconds(10));
+  }
+
   void settle(rt::Duration by = std::chrono::seconds(2)) {
     for (rt::Duration done{0}; done < by; done += World::kStep) {
       while (loop.poll() > 0) {
@@ -116,14 +127,7 @@ TEST_CASE("Values of a HelmChartConfig come behind those of its chart, and chang
 
 TEST_CASE("A chart is installed by a Job, upgraded by another one and removed by a third", "[helmchart]") {
   Alone world;
-  for (const auto& definition : definitions()) {
-    api::Json served = definition.json();
-    api::set(served, "status.conditions",
-             api::parse_yaml("[{type: Established, status: 'True'}, {type: NamesAccepted, status: 'True'}]")
-                 .value());
-    world.server.put({"apiextensions.k8s.io", "v1", "customresourcedefinitions"}, served);
-  }
-  world.settle(std::chrono::seconds(10));
+  world.serve_definitions();
   const api::Key key("kube-system", "shop"), install("kube-system", "helm-install-shop"),
       removal("kube-system", "helm-delete-shop");
   world.server.put(kCharts, chart("{chart: web}").json());
@@ -152,4 +156,32 @@ TEST_CASE("A chart is installed by a Job, upgraded by another one and removed by
   world.settle();
   CHECK(!world.server.find(kCharts, key));
   CHECK(!world.server.find(kClusterRoleBindings, api::Key("", "helm-kube-system-shop")));
+}
+
+TEST_CASE("a chart's Job omits unknown fields of its security contexts, and an event names them") {
+  Alone world;
+  world.serve_definitions();
+  const api::Key install("kube-system", "helm-install-shop");
+  const auto warning = [&](std::string_view reason) {
+    for (const auto& event : world.server.all(kEvents))
+      if (event.text_at("reason") == reason) return std::string(event.text_at("message"));
+    return std::string();
+  };
+  world.server.put(kCharts, chart("{chart: web, securityContext: {runAsUser: nobody}}").json());
+  world.settle();
+  CHECK(!world.server.find(kJobs, install));
+  CHECK_THAT(warning("InvalidJob"), Catch::Contains("runAsUser"));
+
+  world.server.put(kCharts, chart("{chart: web, securityContext: {runAsUser: 7, fsGroup: 7}, "
+                                  "podSecurityContext: {fsGroup: 8, privileged: false}}")
+                                .json());
+  world.settle();
+  const auto job = world.server.find(kJobs, install);
+  REQUIRE(job);
+  CHECK(api::to_json(api::object(container(job.json()), "securityContext")) == R"({"runAsUser":7})");
+  CHECK(api::to_json(api::object(job.json(), "spec.template.spec.securityContext")) == R"({"fsGroup":8})");
+  CHECK_THAT(warning("UnknownFields"), Catch::Contains("containers[0].securityContext.fsGroup") &&
+                                           Catch::Contains("spec.securityContext.privileged"));
+  world.settle();
+  CHECK(world.server.find(kJobs, install).uid() == job.uid());
 }
