@@ -1,6 +1,7 @@
 #include "mk/gateway/gateway.h"
 
 #include <algorithm>
+#include <functional>
 #include <iterator>
 #include <map>
 #include <set>
@@ -56,6 +57,10 @@ constexpr rt::Duration kTogether = std::chrono::milliseconds(100);  // changes t
 constexpr rt::Duration kFirstRetry = std::chrono::seconds(1), kLastRetry = std::chrono::minutes(1);
 constexpr rt::Duration kPublishRetry = std::chrono::seconds(10);
 constexpr rt::Duration kGatewayApiWait = std::chrono::seconds(30);  // its definitions may be unusable
+
+rt::Duration next_retry(rt::Duration last) {
+  return std::clamp(2 * last, kFirstRetry, kLastRetry);
+}
 
 class GatewayImpl final : public Gateway {
  public:
@@ -130,7 +135,7 @@ class GatewayImpl final : public Gateway {
   rt::Task<> follow();
   rt::Task<bool> publish();
   rt::Task<> wait_for_news();
-  rt::Task<> make(api::Gvr resource, Object wanted);
+  rt::Task<> make(api::Gvr resource, std::function<api::Json()> wanted, rt::Duration delay = {});
   rt::Task<> know_gateway_api();
   rt::Task<bool> has_gateway_api();
   rt::Task<> know(std::vector<client::Informer*> informers);
@@ -142,7 +147,9 @@ class GatewayImpl final : public Gateway {
   rt::Task<> until_due(rt::Duration retry);
   rt::Task<> wait_for(rt::Duration retry);  // 0: for ever
   rt::Task<> wait_for_gateway_api();
-  rt::Task<> write_status(client::Informer& informer, Object wanted);
+  rt::Task<> write_statuses(std::vector<Object> ingresses, ObjectsByKind judged);
+  rt::Task<bool> write_status(client::Informer& informer, Object wanted);
+  rt::Task<> retry_statuses();
   std::vector<std::string> addresses(const std::vector<std::string>& before,
                                      const std::vector<int>& ports) const;
   Object with_addresses(const Object& ingress) const;
@@ -167,6 +174,8 @@ class GatewayImpl final : public Gateway {
   Registration registration_;
   FrontProcess front_;
   bool has_sent_table_ = false;
+  rt::Duration status_delay_{0};  // grows while statuses cannot be written
+  bool retries_statuses_ = false;
   std::string told_, failure_;
   std::string machine_roots_;
   rt::MonoTime machine_roots_read_;
@@ -197,12 +206,14 @@ std::vector<Object> GatewayImpl::own_gateways() const {
   return out;
 }
 
-rt::Task<> GatewayImpl::make(api::Gvr resource, Object wanted) {
-  const std::string name(wanted.name());
-  auto made = co_await client_.create(resource, "", std::move(wanted), client::WriteOptions());
-  if (!made.ok() && !made.error().is(Reason::kAlreadyExists))
-    kLog.warn("cannot create an object", "resource", resource.resource, "name", name, "error",
-              made.error().message());
+// After a failure, further attempts run in the background.
+rt::Task<> GatewayImpl::make(api::Gvr resource, std::function<api::Json()> wanted, rt::Duration delay) {
+  if (delay > rt::Duration(0)) co_await clock_.sleep_for(delay);
+  auto made = co_await client_.create(resource, "", Object(wanted()), client::WriteOptions());
+  if (made.ok() || made.error().is(Reason::kAlreadyExists)) co_return;
+  kLog.warn("cannot create an object, will retry", "resource", resource.resource, "name", kClassName, "error",
+            made.error().message());
+  group_.spawn("create the gateway's class", make(std::move(resource), std::move(wanted), next_retry(delay)));
 }
 
 // Makes the definitions that are not there. Those that somebody made, maybe of another release, stay as they
@@ -235,7 +246,7 @@ rt::Task<> GatewayImpl::know_gateway_api() {
     co_await clock_.sleep_for(retry);
   co_await know_kinds(true);
   const client::Informer& classes = *gateway_api_.at("GatewayClass");
-  if (!classes.get(api::Key("", kClassName))) co_await make(classes.resource(), Object(gateway_class()));
+  if (!classes.get(api::Key("", kClassName))) co_await make(classes.resource(), gateway_class);
   knows_gateway_api_ = true;
   change();
 }
@@ -268,8 +279,8 @@ rt::Task<> GatewayImpl::follow() {
   // A table of Ingresses alone would take the Gateways away from a process that serves them.
   if (front_.has_survivor()) co_await rt::race(wait_for_gateway_api(), clock_.sleep_for(kGatewayApiWait));
   // The default class only where nobody has chosen another way before.
-  if (!classes_->get(api::Key("", kClassName)))
-    co_await make(kClasses, Object(ingress_class(classes_->size() == 0)));
+  const auto own_class = [this] { return ingress_class(classes_->size() == 0); };
+  if (!classes_->get(api::Key("", kClassName))) co_await make(kClasses, own_class);
   co_await sources_.start();
   const World world{
       [this](const api::Key& key) { return look_up(Referenced::kService, *services_, key); },
@@ -319,7 +330,7 @@ rt::Task<> GatewayImpl::follow() {
       continue;
     }
     // A front of before may still answer its last requests.
-    retry = led.ok() ? rt::Duration(0) : std::clamp(2 * retry, kFirstRetry, kLastRetry);
+    retry = led.ok() ? rt::Duration(0) : next_retry(retry);
     const std::string why = led.ok() ? "" : led.error().message();
     if (!led.ok() && why != failure_)
       kLog.error("cannot serve Ingresses and Gateways, will retry", "why", why);
@@ -329,9 +340,7 @@ rt::Task<> GatewayImpl::follow() {
       retry = kLastRetry;
     }
     if (!co_await publish() && led.ok()) retry = kPublishRetry;
-    for (const Object& each : ingresses) co_await write_status(*ingresses_, with_addresses(each));
-    for (auto& [kind, objects] : judged)
-      for (Object& each : objects) co_await write_status(*gateway_api_.at(kind), std::move(each));
+    co_await write_statuses(std::move(ingresses), std::move(judged));
   }
 }
 
@@ -432,14 +441,38 @@ Object GatewayImpl::with_addresses(const Object& ingress) const {
   });
 }
 
-// Another server may write too: what it wrote brings us back here.
-rt::Task<> GatewayImpl::write_status(client::Informer& informer, Object wanted) {
+rt::Task<> GatewayImpl::write_statuses(std::vector<Object> ingresses, ObjectsByKind judged) {
+  bool written = true;
+  for (const Object& each : ingresses) written &= co_await write_status(*ingresses_, with_addresses(each));
+  for (auto& [kind, objects] : judged)
+    for (Object& each : objects) written &= co_await write_status(*gateway_api_.at(kind), std::move(each));
+  if (written) {
+    status_delay_ = rt::Duration(0);
+  } else if (!std::exchange(retries_statuses_, true)) {
+    group_.spawn("retry the gateway's statuses", retry_statuses());
+  }
+}
+
+// This waits apart from follow(), so that changes of endpoints need no new table in the meantime.
+rt::Task<> GatewayImpl::retry_statuses() {
+  status_delay_ = next_retry(status_delay_);
+  co_await clock_.sleep_for(status_delay_);
+  retries_statuses_ = false;
+  change();
+}
+
+// Returns false if the write must be repeated. Another server may write too: what it wrote brings us back
+// here.
+rt::Task<bool> GatewayImpl::write_status(client::Informer& informer, Object wanted) {
   const Object before = informer.get(wanted.key());
-  if (!before || before.json() == wanted.json()) co_return;
+  if (!before || before.json() == wanted.json()) co_return true;
   const api::Gvr& resource = informer.resource();
   auto written = co_await client_.update(resource, std::move(wanted), "status", client::WriteOptions());
-  if (!written.ok() && !written.error().is(Reason::kConflict) && !written.error().is(Reason::kNotFound))
-    kLog.warn("cannot write a status", "resource", resource.resource, "error", written.error().message());
+  if (written.ok() || written.error().is(Reason::kConflict) || written.error().is(Reason::kNotFound))
+    co_return true;
+  kLog.warn("cannot write a status, will retry", "resource", resource.resource, "error",
+            written.error().message());
+  co_return false;
 }
 
 }  // namespace

@@ -65,3 +65,49 @@ class UnreadTable(OnOwnGateway):
     def test_a_table_that_was_not_applied_is_a_failure(self):
         self.ingress("shop")
         eventually(lambda: "did not apply the table" in tail(self.cluster.log, 100), 30, "the failure in the log")
+
+
+class RefusedWrites(OnOwnGateway):
+    def refuse(self, operation, *resources):
+        """Returns the path of the binding that refuses these writes."""
+        root, name = "/apis/admissionregistration.k8s.io/v1/validatingadmission", operation.lower()
+        rule = {"apiGroups": ["*"], "apiVersions": ["*"], "operations": [operation], "resources": resources}
+        self.api.create(root + "policies", {"metadata": {"name": name}, "spec": {
+            "matchConstraints": {"resourceRules": [rule]}, "validations": [{"expression": "false"}]}})
+        self.api.create(root + "policybindings", {"metadata": {"name": name},
+                                                  "spec": {"policyName": name, "validationActions": ["Deny"]}})
+        return f"{root}policybindings/{name}"
+
+    def logs(self, *parts):
+        def logged():
+            return any(all(part in line for part in parts) for line in tail(self.cluster.log, 300).splitlines())
+
+        eventually(logged, 30, f"{parts} in the log")
+
+    def test_a_status_is_written_once_the_api_accepts_it(self):
+        binding = self.refuse("UPDATE", "ingresses/status")
+        self.ingress("shop")
+        self.answers("http://shop.example/")
+        self.logs("cannot write a status", "ingresses")
+        # The gateway reacts to its own Service and EndpointSlice, which would repeat the write by chance.
+        eventually(lambda: self.api.get("/api/v1/namespaces/kube-system/services/mk-gateway"), 30, "the gateway's Service")
+        eventually(lambda: tail(self.cluster.log, 300).count("cannot write a status") >= 4, 30, "further attempts")
+        self.api.delete(binding)
+        eventually(lambda: self.api.get(INGRESSES + "/shop")["status"]["loadBalancer"]["ingress"], 60, "the address")
+
+    def test_the_classes_are_created_once_the_api_accepts_them(self):
+        classes = {"ingressclasses": "networking.k8s.io", "gatewayclasses": "gateway.networking.k8s.io"}
+        paths = [f"/apis/{group}/v1/{resource}/mk" for resource, group in classes.items()]
+        for path in paths:
+            eventually(lambda path=path: self.api.get(path), 30, path)
+        binding = self.refuse("CREATE", *classes)
+        for path in paths:
+            self.api.delete(path)
+        self.cluster.kill()
+        self.cluster.start()
+        type(self).api = self.cluster.api
+        for resource in classes:
+            self.logs("cannot create an object", resource)
+        self.api.delete(binding)
+        for path in paths:
+            eventually(lambda path=path: self.api.get(path), 60, path)
