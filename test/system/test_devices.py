@@ -64,6 +64,45 @@ class Devices(unittest.TestCase):
         gone = lambda: self.cluster.api.request("GET", f"{self.core}/pods/{name}").status == 404  # noqa: E731
         eventually(gone, 40, f"pod {name} gone")
 
+    def set_faults(self, *faults):
+        with open(os.path.join(self.folder, "unit.faults"), "w", encoding="ascii") as out:
+            out.write(" ".join(faults))
+
+    def test_a_failed_allocation_rejects_the_pod_and_frees_its_devices(self):
+        self.addCleanup(self.set_faults)
+        for fault, cause in (("refuses-allocation", "the unit is on fire"), ("allocates-nothing", "returned an empty response"),
+                             ("dies-in-allocation", "Allocate failed")):
+            self.set_faults(fault)
+            self.create(fault, 3)
+            eventually(lambda name=fault: self.cluster.pod(self.space, name)["status"]["phase"] == "Failed", 20, fault)
+            status = self.cluster.pod(self.space, fault)["status"]
+            self.assertEqual(status["reason"], "UnexpectedAdmissionError")
+            self.assertIn(cause, status["message"])
+        self.until_units("3", "0")
+        self.set_faults()
+        type(self).plugin = self.start_plugin()
+        self.until_units("3", "3")
+        self.create("all", 3)
+        self.ready("all")
+
+    def test_a_container_waits_for_a_plugin_that_refuses_its_start_and_gets_only_real_devices(self):
+        self.addCleanup(self.set_faults)
+        self.set_faults("refuses-start", "prefers-strangers")
+        self.create("p", 2)
+        eventually(lambda: "the unit is on fire" in str(self.cluster.pod(self.space, "p")["status"]), 20, "the refusal")
+        self.set_faults()
+        self.ready("p")
+        self.assertEqual(self.shell("p", "echo $UNITS"), ["unit1,unit0"])
+
+    def test_a_wrong_registration_is_refused(self):
+        for version, resource, cause in (("v1alpha", "a.example/b", "is not supported"), ("v1beta1", "cpu", "is invalid"),
+                                         ("v1beta1", "kubernetes.io/b", "is invalid"),
+                                         ("v1beta1", "a.example/b\nc", "is invalid")):
+            with self.assertRaises(grpc.RpcError) as refused:
+                call(os.path.join(self.folder, "kubelet.sock"), "/v1beta1.Registration/Register",
+                     {1: version, 2: "b.sock", 3: resource})
+            self.assertIn(cause, refused.exception.details())
+
     def test_a_container_gets_the_devices_the_plugin_prefers_and_all_that_belongs_to_them(self):
         self.create("p", 2)
         self.ready("p")

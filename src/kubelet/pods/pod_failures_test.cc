@@ -1,4 +1,5 @@
 #include <catch2/catch.hpp>
+#include <csignal>
 
 #include "mk/kubelet/shutdown.h"
 #include "pods/container_config.h"

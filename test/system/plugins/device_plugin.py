@@ -3,14 +3,15 @@
 Every device is /dev/fuse of the node under another name: anybody may open it, and no container has it by itself.
 It prefers the last of its devices, writes what it is asked to its output, and takes the ids in the file
 FOLDER/RESOURCE's last part + ".broken" for unhealthy. What is in the file that ends with ".cdi" are names of CDI devices
-that containers get, too.
+that containers get, too. The words in the file that ends with ".faults" make it misbehave.
 """
 
 import os
 import sys
 import time
 
-from service import Service, call, serve
+import grpc
+from service import Refused, Service, call, serve
 
 FOLDER, RESOURCE, IDS = sys.argv[1], sys.argv[2], sys.argv[3:]
 NAME = RESOURCE.rpartition("/")[2]
@@ -24,6 +25,15 @@ def words_in(ending):
             return opened.read().split()
     except OSError:
         return []
+
+
+def has_fault(name):
+    return name in words_in(".faults")
+
+
+def refuse_if(fault):
+    if has_fault(fault):
+        raise Refused(grpc.StatusCode.INTERNAL, "the unit is on fire")
 
 
 def devices():
@@ -43,6 +53,8 @@ def list_and_watch(_request):
 
 def prefer(request):
     def choose(container):
+        if has_fault("prefers-strangers"):
+            return ["stranger", "unit1", "unit1"]
         wanted = container.texts(2) + sorted(container.texts(1), reverse=True)
         return list(dict.fromkeys(wanted))[:container.number(3)]
 
@@ -56,10 +68,16 @@ def allocate(request):
                 3: [{1: "/dev/" + each, 2: "/dev/fuse", 3: "rw"} for each in ids], 4: [{1: "test/units", 2: "yes"}],
                 5: [{1: each} for each in words_in(".cdi")]}
 
+    refuse_if("refuses-allocation")
+    if has_fault("dies-in-allocation"):
+        os._exit(1)
+    if has_fault("allocates-nothing"):
+        return {}
     return {1: [give(each.texts(1)) for each in request.messages(1)]}
 
 
 def before_start(request):
+    refuse_if("refuses-start")
     print("starts", *request.texts(1), flush=True)
 
 
