@@ -318,9 +318,8 @@ rt::Task<> Connection::run_handler(std::shared_ptr<Exchange> exchange) {
   try {
     co_await shared_->handler(exchange);
   } catch (const std::exception& error) {
-    if (rt::is_cancellation(error)) throw;
     const auto& request = exchange->request();
-    (void)UnitOfWork("request", request.method + " " + std::string(request.path())).fail(error);
+    rt::contain_caught("request", request.method + " " + std::string(request.path()), error);
   }
 }
 

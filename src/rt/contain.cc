@@ -10,4 +10,9 @@ bool is_cancellation(const std::exception& exception) {
   return error != nullptr && error->code() == boost::asio::error::operation_aborted;
 }
 
+void contain_caught(std::string_view component, std::string_view object, const std::exception& caught) {
+  if (is_cancellation(caught)) throw;
+  (void)UnitOfWork(component, object).fail(caught);
+}
+
 }  // namespace mk::rt

@@ -22,13 +22,11 @@ namespace asio = boost::asio;
 namespace {
 constexpr Log kLog("rt");
 
-// Unlike contain(), this does not enter the work table while it runs: idle connections would fill it.
 Task<> contain_unlisted(std::string component, std::string name, Task<> task) {
   try {
     co_await std::move(task);
   } catch (const std::exception& fault) {
-    if (is_cancellation(fault)) throw;
-    (void)UnitOfWork(component, name).fail(fault);
+    contain_caught(component, name, fault);
   }
 }
 }  // namespace

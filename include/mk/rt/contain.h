@@ -9,6 +9,10 @@ namespace mk::rt {
 
 bool is_cancellation(const std::exception& exception);
 
+// For the `catch` block of long-lived work that is not in the work table, which idle connections would fill.
+// Rethrows a cancellation, and reports any other exception as the fault of a unit.
+void contain_caught(std::string_view component, std::string_view object, const std::exception& caught);
+
 // Runs `task` as a unit of work (mk/base/fault.h). A cancellation passes through.
 template <class T>
 Task<Contained<T>> contain(std::string component, std::string object, Task<T> task) {

@@ -52,17 +52,16 @@ void service(const RowContext& row, JsonArray& out) {
   out.emplace_back(labels_text(object(o, "spec.selector")));
 }
 
-// The first few of a list, then how many more.
-std::string shortened(const std::vector<std::string>& parts, std::size_t shown) {
-  if (parts.size() <= shown) return join(parts, ",");
-  return fmt::format("{} + {} more...",
-                     join({parts.begin(), parts.begin() + static_cast<std::ptrdiff_t>(shown)}, ","),
-                     parts.size() - shown);
+constexpr std::size_t kShown = 3;
+
+// The first few of `total` entries, then how many more. `parts` holds at least those that are shown.
+std::string shortened(const std::vector<std::string>& parts, std::size_t total) {
+  if (total <= kShown) return join(parts, ",");
+  return fmt::format("{} + {} more...", join({parts.begin(), parts.begin() + kShown}, ","), total - kShown);
 }
 
 void endpoints(const RowContext& row, JsonArray& out) {
   // Each address pairs with each port, which can make billions of pairs. Only the first ones are built.
-  constexpr std::size_t kShown = 3;
   std::vector<std::string> parts;
   std::size_t pairs = 0;
   for (const auto& subset : list(row.object, "subsets")) {
@@ -76,15 +75,13 @@ void endpoints(const RowContext& row, JsonArray& out) {
     }
     pairs += count;
   }
-  std::string text = list(row.object, "subsets").empty() ? "<none>" : join(parts, ",");
-  if (pairs > kShown) text += fmt::format(" + {} more...", pairs - kShown);
   out.emplace_back(object_name(row));
-  out.emplace_back(text);
+  out.emplace_back(list(row.object, "subsets").empty() ? "<none>" : shortened(parts, pairs));
   out.emplace_back(age_of(row));
 }
 
 std::string list_or_unset(const std::vector<std::string>& parts) {
-  const auto text = shortened(parts, 3);
+  const auto text = shortened(parts, parts.size());
   return text.empty() ? "<unset>" : text;
 }
 
@@ -114,7 +111,7 @@ void ingress(const RowContext& row, JsonArray& out) {
   }
   out.emplace_back(object_name(row));
   out.emplace_back(or_none(str(o, "spec.ingressClassName")));
-  out.emplace_back(hosts.empty() ? "*" : shortened(hosts, 3));
+  out.emplace_back(hosts.empty() ? "*" : shortened(hosts, hosts.size()));
   out.emplace_back(ingress_addresses(o));
   out.emplace_back(list(o, "spec.tls").empty() ? "80" : "80, 443");
   out.emplace_back(age_of(row));
