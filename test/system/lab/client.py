@@ -96,8 +96,10 @@ class Client:
             kept = self._connection is not None
             if not kept:
                 self._connection = self.connect(timeout)
-            elif self._connection.sock is not None:
-                self._connection.sock.settimeout(timeout)  # whoever opened it may have been less patient
+            # Whoever opened it may have been less patient. After a "Connection: close" it reconnects with this timeout.
+            self._connection.timeout = timeout
+            if self._connection.sock is not None:
+                self._connection.sock.settimeout(timeout)
             try:
                 self._connection.request(method, path, body, sent)
                 answer = self._connection.getresponse()
