@@ -73,7 +73,7 @@ Result<std::string> map_entry(const Json& pod, std::string_view path) {
 }
 
 std::int64_t ceil_div(std::int64_t amount, std::int64_t divisor) {
-  return (amount + divisor - 1) / divisor;
+  return amount / divisor + (amount % divisor > 0 ? 1 : 0);
 }
 
 }  // namespace

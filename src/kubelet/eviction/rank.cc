@@ -7,6 +7,7 @@
 
 #include "mk/api/node_selector.h"
 #include "mk/api/quantity.h"
+#include "mk/base/saturating.h"
 #include "view/resources.h"
 #include "view/static_pod.h"
 
@@ -41,7 +42,7 @@ std::optional<std::int64_t> empty_dir_limit(const Json& volume) {
 std::int64_t sum_of_limits(const Json& pod) {
   std::int64_t out = 0;
   for (const auto& container : all_containers(pod))
-    out += container_amount(*container.spec, "limits", kStorage);
+    out = saturating_add(out, container_amount(*container.spec, "limits", kStorage));
   return out;
 }
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "mk/api/node_selector.h"
+#include "mk/base/saturating.h"
 #include "view/static_pod.h"
 
 namespace mk::kubelet {
@@ -102,8 +103,8 @@ std::optional<ReasonMessage> admit(const Json& pod, const std::vector<const Json
     const auto wanted = pod_request(pod, name);
     if (wanted == 0) continue;
     std::int64_t used = 0;
-    for (const Json* other : others) used += pod_request(*other, name);
-    if (used + wanted > capacity)
+    for (const Json* other : others) used = saturating_add(used, pod_request(*other, name));
+    if (saturating_add(used, wanted) > capacity)
       return ReasonMessage{
           fmt::format("OutOf{}", name),
           fmt::format(

@@ -42,6 +42,14 @@ TEST_CASE("a node refuses a pod whose host port another pod has") {
   CHECK(port("containerPort: 80") == "");
 }
 
+TEST_CASE("a node refuses a pod whose requests overflow in their sum") {
+  for (const std::string resource : {"cpu", "memory", "ephemeral-storage"}) {
+    const std::string container = "{resources: {requests: {" + resource + ": 8Ei}}}";
+    CHECK(refusal(("{spec: {containers: [" + container + ", " + container + "]}}").c_str()) ==
+          "OutOf" + resource);
+  }
+}
+
 TEST_CASE("a node refuses a pod that it was not chosen for") {
   CHECK(refusal("{spec: {nodeSelector: {color: green}}}") == "NodeAffinity");
   CHECK(refusal("{spec: {nodeSelector: {color: blue}}}") == "");

@@ -3,6 +3,7 @@
 #include "context/events.h"
 #include "cpus/cpu_assignments.h"
 #include "mk/base/log.h"
+#include "mk/base/saturating.h"
 
 namespace mk::kubelet {
 
@@ -50,7 +51,7 @@ rt::Task<Result<void>> NodeCgroups::sync_groups() {
   std::int64_t burstable_milli = 0;
   for (const PodWorker* worker : pods_.workers()) {
     if (!worker->holds_resources() || qos_class(worker->pod().json()) != QosClass::kBurstable) continue;
-    burstable_milli += pod_request(worker->granted_pod().json(), "cpu");
+    burstable_milli = saturating_add(burstable_milli, pod_request(worker->granted_pod().json(), "cpu"));
   }
   LinuxResources burstable, best_effort;
   burstable.cpu_shares = cpu_shares(burstable_milli);

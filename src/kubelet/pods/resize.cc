@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "mk/base/saturating.h"
 #include "status/container_status.h"
 
 namespace mk::kubelet {
@@ -148,8 +149,8 @@ std::optional<ReasonMessage> check_resize(const Json& pod, const std::vector<con
   for (const auto resource : kResources) {
     const auto wanted = pod_request(pod, resource), capacity = capacity_of(node, resource);
     std::int64_t used = 0;
-    for (const Json* other : others) used += pod_request(*other, resource);
-    if (wanted + used > capacity)
+    for (const Json* other : others) used = saturating_add(used, pod_request(*other, resource));
+    if (saturating_add(wanted, used) > capacity)
       return ReasonMessage{
           "Deferred",
           fmt::format("Node didn't have enough resource: {}, requested: {}, used: {}, capacity: {}", resource,

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "mk/api/quantity.h"
+#include "mk/base/saturating.h"
 #include "view/static_pod.h"
 
 namespace mk::kubelet {
@@ -56,16 +57,16 @@ std::int64_t pod_limit(const Json& pod, std::string_view resource) {
     const auto limit = container_amount(*container.spec, "limits", resource);
     if (limit == 0) return 0;
     if (container.kind == ContainerKind::kSidecar)
-      sidecars += limit;
+      sidecars = saturating_add(sidecars, limit);
     else
-      peak = std::max(peak, sidecars + limit);
+      peak = std::max(peak, saturating_add(sidecars, limit));
   }
   for (const auto& container : regular_containers(pod)) {
     const auto limit = container_amount(*container.spec, "limits", resource);
     if (limit == 0) return 0;
-    sum += limit;
+    sum = saturating_add(sum, limit);
   }
-  return std::max(sum + sidecars, peak);
+  return std::max(saturating_add(sum, sidecars), peak);
 }
 
 }  // namespace
@@ -110,13 +111,13 @@ std::int64_t requested_by_containers(const Json& pod, std::string_view resource)
   for (const auto& container : init_containers(pod)) {
     const auto request = container_amount(*container.spec, "requests", resource);
     if (container.kind == ContainerKind::kSidecar)
-      sidecars += request;
+      sidecars = saturating_add(sidecars, request);
     else
-      peak = std::max(peak, sidecars + request);
+      peak = std::max(peak, saturating_add(sidecars, request));
   }
   for (const auto& container : regular_containers(pod))
-    sum += container_amount(*container.spec, "requests", resource);
-  return std::max(sum + sidecars, peak);
+    sum = saturating_add(sum, container_amount(*container.spec, "requests", resource));
+  return std::max(saturating_add(sum, sidecars), peak);
 }
 
 std::int64_t smallest_memory_request(const Json& pod) {
@@ -141,7 +142,7 @@ std::int64_t share_of_pod_memory(const Json& pod) {
 std::int64_t pod_request(const Json& pod, std::string_view resource) {
   const auto overhead = amount_in(api::object(pod, "spec.overhead"), resource);
   const auto own = amount_in(api::object(pod, "spec.resources.requests"), resource);
-  return (own != 0 ? own : requested_by_containers(pod, resource)) + overhead;
+  return saturating_add(own != 0 ? own : requested_by_containers(pod, resource), overhead);
 }
 
 std::int64_t container_limit(const Json& pod, const Json& container, std::string_view resource) {
@@ -180,7 +181,7 @@ LinuxResources pod_resources(const Json& pod) {
   LinuxResources out;
   const auto with_overhead = [&pod](std::string_view resource) {
     const auto limit = pod_limit(pod, resource);
-    return limit == 0 ? 0 : limit + amount_in(api::object(pod, "spec.overhead"), resource);
+    return limit == 0 ? 0 : saturating_add(limit, amount_in(api::object(pod, "spec.overhead"), resource));
   };
   out.cpu_shares = cpu_shares(qos_class(pod) == QosClass::kBestEffort ? 0 : pod_request(pod, "cpu"));
   out.cpu_quota_us = quota_of(with_overhead("cpu"), out.cpu_period_us);
@@ -211,7 +212,8 @@ int oom_score_adj(const Json& pod, const Json& container, const NodeCapacity& no
   auto request = container_amount(container, "requests", "memory");
   // The kernel must not kill a sidecar before the containers that depend on it.
   if (is_sidecar(pod, api::str(container, "name"))) request = std::max(request, smallest_memory_request(pod));
-  request += share_of_pod_memory(pod);
+  request = saturating_add(request, share_of_pod_memory(pod));
+  request = std::min(request, node.memory);
   const auto score = 1000 - static_cast<std::int64_t>(1000.0 * static_cast<double>(request) /
                                                       static_cast<double>(node.memory));
   // Burstable stays between the classes whatever it asks for.

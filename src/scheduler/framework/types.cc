@@ -6,20 +6,27 @@
 #include "mk/api/quantity.h"
 #include "mk/api/raw_json.h"
 #include "mk/api/volume_matching.h"
+#include "mk/base/saturating.h"
 
 namespace mk::scheduler {
 namespace {
 // What a container without requests is taken to need when nodes are ranked.
 constexpr std::int64_t kAssumedMilliCpu = 100;
 constexpr std::int64_t kAssumedMemory = 200LL << 20;
+
+bool is_saturated(const Resources& sum) {
+  return std::max({sum.milli_cpu, sum.memory, sum.ephemeral}) == INT64_MAX ||
+         std::ranges::any_of(sum.extended, [](const auto& each) { return each.second == INT64_MAX; });
+}
 }  // namespace
 
 void Resources::add(const Resources& other, int sign) {
-  milli_cpu += sign * other.milli_cpu;
-  memory += sign * other.memory;
-  ephemeral += sign * other.ephemeral;
-  pods += sign * other.pods;
-  for (const auto& [name, amount] : other.extended) extended[name] += sign * amount;
+  milli_cpu = saturating_add(milli_cpu, sign * other.milli_cpu);
+  memory = saturating_add(memory, sign * other.memory);
+  ephemeral = saturating_add(ephemeral, sign * other.ephemeral);
+  pods = saturating_add(pods, sign * other.pods);
+  for (const auto& [name, amount] : other.extended)
+    extended[name] = saturating_add(extended[name], sign * amount);
 }
 
 void Resources::raise_to(const Resources& other) {
@@ -325,8 +332,16 @@ bool NodeInfo::remove_pod(const std::string& uid) {
   if (found == pods.end()) return false;
   const auto pod = *found;
   pods.erase(found);
-  requested.add(pod->traits->requests, -1);
-  scored.add(pod->traits->scored, -1);
+  if (is_saturated(requested) || is_saturated(scored)) {  // a subtraction would not give the rest
+    requested = scored = Resources();
+    for (const auto& left : pods) {
+      requested.add(left->traits->requests);
+      scored.add(left->traits->scored);
+    }
+  } else {
+    requested.add(pod->traits->requests, -1);
+    scored.add(pod->traits->scored, -1);
+  }
   if (pod->traits->ports.empty()) return true;
   ports.clear();
   for (const auto& left : pods)

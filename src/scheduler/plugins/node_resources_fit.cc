@@ -2,6 +2,7 @@
 #include <cmath>
 
 #include "devices/book.h"
+#include "mk/base/saturating.h"
 #include "plugins/plugins.h"
 
 namespace mk::scheduler::plugins {
@@ -17,7 +18,7 @@ class NodeResourcesFit : public Plugin {
     Status status;
     // Asked for more than the whole node has: no eviction helps.
     const auto lacks = [&](std::int64_t asked, std::int64_t used, std::int64_t total) {
-      if (asked == 0 || asked <= total - used) return false;
+      if (asked == 0 || asked <= saturating_add(total, -used)) return false;
       if (status.ok()) status.code = Status::Code::kUnschedulable;
       if (asked > total) status.code = Status::Code::kUnresolvable;
       return true;
@@ -54,8 +55,10 @@ class NodeResourcesFit : public Plugin {
     const auto& asked = pod.traits->scored;
     Scores scores(nodes.size());
     std::transform(nodes.begin(), nodes.end(), scores.begin(), [&asked](const NodeInfo* node) {
-      const auto cpu = free_share(node->scored.milli_cpu + asked.milli_cpu, node->allocatable.milli_cpu);
-      const auto memory = free_share(node->scored.memory + asked.memory, node->allocatable.memory);
+      const auto cpu =
+          free_share(saturating_add(node->scored.milli_cpu, asked.milli_cpu), node->allocatable.milli_cpu);
+      const auto memory =
+          free_share(saturating_add(node->scored.memory, asked.memory), node->allocatable.memory);
       return (cpu + memory) / 2;
     });
     return scores;
@@ -75,7 +78,9 @@ class NodeResourcesFit : public Plugin {
   }
 
   static std::int64_t free_share(std::int64_t used, std::int64_t total) {
-    return total <= 0 || used > total ? 0 : (total - used) * kMaxScore / total;
+    if (total <= 0 || used > total) return 0;
+    const std::int64_t free = total - std::max<std::int64_t>(used, 0);
+    return total > INT64_MAX / kMaxScore ? free / (total / kMaxScore) : free * kMaxScore / total;
   }
 
   const DeviceBook* devices_;
@@ -105,8 +110,8 @@ class BalancedAllocation : public Plugin {
       return std::min(1.0, static_cast<double>(used) / static_cast<double>(total));
     };
     const auto balance = [&](std::int64_t milli_cpu, std::int64_t bytes) {
-      const auto cpu = share(node.requested.milli_cpu + milli_cpu, node.allocatable.milli_cpu);
-      const auto memory = share(node.requested.memory + bytes, node.allocatable.memory);
+      const auto cpu = share(saturating_add(node.requested.milli_cpu, milli_cpu), node.allocatable.milli_cpu);
+      const auto memory = share(saturating_add(node.requested.memory, bytes), node.allocatable.memory);
       const auto deviation = std::abs(cpu - memory) / 2;  // the standard deviation of two shares
       return static_cast<std::int64_t>((1 - deviation) * static_cast<double>(kMaxScore));
     };

@@ -172,3 +172,18 @@ TEST_CASE("only the nodes that a pod names are examined") {
   CHECK(cluster.decide(pod("new", "", on_two + requests("cpu: '2'"))).diagnosis.message() ==
         "0/2 nodes are available: 1 Insufficient cpu, 1 node(s) didn't satisfy plugin(s) [NodeAffinity].");
 }
+
+TEST_CASE("requests whose sum overflows fit nowhere, and their removal frees only their share") {
+  Cluster cluster;
+  const std::string resource = GENERATE("cpu", "memory", "ephemeral-storage", "example.com/unit");
+  const std::string container = "{resources: {requests: {" + resource + ": 8Ei}}}";
+  const std::string huge = "containers: [" + container + ", " + container + "]";
+  CHECK(cluster.decide(pod("new", "", huge)).diagnosis.message() ==
+        "0/2 nodes are available: 2 Insufficient " + resource + ".");
+  cluster.cache.set_pod(pod("small", "", "nodeName: one, " + requests("cpu: 600m, memory: 1Mi")));
+  const Resources before = cluster.cache.node("one")->requested;
+  for (const char* name : {"a", "b"}) cluster.cache.set_pod(pod(name, "", "nodeName: one, " + huge));
+  CHECK_FALSE(cluster.decide(pod("new", "", "containers: [{}]")).node.empty());
+  for (const char* name : {"a", "b"}) cluster.cache.remove_pod(name);
+  CHECK(cluster.cache.node("one")->requested == before);
+}
