@@ -424,7 +424,12 @@ rt::Task<Result<store::Revision>> Cacher::last_change() {
   // Invariant: no change is above `high`, and if any is above compacted(), the last is above or at `low`.
   while (low < high) {
     const store::Revision probe = high - 1 - (high == store_.revision() ? 0 : (high - 1 - low) / 2);
-    MK_CO_ASSIGN(const auto changes, co_await store_.history(probe, 1));
+    auto found = co_await store_.history(probe, 1);
+    if (!found.ok() && found.error().is(Reason::kExpired)) {  // a compaction has passed the probe meanwhile
+      low = std::max(probe + 1, store_.compacted());
+      continue;
+    }
+    MK_CO_ASSIGN(const auto changes, std::move(found));
     if (changes.empty()) {
       high = probe;
     } else {

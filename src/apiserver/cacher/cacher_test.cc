@@ -217,6 +217,35 @@ TEST_CASE("after compaction and a restart, older watches must list again") {
   CHECK(drain(*cache.watch(filter(""), revision_of(b)).value()) == Texts{"MODIFIED a"});
 }
 
+TEST_CASE("a cache loads although the store is compacted meanwhile") {
+  // The compaction comes just before the first read of the history.
+  class CompactedLate : public FakeStore {
+   public:
+    using Changes = Result<std::vector<store::Change>>;
+    rt::Task<Changes> history(store::Revision, std::size_t) override {
+      compacted_ = revision();
+      co_return Error(Reason::kExpired, "compacted");
+    }
+    rt::Task<Changes> replay(store::Revision after, std::size_t) override {
+      std::vector<store::Change> out;
+      if (after == 0)
+        out.push_back({1, "configmaps/default/a", 1, false, encode_stored(TestApi::yaml(config_map("a")))});
+      co_return out;
+    }
+    store::Revision revision() const override { return 1; }
+    store::Revision compacted() const override { return compacted_; }
+
+   private:
+    store::Revision compacted_ = 0;
+  };
+  CompactedLate store;
+  Cacher cacher(store);
+  rt::Loop loop;
+  REQUIRE(run_task(loop, cacher.load()).ok());
+  CHECK(cacher.resource(kMaps).size() == 1);
+  CHECK(cacher.resource(kMaps).watch(filter(""), 0).error().is(Reason::kExpired));
+}
+
 TEST_CASE("a cache whose store has skipped its history shows the new state, and watches list again") {
   FakeStore store;
   Cacher cacher(store);
