@@ -144,9 +144,13 @@ void Annotations::take_all(const std::string& prefix) {
 }
 
 std::size_t Annotations::bytes() const {
-  constexpr std::size_t kEntryBytes = 256;
+  constexpr std::size_t kEntryBytes = 256, kListItemBytes = 128;
   std::size_t out = 0;
-  for (const auto& [lower, entry] : entries_) out += kEntryBytes + entry.second.size();
+  for (const auto& [lower, entry] : entries_) {
+    const auto items = static_cast<std::size_t>(std::ranges::count(entry.second, ',') +
+                                                std::ranges::count(entry.second, '\n'));
+    out += kEntryBytes + entry.second.size() + kListItemBytes * items;
+  }
   return out;
 }
 

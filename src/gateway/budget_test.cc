@@ -54,6 +54,19 @@ TEST_CASE("an Ingress beyond the bound closes its hosts in its own namespace onl
   CHECK_THAT(site.said("a/big"), Contains("LimitExceeded") && Contains("8 MiB"));
 }
 
+TEST_CASE("each entry of an annotation's list counts for each path") {
+  Tenants site;
+  const std::string missing = join(std::vector<std::string>(3000, "m"), ",");
+  const std::string ranges = join(numbered(1000, "fd00::", "/128"), ",");
+  site.ingress("a/short", "short", numbered(1000),
+               {{kTraefikPrefix + std::string("router.middlewares"), missing}});
+  site.ingress("b/allowed", "allowed", numbered(100), {{"allowlist-source-range", ranges}});
+  site.translate();
+  CHECK_THAT(site.said("a/short"), Contains("LimitExceeded"));
+  CHECK(site.route("short", "/1") == "403");
+  CHECK(site.route("allowed", "/99") == "ingress/b/allowed");
+}
+
 TEST_CASE("large expressions count in paths, rules and middlewares") {
   const auto patterns = numbered(100, "/", "\\pL{20}");
   Tenants site;

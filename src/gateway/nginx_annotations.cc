@@ -108,16 +108,18 @@ class NginxAnnotations {
     return translation_.secret(key);
   }
 
-  void redirect_to_https() {
-    bool has_tls = false;
+  bool has_tls() const {
     for (const api::Json& tls : api::list(path_.ingress.json(), "spec.tls")) {
-      const auto hosts = api::strings(tls, "hosts");
-      has_tls |= hosts.empty() || std::ranges::any_of(hosts, [&](const std::string& each) {
-                   return fits_host(each, path_.host);
-                 });
+      const api::JsonArray& hosts = api::list(tls, "hosts");
+      const auto fits = [this](const api::Json& each) { return fits_host(api::str(each, ""), path_.host); };
+      if (hosts.empty() || std::ranges::any_of(hosts, fits)) return true;
     }
+    return false;
+  }
+
+  void redirect_to_https() {
     const bool is_forced = flag("force-ssl-redirect", false);
-    if ((flag("ssl-redirect", path_.class_name == "nginx") && has_tls) || is_forced)
+    if ((flag("ssl-redirect", path_.class_name == "nginx") && has_tls()) || is_forced)
       policy_.wish(full("ssl-redirect"), {{"type", "redirectScheme"}, {"scheme", "https"}, {"status", 308}});
   }
 

@@ -17,6 +17,7 @@ void add_listed_middlewares(Annotations& annotations, const char* name, Translat
 // Traefik reads the options of a backend from the annotations of its Service.
 void apply_service_annotations(const api::Object& service, Translation& translation, Policy& policy) {
   Annotations annotations(service);
+  if (!translation.budget.read(annotations.bytes())) return;
   api::Json options = api::JsonObject();
   const auto take = [&annotations](const std::string& name) {
     return annotations.take(traefik_name("service." + name));
