@@ -44,8 +44,13 @@ class Invariants:
         return answer
 
     def wait(self, invariant, problem, seconds=40):
-        """Waits until problem() returns nothing."""
-        deadline = time.monotonic() + seconds * BUSY
+        """Waits until problem() returns nothing. The time for which a thread of mk waits for a processor does not count."""
+        deadline, before = time.monotonic() + seconds * BUSY, self.subject.thread_times()
+
+        def starved():
+            times = self.subject.thread_times()
+            return max((waited - before.get(thread, (0, 0))[1] for thread, (_, waited) in times.items()), default=0)
+
         while True:
             self.subject.check_alive()
             try:
@@ -54,7 +59,7 @@ class Invariants:
                 seen = repr(error)
             if not seen:
                 return
-            if time.monotonic() > deadline:
+            if time.monotonic() > deadline and time.monotonic() > deadline + starved():
                 raise Violation(invariant, f"after {seconds * BUSY} s: {str(seen)[:3000]}")
             time.sleep(0.2)
 
