@@ -58,6 +58,7 @@ def generate(seed, rounds=ROUNDS, mixed=False):
         actions = chance.choices(list(FAULTS), [each.weight for each in FAULTS.values()], k=chance.choice((2, 3)))
         if chance.random() < 0.6:
             actions[chance.randrange(len(actions))] = chance.choice(operations)
-        return [step(each) for each in actions]
+        *steps, last = (step(each) for each in actions)
+        return [*steps, last._replace(seconds=last.seconds + 5)]  # long enough for the servers' health to change
 
     return Schedule(seed, layout, [one_round() for _ in range(rounds)])
