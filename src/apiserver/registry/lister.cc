@@ -153,6 +153,10 @@ rt::Task<Result<ListResult>> list_objects(Cacher& cacher, const api::ResourceInf
   MK_CO_ASSIGN(Filter filter, make_filter(resource, ns, options.label_selector, options.field_selector));
   if (!options.continue_token.empty()) {
     MK_CO_ASSIGN(const Position position, decode_position(options.continue_token));
+    // The previous page may have come from a server that is ahead of this one.
+    if (const std::string version = std::to_string(position.revision); cacher.may_be_behind(version))
+      MK_CO_TRY(co_await cacher.catch_up(resource, version));
+    if (position.revision > cacher.revision()) co_return too_large(position.revision, cacher.revision());
     auto page = co_await list_at(cacher, resource, std::move(filter), position, options.limit);
     if (!page.ok() && page.error().is(Reason::kExpired)) co_return expired_page(position, cacher.revision());
     co_return page;

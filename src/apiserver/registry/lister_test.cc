@@ -1,7 +1,9 @@
 #include "registry/lister.h"
 
 #include "errors/status.h"
+#include "registry/position.h"
 #include "testing/test_api.h"
+#include "testing/test_cluster.h"
 
 using namespace mk;
 using namespace mk::apiserver;
@@ -45,6 +47,19 @@ const Error& error_of(const Result<ListResult>& result) {
   return result.error();
 }
 
+// A follower that receives the ConfigMap "b" only when it catches up.
+class LaggingStore : public FakeStore {
+ public:
+  bool current() const override { return false; }
+  rt::Task<Result<void>> linearize() override {
+    if (revision() == 0) {
+      const SharedBytes value(std::string(R"({"metadata":{"name":"b","namespace":"default"}})"));
+      change("configmaps/default/b", value, false);
+    }
+    co_return ok();
+  }
+};
+
 }  // namespace
 
 TEST_CASE("pages of one list show one moment, whatever is written in between") {
@@ -68,6 +83,22 @@ TEST_CASE("pages of one list show one moment, whatever is written in between") {
   CHECK(third.continue_token.empty());
   // A page that ends with the list has no token.
   CHECK(api.list(kMaps, page(5)).value().continue_token.empty());
+}
+
+TEST_CASE("a server catches up before it continues a list that another server began") {
+  LaggingStore store;
+  Cacher cacher(store);
+  auto body = [](Cacher& cache) -> rt::Task<> {
+    const api::ResourceInfo& maps = *api::find_builtin(kMaps);
+    Position position{1, "configmaps/default/a", -1};
+    const auto second = co_await list_objects(cache, maps, "default", page(2, encode_position(position)));
+    CHECK(names(second.value()) == Texts{"b"});
+    position.revision = 2;
+    const auto future = co_await list_objects(cache, maps, "default", page(2, encode_position(position)));
+    CHECK(error_of(future).is(Reason::kTimeout));
+  };
+  rt::Loop loop;
+  rt::run_until_done(loop, body(cacher));
 }
 
 TEST_CASE("pages with a selector are full and say nothing about the rest") {
