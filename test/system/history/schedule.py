@@ -20,7 +20,7 @@ class Layout(NamedTuple):
 class Step(NamedTuple):
     action: str
     variant: str
-    target: int  # 0 is the leader of the moment, and the other servers follow in their order
+    target: int  # 0 is the leader of the moment, then come the healthy servers, and then the others
     other: int  # chooses a second machine, or a place in a file
     seconds: float  # until the next step
 

@@ -115,7 +115,7 @@ class Trial:
     def target(self, step):
         members = self.fleet.members
         leader = self.fleet.leader() or members[0]
-        return [leader, *(each for each in members if each is not leader)][step.target % len(members)]
+        return sorted(members, key=lambda each: (each is not leader, not each.healthy))[step.target % len(members)]
 
     def observe(self, seconds, until_served=True):
         """Lets the present faults last for `seconds`, and then until each client that must be served has been."""
