@@ -20,7 +20,7 @@ EXTENSIONS = {"patchMergeKey": "patch-merge-key", "patchStrategy": "patch-strate
               "listType": "list-type", "mapType": "map-type", "structType": "map-type"}
 
 TYPE = re.compile(r"^type (\w+)\s+(=\s*)?(.+)$")
-CONSTANT = re.compile(r'^\s*(?:const )?(\w+)\s+(?:\w+\s+)?=\s+(?:\w+\()?("[^"]*")\)?$')
+CONSTANT = re.compile(r'^\s*(?:const )?(\w+)\s+(?:(\w+)\s+)?=\s+(?:(\w+)\()?("[^"]*")\)?(?:\s*//.*)?$')
 MEMBER = re.compile(r"^(?:(\w+)\s+)?([^\s`]+)\s*(?:`(.*)`)?\s*(?://.*)?$")
 METHOD = re.compile(r"^func \((?:\w+ )?(\*?)(\w+)\) (UnmarshalJSON|OpenAPISchemaType|OpenAPISchemaFormat|OpenAPIV3OneOfTypes)\(")
 IMPORT = re.compile(r'^\s*(?:import )?(?:(\w+) )?"([\w./-]+)"$')
@@ -64,6 +64,7 @@ class GoSchemas:
         self.staging = staging
         self.types: dict[str, GoType] = {}
         self.constants: dict[str, str] = {}
+        self.values: dict[str, set[str]] = {}  # of the constants of a named type
         for package in PACKAGES:
             for file in sorted((staging / package).glob("**/*.go")):
                 if not file.name.endswith("_test.go") and "/testdata/" not in str(file):
@@ -108,7 +109,9 @@ class GoSchemas:
                 owner = self.types.setdefault(f"{package}.{found[2]}", GoType("", {}))
                 owner.methods[found[3]] = raw
             elif found := CONSTANT.match(raw):
-                self.constants[f"{package}.{found[1]}"] = found[2]
+                self.constants[f"{package}.{found[1]}"] = found[4]
+                if kind := found[2] or found[3]:
+                    self.values.setdefault(f"{package}.{kind}", set()).add(json.loads(found[4]))
 
     @staticmethod
     def _member(owner: GoType, line: str, about: dict[str, list[str]], full: Any) -> None:

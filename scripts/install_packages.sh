@@ -10,7 +10,7 @@ packages_of() {
   local release=${2:-$(codename)}
   case "$1" in
     # ccache only saves time; everything else is needed.
-    build) echo clang-19 lld-19 ninja-build cmake git ccache pkgconf "$(packages_of libraries "$release")" ;;
+    build) echo clang-19 lld-19 ninja-build cmake git ccache pkgconf python3 "$(packages_of libraries "$release")" ;;
     # Boost is used from its headers. The default one of Debian 12 is older than 1.81.
     libraries) echo "$([ "$release" = bookworm ] && echo libboost1.81-dev || echo libboost-dev)" libsqlite3-dev libssl-dev \
                     libcurl4-openssl-dev libyaml-cpp-dev libspdlog-dev libfmt-dev libarchive-dev liblzma-dev libbz2-dev \

@@ -119,6 +119,18 @@ def presence(go: GoSchemas, types: dict[str, Any]) -> dict[str, list[str]]:
     return out
 
 
+def enumerations(go: GoSchemas, types: dict[str, Any]) -> dict[str, dict[str, list[str]]]:
+    """The string types that have constants: their values, and the fields that have such a type or a list of it."""
+    names = {schema_name(name): name for name in go.types}
+    out: dict[str, dict[str, list[str]]] = {}
+    for name in sorted(name for name, schema in types.items() if "properties" in schema and name in names):
+        for each in go.members(names[name]):
+            kind = each.kind.lstrip("*[]")
+            if values := sorted(value for value in go.values.get(kind, ()) if value and not value.endswith("-")):  # no prefix
+                out.setdefault(schema_name(kind), {"fields": [], "values": values})["fields"].append(f"{name}.{each.name}")
+    return out
+
+
 def switched_off(go: GoSchemas, types: dict[str, Any], tree: Path) -> dict[str, list[str]]:
     """Fields whose feature gates are off in a stock cluster: taken from nobody."""
     gates = {}
@@ -180,6 +192,11 @@ def told(what: str, before: dict[str, Any], after: dict[str, Any]) -> None:
             print(f"{what} {name}: {' '.join(changes)}")
 
 
+def write_data(name: str, content: dict[str, Any]) -> None:
+    rows = ((json.dumps(key), json.dumps(content[key], sort_keys=True, separators=(",", ":"))) for key in sorted(content))
+    (DATA / f"{name}.json").write_text("{\n" + ",\n".join(map(": ".join, rows)) + "\n}\n", "utf-8")
+
+
 def main() -> None:
     if len(sys.argv) != 2 or not (Path(sys.argv[1]) / "api/discovery").is_dir():
         raise SystemExit("usage: scripts/kubernetes_api.py FOLDER, with the source of a Kubernetes release")
@@ -187,17 +204,15 @@ def main() -> None:
     go, served = GoSchemas(tree / STAGING), discovery(tree)
     types = schemas(go, group_versions(go, tree / STAGING), served)
     made = {"discovery": stable(served), "presence": presence(go, types), "protobuf": needed(messages(tree)), "schema": types,
-            "switched_off": switched_off(go, types, tree)}
+            "switched_off": switched_off(go, types, tree), "enumerations": enumerations(go, types)}
     before = {name: json.loads((DATA / f"{name}.json").read_text("utf-8")) for name in made}
     told("resources of", resources(before["discovery"]), resources(made["discovery"]))
     told("fields of", {name: each.get("properties", {}) for name, each in before["schema"].items()},
          {name: each.get("properties", {}) for name, each in types.items()})
     for name, content in made.items():
-        if content == before[name]:
-            continue
-        rows = ((json.dumps(key), json.dumps(content[key], sort_keys=True, separators=(",", ":"))) for key in sorted(content))
-        (DATA / f"{name}.json").write_text("{\n" + ",\n".join(map(": ".join, rows)) + "\n}\n", "utf-8")
-        print(f"src/api/data/{name}.json has changed")
+        if content != before[name]:
+            write_data(name, content)
+            print(f"src/api/data/{name}.json has changed")
 
 
 if __name__ == "__main__":

@@ -12,3 +12,14 @@ foreach(name schema discovery protobuf presence switched_off)
 endforeach()
 set_source_files_properties(schema/embedded.S PROPERTIES
   COMPILE_OPTIONS "-I${CMAKE_CURRENT_SOURCE_DIR}/data;-I${facts}" OBJECT_DEPENDS "${depends}")
+
+# The views and editors are generated while configuring, so that editors and clang-tidy find them before any build.
+find_program(MK_PYTHON python3 REQUIRED)
+set(generator "${CMAKE_SOURCE_DIR}/scripts/api_views.py")
+execute_process(COMMAND "${MK_PYTHON}" -B "${generator}" "${CMAKE_CURRENT_BINARY_DIR}/generated" COMMAND_ERROR_IS_FATAL ANY)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS
+  "${generator}" data/schema.json data/presence.json data/enumerations.json)
+target_include_directories(mk_api PUBLIC "${CMAKE_CURRENT_BINARY_DIR}/generated")
+
+add_executable(views_bench EXCLUDE_FROM_ALL views/views_bench_main.cc)  # bench/README.md
+target_link_libraries(views_bench PRIVATE mk_api mk_warnings)

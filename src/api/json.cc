@@ -164,6 +164,10 @@ Error parse_error(std::string_view text, std::size_t offset, std::string_view wh
 
 }  // namespace
 
+void append_json_string(std::string& out, std::string_view text) {
+  write_string(out, text);
+}
+
 const Json* member(const Json& object, std::string_view key) {
   const auto* fields = object.if_object();
   if (!fields) return nullptr;

@@ -2,9 +2,10 @@
 
 #include <algorithm>
 
-#include "mk/api/conditions.h"
 #include "mk/api/endpoints.h"
 #include "mk/api/nodes.h"
+#include "mk/api/pods.h"
+#include "mk/api/views/discoveryv1.h"
 #include "mk/base/strings.h"
 
 namespace mk::api {
@@ -17,25 +18,25 @@ constexpr std::string_view kExcluded = "node.kubernetes.io/exclude-from-external
 
 }  // namespace
 
-std::vector<std::string> load_balancer_ips(const Json& service) {
+std::vector<std::string> load_balancer_ips(const Object& service) {
   std::vector<std::string> out;
-  for (const auto& ingress : list(service, "status.loadBalancer.ingress"))
-    out.emplace_back(str(ingress, "ip", str(ingress, "hostname")));
+  for (const auto ingress : corev1::Service(service).status().load_balancer().ingress())
+    out.emplace_back(ingress.ip().empty() ? ingress.hostname() : ingress.ip());
   return out;
 }
 
-std::vector<std::string> pool_addresses(const Json& service) {
-  const auto* given = find_condition(service, kPoolAddresses);
-  if (given == nullptr || str(service, "spec.type") != "LoadBalancer") return {};
+std::vector<std::string> pool_addresses(const Object& service) {
+  const corev1::Service view(service);
+  const auto given = condition_of(view.status().conditions(), kPoolAddresses);
+  if (!given || view.spec().type() != corev1::ServiceType::kLoadBalancer) return {};
   auto present = load_balancer_ips(service);
-  return str(*given, "message") == join(present, ", ") ? std::move(present) : std::vector<std::string>();
+  return given.message() == join(present, ", ") ? std::move(present) : std::vector<std::string>();
 }
 
-std::vector<std::string> internal_addresses(const Json& service) {
-  const auto* given = find_condition(service, kInternalAddresses);
+std::vector<std::string> internal_addresses(const Object& service) {
   std::vector<std::string> out;
-  if (given != nullptr)
-    for (const auto address : split(str(*given, "message"), ',')) out.emplace_back(trim(address));
+  if (const auto given = condition_of(corev1::Service(service).status().conditions(), kInternalAddresses))
+    for (const auto address : split(given.message(), ',')) out.emplace_back(trim(address));
   return out;
 }
 
@@ -45,7 +46,7 @@ std::vector<std::string> published_addresses(const std::vector<Object>& nodes) {
   std::set<IpFamily> complete;
   for (const char* type : {"ExternalIP", "InternalIP"}) {
     for (const Object& node : nodes)
-      for (const auto& text : node_addresses(node.json(), type))
+      for (const auto& text : node_addresses(node, type))
         if (const auto address = IpAddress::parse(text);
             address && !complete.contains(address->family()) && seen.insert(*address).second)
           out.push_back(address->str());
@@ -59,20 +60,21 @@ std::vector<Object> balancing_nodes(const std::vector<Object>& nodes) {
                                   [](const Object& node) { return !node.label(kEnabled).empty(); });
   std::vector<Object> out;
   std::copy_if(nodes.begin(), nodes.end(), std::back_inserter(out), [&](const Object& node) {
-    return !node.deleting() && !node_address(node.json(), "InternalIP").empty() &&
-           !object(node.json(), "metadata.labels").contains(kExcluded) &&
+    return !node.deleting() && !node_addresses(node, "InternalIP").empty() && !node.find_label(kExcluded) &&
            (!chosen || node.label(kEnabled) == "true");
   });
   return out;
 }
 
 WantedNodes::WantedNodes(const Object& service, const std::vector<Object>& slices)
-    : pool_(service.label(kPool)), local_(service.text_at("spec.externalTrafficPolicy") == "Local") {
+    : pool_(service.label(kPool)),
+      local_(corev1::Service(service).spec().external_traffic_policy() ==
+             corev1::ServiceExternalTrafficPolicy::kLocal) {
   if (!local_) return;
   for (const Object& slice : slices) {
     if (service_of_slice(slice) != service.key()) continue;
-    for (const auto& endpoint : list(slice.json(), "endpoints"))
-      if (flag(endpoint, "conditions.ready", true)) with_pods_.emplace(str(endpoint, "nodeName"));
+    for (const auto endpoint : discoveryv1::EndpointSlice(slice).endpoints())
+      if (endpoint.conditions().ready().value_or(true)) with_pods_.emplace(endpoint.node_name());
   }
 }
 

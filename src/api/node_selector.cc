@@ -5,6 +5,7 @@
 #include <boost/json/object.hpp>
 #include <optional>
 
+#include "mk/api/views/corev1.h"
 #include "mk/base/strings.h"
 
 namespace mk::api {
@@ -12,25 +13,25 @@ namespace mk::api {
 using Op = LabelSelector::Op;
 using Requirement = LabelSelector::Requirement;
 
-std::vector<Requirement> parse_requirements(const JsonArray& expressions) {
+namespace {
+
+std::vector<Requirement> parse_requirements(List<corev1::NodeSelectorRequirement> expressions) {
+  using Given = corev1::NodeSelectorOperator;
   std::vector<Requirement> made;
-  for (const auto& expression : expressions) {
-    Requirement requirement;
-    requirement.key = str(expression, "key");
-    const auto op = str(expression, "operator");
-    requirement.op = op == "In"             ? Op::kIn
-                     : op == "NotIn"        ? Op::kNotIn
-                     : op == "Exists"       ? Op::kExists
-                     : op == "DoesNotExist" ? Op::kDoesNotExist
-                     : op == "Gt"           ? Op::kGreater
-                                            : Op::kLess;
-    for (const auto& value : list(expression, "values")) {
-      if (value.is_string()) requirement.values.emplace_back(value.get_string());
-    }
-    made.push_back(std::move(requirement));
+  for (const auto expression : expressions) {
+    const auto given = expression.op();
+    const Op op = given == Given::kIn             ? Op::kIn
+                  : given == Given::kNotIn        ? Op::kNotIn
+                  : given == Given::kExists       ? Op::kExists
+                  : given == Given::kDoesNotExist ? Op::kDoesNotExist
+                  : given == Given::kGt           ? Op::kGreater
+                                                  : Op::kLess;
+    made.push_back({std::string(expression.key()), op, to_strings(expression.values())});
   }
   return made;
 }
+
+}  // namespace
 
 bool requirement_matches(const Requirement& requirement, const std::string* value) {
   const auto listed = [&] {
@@ -82,17 +83,19 @@ bool any_term_matches(const std::vector<NodeTerm>& terms, const JsonObject& labe
                      [&](const NodeTerm& term) { return term.matches(labels, name); });
 }
 
-NodeTerm parse_node_term(const Json& term) {
-  NodeTerm made;
-  made.labels = parse_requirements(list(term, "matchExpressions"));
-  made.fields = parse_requirements(list(term, "matchFields"));
-  return made;
+NodeTerm parse_node_term(corev1::NodeSelectorTerm term) {
+  return {parse_requirements(term.match_expressions()), parse_requirements(term.match_fields())};
 }
 
-std::vector<NodeTerm> parse_node_terms(const Json& node_selector) {
+std::vector<NodeTerm> parse_node_terms(corev1::NodeSelector selector) {
   std::vector<NodeTerm> terms;
-  for (const auto& term : list(node_selector, "nodeSelectorTerms")) terms.push_back(parse_node_term(term));
+  for (const auto term : selector.node_selector_terms()) terms.push_back(parse_node_term(term));
   return terms;
+}
+
+std::vector<NodeTerm> parse_node_terms(const Json& selector) {
+  const Object object(selector);
+  return parse_node_terms(view_of<corev1::NodeSelector>(object));
 }
 
 bool tolerates(const Json& toleration, const Json& taint) {

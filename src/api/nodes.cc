@@ -1,5 +1,7 @@
 #include "mk/api/nodes.h"
 
+#include "mk/api/views/corev1.h"
+
 namespace mk::api {
 
 std::string_view node_address(const Json& node, std::string_view type) {
@@ -8,10 +10,10 @@ std::string_view node_address(const Json& node, std::string_view type) {
   return "";
 }
 
-std::vector<std::string> node_addresses(const Json& node, std::string_view type) {
+std::vector<std::string> node_addresses(const Object& node, std::string_view type) {
   std::vector<std::string> out;
-  for (const Json& address : list(node, "status.addresses"))
-    if (str(address, "type") == type) out.emplace_back(str(address, "address"));
+  for (const auto address : corev1::Node(node).status().addresses())
+    if (address.type().text() == type) out.emplace_back(address.address());
   return out;
 }
 

@@ -6,6 +6,7 @@
 #include <atomic>
 #include <mutex>
 #include "mk/api/conditions.h"
+#include "mk/api/document.h"
 #include "mk/api/raw_json.h"
 #include "mk/base/assert.h"
 
@@ -61,6 +62,7 @@ struct Object::Cell {
   Open open = nullptr;
   std::int64_t number = 0;  // for open()
   mutable std::weak_ptr<const Json> parsed;
+  mutable std::weak_ptr<const Document> indexed;
   mutable Spans spans;
 
   ~Cell() { count_savings(0); }
@@ -91,10 +93,10 @@ struct Object::Cell {
 
 namespace {
 
-// Keeps what was parsed last: one change is looked at by a dozen controllers, one after the other.
+// Keeps what was parsed or indexed last: one change is looked at by a dozen controllers, one after the other.
 class Recent {
  public:
-  void keep(std::shared_ptr<const Json> parsed, std::size_t size) {
+  void keep(std::shared_ptr<const void> parsed, std::size_t size) {
     kept_.emplace_back(std::move(parsed), size);
     size_ += size;
     while (size_ > kMost && kept_.size() > 1) {
@@ -106,7 +108,7 @@ class Recent {
  private:
   static constexpr std::size_t kMost = 128
                                        << 10;  // bytes of text, for each thread; parsed, about ten times that
-  std::deque<std::pair<std::shared_ptr<const Json>, std::size_t>> kept_;
+  std::deque<std::pair<std::shared_ptr<const void>, std::size_t>> kept_;
   std::size_t size_ = 0;
 };
 
@@ -190,6 +192,24 @@ const Json& Object::json() const {
   return *parsed_;
 }
 
+const Token* Object::index() const {
+  if (indexed_) return &indexed_->root();
+  if (!cell_) return nullptr;
+  std::unique_lock lock(cell_->mutex);
+  indexed_ = cell_->indexed.lock();
+  if (indexed_) return &indexed_->root();
+  lock.unlock();
+  static thread_local Recent recent;
+  (void)text();
+  // Not make_shared: the cell's weak pointer would keep the memory of the Document itself.
+  indexed_ = std::make_unique<const Document>(opened_.empty() ? bytes() : opened_);
+  ++work_of_thread.indexed;
+  recent.keep(indexed_, indexed_->size());
+  lock.lock();
+  cell_->indexed = indexed_;
+  return &indexed_->root();
+}
+
 Json Object::take_json() && {
   const Object taken = std::move(*this);
   // An object with bytes may have been cached, and so read by other threads.
@@ -211,6 +231,38 @@ SharedBytes Object::bytes() const {
     cell_->has_bytes.store(true, std::memory_order_release);
   }
   return cell_->bytes;
+}
+
+std::string_view Object::api_version() const {
+  return text_at("apiVersion");
+}
+
+std::string_view Object::kind() const {
+  return text_at("kind");
+}
+
+std::string_view Object::name() const {
+  return text_at("metadata.name");
+}
+
+std::string_view Object::ns() const {
+  return text_at("metadata.namespace");
+}
+
+std::string_view Object::uid() const {
+  return text_at("metadata.uid");
+}
+
+std::string_view Object::resource_version() const {
+  return text_at("metadata.resourceVersion");
+}
+
+std::int64_t Object::generation() const {
+  return num(json(), "metadata.generation");
+}
+
+bool Object::deleting() const {
+  return !text_at("metadata.deletionTimestamp").empty();
 }
 
 std::string_view Object::json_at(std::string_view path) const {
@@ -295,6 +347,10 @@ const Json* controller_of(const Json& object) {
     if (flag(owner, "controller")) return &owner;
   }
   return nullptr;
+}
+
+const Json* controller_of(const Object& object) {
+  return controller_of(object.json());
 }
 
 Json owner_reference(const Object& owner) {

@@ -4,38 +4,39 @@
 
 #include <algorithm>
 
+#include "mk/api/views/corev1.h"
+#include "mk/api/views/resourcev1.h"
+
 namespace mk::api::dra {
 
 namespace {
 
-const Json* status_of(const Object& pod, std::string_view name) {
-  for (const Json& status : list(pod.json(), "status.resourceClaimStatuses"))
-    if (str(status, "name") == name) return &status;
-  return nullptr;
+corev1::PodResourceClaimStatus status_of(corev1::Pod pod, std::string_view name) {
+  return pod.status().resource_claim_statuses().find_if([name](auto each) { return each.name() == name; });
 }
 
 }  // namespace
 
 std::string claim_name(const Object& pod, const Json& wanted) {
   if (const auto name = str(wanted, "resourceClaimName"); !name.empty()) return std::string(name);
-  const Json* status = status_of(pod, str(wanted, "name"));
-  return status == nullptr ? std::string() : std::string(str(*status, "resourceClaimName"));
+  return std::string(status_of(pod, str(wanted, "name")).resource_claim_name());
 }
 
 Result<std::vector<PodClaim>> claims_of(const Object& pod) {
+  const corev1::Pod view(pod);
   std::vector<PodClaim> out;
-  for (const Json& wanted : list(pod.json(), "spec.resourceClaims")) {
-    const auto name = str(wanted, "name");
-    const bool must_own = str(wanted, "resourceClaimName").empty();
-    if (must_own && status_of(pod, name) == nullptr)
+  for (const auto wanted : view.spec().resource_claims()) {
+    const bool must_own = wanted.resource_claim_name().empty();
+    const auto status = status_of(view, wanted.name());
+    if (must_own && !status)
       return Error(Reason::kConflict,
                    fmt::format("pod \"{}\": ResourceClaim not created yet", pod.key().str()));
     // None where it was found that the pod needs no claim.
-    if (auto claim = claim_name(pod, wanted); !claim.empty())
-      out.push_back({std::string(name), std::move(claim), must_own});
+    if (const auto claim = must_own ? status.resource_claim_name() : wanted.resource_claim_name();
+        !claim.empty())
+      out.push_back({std::string(wanted.name()), std::string(claim), must_own});
   }
-  if (const auto claim = str(pod.json(), "status.extendedResourceClaimStatus.resourceClaimName");
-      !claim.empty())
+  if (const auto claim = view.status().extended_resource_claim_status().resource_claim_name(); !claim.empty())
     out.push_back({"", std::string(claim), false});
   return out;
 }
@@ -69,6 +70,13 @@ bool tolerates_taint(const Json& toleration, const Json& taint) {
   };
   return matches("effect") && matches("key") &&
          (str(toleration, "operator") == "Exists" || str(toleration, "value") == str(taint, "value"));
+}
+
+bool tolerates_taint(resourcev1::DeviceToleration toleration, resourcev1::DeviceTaint taint) {
+  return (toleration.effect().empty() || toleration.effect() == taint.effect()) &&
+         (toleration.key().empty() || toleration.key() == taint.key()) &&
+         (toleration.op() == resourcev1::DeviceTolerationOperator::kExists ||
+          toleration.value() == taint.value());
 }
 
 Object with_taint_rules(Object slice, const Objects& rules) {

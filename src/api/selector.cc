@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "mk/api/validation.h"
+#include "mk/api/views/metav1.h"
 #include "mk/base/strings.h"
 
 namespace mk::api {
@@ -151,12 +152,9 @@ bool satisfied(const Requirement& requirement, std::optional<std::string_view> v
   return found == (requirement.op == Op::kIn);
 }
 
-Result<Requirement> from_expression(const Json& expression) {
-  Requirement requirement{std::string(str(expression, "key")), Op::kIn, {}};
-  const auto op = str(expression, "operator");
-  for (const auto& value : list(expression, "values")) {
-    if (const auto* text = value.if_string()) requirement.values.emplace_back(*text);
-  }
+Result<Requirement> from_expression(std::string_view key, std::string_view op,
+                                    std::vector<std::string> values) {
+  Requirement requirement{std::string(key), Op::kIn, std::move(values)};
   if (op == "In")
     requirement.op = Op::kIn;
   else if (op == "NotIn")
@@ -207,7 +205,20 @@ Result<LabelSelector> LabelSelector::from_json(const Json* selector) {
   LabelSelector out = from_map(object(*selector, "matchLabels"));
   for (const auto& requirement : out.requirements_) MK_TRY(check(requirement));
   for (const auto& expression : list(*selector, "matchExpressions")) {
-    MK_ASSIGN(auto requirement, from_expression(expression));
+    MK_ASSIGN(auto requirement, from_expression(api::str(expression, "key"), api::str(expression, "operator"),
+                                                strings(expression, "values")));
+    out.requirements_.push_back(std::move(requirement));
+  }
+  return out;
+}
+
+Result<LabelSelector> LabelSelector::from_view(metav1::LabelSelector selector) {
+  if (!selector) return nothing();
+  LabelSelector out = from_map(to_json_object(selector.match_labels()));
+  for (const auto& requirement : out.requirements_) MK_TRY(check(requirement));
+  for (const auto expression : selector.match_expressions()) {
+    MK_ASSIGN(auto requirement,
+              from_expression(expression.key(), expression.op().text(), to_strings(expression.values())));
     out.requirements_.push_back(std::move(requirement));
   }
   return out;

@@ -4,6 +4,7 @@
 
 #include "mk/api/quantity.h"
 #include "mk/api/selector.h"
+#include "mk/api/views/corev1.h"
 
 namespace mk::api::volume {
 
@@ -133,6 +134,12 @@ std::string claim_of_volume(std::string_view pod, const Json& volume) {
     return std::string(name);
   if (find(volume, "ephemeral") == nullptr) return "";
   return std::string(pod) + "-" + std::string(str(volume, "name"));
+}
+
+std::string claim_of_volume(std::string_view pod, corev1::Volume volume) {
+  if (const auto name = volume.persistent_volume_claim().claim_name(); !name.empty())
+    return std::string(name);
+  return volume.ephemeral() ? std::string(pod) + "-" + std::string(volume.name()) : "";
 }
 
 }  // namespace mk::api::volume

@@ -86,7 +86,7 @@ void Registration::refresh(api::Object service, std::vector<api::Object> slices)
   for (const api::Object& server : nodes_.by_index(kServerNodes, "")) {
     if (!is_ready_node(server) || std::ranges::count(gateways, server.name(), &api::Object::name) > 0)
       continue;
-    for (const auto& address : api::node_addresses(server.json(), "InternalIP"))
+    for (const auto& address : api::node_addresses(server, "InternalIP"))
       for (auto* list : {&published_, &of_others_}) list->push_back(address);
   }
 }
@@ -108,7 +108,7 @@ std::vector<std::string> Registration::addresses(std::vector<std::string> before
                                                  const std::vector<int>& ports, bool serves) const {
   if (service_ &&
       std::ranges::all_of(ports, [](int port) { return port == kHttpPort || port == kHttpsPort; })) {
-    auto balanced = api::load_balancer_ips(service_.json());
+    auto balanced = api::load_balancer_ips(service_);
     std::erase_if(balanced, [](const std::string& each) { return !IpAddress::parse(each); });
     if (!balanced.empty()) return balanced;
   }
@@ -125,7 +125,7 @@ api::Object Registration::own_slice(IpFamily family) const {
   if (!node_) return {};
   const auto bridges = api::bridge_addresses(node_);
   const IpAddress* bridge = options_.has_bridge ? of_family(bridges, family) : nullptr;
-  for (const auto& text : api::node_addresses(node_.json(), "InternalIP")) {
+  for (const auto& text : api::node_addresses(node_, "InternalIP")) {
     const auto address = IpAddress::parse(text);
     if (!address || address->family() != family || !address->names_one_machine()) continue;
     // No value needs escaping: they are names, a UID and addresses.

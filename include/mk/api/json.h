@@ -9,6 +9,14 @@
 #include "mk/base/inside.h"
 #include "mk/base/result.h"
 
+// Marks the functions that take the path of a field, or give the tree of an object. Modules that have moved
+// to views (VIEWS_ONLY in their CMakeLists.txt) cannot call them.
+#ifdef MK_VIEWS_ONLY
+#define MK_BY_PATH __attribute__((unavailable("this module uses the views and editors of mk/api/view.h")))
+#else
+#define MK_BY_PATH
+#endif
+
 // JSON as the API speaks it: Boost.JSON's value, plus the few accessors that never throw. Rooms above read
 // API objects through these (or through views), never with at() or as_*() on foreign data.
 namespace mk::api {
@@ -32,29 +40,32 @@ JsonArray texts(const Texts& values) {
 
 // The value at a dotted path of object keys ("spec.template.metadata"), or nullptr where any step is missing,
 // null or no object. Keys that contain dots (labels, annotations) are not reachable this way: use member().
-const Json* find(const Json& root MK_INSIDE, std::string_view path);
-const Json* member(const Json& object MK_INSIDE, std::string_view key);
+MK_BY_PATH const Json* find(const Json& root MK_INSIDE, std::string_view path);
+MK_BY_PATH const Json* member(const Json& object MK_INSIDE, std::string_view key);
 
 // Leaf readers: the fallback where the path is missing or of another type.
-std::string_view str(const Json& root MK_INSIDE, std::string_view path, std::string_view fallback = {});
-std::int64_t num(const Json& root, std::string_view path, std::int64_t fallback = 0);
-bool flag(const Json& root, std::string_view path, bool fallback = false);
+MK_BY_PATH std::string_view str(const Json& root MK_INSIDE, std::string_view path,
+                                std::string_view fallback = {});
+MK_BY_PATH std::int64_t num(const Json& root, std::string_view path, std::int64_t fallback = 0);
+MK_BY_PATH bool flag(const Json& root, std::string_view path, bool fallback = false);
 // The elements at a path; an empty array where there is none.
-const JsonArray& list(const Json& root MK_INSIDE, std::string_view path);
-std::vector<std::string> strings(const Json& root, std::string_view path);  // those elements that are strings
+MK_BY_PATH const JsonArray& list(const Json& root MK_INSIDE, std::string_view path);
+MK_BY_PATH std::vector<std::string> strings(const Json& root,
+                                            std::string_view path);  // those elements that are strings
 // The object at a path; an empty one where there is none.
-const JsonObject& object(const Json& root MK_INSIDE, std::string_view path);
+MK_BY_PATH const JsonObject& object(const Json& root MK_INSIDE, std::string_view path);
 
 // Sets the value at a dotted path, making objects on the way (replacing what is no object).
-void set(Json& root, std::string_view path, Json value);
-void erase(Json& root, std::string_view path);
+MK_BY_PATH void set(Json& root, std::string_view path, Json value);
+MK_BY_PATH void erase(Json& root, std::string_view path);
 
 // Parsing with limits: nesting of `depth_max` (parser and readers recurse, so it bounds the stack), no
 // trailing garbage, no duplicate keys kept (the last wins, as in Go; strict decoding reports them elsewhere).
 // kBadRequest with the position.
 Result<Json> parse_json(std::string_view text, int depth_max = 1000);
 std::string to_json(const Json& value);
-std::string to_pretty_json(const Json& value);  // four spaces, for people
+void append_json_string(std::string& out, std::string_view text);  // with quotes and escapes
+std::string to_pretty_json(const Json& value);                     // four spaces, for people
 
 // One YAML document or several ("---"), whose scalars are read as Kubernetes' clients do: "yes" and "on" are
 // booleans, "0o7" and "1e3" numbers. Alias bombs and deep nesting are refused. kBadRequest with the line.

@@ -12,13 +12,13 @@ namespace mk::api {
 // The condition of a Service that has addresses of its own, from the pool: its message names them.
 inline constexpr char kPoolAddresses[] = "PoolAddresses";
 // These: one node at a time answers for each. Empty where the Service has other addresses, or none.
-std::vector<std::string> pool_addresses(const Json& service);
+std::vector<std::string> pool_addresses(const Object& service);
 
-std::vector<std::string> load_balancer_ips(const Json& service);  // or host names, whoever gave them
+std::vector<std::string> load_balancer_ips(const Object& service);  // or host names, whoever gave them
 
 // The message of this condition lists the nodes' addresses that serve a Service but are not in its status.
 inline constexpr char kInternalAddresses[] = "InternalAddresses";
-std::vector<std::string> internal_addresses(const Json& service);
+std::vector<std::string> internal_addresses(const Object& service);
 
 // The addresses of `nodes` that clients should use: in each family the ExternalIPs, or without any the
 // InternalIPs. Each address occurs once.

@@ -8,19 +8,24 @@
 // Which nodes a pod may run on, as its spec says it: node selectors and tolerations.
 namespace mk::api {
 
+namespace corev1 {
+class NodeSelector;
+class NodeSelectorTerm;
+}  // namespace corev1
+
 // One of a node selector's terms: all expressions and all field expressions hold. An empty term selects
 // nothing.
 struct NodeTerm {
   std::vector<LabelSelector::Requirement> labels, fields;
   bool matches(const JsonObject& node_labels, const std::string& node_name) const;
 };
-NodeTerm parse_node_term(const Json& term);
+NodeTerm parse_node_term(corev1::NodeSelectorTerm term);
 // The terms of a v1.NodeSelector; one of them is enough.
-std::vector<NodeTerm> parse_node_terms(const Json& node_selector);
+std::vector<NodeTerm> parse_node_terms(corev1::NodeSelector selector);
+std::vector<NodeTerm> parse_node_terms(const Json& selector);
 bool any_term_matches(const std::vector<NodeTerm>& terms, const JsonObject& labels, const std::string& name);
 
 // Expressions of node selectors, which know Gt and Lt too. `value` is null where the key is missing.
-std::vector<LabelSelector::Requirement> parse_requirements(const JsonArray& expressions);
 bool requirement_matches(const LabelSelector::Requirement& requirement, const std::string* value);
 
 // Does a v1.Toleration tolerate a v1.Taint (whatever its tolerationSeconds)?

@@ -4,14 +4,14 @@
 #include <string_view>
 #include <vector>
 
-#include "mk/api/json.h"
+#include "mk/api/object.h"
 #include "mk/base/ip.h"
 
 namespace mk::api {
 
 // The first address of this type ("InternalIP") that a Node has; "": none.
 std::string_view node_address(const Json& node, std::string_view type);
-std::vector<std::string> node_addresses(const Json& node, std::string_view type);  // all of them
+std::vector<std::string> node_addresses(const Object& node, std::string_view type);  // all of them
 
 // Where a Node's pods have their addresses: a range of each of the cluster's families.
 std::vector<IpRange> pod_ranges(const Json& node);

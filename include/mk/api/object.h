@@ -13,6 +13,9 @@
 
 namespace mk::api {
 
+class Document;
+struct Token;
+
 // An API object: an immutable handle to its bytes, its parsed form, or both; each is made from the other when
 // first asked for. Copies share, also between threads; one handle is used by one thread at a time.
 //
@@ -46,30 +49,33 @@ class Object {
 
   explicit operator bool() const { return cell_ != nullptr; }
 
-  const Json& json() const MK_INSIDE;
+  // The root of the index that views read (view.h); nullptr without an object. Like the parsed form, it is
+  // shared between the handles that use it at the same time.
+  const Token* index() const MK_INSIDE;
+  MK_BY_PATH const Json& json() const MK_INSIDE;
   SharedBytes bytes() const;
   // json() as a value, which the only handle gives up without a copy.
-  Json take_json() &&;
+  MK_BY_PATH Json take_json() &&;
 
   // metadata and type. Where nobody has parsed the object yet, reading them does not make it so.
-  std::string_view api_version() const MK_INSIDE { return text_at("apiVersion"); }
-  std::string_view kind() const MK_INSIDE { return text_at("kind"); }
-  std::string_view name() const MK_INSIDE { return text_at("metadata.name"); }
-  std::string_view ns() const MK_INSIDE { return text_at("metadata.namespace"); }
-  std::string_view uid() const MK_INSIDE { return text_at("metadata.uid"); }
-  std::string_view resource_version() const MK_INSIDE { return text_at("metadata.resourceVersion"); }
+  std::string_view api_version() const MK_INSIDE;
+  std::string_view kind() const MK_INSIDE;
+  std::string_view name() const MK_INSIDE;
+  std::string_view ns() const MK_INSIDE;
+  std::string_view uid() const MK_INSIDE;
+  std::string_view resource_version() const MK_INSIDE;
   // The string at a dotted path; "" where there is none.
-  std::string_view text_at(std::string_view path) const MK_INSIDE;
+  MK_BY_PATH std::string_view text_at(std::string_view path) const MK_INSIDE;
   // A copy of the value at a dotted path; null where there is none.
-  Json part(std::string_view path) const;
+  MK_BY_PATH Json part(std::string_view path) const;
   // The JSON text of that value; "" where there is none. Equal texts are equal values, so comparing them is a
   // cheap way to ignore a change.
-  std::string_view json_at(std::string_view path) const MK_INSIDE;
+  MK_BY_PATH std::string_view json_at(std::string_view path) const MK_INSIDE;
   // A string field of the controlling ownerReference, and of the condition of a type; "" where there is none.
-  std::string_view controller(std::string_view field) const MK_INSIDE;
-  std::string_view condition(std::string_view type, std::string_view field) const MK_INSIDE;
-  std::int64_t generation() const { return num(json(), "metadata.generation"); }
-  bool deleting() const { return !text_at("metadata.deletionTimestamp").empty(); }
+  MK_BY_PATH std::string_view controller(std::string_view field) const MK_INSIDE;
+  MK_BY_PATH std::string_view condition(std::string_view type, std::string_view field) const MK_INSIDE;
+  std::int64_t generation() const;
+  bool deleting() const;
   std::optional<std::string_view> find_label(std::string_view key) const MK_INSIDE {
     return entry("metadata.labels", key);
   }
@@ -81,7 +87,7 @@ class Object {
 
   // A changed copy: `edit` gets the JSON of a deep copy.
   template <class F>
-  Object with(F&& edit) const {
+  MK_BY_PATH Object with(F&& edit) const {
     Json copy = json();
     edit(copy);
     return Object(std::move(copy));
@@ -96,6 +102,7 @@ class Object {
 
   std::shared_ptr<const Cell> cell_;
   mutable std::shared_ptr<const Json> parsed_;
+  mutable std::shared_ptr<const Document> indexed_;
   mutable SharedBytes opened_;  // of a closed object that this handle has looked into
 };
 
@@ -154,7 +161,7 @@ class Objects {
 
 // What the calling thread has done with objects so far. Tests bound the growth of work with it.
 struct ObjectWork {
-  std::uint64_t opened = 0, parsed = 0;
+  std::uint64_t opened = 0, parsed = 0, indexed = 0;
 };
 ObjectWork object_work();
 
@@ -163,9 +170,7 @@ std::uint64_t bytes_saved_by_compression();
 
 // The controlling owner (ownerReferences with controller: true), or nullptr.
 const Json* controller_of(const Json& object MK_INSIDE);
-inline const Json* controller_of(const Object& object MK_INSIDE) {
-  return controller_of(object.json());
-}
+MK_BY_PATH const Json* controller_of(const Object& object MK_INSIDE);
 // An ownerReference that makes `owner` the controller and blocks its foreground deletion.
 Json owner_reference(const Object& owner);
 

@@ -7,6 +7,11 @@
 #include "mk/api/object.h"
 #include "mk/api/types.h"
 
+namespace mk::api::resourcev1 {
+class DeviceTaint;
+class DeviceToleration;
+}  // namespace mk::api::resourcev1
+
 // Dynamic resource allocation: what controllers, scheduler and kubelet ask of pods and ResourceClaims. All
 // pure.
 namespace mk::api::dra {
@@ -40,6 +45,7 @@ void reserve_for(Json& claim, std::string_view pod_name, std::string_view pod_ui
 
 // Does a claim's toleration hold for a device's taint, whatever its tolerationSeconds?
 bool tolerates_taint(const Json& toleration, const Json& taint);
+bool tolerates_taint(resourcev1::DeviceToleration toleration, resourcev1::DeviceTaint taint);
 // A ResourceSlice whose devices have the taints of DeviceTaintRules too.
 Object with_taint_rules(Object slice, const Objects& rules);
 

@@ -8,6 +8,10 @@
 
 namespace mk::api {
 
+namespace metav1 {
+class LabelSelector;
+}
+
 // Label selectors, from the query string ("a=b,c in (d,e),!f") or from a metav1.LabelSelector.
 class LabelSelector {
  public:
@@ -22,6 +26,7 @@ class LabelSelector {
   static Result<LabelSelector> parse(std::string_view text);
   // matchLabels and matchExpressions; a null or missing selector matches nothing, an empty one everything.
   static Result<LabelSelector> from_json(const Json* selector);
+  static Result<LabelSelector> from_view(metav1::LabelSelector selector);
   // A plain map of labels (Service.spec.selector, nodeSelector).
   static LabelSelector from_map(const JsonObject& labels);
   static LabelSelector nothing();

@@ -6,6 +6,10 @@
 
 #include "mk/api/object.h"
 
+namespace mk::api::corev1 {
+class Volume;
+}
+
 // Which PersistentVolume a claim gets: the binder and the scheduler must agree about it. All pure.
 namespace mk::api::volume {
 
@@ -56,5 +60,6 @@ bool fully_bound(const Object& claim);
 Json claim_reference(const Object& claim);
 // The name of the claim that a pod's volume uses, also of one made for an ephemeral volume; "" if none.
 std::string claim_of_volume(std::string_view pod, const Json& volume);
+std::string claim_of_volume(std::string_view pod, corev1::Volume volume);
 
 }  // namespace mk::api::volume

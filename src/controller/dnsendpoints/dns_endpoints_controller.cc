@@ -26,7 +26,7 @@ api::Json dns_slice(const Object& service, const std::vector<Object>& nodes, IpF
     const auto* ready = find_condition(node.json(), "Ready");
     const bool selects = !api::object(service.json(), "spec.selector").empty();
     if (selects || ready == nullptr || api::str(*ready, "status") != "True") continue;
-    for (const auto& address : api::node_addresses(node.json(), "InternalIP"))
+    for (const auto& address : api::node_addresses(node, "InternalIP"))
       if (is_of(family, address) && endpoints.size() < kEndpointsMax)
         endpoints.push_back(api::JsonObject{{"addresses", api::JsonArray{api::text(address)}},
                                             {"conditions", api::JsonObject{{"ready", true}}},

@@ -38,7 +38,7 @@ bool follows_endpoints(const Object& service) {
 }
 
 bool has_others_addresses(const Object& service) {
-  const auto present = api::load_balancer_ips(service.json());
+  const auto present = api::load_balancer_ips(service);
   return !present.empty() &&
          std::none_of(std::begin(kConditions), std::end(kConditions), [&](const char* type) {
            const auto* given = find_condition(service.json(), type);

@@ -266,7 +266,7 @@ TEST_CASE("a load balancer publishes the nodes' external addresses, and answers 
   add_node(world, "c", "10.0.0.3}, {type: InternalIP, address: 'fd00::3'");
   add_service(world, "web", "80");
   const auto internal = [&world] {
-    return api::internal_addresses(world.server.find(kServices, api::Key("default", "web")).json());
+    return api::internal_addresses(world.server.find(kServices, api::Key("default", "web")));
   };
   CHECK(addresses(world, "web") == "192.0.2.1 fd00::3 ");
   CHECK(internal() == std::vector<std::string>{"10.0.0.1", "10.0.0.2", "10.0.0.3"});

@@ -33,7 +33,7 @@ std::vector<Place> usable(const std::vector<Object>& nodes) {
   std::vector<Place> out;
   for (Object& node : api::balancing_nodes(nodes)) {
     if (!api::condition_holds(node.json(), "Ready")) continue;
-    auto addresses = api::node_addresses(node.json(), "InternalIP");
+    auto addresses = api::node_addresses(node, "InternalIP");
     const auto kubelet = api::num(node.json(), "status.daemonEndpoints.kubeletEndpoint.Port", 10250);
     out.push_back({std::move(node), std::move(addresses), {{port_text("TCP", kubelet), "the kubelet"}}});
   }

@@ -50,7 +50,7 @@ class Pool {
  public:
   Pool(const std::vector<IpSpan>& spans, const std::vector<Object>& nodes) : spans_(spans) {
     for (const Object& node : nodes)
-      for (const auto& text : api::node_addresses(node.json(), "InternalIP"))
+      for (const auto& text : api::node_addresses(node, "InternalIP"))
         if (const auto address = IpAddress::parse(text))
           owners_.emplace(*address, Owner{"node " + std::string(node.name())});
   }
@@ -59,7 +59,7 @@ class Pool {
   void keep(const Object& service) {
     if (service.text_at("spec.type") != "LoadBalancer") return;
     const Owner self = owner_of(service);
-    for (const auto& text : api::load_balancer_ips(service.json()))
+    for (const auto& text : api::load_balancer_ips(service))
       if (const auto address = IpAddress::parse(text);
           address && has(*address) && conflict(self, *address).empty())
         owners_.emplace(*address, self);

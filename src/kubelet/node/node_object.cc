@@ -312,9 +312,9 @@ std::vector<PeerNode> make_peers(const std::vector<api::Object>& nodes, const st
       peer.public_key = flannel_data(node, "wireguard", "PublicKey");
       peer.encrypted = !peer.public_key.empty();
     }
-    for (const auto& text : api::node_addresses(node.json(), "InternalIP"))
+    for (const auto& text : api::node_addresses(node, "InternalIP"))
       if (const auto address = IpAddress::parse(text)) peer.nodes.push_back(*address);
-    for (const auto& text : api::node_addresses(node.json(), "ExternalIP"))
+    for (const auto& text : api::node_addresses(node, "ExternalIP"))
       if (const auto address = IpAddress::parse(text)) peer.external.push_back(*address);
     const bool known = !peer.vtep_mac.empty() || !peer.public_key.empty();
     if (!peer.pods.empty() && known && !peer.nodes.empty()) out.push_back(std::move(peer));

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "mk/api/node_selector.h"
+#include "mk/api/views/corev1.h"
 #include "mk/base/saturating.h"
 #include "view/static_pod.h"
 
@@ -71,7 +72,9 @@ bool matches_node(const Json& pod, const Json& node) {
       api::find(pod, "spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution");
   if (required == nullptr) return true;
   const std::string name(api::str(node, "metadata.name"));
-  return api::any_term_matches(api::parse_node_terms(*required), labels, name);
+  const api::Object selector(*required);
+  return api::any_term_matches(api::parse_node_terms(api::view_of<api::corev1::NodeSelector>(selector)),
+                               labels, name);
 }
 
 std::optional<ReasonMessage> admit(const Json& pod, const std::vector<const Json*>& others,

@@ -1,0 +1,80 @@
+#include "mk/api/view.h"
+
+#include <charconv>
+#include <cmath>
+
+#include "mk/base/assert.h"
+
+namespace mk::api {
+namespace {
+
+template <class Number>
+std::optional<Number> parse_whole(std::string_view text) {
+  Number number{};
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  return error == std::errc() && end == text.data() + text.size() ? std::optional(number) : std::nullopt;
+}
+
+}  // namespace
+
+std::optional<std::int64_t> Value::integer() const {
+  if (!is(Token::Kind::kNumber)) return std::nullopt;
+  if (const auto exact = parse_whole<std::int64_t>(token_->text())) return exact;
+  const auto real = number();  // such as 1.0 or 1e3
+  if (!real || *real != std::trunc(*real) || std::abs(*real) >= 9e18) return std::nullopt;
+  return static_cast<std::int64_t>(*real);
+}
+
+std::optional<double> Value::number() const {
+  return is(Token::Kind::kNumber) ? parse_whole<double>(token_->text()) : std::nullopt;
+}
+
+std::optional<Quantity> Value::quantity() const {
+  if (!is(Token::Kind::kString) && !is(Token::Kind::kNumber)) return std::nullopt;
+  const auto parsed = Quantity::parse(token_->text());
+  return parsed.ok() ? std::optional(*parsed) : std::nullopt;
+}
+
+void Value::append_json(std::string& out) const {
+  if (is(Token::Kind::kString)) return append_json_string(out, token_->text());
+  out += token_ == nullptr ? "null" : token_->text();
+}
+
+Json Value::parse() const {
+  if (token_ == nullptr) return nullptr;
+  if (is(Token::Kind::kString)) return text(token_->text());
+  auto parsed = parse_json(token_->text());
+  MK_ASSERT(parsed.ok());  // Document's precondition
+  return std::move(parsed).value();
+}
+
+bool Value::operator==(const Value& other) const {
+  if (token_ == nullptr || other.token_ == nullptr) return token_ == other.token_;
+  if (token_->kind != other.token_->kind) return false;
+  return token_->text() == other.token_->text() || (!is(Token::Kind::kString) && parse() == other.parse());
+}
+
+Value Container::find_member(std::string_view key) const {
+  for (const Token *each = first(), *end = past_last(); each != end; each += each->span)
+    if (each->key() == key) return Value(each);
+  return {};
+}
+
+View::View(const Object& object, std::string_view kind) : View(Value(object.index())) {
+  const std::string_view given = find_member("kind").string();
+  MK_ASSERT(given.empty() || given == kind);
+}
+
+std::vector<std::string> to_strings(List<std::string_view> list) {
+  std::vector<std::string> out;
+  for (const std::string_view each : list) out.emplace_back(each);
+  return out;
+}
+
+JsonObject to_json_object(Map<std::string_view> map) {
+  JsonObject out(map.size());
+  for (const auto& [key, value] : map) out[key] = text(value);
+  return out;
+}
+
+}  // namespace mk::api
