@@ -1,11 +1,8 @@
 #include "scheduler_impl.h"
-#include "mk/api/conditions.h"
 
 #include <fmt/format.h>
 
-#include <boost/json/array.hpp>
-#include <boost/json/object.hpp>
-
+#include "mk/api/editors/corev1.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/rt/contain.h"
@@ -17,21 +14,24 @@ constexpr char kName[] = "default-scheduler";
 // Decisions are faster than writes. The limit bounds the memory of the requests that wait.
 constexpr int kBindingRequestsMax = 256;
 
-bool ours(const api::Object& pod) {
-  const auto name = pod.text_at("spec.schedulerName");
+bool ours(corev1::Pod pod) {
+  const auto name = pod.spec().scheduler_name();
   return name.empty() || name == kName;
 }
-bool placed(const api::Object& pod) {
-  return pod && !pod.text_at("spec.nodeName").empty();
-}
-bool finished(const api::Object& pod) {
-  const auto phase = pod.text_at("status.phase");
-  return phase == "Succeeded" || phase == "Failed";
+bool placed(corev1::Pod pod) {
+  return !pod.spec().node_name().empty();
 }
 
-api::JsonObject map_at(const api::Object& object, std::string_view path) {
-  api::Json value = object.part(path);
-  return value.is_object() ? std::move(value.get_object()) : api::JsonObject();
+api::Object make_binding(const PodInfo& pod, const std::string& node) {
+  api::Draft<corev1::Binding> binding;
+  binding.set_kind();
+  binding.metadata().name().set(pod.key.name);
+  binding.metadata().ns().set(pod.key.ns);
+  binding.metadata().uid().set(pod.uid);
+  binding.target().api_version().set(corev1::Node::kApiVersion);
+  binding.target().kind().set(corev1::Node::kKind);
+  binding.target().name().set(node);
+  return binding.finish();
 }
 
 bool any_plugin_helps(const Plugins& plugins, const std::set<std::string>& names, const ClusterEvent& event) {
@@ -48,15 +48,12 @@ ClusterEvent node_event(const api::Object& before, const api::Object& after) {
     event.kind = ClusterEvent::Kind::kNodeAdded;
     return event;
   }
-  const auto& old_node = before.json();
-  const auto& new_node = after.json();
-  event.labels = api::object(old_node, "metadata.labels") != api::object(new_node, "metadata.labels");
-  event.taints = api::list(old_node, "spec.taints") != api::list(new_node, "spec.taints") ||
-                 api::flag(old_node, "spec.unschedulable") != api::flag(new_node, "spec.unschedulable");
-  event.allocatable =
-      api::object(old_node, "status.allocatable") != api::object(new_node, "status.allocatable");
-  event.features =
-      api::list(old_node, "status.declaredFeatures") != api::list(new_node, "status.declaredFeatures");
+  const corev1::Node old_node(before), new_node(after);
+  event.labels = old_node.metadata().labels() != new_node.metadata().labels();
+  event.taints = old_node.spec().taints() != new_node.spec().taints() ||
+                 old_node.spec().unschedulable() != new_node.spec().unschedulable();
+  event.allocatable = old_node.status().allocatable() != new_node.status().allocatable();
+  event.features = old_node.status().declared_features() != new_node.status().declared_features();
   // A heartbeat changes none of these and wakes nobody.
   const bool news = event.labels || event.taints || event.allocatable || event.features;
   event.kind = news ? ClusterEvent::Kind::kNodeChanged : ClusterEvent::Kind::kOther;
@@ -90,10 +87,12 @@ void SchedulerImpl::wire() {
     measures_.entered(queue, event);
   };
   namespaces_.on_change([this](const api::Object& before, const api::Object& after) {
-    cache_.set_namespace(std::string((after ? after : before).name()), map_at(after, "metadata.labels"));
+    cache_.set_namespace(std::string((after ? after : before).name()),
+                         api::to_json_object(corev1::Namespace(after).metadata().labels()));
   });
   services_.on_change([this](const api::Object& before, const api::Object& after) {
-    cache_.set_service((after ? after : before).key(), map_at(after, "spec.selector"));
+    cache_.set_service((after ? after : before).key(),
+                       api::to_json_object(corev1::Service(after).spec().selector()));
   });
   book_.on_change([this] { wake(ClusterEvent::Kind::kVolumesChanged); });
   devices_.on_change([this] { wake(ClusterEvent::Kind::kDevicesChanged); });
@@ -168,12 +167,12 @@ rt::Task<> SchedulerImpl::outrank(PodPtr pod, std::string node) {
   }
   for (const auto& other : lesser) {
     nominate(other, "");
-    api::Json patch = api::JsonObject();
-    api::set(patch, "metadata.uid", api::text(other->uid));
-    api::set(patch, "status.nominatedNodeName", nullptr);
+    api::Draft<corev1::Pod> patch;
+    patch.metadata().uid().set(other->uid);
+    patch.status().nominated_node_name().set_null();
     auto cleared =
         co_await client_.patch(api::resources::kPods, other->key, "status",
-                               client::PatchType::kStrategicMerge, std::move(patch), client::WriteOptions());
+                               client::PatchType::kStrategicMerge, patch.patch(), client::WriteOptions());
     if (!cleared.ok() && !cleared.error().is(Reason::kNotFound))
       kLog.warn("cannot clear the nominated node of a pod", "pod", other->key.str(), "error",
                 cleared.error().message());
@@ -198,7 +197,8 @@ void SchedulerImpl::pod_placed(const api::Object& after) {
   const PodPtr known = cache_.pod(uid);
   const bool was_placed = known && !cache_.assumed(uid);
   queue_.done(uid);
-  if (known && known->node == after.text_at("spec.nodeName") && known->fingerprint == fingerprint_of(after)) {
+  if (known && known->node == corev1::Pod(after).spec().node_name() &&
+      known->fingerprint == fingerprint_of(after)) {
     known->set_object(after);
     cache_.confirm(uid);
     if (!was_placed) wake(ClusterEvent::Kind::kPodAdded);
@@ -223,16 +223,16 @@ void SchedulerImpl::pod_waits(const api::Object& before, const PodPtr& pod) {
   queue_.add(pod);  // also while it is assumed, since its binding may fail
   if (cache_.assumed(pod->uid)) return;
   const bool is_known = before && before.uid() == pod->uid;
-  const bool is_same = is_known && before.text_at("status.nominatedNodeName") == pod->nominated_node;
+  const bool is_same = is_known && corev1::Pod(before).status().nominated_node_name() == pod->nominated_node;
   nominate(pod, is_same ? nomination_of(pod->uid) : pod->nominated_node);
 }
 
 void SchedulerImpl::pod_changed(const api::Object& before, const api::Object& after) {
   // A pod of the same name under another uid: the old one is gone.
-  if (before && (!after || before.uid() != after.uid()) && !finished(before)) pod_gone(before);
+  if (before && (!after || before.uid() != after.uid()) && !api::has_ended(before)) pod_gone(before);
   if (!after) return;
-  if (finished(after) || (!placed(after) && after.deleting())) {
-    if (before && !finished(before) && before.uid() == after.uid()) pod_gone(after);
+  if (api::has_ended(after) || (!placed(after) && after.deleting())) {
+    if (before && !api::has_ended(before) && before.uid() == after.uid()) pod_gone(after);
   } else if (placed(after)) {
     pod_placed(after);
   } else if (ours(after)) {
@@ -385,20 +385,7 @@ rt::Task<> SchedulerImpl::bind(PodPtr pod, std::string node) {
     co_await refused(pod, std::string(ready.error().message()));
     co_return;
   }
-  api::JsonObject target;
-  target["apiVersion"] = "v1";
-  target["kind"] = "Node";
-  target["name"] = node;
-  api::JsonObject metadata;
-  metadata["name"] = pod->key.name;
-  metadata["namespace"] = pod->key.ns;
-  metadata["uid"] = pod->uid;
-  api::JsonObject binding;
-  binding["apiVersion"] = "v1";
-  binding["kind"] = "Binding";
-  binding["metadata"] = std::move(metadata);
-  binding["target"] = std::move(target);
-  api::Object object{api::Json(std::move(binding))};
+  api::Object object = make_binding(*pod, node);
   start = measures_.now();
   ++binding_requests_;
   auto done =
@@ -452,20 +439,18 @@ rt::Task<> SchedulerImpl::failed(PodPtr pod, Diagnosis diagnosis, Preemption pre
 }
 
 namespace {
-api::Json condition_patch(const api::Object& pod, const std::string& type, const std::string& status,
-                          const std::string& reason, const std::string& message, const std::string& now) {
-  api::JsonObject condition;
-  condition["type"] = type;
-  condition["status"] = status;
-  condition["reason"] = reason;
-  condition["message"] = message;
-  condition["lastTransitionTime"] = now;
-  if (pod.generation() != 0) condition["observedGeneration"] = pod.generation();
-  api::JsonArray conditions;
-  conditions.push_back(std::move(condition));
-  api::Json patch{api::JsonObject()};
-  api::set(patch, "status.conditions", std::move(conditions));
-  return patch;
+void add_condition(api::Editor<corev1::Pod> patch, corev1::Pod pod, corev1::PodConditionType type,
+                   corev1::ConditionStatus status, std::string_view reason, std::string_view message,
+                   std::string_view since) {
+  patch.metadata().uid().set(pod.metadata().uid());
+  const auto condition = patch.status().conditions().append();
+  condition.type().set(type);
+  condition.status().set(status);
+  condition.reason().set(reason);
+  condition.message().set(message);
+  condition.last_transition_time().set(since);
+  if (const auto generation = pod.metadata().generation(); generation != 0)
+    condition.observed_generation().set(generation);
 }
 
 }  // namespace
@@ -475,22 +460,22 @@ rt::Task<Result<void>> SchedulerImpl::note_unschedulable(PodPtr pod, std::string
                                                          std::optional<std::string> nominated) {
   const auto current = pods_.get(pod->key);
   if (!current || current.uid() != pod->uid || placed(current) || cache_.assumed(pod->uid)) co_return ok();
-  const auto* present = api::find_condition(current.json(), "PodScheduled");
-  const bool same = present && api::str(*present, "status") == "False" &&
-                    api::str(*present, "reason") == reason && api::str(*present, "message") == message &&
-                    api::num(*present, "observedGeneration") == current.generation();
-  const bool same_node = !nominated || api::str(current.json(), "status.nominatedNodeName") == *nominated;
+  const corev1::Pod view(current);
+  const auto present = api::condition_of(view.status().conditions(), corev1::PodConditionType::kPodScheduled);
+  const bool was_false = present.status() == corev1::ConditionStatus::kFalse;
+  const bool same = was_false && present.reason() == reason && present.message() == message &&
+                    present.observed_generation() == view.metadata().generation();
+  const bool same_node = !nominated || view.status().nominated_node_name() == *nominated;
   if (same && same_node) co_return ok();
-  const bool was_false = present && api::str(*present, "status") == "False";
-  const auto since =
-      was_false ? std::string(api::str(*present, "lastTransitionTime")) : rt::format_time(clock_.now());
-  auto patch = condition_patch(current, "PodScheduled", "False", reason, message, since);
-  api::set(patch, "metadata.uid", api::text(pod->uid));
-  if (nominated)
-    api::set(patch, "status.nominatedNodeName", nominated->empty() ? api::Json() : api::text(*nominated));
+  const auto since = was_false ? std::string(present.last_transition_time()) : rt::format_time(clock_.now());
+  api::Draft<corev1::Pod> patch;
+  add_condition(patch, view, corev1::PodConditionType::kPodScheduled, corev1::ConditionStatus::kFalse, reason,
+                message, since);
+  if (nominated && nominated->empty()) patch.status().nominated_node_name().set_null();
+  if (nominated && !nominated->empty()) patch.status().nominated_node_name().set(*nominated);
   auto done =
       co_await client_.patch(api::resources::kPods, pod->key, "status", client::PatchType::kStrategicMerge,
-                             std::move(patch), client::WriteOptions());
+                             patch.patch(), client::WriteOptions());
   if (!done.ok()) co_return std::move(done).error();
   co_return ok();
 }
@@ -505,13 +490,15 @@ rt::Task<Result<void>> SchedulerImpl::evict(PodPtr pod, Preemption preemption) {
       recorder_.normal(victim->object.open(), "Preempted", event);
       continue;
     }
-    auto patch = condition_patch(victim->object.open(), "DisruptionTarget", "True", "PreemptionByScheduler",
-                                 fmt::format("{}: preempting to accommodate a higher priority pod", kName),
-                                 rt::format_time(clock_.now()));
-    api::set(patch, "metadata.uid", api::text(victim->uid));
+    const api::Object object = victim->object.open();
+    api::Draft<corev1::Pod> patch;
+    add_condition(patch, object, corev1::PodConditionType::kDisruptionTarget, corev1::ConditionStatus::kTrue,
+                  "PreemptionByScheduler",
+                  fmt::format("{}: preempting to accommodate a higher priority pod", kName),
+                  rt::format_time(clock_.now()));
     auto marked =
         co_await client_.patch(api::resources::kPods, victim->key, "status",
-                               client::PatchType::kStrategicMerge, std::move(patch), client::WriteOptions());
+                               client::PatchType::kStrategicMerge, patch.patch(), client::WriteOptions());
     if (!marked.ok() && marked.error().is(Reason::kNotFound)) continue;
     if (!marked.ok()) co_return std::move(marked).error().wrap("victim " + victim->key.str());
     client::DeleteOptions options;

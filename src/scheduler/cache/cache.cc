@@ -39,7 +39,7 @@ void Cache::set_node(const api::Object& object) {
   node.set_node(object);
   node.zone = zone_of(node);
   if (moves) counts_.add_node(node);
-  set_images(node, api::list(object.json(), "status.images"));
+  set_images(node, corev1::Node(object).status().images());
 }
 
 void Cache::remove_node(const std::string& name) {
@@ -52,17 +52,16 @@ void Cache::remove_node(const std::string& name) {
   erase_if_unused(found->second);
 }
 
-void Cache::set_images(Node& node, const api::JsonArray& images) {
+void Cache::set_images(Node& node, api::List<corev1::ContainerImage> images) {
   for (const auto image : node.images) {
     image->second.erase(node.index);
     if (image->second.empty()) images_.erase(image);
   }
   node.images.clear();
-  for (const auto& image : images) {
-    for (auto& name : api::strings(image, "names")) {
-      const auto entry = images_.try_emplace(std::move(name)).first;
-      if (entry->second.emplace(node.index, api::num(image, "sizeBytes")).second)
-        node.images.push_back(entry);
+  for (const auto image : images) {
+    for (const auto name : image.names()) {
+      const auto entry = images_.try_emplace(std::string(name)).first;
+      if (entry->second.emplace(node.index, image.size_bytes()).second) node.images.push_back(entry);
     }
   }
 }

@@ -65,7 +65,7 @@ class Cache : public ClusterView {
 
   Node& find_or_add_node(const std::string& name);
   void erase_if_unused(const Node& node);
-  void set_images(Node& node, const api::JsonArray& images);
+  void set_images(Node& node, api::List<corev1::ContainerImage> images);
   void place(const PodPtr& pod);
   void displace(const std::string& uid);
   void count_priority_and_claims(const PodInfo& pod, int sign);

@@ -208,7 +208,7 @@ TEST_CASE("the fingerprint ignores the binding and the readiness of a pod") {
       of("", "priority: 2", ""),
       of("labels: {a: b}", "priority: 1", ""),
       of("deletionTimestamp: now", "priority: 1", ""),
-      of("", "priority: 1", "conditions: [{reason: Infeasible}]"),
+      of("", "priority: 1", "conditions: [{type: PodResizePending, reason: Infeasible}]"),
       of("", "priority: 1", "allocatedResources: {cpu: 1}"),
       of("", "priority: 1", "containerStatuses: [{resources: {limits: {}, requests: {cpu: 1}}}]"),
       of("", "priority: 1", "containerStatuses: [{resources: {limits: {}, requests: {cpu: 2}}}]")};

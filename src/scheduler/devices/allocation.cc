@@ -2,37 +2,32 @@
 
 #include <algorithm>
 
+#include "mk/api/editors/resourcev1.h"
 #include "mk/api/resource_claims.h"
 #include "mk/base/ids.h"
 
 namespace mk::scheduler {
 
-using api::Json;
-using api::JsonArray;
-using api::JsonObject;
-
 namespace {
 
-Json make_result(const ChosenDevice& chosen) {
-  const DeviceId& id = chosen.device->id;
-  JsonObject out{
-      {"request", chosen.request->name}, {"driver", id.driver}, {"pool", id.pool}, {"device", id.name}};
-  if (chosen.admin) out["adminAccess"] = true;
-  if (const auto& tolerations = api::list(*chosen.request->json, "tolerations"); !tolerations.empty())
-    out["tolerations"] = tolerations;
-  for (const char* conditions : {"bindingConditions", "bindingFailureConditions"})
-    if (const auto& list = api::list(*chosen.device->json, conditions); !list.empty()) out[conditions] = list;
-  if (!chosen.device->shareable) return out;
-  out["shareID"] = new_uid();
-  JsonObject consumed;
-  for (const auto& [name, amount] : chosen.consumed) consumed[name] = amount.str();
-  if (!consumed.empty()) out["consumedCapacity"] = std::move(consumed);
-  return out;
+void write_result(const ChosenDevice& chosen, api::Editor<resourcev1::DeviceRequestAllocationResult> out) {
+  const SliceDevice& device = *chosen.device;
+  out.request().set(chosen.request->name);
+  out.driver().set(device.id.driver);
+  out.pool().set(device.id.pool);
+  out.device().set(device.id.name);
+  if (chosen.admin) out.admin_access().set(true);
+  out.tolerations().set(chosen.request->tolerations);
+  out.binding_conditions().set(device.entry.binding_conditions());
+  out.binding_failure_conditions().set(device.entry.binding_failure_conditions());
+  if (!device.shareable) return;
+  out.share_id().set(new_uid());
+  for (const auto& [name, amount] : chosen.consumed) out.consumed_capacity()[name].set(amount);
 }
 
 // The classes' settings first, each once with all its requests, then those of the claim that concern them.
-JsonArray make_configs(const Json& claim, const std::vector<ChosenDevice>& chosen) {
-  JsonArray out;
+void write_configs(resourcev1::ResourceClaim claim, const std::vector<ChosenDevice>& chosen,
+                   api::Editor<api::List<resourcev1::DeviceAllocationConfiguration>> out) {
   std::vector<const DeviceRequest*> requests;
   for (const auto& each : chosen)
     if (std::find(requests.begin(), requests.end(), each.request) == requests.end())
@@ -43,81 +38,76 @@ JsonArray make_configs(const Json& claim, const std::vector<ChosenDevice>& chose
     };
     if (std::any_of(requests.begin(), requests.begin() + static_cast<std::ptrdiff_t>(i), same_class))
       continue;
-    JsonArray names;
-    for (const auto* request : requests)
-      if (same_class(request)) names.push_back(api::text(request->name));
-    for (const Json& config : api::list(requests[i]->device_class.json(), "spec.config")) {
-      JsonObject entry = config.is_object() ? config.get_object() : JsonObject();
-      entry["source"] = "FromClass";
-      entry["requests"] = names;
-      out.push_back(std::move(entry));
+    for (const auto config : resourcev1::DeviceClass(requests[i]->device_class).spec().config()) {
+      const auto entry = out.append();
+      entry.opaque().set(config.opaque());
+      entry.source().set(resourcev1::AllocationConfigSource::kFromClass);
+      for (const auto* request : requests)
+        if (same_class(request)) entry.requests().append().set(request->name);
     }
   }
-  for (const Json& config : api::list(claim, "spec.devices.config")) {
-    const auto of = api::strings(config, "requests");
-    const bool concerns =
-        of.empty() || std::any_of(requests.begin(), requests.end(), [&](const auto* request) {
-          return std::find(of.begin(), of.end(), request->base) != of.end() ||
-                 std::find(of.begin(), of.end(), request->name) != of.end();
-        });
-    if (!concerns) continue;
-    JsonObject entry = config.is_object() ? config.get_object() : JsonObject();
-    entry["source"] = "FromClaim";
-    out.push_back(std::move(entry));
+  for (const auto config : claim.spec().devices().config()) {
+    const auto of = config.requests();
+    const auto is_named = [of](const auto* request) {
+      return of.contains(request->base) || of.contains(request->name);
+    };
+    if (!of.empty() && std::none_of(requests.begin(), requests.end(), is_named)) continue;
+    const auto entry = out.append();
+    entry.opaque().set(config.opaque());
+    entry.source().set(resourcev1::AllocationConfigSource::kFromClaim);
+    entry.requests().set(of);
   }
-  return out;
 }
 
-// Null: any node will do.
-Json make_selector(const std::vector<ChosenDevice>& chosen, const std::string& node) {
-  JsonArray labels, fields;
-  const auto add = [](JsonArray& to, const JsonArray& from) {
-    for (const Json& item : from)
-      if (std::find(to.begin(), to.end(), item) == to.end()) to.push_back(item);
+// Writes nothing if any node will do.
+void write_selector(const std::vector<ChosenDevice>& chosen, const std::string& node,
+                    api::Editor<corev1::NodeSelector> out) {
+  const auto term = out.node_selector_terms().append();
+  const auto binds = [](const ChosenDevice& each) {
+    return !each.device->place.node.empty() || each.device->entry.binds_to_node().is_true();
+  };
+  if (std::any_of(chosen.begin(), chosen.end(), binds)) {
+    const auto name = term.match_fields().append();
+    name.key().set("metadata.name");
+    name.op().set(corev1::NodeSelectorOperator::kIn);
+    name.values().append().set(node);
+    return;
+  }
+  std::vector<api::Value> labels, fields;
+  const auto add = [](auto from, std::vector<api::Value>& added, auto to) {
+    for (const auto item : from) {
+      if (std::find(added.begin(), added.end(), item.as_value()) != added.end()) continue;
+      added.push_back(item.as_value());
+      to.append().set(item);
+    }
   };
   for (const auto& each : chosen) {
-    const DevicePlace& place = each.device->place;
-    if (!place.node.empty() || api::flag(*each.device->json, "bindsToNode")) {
-      const JsonObject name{
-          {"key", "metadata.name"}, {"operator", "In"}, {"values", JsonArray{api::text(node)}}};
-      return JsonObject{{"nodeSelectorTerms", JsonArray{JsonObject{{"matchFields", JsonArray{name}}}}}};
-    }
-    if (place.selector == nullptr) continue;
-    for (const Json& term : api::list(*place.selector, "nodeSelectorTerms")) {
-      add(labels, api::list(term, "matchExpressions"));
-      add(fields, api::list(term, "matchFields"));
+    for (const auto given : each.device->place.selector.node_selector_terms()) {
+      add(given.match_expressions(), labels, term.match_expressions());
+      add(given.match_fields(), fields, term.match_fields());
     }
   }
-  JsonObject term;
-  if (!labels.empty()) term["matchExpressions"] = std::move(labels);
-  if (!fields.empty()) term["matchFields"] = std::move(fields);
-  if (term.empty()) return nullptr;
-  return JsonObject{{"nodeSelectorTerms", JsonArray{std::move(term)}}};
 }
 
 }  // namespace
 
-bool is_tainted(const Json& device, const Json& request) {
-  const auto& tolerations = api::list(request, "tolerations");
-  const auto& taints = api::list(device, "taints");
-  return std::any_of(taints.begin(), taints.end(), [&](const Json& taint) {
-    const auto effect = api::str(taint, "effect");
-    if (effect != "NoSchedule" && effect != "NoExecute") return false;
-    return std::none_of(tolerations.begin(), tolerations.end(),
-                        [&](const Json& toleration) { return api::dra::tolerates_taint(toleration, taint); });
+bool is_tainted(resourcev1::Device device, const DeviceRequest& request) {
+  return std::ranges::any_of(device.taints(), [&](resourcev1::DeviceTaint taint) {
+    using Effect = resourcev1::DeviceTaintEffect;
+    return (taint.effect() == Effect::kNoSchedule || taint.effect() == Effect::kNoExecute) &&
+           !request.tolerations.find_if(
+               [taint](auto toleration) { return api::dra::tolerates_taint(toleration, taint); });
   });
 }
 
-Json make_allocation(const Json& claim, const std::vector<ChosenDevice>& chosen, const std::string& node) {
-  JsonArray results;
-  for (const auto& each : chosen) results.push_back(make_result(each));
-  Json out = JsonObject();
-  api::set(out, "devices.results", std::move(results));
-  if (auto configs = make_configs(claim, chosen); !configs.empty())
-    api::set(out, "devices.config", std::move(configs));
-  if (auto selector = make_selector(chosen, node); !selector.is_null())
-    api::set(out, "nodeSelector", std::move(selector));
-  return out;
+api::Object make_allocation(resourcev1::ResourceClaim claim, const std::vector<ChosenDevice>& chosen,
+                            const std::string& node) {
+  api::Draft<resourcev1::AllocationResult> out;
+  out.devices().create();
+  for (const auto& each : chosen) write_result(each, out.devices().results().append());
+  write_configs(claim, chosen, out.devices().config());
+  write_selector(chosen, node, out.node_selector());
+  return out.finish();
 }
 
 }  // namespace mk::scheduler

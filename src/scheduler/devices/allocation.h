@@ -9,9 +9,11 @@ namespace mk::scheduler {
 
 // A request of a claim, or one of its alternatives.
 struct DeviceRequest {
-  const api::Json* json = nullptr;  // its class, selectors, number ...
-  std::string base, name;           // "gpu" and "gpu", or "gpu/large" for an alternative
+  std::string base, name;  // "gpu" and "gpu", or "gpu/large" for an alternative
   api::Object device_class;
+  api::List<resourcev1::DeviceSelector> selectors;
+  api::List<resourcev1::DeviceToleration> tolerations;
+  ResourceList capacity;
 };
 
 struct ChosenDevice {
@@ -22,10 +24,10 @@ struct ChosenDevice {
 };
 
 // Does a taint of the device keep the request away? Pure.
-bool is_tainted(const api::Json& device, const api::Json& request);
+bool is_tainted(resourcev1::Device device, const DeviceRequest& request);
 
 // status.allocation of a claim that gets these devices on that node.
-api::Json make_allocation(const api::Json& claim, const std::vector<ChosenDevice>& chosen,
-                          const std::string& node);
+api::Object make_allocation(resourcev1::ResourceClaim claim, const std::vector<ChosenDevice>& chosen,
+                            const std::string& node);
 
 }  // namespace mk::scheduler

@@ -10,7 +10,6 @@
 
 namespace mk::scheduler {
 
-using api::Json;
 using api::Object;
 
 namespace {
@@ -49,43 +48,43 @@ class Search {
     }
     // What must be attached first is taken last.
     std::stable_partition(offers_.begin(), offers_.end(), [](const Offer& offer) {
-      return api::list(*offer.device->json, "bindingConditions").empty();
+      return offer.device->entry.binding_conditions().empty();
     });
   }
 
-  Result<std::vector<Json>> run(const std::vector<Object>& claims) {
+  Result<std::vector<Object>> run(const std::vector<Object>& claims) {
     for (const Object& claim : claims) MK_TRY(read_claim(claim));
     if (!claim_from(0)) {
       if (failure_) return *failure_;
-      return std::vector<Json>();
+      return std::vector<Object>();
     }
-    std::vector<Json> out;
+    std::vector<Object> out;
     out.reserve(claims_.size());
-    for (const auto& claim : claims_)
-      out.push_back(make_allocation(claim.claim->json(), claim.chosen, node_.name));
+    for (const auto& claim : claims_) out.push_back(make_allocation(*claim.claim, claim.chosen, node_.name));
     return out;
   }
 
  private:
   Result<void> read_claim(const Object& claim) {
     WishedClaim out{&claim, {}, {}, {}};
-    for (const Json& request : api::list(claim.json(), "spec.devices.requests")) {
-      const std::string name(api::str(request, "name"));
+    const auto devices = resourcev1::ResourceClaim(claim).spec().devices();
+    for (const auto request : devices.requests()) {
+      const std::string name(request.name());
       auto& alternatives = out.requests.emplace_back();
-      if (const Json* exactly = api::find(request, "exactly")) {
-        MK_ASSIGN(Wish wish, read_request(claim, *exactly, name, name));
+      if (const auto exactly = request.exactly()) {
+        MK_ASSIGN(Wish wish, read_request(claim, exactly, name, name));
+        wish.admin = exactly.admin_access().is_true();
         alternatives.push_back(std::move(wish));
       }
-      for (const Json& each : api::list(request, "firstAvailable")) {
-        MK_ASSIGN(Wish wish,
-                  read_request(claim, each, name, name + "/" + std::string(api::str(each, "name"))));
+      for (const auto each : request.first_available()) {
+        MK_ASSIGN(Wish wish, read_request(claim, each, name, name + "/" + std::string(each.name())));
         alternatives.push_back(std::move(wish));
       }
       if (alternatives.empty())
         return Error(Reason::kInvalid, fmt::format("resource claim {}, request {}: unknown request type",
                                                    claim.key().str(), name));
     }
-    for (const Json& constraint : api::list(claim.json(), "spec.devices.constraints")) {
+    for (const auto constraint : devices.constraints()) {
       auto parsed = DeviceConstraint::parse(constraint);
       if (!parsed)
         return Error(
@@ -97,22 +96,27 @@ class Search {
     return ok();
   }
 
-  Result<Wish> read_request(const Object& claim, const Json& json, const std::string& base,
-                            std::string name) {
+  // Of an ExactDeviceRequest or a DeviceSubRequest.
+  template <class Request>
+  Result<Wish> read_request(const Object& claim, Request given, const std::string& base, std::string name) {
     Wish out;
-    const std::string class_name(api::str(json, "deviceClassName"));
-    out.request = {&json, base, std::move(name), market_.device_class(class_name)};
+    const std::string class_name(given.device_class_name());
+    out.request = {base,
+                   std::move(name),
+                   market_.device_class(class_name),
+                   given.selectors(),
+                   given.tolerations(),
+                   given.capacity().requests()};
     if (!out.request.device_class)
       return Error(Reason::kInvalid,
                    fmt::format("request {}: device class {} does not exist", out.request.name, class_name));
-    out.admin = api::flag(json, "adminAccess");
     out.fits.assign(offers_.size(), -1);
-    const auto mode = api::str(json, "allocationMode", "ExactCount");
-    out.all = mode == "All";
-    if (!out.all && mode != "ExactCount")
+    const auto mode = given.allocation_mode().value_or(resourcev1::DeviceAllocationMode::kExactCount);
+    out.all = mode == resourcev1::DeviceAllocationMode::kAll;
+    if (!out.all && mode != resourcev1::DeviceAllocationMode::kExactCount)
       return Error(Reason::kInvalid, fmt::format("claim {}, request {}: unsupported count mode {}",
-                                                 claim.key().str(), out.request.name, mode));
-    out.count = static_cast<std::size_t>(std::max<std::int64_t>(api::num(json, "count", 1), 1));
+                                                 claim.key().str(), out.request.name, mode.text()));
+    out.count = static_cast<std::size_t>(std::max<std::int64_t>(given.count(), 1));
     return out;
   }
 
@@ -168,17 +172,21 @@ class Search {
     if (known >= 0) return known != 0;
     const SliceDevice& device = *offers_[offer].device;
     const bool usable = offers_[offer].pool->complete && offers_[offer].pool->valid;
-    known = usable && selected(wish.request.device_class.json(), "spec.selectors", "class", device) &&
-            selected(*wish.request.json, "selectors", "claim", device) &&
-            consumed_capacity(*wish.request.json, *device.json).has_value();
+    known =
+        usable &&
+        selected(resourcev1::DeviceClass(wish.request.device_class).spec().selectors(), "class", device) &&
+        selected(wish.request.selectors, "claim", device) &&
+        consumed_capacity(wish.request.capacity, device.entry).has_value();
     return known != 0;
   }
 
-  bool selected(const Json& holder, std::string_view path, const char* whose, const SliceDevice& device) {
-    for (const Json& selector : api::list(holder, path)) {
-      const auto& program = market_.selectors.get(std::string(api::str(selector, "cel.expression")));
-      const auto answer = program.ok() ? cel::selects_device(*program, device.id.driver, *device.json)
-                                       : Result<bool>(program.error());
+  bool selected(api::List<resourcev1::DeviceSelector> selectors, const char* whose,
+                const SliceDevice& device) {
+    for (const auto selector : selectors) {
+      const auto& program = market_.selectors.get(std::string(selector.cel().expression()));
+      const auto answer =
+          program.ok() ? cel::selects_device(*program, device.id.driver, device.entry.as_value().parse())
+                       : Result<bool>(program.error());
       if (!answer.ok())
         fail(fmt::format("selector of a {}: CEL runtime error for device {}: {}", whose, device.id.str(),
                          answer.error().message()));
@@ -189,13 +197,13 @@ class Search {
 
   std::optional<ChosenDevice> take(const WishedClaim& claim, const Wish& wish, const Offer& offer) {
     const SliceDevice& device = *offer.device;
-    if (is_in_use(claim, wish, device) || is_tainted(*device.json, *wish.request.json)) return std::nullopt;
+    if (is_in_use(claim, wish, device) || is_tainted(device.entry, wish.request)) return std::nullopt;
     for (const auto& constraint : claim.constraints)
       if (!constraint.allows(claim.chosen, wish.request, device)) return std::nullopt;
     ChosenDevice out{&device, &wish.request, wish.admin, {}};
     if (device.shareable) {
-      out.consumed = *consumed_capacity(*wish.request.json, *device.json);
-      if (!has_capacity_left(*device.json, out.consumed, used_of(device.id))) return std::nullopt;
+      out.consumed = *consumed_capacity(wish.request.capacity, device.entry);
+      if (!has_capacity_left(device.entry, out.consumed, used_of(device.id))) return std::nullopt;
     }
     return has_counters(*offer.pool, device) ? std::optional(std::move(out)) : std::nullopt;
   }
@@ -222,13 +230,13 @@ class Search {
 
   // Parts of one thing are counted together: by all that is taken of the pool, whichever node it is on.
   bool has_counters(const DevicePool& pool, const SliceDevice& device) const {
-    if (api::list(*device.json, "consumesCounters").empty()) return true;
+    if (device.entry.consumes_counters().empty()) return true;
     auto left = pool.counters;
     const auto count = [&left](const SliceDevice& each) {
-      for (const Json& consumed : api::list(*each.json, "consumesCounters"))
-        for (const auto& counter : api::object(consumed, "counters")) {
-          auto& amount = left[std::string(api::str(consumed, "counterSet"))][std::string(counter.key())];
-          amount = amount - quantity_at(counter.value());
+      for (const auto consumed : each.entry.consumes_counters())
+        for (const auto& [name, counter] : consumed.counters()) {
+          auto& amount = left[std::string(consumed.counter_set())][std::string(name)];
+          amount = amount - or_zero(counter.value());
         }
     };
     for (const auto& each : pool.devices)
@@ -267,8 +275,8 @@ const Result<cel::Program>& DeviceSelectors::get(const std::string& expression) 
   return programs_.emplace(expression, cel::compile_device_selector(expression)).first->second;
 }
 
-Result<std::vector<Json>> allocate_devices(const DeviceMarket& market, const NodeInfo& node,
-                                           const std::vector<Object>& claims) {
+Result<std::vector<Object>> allocate_devices(const DeviceMarket& market, const NodeInfo& node,
+                                             const std::vector<Object>& claims) {
   return Search(market, node).run(claims);
 }
 

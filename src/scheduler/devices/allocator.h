@@ -31,7 +31,7 @@ struct DeviceMarket {
 // Finds devices for all requests of all claims on one node: the first ones that fit, in the order in which
 // their drivers list them. The result has a status.allocation for each claim, or is empty when the node does
 // not have what they want. kInvalid: a claim or a class asks for what no node can answer.
-Result<std::vector<api::Json>> allocate_devices(const DeviceMarket& market, const NodeInfo& node,
-                                                const std::vector<api::Object>& claims);
+Result<std::vector<api::Object>> allocate_devices(const DeviceMarket& market, const NodeInfo& node,
+                                                  const std::vector<api::Object>& claims);
 
 }  // namespace mk::scheduler

@@ -2,41 +2,34 @@
 
 #include <algorithm>
 
-namespace mk::scheduler {
+#include "mk/api/pods.h"
+#include "mk/api/views/resourcev1.h"
 
-using api::Json;
+namespace mk::scheduler {
 
 namespace {
 
 constexpr auto kAttachedWithin = std::chrono::minutes(10);
 
-bool same_device(const Json& left, const Json& right) {
-  const auto same = [&](std::string_view field) { return api::str(left, field) == api::str(right, field); };
-  return same("driver") && same("pool") && same("device") && same("shareID");
+bool same_device(api::resourcev1::AllocatedDeviceStatus status,
+                 api::resourcev1::DeviceRequestAllocationResult result) {
+  return status.driver() == result.driver() && status.pool() == result.pool() &&
+         status.device() == result.device() && status.share_id() == result.share_id();
 }
 
 }  // namespace
 
 Binding binding_of(const api::Object& claim, rt::WallTime now) {
-  const auto since = rt::parse_time(api::str(claim.json(), "status.allocation.allocationTimestamp"));
+  const auto status = api::resourcev1::ResourceClaim(claim).status();
+  const auto since = rt::parse_time(status.allocation().allocation_timestamp());
   const bool is_late = since && *since + kAttachedWithin < now;
   Binding out = Binding::kReady;
-  for (const Json& result : api::list(claim.json(), "status.allocation.devices.results")) {
-    const auto is_true = [&](const std::string& type) {
-      const auto& devices = api::list(claim.json(), "status.devices");
-      return std::any_of(devices.begin(), devices.end(), [&](const Json& device) {
-        const auto& conditions = api::list(device, "conditions");
-        return same_device(device, result) &&
-               std::any_of(conditions.begin(), conditions.end(), [&](const Json& each) {
-                 return api::str(each, "type") == type && api::str(each, "status") == "True";
-               });
-      });
-    };
-    const auto wanted = api::strings(result, "bindingConditions");
-    if (wanted.empty()) continue;
-    const auto failures = api::strings(result, "bindingFailureConditions");
-    if (std::any_of(failures.begin(), failures.end(), is_true)) return Binding::kFailed;
-    if (std::all_of(wanted.begin(), wanted.end(), is_true)) continue;
+  for (const auto result : status.allocation().devices().results()) {
+    if (result.binding_conditions().empty()) continue;
+    const auto device = status.devices().find_if([result](auto each) { return same_device(each, result); });
+    const auto is_true = [device](std::string_view type) { return api::is_true(device.conditions(), type); };
+    if (std::ranges::any_of(result.binding_failure_conditions(), is_true)) return Binding::kFailed;
+    if (std::ranges::all_of(result.binding_conditions(), is_true)) continue;
     if (is_late) return Binding::kFailed;
     out = Binding::kWaiting;
   }

@@ -5,12 +5,13 @@
 #include <algorithm>
 
 #include "devices/binding.h"
+#include "mk/api/editors/corev1.h"
+#include "mk/api/editors/resourcev1.h"
 #include "mk/api/resource.h"
 #include "mk/base/log.h"
 
 namespace mk::scheduler {
 
-using api::Json;
 using api::Object;
 using namespace api::dra;
 
@@ -21,13 +22,14 @@ constexpr int kWriteTries = 5;
 constexpr auto kShownWithin = std::chrono::seconds(10);
 constexpr auto kLookAgain = std::chrono::seconds(10);
 
-bool is_allocated(const Object& claim) {
-  return api::find(claim.json(), "status.allocation") != nullptr;
+using ClaimDraft = api::Draft<resourcev1::ResourceClaim>;
+
+bool is_allocated(resourcev1::ResourceClaim claim) {
+  return static_cast<bool>(claim.status().allocation());
 }
 
-std::vector<NodeTerm> nodes_of(const Object& claim) {
-  const Json* selector = api::find(claim.json(), "status.allocation.nodeSelector");
-  return selector == nullptr ? std::vector<NodeTerm>() : api::parse_node_terms(*selector);
+std::vector<NodeTerm> nodes_of(resourcev1::ResourceClaim claim) {
+  return api::parse_node_terms(claim.status().allocation().node_selector());
 }
 
 // A promise for a claim that is still to be made.
@@ -97,13 +99,13 @@ Status DeviceBook::read(const PodInfo& pod, PodDevices& out) const {
   auto taken = std::make_shared<TakenDevices>();
   for (const Object& claim : claims_.all()) {
     const auto promise = promises_.find(std::string(claim.uid()));
-    if (const Json* allocation = api::find(claim.json(), "status.allocation"))
-      taken->add(*allocation);
+    if (const auto allocation = resourcev1::ResourceClaim(claim).status().allocation())
+      taken->add(allocation);
     else if (promise != promises_.end())
-      taken->add(promise->second.devices.allocation);
+      taken->add(promise->second.devices.result());
   }
   for (const auto& [uid, promise] : promises_)
-    if (promise.devices.claim_uid.empty()) taken->add(promise.devices.allocation);
+    if (promise.devices.claim_uid.empty()) taken->add(promise.devices.result());
   out.taken = std::move(taken);
   out.pools = std::make_shared<const DevicePools>(slices_.all(), taint_rules_.all());
   return Status::success();
@@ -190,7 +192,7 @@ rt::Task<Result<void>> DeviceBook::carry_out(PodPtr pod) {
 }
 
 rt::Task<Result<void>> DeviceBook::bind_promised(PodPtr pod, api::Key key, std::string promise) {
-  Json allocation;
+  Object allocation;
   if (const auto found = promises_.find(promise); found != promises_.end() && found->second.pod == pod->uid) {
     found->second.writing = true;
     allocation = found->second.devices.allocation;
@@ -214,32 +216,33 @@ rt::Task<Result<void>> DeviceBook::make_extended(PodPtr pod) {
     co_await rt::race(event_.wait(), clock_.sleep_until(deadline));
   auto done = co_await bind_promised(pod, key, extended_of(pod->uid));
   if (done.ok()) done = co_await wait_attached(key, pod->uid);
-  if (done.ok()) done = co_await tell_pod(pod, key.name, wanted.mappings);
+  if (done.ok()) done = co_await tell_pod(pod, key.name, wanted.status);
   if (done.ok()) co_return ok();
   // The next try makes another.
   if (const auto live = co_await client_.get(kResourceClaims, key); live.ok()) {
-    const Object open = live->with([](Json& json) { api::erase(json, "metadata.finalizers"); });
-    (void)co_await client_.update(kResourceClaims, open, "", client::WriteOptions());
+    ClaimDraft open(*live);
+    open.metadata().finalizers().erase();
+    (void)co_await client_.update(kResourceClaims, open.finish(), "", client::WriteOptions());
   }
   (void)co_await client_.remove(kResourceClaims, key, client::DeleteOptions());
   co_return done;
 }
 
-rt::Task<Result<void>> DeviceBook::tell_pod(PodPtr pod, std::string claim, api::JsonArray mappings) {
-  Json patch = api::JsonObject();
-  api::set(patch, "metadata.uid", api::text(pod->uid));
-  api::set(
-      patch, "status.extendedResourceClaimStatus",
-      api::JsonObject{{"resourceClaimName", api::text(claim)}, {"requestMappings", std::move(mappings)}});
+rt::Task<Result<void>> DeviceBook::tell_pod(PodPtr pod, std::string claim, Object status) {
+  api::Draft<corev1::Pod> patch;
+  patch.metadata().uid().set(pod->uid);
+  const auto extended = patch.status().extended_resource_claim_status();
+  extended.set(api::view_of<corev1::PodExtendedResourceClaimStatus>(status));
+  extended.resource_claim_name().set(claim);
   auto told =
       co_await client_.patch(api::resources::kPods, pod->key, "status", client::PatchType::kStrategicMerge,
-                             std::move(patch), client::WriteOptions());
+                             patch.patch(), client::WriteOptions());
   if (!told.ok()) co_return std::move(told).error().wrap("tell the pod of its extended resources");
   co_return ok();
 }
 
-// `allocation` is null for a claim that has one.
-rt::Task<Result<void>> DeviceBook::bind(PodPtr pod, api::Key key, Json allocation) {
+// `allocation` is empty for a claim that has one.
+rt::Task<Result<void>> DeviceBook::bind(PodPtr pod, api::Key key, Object allocation) {
   Object claim = claims_.get(key);
   Result<void> done = ok();
   for (int i = 0; i < kWriteTries; ++i) {
@@ -248,10 +251,10 @@ rt::Task<Result<void>> DeviceBook::bind(PodPtr pod, api::Key key, Json allocatio
     }
     if (!claim || claim.deleting())
       co_return Error(Reason::kConflict, fmt::format("claim {} got deleted in the meantime", key.str()));
-    if (!allocation.is_null() && is_allocated(claim))
+    if (allocation && is_allocated(claim))
       co_return Error(Reason::kConflict,
                       fmt::format("claim {} got allocated elsewhere in the meantime", key.str()));
-    if (allocation.is_null() && !is_allocated(claim))
+    if (!allocation && !is_allocated(claim))
       co_return Error(Reason::kConflict,
                       fmt::format("claim {} got deallocated elsewhere in the meantime", key.str()));
     done = co_await write(*pod, claim, allocation);
@@ -260,25 +263,24 @@ rt::Task<Result<void>> DeviceBook::bind(PodPtr pod, api::Key key, Json allocatio
   co_return done;
 }
 
-rt::Task<Result<void>> DeviceBook::write(const PodInfo& pod, Object claim, const Json& allocation) {
-  auto finalizers = api::strings(claim.json(), "metadata.finalizers");
-  if (!allocation.is_null() &&
-      std::find(finalizers.begin(), finalizers.end(), kFinalizer) == finalizers.end()) {
-    const Object held = claim.with([](Json& json) {
-      auto all = api::list(json, "metadata.finalizers");
-      all.push_back(api::text(kFinalizer));
-      api::set(json, "metadata.finalizers", std::move(all));
-    });
-    MK_CO_ASSIGN(claim, co_await client_.update(kResourceClaims, held, "", client::WriteOptions()));
+rt::Task<Result<void>> DeviceBook::write(const PodInfo& pod, Object claim, const Object& allocation) {
+  if (allocation && !resourcev1::ResourceClaim(claim).metadata().finalizers().contains(kFinalizer)) {
+    ClaimDraft held(claim);
+    held.metadata().finalizers().append().set(kFinalizer);
+    MK_CO_ASSIGN(claim, co_await client_.update(kResourceClaims, held.finish(), "", client::WriteOptions()));
   }
-  const Object reserved = claim.with([&](Json& json) {
-    if (!allocation.is_null()) {
-      api::set(json, "status.allocation", allocation);
-      api::set(json, "status.allocation.allocationTimestamp", api::text(rt::format_time(clock_.now())));
-    }
-    reserve_for(json, pod.key.name, pod.uid);
-  });
-  auto done = co_await client_.update(kResourceClaims, reserved, "status", client::WriteOptions());
+  ClaimDraft reserved(claim);
+  if (allocation) {
+    reserved.status().allocation().set(api::view_of<resourcev1::AllocationResult>(allocation));
+    reserved.status().allocation().allocation_timestamp().set(rt::format_time(clock_.now()));
+  }
+  if (!reserved_for(claim, pod.uid)) {  // the API server refuses a second entry
+    const auto user = reserved.status().reserved_for().append();
+    user.resource().set("pods");
+    user.name().set(pod.key.name);
+    user.uid().set(pod.uid);
+  }
+  auto done = co_await client_.update(kResourceClaims, reserved.finish(), "status", client::WriteOptions());
   if (!done.ok()) co_return std::move(done).error();
   co_return ok();
 }
@@ -309,14 +311,12 @@ rt::Task<> DeviceBook::leave_claims(PodPtr pod) {
   for (const PodClaim& wanted : pod->devices) {
     const Object claim = claims_.get(api::Key(pod->key.ns, wanted.claim));
     if (!claim || !reserved_for(claim, pod->uid)) continue;
-    auto json = claim.json();
-    auto users = api::list(json, "status.reservedFor");
-    const auto is_pod = [&pod](const Json& user) { return api::str(user, "uid") == pod->uid; };
-    users.erase(std::remove_if(users.begin(), users.end(), is_pod), users.end());
-    api::set(json, "status.reservedFor", std::move(users));
-    Object left(std::move(json));
+    ClaimDraft left(claim);
+    left.status().reserved_for().for_each([&pod](auto user, auto editor) {
+      if (user.uid() == pod->uid) editor.erase();
+    });
     const auto done =
-        co_await client_.update(kResourceClaims, std::move(left), "status", client::WriteOptions());
+        co_await client_.update(kResourceClaims, left.finish(), "status", client::WriteOptions());
     if (!done.ok())
       kLog.warn("cannot remove a pod from a resource claim", "claim", claim.key().str(), "error",
                 done.error().message());
@@ -328,7 +328,7 @@ Object DeviceBook::stuck_claim(const PodInfo& pod) const {
     Object claim = claims_.get(api::Key(pod.key.ns, wanted.claim));
     if (!claim || !is_allocated(claim)) continue;
     if (nodes_of(claim).empty() && binding_of(claim, clock_.now()) != Binding::kFailed) continue;
-    const auto& users = api::list(claim.json(), "status.reservedFor");
+    const auto users = resourcev1::ResourceClaim(claim).status().reserved_for();
     if (users.empty() || (users.size() == 1 && reserved_for(claim, pod.uid))) return claim;
   }
   return {};
@@ -337,11 +337,12 @@ Object DeviceBook::stuck_claim(const PodInfo& pod) const {
 rt::Task<> DeviceBook::free_claim(PodPtr pod) {
   const Object claim = stuck_claim(*pod);
   if (!claim) co_return;
-  const Object freed = claim.with([](Json& json) {
-    for (const char* field : {"status.allocation", "status.reservedFor", "status.devices"})
-      api::erase(json, field);
-  });
-  const auto done = co_await client_.update(kResourceClaims, freed, "status", client::WriteOptions());
+  ClaimDraft freed(claim);
+  freed.status().allocation().erase();
+  freed.status().reserved_for().erase();
+  freed.status().devices().erase();
+  const auto done =
+      co_await client_.update(kResourceClaims, freed.finish(), "status", client::WriteOptions());
   if (!done.ok())
     kLog.warn("cannot free a resource claim", "claim", claim.key().str(), "error", done.error().message());
 }

@@ -32,8 +32,12 @@ struct PodDevices {
 // What a claim gets.
 struct ClaimedDevices {
   std::string claim_uid;  // "": it is still to be made
-  api::Json allocation;
+  api::Object allocation;
   ExtendedClaim extended;  // only where it is to be made
+
+  resourcev1::AllocationResult result() const {
+    return api::view_of<resourcev1::AllocationResult>(allocation);
+  }
 };
 
 // ResourceClaims, ResourceSlices and DeviceClasses as the watches show them, with what has been promised to
@@ -73,11 +77,11 @@ class DeviceBook {
     ClaimedDevices devices;
     bool writing = false, released = false;
   };
-  rt::Task<Result<void>> bind(PodPtr pod, api::Key key, api::Json allocation);
+  rt::Task<Result<void>> bind(PodPtr pod, api::Key key, api::Object allocation);
   rt::Task<Result<void>> bind_promised(PodPtr pod, api::Key key, std::string promise);
   rt::Task<Result<void>> make_extended(PodPtr pod);
-  rt::Task<Result<void>> tell_pod(PodPtr pod, std::string claim, api::JsonArray mappings);
-  rt::Task<Result<void>> write(const PodInfo& pod, api::Object claim, const api::Json& allocation);
+  rt::Task<Result<void>> tell_pod(PodPtr pod, std::string claim, api::Object status);
+  rt::Task<Result<void>> write(const PodInfo& pod, api::Object claim, const api::Object& allocation);
   rt::Task<> wait_shown(api::Key key, std::string pod_uid);
   rt::Task<Result<void>> wait_attached(api::Key key, std::string pod_uid);
   void forget(const std::string& claim_uid);

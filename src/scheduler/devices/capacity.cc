@@ -4,66 +4,49 @@
 
 namespace mk::scheduler {
 
-using api::Json;
 using api::Quantity;
 
 namespace {
 
-std::optional<Quantity> quantity_in(const Json& holder, std::string_view path) {
-  const Json* found = api::find(holder, path);
-  return found == nullptr ? std::nullopt : std::optional(quantity_at(*found));
-}
-
 // Up to the next step from the least, or the next value of a list; nullopt: beyond what there is.
-std::optional<Quantity> by_policy(const Quantity& asked, const Json& policy) {
-  if (const Json* range = api::find(policy, "validRange")) {
-    const Quantity least = quantity_in(*range, "min").value_or(Quantity());
+std::optional<Quantity> by_policy(const Quantity& asked, resourcev1::CapacityRequestPolicy policy) {
+  if (const auto range = policy.valid_range()) {
+    const Quantity least = or_zero(range.min());
     Quantity out = std::max(asked, least);
-    if (const auto step = quantity_in(*range, "step"); step && step->value() > 0) {
+    if (const auto step = range.step(); step && step->value() > 0) {
       const auto over = (out.value() - least.value()) % step->value();
       if (over != 0) out = out + Quantity::of(step->value() - over);
     }
-    const auto most = quantity_in(*range, "max");
+    const auto most = range.max();
     return most && out > *most ? std::nullopt : std::optional(out);
   }
-  const auto& values = api::list(policy, "validValues");
-  if (values.empty()) return asked;
-  for (const Json& value : values)
-    if (asked <= quantity_at(value)) return quantity_at(value);
-  return std::nullopt;
+  if (policy.valid_values().empty()) return asked;
+  return policy.valid_values().find_if([&asked](const auto& value) { return asked <= or_zero(value); });
 }
 
 }  // namespace
 
-std::optional<Amounts> consumed_capacity(const Json& request, const Json& device) {
-  const auto& asked = api::object(request, "capacity.requests");
-  const auto& capacities = api::object(device, "capacity");
-  for (const auto& amount : asked)
-    if (!capacities.contains(amount.key())) return std::nullopt;
+std::optional<Amounts> consumed_capacity(ResourceList asked, resourcev1::Device device) {
+  for (const auto& [name, amount] : asked)
+    if (!device.capacity().contains(name)) return std::nullopt;
   Amounts out;
-  for (const auto& capacity : capacities) {
-    const Json* wanted = asked.if_contains(capacity.key());
-    const Json* policy = api::member(capacity.value(), "requestPolicy");
-    std::optional<Quantity> amount;
-    if (wanted == nullptr) {
-      amount = policy == nullptr ? std::nullopt : quantity_in(*policy, "default");
-      if (!amount) amount = quantity_at(capacity.value());
-    } else {
-      amount = policy == nullptr ? quantity_at(*wanted) : by_policy(quantity_at(*wanted), *policy);
-    }
-    if (!amount || *amount > quantity_at(capacity.value())) return std::nullopt;
-    out[std::string(capacity.key())] = *amount;
+  for (const auto& [name, capacity] : device.capacity()) {
+    const Quantity whole = or_zero(capacity.value());
+    const auto policy = capacity.request_policy();
+    const auto amount =
+        asked.contains(name) ? by_policy(or_zero(asked[name]), policy) : policy.default_().value_or(whole);
+    if (!amount || *amount > whole) return std::nullopt;
+    out[std::string(name)] = *amount;
   }
   return out;
 }
 
-bool has_capacity_left(const Json& device, const Amounts& wanted, const Amounts& used) {
-  const auto& capacities = api::object(device, "capacity");
+bool has_capacity_left(resourcev1::Device device, const Amounts& wanted, const Amounts& used) {
   return std::all_of(wanted.begin(), wanted.end(), [&](const auto& amount) {
-    const Json* capacity = capacities.if_contains(amount.first);
+    const auto capacity = device.capacity()[amount.first];
     const auto taken = used.find(amount.first);
     const Quantity sum = taken == used.end() ? amount.second : amount.second + taken->second;
-    return capacity != nullptr && sum <= quantity_at(*capacity);
+    return capacity && sum <= or_zero(capacity.value());
   });
 }
 

@@ -12,7 +12,7 @@ namespace mk::scheduler {
 class DeviceConstraint {
  public:
   // nullopt: of a kind that is not known here.
-  static std::optional<DeviceConstraint> parse(const api::Json& json);
+  static std::optional<DeviceConstraint> parse(resourcev1::DeviceConstraint given);
   bool allows(const std::vector<ChosenDevice>& chosen, const DeviceRequest& request,
               const SliceDevice& device) const;
 

@@ -292,12 +292,13 @@ TEST_CASE("a selector that fails says so, and a claim that is stuck on a full no
 }
 
 TEST_CASE("what a request takes of a capacity follows the device's policy") {
-  const auto device = api::parse_yaml(
+  const api::Object device(*api::parse_yaml(
       "{capacity: {memory: {value: 8Gi, requestPolicy: {default: 1Gi, validValues: [1Gi, 2Gi, 4Gi]}}, cores: "
-      "{value: 4}}}");
+      "{value: 4}}}"));
   const auto taken = [&](const std::string& requests) {
-    const auto request = api::parse_yaml("{capacity: {requests: {" + requests + "}}}");
-    const auto out = scheduler::consumed_capacity(*request, *device);
+    const api::Object request(*api::parse_yaml("{" + requests + "}"));
+    const auto out = scheduler::consumed_capacity(api::view_of<scheduler::ResourceList>(request),
+                                                  api::view_of<api::resourcev1::Device>(device));
     return out ? out->at("memory").str() + " " + out->at("cores").str() : std::string("too much");
   };
   CHECK(taken("") == "1Gi 4");

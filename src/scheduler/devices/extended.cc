@@ -6,12 +6,11 @@
 #include <vector>
 
 #include "framework/types.h"
+#include "mk/api/editors/corev1.h"
+#include "mk/api/editors/resourcev1.h"
 
 namespace mk::scheduler {
 
-using api::Json;
-using api::JsonArray;
-using api::JsonObject;
 using api::Object;
 
 namespace {
@@ -19,47 +18,49 @@ namespace {
 constexpr std::string_view kOfClass = "deviceclass.resource.kubernetes.io/";
 
 struct Asking {
-  const Json* container;
+  std::string_view container;
   std::string request;     // the name of its own
   std::int64_t count = 0;  // of devices it asks for
   bool passes = false;     // an init container: what it has is free for those after it
 };
 
-std::vector<Asking> who_asks(const Json& pod, const std::string& resource) {
+using Requests = api::Editor<api::List<api::resourcev1::DeviceRequest>>;
+using Mappings = api::Editor<api::List<corev1::ContainerExtendedResourceRequest>>;
+
+std::vector<Asking> who_asks(corev1::PodSpec spec, const std::string& resource) {
   std::vector<Asking> out;
   std::size_t index = 0;
-  for (const char* field : {"spec.initContainers", "spec.containers"}) {
-    for (const Json& container : api::list(pod, field)) {
-      const auto& requests = api::object(container, "resources.requests");
-      auto amounts = parse_resources(requests).extended;
-      const auto place = std::count_if(requests.begin(), requests.end(), [&](const auto& other) {
-        return std::string_view(other.key()) < resource;
-      });
-      Asking each{&container, fmt::format("container-{}-request-{}", index++, place), amounts[resource],
-                  false};
-      each.passes = field[5] == 'i' && api::str(container, "restartPolicy") != "Always";
-      if (each.count > 0) out.push_back(std::move(each));
-    }
-  }
+  const auto add = [&](corev1::Container container, bool passes) {
+    const auto requests = container.resources().requests();
+    const auto place =
+        std::ranges::count_if(requests, [&](const auto& other) { return other.first < resource; });
+    Asking each{container.name(), fmt::format("container-{}-request-{}", index++, place),
+                requests[resource].value_or(api::Quantity()).value(), passes};
+    if (each.count > 0) out.push_back(std::move(each));
+  };
+  for (const auto container : spec.init_containers()) add(container, !api::is_sidecar(container));
+  for (const auto container : spec.containers()) add(container, false);
   return out;
 }
 
-void add_request(const std::string& name, const std::string& device_class, std::int64_t count,
-                 JsonArray& out) {
-  const JsonObject exactly{
-      {"deviceClassName", device_class}, {"allocationMode", "ExactCount"}, {"count", count}};
-  out.push_back(JsonObject{{"name", name}, {"exactly", exactly}});
+void add_request(const std::string& name, const std::string& device_class, std::int64_t count, Requests out) {
+  const auto request = out.append();
+  request.name().set(name);
+  request.exactly().device_class_name().set(device_class);
+  request.exactly().allocation_mode().set(api::resourcev1::DeviceAllocationMode::kExactCount);
+  request.exactly().count().set(count);
 }
 
 // Containers that stay have devices of their own. An init container uses those of the ones after it, and
 // shares what it needs besides with other init containers.
-void add_resource(const Json& pod, const std::string& resource, const std::string& device_class,
-                  JsonArray& requests, JsonArray& mappings) {
-  const auto asking = who_asks(pod, resource);
+void add_resource(corev1::Pod pod, const std::string& resource, const std::string& device_class,
+                  Requests requests, Mappings mappings) {
+  const auto asking = who_asks(pod.spec(), resource);
   const auto map = [&](const Asking& who, const std::string& request) {
-    mappings.push_back(JsonObject{{"containerName", api::text(api::str(*who.container, "name"))},
-                                  {"resourceName", resource},
-                                  {"requestName", request}});
+    const auto mapping = mappings.append();
+    mapping.container_name().set(who.container);
+    mapping.resource_name().set(resource);
+    mapping.request_name().set(request);
   };
   std::vector<const Asking*> sharing;
   std::string shared;
@@ -89,32 +90,30 @@ void add_resource(const Json& pod, const std::string& resource, const std::strin
 }  // namespace
 
 ExtendedClaim make_extended_claim(const Object& pod, const std::map<std::string, std::string>& classes) {
-  ExtendedClaim out;
-  JsonArray requests;
+  api::Draft<api::resourcev1::ResourceClaim> claim;
+  api::Draft<corev1::PodExtendedResourceClaimStatus> status;
   for (const auto& [resource, device_class] : classes)
-    add_resource(pod.json(), resource, device_class, requests, out.mappings);
-  Json claim = JsonObject{{"apiVersion", "resource.k8s.io/v1"}, {"kind", "ResourceClaim"}};
-  api::set(claim, "metadata.generateName", api::text(std::string(pod.name()) + "-extended-resources-"));
-  api::set(claim, "metadata.namespace", api::text(pod.ns()));
-  api::set(claim, "metadata.annotations", JsonObject{{kExtendedClaim, "true"}});
-  const JsonObject owner{{"apiVersion", "v1"},
-                         {"kind", "Pod"},
-                         {"name", api::text(pod.name())},
-                         {"uid", api::text(pod.uid())},
-                         {"controller", true}};
-  api::set(claim, "metadata.ownerReferences", JsonArray{Json(owner)});
-  api::set(claim, "spec.devices.requests", std::move(requests));
-  out.claim = Object(std::move(claim));
-  return out;
+    add_resource(pod, resource, device_class, claim.spec().devices().requests(), status.request_mappings());
+  claim.set_kind();
+  claim.metadata().generate_name().set(std::string(pod.name()) + "-extended-resources-");
+  claim.metadata().ns().set(pod.ns());
+  claim.metadata().annotations()[kExtendedClaim].set("true");
+  const auto owner = claim.metadata().owner_references().append();
+  owner.api_version().set(corev1::Pod::kApiVersion);
+  owner.kind().set(corev1::Pod::kKind);
+  owner.name().set(pod.name());
+  owner.uid().set(pod.uid());
+  owner.controller().set(true);
+  return {claim.finish(), status.finish()};
 }
 
 std::string class_for_resource(const api::Objects& classes, const std::string& resource) {
   Object best;
-  const auto age = [](const Object& of) { return of.text_at("metadata.creationTimestamp"); };
+  const auto age = [](api::resourcev1::DeviceClass of) { return of.metadata().creation_timestamp(); };
   for (const Object& each : classes) {
     if (resource.starts_with(kOfClass) && resource.substr(kOfClass.size()) == each.name())
       return std::string(each.name());
-    if (each.text_at("spec.extendedResourceName") != resource) continue;
+    if (api::resourcev1::DeviceClass(each).spec().extended_resource_name() != resource) continue;
     if (!best || age(each) > age(best) || (age(each) == age(best) && each.name() < best.name())) best = each;
   }
   return best ? std::string(best.name()) : std::string();

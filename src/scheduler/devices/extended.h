@@ -12,8 +12,8 @@ namespace mk::scheduler {
 inline constexpr std::string_view kExtendedClaim = "resource.kubernetes.io/extended-resource-claim";
 
 struct ExtendedClaim {
-  api::Object claim;        // not created yet
-  api::JsonArray mappings;  // which container uses which of its requests: for the pod's status
+  api::Object claim;   // not created yet
+  api::Object status;  // the pod's extendedResourceClaimStatus, without the name of the claim
 };
 
 // `classes`: names of DeviceClasses by resource. Pure.

@@ -4,33 +4,29 @@
 
 namespace mk::scheduler {
 
-using api::Json;
 using api::Object;
 
 namespace {
 
-DevicePlace place_of(const Json& holder) {
-  DevicePlace out;
-  out.node = api::str(holder, "nodeName");
-  out.everywhere = api::flag(holder, "allNodes");
-  out.selector = api::find(holder, "nodeSelector");
-  if (out.selector != nullptr) out.terms = api::parse_node_terms(*out.selector);
-  return out;
+// Of a slice's spec or of one device.
+template <class Holder>
+DevicePlace place_of(Holder holder) {
+  return {std::string(holder.node_name()), holder.all_nodes().is_true(),
+          api::parse_node_terms(holder.node_selector()), holder.node_selector()};
 }
 
-void add_slice(const Json& spec, DevicePool& pool) {
-  const DeviceId base{std::string(api::str(spec, "driver")), std::string(api::str(spec, "pool.name")), ""};
-  const bool each_its_own = api::flag(spec, "perDeviceNodeSelection");
+void add_slice(resourcev1::ResourceSliceSpec spec, DevicePool& pool) {
+  const DeviceId base{std::string(spec.driver()), std::string(spec.pool().name()), ""};
+  const bool each_its_own = spec.per_device_node_selection().is_true();
   const DevicePlace place = place_of(spec);
-  for (const Json& set : api::list(spec, "sharedCounters")) {
-    auto& counters = pool.counters[std::string(api::str(set, "name"))];
-    for (const auto& counter : api::object(set, "counters"))
-      counters[std::string(counter.key())] = quantity_at(counter.value());
+  for (const auto set : spec.shared_counters()) {
+    auto& counters = pool.counters[std::string(set.name())];
+    for (const auto& [name, counter] : set.counters()) counters[std::string(name)] = or_zero(counter.value());
   }
-  for (const Json& device : api::list(spec, "devices")) {
-    SliceDevice out{base, &device, each_its_own ? place_of(device) : place,
-                    api::flag(device, "allowMultipleAllocations")};
-    out.id.name = api::str(device, "name");
+  for (const auto device : spec.devices()) {
+    SliceDevice out{base, device, each_its_own ? place_of(device) : place,
+                    device.allow_multiple_allocations().is_true()};
+    out.id.name = device.name();
     pool.devices.push_back(std::move(out));
   }
 }
@@ -43,58 +39,49 @@ bool has_double_names(const DevicePool& pool) {
 
 }  // namespace
 
-api::Quantity quantity_at(const Json& value) {
-  const Json* inner = api::member(value, "value");  // of counters and capacities
-  const Json& amount = inner == nullptr ? value : *inner;
-  const auto parsed =
-      api::Quantity::parse(amount.is_string() ? std::string(amount.get_string()) : api::to_json(amount));
-  return parsed.ok() ? *parsed : api::Quantity();
-}
-
 bool DevicePlace::reaches(const NodeInfo& at) const {
   if (!node.empty()) return node == at.name;
-  return everywhere || (selector != nullptr && api::any_term_matches(terms, at.labels, at.name));
+  return everywhere || (selector && api::any_term_matches(terms, at.labels, at.name));
 }
 
 DevicePools::DevicePools(const api::Objects& all, const api::Objects& taint_rules) {
   // Slices of an older generation are on their way out.
   std::map<std::pair<std::string, std::string>, std::int64_t> newest;
-  const auto key = [](const Json& spec) {
-    return std::pair(std::string(api::str(spec, "driver")), std::string(api::str(spec, "pool.name")));
+  const auto key = [](resourcev1::ResourceSliceSpec spec) {
+    return std::pair(std::string(spec.driver()), std::string(spec.pool().name()));
   };
   for (const Object& slice : all) slices.push_back(api::dra::with_taint_rules(slice, taint_rules));
   std::sort(slices.begin(), slices.end(),
             [](const Object& a, const Object& b) { return a.name() < b.name(); });
   for (const Object& slice : slices) {
-    const Json* spec = api::find(slice.json(), "spec");
-    if (spec == nullptr) continue;
-    auto& generation = newest.try_emplace(key(*spec), -1).first->second;
-    generation = std::max(generation, api::num(*spec, "pool.generation"));
+    const auto spec = resourcev1::ResourceSlice(slice).spec();
+    if (!spec) continue;
+    auto& generation = newest.try_emplace(key(spec), -1).first->second;
+    generation = std::max(generation, spec.pool().generation());
   }
   std::map<std::pair<std::string, std::string>, std::int64_t> present;
   for (const Object& slice : slices) {
-    const Json* spec = api::find(slice.json(), "spec");
-    if (spec == nullptr || api::num(*spec, "pool.generation") != newest[key(*spec)]) continue;
-    DevicePool& pool = pools[key(*spec)];
-    add_slice(*spec, pool);
-    pool.complete = ++present[key(*spec)] == api::num(*spec, "pool.resourceSliceCount");
+    const auto spec = resourcev1::ResourceSlice(slice).spec();
+    if (!spec || spec.pool().generation() != newest[key(spec)]) continue;
+    DevicePool& pool = pools[key(spec)];
+    add_slice(spec, pool);
+    pool.complete = ++present[key(spec)] == spec.pool().resource_slice_count();
   }
   for (auto& [name, pool] : pools) pool.valid = !has_double_names(pool);
 }
 
-void TakenDevices::add(const Json& allocation) {
-  for (const Json& result : api::list(allocation, "devices.results")) {
-    if (api::flag(result, "adminAccess")) continue;  // looks on, and takes nothing
-    const DeviceId id{std::string(api::str(result, "driver")), std::string(api::str(result, "pool")),
-                      std::string(api::str(result, "device"))};
-    if (api::str(result, "shareID").empty()) {
+void TakenDevices::add(resourcev1::AllocationResult allocation) {
+  for (const auto result : allocation.devices().results()) {
+    if (result.admin_access().is_true()) continue;  // looks on, and takes nothing
+    const DeviceId id{std::string(result.driver()), std::string(result.pool()), std::string(result.device())};
+    if (result.share_id().empty()) {
       whole.insert(id);
       continue;
     }
     auto& used = shared[id];
-    for (const auto& amount : api::object(result, "consumedCapacity")) {
-      auto& sum = used[std::string(amount.key())];
-      sum = sum + quantity_at(amount.value());
+    for (const auto& [name, amount] : result.consumed_capacity()) {
+      auto& sum = used[std::string(name)];
+      sum = sum + or_zero(amount);
     }
   }
 }

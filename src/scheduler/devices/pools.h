@@ -9,9 +9,12 @@
 #include "framework/types.h"
 #include "mk/api/object.h"
 #include "mk/api/quantity.h"
+#include "mk/api/views/resourcev1.h"
 
 // What drivers offer in ResourceSlices, and what of it is taken.
 namespace mk::scheduler {
+
+namespace resourcev1 = api::resourcev1;
 
 struct DeviceId {
   std::string driver, pool, name;
@@ -24,13 +27,13 @@ struct DevicePlace {
   std::string node;         // one; "": see below
   bool everywhere = false;  // else nodes that a selector chooses
   std::vector<NodeTerm> terms;
-  const api::Json* selector = nullptr;
+  corev1::NodeSelector selector;
   bool reaches(const NodeInfo& at) const;
 };
 
 struct SliceDevice {
   DeviceId id;
-  const api::Json* json = nullptr;  // its entry in the slice
+  resourcev1::Device entry;  // in the slice
   DevicePlace place;
   bool shareable = false;  // several claims may have a part of it
 };
@@ -56,11 +59,12 @@ struct DevicePools {
 // Devices that claims have.
 struct TakenDevices {
   std::set<DeviceId> whole;
-  std::map<DeviceId, Amounts> shared;     // what is used of their capacities
-  void add(const api::Json& allocation);  // status.allocation of a claim
+  std::map<DeviceId, Amounts> shared;  // what is used of their capacities
+  void add(resourcev1::AllocationResult allocation);
 };
 
-// A quantity in a map of them; zero for what is none.
-api::Quantity quantity_at(const api::Json& value);
+inline api::Quantity or_zero(const std::optional<api::Quantity>& amount) {
+  return amount.value_or(api::Quantity());
+}
 
 }  // namespace mk::scheduler

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "framework/types.h"
+#include "mk/api/editors/metav1.h"
 #include "mk/base/strings.h"
 
 namespace mk::scheduler {
@@ -34,103 +35,89 @@ std::set<std::string> nodes_named_by(const std::vector<NodeTerm>& terms) {
   return names;
 }
 
-// matchLabelKeys and mismatchLabelKeys: the pod's own values of those keys become part of the selector.
-api::LabelSelector with_label_keys(const api::Json& holder, const PodTraits& pod) {
-  const auto* present = api::find(holder, "labelSelector");
-  if (!present) return api::LabelSelector::nothing();
-  api::Json selector = *present;
-  api::JsonArray expressions = api::list(selector, "matchExpressions");
-  const auto take = [&](const char* field, const char* op) {
-    for (const auto& key : api::list(holder, field)) {
-      const auto* value = key.is_string() ? pod.labels.if_contains(key.get_string()) : nullptr;
-      // The API server has merged the value that the label had at the pod's creation, and that one counts.
-      const auto is_merged = [&](const api::Json& each) {
-        return api::str(each, "key") == std::string_view(key.get_string()) &&
-               api::str(each, "operator") == op;
-      };
-      if (!value || std::any_of(expressions.begin(), expressions.end(), is_merged)) continue;
-      api::JsonArray values;
-      values.push_back(*value);
-      api::JsonObject expression;
-      expression["key"] = key;
-      expression["operator"] = op;
-      expression["values"] = std::move(values);
-      expressions.push_back(std::move(expression));
-    }
-  };
-  take("matchLabelKeys", "In");
-  take("mismatchLabelKeys", "NotIn");
-  if (!expressions.empty()) api::set(selector, "matchExpressions", std::move(expressions));
-  auto parsed = api::LabelSelector::from_json(&selector);
-  return parsed.ok() ? *parsed : api::LabelSelector::nothing();
+api::LabelSelector selector_or_nothing(api::metav1::LabelSelector selector) {
+  return api::LabelSelector::from_view(selector).value_or(api::LabelSelector::nothing());
 }
 
-PodAffinityTerm parse_pod_term(const api::Json& term, const PodTraits& pod) {
+// matchLabelKeys and mismatchLabelKeys: the pod's own values of those keys become part of the selector.
+api::LabelSelector with_label_keys(api::metav1::LabelSelector selector, api::List<std::string_view> match,
+                                   api::List<std::string_view> mismatch, const PodTraits& pod) {
+  if (!selector || (match.empty() && mismatch.empty())) return selector_or_nothing(selector);
+  api::Draft draft(selector);
+  const auto take = [&](api::List<std::string_view> keys, api::metav1::LabelSelectorOperator op) {
+    for (const auto key : keys) {
+      const auto* value = pod.labels.if_contains(key);
+      // The API server has merged the value that the label had at the pod's creation, and that one counts.
+      const auto is_merged = [&](auto each) { return each.key() == key && each.op() == op; };
+      if (value == nullptr || selector.match_expressions().find_if(is_merged)) continue;
+      const auto expression = draft.match_expressions().append();
+      expression.key().set(key);
+      expression.op().set(op);
+      expression.values().append().set(value->get_string());
+    }
+  };
+  take(match, api::metav1::LabelSelectorOperator::kIn);
+  take(mismatch, api::metav1::LabelSelectorOperator::kNotIn);
+  const api::Object merged = draft.finish();
+  return selector_or_nothing(api::view_of<api::metav1::LabelSelector>(merged));
+}
+
+PodAffinityTerm parse_pod_term(corev1::PodAffinityTerm term, const PodTraits& pod) {
   PodAffinityTerm made;
-  made.selector = with_label_keys(term, pod);
-  made.topology_key = api::str(term, "topologyKey");
-  for (const auto& ns : api::list(term, "namespaces")) {
-    if (ns.is_string()) made.namespaces.emplace(ns.get_string());
-  }
-  const auto* selector = api::find(term, "namespaceSelector");
-  if (selector) {
-    auto parsed = api::LabelSelector::from_json(selector);
-    made.namespace_selector = parsed.ok() ? *parsed : api::LabelSelector::nothing();
+  made.selector =
+      with_label_keys(term.label_selector(), term.match_label_keys(), term.mismatch_label_keys(), pod);
+  made.topology_key = term.topology_key();
+  for (const auto ns : term.namespaces()) made.namespaces.emplace(ns);
+  if (const auto selector = term.namespace_selector()) {
+    made.namespace_selector = selector_or_nothing(selector);
   } else if (made.namespaces.empty()) {
     made.namespaces.insert(pod.ns);
   }
   return made;
 }
 
-void parse_pod_terms(const api::Json& affinity, const PodTraits& pod, std::vector<PodAffinityTerm>& required,
+// Of a PodAffinity or a PodAntiAffinity.
+template <class Affinity>
+void parse_pod_terms(Affinity affinity, const PodTraits& pod, std::vector<PodAffinityTerm>& required,
                      std::vector<PodAffinityTerm>& preferred) {
-  for (const auto& term : api::list(affinity, "requiredDuringSchedulingIgnoredDuringExecution")) {
+  for (const auto term : affinity.required_during_scheduling_ignored_during_execution())
     required.push_back(parse_pod_term(term, pod));
-  }
-  for (const auto& weighted : api::list(affinity, "preferredDuringSchedulingIgnoredDuringExecution")) {
-    const auto* term = api::find(weighted, "podAffinityTerm");
-    if (!term) continue;
-    preferred.push_back(parse_pod_term(*term, pod));
-    preferred.back().weight = api::num(weighted, "weight");
+  for (const auto weighted : affinity.preferred_during_scheduling_ignored_during_execution()) {
+    if (!weighted.pod_affinity_term()) continue;
+    preferred.push_back(parse_pod_term(weighted.pod_affinity_term(), pod));
+    preferred.back().weight = weighted.weight();
   }
 }
 
 }  // namespace
 
-void parse_affinity(PodTraits& info, const api::Json& pod) {
-  info.node_selector = api::LabelSelector::from_map(api::object(pod, "spec.nodeSelector"));
+void parse_affinity(PodTraits& info, corev1::PodSpec spec) {
+  info.node_selector = api::LabelSelector::from_map(api::to_json_object(spec.node_selector()));
   info.node_affinity_id = info.node_selector.str();
-  constexpr char kRequired[] = "spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution";
-  if (const auto* required = api::find(pod, kRequired)) {
-    info.required_nodes = api::parse_node_terms(*required);
-    info.node_affinity_id += api::to_json(*required);
+  const auto nodes = spec.affinity().node_affinity();
+  if (const auto required = nodes.required_during_scheduling_ignored_during_execution()) {
+    info.required_nodes = api::parse_node_terms(required);
+    info.node_affinity_id += required.json();
     info.named_nodes = nodes_named_by(*info.required_nodes);
   }
-  constexpr char kPreferred[] = "spec.affinity.nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution";
-  for (const auto& weighted : api::list(pod, kPreferred)) {
-    if (const auto* term = api::find(weighted, "preference")) {
-      info.preferred_nodes.emplace_back(api::num(weighted, "weight"), api::parse_node_term(*term));
-    }
-  }
-  if (const auto* affinity = api::find(pod, "spec.affinity.podAffinity")) {
-    parse_pod_terms(*affinity, info, info.required_affinity, info.preferred_affinity);
-  }
-  if (const auto* affinity = api::find(pod, "spec.affinity.podAntiAffinity")) {
-    parse_pod_terms(*affinity, info, info.required_anti, info.preferred_anti);
-  }
+  for (const auto weighted : nodes.preferred_during_scheduling_ignored_during_execution())
+    if (const auto term = weighted.preference())
+      info.preferred_nodes.emplace_back(weighted.weight(), api::parse_node_term(term));
+  parse_pod_terms(spec.affinity().pod_affinity(), info, info.required_affinity, info.preferred_affinity);
+  parse_pod_terms(spec.affinity().pod_anti_affinity(), info, info.required_anti, info.preferred_anti);
 }
 
-void parse_spread(PodTraits& info, const api::Json& pod) {
-  for (const auto& entry : api::list(pod, "spec.topologySpreadConstraints")) {
+void parse_spread(PodTraits& info, corev1::PodSpec spec) {
+  for (const auto entry : spec.topology_spread_constraints()) {
     SpreadConstraint made;
-    made.max_skew = api::num(entry, "maxSkew", 1);
-    made.min_domains = api::num(entry, "minDomains");
-    made.topology_key = api::str(entry, "topologyKey");
-    made.hard = api::str(entry, "whenUnsatisfiable", "DoNotSchedule") == "DoNotSchedule";
-    made.honor_affinity = api::str(entry, "nodeAffinityPolicy", "Honor") == "Honor";
-    made.honor_taints = api::str(entry, "nodeTaintsPolicy", "Ignore") == "Honor";
+    made.max_skew = std::max<std::int64_t>(entry.max_skew(), 1);
+    made.min_domains = entry.min_domains().value_or(0);
+    made.topology_key = entry.topology_key();
+    made.hard = entry.when_unsatisfiable() != corev1::UnsatisfiableConstraintAction::kScheduleAnyway;
+    made.honor_affinity = entry.node_affinity_policy() != corev1::NodeInclusionPolicy::kIgnore;
+    made.honor_taints = entry.node_taints_policy() == corev1::NodeInclusionPolicy::kHonor;
     made.pods.namespaces = {info.ns};
-    made.pods.selector = with_label_keys(entry, info);
+    made.pods.selector = with_label_keys(entry.label_selector(), entry.match_label_keys(), {}, info);
     if (made.pods.selector.everything()) made.pods.selector = api::LabelSelector::nothing();  // as upstream
     info.spread.push_back(std::move(made));
   }

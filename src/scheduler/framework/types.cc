@@ -2,9 +2,7 @@
 
 #include <algorithm>
 
-#include "mk/api/conditions.h"
 #include "mk/api/quantity.h"
-#include "mk/api/raw_json.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/saturating.h"
 
@@ -36,26 +34,10 @@ void Resources::raise_to(const Resources& other) {
   for (const auto& [name, amount] : other.extended) extended[name] = std::max(extended[name], amount);
 }
 
-namespace {
-std::optional<api::Quantity> quantity_of(const api::Json& value) {
-  std::string text;
-  if (value.is_string())
-    text = value.get_string();
-  else if (value.is_int64())
-    text = std::to_string(value.get_int64());
-  else
-    return std::nullopt;
-  auto parsed = api::Quantity::parse(text);
-  return parsed.ok() ? std::optional(*parsed) : std::nullopt;
-}
-}  // namespace
-
-Resources parse_resources(const api::JsonObject& list) {
+Resources parse_resources(ResourceList list) {
   Resources made;
-  for (const auto& field : list) {
-    const auto amount = quantity_of(field.value());
+  for (const auto& [name, amount] : list) {
     if (!amount) continue;
-    const std::string_view name = field.key();
     if (name == "cpu")
       made.milli_cpu = amount->milli_value();
     else if (name == "memory")
@@ -74,22 +56,19 @@ namespace {
 
 // `status` belongs to the same container or pod as `requests`. A resize that the node cannot grant reserves
 // nothing.
-Resources effective_requests(const api::Json& pod, const api::JsonObject& requests, const api::Json* status) {
-  if (status == nullptr || api::find(*status, "resources") == nullptr) return parse_resources(requests);
-  auto made = parse_resources(api::object(*status, "resources.requests"));
-  made.raise_to(parse_resources(api::object(*status, "allocatedResources")));
-  const auto* pending = api::find_condition(pod, "PodResizePending");
-  if (pending == nullptr || api::str(*pending, "reason") != "Infeasible")
-    made.raise_to(parse_resources(requests));
+template <class Status>
+Resources effective_requests(corev1::Pod pod, ResourceList requests, Status status) {
+  if (!status.resources()) return parse_resources(requests);
+  auto made = parse_resources(status.resources().requests());
+  made.raise_to(parse_resources(status.allocated_resources()));
+  if (!is_resize_infeasible(pod)) made.raise_to(parse_resources(requests));
   return made;
 }
 
-Resources container_requests(const api::Json& pod, const api::Json& container, const api::JsonArray& statuses,
-                             bool assume) {
-  const api::Json* status = nullptr;
-  for (const auto& each : statuses)
-    if (api::str(each, "name") == api::str(container, "name")) status = &each;
-  const auto& asked = api::object(container, "resources.requests");
+Resources container_requests(corev1::Pod pod, corev1::Container container,
+                             api::List<corev1::ContainerStatus> statuses, bool assume) {
+  const auto status = statuses.find_if([name = container.name()](auto each) { return each.name() == name; });
+  const auto asked = container.resources().requests();
   auto made = effective_requests(pod, asked, status);
   if (!assume) return made;
   if (!asked.contains("cpu") && made.milli_cpu == 0) made.milli_cpu = kAssumedMilliCpu;
@@ -97,16 +76,17 @@ Resources container_requests(const api::Json& pod, const api::Json& container, c
   return made;
 }
 
-Resources requests_of(const api::Json& pod, bool assume) {
+Resources requests_of(corev1::Pod pod, bool assume) {
+  const auto spec = pod.spec();
   Resources total;
-  for (const auto& container : api::list(pod, "spec.containers"))
-    total.add(container_requests(pod, container, api::list(pod, "status.containerStatuses"), assume));
+  for (const auto container : spec.containers())
+    total.add(container_requests(pod, container, pod.status().container_statuses(), assume));
   Resources sidecars, init_peak;
-  const api::JsonArray none;
-  for (const auto& container : api::list(pod, "spec.initContainers")) {
-    const bool is_sidecar = api::str(container, "restartPolicy") == "Always";
-    auto asked = container_requests(
-        pod, container, is_sidecar ? api::list(pod, "status.initContainerStatuses") : none, assume);
+  const api::List<corev1::ContainerStatus> none;
+  for (const auto container : spec.init_containers()) {
+    const bool is_sidecar = api::is_sidecar(container);
+    auto asked = container_requests(pod, container,
+                                    is_sidecar ? pod.status().init_container_statuses() : none, assume);
     if (is_sidecar) {
       sidecars.add(asked);
       total.add(asked);
@@ -117,23 +97,28 @@ Resources requests_of(const api::Json& pod, bool assume) {
     }
   }
   total.raise_to(init_peak);
-  const auto& pod_level = api::object(pod, "spec.resources.requests");
+  const auto pod_level = spec.resources().requests();
   if (!pod_level.empty()) {
-    const auto asked = effective_requests(pod, pod_level, api::find(pod, "status"));
+    const auto asked = effective_requests(pod, pod_level, pod.status());
     if (pod_level.contains("cpu")) total.milli_cpu = asked.milli_cpu;
     if (pod_level.contains("memory")) total.memory = asked.memory;
     for (const auto& [name, amount] : asked.extended)
       if (pod_level.contains(name)) total.extended[name] = amount;
   }
-  total.add(parse_resources(api::object(pod, "spec.overhead")));
+  total.add(parse_resources(spec.overhead()));
   total.pods = 1;
   return total;
 }
 
 }  // namespace
 
-Resources pod_requests(const api::Json& pod) {
+Resources pod_requests(corev1::Pod pod) {
   return requests_of(pod, false);
+}
+
+bool is_resize_infeasible(corev1::Pod pod) {
+  return api::condition_of(pod.status().conditions(), corev1::PodConditionType::kPodResizePending).reason() ==
+         "Infeasible";
 }
 
 bool tolerates(const std::vector<Toleration>& tolerations, const Taint& taint) {
@@ -154,14 +139,13 @@ bool HostPort::clashes(const HostPort& other) const {
 
 namespace {
 
-void parse_containers(PodTraits& info, const api::Json& pod) {
-  const bool host_network = api::flag(pod, "spec.hostNetwork");
-  const auto take = [&](const api::Json& container) {
-    for (const auto& port : api::list(container, "ports")) {
+void parse_containers(PodTraits& info, corev1::PodSpec spec) {
+  const auto take = [&](corev1::Container container) {
+    for (const auto port : container.ports()) {
       HostPort wanted;
-      wanted.port = api::num(port, "hostPort", host_network ? api::num(port, "containerPort") : 0);
-      wanted.ip = api::str(port, "hostIP");
-      wanted.protocol = api::str(port, "protocol", "TCP");
+      wanted.port = port.host_port() == 0 && spec.host_network() ? port.container_port() : port.host_port();
+      wanted.ip = port.host_ip();
+      wanted.protocol = port.protocol().value_or(corev1::Protocol::kTcp).text();
       if (wanted.port > 0) info.ports.push_back(std::move(wanted));
     }
   };
@@ -169,33 +153,33 @@ void parse_containers(PodTraits& info, const api::Json& pod) {
     const bool has_version = name.find(':', name.rfind('/') + 1) != std::string_view::npos;
     info.images.push_back(std::string(name) + (has_version ? "" : ":latest"));
   };
-  const auto add_container = [&](const api::Json& container, bool keeps_running) {
+  const auto add_container = [&](corev1::Container container, bool keeps_running) {
     if (keeps_running) take(container);
-    add_image(api::str(container, "image"));
-    for (const auto& rule : api::list(container, "restartPolicyRules"))
-      if (api::str(rule, "action") == "RestartAllContainers") info.restarts_all_containers = true;
+    add_image(container.image());
+    for (const auto rule : container.restart_policy_rules())
+      if (rule.action() == corev1::ContainerRestartRuleAction::kRestartAllContainers)
+        info.restarts_all_containers = true;
   };
-  for (const auto& container : api::list(pod, "spec.containers")) add_container(container, true);
-  for (const auto& container : api::list(pod, "spec.initContainers"))
-    add_container(container, api::str(container, "restartPolicy") == "Always");
+  for (const auto container : spec.containers()) add_container(container, true);
+  for (const auto container : spec.init_containers()) add_container(container, api::is_sidecar(container));
   info.containers = info.images.size();
-  for (const auto& volume : api::list(pod, "spec.volumes"))
-    if (const auto image = api::str(volume, "image.reference"); !image.empty()) add_image(image);
+  for (const auto volume : spec.volumes())
+    if (const auto image = volume.image().reference(); !image.empty()) add_image(image);
 }
 
-void parse_tolerations(PodTraits& info, const api::Json& pod) {
-  for (const auto& entry : api::list(pod, "spec.tolerations")) {
+void parse_tolerations(PodTraits& info, corev1::PodSpec spec) {
+  for (const auto entry : spec.tolerations()) {
     Toleration toleration;
-    toleration.key = api::str(entry, "key");
-    toleration.op = api::str(entry, "operator", "Equal");
-    toleration.value = api::str(entry, "value");
-    toleration.effect = api::str(entry, "effect");
+    toleration.key = entry.key();
+    toleration.op = entry.op().value_or(corev1::TolerationOperator::kEqual).text();
+    toleration.value = entry.value();
+    toleration.effect = entry.effect().text();
     info.tolerations.push_back(std::move(toleration));
   }
 }
 
 // `traits` has the fields that come from the metadata and the containers.
-std::string traits_id(const PodTraits& traits, const api::Json& pod) {
+std::string traits_id(const PodTraits& traits, corev1::Pod pod) {
   std::string id;
   const auto add_number = [&id](auto number) { id.append(std::to_string(number)).push_back(' '); };
   const auto add_text = [&](std::string_view text) {
@@ -204,11 +188,11 @@ std::string traits_id(const PodTraits& traits, const api::Json& pod) {
   };
   add_text(traits.controller_uid);
   add_text(traits.ns);
-  for (const char* path : {"metadata.labels", "spec.tolerations", "spec.nodeSelector", "spec.affinity",
-                           "spec.topologySpreadConstraints"}) {
-    const auto* value = api::find(pod, path);
-    add_text(value ? api::to_json(*value) : "");
-  }
+  const auto spec = pod.spec();
+  for (const auto text :
+       {pod.metadata().labels().json(), spec.tolerations().json(), spec.node_selector().json(),
+        spec.affinity().json(), spec.topology_spread_constraints().json()})
+    add_text(text);
   for (const auto amount : {traits.requests.milli_cpu, traits.requests.memory, traits.requests.ephemeral,
                             traits.scored.milli_cpu, traits.scored.memory})
     add_number(amount);
@@ -227,26 +211,25 @@ std::string traits_id(const PodTraits& traits, const api::Json& pod) {
   return id;
 }
 
-std::shared_ptr<const PodTraits> read_traits(const api::Json& pod, TraitsPool* pool) {
+std::shared_ptr<const PodTraits> read_traits(corev1::Pod pod, TraitsPool* pool) {
   auto traits = std::make_shared<PodTraits>();
-  traits->ns = api::str(pod, "metadata.namespace");
-  if (const auto* owner = api::controller_of(pod)) {
-    const auto kind = api::str(*owner, "kind");
-    if (kind == "ReplicaSet" || kind == "ReplicationController" || kind == "StatefulSet")
-      traits->controller_uid = api::str(*owner, "uid");
-  }
+  traits->ns = pod.metadata().ns();
+  const auto owner = api::controller_of(pod.metadata());
+  if (const auto kind = owner.kind();
+      kind == "ReplicaSet" || kind == "ReplicationController" || kind == "StatefulSet")
+    traits->controller_uid = owner.uid();
   traits->requests = pod_requests(pod);
   traits->scored = requests_of(pod, true);
-  parse_containers(*traits, pod);
+  parse_containers(*traits, pod.spec());
   if (pool != nullptr) {
     auto& slot = pool->slot(traits_id(*traits, pod));
     if (auto known = slot.lock()) return known;
     slot = traits;
   }
-  traits->labels = api::object(pod, "metadata.labels");
-  parse_tolerations(*traits, pod);
-  parse_affinity(*traits, pod);
-  parse_spread(*traits, pod);
+  traits->labels = api::to_json_object(pod.metadata().labels());
+  parse_tolerations(*traits, pod.spec());
+  parse_affinity(*traits, pod.spec());
+  parse_spread(*traits, pod.spec());
   return traits;
 }
 
@@ -262,27 +245,28 @@ std::weak_ptr<const PodTraits>& TraitsPool::slot(std::string id) {
 
 void PodInfo::set_object(const api::Object& pod) const {
   object = pod;
-  started = rt::parse_time(pod.text_at("status.startTime")).value_or(rt::WallTime::max());
+  started = rt::parse_time(corev1::Pod(pod).status().start_time()).value_or(rt::WallTime::max());
 }
 
 PodPtr make_pod_info(const api::Object& pod, TraitsPool* pool) {
   auto info = std::make_shared<PodInfo>();
-  const auto& json = pod.json();
+  const corev1::Pod view(pod);
+  const auto spec = view.spec();
   info->set_object(pod);
   info->fingerprint = fingerprint_of(pod);
   info->key = pod.key();
   info->uid = pod.uid();
-  info->node = api::str(json, "spec.nodeName");
-  info->nominated_node = api::str(json, "status.nominatedNodeName");
-  info->traits = read_traits(json, pool);
-  info->priority = api::num(json, "spec.priority");
+  info->node = spec.node_name();
+  info->nominated_node = view.status().nominated_node_name();
+  info->traits = read_traits(view, pool);
+  info->priority = spec.priority().value_or(0);
   info->terminating = pod.deleting();
-  info->never_preempts = api::str(json, "spec.preemptionPolicy") == "Never";
-  info->gated = !api::list(json, "spec.schedulingGates").empty();
-  for (const auto& volume : api::list(json, "spec.volumes")) {
+  info->never_preempts = spec.preemption_policy() == corev1::PreemptionPolicy::kNever;
+  info->gated = !spec.scheduling_gates().empty();
+  for (const auto volume : spec.volumes()) {
     auto claim = api::volume::claim_of_volume(info->key.name, volume);
     if (!claim.empty())
-      info->claims.push_back(PodVolume{std::move(claim), api::find(volume, "ephemeral") != nullptr});
+      info->claims.push_back(PodVolume{std::move(claim), static_cast<bool>(volume.ephemeral())});
   }
   if (auto devices = api::dra::claims_of(pod); devices.ok())
     info->devices = std::move(*devices);
@@ -292,24 +276,22 @@ PodPtr make_pod_info(const api::Object& pod, TraitsPool* pool) {
 }
 
 bool same_spec(const api::Object& before, const api::Object& after) {
-  return api::raw_find(before.bytes(), "spec") == api::raw_find(after.bytes(), "spec");
+  return corev1::Pod(before).spec().json() == corev1::Pod(after).spec().json();
 }
 
 void NodeInfo::set_node(const api::Object& node) {
-  const auto& json = node.json();
+  const corev1::Node view(node);
   name = node.name();
   known = true;
-  labels = api::object(json, "metadata.labels");
-  unschedulable = api::flag(json, "spec.unschedulable");
-  allocatable = parse_resources(api::object(json, "status.allocatable"));
-  const auto& features = api::list(json, "status.declaredFeatures");
-  can_restart_all_containers = std::find(features.begin(), features.end(),
-                                         api::Json("RestartAllContainersOnContainerExits")) != features.end();
+  labels = api::to_json_object(view.metadata().labels());
+  unschedulable = view.spec().unschedulable();
+  allocatable = parse_resources(view.status().allocatable());
+  can_restart_all_containers =
+      view.status().declared_features().contains("RestartAllContainersOnContainerExits");
   taints.clear();
-  for (const auto& entry : api::list(json, "spec.taints")) {
-    taints.push_back(Taint{std::string(api::str(entry, "key")), std::string(api::str(entry, "value")),
-                           std::string(api::str(entry, "effect"))});
-  }
+  for (const auto entry : view.spec().taints())
+    taints.push_back(
+        Taint{std::string(entry.key()), std::string(entry.value()), std::string(entry.effect().text())});
 }
 
 void NodeInfo::clear_node() {

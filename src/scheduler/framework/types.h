@@ -9,12 +9,17 @@
 
 #include "mk/api/node_selector.h"
 #include "mk/api/object.h"
+#include "mk/api/pods.h"
 #include "mk/api/resource_claims.h"
 #include "mk/api/selector.h"
 #include "mk/rt/clock.h"
 
 // What the scheduler knows of pods and nodes: typed, read once from the objects, so that no filter parses.
 namespace mk::scheduler {
+
+namespace corev1 = api::corev1;
+
+using ResourceList = api::Map<std::optional<api::Quantity>>;
 
 struct Resources {
   std::int64_t milli_cpu = 0, memory = 0, ephemeral = 0, pods = 0;
@@ -24,12 +29,13 @@ struct Resources {
   void raise_to(const Resources& other);  // the larger of each
   bool operator==(const Resources&) const = default;
 };
-// From a ResourceList ({"cpu": "100m", ...}).
-Resources parse_resources(const api::JsonObject& list);
+Resources parse_resources(ResourceList list);
 // What a pod asks for: containers and sidecars together, or the largest init container if that is more; a
 // pod-level request instead of either; and its overhead. During a resize, the larger of the old and the new
 // amount counts.
-Resources pod_requests(const api::Json& pod);
+Resources pod_requests(corev1::Pod pod);
+// The node can never grant what the pod's spec now asks for.
+bool is_resize_infeasible(corev1::Pod pod);
 
 struct Toleration {
   std::string key, op, value, effect;
@@ -132,7 +138,7 @@ struct PodInfo {
 using PodPtr = std::shared_ptr<const PodInfo>;
 PodPtr make_pod_info(const api::Object& pod, TraitsPool* pool = nullptr);
 // A hash of all that the scheduler reads of a placed pod, except its node, phase and start time.
-std::uint64_t fingerprint_of(const api::Object& pod);
+std::uint64_t fingerprint_of(const api::Object& object);
 // By their text: a spec that says the same in another order counts as changed.
 bool same_spec(const api::Object& before, const api::Object& after);
 
@@ -156,7 +162,7 @@ struct NodeInfo {
 };
 
 // Affinity terms with Kubernetes' reading of selectors; in affinity.cc.
-void parse_affinity(PodTraits& info, const api::Json& pod);
-void parse_spread(PodTraits& info, const api::Json& pod);
+void parse_affinity(PodTraits& info, corev1::PodSpec spec);
+void parse_spread(PodTraits& info, corev1::PodSpec spec);
 
 }  // namespace mk::scheduler

@@ -37,7 +37,7 @@ class DynamicResources : public Plugin {
       std::vector<ClaimedDevices> chosen;
       if (!book_.choose(*devices, *node, chosen).ok()) continue;
       for (std::size_t i = 0; i < devices->open.size(); ++i)
-        sum += score_of(devices->open[i].json(), chosen[i].allocation);
+        sum += score_of(devices->open[i], chosen[i].result());
     }
     normalize_to_max(scores, false);
     return scores;
@@ -74,23 +74,19 @@ class DynamicResources : public Plugin {
  private:
   static constexpr std::int64_t kAlternativesMax = 8;
 
-  static bool has_choice(const api::Object& claim) {
-    const auto& requests = api::list(claim.json(), "spec.devices.requests");
-    return std::any_of(requests.begin(), requests.end(), [](const api::Json& request) {
-      return !api::list(request, "firstAvailable").empty();
-    });
+  static bool has_choice(resourcev1::ResourceClaim claim) {
+    return std::ranges::any_of(claim.spec().devices().requests(),
+                               [](auto request) { return !request.first_available().empty(); });
   }
 
-  static std::int64_t score_of(const api::Json& claim, const api::Json& allocation) {
+  static std::int64_t score_of(resourcev1::ResourceClaim claim, resourcev1::AllocationResult allocation) {
     std::int64_t sum = 0;
-    const auto& results = api::list(allocation, "devices.results");
-    for (const api::Json& request : api::list(claim, "spec.devices.requests")) {
+    for (const auto request : claim.spec().devices().requests()) {
       std::int64_t worth = kAlternativesMax;
-      for (const api::Json& each : api::list(request, "firstAvailable")) {
-        const std::string name =
-            std::string(api::str(request, "name")) + "/" + std::string(api::str(each, "name"));
-        const auto is_it = [&](const api::Json& result) { return api::str(result, "request") == name; };
-        if (std::any_of(results.begin(), results.end(), is_it)) sum += worth;
+      for (const auto each : request.first_available()) {
+        const std::string name = std::string(request.name()) + "/" + std::string(each.name());
+        if (allocation.devices().results().find_if([&](auto result) { return result.request() == name; }))
+          sum += worth;
         --worth;
       }
     }

@@ -25,8 +25,8 @@ class VolumeRestrictions : public Plugin {
     for (const auto& volume : pod.claims) {
       const auto claim = book_.claim(api::Key(pod.key.ns, volume.claim));
       if (!claim) continue;
-      const auto& modes = api::list(claim.json(), "spec.accessModes");
-      if (std::find(modes.begin(), modes.end(), api::Json("ReadWriteOncePod")) != modes.end())
+      if (corev1::PersistentVolumeClaim(claim).spec().access_modes().contains(
+              corev1::PersistentVolumeAccessMode::kReadWriteOncePod))
         single.insert(volume.claim);
     }
     if (single.empty()) return Status::skip();

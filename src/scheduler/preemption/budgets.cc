@@ -1,23 +1,20 @@
 #include "preemption/budgets.h"
 
+#include "mk/api/views/policyv1.h"
+
 namespace mk::scheduler {
 
 std::vector<Budget> read_budgets(const api::Objects& budgets) {
   std::vector<Budget> out;
   for (const auto& object : budgets) {
-    const auto* wanted = api::find(object.json(), "spec.selector");
+    const api::policyv1::PodDisruptionBudget view(object);
+    const auto wanted = view.spec().selector();
     // An empty selector chooses all pods for evictions, and none here: so it is upstream.
-    const bool empty = wanted == nullptr || (api::object(*wanted, "matchLabels").empty() &&
-                                             api::list(*wanted, "matchExpressions").empty());
-    auto selector =
-        empty ? Result<api::LabelSelector>(api::LabelSelector()) : api::LabelSelector::from_json(wanted);
-    if (empty || !selector.ok()) continue;
-    Budget budget{std::string(object.ns()),
-                  std::move(*selector),
-                  api::num(object.json(), "status.disruptionsAllowed"),
-                  {}};
-    for (const auto& pod : api::object(object.json(), "status.disruptedPods"))
-      budget.disrupted.insert(std::string(pod.key()));
+    if (wanted.match_labels().empty() && wanted.match_expressions().empty()) continue;
+    auto selector = api::LabelSelector::from_view(wanted);
+    if (!selector.ok()) continue;
+    Budget budget{std::string(object.ns()), std::move(*selector), view.status().disruptions_allowed(), {}};
+    for (const auto& [pod, time] : view.status().disrupted_pods()) budget.disrupted.emplace(pod);
     out.push_back(std::move(budget));
   }
   return out;

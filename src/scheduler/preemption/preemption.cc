@@ -75,11 +75,9 @@ Cost cost_of(const Victims& victims) {
 bool leaves_for_another(const PodInfo& pod) {
   if (!pod.terminating) return false;
   const api::Object object = pod.object.open();
-  const auto& conditions = api::list(object.json(), "status.conditions");
-  return std::any_of(conditions.begin(), conditions.end(), [](const api::Json& condition) {
-    return api::str(condition, "type") == "DisruptionTarget" && api::str(condition, "status") == "True" &&
-           api::str(condition, "reason") == "PreemptionByScheduler";
-  });
+  const auto target = api::condition_of(corev1::Pod(object).status().conditions(),
+                                        corev1::PodConditionType::kDisruptionTarget);
+  return target.status() == corev1::ConditionStatus::kTrue && target.reason() == "PreemptionByScheduler";
 }
 
 // Victims of an earlier round are still leaving the node that the pod waits for. A node that can never take

@@ -11,7 +11,8 @@ constexpr rt::Duration kUnschedulableMost = std::chrono::minutes(5);
 
 // Changes of a waiting pod that may make it fit: everything but its status.
 bool may_fit_now(const api::Object& before, const api::Object& after) {
-  return !same_spec(before, after) || before.part("metadata.labels") != after.part("metadata.labels");
+  return !same_spec(before, after) ||
+         corev1::Pod(before).metadata().labels() != corev1::Pod(after).metadata().labels();
 }
 
 constexpr std::string_view kAdd = "UnscheduledPodAdd", kUpdate = "UnscheduledPodUpdate",

@@ -4,7 +4,9 @@
 
 #include <algorithm>
 
+#include "mk/api/editors/corev1.h"
 #include "mk/api/quantity.h"
+#include "mk/api/views/storagev1.h"
 #include "mk/api/volume_matching.h"
 
 namespace mk::scheduler {
@@ -17,9 +19,12 @@ namespace {
 const std::string kByClass = "class", kByClaim = "claim";
 constexpr auto kBindTimeout = std::chrono::minutes(10);
 
-std::vector<NodeTerm> terms_of(const Object& volume) {
-  const auto* required = api::find(volume.json(), "spec.nodeAffinity.required");
-  return required == nullptr ? std::vector<NodeTerm>() : api::parse_node_terms(*required);
+std::vector<NodeTerm> terms_of(corev1::PersistentVolume volume) {
+  return api::parse_node_terms(volume.spec().node_affinity().required());
+}
+
+std::string volume_name_of(corev1::PersistentVolumeClaim claim) {
+  return std::string(claim.spec().volume_name());
 }
 
 bool on_node(const std::vector<NodeTerm>& terms, const NodeInfo& node) {
@@ -27,26 +32,21 @@ bool on_node(const std::vector<NodeTerm>& terms, const NodeInfo& node) {
 }
 
 // allowedTopologies: each entry is a term whose expressions say In.
-std::vector<NodeTerm> topologies_of(const Object& storage_class) {
+std::vector<NodeTerm> topologies_of(api::storagev1::StorageClass storage_class) {
   std::vector<NodeTerm> out;
-  for (const auto& entry : api::list(storage_class.json(), "allowedTopologies")) {
+  for (const auto entry : storage_class.allowed_topologies()) {
     NodeTerm term;
-    for (const auto& expression : api::list(entry, "matchLabelExpressions")) {
-      api::LabelSelector::Requirement requirement;
-      requirement.key = api::str(expression, "key");
-      requirement.op = api::LabelSelector::Op::kIn;
-      for (const auto& value : api::list(expression, "values"))
-        if (value.is_string()) requirement.values.emplace_back(std::string_view(value.get_string()));
-      term.labels.push_back(std::move(requirement));
-    }
+    for (const auto expression : entry.match_label_expressions())
+      term.labels.push_back(
+          {std::string(expression.key()), api::LabelSelector::Op::kIn, api::to_strings(expression.values())});
     out.push_back(std::move(term));
   }
   return out;
 }
 
-void add_volume(const Object& volume, std::set<DriverVolume>& out) {
-  if (const auto driver = api::str(volume.json(), "spec.csi.driver"); !driver.empty())
-    out.insert({std::string(driver), std::string(api::str(volume.json(), "spec.csi.volumeHandle"))});
+void add_volume(corev1::PersistentVolume volume, std::set<DriverVolume>& out) {
+  if (const auto csi = volume.spec().csi(); !csi.driver().empty())
+    out.insert({std::string(csi.driver()), std::string(csi.volume_handle())});
 }
 
 bool has_room(const OpenClaim& open, const NodeInfo& node) {
@@ -56,7 +56,10 @@ bool has_room(const OpenClaim& open, const NodeInfo& node) {
 }
 
 api::Quantity size_of(const OpenClaim& open) {
-  return api::Quantity::parse(api::str(open.claim.json(), "spec.resources.requests.storage"))
+  return corev1::PersistentVolumeClaim(open.claim)
+      .spec()
+      .resources()
+      .requests()["storage"]
       .value_or(api::Quantity());
 }
 
@@ -115,15 +118,15 @@ Status VolumeBook::read_claim(const PodInfo& pod, const PodVolume& wanted, PodCl
                   wanted.claim)
             : fmt::format("persistentvolumeclaim \"{}\" not found", wanted.claim));
   if (wanted.ephemeral) {
-    const auto* owner = api::controller_of(claim);
-    if (owner == nullptr || api::str(*owner, "uid") != pod.uid)
+    const auto owner = api::controller_of(corev1::PersistentVolumeClaim(claim).metadata());
+    if (!owner || owner.uid() != pod.uid)
       return Status::unresolvable(fmt::format("PVC {} was not created for pod {} (pod is not owner)",
                                               claim.key().str(), pod.key.str()));
   }
   if (claim.deleting())
     return Status::unresolvable(fmt::format("persistentvolumeclaim \"{}\" is being deleted", wanted.claim));
-  const std::string volume_name(api::str(claim.json(), "spec.volumeName"));
-  if (api::str(claim.json(), "status.phase") == "Lost")
+  const std::string volume_name = volume_name_of(claim);
+  if (corev1::PersistentVolumeClaim(claim).status().phase() == corev1::PersistentVolumeClaimPhase::kLost)
     return Status::unresolvable(
         fmt::format("persistentvolumeclaim \"{}\" bound to non-existent persistentvolume \"{}\"",
                     wanted.claim, volume_name));
@@ -137,8 +140,8 @@ Status VolumeBook::read_claim(const PodInfo& pod, const PodVolume& wanted, PodCl
     return Status::success();
   }
   const auto storage_class = classes_.get(api::Key("", class_of(claim)));
-  const bool waits =
-      storage_class && api::str(storage_class.json(), "volumeBindingMode") == "WaitForFirstConsumer";
+  const bool waits = api::storagev1::StorageClass(storage_class).volume_binding_mode() ==
+                     api::storagev1::VolumeBindingMode::kWaitForFirstConsumer;
   if (!waits || !volume_name.empty())
     return Status::unresolvable("pod has unbound immediate PersistentVolumeClaims");
   out.open.push_back(open_claim(claim, storage_class));
@@ -152,7 +155,8 @@ OpenClaim VolumeBook::open_claim(const Object& claim, const Object& storage_clas
   const auto promised_node = promised_nodes_.find(uid);
   open.node = promised_node != promised_nodes_.end() ? promised_node->second
                                                      : std::string(claim.annotation(kSelectedNode));
-  open.can_be_made = api::str(storage_class.json(), "provisioner") != "kubernetes.io/no-provisioner";
+  open.can_be_made =
+      api::storagev1::StorageClass(storage_class).provisioner() != "kubernetes.io/no-provisioner";
   open.topologies = topologies_of(storage_class);
   if (!open.node.empty()) return open;
   auto fitting = candidates(claim, volumes_.by_index(kByClaim, claim.key().str()));
@@ -184,11 +188,12 @@ void VolumeBook::add_volumes(const PodInfo& pod, std::set<DriverVolume>& out) co
     const api::Key key(pod.key.ns, wanted.claim);
     const auto claim = claims_.get(key);
     if (!claim) continue;
-    const std::string name(api::str(claim.json(), "spec.volumeName"));
+    const std::string name = volume_name_of(claim);
     if (const auto volume = name.empty() ? Object() : volumes_.get(api::Key("", name))) {
       add_volume(volume, out);
     } else if (const auto storage_class = classes_.get(api::Key("", class_of(claim)))) {
-      out.insert({std::string(api::str(storage_class.json(), "provisioner")), "claim " + key.str()});
+      out.insert(
+          {std::string(api::storagev1::StorageClass(storage_class).provisioner()), "claim " + key.str()});
     }
   }
 }
@@ -197,7 +202,8 @@ std::set<DriverVolume> VolumeBook::volumes_on(const NodeInfo& node) const {
   std::set<DriverVolume> out;
   for (const auto& pod : node.pods) add_volumes(*pod, out);
   for (const auto& attachment : drivers_.attachments(node.name)) {
-    const std::string name(api::str(attachment.json(), "spec.source.persistentVolumeName"));
+    const std::string name(
+        api::storagev1::VolumeAttachment(attachment).spec().source().persistent_volume_name());
     if (const auto volume = volumes_.get(api::Key("", name))) add_volume(volume, out);
   }
   return out;
@@ -275,27 +281,20 @@ rt::Task<Result<void>> VolumeBook::carry_out(PodPtr pod) {
 
 rt::Task<Result<void>> VolumeBook::write(ClaimChoice choice, std::string node) {
   if (choice.volume) {
-    if (refers_to(choice.volume, choice.claim) && api::find(choice.volume.json(), "spec.claimRef.uid"))
-      co_return ok();
-    const auto reserved = choice.volume.with([&choice](api::Json& json) {
-      const bool before = api::find(json, "spec.claimRef") != nullptr;
-      api::set(json, "spec.claimRef", claim_reference(choice.claim));
-      if (before) return;
-      auto annotations = api::object(json, "metadata.annotations");
-      annotations[kBoundByController] = "yes";
-      api::set(json, "metadata.annotations", std::move(annotations));
-    });
-    auto done = co_await client_.update(kVolumes, reserved, "", client::WriteOptions());
+    const corev1::PersistentVolume volume(choice.volume);
+    if (refers_to(choice.volume, choice.claim) && !volume.spec().claim_ref().uid().empty()) co_return ok();
+    const Object reference(claim_reference(choice.claim));
+    api::Draft reserved(volume);
+    reserved.spec().claim_ref().set(api::view_of<corev1::ObjectReference>(reference));
+    if (!volume.spec().claim_ref()) reserved.metadata().annotations()[kBoundByController].set("yes");
+    auto done = co_await client_.update(kVolumes, reserved.finish(), "", client::WriteOptions());
     if (!done.ok()) co_return std::move(done).error();
     co_return ok();
   }
   if (choice.claim.annotation(kSelectedNode) == node) co_return ok();
-  const auto selected = choice.claim.with([&node](api::Json& json) {
-    auto annotations = api::object(json, "metadata.annotations");
-    annotations[kSelectedNode] = api::text(node);
-    api::set(json, "metadata.annotations", std::move(annotations));
-  });
-  auto done = co_await client_.update(kClaims, selected, "", client::WriteOptions());
+  api::Draft<corev1::PersistentVolumeClaim> selected(choice.claim);
+  selected.metadata().annotations()[kSelectedNode].set(node);
+  auto done = co_await client_.update(kClaims, selected.finish(), "", client::WriteOptions());
   if (!done.ok()) co_return std::move(done).error();
   co_return ok();
 }
@@ -307,7 +306,7 @@ Result<bool> VolumeBook::settled(const ClaimChoice& choice, const Promise& promi
   if (!claim || claim.uid() != choice.claim.uid())
     return Error(Reason::kConflict, fmt::format("error getting PVC {}: it is gone", name.str()));
   if (fully_bound(claim)) {
-    const std::string bound_to(api::str(claim.json(), "spec.volumeName"));
+    const std::string bound_to = volume_name_of(claim);
     if (choice.volume && bound_to != choice.volume.name())
       return Error(Reason::kConflict, fmt::format("claim {} was bound to another volume", name.str()));
     // A provisioner may have ignored the selected node.

@@ -2,9 +2,12 @@
 
 #include <algorithm>
 
+#include "mk/api/views/storagev1.h"
+
 namespace mk::scheduler {
 
 using api::Object;
+namespace storagev1 = api::storagev1;
 
 namespace {
 
@@ -14,19 +17,17 @@ api::Gvr storage(const char* resource) {
   return {"storage.k8s.io", "v1", resource};
 }
 
-DriverBook::Limits read_limits(const Object& node) {
+DriverBook::Limits read_limits(storagev1::CSINode node) {
   DriverBook::Limits out;
-  for (const auto& driver : api::list(node.json(), "spec.drivers"))
-    if (api::find(driver, "allocatable.count") != nullptr)
-      out[std::string(api::str(driver, "name"))] = api::num(driver, "allocatable.count");
+  for (const auto driver : node.spec().drivers())
+    if (const auto count = driver.allocatable().count()) out[std::string(driver.name())] = *count;
   return out;
 }
 
 // The size of one volume, where the driver tells it; else what is left in all.
-bool offers(const Object& capacity, const api::Quantity& size) {
-  const auto left = api::str(capacity.json(), "capacity");
-  const auto room = api::Quantity::parse(api::str(capacity.json(), "maximumVolumeSize", left));
-  return room.ok() && !(*room < size);
+bool offers(storagev1::CSIStorageCapacity capacity, const api::Quantity& size) {
+  const auto room = capacity.maximum_volume_size() ? capacity.maximum_volume_size() : capacity.capacity();
+  return room && *room >= size;
 }
 
 }  // namespace
@@ -37,10 +38,10 @@ DriverBook::DriverBook(client::Client& client, rt::Clock& clock, rt::Random& ran
       capacities_(client, clock, random, storage("csistoragecapacities"), "", client::ListOptions()),
       attachments_(client, clock, random, storage("volumeattachments"), "", client::ListOptions()) {
   capacities_.add_index(kCapacitiesOf, [](const Object& capacity) {
-    return std::vector{std::string(api::str(capacity.json(), "storageClassName"))};
+    return std::vector{std::string(storagev1::CSIStorageCapacity(capacity).storage_class_name())};
   });
   attachments_.add_index(kOnNode, [](const Object& attachment) {
-    return std::vector{std::string(api::str(attachment.json(), "spec.nodeName"))};
+    return std::vector{std::string(storagev1::VolumeAttachment(attachment).spec().node_name())};
   });
   nodes_.on_change([this](const Object& before, const Object& after) {
     const std::string name((after ? after : before).name());
@@ -76,12 +77,10 @@ const DriverBook::Limits& DriverBook::limits(const std::string& node) const {
 
 bool DriverBook::is_missing(const std::string& driver, const std::string& node) const {
   const auto known = drivers_.get(api::Key("", driver));
-  if (!known || !api::flag(known.json(), "spec.preventPodSchedulingIfMissing")) return false;
+  if (!storagev1::CSIDriver(known).spec().prevent_pod_scheduling_if_missing().is_true()) return false;
   const auto there = nodes_.get(api::Key("", node));
-  if (!there) return true;
-  const auto& drivers = api::list(there.json(), "spec.drivers");
-  return std::none_of(drivers.begin(), drivers.end(),
-                      [&driver](const api::Json& each) { return api::str(each, "name") == driver; });
+  return !storagev1::CSINode(there).spec().drivers().find_if(
+      [&driver](auto each) { return each.name() == driver; });
 }
 
 api::Objects DriverBook::attachments(const std::string& node) const {
@@ -90,14 +89,14 @@ api::Objects DriverBook::attachments(const std::string& node) const {
 
 std::optional<std::vector<api::LabelSelector>> DriverBook::room(const Object& storage_class,
                                                                 const api::Quantity& size) const {
-  const std::string name(api::str(storage_class.json(), "provisioner"));
+  const std::string name(storagev1::StorageClass(storage_class).provisioner());
   const auto driver = drivers_.get(api::Key("", name));
-  if (!driver || !api::flag(driver.json(), "spec.storageCapacity")) return std::nullopt;
+  if (!storagev1::CSIDriver(driver).spec().storage_capacity().is_true()) return std::nullopt;
   std::vector<api::LabelSelector> out;
   for (const auto& capacity : capacities_.by_index(kCapacitiesOf, std::string(storage_class.name()))) {
-    const auto* nodes = api::find(capacity.json(), "nodeTopology");
-    if (nodes == nullptr || !offers(capacity, size)) continue;
-    if (auto selector = api::LabelSelector::from_json(nodes); selector.ok())
+    const auto nodes = storagev1::CSIStorageCapacity(capacity).node_topology();
+    if (!nodes || !offers(capacity, size)) continue;
+    if (auto selector = api::LabelSelector::from_view(nodes); selector.ok())
       out.push_back(std::move(*selector));
   }
   return out;
