@@ -1,6 +1,7 @@
 #include "file_feed.h"
 
 #include "configuration.h"
+#include "mk/api/views/corev1.h"
 #include "mk/base/fault.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
@@ -16,13 +17,12 @@ client::ListOptions only_named(const std::string& name) {
   return out;
 }
 
-Files custom_files(const api::Object& map) {
+Files custom_files(api::corev1::ConfigMap map) {
   Files out;
-  for (const auto& [key, text] : api::object(map.json(), "data"))
-    out[std::string(kCustomFolder).append(key)] = std::string_view(text.as_string());
+  for (const auto& [key, text] : map.data()) out[std::string(kCustomFolder).append(key)] = text;
   // kubectl puts a file there if it is not UTF-8, for example because of a comment in Latin-1.
-  for (const auto& [key, text] : api::object(map.json(), "binaryData"))
-    out[std::string(kCustomFolder).append(key)] = base64_decode(text.as_string()).value_or("");
+  for (const auto& [key, text] : map.binary_data())
+    out[std::string(kCustomFolder).append(key)] = base64_decode(text).value_or("");
   return out;
 }
 
@@ -65,11 +65,14 @@ rt::Task<> FileFeed::wait_synced() {
 
 std::string FileFeed::take_updates() {
   std::string out;
-  if (std::exchange(custom_changed_, false))
-    append_files(out, kCustomFolder, custom_.size() == 0 ? Files() : custom_files(custom_.all()[0]));
+  if (std::exchange(custom_changed_, false)) {
+    const api::Object map = custom_.size() == 0 ? api::Object() : custom_.all()[0];
+    append_files(out, kCustomFolder, custom_files(map));
+  }
   if (std::exchange(nodes_changed_, false)) {
     Files files;
-    for (const api::Object& map : nodes_.all()) files.emplace(kNodeHostsFile, map.text_at("data.NodeHosts"));
+    for (const api::Object& map : nodes_.all())
+      files.emplace(kNodeHostsFile, api::corev1::ConfigMap(map).data()["NodeHosts"]);
     append_files(out, kNodeHostsFile, files);
   }
   return out;

@@ -4,19 +4,23 @@
 
 #include "configuration.h"
 #include "message.h"
+#include "mk/api/views/corev1.h"
+#include "mk/api/views/discoveryv1.h"
 #include "mk/base/strings.h"
 
 namespace mk::dns {
 
 namespace {
 
-std::vector<ServicePort> read_ports(const api::JsonArray& list) {
+// Of a Service or an EndpointSlice.
+template <class Port>
+std::vector<ServicePort> read_ports(api::List<Port> list) {
   std::vector<ServicePort> ports;
-  for (const auto& item : list) {
+  for (const Port item : list) {
     ServicePort port;
-    port.name = api::str(item, "name");
-    port.protocol = to_lower(api::str(item, "protocol", "TCP"));
-    port.port = static_cast<std::uint16_t>(api::num(item, "port"));
+    port.name = item.name();
+    port.protocol = to_lower(item.protocol().value_or(api::corev1::Protocol::kTcp).text());
+    port.port = static_cast<std::uint16_t>(std::optional<std::int64_t>(item.port()).value_or(0));
     ports.push_back(std::move(port));
   }
   return ports;
@@ -33,14 +37,14 @@ std::string dashed(std::string_view address) {
 }  // namespace
 
 Service read_service(const api::Object& object) {
-  const auto& json = object.json();
+  const auto spec = api::corev1::Service(object).spec();
   Service service;
-  if (api::str(json, "spec.type") == "ExternalName") {
-    service.external_name = api::str(json, "spec.externalName");
+  if (spec.type() == api::corev1::ServiceType::kExternalName) {
+    service.external_name = spec.external_name();
     return service;
   }
-  service.ports = read_ports(api::list(json, "spec.ports"));
-  service.headless = api::str(json, "spec.clusterIP") == "None";
+  service.ports = read_ports(spec.ports());
+  service.headless = spec.cluster_ip() == "None";
   if (service.headless) return service;
   auto add = [&](std::string_view text) {
     auto bytes = address_bytes(text);
@@ -48,22 +52,21 @@ Service read_service(const api::Object& object) {
                      service.cluster_ips.end())
       service.cluster_ips.push_back(std::move(*bytes));
   };
-  add(api::str(json, "spec.clusterIP"));
-  for (const auto& ip : api::list(json, "spec.clusterIPs"))
-    if (ip.is_string()) add(std::string_view(ip.get_string().data(), ip.get_string().size()));
+  add(spec.cluster_ip());
+  for (const auto ip : spec.cluster_ips()) add(ip);
   return service;
 }
 
 // An absent `ready` counts as ready; publishNotReadyAddresses is already in it, by the slice's maker.
 Slice read_slice(const api::Object& object, bool* is_cut) {
+  const api::discoveryv1::EndpointSlice view(object);
   Slice slice;
-  slice.ports = read_ports(api::list(object.json(), "ports"));
-  for (const auto& item : api::list(object.json(), "endpoints")) {
-    if (!api::flag(item, "conditions.ready", true)) continue;
-    const std::string hostname = to_lower(api::str(item, "hostname"));
-    for (const auto& address : api::list(item, "addresses")) {
-      if (!address.is_string()) continue;
-      auto bytes = address_bytes(std::string_view(address.get_string().data(), address.get_string().size()));
+  slice.ports = read_ports(view.ports());
+  for (const auto item : view.endpoints()) {
+    if (!item.conditions().ready().value_or(true)) continue;
+    const std::string hostname = to_lower(item.hostname());
+    for (const auto address : item.addresses()) {
+      auto bytes = address_bytes(address);
       if (!bytes) continue;
       if (slice.endpoints.size() == kSliceAddressesMax) {
         if (is_cut != nullptr) *is_cut = true;

@@ -1,6 +1,7 @@
 #include "zone_feed.h"
 
 #include "mk/api/endpoints.h"
+#include "mk/api/views/discoveryv1.h"
 #include "mk/base/fault.h"
 #include "updates.h"
 
@@ -43,8 +44,8 @@ rt::Task<> ZoneFeed::report_sync() {
 std::vector<std::string> ZoneFeed::dns_nodes() const {
   std::vector<std::string> out;
   for (const auto& slice : slices_.by_index(kServiceIndex, kDnsService))
-    for (const auto& endpoint : api::list(slice.json(), "endpoints"))
-      for (auto& address : api::strings(endpoint, "addresses")) out.push_back(std::move(address));
+    for (const auto endpoint : api::discoveryv1::EndpointSlice(slice).endpoints())
+      for (const auto address : endpoint.addresses()) out.emplace_back(address);
   return out;
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "filter.h"
+#include "mk/api/pods.h"
 #include "mk/base/fault.h"
 #include "mk/base/log.h"
 #include "mk/client/event_recorder.h"
@@ -20,12 +21,12 @@ constexpr const char* kTable = "mk-network-policies";
 constexpr auto kRetry = std::chrono::seconds(10);
 constexpr auto kCheckEvery = std::chrono::seconds(10);  // whether somebody removed the rules
 
-void read_ports(const api::Json& container, std::vector<Port>& out) {
-  for (const auto& json : api::list(container, "ports")) {
+void read_ports(api::corev1::Container container, std::vector<Port>& out) {
+  for (const auto given : container.ports()) {
     Port port;
-    port.name = api::str(json, "name");
-    port.protocol = protocol_number(api::str(json, "protocol"));
-    port.first = port.last = static_cast<int>(api::num(json, "containerPort"));
+    port.name = given.name();
+    port.protocol = protocol_number(given.protocol());
+    port.first = port.last = static_cast<int>(given.container_port());
     if (!port.name.empty()) out.push_back(std::move(port));
   }
 }
@@ -36,24 +37,19 @@ std::optional<IpAddress> address_of(IpFamily family, const std::vector<std::stri
   return std::nullopt;
 }
 
-bool is_finished(const api::Json& pod) {
-  const auto phase = api::str(pod, "status.phase");
-  return phase == "Succeeded" || phase == "Failed";
-}
-
 // Pods of the node's own network have no address of their own, and no policy reaches them.
-Pod read_pod(IpFamily family, const api::Object& object, const std::string& node) {
-  const api::Json& json = object.json();
+Pod read_pod(IpFamily family, api::corev1::Pod pod, const std::string& node) {
+  const auto spec = pod.spec();
   Pod out;
-  out.uid = object.uid();
-  out.labels = api::object(json, "metadata.labels");
-  out.local = api::str(json, "spec.nodeName") == node;
-  for (const auto& container : api::list(json, "spec.containers")) read_ports(container, out.ports);
-  for (const auto& container : api::list(json, "spec.initContainers"))
-    if (api::str(container, "restartPolicy") == "Always") read_ports(container, out.ports);
-  if (api::flag(json, "spec.hostNetwork") || is_finished(json)) return out;
-  std::vector<std::string> addresses{std::string(api::str(json, "status.podIP"))};
-  for (const auto& each : api::list(json, "status.podIPs")) addresses.emplace_back(api::str(each, "ip"));
+  out.uid = pod.metadata().uid();
+  out.labels = api::to_json_object(pod.metadata().labels());
+  out.local = spec.node_name() == node;
+  for (const auto container : spec.containers()) read_ports(container, out.ports);
+  for (const auto container : spec.init_containers())
+    if (api::is_sidecar(container)) read_ports(container, out.ports);
+  if (spec.host_network() || api::has_ended(pod)) return out;
+  std::vector<std::string> addresses{std::string(pod.status().pod_ip())};
+  for (const auto each : pod.status().pod_ips()) addresses.emplace_back(each.ip());
   out.address = address_of(family, addresses);
   return out;
 }
@@ -173,7 +169,7 @@ void NetworkPoliciesImpl::see_pod(const api::Object& before, const api::Object& 
     Pod pod = read_pod(filter.family(), after, node_name_);
     // admit() knew it before the API did.
     if (const Pod* known = filter.pod(after.key());
-        known != nullptr && known->uid == pod.uid && !pod.address && !is_finished(after.json()))
+        known != nullptr && known->uid == pod.uid && !pod.address && !api::has_ended(after))
       pod.address = known->address;
     filter.put_pod(after.key(), std::move(pod));
   }
@@ -182,7 +178,8 @@ void NetworkPoliciesImpl::see_pod(const api::Object& before, const api::Object& 
 
 void NetworkPoliciesImpl::see_namespace(const api::Object& before, const api::Object& after) {
   for (Filter& filter : filters_)
-    after ? filter.put_namespace(std::string(after.name()), api::object(after.json(), "metadata.labels"))
+    after ? filter.put_namespace(std::string(after.name()),
+                                 api::to_json_object(api::corev1::Namespace(after).metadata().labels()))
           : filter.remove_namespace(std::string(before.name()));
   touch();
 }

@@ -5,14 +5,18 @@
 #include <algorithm>
 #include <set>
 
+#include "mk/api/views/networkingv1.h"
+
 namespace mk::networkpolicy {
 namespace {
+
+namespace networkingv1 = api::networkingv1;
 
 constexpr std::size_t kExceptionsPerRule = 16, kPeersMax = 4096, kPairsMax = 16384, kPodSetsMax = 512;
 
 // The API server lets no malformed selector in; should one be there, it selects nothing.
-api::LabelSelector selector_of(const api::Json* json) {
-  auto read = api::LabelSelector::from_json(json);
+api::LabelSelector selector_of(api::metav1::LabelSelector selector) {
+  auto read = api::LabelSelector::from_view(selector);
   return read.ok() ? std::move(*read) : api::LabelSelector::nothing();
 }
 
@@ -29,50 +33,46 @@ void add_range(const IpRange& range, const std::vector<IpRange>& except, std::ve
   for (const std::uint64_t half : {0U, 1U}) add_range(range.piece(half, range.prefix + 1), peer.except, out);
 }
 
-void add_block(const api::Json& block, std::vector<Peer>& out) {
-  const auto range = IpRange::parse(api::str(block, "cidr"));
+void add_block(networkingv1::IPBlock block, std::vector<Peer>& out) {
+  const auto range = IpRange::parse(block.cidr());
   std::set<IpRange> except;
-  for (const auto& text : api::strings(block, "except"))
+  for (const auto text : block.except())
     if (const auto each = IpRange::parse(text)) except.insert(each->network());
   if (range) add_range(*range, {except.begin(), except.end()}, out);
 }
 
-Peer read_pod_peer(const api::Json& peer, const std::string& ns) {
+Peer read_pod_peer(networkingv1::NetworkPolicyPeer peer, const std::string& ns) {
   PodSelector out;
-  const auto* namespaces = api::find(peer, "namespaceSelector");
-  const auto* pods = api::find(peer, "podSelector");
-  if (namespaces == nullptr) out.ns = ns;
-  if (namespaces != nullptr) out.namespaces = selector_of(namespaces);
-  if (pods != nullptr) out.pods = selector_of(pods);  // absent: all of those namespaces
+  if (const auto namespaces = peer.namespace_selector())
+    out.namespaces = selector_of(namespaces);
+  else
+    out.ns = ns;
+  if (const auto pods = peer.pod_selector()) out.pods = selector_of(pods);  // absent: all of those namespaces
   return Peer{std::move(out), {}, {}};
 }
 
-Port read_port(const api::Json& port) {
+Port read_port(networkingv1::NetworkPolicyPort port) {
   Port out;
-  out.protocol = protocol_number(api::str(port, "protocol"));
-  out.name = api::str(port, "port");
-  out.first = static_cast<int>(api::num(port, "port"));
-  out.last = static_cast<int>(api::num(port, "endPort", out.first));
+  out.protocol = protocol_number(port.protocol());
+  out.name = port.port().string();
+  out.first = static_cast<int>(port.port().integer().value_or(0));
+  out.last = static_cast<int>(port.end_port().value_or(out.first));
   if (out.name.empty() && out.first == 0) out.last = 65535;  // the whole protocol
   return out;
 }
 
-std::vector<Rule> read_rules(const api::JsonArray& rules, const char* peers, const std::string& ns) {
-  std::vector<Rule> out;
-  for (const auto& json : rules) {
-    Rule rule;
-    const auto& others = api::list(json, peers);
-    rule.anybody = others.empty();
-    for (const auto& other : others) {
-      if (const auto* block = api::find(other, "ipBlock")) {
-        add_block(*block, rule.peers);
-      } else {
-        rule.peers.push_back(read_pod_peer(other, ns));
-      }
+Rule read_rule(api::List<networkingv1::NetworkPolicyPeer> peers,
+               api::List<networkingv1::NetworkPolicyPort> ports, const std::string& ns) {
+  Rule out;
+  out.anybody = peers.empty();
+  for (const auto peer : peers) {
+    if (const auto block = peer.ip_block()) {
+      add_block(block, out.peers);
+    } else {
+      out.peers.push_back(read_pod_peer(peer, ns));
     }
-    for (const auto& port : api::list(json, "ports")) rule.ports.push_back(read_port(port));
-    out.push_back(std::move(rule));
   }
+  for (const auto port : ports) out.ports.push_back(read_port(port));
   return out;
 }
 
@@ -118,27 +118,28 @@ std::string Peer::str() const {
   return pods ? pods->str() : range.str() + " except " + ranges_text(except);
 }
 
-int protocol_number(std::string_view name) {
-  if (name == "UDP") return IPPROTO_UDP;
-  return name == "SCTP" ? IPPROTO_SCTP : IPPROTO_TCP;
+int protocol_number(api::Enum<api::corev1::Protocol> protocol) {
+  if (protocol == api::corev1::Protocol::kUdp) return IPPROTO_UDP;
+  return protocol == api::corev1::Protocol::kSctp ? IPPROTO_SCTP : IPPROTO_TCP;
 }
 
 Policy read_closed_policy(const api::Object& object) {
-  const api::Json& json = object.json();
+  const auto spec = networkingv1::NetworkPolicy(object).spec();
   Policy out;
-  if (const auto* pods = api::find(json, "spec.podSelector")) out.pods = selector_of(pods);
-  for (const auto& type : api::strings(json, "spec.policyTypes")) {
-    if (type == "Ingress") out.ingress.emplace();
-    if (type == "Egress") out.egress.emplace();
-  }
+  if (const auto pods = spec.pod_selector()) out.pods = selector_of(pods);
+  if (spec.policy_types().contains(networkingv1::PolicyType::kIngress)) out.ingress.emplace();
+  if (spec.policy_types().contains(networkingv1::PolicyType::kEgress)) out.egress.emplace();
   return out;
 }
 
 Result<Policy> read_policy(const api::Object& object) {
   Policy out = read_closed_policy(object);
+  const auto spec = networkingv1::NetworkPolicy(object).spec();
   const std::string ns(object.ns());
-  if (out.ingress) out.ingress = read_rules(api::list(object.json(), "spec.ingress"), "from", ns);
-  if (out.egress) out.egress = read_rules(api::list(object.json(), "spec.egress"), "to", ns);
+  if (out.ingress)
+    for (const auto rule : spec.ingress()) out.ingress->push_back(read_rule(rule.from(), rule.ports(), ns));
+  if (out.egress)
+    for (const auto rule : spec.egress()) out.egress->push_back(read_rule(rule.to(), rule.ports(), ns));
   MK_TRY(check_size(out));
   return out;
 }

@@ -6,6 +6,7 @@
 
 #include "mk/api/object.h"
 #include "mk/api/selector.h"
+#include "mk/api/views/corev1.h"
 #include "mk/base/ip.h"
 #include "mk/base/result.h"
 
@@ -51,6 +52,6 @@ Result<Policy> read_policy(const api::Object& object);
 // Isolates the same pods in the same directions, and allows nothing.
 Policy read_closed_policy(const api::Object& object);
 
-int protocol_number(std::string_view name);  // "": TCP
+int protocol_number(api::Enum<api::corev1::Protocol> protocol);  // empty: TCP
 
 }  // namespace mk::networkpolicy

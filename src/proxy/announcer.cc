@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
-#include "mk/api/conditions.h"
+#include "mk/api/pods.h"
 #include "mk/api/resource.h"
 #include "mk/base/hash.h"
 #include "mk/base/log.h"
@@ -20,9 +20,11 @@ int turn_of(const std::string& node, const IpAddress& address, const std::vector
   std::vector<std::tuple<bool, bool, std::uint64_t, std::string>> order;
   order.reserve(nodes.size());
   const std::uint64_t seed = hash64(address.bytes(), 0);
-  for (const auto& each : nodes)
-    order.emplace_back(!api::condition_holds(each.json(), "Ready"),
-                       api::flag(each.json(), "spec.unschedulable"), hash64(each.name(), seed), each.name());
+  for (const api::corev1::Node each : nodes) {
+    const auto name = each.metadata().name();
+    order.emplace_back(!api::is_true(each.status().conditions(), api::corev1::NodeConditionType::kReady),
+                       each.spec().unschedulable(), hash64(name, seed), name);
+  }
   std::sort(order.begin(), order.end());
   const auto found =
       std::find_if(order.begin(), order.end(), [&](const auto& each) { return std::get<3>(each) == node; });
@@ -43,7 +45,7 @@ Announcer::Announcer(rt::Loop& loop, rt::Clock& clock, rt::Random& random, clien
 void Announcer::see(const api::Key& key, const api::Object& service, const api::Objects& slices) {
   std::vector<IpAddress> addresses;
   if (service)
-    for (const auto& text : api::pool_addresses(service.json()))
+    for (const auto& text : api::pool_addresses(service))
       if (const auto address = IpAddress::parse(text); address && address->names_one_machine())
         addresses.push_back(*address);
   if (addresses.empty())

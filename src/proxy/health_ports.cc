@@ -3,6 +3,7 @@
 #include <set>
 
 #include "mk/api/json.h"
+#include "mk/api/views/corev1.h"
 #include "mk/base/log.h"
 
 namespace mk::proxy {
@@ -10,11 +11,11 @@ namespace {
 
 constexpr Log kLog("proxy");
 
-int port_of(const api::Object& service) {
-  if (!service || api::str(service.json(), "spec.type") != "LoadBalancer" ||
-      api::str(service.json(), "spec.externalTrafficPolicy") != "Local")
-    return 0;
-  return static_cast<int>(api::num(service.json(), "spec.healthCheckNodePort"));
+int port_of(api::corev1::Service service) {
+  const auto spec = service.spec();
+  const bool has_port = spec.type() == api::corev1::ServiceType::kLoadBalancer &&
+                        spec.external_traffic_policy() == api::corev1::ServiceExternalTrafficPolicy::kLocal;
+  return has_port ? static_cast<int>(spec.health_check_node_port()) : 0;
 }
 
 std::size_t ready_here(const std::vector<ServicePort>& ports) {

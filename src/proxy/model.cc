@@ -6,11 +6,16 @@
 #include <tuple>
 
 #include "mk/api/load_balancers.h"
+#include "mk/api/views/corev1.h"
+#include "mk/api/views/discoveryv1.h"
 #include "mk/base/strings.h"
 
 namespace mk::proxy {
 
 namespace {
+
+namespace corev1 = api::corev1;
+namespace discoveryv1 = api::discoveryv1;
 
 // "10.0.0.0/8"; whatever else an old object may hold must not reach the rules.
 bool is_range_of(IpFamily family, std::string_view text) {
@@ -18,57 +23,55 @@ bool is_range_of(IpFamily family, std::string_view text) {
   return range && range->family() == family;
 }
 
-std::string_view text_of(const api::Json& json) {
-  if (!json.is_string()) return {};
-  return {json.get_string().data(), json.get_string().size()};
-}
-
-std::vector<std::string> strings(IpFamily family, const api::JsonArray& list,
-                                 bool (*accept)(IpFamily, std::string_view)) {
+template <class Texts>
+std::vector<std::string> accepted(IpFamily family, const Texts& list,
+                                  bool (*accept)(IpFamily, std::string_view)) {
   std::vector<std::string> out;
-  for (const auto& item : list)
-    if (const auto text = trim(text_of(item)); accept(family, text)) out.emplace_back(text);
+  for (const std::string_view item : list)
+    if (const auto text = trim(item); accept(family, text)) out.emplace_back(text);
   return out;
 }
 
-std::string cluster_ip_of(IpFamily family, const api::Json& service) {
-  const auto first = api::str(service, "spec.clusterIP");
-  if (is_of(family, first)) return std::string(first);
-  const auto all = strings(family, api::list(service, "spec.clusterIPs"), is_of);
+std::string cluster_ip_of(IpFamily family, corev1::ServiceSpec spec) {
+  if (is_of(family, spec.cluster_ip())) return std::string(spec.cluster_ip());
+  const auto all = accepted(family, spec.cluster_ips(), is_of);
   return all.empty() ? "" : all[0];
 }
 
 // Addresses with ipMode Proxy lead to a load balancer that speaks for itself.
-std::vector<std::string> load_balancer_ips(IpFamily family, const api::Json& service) {
+std::vector<std::string> load_balancer_ips(IpFamily family, const api::Object& service) {
+  const corev1::Service view(service);
   std::vector<std::string> out;
-  if (api::str(service, "spec.type") != "LoadBalancer") return out;
-  for (const auto& ingress : api::list(service, "status.loadBalancer.ingress")) {
-    const auto ip = api::str(ingress, "ip");
-    if (is_of(family, ip) && api::str(ingress, "ipMode") != "Proxy") out.emplace_back(ip);
-  }
+  if (view.spec().type() != corev1::ServiceType::kLoadBalancer) return out;
+  for (const auto ingress : view.status().load_balancer().ingress())
+    if (is_of(family, ingress.ip()) && ingress.ip_mode() != corev1::LoadBalancerIPMode::kProxy)
+      out.emplace_back(ingress.ip());
   for (auto& ip : api::internal_addresses(service))
     if (is_of(family, ip)) out.push_back(std::move(ip));
   return out;
 }
 
-// The older form of spec.loadBalancerSourceRanges: an annotation with CIDRs between commas.
-api::JsonArray annotated_source_ranges(const api::Object& service) {
-  api::JsonArray ranges;
-  const auto text = trim(service.annotation("service.beta.kubernetes.io/load-balancer-source-ranges"));
-  if (text.empty()) return ranges;
-  for (const auto range : split(text, ',')) ranges.emplace_back(range);
-  return ranges;
+// The older form of spec.loadBalancerSourceRanges is an annotation with CIDRs between commas.
+std::vector<std::string_view> given_source_ranges(corev1::Service service) {
+  if (const auto list = service.spec().load_balancer_source_ranges(); !list.empty())
+    return {list.begin(), list.end()};
+  const auto text =
+      trim(service.metadata().annotations()["service.beta.kubernetes.io/load-balancer-source-ranges"]);
+  return text.empty() ? std::vector<std::string_view>() : split(text, ',');
 }
 
 // A range list that holds none of the family lets nobody in, which is not the same as an absent one.
-std::vector<std::string> source_ranges(IpFamily family, const api::Object& service) {
-  auto list = api::list(service.json(), "spec.loadBalancerSourceRanges");
-  if (list.empty()) list = annotated_source_ranges(service);
+std::vector<std::string> source_ranges(IpFamily family, corev1::Service service) {
+  const auto list = given_source_ranges(service);
   const std::string any = words_of(family).any;
-  auto ranges = strings(family, list, is_range_of);
+  auto ranges = accepted(family, list, is_range_of);
   if (!list.empty() && ranges.empty()) ranges.push_back(any + "/" + std::to_string(words_of(family).bits));
   if (std::find(ranges.begin(), ranges.end(), any + "/0") != ranges.end()) ranges.clear();
   return ranges;
+}
+
+std::string protocol_name(api::Enum<corev1::Protocol> protocol) {
+  return to_lower(protocol.value_or(corev1::Protocol::kTcp).text());
 }
 
 // Names become part of rules, so none may hold what iptables-restore reads as more than a word.
@@ -78,22 +81,23 @@ bool is_plain(std::string_view name) {
   });
 }
 
-Hint read_hint(const api::JsonArray& hints, const std::string& own) {
-  for (const api::Json& hint : hints)
-    if (api::str(hint, "name") == own) return Hint::kHere;
+template <class Place>
+Hint read_hint(api::List<Place> hints, const std::string& own) {
+  for (const Place hint : hints)
+    if (hint.name() == own) return Hint::kHere;
   return hints.empty() ? Hint::kNone : Hint::kElsewhere;
 }
 
-Endpoint read_endpoint(const api::Json& json, std::string_view ip, int port, const Locality& here) {
+Endpoint read_endpoint(discoveryv1::Endpoint given, std::string_view ip, int port, const Locality& here) {
   Endpoint endpoint;
   endpoint.ip = ip;
   endpoint.port = port;
-  endpoint.ready = api::flag(json, "conditions.ready", true);
-  endpoint.serving = api::flag(json, "conditions.serving", true);
-  endpoint.terminating = api::flag(json, "conditions.terminating", false);
-  endpoint.local = !here.node_name.empty() && api::str(json, "nodeName") == here.node_name;
-  endpoint.node_hint = read_hint(api::list(json, "hints.forNodes"), here.node_name);
-  endpoint.zone_hint = read_hint(api::list(json, "hints.forZones"), here.zone);
+  endpoint.ready = given.conditions().ready().value_or(true);
+  endpoint.serving = given.conditions().serving().value_or(true);
+  endpoint.terminating = given.conditions().terminating().is_true();
+  endpoint.local = !here.node_name.empty() && given.node_name() == here.node_name;
+  endpoint.node_hint = read_hint(given.hints().for_nodes(), here.node_name);
+  endpoint.zone_hint = read_hint(given.hints().for_zones(), here.zone);
   return endpoint;
 }
 
@@ -108,18 +112,18 @@ std::vector<Endpoint> read_endpoints(IpFamily family, const std::vector<api::Obj
                                      std::string_view port_name, const std::string& protocol,
                                      const Locality& here) {
   std::map<std::string, Endpoint> found;
-  for (const auto& slice : slices) {
-    const auto& json = slice.json();
-    if (api::str(json, "addressType", "IPv4") != words_of(family).name) continue;
-    for (const auto& port : api::list(json, "ports")) {
-      const auto number = api::num(port, "port");
-      if (api::str(port, "name") != port_name || to_lower(api::str(port, "protocol", "TCP")) != protocol)
-        continue;
+  for (const discoveryv1::EndpointSlice slice : slices) {
+    if (const auto type = slice.address_type();
+        (type.empty() ? "IPv4" : type.text()) != words_of(family).name)
+      continue;
+    for (const auto port : slice.ports()) {
+      const auto number = port.port().value_or(0);
+      if (port.name() != port_name || protocol_name(port.protocol()) != protocol) continue;
       if (number < 1 || number > 65535) continue;
-      for (const auto& endpoint : api::list(json, "endpoints")) {
-        const auto& addresses = api::list(endpoint, "addresses");
-        if (addresses.empty() || !is_of(family, text_of(addresses[0]))) continue;  // the others mean nothing
-        merge(found, read_endpoint(endpoint, text_of(addresses[0]), static_cast<int>(number), here));
+      for (const auto endpoint : slice.endpoints()) {
+        const auto address = endpoint.addresses().front();  // the others mean nothing
+        if (!is_of(family, address)) continue;
+        merge(found, read_endpoint(endpoint, address, static_cast<int>(number), here));
       }
     }
   }
@@ -129,18 +133,18 @@ std::vector<Endpoint> read_endpoints(IpFamily family, const std::vector<api::Obj
 }
 
 ServicePort read_common(IpFamily family, const api::Object& service) {
-  const auto& json = service.json();
+  const auto spec = corev1::Service(service).spec();
   ServicePort port;
-  port.cluster_ip = cluster_ip_of(family, json);
-  port.external_ips = strings(family, api::list(json, "spec.externalIPs"), is_of);
-  port.load_balancer_ips = load_balancer_ips(family, json);
-  for (auto& address : api::pool_addresses(json))
+  port.cluster_ip = cluster_ip_of(family, spec);
+  port.external_ips = accepted(family, spec.external_ips(), is_of);
+  port.load_balancer_ips = load_balancer_ips(family, service);
+  for (auto& address : api::pool_addresses(service))
     if (is_of(family, address)) port.pool_ips.push_back(std::move(address));
   port.source_ranges = source_ranges(family, service);
-  port.internal_local = api::str(json, "spec.internalTrafficPolicy") == "Local";
-  port.external_local = api::str(json, "spec.externalTrafficPolicy") == "Local";
-  if (api::str(json, "spec.sessionAffinity") == "ClientIP") {
-    const auto seconds = api::num(json, "spec.sessionAffinityConfig.clientIP.timeoutSeconds", 10800);
+  port.internal_local = spec.internal_traffic_policy() == corev1::ServiceInternalTrafficPolicy::kLocal;
+  port.external_local = spec.external_traffic_policy() == corev1::ServiceExternalTrafficPolicy::kLocal;
+  if (spec.session_affinity() == corev1::ServiceAffinity::kClientIp) {
+    const auto seconds = spec.session_affinity_config().client_ip().timeout_seconds().value_or(10800);
     port.affinity_seconds = static_cast<int>(std::clamp<std::int64_t>(seconds, 1, 86400));
   }
   return port;
@@ -152,17 +156,18 @@ std::vector<ServicePort> read_service(IpFamily family, const api::Object& servic
                                       const std::vector<api::Object>& slices, const Locality& here,
                                       bool* is_cut) {
   std::vector<ServicePort> ports;
-  if (!service || api::str(service.json(), "spec.type") == "ExternalName") return ports;
+  const auto spec = corev1::Service(service).spec();
+  if (!service || spec.type() == corev1::ServiceType::kExternalName) return ports;
   const ServicePort common = read_common(family, service);
   if (common.cluster_ip.empty()) return ports;
   std::size_t entries = 0;
-  for (const auto& item : api::list(service.json(), "spec.ports")) {
+  for (const auto item : spec.ports()) {
     ServicePort port = common;
-    const auto name = api::str(item, "name");
+    const auto name = item.name();
     port.name = service.key().str() + (name.empty() ? "" : ":" + std::string(name));
-    port.protocol = to_lower(api::str(item, "protocol", "TCP"));
-    port.port = static_cast<int>(api::num(item, "port"));
-    port.node_port = static_cast<int>(api::num(item, "nodePort"));
+    port.protocol = protocol_name(item.protocol());
+    port.port = static_cast<int>(item.port());
+    port.node_port = static_cast<int>(item.node_port());
     if (!is_plain(port.name)) continue;
     if (port.port < 1 || port.port > 65535 || port.node_port < 0 || port.node_port > 65535) continue;
     if (port.protocol != "tcp" && port.protocol != "udp" && port.protocol != "sctp") continue;

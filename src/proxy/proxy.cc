@@ -8,6 +8,7 @@
 #include "health_ports.h"
 #include "kernel_settings.h"
 #include "mk/api/endpoints.h"
+#include "mk/api/views/corev1.h"
 #include "mk/base/fault.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
@@ -260,14 +261,13 @@ void ProxyImpl::rebuild(const api::Key& name) {
     rules->put(key, std::move(ports));
   }
   const api::Object service = services_.get(name);
-  const auto health_port =
-      service ? static_cast<int>(api::num(service.json(), "spec.healthCheckNodePort")) : 0;
+  const auto health_port = static_cast<int>(api::corev1::Service(service).spec().health_check_node_port());
   const bool takes_port = health_port != 0 && reservations_.has_port(health_port);
   if (takes_port)
     report(service,
            "healthCheckNodePort " + std::to_string(health_port) + " is not served: the port is reserved");
   health_ports_.update(name, takes_port ? api::Object() : service, shown);
-  const auto pooled = service ? api::pool_addresses(service.json()) : std::vector<std::string>();
+  const auto pooled = service ? api::pool_addresses(service) : std::vector<std::string>();
   const bool takes_address = std::any_of(
       pooled.begin(), pooled.end(), [this](const std::string& ip) { return reservations_.is_server(ip); });
   if (takes_address)

@@ -7,6 +7,8 @@
 #include "mk/api/endpoints.h"
 #include "mk/api/nodes.h"
 #include "mk/api/overlay_ports.h"
+#include "mk/api/views/corev1.h"
+#include "mk/api/views/discoveryv1.h"
 
 namespace mk::proxy {
 namespace {
@@ -35,16 +37,16 @@ Reservations::Reservations(const ProxyOptions& options, const api::Object& api_s
   // An agent's Node is not consulted: an agent could reserve any address and port by reporting them.
   for (const api::Object& node : servers) {
     uses_wireguard_ |= api::requires_wireguard(node);
-    add_servers(api::node_addresses(node.json(), "InternalIP"));
-    add_servers(api::node_addresses(node.json(), "ExternalIP"));
-    kubelet_ports_.insert(static_cast<int>(
-        api::num(node.json(), "status.daemonEndpoints.kubeletEndpoint.Port", kDefaultKubeletPort)));
+    add_servers(api::node_addresses(node, "InternalIP"));
+    add_servers(api::node_addresses(node, "ExternalIP"));
+    if (const auto port = api::corev1::Node(node).status().daemon_endpoints().kubelet_endpoint().port();
+        port != 0)
+      kubelet_ports_.insert(static_cast<int>(port));
   }
   if (!api_slice) return;
-  for (const auto& endpoint : api::list(api_slice.json(), "endpoints"))
-    add_servers(api::strings(endpoint, "addresses"));
-  for (const auto& port : api::list(api_slice.json(), "ports"))
-    server_ports_.insert(static_cast<int>(api::num(port, "port")));
+  const api::discoveryv1::EndpointSlice slice(api_slice);
+  for (const auto endpoint : slice.endpoints()) add_servers(api::to_strings(endpoint.addresses()));
+  for (const auto port : slice.ports()) server_ports_.insert(static_cast<int>(port.port().value_or(0)));
   for (const int port : api::peer_ports(api_slice)) server_ports_.insert(port);
 }
 
