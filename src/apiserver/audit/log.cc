@@ -7,6 +7,7 @@ namespace {
 
 constexpr Log kLog("audit");
 constexpr std::size_t kWaitingMax = 8 << 20;  // bytes
+constexpr auto kDiskWaitMax = std::chrono::seconds(10);
 
 }  // namespace
 
@@ -14,7 +15,7 @@ AuditLog::AuditLog(std::shared_ptr<AuditLogFile> file, rt::Executor executor, rt
     : file_(std::move(file)), clock_(clock), pool_(1), group_(std::move(executor)) {}
 
 void AuditLog::write(std::string line) {
-  if (stopped_) return;
+  if (stopped_ || hung_) return;
   waiting_.append(line);
   if (busy_) return;
   busy_ = true;
@@ -27,6 +28,7 @@ rt::Task<> AuditLog::flush() {
     auto work = [file = file_, lines, now = clock_.now()] { return file->append(*lines, now); };
     const Result<void> done = co_await pool_.run(std::move(work));
     if (!done.ok()) kLog.error("cannot write audit events, some are lost", "error", done.error().message());
+    if (std::exchange(hung_, false)) kLog.info("the audit log takes events again");
     written_.notify_all();
   }
   busy_ = false;
@@ -34,7 +36,16 @@ rt::Task<> AuditLog::flush() {
 }
 
 rt::Task<> AuditLog::room() {
-  while (waiting_.size() > kWaitingMax) co_await written_.wait();
+  const rt::MonoTime deadline = clock_.mono() + kDiskWaitMax;
+  while (waiting_.size() > kWaitingMax && !hung_) {
+    if (clock_.mono() >= deadline) {
+      kLog.error("the disk of the audit log hangs; events are lost until it recovers");
+      hung_ = true;
+      written_.notify_all();
+      break;
+    }
+    co_await rt::race(written_.wait(), clock_.sleep_until(deadline));
+  }
 }
 
 rt::Task<> AuditLog::stop() {

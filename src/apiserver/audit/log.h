@@ -16,7 +16,8 @@ class AuditLog {
   AuditLog(std::shared_ptr<AuditLogFile> file, rt::Executor executor, rt::Clock& clock);
 
   void write(std::string line);
-  // Waits while a slow disk is far behind: requests become slower, and no event is lost.
+  // Waits while a slow disk is far behind: requests become slower, and no event is lost. After ten
+  // seconds the disk counts as hung, and events are dropped until it recovers.
   rt::Task<> room();
   // Once everything is written.
   rt::Task<> stop();
@@ -30,7 +31,7 @@ class AuditLog {
   rt::Group group_;
   rt::Event written_;
   std::string waiting_;
-  bool busy_ = false, stopped_ = false;
+  bool busy_ = false, stopped_ = false, hung_ = false;
 };
 
 }  // namespace mk::apiserver

@@ -19,6 +19,16 @@ TEST_CASE("a write that no quorum stores ends with a timeout, and so does one th
   CHECK(cluster.state(2).starts_with("a=1@"));
 }
 
+TEST_CASE("a write on a single server whose disk hangs ends with a timeout") {
+  Cluster cluster(1);
+  cluster.lead(1);
+  cluster.hold = true;
+  const auto write = cluster.begin(cluster.write(1, Cluster::put("a", "1", 0)));
+  cluster.pass(std::chrono::seconds(61), std::chrono::seconds(1));
+  REQUIRE(write->result);
+  CHECK(write->result->error().is(Reason::kTimeout));
+}
+
 TEST_CASE("a read fails on a follower that gets no entries") {
   Cluster cluster(3);
   cluster.lead(1);

@@ -13,7 +13,8 @@ using store::Operation;
 using store::Revision;
 
 constexpr auto kRetryDelay = std::chrono::milliseconds(20);  // before another try
-// Followers may answer heartbeats and store nothing. The limit is kube-apiserver's for a request.
+// A disk may hang, and followers may answer heartbeats and store nothing.
+// The limit is kube-apiserver's for a request.
 constexpr auto kQuorumWaitMax = std::chrono::seconds(60);
 // Bytes that may wait for the database before writers do.
 constexpr std::size_t kBacklogMax = 32 << 20;
@@ -54,13 +55,14 @@ rt::Task<Front::MaybeRevision> Front::commit_here(const std::vector<Operation>& 
   }
   const auto ticket = verdict.ticket;
   const rt::MonoTime deadline = doors_.clock.mono() + kQuorumWaitMax;
-  while (ticket->end == Pipeline::End::kOpen && sole_voter_) co_await ticket->ended.wait();
   while (ticket->end == Pipeline::End::kOpen && doors_.clock.mono() < deadline)
     co_await rt::race(ticket->ended.wait(), doors_.clock.sleep_until(deadline));
   switch (ticket->end) {
     case Pipeline::End::kOpen:
-      co_return MaybeRevision(Error(
-          Reason::kTimeout, "no quorum of servers has stored this write in time; it may still be stored"));
+      co_return MaybeRevision(
+          Error(Reason::kTimeout,
+                sole_voter_ ? "the disk has not stored this write in time; it may still be stored"
+                            : "no quorum of servers has stored this write in time; it may still be stored"));
     case Pipeline::End::kDone:
       co_return MaybeRevision(ticket->last);
     case Pipeline::End::kFailed:
