@@ -76,9 +76,7 @@ const PeerStatus* better_reset_source(const PeerStatus& own, const std::vector<P
   };
   const PeerStatus* best = &own;
   for (const PeerStatus& each : others)
-    if (each.cluster == own.cluster && !is_witness(each.self.id) && !is_witness(each.self.id) &&
-        rank(each) > rank(*best))
-      best = &each;
+    if (each.cluster == own.cluster && !is_witness(each.self.id) && rank(each) > rank(*best)) best = &each;
   return best == &own ? nullptr : best;
 }
 
