@@ -21,7 +21,7 @@ if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64")
 elseif(CMAKE_SYSTEM_PROCESSOR MATCHES "aarch64")
   list(APPEND flags -fstack-clash-protection -mbranch-protection=pac-ret)
 endif()
-add_compile_options(${flags} "$<$<COMPILE_LANGUAGE:CXX>:SHELL:-include ${CMAKE_CURRENT_LIST_DIR}/brief_assertions.h>")
+add_compile_options(${flags})
 add_link_options(-Wl,-z,relro,-z,now,-z,noexecstack)
 if(NOT MK_STATIC)
   add_link_options($<$<LINK_LANGUAGE:CXX>:-pie>)  # not the static supervisor

@@ -1,4 +1,4 @@
-# mk_room(<name> FLOOR <n> USES <rooms...> [LINK <external libraries...>] [SMALL | SMALL_PATHS <regex>] [VIEWS_ONLY])
+# mk_room(<name> FLOOR <n> USES <rooms...> [LINK <external libraries...>] [SMALL] [VIEWS_ONLY])
 #
 # A room is one static library, one namespace mk::<name>, its doors in include/mk/<name>/ and its insides in
 # src/<name>/. What this function enforces, so that the floors of the house cannot rot:
@@ -7,8 +7,7 @@
 #   - USES must name rooms of strictly lower floors, so there are no cycles and wings never meet;
 #   - <room>_linktest links the whole archive against the declared rooms alone: a smuggled forward
 #     declaration is "undefined reference".
-# SMALL: the module holds commands, start-up or rare maintenance, and serves no requests, so a release optimizes it for size.
-# SMALL_PATHS: the same for those of its files whose path below src/ begins like the expression.
+# SMALL: the module holds commands that a running server does not use, so a release optimizes it for size.
 # VIEWS_ONLY: the module reads and edits objects through generated views, and a function that takes a path is a compile error.
 # *_test.cc beside the code become <room>_test. *_main.cc are programs and belong to their own CMakeLists.
 # *_fuzz.cc (test/fuzz/target.h) are part of <room>_test, where they run over their corpus; with -DMK_FUZZ=ON (clang)
@@ -24,7 +23,7 @@ if(CMAKE_BUILD_TYPE STREQUAL Release AND CMAKE_CXX_COMPILER_ID MATCHES Clang)
 endif()
 
 function(mk_room name)
-  cmake_parse_arguments(ROOM "SMALL;VIEWS_ONLY" "FLOOR;SMALL_PATHS" "USES;LINK" ${ARGN})
+  cmake_parse_arguments(ROOM "SMALL;VIEWS_ONLY" "FLOOR" "USES;LINK" ${ARGN})
   set(target mk_${name})
   set(dir ${CMAKE_CURRENT_SOURCE_DIR})
 

@@ -35,13 +35,6 @@ if(CMAKE_CXX_COMPILER_ID MATCHES Clang)
   add_compile_options("$<$<AND:$<CONFIG:Release>,$<COMPILE_LANGUAGE:CXX>>:-fno-sized-deallocation>")
   # Asio inlines a cache of two frames into every coroutine. malloc's own per-thread cache does the same job.
   add_compile_definitions($<$<CONFIG:Release>:BOOST_ASIO_DISABLE_AWAITABLE_FRAME_RECYCLING>)
-  # These call memcpy or malloc anyway, and their inlined copies would be a tenth of the code: the constructors and the move
-  # assignment of std::string, and fmt::vformat.
-  set(string _ZNSt7__cxx1112basic_stringIcSt11char_traitsIcESaIcEE)
-  foreach(function ${string}C2ERKS4_ ${string}C2EOS4_ ${string}C2EPKcmRKS3_ ${string}aSEOS4_
-      _ZN3fmt3v107vformatB5cxx11ENS0_17basic_string_viewIcEENS0_17basic_format_argsINS0_20basic_format_contextINS0_8appenderEcEEEE)
-    add_compile_options("$<$<AND:$<CONFIG:Release>,$<COMPILE_LANGUAGE:CXX>>:SHELL:-mllvm -force-attribute=${function}:noinline>")
-  endforeach()
   # Equal functions once (only where nobody compares their addresses): 4 % of the binary, which is memory too. lld.
   string(APPEND MK_RELEASE_LINK " -Wl,--icf=safe")
 endif()

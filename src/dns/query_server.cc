@@ -95,10 +95,7 @@ rt::Task<Result<void>> QueryServer::follow_updates(rt::AsyncFd channel) {
     if (!more.ok() || more->empty()) co_return ok();
     updates.append(*more);
     MK_CO_TRY(apply_updates(updates));
-    if (!next_zone_ && state_->is_synced && !std::exchange(is_settled, true)) {
-      return_unused_memory();
-      rt::release_startup_memory();
-    }
+    if (!next_zone_ && state_->is_synced && !std::exchange(is_settled, true)) return_unused_memory();
   }
 }
 

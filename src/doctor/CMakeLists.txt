@@ -1,1 +1,1 @@
-mk_room(doctor FLOOR 2 SMALL USES base rt api pki)
+mk_room(doctor FLOOR 2 USES base rt api pki)

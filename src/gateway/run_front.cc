@@ -102,7 +102,6 @@ class Answering {
   // or with kFailureMark and an error.
   rt::Task<> follow(rt::AsyncFd& tables) {
     std::string input;
-    bool starting = true;
     for (;;) {
       auto more = co_await tables.read_some(kPiece);
       if (!more.ok() || more->empty()) co_return;
@@ -127,7 +126,6 @@ class Answering {
           taken.ok() ? *taken : kFailureMark + replace_all(taken.error().message(), "\n", " ");
       if (!(co_await tables.write_all(reply + "\n")).ok()) co_return;
       return_unused_memory();  // reading a table takes ten times its size
-      if (std::exchange(starting, false)) rt::release_startup_memory();
     }
   }
 

@@ -5,7 +5,6 @@
 #include <linux/seccomp.h>
 #include <sched.h>
 #include <signal.h>
-#include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -18,10 +17,6 @@
 
 #include "mk/base/log.h"
 #include "syscall_filter.h"
-
-// Defined by the linker. The memory between them is never written.
-extern char program_begin asm("__executable_start");
-extern char program_end asm("etext");
 
 namespace mk::rt {
 namespace {
@@ -145,12 +140,6 @@ std::vector<std::string> sandbox_environment() {
     for (const std::string_view prefix : kPrefixes)
       if (std::string_view(*each).starts_with(prefix)) out.emplace_back(*each);
   return out;
-}
-
-void release_startup_memory() {
-  const auto page = static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
-  const auto size = static_cast<std::size_t>(&program_end - &program_begin);
-  ::madvise(&program_begin, size / page * page, MADV_DONTNEED);
 }
 
 }  // namespace mk::rt

@@ -40,9 +40,6 @@ Result<void> enter_sandbox(const Sandbox& sandbox);
 // The environment for such a process: the settings of the C library, OpenSSL and sanitizers, and no secrets.
 std::vector<std::string> sandbox_environment();
 
-// Returns the pages of the executable that only the start needed. Pages that are used again are mapped again.
-void release_startup_memory();
-
 // A function that runs in a sandbox and talks to its parent over a stream socket.
 struct SandboxedProgram {
   Sandbox sandbox;

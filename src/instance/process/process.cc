@@ -12,7 +12,6 @@
 #include "mk/instance/health_notes.h"
 #include "mk/rt/fd.h"
 #include "mk/rt/group.h"
-#include "mk/rt/sandbox.h"
 
 namespace mk::instance {
 namespace {
@@ -32,11 +31,10 @@ rt::Task<> exit_when_late(rt::Clock& clock, int exit_code) {
   std::_Exit(exit_code);
 }
 
-// A start needs more heap, and more of the executable, than what comes after it.
+// A start needs more heap than what comes after it.
 rt::Task<> release_memory_of_start(rt::Clock& clock) {
   co_await clock.sleep_for(std::chrono::seconds(5));
   return_unused_memory();
-  rt::release_startup_memory();
 }
 
 rt::Task<> start_and_wait(Process& process, Role& role, int& exit_code) {
