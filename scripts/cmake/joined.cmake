@@ -1,5 +1,5 @@
-# mk_join_sources(<result> <target> <sources...>): writes files that include several neighbours each, and leaves in
-# <result> what <target> is to be built from. Together they compile in a third of the time, as headers and templates
+# mk_join_sources(<result> <sources...>): writes files that include several neighbours each, and leaves in
+# <result> what a target is to be built from. Together they compile in a third of the time, as headers and templates
 # are compiled once for all of them. So what a file has for itself, in an unnamed namespace, needs another name than its
 # neighbours' things; names that nearly every file has are told apart by joined.h.
 #
@@ -53,7 +53,7 @@ function(mk_group_files result most)
   set(${result} ${names} PARENT_SCOPE)
 endfunction()
 
-function(mk_join_sources result target)
+function(mk_join_sources result)
   set(${result} ${ARGN} PARENT_SCOPE)
   if(NOT MK_JOIN)
     return()
@@ -69,7 +69,14 @@ function(mk_join_sources result target)
     list(APPEND others ${name})
   endforeach()
   set(${result} ${others} PARENT_SCOPE)
+endfunction()
 
+function(mk_sources_alone target)
+  if(NOT MK_JOIN)
+    return()
+  endif()
+  set(files ${ARGN})
+  list(FILTER files INCLUDE REGEX "\\.cc$")
   add_library(${target}_alone OBJECT EXCLUDE_FROM_ALL ${files})
   target_link_libraries(${target}_alone PRIVATE ${target} mk_warnings)
   target_include_directories(${target}_alone PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})

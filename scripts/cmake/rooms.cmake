@@ -1,4 +1,4 @@
-# mk_room(<name> FLOOR <n> USES <rooms...> [LINK <external libraries...>] [SMALL] [VIEWS_ONLY])
+# mk_room(<name> FLOOR <n> USES <rooms...> [LINK <external libraries...>] [SMALL] [VIEWS_ONLY [EXCEPT <files or folders...>]])
 #
 # A room is one static library, one namespace mk::<name>, its doors in include/mk/<name>/ and its insides in
 # src/<name>/. What this function enforces, so that the floors of the house cannot rot:
@@ -9,6 +9,7 @@
 #     declaration is "undefined reference".
 # SMALL: the module holds commands that a running server does not use, so a release optimizes it for size.
 # VIEWS_ONLY: the module reads and edits objects through generated views, and a function that takes a path is a compile error.
+# EXCEPT: the sources that read custom resources or formats outside the API, which have no views.
 # *_test.cc beside the code become <room>_test. *_main.cc are programs and belong to their own CMakeLists.
 # *_fuzz.cc (test/fuzz/target.h) are part of <room>_test, where they run over their corpus; with -DMK_FUZZ=ON (clang)
 # each is a libFuzzer program of the same name too, in target `fuzzers`.
@@ -23,7 +24,7 @@ if(CMAKE_BUILD_TYPE STREQUAL Release AND CMAKE_CXX_COMPILER_ID MATCHES Clang)
 endif()
 
 function(mk_room name)
-  cmake_parse_arguments(ROOM "SMALL;VIEWS_ONLY" "FLOOR" "USES;LINK" ${ARGN})
+  cmake_parse_arguments(ROOM "SMALL;VIEWS_ONLY" "FLOOR" "USES;LINK;EXCEPT" ${ARGN})
   set(target mk_${name})
   set(dir ${CMAKE_CURRENT_SOURCE_DIR})
 
@@ -37,8 +38,20 @@ function(mk_room name)
     set(sources "${CMAKE_BINARY_DIR}/linktest/empty_room.cc")
     file(WRITE ${sources} "")
   endif()
-  mk_join_sources(joined ${target} ${sources})
-  add_library(${target} STATIC ${joined} ${doors})
+  set(with_trees "")
+  foreach(exception ${ROOM_EXCEPT})
+    set(matching ${sources})
+    list(FILTER matching INCLUDE REGEX "/src/${name}/${exception}(/|$)")
+    if(NOT matching)
+      message(FATAL_ERROR "${name} has no source ${exception}")
+    endif()
+    list(APPEND with_trees ${matching})
+  endforeach()
+  list(REMOVE_ITEM sources ${with_trees} "")
+  mk_join_sources(joined ${sources})
+  mk_join_sources(joined_with_trees ${with_trees})
+  add_library(${target} STATIC ${joined} ${joined_with_trees} ${doors})
+  mk_sources_alone(${target} ${sources} ${with_trees})
   set_target_properties(${target} PROPERTIES MK_FLOOR ${ROOM_FLOOR} LINKER_LANGUAGE CXX)
   file(MAKE_DIRECTORY "${MK_ROOTS}/${name}/mk")
   if(NOT EXISTS "${MK_ROOTS}/${name}/mk/${name}")
@@ -61,7 +74,7 @@ function(mk_room name)
     target_compile_options(${target} PRIVATE "$<$<COMPILE_LANGUAGE:CXX>:${MK_SMALL_FLAGS}>")
   endif()
   if(ROOM_VIEWS_ONLY)
-    target_compile_definitions(${target} PRIVATE MK_VIEWS_ONLY)
+    set_property(SOURCE ${joined} APPEND PROPERTY COMPILE_DEFINITIONS MK_VIEWS_ONLY)
   endif()
   mk_link_test(${name})
   if(tests AND MK_TESTS)
