@@ -230,6 +230,11 @@ class Machine : public StateMachine {
     co_return co_await ask<std::vector<Change>>(std::move(read));
   }
 
+  void pause_compaction(bool paused) override {
+    compaction_paused_ = paused;
+    compact_next();
+  }
+
   rt::Task<Result<Applied>> applied() override {
     auto read = [](State& state) -> Result<Applied> { return state.table->applied(); };
     co_return co_await ask<Applied>(std::move(read));
@@ -307,12 +312,16 @@ class Machine : public StateMachine {
                     });
   }
 
-  // One step of a compaction at a time, so that reads and transitions get in between.
   void after_job() {
     report();
     for (const Hash& hash : state_->take_hashes())
       if (hashed_) hashed_(hash.index, hash.hash);
-    if (stepping_ || !state_->compacting || state_->failed) return;
+    compact_next();
+  }
+
+  // One step of a compaction at a time, so that reads and transitions get in between.
+  void compact_next() {
+    if (stepping_ || compaction_paused_ || !state_->compacting || state_->failed) return;
     stepping_ = true;
     worker_->submit([state = state_] { compact_step(*state); },
                     [this] {
@@ -330,7 +339,7 @@ class Machine : public StateMachine {
   const std::shared_ptr<State> state_;
   Failed failed_;
   Hashed hashed_;
-  bool draining_ = false, stepping_ = false;
+  bool draining_ = false, stepping_ = false, compaction_paused_ = false;
   std::unique_ptr<Worker> worker_;
 };
 

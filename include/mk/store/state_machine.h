@@ -62,6 +62,8 @@ class StateMachine {
                                         Revision at) = 0;
   virtual rt::Task<Result<std::vector<Change>>> history(Revision since, std::size_t limit) = 0;
   virtual rt::Task<Result<std::vector<Change>>> replay(Revision after, std::size_t limit) = 0;
+  // While it is paused, a compaction removes no rows.
+  virtual void pause_compaction(bool paused) = 0;
   virtual rt::Task<Result<Applied>> applied() = 0;
 
   // Every live key, in no order; `visit` runs on the worker while the brain goes on.

@@ -128,7 +128,11 @@ rt::Task<Result<std::vector<store::Change>>> Front::history(Revision since, std:
 
 rt::Task<Result<std::vector<store::Change>>> Front::replay(Revision after, std::size_t limit) {
   MK_CO_TRY(co_await settle(revision_));
-  co_return co_await machine_->replay(after, limit);
+  // A compaction could drop the removal of a key that an earlier page had, so it waits for the last page.
+  machine_->pause_compaction(true);
+  auto page = co_await machine_->replay(after, limit);
+  if (!page.ok() || page->empty()) machine_->pause_compaction(false);
+  co_return page;
 }
 
 rt::Task<Result<void>> Front::compact(Revision up_to) {

@@ -452,6 +452,25 @@ TEST_CASE("a compaction is one for all servers") {
   CHECK(c.front(1).compacted() == 5);
 }
 
+TEST_CASE("a replay does not miss a removal that is compacted between its pages") {
+  Cluster c(1);
+  c.lead(1);
+  REQUIRE(c.run(c.write(1, c.put("/gone", "1"))).ok());
+  REQUIRE(c.run(c.write(1, c.removal("/gone"))).ok());
+  REQUIRE(c.run(c.write(1, c.put("/kept", "1"))).ok());
+  const auto replay = [&c](store::Revision after) { return c.run(c.front(1).replay(after, 1)).value(); };
+  const auto let_compaction_run = [&c] {
+    for (int read = 0; read < 3; ++read) REQUIRE(c.run(c.front(1).range("", "", 0, 0)).ok());
+  };
+  CHECK(replay(0).at(0).key == "/gone");
+  REQUIRE(c.run(c.front(1).compact(3)).ok());
+  let_compaction_run();
+  CHECK(replay(1).at(0).removed);
+  CHECK(replay(3).empty());
+  let_compaction_run();
+  CHECK(replay(0).at(0).key == "/kept");
+}
+
 TEST_CASE("a single voter that leads is current; any other asks") {
   Cluster one(1), three(3);
   CHECK(!one.front(1).current());
@@ -512,7 +531,8 @@ TEST_CASE("an entry that no server can read stops it") {
   c.log.push_back(bad);
   c.commit();
   REQUIRE(c[1].failed);
-  CHECK(c.run(c.write(1, c.put("/a", "1"))).error().message().find("upgrade all servers") != std::string::npos);
+  CHECK(c.run(c.write(1, c.put("/a", "1"))).error().message().find("upgrade all servers") !=
+        std::string::npos);
 }
 
 TEST_CASE("a server whose state differs from the others' ends, and is named by them") {
