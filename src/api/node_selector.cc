@@ -107,4 +107,11 @@ bool tolerates(const Json& toleration, const Json& taint) {
   return !key.empty() && str(toleration, "value") == str(taint, "value");
 }
 
+bool tolerates(corev1::Toleration toleration, corev1::Taint taint) {
+  if (!toleration.effect().empty() && toleration.effect() != taint.effect()) return false;
+  if (!toleration.key().empty() && toleration.key() != taint.key()) return false;
+  if (toleration.op() == corev1::TolerationOperator::kExists) return true;
+  return !toleration.key().empty() && toleration.value() == taint.value();
+}
+
 }  // namespace mk::api

@@ -26,4 +26,13 @@ std::vector<IpRange> pod_ranges(const Json& node) {
   return out;
 }
 
+std::vector<IpRange> pod_ranges(corev1::Node node) {
+  auto texts = to_strings(node.spec().pod_cidrs());
+  if (texts.empty()) texts.emplace_back(node.spec().pod_cidr());
+  std::vector<IpRange> out;
+  for (const auto& text : texts)
+    if (const auto range = IpRange::parse(text)) out.push_back(*range);
+  return out;
+}
+
 }  // namespace mk::api

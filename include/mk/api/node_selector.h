@@ -11,6 +11,8 @@ namespace mk::api {
 namespace corev1 {
 class NodeSelector;
 class NodeSelectorTerm;
+class Taint;
+class Toleration;
 }  // namespace corev1
 
 // One of a node selector's terms: all expressions and all field expressions hold. An empty term selects
@@ -30,5 +32,6 @@ bool requirement_matches(const LabelSelector::Requirement& requirement, const st
 
 // Does a v1.Toleration tolerate a v1.Taint (whatever its tolerationSeconds)?
 bool tolerates(const Json& toleration, const Json& taint);
+bool tolerates(corev1::Toleration toleration, corev1::Taint taint);
 
 }  // namespace mk::api
