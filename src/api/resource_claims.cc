@@ -4,8 +4,9 @@
 
 #include <algorithm>
 
-#include "mk/api/views/corev1.h"
-#include "mk/api/views/resourcev1.h"
+#include "mk/api/any_object.h"
+#include "mk/api/editors/resourcev1.h"
+#include "mk/api/pods.h"
 
 namespace mk::api::dra {
 
@@ -17,9 +18,9 @@ corev1::PodResourceClaimStatus status_of(corev1::Pod pod, std::string_view name)
 
 }  // namespace
 
-std::string claim_name(const Object& pod, const Json& wanted) {
-  if (const auto name = str(wanted, "resourceClaimName"); !name.empty()) return std::string(name);
-  return std::string(status_of(pod, str(wanted, "name")).resource_claim_name());
+std::string claim_name(const Object& pod, corev1::PodResourceClaim wanted) {
+  if (const auto name = wanted.resource_claim_name(); !name.empty()) return std::string(name);
+  return std::string(status_of(pod, wanted.name()).resource_claim_name());
 }
 
 Result<std::vector<PodClaim>> claims_of(const Object& pod) {
@@ -42,34 +43,15 @@ Result<std::vector<PodClaim>> claims_of(const Object& pod) {
 }
 
 Result<void> check_owner(const Object& pod, const Object& claim) {
-  const Json* owner = controller_of(claim);
-  if (owner != nullptr && str(*owner, "uid") == pod.uid()) return ok();
+  if (const auto owner = controller_of(metadata_of(claim)); owner && owner.uid() == pod.uid()) return ok();
   return Error(Reason::kConflict,
                fmt::format("ResourceClaim {} was not created for Pod {} (Pod is not owner)",
                            claim.key().str(), pod.key().str()));
 }
 
 bool reserved_for(const Object& claim, std::string_view pod_uid) {
-  const auto& users = list(claim.json(), "status.reservedFor");
-  return std::any_of(users.begin(), users.end(),
-                     [pod_uid](const Json& user) { return str(user, "uid") == pod_uid; });
-}
-
-void reserve_for(Json& claim, std::string_view pod_name, std::string_view pod_uid) {
-  JsonArray users = list(claim, "status.reservedFor");
-  for (const Json& user : users)
-    if (str(user, "uid") == pod_uid) return;  // the API server refuses a second entry
-  users.push_back(JsonObject{{"resource", "pods"}, {"name", text(pod_name)}, {"uid", text(pod_uid)}});
-  set(claim, "status.reservedFor", std::move(users));
-}
-
-bool tolerates_taint(const Json& toleration, const Json& taint) {
-  const auto matches = [&](std::string_view field) {
-    const auto wanted = str(toleration, field);
-    return wanted.empty() || wanted == str(taint, field);
-  };
-  return matches("effect") && matches("key") &&
-         (str(toleration, "operator") == "Exists" || str(toleration, "value") == str(taint, "value"));
+  const auto users = resourcev1::ResourceClaim(claim).status().reserved_for();
+  return std::any_of(users.begin(), users.end(), [pod_uid](auto user) { return user.uid() == pod_uid; });
 }
 
 bool tolerates_taint(resourcev1::DeviceToleration toleration, resourcev1::DeviceTaint taint) {
@@ -82,26 +64,20 @@ bool tolerates_taint(resourcev1::DeviceToleration toleration, resourcev1::Device
 Object with_taint_rules(Object slice, const Objects& rules) {
   for (const Object& rule : rules) {
     // Without a selector a rule is about nothing, with an empty one about everything.
-    const Json* selector = find(rule.json(), "spec.deviceSelector");
-    const Json* taint = find(rule.json(), "spec.taint");
-    if (selector == nullptr || taint == nullptr) continue;
-    const auto fits = [&](std::string_view field, std::string_view value) {
-      const auto wanted = str(*selector, field);
+    const auto spec = resourcev1::DeviceTaintRule(rule).spec();
+    const auto selector = spec.device_selector();
+    const auto fits = [](std::string_view wanted, std::string_view value) {
       return wanted.empty() || wanted == value;
     };
-    if (!fits("driver", str(slice.json(), "spec.driver")) ||
-        !fits("pool", str(slice.json(), "spec.pool.name")))
+    const resourcev1::ResourceSlice view(slice);
+    if (!selector || !spec.taint() || !fits(selector.driver(), view.spec().driver()) ||
+        !fits(selector.pool(), view.spec().pool().name()))
       continue;
-    slice = slice.with([&](Json& json) {
-      JsonArray devices = list(json, "spec.devices");
-      for (Json& device : devices) {
-        if (!device.is_object() || !fits("device", str(device, "name"))) continue;
-        Json& taints = device.get_object()["taints"];
-        if (!taints.is_array()) taints = JsonArray();
-        taints.get_array().push_back(*taint);
-      }
-      set(json, "spec.devices", std::move(devices));
+    Draft<resourcev1::ResourceSlice> draft(view);
+    draft.spec().devices().for_each([&](auto device, auto editor) {
+      if (fits(selector.device(), device.name())) editor.taints().append().set(spec.taint());
     });
+    slice = draft.finish();
   }
   return slice;
 }

@@ -3,8 +3,9 @@
 #include <set>
 #include <tuple>
 
-#include "mk/api/conditions.h"
+#include "mk/api/pods.h"
 #include "mk/api/resource.h"
+#include "mk/api/views/apiextensionsv1.h"
 #include "mk/base/strings.h"
 
 namespace mk::api {
@@ -38,23 +39,22 @@ VersionRank rank_of(std::string_view version) {
 }
 
 // A definition cannot take the place of a resource that is built in: its objects are not the definition's.
-bool built_in(const Json& definition) {
+bool built_in(apiextensionsv1::CustomResourceDefinition definition) {
   static const auto* names = [] {
     auto* made = new std::set<std::string>;
     for (const auto& resource : builtin_resources()) made->insert(resource.gvr.qualified());
     return made;
   }();
-  const Gvr gvr{std::string(str(definition, "spec.group")), "",
-                std::string(str(definition, "spec.names.plural"))};
+  const Gvr gvr{std::string(definition.spec().group()), "", std::string(definition.spec().names().plural())};
   return names->contains(gvr.qualified());
 }
 
 const std::vector<std::string> kReadWrite{"get", "patch", "update"};
 
-void add_subresources(const Json& version, ResourceInfo& resource) {
-  if (find(version, "subresources.status"))
+void add_subresources(apiextensionsv1::CustomResourceDefinitionVersion version, ResourceInfo& resource) {
+  if (version.subresources().status())
     resource.subresources.push_back({"status", resource.gvk(), kReadWrite});
-  if (find(version, "subresources.scale"))
+  if (version.subresources().scale())
     resource.subresources.push_back({"scale", {"autoscaling", "v1", "Scale"}, kReadWrite});
 }
 
@@ -67,23 +67,27 @@ bool preferred_version(std::string_view left, std::string_view right) {
   return std::tie(a.stage, a.major, a.minor) > std::tie(b.stage, b.major, b.minor);
 }
 
-std::vector<ResourceInfo> defined_resources(const Json& definition) {
+std::vector<ResourceInfo> defined_resources(const Object& object) {
+  const apiextensionsv1::CustomResourceDefinition definition(object);
   std::vector<ResourceInfo> out;
-  if (!condition_holds(definition, "Established") || built_in(definition)) return out;
-  for (const auto& version : list(definition, "spec.versions")) {
-    if (!flag(version, "served")) continue;
+  if (!is_true(definition.status().conditions(),
+               apiextensionsv1::CustomResourceDefinitionConditionType::kEstablished) ||
+      built_in(definition))
+    return out;
+  for (const auto version : definition.spec().versions()) {
+    if (!version.served()) continue;
     auto& resource = out.emplace_back();
-    resource.gvr = {std::string(str(definition, "spec.group")), std::string(str(version, "name")),
-                    std::string(str(definition, "status.acceptedNames.plural"))};
-    resource.kind = str(definition, "status.acceptedNames.kind");
-    resource.singular = str(definition, "status.acceptedNames.singular");
-    resource.namespaced = str(definition, "spec.scope") == "Namespaced";
+    resource.gvr = {std::string(definition.spec().group()), std::string(version.name()),
+                    std::string(definition.status().accepted_names().plural())};
+    resource.kind = definition.status().accepted_names().kind();
+    resource.singular = definition.status().accepted_names().singular();
+    resource.namespaced = definition.spec().scope() == apiextensionsv1::ResourceScope::kNamespaced;
     resource.verbs = {"delete", "deletecollection", "get", "list", "patch", "create", "update", "watch"};
-    resource.short_names = strings(definition, "status.acceptedNames.shortNames");
-    resource.categories = strings(definition, "status.acceptedNames.categories");
+    resource.short_names = api::to_strings(definition.status().accepted_names().short_names());
+    resource.categories = api::to_strings(definition.status().accepted_names().categories());
     add_subresources(version, resource);
-    for (const auto& field : list(version, "selectableFields")) {
-      const auto path = str(field, "jsonPath");
+    for (const auto field : version.selectable_fields()) {
+      const auto path = field.json_path();
       if (path.starts_with('.')) resource.selectable_fields.emplace_back(path.substr(1));
     }
   }

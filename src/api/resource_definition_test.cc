@@ -31,9 +31,9 @@ status:
   conditions: [{type: Established, status: "False"}]
 )")
                         .value();
-  CHECK(defined_resources(definition).empty());
+  CHECK(defined_resources(Object(definition)).empty());
   definition.at("status").at("conditions").at(0).at("status") = "True";
-  const auto resources = defined_resources(definition);
+  const auto resources = defined_resources(Object(definition));
   REQUIRE(resources.size() == 2);
   CHECK(resources[0].gvr == Gvr{"example.com", "v1", "foos"});
   CHECK(resources[0].namespaced);
@@ -45,5 +45,5 @@ status:
   auto built_in = definition;
   built_in.at("spec").as_object()["group"] = "apps";
   built_in.at("spec").as_object()["names"] = JsonObject{{"plural", "deployments"}};
-  CHECK(defined_resources(built_in).empty());
+  CHECK(defined_resources(Object(built_in)).empty());
 }

@@ -2,32 +2,32 @@
 
 #include <algorithm>
 
+#include "mk/api/any_object.h"
 #include "mk/api/quantity.h"
 #include "mk/api/selector.h"
-#include "mk/api/views/corev1.h"
 
 namespace mk::api::volume {
 
 namespace {
 
-Quantity quantity_at(const Object& object, std::string_view path) {
-  return Quantity::parse(str(object.json(), path)).value_or(Quantity());
+Quantity capacity_of(corev1::PersistentVolume volume) {
+  return volume.spec().capacity()["storage"].value_or(Quantity());
 }
 
 bool selected(const Object& claim, const Object& volume) {
-  const auto* selector = find(claim.json(), "spec.selector");
-  if (selector == nullptr) return true;
-  const auto parsed = LabelSelector::from_json(selector);
-  return parsed.ok() && parsed->matches(object(volume.json(), "metadata.labels"));
+  const auto selector = corev1::PersistentVolumeClaim(claim).spec().selector();
+  if (!selector) return true;
+  const auto parsed = LabelSelector::from_view(selector);
+  return parsed.ok() && parsed->matches(volume);
 }
 
 }  // namespace
 
 std::string class_of(const Object& object) {
   constexpr std::string_view kOld = "volume.beta.kubernetes.io/storage-class";
-  if (const auto old = object.annotation(kOld); !old.empty()) return std::string(old);
-  const bool none = mk::api::object(object.json(), "metadata.annotations").contains(kOld);
-  return none ? std::string() : std::string(str(object.json(), "spec.storageClassName"));
+  if (const auto old = object.find_annotation(kOld)) return std::string(*old);
+  return std::string(
+      view_of<corev1::PersistentVolume>(object).spec().storage_class_name());  // of a claim too
 }
 
 bool is_default_class(const Object& storage_class) {
@@ -40,8 +40,7 @@ Object default_class(const std::vector<Object>& classes) {
   for (const auto& one : classes) {
     if (!is_default_class(one)) continue;
     const auto older = [](const Object& a, const Object& b) {
-      const auto x = str(a.json(), "metadata.creationTimestamp"),
-                 y = str(b.json(), "metadata.creationTimestamp");
+      const auto x = metadata_of(a).creation_timestamp(), y = metadata_of(b).creation_timestamp();
       return x != y ? x < y : a.name() > b.name();
     };
     if (!found || older(found, one)) found = one;
@@ -50,35 +49,42 @@ Object default_class(const std::vector<Object>& classes) {
 }
 
 bool refers_to(const Object& volume, const Object& claim) {
-  const auto* ref = find(volume.json(), "spec.claimRef");
-  if (ref == nullptr || str(*ref, "name") != claim.name() || str(*ref, "namespace") != claim.ns())
-    return false;
-  const auto uid = str(*ref, "uid");
+  const auto ref = corev1::PersistentVolume(volume).spec().claim_ref();
+  if (!ref || ref.name() != claim.name() || ref.ns() != claim.ns()) return false;
+  const auto uid = ref.uid();
   return uid.empty() || uid == claim.uid();
 }
 
 std::string reserved_for(const Object& volume) {
-  const auto* ref = find(volume.json(), "spec.claimRef");
-  if (ref == nullptr) return "";
-  return std::string(str(*ref, "namespace")) + "/" + std::string(str(*ref, "name"));
+  const auto ref = corev1::PersistentVolume(volume).spec().claim_ref();
+  if (!ref) return "";
+  return std::string(ref.ns()) + "/" + std::string(ref.name());
 }
 
 namespace {
 
 // `any_class`: whoever reserved the volume has decided about that.
 std::string misfit(const Object& claim, const Object& volume, bool any_class) {
-  if (quantity_at(volume, "spec.capacity.storage") < quantity_at(claim, "spec.resources.requests.storage"))
+  if (capacity_of(volume) <
+      corev1::PersistentVolumeClaim(claim).spec().resources().requests()["storage"].value_or(Quantity()))
     return "requested PV is too small";
   if (!any_class && class_of(claim) != class_of(volume)) return "storageClassName does not match";
-  if (str(claim.json(), "spec.volumeMode", "Filesystem") !=
-      str(volume.json(), "spec.volumeMode", "Filesystem"))
+  if (corev1::PersistentVolumeClaim(claim)
+          .spec()
+          .volume_mode()
+          .value_or(corev1::PersistentVolumeMode::kFilesystem)
+          .text() != corev1::PersistentVolume(volume)
+                         .spec()
+                         .volume_mode()
+                         .value_or(corev1::PersistentVolumeMode::kFilesystem)
+                         .text())
     return "incompatible volumeMode";
-  const auto& offered = list(volume.json(), "spec.accessModes");
-  for (const auto& mode : list(claim.json(), "spec.accessModes")) {
-    if (std::find(offered.begin(), offered.end(), mode) == offered.end()) return "incompatible accessMode";
+  const auto offered = corev1::PersistentVolume(volume).spec().access_modes();
+  for (const auto mode : corev1::PersistentVolumeClaim(claim).spec().access_modes()) {
+    if (!offered.contains(mode)) return "incompatible accessMode";
   }
-  if (str(claim.json(), "spec.volumeAttributesClassName") !=
-      str(volume.json(), "spec.volumeAttributesClassName"))
+  if (corev1::PersistentVolumeClaim(claim).spec().volume_attributes_class_name() !=
+      corev1::PersistentVolume(volume).spec().volume_attributes_class_name())
     return "volumeAttributesClassName does not match";
   return "";
 }
@@ -92,13 +98,15 @@ std::string mismatch(const Object& claim, const Object& volume) {
 std::vector<Object> candidates(const Object& claim, const std::vector<Object>& volumes) {
   std::vector<std::pair<Quantity, Object>> free;
   for (const auto& volume : volumes) {
-    const bool reserved = find(volume.json(), "spec.claimRef") != nullptr;
+    const bool reserved = !reserved_for(volume).empty();
     if (volume.deleting() || (reserved && !refers_to(volume, claim)) ||
         !misfit(claim, volume, reserved).empty())
       continue;
     if (reserved) return {volume};
-    if (str(volume.json(), "status.phase") != "Available" || !selected(claim, volume)) continue;
-    free.emplace_back(quantity_at(volume, "spec.capacity.storage"), volume);
+    if (corev1::PersistentVolume(volume).status().phase() != corev1::PersistentVolumePhase::kAvailable ||
+        !selected(claim, volume))
+      continue;
+    free.emplace_back(capacity_of(volume), volume);
   }
   std::stable_sort(free.begin(), free.end(), [](const auto& a, const auto& b) { return a.first < b.first; });
   std::vector<Object> out;
@@ -109,24 +117,23 @@ std::vector<Object> candidates(const Object& claim, const std::vector<Object>& v
 Object choose(const Object& claim, const std::vector<Object>& volumes, bool reserved_only) {
   const auto found = candidates(claim, volumes);
   if (found.empty()) return {};
-  const bool reserved = find(found.front().json(), "spec.claimRef") != nullptr;
+  const bool reserved = !reserved_for(found.front()).empty();
   return reserved || !reserved_only ? found.front() : Object();
 }
 
 bool fully_bound(const Object& claim) {
-  return !str(claim.json(), "spec.volumeName").empty() &&
-         object(claim.json(), "metadata.annotations").contains(kBindCompleted);
+  return !corev1::PersistentVolumeClaim(claim).spec().volume_name().empty() &&
+         corev1::PersistentVolumeClaim(claim).metadata().annotations().contains(kBindCompleted);
 }
 
-Json claim_reference(const Object& claim) {
-  JsonObject ref;
-  ref["apiVersion"] = "v1";
-  ref["kind"] = "PersistentVolumeClaim";
-  ref["namespace"] = claim.ns();
-  ref["name"] = claim.name();
-  ref["uid"] = claim.uid();
-  ref["resourceVersion"] = claim.resource_version();
-  return ref;
+void set_claim_reference(Editor<corev1::ObjectReference> reference, const Object& claim) {
+  reference.erase();
+  reference.api_version().set(corev1::PersistentVolumeClaim::kApiVersion);
+  reference.kind().set(corev1::PersistentVolumeClaim::kKind);
+  reference.ns().set(claim.ns());
+  reference.name().set(claim.name());
+  reference.uid().set(claim.uid());
+  reference.resource_version().set(claim.resource_version());
 }
 
 std::string claim_of_volume(std::string_view pod, const Json& volume) {

@@ -139,7 +139,7 @@ TEST_CASE("a ReplicaSet adopts orphans that match and releases pods that do not 
   world.server.put(kPods, json);
   world.settle();
   CHECK(world.pods() == 4);
-  CHECK(api::controller_of(world.server.find(kPods, api::Key("default", "stray"))) == nullptr);
+  CHECK(api::controller_of(world.server.find(kPods, api::Key("default", "stray")).json()) == nullptr);
 }
 
 TEST_CASE("a ReplicaSet whose pods are refused says so and recovers") {

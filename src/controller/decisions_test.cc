@@ -9,8 +9,8 @@
 #include "deployment/status.h"
 #include "endpointslice/endpoints.h"
 #include "kit/claim.h"
-#include "kit/objects.h"
 #include "kit/pod_rank.h"
+#include "kit/test_objects.h"
 #include "namespace/namespace_status.h"
 #include "nodeipam/cidr_set.h"
 #include "nodelifecycle/node_health.h"
@@ -74,7 +74,7 @@ TEST_CASE("surge rounds up, unavailability down, and both may not be zero") {
       {"{spec: {replicas: 2, strategy: {type: Recreate}}}", 0, 0},
   };
   for (const auto& row : rows) {
-    const auto made = deployment::goal_of(parse(row.yaml));
+    const auto made = deployment::goal_of(Viewed(parse(row.yaml)));
     INFO(row.yaml);
     CHECK(made.max_surge == row.surge);
     CHECK(made.max_unavailable == row.unavailable);
@@ -160,15 +160,17 @@ TEST_CASE("a new set carries the hash in name, labels and selector, and its anno
   CHECK(made.annotation("deployment.kubernetes.io/max-replicas") == "5");
   CHECK(made.annotation("note") == "x");
   CHECK(made.annotation("kubectl.kubernetes.io/last-applied-configuration").empty());
-  CHECK(deployment::find_new_set(web.json(), {made}).name() == made.name());
+  CHECK(deployment::find_new_set(web, {made}).name() == made.name());
   // The order of keys is nobody's business; a collision is.
   CHECK(stable_hash(parse("{a: 1, b: 2}"), 0) == stable_hash(parse("{b: 2, a: 1}"), 0));
   CHECK(stable_hash(parse("{a: 1}"), 0) != stable_hash(parse("{a: 1}"), 1));
 
   // A set used again moves its revision into the history.
-  const auto again = deployment::annotations_of(web, api::object(made.json(), "metadata.annotations"), 9);
-  CHECK(again.at("deployment.kubernetes.io/revision") == "9");
-  CHECK(again.at("deployment.kubernetes.io/revision-history") == "7");
+  const auto again = api::edited(api::AnyObject(made), [&](auto& draft) {
+    deployment::annotate_set(draft.metadata().annotations(), api::metadata_of(made).annotations(), web, 9);
+  });
+  CHECK(again.annotation("deployment.kubernetes.io/revision") == "9");
+  CHECK(again.annotation("deployment.kubernetes.io/revision-history") == "7");
 }
 
 TEST_CASE("pods are ranked by what their loss costs") {
@@ -197,10 +199,13 @@ TEST_CASE("availability waits for minReadySeconds") {
   const api::Object pod(
       parse("{metadata: {name: p}, status: {conditions: [{type: Ready, status: 'True', lastTransitionTime: "
             "'2026-01-01T11:59:55Z'}]}}"));
-  CHECK(api::num(replicaset::status_of(rs, {pod}, 0, {}, kNow), "availableReplicas") == 0);
-  CHECK(api::num(replicaset::status_of(rs, {pod}, 0, {}, kNow), "readyReplicas") == 1);
+  CHECK(api::num(replicaset::with_status(api::Object(rs), {pod}, 0, {}, kNow).part("status"),
+                 "availableReplicas") == 0);
+  CHECK(api::num(replicaset::with_status(api::Object(rs), {pod}, 0, {}, kNow).part("status"),
+                 "readyReplicas") == 1);
   CHECK(next_available({pod}, api::num(rs, "spec.minReadySeconds"), kNow) == rt::Duration(5s));
-  CHECK(api::num(replicaset::status_of(rs, {pod}, 0, {}, kNow + 5s), "availableReplicas") == 1);
+  CHECK(api::num(replicaset::with_status(api::Object(rs), {pod}, 0, {}, kNow + 5s).part("status"),
+                 "availableReplicas") == 1);
 }
 
 TEST_CASE("claims: keep, adopt, release, ignore") {
@@ -261,7 +266,7 @@ TEST_CASE("slices hold a hundred endpoints and change as little as possible") {
   // Without pods one empty slice remains.
   changes = endpoints::plan_slices(service, "IPv4", {}, existing);
   CHECK((changes.create.empty() && changes.update.size() == 1 && changes.remove.size() == 1));
-  CHECK(api::list(changes.update[0], "endpoints").empty());
+  CHECK(api::list(changes.update[0].json(), "endpoints").empty());
 }
 
 TEST_CASE("named ports resolve per pod, and readiness decides who serves") {
@@ -269,26 +274,26 @@ TEST_CASE("named ports resolve per pod, and readiness decides who serves") {
       parse("{metadata: {name: s}, spec: {ports: [{name: http, port: 80, targetPort: web, protocol: TCP}]}}");
   const auto pod =
       parse("{spec: {containers: [{ports: [{name: web, containerPort: 8080, protocol: TCP}]}]}}");
-  const auto ports = endpoints::ports_for(service, api::Object(pod));
+  const auto ports = endpoints::ports_for(Viewed(service), api::Object(pod));
   REQUIRE(ports.size() == 1);
   CHECK(ports[0].port == 8080);
-  CHECK(endpoints::ports_for(service, api::Object(parse("{spec: {containers: [{}]}}"))).empty());
+  CHECK(endpoints::ports_for(Viewed(service), api::Object(parse("{spec: {containers: [{}]}}"))).empty());
 
   const api::Object leaving(
       parse("{metadata: {name: p, deletionTimestamp: '2026-01-01T00:00:00Z'}, status: {podIP: 10.0.0.1, "
             "conditions: [{type: Ready, status: 'True'}]}}"));
-  const auto endpoint = endpoints::endpoint_for(service, leaving, api::Object(), "IPv4");
+  const auto endpoint = endpoints::endpoint_for(Viewed(service), leaving, api::Object(), "IPv4");
   CHECK((!endpoint.ready && endpoint.serving && endpoint.terminating));
   const auto open = parse("{metadata: {name: s}, spec: {publishNotReadyAddresses: true}}");
-  CHECK(endpoints::endpoint_for(open, leaving, api::Object(), "IPv4").ready);
+  CHECK(endpoints::endpoint_for(Viewed(open), leaving, api::Object(), "IPv4").ready);
 }
 
 TEST_CASE("Endpoints beyond a thousand are cut off and marked") {
   const api::Object service(parse("{metadata: {name: s, namespace: n}, spec: {selector: {a: b}}}"));
-  const auto made = endpoints::make_endpoints(service, group_of(0, 1001), api::Object());
+  const auto made = endpoints::make_endpoints(service, group_of(0, 1001), api::Object()).json();
   CHECK(api::list(api::list(made, "subsets").front(), "addresses").size() == 1000);
   CHECK(api::object(made, "metadata.annotations").at("endpoints.kubernetes.io/over-capacity") == "truncated");
-  const auto fits = endpoints::make_endpoints(service, group_of(0, 3), api::Object(made));
+  const auto fits = endpoints::make_endpoints(service, group_of(0, 3), api::Object(made)).json();
   CHECK(api::object(fits, "metadata.annotations").empty());
 }
 
@@ -319,27 +324,27 @@ TEST_CASE("taints follow conditions, and foreign taints stay") {
   const auto node = parse(
       R"({spec: {unschedulable: true, taints: [{key: mine, effect: NoSchedule}, {key: node.kubernetes.io/not-ready, effect: NoExecute, timeAdded: "2026-01-01T00:00:00Z"},
     {key: node.kubernetes.io/unreachable, effect: NoExecute}]}, status: {conditions: [{type: Ready, status: 'False'}, {type: DiskPressure, status: 'True'}]}})");
-  const auto taints = node_health::corrected_taints(node, node_health::Eviction::kAllowed, kNow);
-  REQUIRE(taints);
+  const auto corrected =
+      node_health::with_corrected_taints(api::Object(node), node_health::Eviction::kAllowed, kNow);
+  REQUIRE(corrected);
+  const auto& taints = api::list(corrected.json(), "spec.taints");
   std::vector<std::string> keys;
-  for (const auto& taint : *taints)
+  for (const auto& taint : taints)
     keys.push_back(std::string(api::str(taint, "key")) + ":" + std::string(api::str(taint, "effect")));
   CHECK(keys == std::vector<std::string>{"mine:NoSchedule", "node.kubernetes.io/not-ready:NoExecute",
                                          "node.kubernetes.io/not-ready:NoSchedule",
                                          "node.kubernetes.io/disk-pressure:NoSchedule",
                                          "node.kubernetes.io/unschedulable:NoSchedule"});
-  CHECK(api::str(taints->at(1), "timeAdded") == "2026-01-01T00:00:00Z");
-  api::Json right = node;
-  api::set(right, "spec.taints", *taints);
-  CHECK_FALSE(node_health::corrected_taints(right, node_health::Eviction::kAllowed, kNow));
+  CHECK(api::str(taints.at(1), "timeAdded") == "2026-01-01T00:00:00Z");
+  CHECK_FALSE(node_health::with_corrected_taints(corrected, node_health::Eviction::kAllowed, kNow));
 }
 
 TEST_CASE("tolerations decide how long a pod stays") {
   api::JsonArray taints;
   taints.push_back(parse("{key: k, effect: NoExecute, timeAdded: '2026-01-01T11:59:50Z'}"));
   const auto left = [&](const char* tolerations) {
-    return node_health::time_left(parse(std::string("{spec: {tolerations: ") + tolerations + "}}"), taints,
-                                  kNow, kNow);
+    return node_health::time_left(Viewed(parse(std::string("{spec: {tolerations: ") + tolerations + "}}")),
+                                  Viewed(taints), kNow, kNow);
   };
   CHECK(left("[]") == rt::Duration(0));
   CHECK(left("[{key: k, operator: Exists, effect: NoExecute}]") == std::nullopt);
@@ -352,7 +357,7 @@ TEST_CASE("tolerations decide how long a pod stays") {
   const auto late = parse(
       "{metadata: {creationTimestamp: '2026-01-01T11:59:58Z'}, spec: {tolerations: [{operator: Exists, "
       "tolerationSeconds: 5}]}}");
-  CHECK(node_health::time_left(late, taints, kNow, kNow) == rt::Duration(3s));
+  CHECK(node_health::time_left(Viewed(late), Viewed(taints), kNow, kNow) == rt::Duration(3s));
   CHECK(left("[{key: k, operator: Equal, value: other, effect: NoExecute}]") == rt::Duration(0));
 }
 
@@ -362,14 +367,14 @@ TEST_CASE("the conditions of a namespace that is going") {
   nslifecycle::Remains remains;
   remains.instances["pods."] = 2;
   remains.finalizers["x/y"] = 1;
-  CHECK(nslifecycle::write_conditions(ns, remains, kNow));
-  CHECK_FALSE(nslifecycle::write_conditions(ns, remains, kNow));
+  ns = nslifecycle::with_conditions(Viewed(ns), remains, kNow).json();
+  CHECK_FALSE(nslifecycle::with_conditions(Viewed(ns), remains, kNow));
   CHECK(api::str(*find_condition(ns, "NamespaceContentRemaining"), "message") ==
         "Some resources are remaining: pods. has 2 resource instances");
   CHECK(api::str(*find_condition(ns, "NamespaceFinalizersRemaining"), "message") ==
         "Some content in the namespace has finalizers remaining: x/y in 1 resource instances");
   CHECK(api::str(api::list(ns, "status.conditions").front(), "type") == "Mine");
-  CHECK(api::list(nslifecycle::without_finalizer(ns), "spec.finalizers").size() == 1);
+  CHECK(api::list(nslifecycle::without_finalizer(Viewed(ns)).json(), "spec.finalizers").size() == 1);
 }
 
 TEST_CASE("finished pods beyond the limit go, oldest first") {
@@ -389,15 +394,16 @@ TEST_CASE("a set whose stop signal the API server dropped still matches its Depl
   const auto with = [](const std::string& more) {
     return *api::parse_yaml("{spec: {containers: [{name: c" + more + "}]}}");
   };
-  CHECK(deployment::same_template(with(", lifecycle: {stopSignal: SIGINT}"), with("")));
-  CHECK(!deployment::same_template(with(", lifecycle: {stopSignal: SIGINT, preStop: {}}"), with("")));
+  CHECK(deployment::same_template(Viewed(with(", lifecycle: {stopSignal: SIGINT}")), Viewed(with(""))));
+  CHECK(!deployment::same_template(Viewed(with(", lifecycle: {stopSignal: SIGINT, preStop: {}}")),
+                                   Viewed(with(""))));
 }
 
 TEST_CASE("a condition's taint key with another effect is left to the administrator") {
   const auto node = parse(R"({status: {conditions: [{type: Ready, status: 'True'}]}, spec: {taints: [
     {key: node.kubernetes.io/unschedulable, effect: NoExecute},
     {key: node.kubernetes.io/disk-pressure, effect: PreferNoSchedule}]}})");
-  CHECK_FALSE(node_health::corrected_taints(node, node_health::Eviction::kWithheld, kNow));
+  CHECK_FALSE(node_health::with_corrected_taints(api::Object(node), node_health::Eviction::kWithheld, kNow));
 }
 
 TEST_CASE("evicted pods are collected before other finished pods") {

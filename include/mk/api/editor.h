@@ -150,6 +150,7 @@ class Editor<List<T>> : public ContainerEditor<List<T>> {
  public:
   using ContainerEditor<List<T>>::ContainerEditor;
 
+  void clear() const { this->edit().assign_json("[]"); }  // the list is then present and empty
   Editor<T> append() const {
     return Editor<T>(*this->edit().elements().emplace_back(std::make_unique<Edit>()));
   }

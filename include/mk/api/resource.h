@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "mk/api/json.h"
+#include "mk/api/object.h"
 #include "mk/api/types.h"
 
 namespace mk::api {
@@ -55,7 +55,7 @@ const ResourceInfo* find_builtin(const Gvk& gvk);
 // The resources of one CustomResourceDefinition, one for each version it serves, as discovery shows them. The
 // names are those that status.acceptedNames has. Empty until the definition is established. What clients of
 // the API make of it too (collectors that must know every resource), so nothing but the object is looked at.
-std::vector<ResourceInfo> defined_resources(const Json& definition);
+std::vector<ResourceInfo> defined_resources(const Object& definition);
 // "v2" before "v1" before "v2beta1" before "v1alpha1" before anything else in order of its text: the order in
 // which Kubernetes prefers versions.
 bool preferred_version(std::string_view left, std::string_view right);

@@ -7,6 +7,10 @@
 #include "mk/api/object.h"
 #include "mk/api/types.h"
 
+namespace mk::api::corev1 {
+class PodResourceClaim;
+}
+
 namespace mk::api::resourcev1 {
 class DeviceTaint;
 class DeviceToleration;
@@ -36,15 +40,14 @@ struct PodClaim {
 // kConflict: a claim has not been made from its template yet.
 Result<std::vector<PodClaim>> claims_of(const Object& pod);
 // The ResourceClaim of one of spec.resourceClaims; "": there is none (yet).
-std::string claim_name(const Object& pod, const Json& wanted);
+std::string claim_name(const Object& pod, corev1::PodResourceClaim wanted);
 
 // An error reads as Kubernetes' own.
 Result<void> check_owner(const Object& pod, const Object& claim);
 bool reserved_for(const Object& claim, std::string_view pod_uid);
-void reserve_for(Json& claim, std::string_view pod_name, std::string_view pod_uid);
 
 // Does a claim's toleration hold for a device's taint, whatever its tolerationSeconds?
-bool tolerates_taint(const Json& toleration, const Json& taint);
+
 bool tolerates_taint(resourcev1::DeviceToleration toleration, resourcev1::DeviceTaint taint);
 // A ResourceSlice whose devices have the taints of DeviceTaintRules too.
 Object with_taint_rules(Object slice, const Objects& rules);

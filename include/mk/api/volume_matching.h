@@ -4,11 +4,7 @@
 #include <string_view>
 #include <vector>
 
-#include "mk/api/object.h"
-
-namespace mk::api::corev1 {
-class Volume;
-}
+#include "mk/api/editors/corev1.h"
 
 // Which PersistentVolume a claim gets: the binder and the scheduler must agree about it. All pure.
 namespace mk::api::volume {
@@ -56,8 +52,8 @@ Object choose(const Object& claim, const std::vector<Object>& volumes, bool rese
 
 // Does the claim have its volume for good?
 bool fully_bound(const Object& claim);
-// The claimRef that reserves a volume for the claim.
-Json claim_reference(const Object& claim);
+// Writes the claimRef that reserves a volume for the claim.
+void set_claim_reference(Editor<corev1::ObjectReference> reference, const Object& claim);
 // The name of the claim that a pod's volume uses, also of one made for an ephemeral volume; "" if none.
 std::string claim_of_volume(std::string_view pod, const Json& volume);
 std::string claim_of_volume(std::string_view pod, corev1::Volume volume);

@@ -46,7 +46,7 @@ std::uint64_t fingerprint(const Json& definition) {
 ResourceTable::Added compile(const Object& object, const AskBackend& ask) {
   const Json& definition = object.json();
   ResourceTable::Added out;
-  auto served = api::defined_resources(definition);
+  auto served = api::defined_resources(object);
   if (served.empty()) return out;
   const auto compiled = [&](const std::string& version) {
     const api::Gvk kind{std::string(api::str(definition, "spec.group")), version, served.front().kind};
@@ -126,7 +126,7 @@ bool Definitions::note_names(const std::string& name, const Object& definition) 
 }
 
 void Definitions::publish(const std::string& name, const Object& definition) {
-  const bool serves = definition && !api::defined_resources(definition.json()).empty();
+  const bool serves = definition && !api::defined_resources(definition).empty();
   const auto hash = serves ? fingerprint(definition.json()) : 0;
   const auto before = served_.find(name);
   if ((before == served_.end() ? 0 : before->second) == hash) return;

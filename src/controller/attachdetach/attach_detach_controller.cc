@@ -7,13 +7,15 @@
 
 #include "attachdetach/multi_attach.h"
 #include "kit/objects.h"
+#include "mk/api/editors/storagev1.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_matching.h"
 #include "mk/client/attachment.h"
 
 namespace mk::controller {
 
-using api::Json;
+namespace storagev1 = api::storagev1;
+
 using api::Object;
 using namespace api::volume;
 using api::resources::kPods;
@@ -29,33 +31,34 @@ constexpr auto kMultiAttachRetry = std::chrono::minutes(1), kMaxWaitForUnmount =
 constexpr auto kProofOfLife = std::chrono::minutes(1);
 
 std::vector<std::string> attachment_index(const Object& attachment) {
-  return {std::string(api::str(attachment.json(), "spec.nodeName"))};
+  return {std::string(storagev1::VolumeAttachment(attachment).spec().node_name())};
 }
 
 bool attached(const Object& attachment) {
-  return api::flag(attachment.json(), "status.attached");
+  return storagev1::VolumeAttachment(attachment).status().attached();
 }
 
 std::string unique_name_of(const Object& volume) {
-  return client::unique_volume_name(std::string(api::str(volume.json(), "spec.csi.driver")),
-                                    std::string(api::str(volume.json(), "spec.csi.volumeHandle")));
+  return client::unique_volume_name(
+      std::string(corev1::PersistentVolume(volume).spec().csi().driver()),
+      std::string(corev1::PersistentVolume(volume).spec().csi().volume_handle()));
 }
 
 std::vector<std::string> unique_name_index(const Object& volume) {
-  if (api::find(volume.json(), "spec.csi") == nullptr) return {};
+  if (!corev1::PersistentVolume(volume).spec().csi()) return {};
   return {unique_name_of(volume)};
 }
 
 std::vector<std::string> attached_volume_index(const Object& attachment) {
-  return {std::string(api::str(attachment.json(), "spec.source.persistentVolumeName"))};
+  return {std::string(storagev1::VolumeAttachment(attachment).spec().source().persistent_volume_name())};
 }
 
 bool runs_nothing(const Object& pod) {
-  for (const char* list :
-       {"status.initContainerStatuses", "status.containerStatuses", "status.ephemeralContainerStatuses"})
-    for (const Json& status : api::list(pod.json(), list))
-      if (api::find(status, "state.terminated") == nullptr && api::find(status, "state.waiting") == nullptr)
-        return false;
+  const auto status = corev1::Pod(pod).status();
+  for (const auto containers :
+       {status.init_container_statuses(), status.container_statuses(), status.ephemeral_container_statuses()})
+    for (const auto container : containers)
+      if (!container.state().terminated() && !container.state().waiting()) return false;
   return true;
 }
 
@@ -65,7 +68,7 @@ bool needs_volumes(const Object& pod) {
 
 // Its kubelet has confirmed the deletion, and finalizers keep the object.
 bool deletion_confirmed(const Object& pod) {
-  return pod_finished(pod) && api::num(pod.json(), "metadata.deletionGracePeriodSeconds", 1) == 0;
+  return pod_finished(pod) && corev1::Pod(pod).metadata().deletion_grace_period_seconds().value_or(1) == 0;
 }
 
 // Nothing is mounted on a node that has never registered.
@@ -73,35 +76,22 @@ bool reports_use(const Object& node) {
   return !node || node.annotation(client::kManagedAttachDetach) == "true";
 }
 
-bool node_is_ready(const Object& node) {
-  const Json* ready = node ? find_condition(node.json(), "Ready") : nullptr;
-  return ready != nullptr && api::str(*ready, "status") == "True";
-}
-
-bool has_out_of_service_taint(const Object& node) {
-  if (!node) return false;
-  const auto& taints = api::list(node.json(), "spec.taints");
-  return std::any_of(taints.begin(), taints.end(), [](const Json& taint) {
-    return api::str(taint, "key") == "node.kubernetes.io/out-of-service";
-  });
-}
-
 std::string_view attach_error(const Object& attachment) {
-  return attachment ? api::str(attachment.json(), "status.attachError.message") : "";
+  return storagev1::VolumeAttachment(attachment).status().attach_error().message();
 }
 
-const api::JsonArray& volumes_in_use(const Object& node) {
-  static const api::JsonArray kNoVolumes;
-  return node ? api::list(node.json(), "status.volumesInUse") : kNoVolumes;
+api::List<std::string_view> volumes_in_use(corev1::Node node) {
+  return node.status().volumes_in_use();
 }
 
 Object attachment(const std::string& name, const std::string& node, const Object& volume) {
-  Json out = api::JsonObject{{"apiVersion", "storage.k8s.io/v1"}, {"kind", "VolumeAttachment"}};
-  api::set(out, "metadata.name", api::text(name));
-  api::set(out, "spec.attacher", api::text(api::str(volume.json(), "spec.csi.driver")));
-  api::set(out, "spec.nodeName", api::text(node));
-  api::set(out, "spec.source.persistentVolumeName", api::text(volume.name()));
-  return Object(std::move(out));
+  api::Draft<storagev1::VolumeAttachment> out;
+  out.set_kind();
+  out.metadata().name().set(name);
+  out.spec().attacher().set(corev1::PersistentVolume(volume).spec().csi().driver());
+  out.spec().node_name().set(node);
+  out.spec().source().persistent_volume_name().set(volume.name());
+  return out.finish();
 }
 
 }  // namespace
@@ -117,10 +107,10 @@ AttachDetachController::AttachDetachController(Context& context_)
                     })),
       volumes_(watch(kVolumes,
                      [this](const Object& before, const Object& after) {
-                       const bool same_claim =
-                           before && after &&
-                           before.text_at("spec.claimRef.uid") == after.text_at("spec.claimRef.uid");
-                       return after && !same_claim && api::find(after.json(), "spec.csi") != nullptr
+                       const bool same_claim = before && after &&
+                                               corev1::PersistentVolume(before).spec().claim_ref().uid() ==
+                                                   corev1::PersistentVolume(after).spec().claim_ref().uid();
+                       return after && !same_claim && corev1::PersistentVolume(after).spec().csi()
                                   ? nodes_of_volume(after)
                                   : Keys();
                      })),
@@ -164,12 +154,11 @@ Controller::Keys AttachDetachController::node_changed(const Object& before, cons
   if (!after) deleted_nodes_[std::string(before.name())] = before;
   if (before && after && !reports_use(before) && reports_use(after))
     in_doubt_since_[std::string(after.name())] = clock().mono();
-  const bool same = before && after && volumes_in_use(before) == volumes_in_use(after) &&
-                    api::list(before.json(), "status.volumesAttached") ==
-                        api::list(after.json(), "status.volumesAttached") &&
-                    node_is_ready(before) == node_is_ready(after) &&
-                    reports_use(before) == reports_use(after) &&
-                    has_out_of_service_taint(before) == has_out_of_service_taint(after);
+  const bool same =
+      before && after && volumes_in_use(before) == volumes_in_use(after) &&
+      corev1::Node(before).status().volumes_attached() == corev1::Node(after).status().volumes_attached() &&
+      node_ready(before) == node_ready(after) && reports_use(before) == reports_use(after) &&
+      has_out_of_service_taint(before) == has_out_of_service_taint(after);
   return same ? Keys() : self(before, after);
 }
 
@@ -214,8 +203,8 @@ Controller::Keys AttachDetachController::nodes_of_volume(const Object& volume) {
 std::vector<Object> AttachDetachController::pods_of_volume(const Object& volume) {
   std::vector<Object> out;
   for (const auto& same : volumes_.by_index(kByUniqueName, unique_name_of(volume))) {
-    const api::Key claim(std::string(api::str(same.json(), "spec.claimRef.namespace")),
-                         std::string(api::str(same.json(), "spec.claimRef.name")));
+    const api::Key claim(std::string(corev1::PersistentVolume(same).spec().claim_ref().ns()),
+                         std::string(corev1::PersistentVolume(same).spec().claim_ref().name()));
     for (const auto& pod : pods_.by_index(kByClaim, claim.str()))
       if (needs_volumes(pod)) out.push_back(pod);
   }
@@ -236,18 +225,19 @@ std::map<std::string, AttachDetachController::Use> AttachDetachController::wante
   const bool until_deleted = !reports_use(node_object) && !has_out_of_service_taint(node_object);
   for (const auto& pod : pods_.by_index(kByNode, node)) {
     if (!needs_volumes(pod) && (!until_deleted || deletion_confirmed(pod))) continue;
-    for (const Json& source : api::list(pod.json(), "spec.volumes")) {
+    for (const auto source : corev1::Pod(pod).spec().volumes()) {
       const auto claim = claims_.get(api::Key(std::string(pod.ns()), claim_of_volume(pod.name(), source)));
       if (!claim || !fully_bound(claim)) continue;
-      if (api::find(source, "ephemeral") != nullptr && !controlled_by(claim, pod.uid())) continue;
-      const auto volume = volumes_.get(api::Key("", std::string(api::str(claim.json(), "spec.volumeName"))));
-      const std::string driver(volume ? api::str(volume.json(), "spec.csi.driver") : "");
+      if (source.ephemeral() && !controlled_by(claim, pod.uid())) continue;
+      const auto volume =
+          volumes_.get(api::Key("", std::string(corev1::PersistentVolumeClaim(claim).spec().volume_name())));
+      const std::string driver(corev1::PersistentVolume(volume).spec().csi().driver());
       if (driver.empty()) continue;
       const auto about = drivers_.get(api::Key("", driver));
-      if (about && !api::flag(about.json(), "spec.attachRequired", true)) continue;
-      const bool misbound = volume.text_at("spec.claimRef.uid") != claim.uid();
+      if (about && !storagev1::CSIDriver(about).spec().attach_required().value_or(true)) continue;
+      const bool misbound = corev1::PersistentVolume(volume).spec().claim_ref().uid() != claim.uid();
       if (misbound && !until_deleted) continue;
-      const std::string handle(api::str(volume.json(), "spec.csi.volumeHandle"));
+      const std::string handle(corev1::PersistentVolume(volume).spec().csi().volume_handle());
       Use& use = out[client::attachment_name(handle, driver, node)];
       use.volume = volume;
       if (needs_volumes(pod) && !misbound) use.pods.push_back(pod);
@@ -258,13 +248,12 @@ std::map<std::string, AttachDetachController::Use> AttachDetachController::wante
 
 // Others may make VolumeAttachments too; ours are known by their names.
 bool AttachDetachController::made_here(const Object& present) {
-  const Json& spec = *api::find(present.json(), "spec");
-  const auto volume = volumes_.get(api::Key("", std::string(api::str(spec, "source.persistentVolumeName"))));
+  const auto spec = storagev1::VolumeAttachment(present).spec();
+  const auto volume = volumes_.get(api::Key("", std::string(spec.source().persistent_volume_name())));
   if (!volume) return false;  // a volume is held by its driver's attacher while it is attached
   return present.name() ==
-         client::attachment_name(std::string(api::str(volume.json(), "spec.csi.volumeHandle")),
-                                 std::string(api::str(spec, "attacher")),
-                                 std::string(api::str(spec, "nodeName")));
+         client::attachment_name(std::string(corev1::PersistentVolume(volume).spec().csi().volume_handle()),
+                                 std::string(spec.attacher()), std::string(spec.node_name()));
 }
 
 // `node` is the latest version that is known, also of a deleted node.
@@ -273,11 +262,11 @@ AttachDetachController::Detach AttachDetachController::may_detach(const Object& 
   const api::Key key("", attachment_index(attachment).front());
   const auto now = clock().mono();
   const auto waited = now - unwanted_since_.try_emplace(std::string(attachment.name()), now).first->second;
-  const bool ready = nodes_.get(key) && node_is_ready(node);
-  const auto& in_use = volumes_in_use(node);
+  const bool ready = nodes_.get(key) && node_ready(node);
+
   const auto volume = volume_of(attachment);
   if (!volume) return Detach::kWait;
-  bool mounted = std::find(in_use.begin(), in_use.end(), api::text(unique_name_of(volume))) != in_use.end();
+  bool mounted = volumes_in_use(node).contains(unique_name_of(volume));
   const auto doubt = in_doubt_since_.find(key.name);
   const rt::Duration left =
       doubt == in_doubt_since_.end() ? rt::Duration(0) : doubt->second + kProofOfLife - now;
@@ -362,16 +351,16 @@ rt::Task<Result<bool>> AttachDetachController::attached_elsewhere(Object volume,
   }
   for (const auto& same : volumes_.by_index(kByUniqueName, unique_name))
     for (const auto& present : attachments_.by_index(kAttachmentsOfVolume, std::string(same.name())))
-      if (api::str(present.json(), "spec.nodeName") != node) co_return true;
+      if (storagev1::VolumeAttachment(present).spec().node_name() != node) co_return true;
   co_return false;
 }
 
 void AttachDetachController::report_multi_attach(const Use& use, const std::string& node) {
   auto holders = pods_of_volume(use.volume);
-  const std::string driver(use.volume.text_at("spec.csi.driver")),
-      handle(use.volume.text_at("spec.csi.volumeHandle"));
+  const std::string driver(corev1::PersistentVolume(use.volume).spec().csi().driver()),
+      handle(corev1::PersistentVolume(use.volume).spec().csi().volume_handle());
   std::erase_if(holders, [&](const Object& pod) {
-    const std::string other(pod.text_at("spec.nodeName"));
+    const std::string other(corev1::Pod(pod).spec().node_name());
     return !attachments_.get(api::Key("", client::attachment_name(handle, driver, other)));
   });
   for (const auto& pod : use.pods)
@@ -407,14 +396,20 @@ rt::Task<Result<void>> AttachDetachController::tell_node(api::Key key, const std
       continue;
     names.insert(unique_name_of(volume));
   }
-  api::JsonArray list;
-  for (const auto& name : names)
-    list.push_back(api::JsonObject{{"name", api::text(name)}, {"devicePath", ""}});
-  if (leaving.empty() && list == api::list(node.json(), "status.volumesAttached")) co_return ok();
-  Json change = api::JsonObject();
-  api::set(change, "status.volumesAttached", list.empty() ? Json() : Json(std::move(list)));
+  api::Draft<corev1::Node> draft;
+  const auto list = draft.status().volumes_attached();
+  if (names.empty()) list.set_null();
+  for (const auto& name : names) {
+    const auto entry = list.append();
+    entry.name().set(name);
+    entry.device_path().set("");
+  }
+  const Object change = draft.finish();
+  if (leaving.empty() &&
+      corev1::Node(change).status().volumes_attached() == corev1::Node(node).status().volumes_attached())
+    co_return ok();
   auto told = co_await client().patch(api::resources::kNodes, key, "status", client::PatchType::kMerge,
-                                      std::move(change), client::WriteOptions());
+                                      draft.patch(), client::WriteOptions());
   if (told.ok() || told.error().is(Reason::kNotFound)) co_return ok();
   co_return std::move(told).error();
 }

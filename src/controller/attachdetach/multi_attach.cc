@@ -4,15 +4,15 @@
 
 #include <algorithm>
 
+#include "kit/objects.h"
 #include "mk/base/strings.h"
 
 namespace mk::controller {
 
 bool allows_multi_attach(const api::Object& volume) {
-  const auto& modes = api::list(volume.json(), "spec.accessModes");
-  return modes.empty() || std::any_of(modes.begin(), modes.end(), [](const api::Json& mode) {
-           return mode == "ReadWriteMany" || mode == "ReadOnlyMany";
-         });
+  const auto modes = corev1::PersistentVolume(volume).spec().access_modes();
+  return modes.empty() || modes.contains(corev1::PersistentVolumeAccessMode::kReadWriteMany) ||
+         modes.contains(corev1::PersistentVolumeAccessMode::kReadOnlyMany);
 }
 
 std::string multi_attach_message(const api::Object& volume, const api::Object& pod,

@@ -54,7 +54,7 @@ struct SigningWorld : World {
 
 std::string refusal(const pki::CertificateRequest& request, std::string_view signer,
                     const std::string& usages) {
-  return certificates::why_not_sign(csr(request, signer, usages), request).value_or("not ours");
+  return certificates::why_not_sign(Viewed(csr(request, signer, usages)), request).value_or("not ours");
 }
 
 }  // namespace
@@ -115,7 +115,7 @@ TEST_CASE("a request stays open without permission, and fails when its signer wi
 TEST_CASE("requests that are done, or forgotten, go") {
   const auto at = [](const char* text) { return *rt::parse_time(text); };
   const auto until = [](const std::string& text) {
-    return certificates::useless_from(api::parse_yaml(text).value());
+    return certificates::useless_from(Viewed(api::parse_yaml(text).value()));
   };
   CHECK(until("{metadata: {creationTimestamp: '2026-01-01T00:00:00Z'}}") == at("2026-01-02T00:00:00Z"));
   CHECK(until("{metadata: {creationTimestamp: '2026-01-01T00:00:00Z'}, status: {conditions: [{type: Denied, "

@@ -27,6 +27,6 @@ class ServingTrustPublisher : public Controller {
 };
 
 // Named after what is in it, so that a replaced CA makes a new one.
-api::Json serving_trust_bundle(const std::string& ca_pem);
+api::Object serving_trust_bundle(const std::string& ca_pem);
 
 }  // namespace mk::controller

@@ -30,14 +30,14 @@ TEST_CASE("requests for pods' certificates go after half an hour") {
 
 TEST_CASE("pods find the API server's CA in a bundle, and no other's in its name") {
   World world;
-  const auto name = std::string(api::str(serving_trust_bundle("CA"), "metadata.name"));
+  const auto name = std::string(api::str(serving_trust_bundle("CA").json(), "metadata.name"));
   const auto is_right = [&] {
     const auto all = world.server.all(kPublished);
     return all.size() == 1 && all.front().name() == name &&
            api::str(all.front().json(), "spec.trustBundle") == "CA";
   };
   CHECK(is_right());
-  world.server.put(kPublished, serving_trust_bundle("an old CA"));
+  world.server.put(kPublished, serving_trust_bundle("an old CA").json());
   world.settle();
   CHECK(is_right());
 }

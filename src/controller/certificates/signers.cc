@@ -7,8 +7,6 @@
 
 namespace mk::controller::certificates {
 
-using api::Json;
-
 namespace {
 
 using Usages = std::set<std::string, std::less<>>;
@@ -16,16 +14,14 @@ constexpr auto kBackdate = std::chrono::minutes(5);  // clocks differ
 constexpr auto kKeepDecided = std::chrono::hours(1);
 constexpr auto kKeepOpen = std::chrono::hours(24);
 
-Usages usages_of(const Json& csr) {
+Usages usages_of(Request csr) {
   Usages out;
-  for (const auto& usage : api::list(csr, "spec.usages")) {
-    if (usage.is_string()) out.emplace(std::string_view(usage.get_string()));
-  }
+  for (const auto usage : csr.spec().usages()) out.emplace(usage.text());
   return out;
 }
 
 // Exactly `needed`, and nothing else but what keys of some kinds need besides.
-bool usages_are(const Json& csr, std::string_view needed) {
+bool usages_are(Request csr, std::string_view needed) {
   auto usages = usages_of(csr);
   const bool has = usages.erase(std::string(needed)) > 0;
   usages.erase("digital signature");
@@ -41,7 +37,7 @@ bool node_named(const pki::CertificateRequest& request) {
   return request.common_name.starts_with("system:node:");
 }
 
-std::string why_no_serving(const Json& csr, const pki::CertificateRequest& request) {
+std::string why_no_serving(Request csr, const pki::CertificateRequest& request) {
   if (!is_node(request)) return "subject organization is not system:nodes";
   if (!node_named(request)) return "subject common name does not begin with system:node:";
   if (request.dns_names.empty() && request.ip_addresses.empty())
@@ -51,31 +47,31 @@ std::string why_no_serving(const Json& csr, const pki::CertificateRequest& reque
   return "";
 }
 
-pki::Usage usage_of(const Json& csr) {
+pki::Usage usage_of(Request csr) {
   const auto usages = usages_of(csr);
   const bool server = usages.contains("server auth"), client = usages.contains("client auth");
   if (server && client) return pki::Usage::kBoth;
   return server ? pki::Usage::kServer : pki::Usage::kClient;
 }
 
-std::optional<rt::WallTime> decided_at(const Json& csr, std::string_view type) {
-  const auto* condition = find_condition(csr, type);
-  if (condition == nullptr) return std::nullopt;
-  auto time = time_at(*condition, "lastUpdateTime");
-  return time ? time : time_at(*condition, "lastTransitionTime");
+std::optional<rt::WallTime> decided_at(Request csr, std::string_view type) {
+  const auto condition = condition_named(csr.status().conditions(), type);
+  if (!condition) return std::nullopt;
+  auto time = time_of(condition.last_update_time());
+  return time ? time : time_of(condition.last_transition_time());
 }
 
 }  // namespace
 
-std::string request_pem(const Json& csr) {
-  return base64_decode(api::str(csr, "spec.request")).value_or("");
+std::string request_pem(Request csr) {
+  return base64_decode(csr.spec().request()).value_or("");
 }
 
-Result<pki::CertificateRequest> parse_request(const Json& csr) {
+Result<pki::CertificateRequest> parse_request(Request csr) {
   return pki::parse_csr(request_pem(csr));
 }
 
-std::string not_a_kubelet_client(const Json& csr, const pki::CertificateRequest& request) {
+std::string not_a_kubelet_client(Request csr, const pki::CertificateRequest& request) {
   if (!is_node(request)) return "subject organization is not system:nodes";
   if (!request.dns_names.empty() || !request.ip_addresses.empty())
     return "DNS and IP subjectAltNames are not allowed";
@@ -85,8 +81,8 @@ std::string not_a_kubelet_client(const Json& csr, const pki::CertificateRequest&
   return "";
 }
 
-std::optional<std::string> why_not_sign(const Json& csr, const pki::CertificateRequest& request) {
-  const auto signer = api::str(csr, "spec.signerName");
+std::optional<std::string> why_not_sign(Request csr, const pki::CertificateRequest& request) {
+  const auto signer = csr.spec().signer_name();
   if (signer == kKubeletClient) return not_a_kubelet_client(csr, request);
   if (signer == kKubeletServing) return why_no_serving(csr, request);
   if (signer == kApiClient)
@@ -95,9 +91,9 @@ std::optional<std::string> why_not_sign(const Json& csr, const pki::CertificateR
   return std::nullopt;
 }
 
-Result<std::string> sign(const pki::KeyPair& ca, const Json& csr, pki::CertificateRequest request,
+Result<std::string> sign(const pki::KeyPair& ca, Request csr, pki::CertificateRequest request,
                          rt::WallTime now, rt::Duration lasts) {
-  if (const auto asked = api::num(csr, "spec.expirationSeconds"); asked > 0)
+  if (const auto asked = csr.spec().expiration_seconds().value_or(0); asked > 0)
     lasts = std::clamp<rt::Duration>(std::chrono::seconds(asked),
                                      std::min<rt::Duration>(lasts, std::chrono::minutes(10)), lasts);
   MK_ASSIGN(const auto issuer, pki::parse_certificate(ca.certificate_pem));
@@ -107,18 +103,18 @@ Result<std::string> sign(const pki::KeyPair& ca, const Json& csr, pki::Certifica
   return pki::sign_csr(ca, request_pem(csr), request);
 }
 
-Decision decision(const Json& csr) {
+Decision decision(Request csr) {
   const auto is = [&csr](std::string_view type) {
-    const auto* condition = find_condition(csr, type);
-    return condition != nullptr && api::str(*condition, "status", "True") == "True";
+    const auto condition = condition_named(csr.status().conditions(), type);
+    return condition && (condition.status().empty() || holds(condition));
   };
   if (is("Denied")) return Decision::kDenied;
   if (is("Failed")) return Decision::kFailed;
   return is("Approved") ? Decision::kApproved : Decision::kOpen;
 }
 
-rt::WallTime useless_from(const Json& csr) {
-  const auto certificate = api::str(csr, "status.certificate");
+rt::WallTime useless_from(Request csr) {
+  const auto certificate = csr.status().certificate();
   std::optional<rt::WallTime> earliest;
   for (const auto* type : {"Approved", "Denied", "Failed"}) {
     const auto decided = decided_at(csr, type);
@@ -127,7 +123,7 @@ rt::WallTime useless_from(const Json& csr) {
     const rt::WallTime end = *decided + (unfinished ? kKeepOpen : kKeepDecided);
     earliest = std::min(earliest.value_or(end), end);
   }
-  const auto created = time_at(csr, "metadata.creationTimestamp").value_or(rt::WallTime());
+  const auto created = time_of(csr.metadata().creation_timestamp()).value_or(rt::WallTime());
   auto until = earliest.value_or(created + kKeepOpen);
   const auto info = pki::parse_certificate(base64_decode(certificate).value_or(""));
   // A certificate may end in the year 9999, which a WallTime cannot hold.

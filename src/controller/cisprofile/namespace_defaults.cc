@@ -6,7 +6,7 @@ namespace mk::controller {
 namespace {
 
 constexpr const char* kDefaultAccount = "default";
-constexpr const char* kAutomount = "automountServiceAccountToken";
+
 constexpr const char* kSameNamespacePolicy = R"({
   "apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "default-network-policy"},
   "spec": {"podSelector": {}, "policyTypes": ["Ingress"], "ingress": [{"from": [{"podSelector": {}}]}]}})";
@@ -29,8 +29,10 @@ rt::Task<Result<void>> NamespaceDefaults::reconcile(api::Key key) {
 
 rt::Task<Result<void>> NamespaceDefaults::disable_automount(std::string ns) {
   const api::Object account = accounts_.get(api::Key(ns, kDefaultAccount));
-  if (!account || api::find(account.json(), kAutomount) != nullptr) co_return ok();
-  auto changed = account.with([](api::Json& json) { api::set(json, kAutomount, false); });
+  const auto automount = corev1::ServiceAccount(account).automount_service_account_token();
+  if (!account || automount.is_true() || automount.is_false()) co_return ok();
+  auto changed = api::edited(corev1::ServiceAccount(account),
+                             [](auto& draft) { draft.automount_service_account_token().set(false); });
   MK_CO_TRY(co_await client().update(api::resources::kServiceAccounts, std::move(changed), "",
                                      client::WriteOptions()));
   co_return ok();

@@ -17,7 +17,7 @@ class ClusterRoleAggregationController : public Controller {
 
 // Does the role's aggregationRule select another of these labels? Pure.
 bool aggregates(const api::Object& role, const api::Object& other);
-// The rules of all roles selected, by name, each once. Pure.
-api::JsonArray aggregated_rules(const api::Object& role, const std::vector<api::Object>& all);
+// The role with the rules of all roles selected, by name, each once. Pure.
+api::Object with_aggregated_rules(const api::Object& role, const std::vector<api::Object>& all);
 
 }  // namespace mk::controller

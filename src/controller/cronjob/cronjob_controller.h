@@ -14,12 +14,12 @@ class CronJobController : public Controller {
   rt::Task<Result<void>> reconcile(api::Key key) override;
 
   // Each of these brings `changed` (the CronJob with the status to be written) one step further.
-  rt::Task<Result<void>> follow_jobs(api::Object cron, std::vector<api::Object> jobs, api::Json& changed);
+  rt::Task<Result<void>> follow_jobs(api::Object cron, std::vector<api::Object> jobs, api::Object& changed);
   rt::Task<Result<void>> trim_history(api::Object cron, std::vector<api::Object> jobs);
-  rt::Task<Result<void>> start_due(api::Object cron, api::Json& changed);
+  rt::Task<Result<void>> start_due(api::Object cron, api::Object& changed);
   rt::Task<Result<void>> start_job(api::Object cron, api::Seconds scheduled, api::TimeZone zone,
-                                   api::Json& changed);
-  rt::Task<Result<void>> end_active(api::Object cron, api::Json& changed);
+                                   api::Object& changed);
+  rt::Task<Result<void>> end_active(api::Object cron, api::Object& changed);
   rt::Task<Result<api::Object>> make_job(api::Object cron, api::Seconds scheduled, api::TimeZone zone);
   rt::Task<Result<void>> remove_job(api::Object cron, api::Key key, std::string uid);
 

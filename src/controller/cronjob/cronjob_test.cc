@@ -155,7 +155,7 @@ TEST_CASE("a CronJob makes a Job each minute and keeps its history short") {
   for (int i = 0; i < 4; ++i) {
     world.settle(1min);
     for (const auto& job : world.server.all(kJobs)) {
-      if (!cronjob::job_finished(job.json())) finish(world, job, "Complete");
+      if (!final_condition(job)) finish(world, job, "Complete");
     }
   }
   CHECK(world.server.all(kJobs).size() == 3);

@@ -27,6 +27,11 @@ std::string in_zone(Seconds time, const api::TimeZone& zone) {
   return fmt::format("{}{}{:02}:{:02}", text, offset.count() < 0 ? '-' : '+', minutes / 60, minutes % 60);
 }
 
+std::optional<Seconds> seconds_in(std::string_view field) {
+  const auto time = time_of(field);
+  return time ? std::optional(seconds_of(*time)) : std::nullopt;
+}
+
 }  // namespace
 
 Seconds seconds_of(rt::WallTime time) {
@@ -34,14 +39,9 @@ Seconds seconds_of(rt::WallTime time) {
       std::chrono::time_point<std::chrono::system_clock, rt::Duration>(time));
 }
 
-std::optional<Seconds> seconds_at(const api::Json& object, std::string_view path) {
-  const auto time = time_at(object, path);
-  return time ? std::optional(seconds_of(*time)) : std::nullopt;
-}
-
 std::optional<Refusal> due(const api::Object& cron, Seconds now, Due& out, const api::TimeZone& local) {
-  const auto& json = cron.json();
-  auto words = api::str(json, "spec.schedule"), zone_name = api::str(json, "spec.timeZone");
+  const batchv1::CronJob view(cron);
+  auto words = view.spec().schedule(), zone_name = view.spec().time_zone();
   // Kubernetes refuses this prefix in new CronJobs, but still runs those that have it.
   if (const auto space = words.find(' ');
       space != std::string_view::npos && (words.starts_with("TZ=") || words.starts_with("CRON_TZ="))) {
@@ -63,11 +63,10 @@ std::optional<Refusal> due(const api::Object& cron, Seconds now, Due& out, const
   }
   const bool is_local = zone_name.empty() && cron.annotation(api::kDefaultTimeZoneAnnotation) == "Local";
   const api::TimeZone& zone = is_local ? local : out.zone;
-  auto since = seconds_at(json, "status.lastScheduleTime")
-                   .value_or(seconds_at(json, "metadata.creationTimestamp").value_or(now));
-  const auto* deadline = api::find(json, "spec.startingDeadlineSeconds");
-  const std::chrono::seconds grace(api::num(json, "spec.startingDeadlineSeconds"));
-  if (deadline) since = std::max(since, now - grace);
+  auto since = seconds_in(view.status().last_schedule_time())
+                   .value_or(seconds_in(view.metadata().creation_timestamp()).value_or(now));
+  if (const auto deadline = view.spec().starting_deadline_seconds())
+    since = std::max(since, now - std::chrono::seconds(*deadline));
 
   out.next = schedule->next(now, zone);
   out.start = schedule->last(since, now, zone);
@@ -85,93 +84,69 @@ std::string job_name(const api::Object& cron, Seconds scheduled) {
   return fmt::format("{}-{}", cron.name(), scheduled.time_since_epoch().count() / 60);
 }
 
-api::Json make_job(const api::Object& cron, Seconds scheduled, const api::TimeZone& zone) {
-  const auto& json = cron.json();
-  api::JsonObject annotations = api::object(json, "spec.jobTemplate.metadata.annotations");
-  annotations[kScheduledAt] = api::text(in_zone(scheduled, zone));
-  api::JsonArray owners;
-  owners.push_back(controller_reference(cron, kKind));
-  api::JsonObject metadata;
-  metadata["name"] = job_name(cron, scheduled);
-  metadata["namespace"] = cron.ns();
-  if (const auto* labels = api::find(json, "spec.jobTemplate.metadata.labels")) metadata["labels"] = *labels;
-  metadata["annotations"] = std::move(annotations);
-  metadata["ownerReferences"] = std::move(owners);
-  api::JsonObject job;
-  job["apiVersion"] = "batch/v1";
-  job["kind"] = "Job";
-  job["metadata"] = std::move(metadata);
-  if (const auto* spec = api::find(json, "spec.jobTemplate.spec")) job["spec"] = *spec;
-  return job;
+api::Object make_job(const api::Object& cron, Seconds scheduled, const api::TimeZone& zone) {
+  const auto job_template = batchv1::CronJob(cron).spec().job_template();
+  api::Draft<batchv1::Job> job;
+  job.set_kind();
+  const auto metadata = job.metadata();
+  metadata.name().set(job_name(cron, scheduled));
+  metadata.ns().set(cron.ns());
+  metadata.labels().set(job_template.metadata().labels());
+  metadata.annotations().set(job_template.metadata().annotations());
+  metadata.annotations()[kScheduledAt].set(in_zone(scheduled, zone));
+  add_controller(metadata, cron, kKind);
+  job.spec().set(job_template.spec());
+  return job.finish();
 }
 
-bool job_finished(const api::Json& job, std::string_view* condition) {
-  for (const std::string_view type : {"Complete", "Failed"}) {
-    const auto* found = find_condition(job, type);
-    if (!found || api::str(*found, "status") != "True") continue;
-    if (condition) *condition = type;
-    return true;
-  }
-  return false;
+bool is_active(batchv1::CronJob cron, std::string_view uid) {
+  return std::ranges::any_of(cron.status().active(), [uid](auto one) { return one.uid() == uid; });
 }
 
-api::Json reference_to(const api::Object& job) {
-  api::JsonObject reference;
-  reference["kind"] = "Job";
-  reference["apiVersion"] = "batch/v1";
-  reference["namespace"] = job.ns();
-  reference["name"] = job.name();
-  reference["uid"] = job.uid();
-  reference["resourceVersion"] = job.resource_version();
-  return reference;
+bool is_active_by_name(batchv1::CronJob cron, std::string_view name) {
+  return std::ranges::any_of(cron.status().active(), [name](auto one) { return one.name() == name; });
 }
 
-bool is_active(const api::Json& cron, std::string_view uid) {
-  const auto& active = api::list(cron, "status.active");
-  return std::any_of(active.begin(), active.end(),
-                     [uid](const api::Json& one) { return api::str(one, "uid") == uid; });
+api::Object with_active(batchv1::CronJob cron, const api::Object& job) {
+  api::Draft<batchv1::CronJob> draft(cron);
+  const auto reference = draft.status().active().append();
+  reference.kind().set(batchv1::Job::kKind);
+  reference.api_version().set(batchv1::Job::kApiVersion);
+  reference.ns().set(job.ns());
+  reference.name().set(job.name());
+  reference.uid().set(job.uid());
+  reference.resource_version().set(job.resource_version());
+  return draft.finish();
 }
 
-bool is_active_by_name(const api::Json& cron, std::string_view name) {
-  const auto& active = api::list(cron, "status.active");
-  return std::any_of(active.begin(), active.end(),
-                     [name](const api::Json& one) { return api::str(one, "name") == name; });
+api::Object without_active(batchv1::CronJob cron, std::string_view uid) {
+  api::Draft<batchv1::CronJob> draft(cron);
+  api::erase_elements(draft.status().active(), [uid](auto one) { return one.uid() == uid; });
+  return draft.finish();
 }
 
-void add_active(api::Json& cron, const api::Object& job) {
-  api::JsonArray active = api::list(cron, "status.active");
-  active.push_back(reference_to(job));
-  api::set(cron, "status.active", std::move(active));
+api::Object with_last_schedule(batchv1::CronJob cron, Seconds scheduled) {
+  api::Draft<batchv1::CronJob> draft(cron);
+  draft.status().last_schedule_time().set(rt::format_time(rt::WallTime(scheduled.time_since_epoch())));
+  return draft.finish();
 }
 
-void remove_active(api::Json& cron, std::string_view uid) {
-  api::JsonArray kept;
-  for (const auto& one : api::list(cron, "status.active")) {
-    if (api::str(one, "uid") != uid) kept.push_back(one);
-  }
-  if (kept.empty()) {
-    api::erase(cron, "status.active");
-  } else {
-    api::set(cron, "status.active", std::move(kept));
-  }
-}
-
-std::vector<api::Object> beyond_history(const api::Json& cron, const std::vector<api::Object>& jobs) {
+std::vector<api::Object> beyond_history(batchv1::CronJob cron, const std::vector<api::Object>& jobs) {
   std::vector<api::Object> expendable;
-  const std::pair<std::string_view, std::string_view> limits[] = {
-      {"Complete", "spec.successfulJobsHistoryLimit"}, {"Failed", "spec.failedJobsHistoryLimit"}};
-  for (const auto& [type, field] : limits) {
-    if (!api::find(cron, field)) continue;
+  const std::pair<batchv1::JobConditionType, std::optional<std::int64_t>> limits[] = {
+      {batchv1::JobConditionType::kComplete, cron.spec().successful_jobs_history_limit()},
+      {batchv1::JobConditionType::kFailed, cron.spec().failed_jobs_history_limit()}};
+  for (const auto& [type, given] : limits) {
+    if (!given) continue;
     std::vector<api::Object> finished;
     for (const auto& job : jobs) {
-      std::string_view condition;
-      if (job_finished(job.json(), &condition) && condition == type && !job.deleting())
-        finished.push_back(job);
+      if (final_condition(job).type() == type && !job.deleting()) finished.push_back(job);
     }
-    const auto limit = static_cast<std::size_t>(std::max<std::int64_t>(api::num(cron, field), 0));
+    const auto limit = static_cast<std::size_t>(std::max<std::int64_t>(*given, 0));
     if (finished.size() <= limit) continue;
     const auto age = [](const api::Object& job) {
-      return std::pair(time_at(job.json(), "status.startTime").value_or(created_at(job)), job.name());
+      return std::pair(time_of(batchv1::Job(job).status().start_time()).value_or(created_at(job)),
+                       job.name());
     };
     std::sort(finished.begin(), finished.end(),
               [&age](const api::Object& a, const api::Object& b) { return age(a) < age(b); });
@@ -184,7 +159,7 @@ std::vector<api::Object> beyond_history(const api::Json& cron, const std::vector
 bool forgotten(const api::Object& cron, const api::Object& job) {
   const auto scheduled = rt::parse_time(job.annotation(kScheduledAt));
   if (!scheduled || job_name(cron, seconds_of(*scheduled)) != job.name()) return false;
-  const auto last = seconds_at(cron.json(), "status.lastScheduleTime");
+  const auto last = seconds_in(batchv1::CronJob(cron).status().last_schedule_time());
   return !last || *last < seconds_of(*scheduled);
 }
 

@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
+#include "kit/objects.h"
 #include "mk/api/cron.h"
-#include "mk/api/object.h"
 #include "mk/rt/clock.h"
 
 // The decisions of the CronJob controller. Pure: no I/O, no clock.
@@ -30,24 +30,21 @@ std::optional<Refusal> due(const api::Object& cron, api::Seconds now, Due& out,
 
 // The Job of a scheduled time. Its name follows from the time, so that nobody makes it twice.
 std::string job_name(const api::Object& cron, api::Seconds scheduled);
-api::Json make_job(const api::Object& cron, api::Seconds scheduled, const api::TimeZone& zone);
+api::Object make_job(const api::Object& cron, api::Seconds scheduled, const api::TimeZone& zone);
 
-bool job_finished(const api::Json& job, std::string_view* condition = nullptr);
-
-// Entries of status.active.
-api::Json reference_to(const api::Object& job);
-bool is_active(const api::Json& cron, std::string_view uid);
-bool is_active_by_name(const api::Json& cron, std::string_view name);
-void add_active(api::Json& cron, const api::Object& job);
-void remove_active(api::Json& cron, std::string_view uid);
+// status.active.
+bool is_active(batchv1::CronJob cron, std::string_view uid);
+bool is_active_by_name(batchv1::CronJob cron, std::string_view name);
+api::Object with_active(batchv1::CronJob cron, const api::Object& job);
+api::Object without_active(batchv1::CronJob cron, std::string_view uid);
+api::Object with_last_schedule(batchv1::CronJob cron, api::Seconds scheduled);
 
 // Finished jobs beyond the history limits, oldest first.
-std::vector<api::Object> beyond_history(const api::Json& cron, const std::vector<api::Object>& jobs);
+std::vector<api::Object> beyond_history(batchv1::CronJob cron, const std::vector<api::Object>& jobs);
 
 // A job of this controller that the status does not know: it was made, and then the process ended.
 bool forgotten(const api::Object& cron, const api::Object& job);
 
 api::Seconds seconds_of(rt::WallTime time);
-std::optional<api::Seconds> seconds_at(const api::Json& object, std::string_view path);
 
 }  // namespace mk::controller::cronjob

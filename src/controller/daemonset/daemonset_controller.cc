@@ -7,6 +7,7 @@
 #include <set>
 
 #include "kit/objects.h"
+#include "mk/rt/backoff.h"
 
 namespace mk::controller {
 
@@ -20,11 +21,6 @@ constexpr std::chrono::seconds kPauseFirst(1), kPauseMost(900);
 
 std::vector<api::Key> nobody(const api::Object&, const api::Object&) {
   return {};
-}
-
-api::Json template_json(const api::Object& set) {
-  const auto* pod_template = api::find(set.json(), "spec.template");
-  return pod_template ? *pod_template : api::Json(api::JsonObject());
 }
 
 }  // namespace
@@ -42,10 +38,13 @@ DaemonSetController::DaemonSetController(Context& context_)
 
 Controller::Keys DaemonSetController::keys_of_node(const api::Object& before, const api::Object& after) {
   // Of a node only this says where daemons belong; heartbeats change none of it.
-  if (same_at(before, after, {"metadata.labels", "spec.taints"})) return {};
+  if (unchanged<corev1::Node>(before, after, [](auto node) {
+        return std::pair(node.metadata().labels().json(), node.spec().taints().json());
+      }))
+    return {};
   Keys keys;
   for (const auto& set : owners().all()) {
-    const daemonset::Demands demands(template_json(set));
+    const daemonset::Demands demands(appsv1::DaemonSet(set).spec().template_());
     const auto on = [&demands](const api::Object& node) {
       return node ? demands.on(node) : daemonset::Placement();
     };
@@ -79,10 +78,7 @@ rt::Task<Result<void>> DaemonSetController::step(api::Object set, std::vector<ap
   const View view(set, nodes_.all(), pods, std::string(revision.label(daemonset::kHash)), clock().now());
   auto acted = ok();
   if (may_count(set.key())) acted = co_await act(set, view);
-  auto status = daemonset::status_of(set, view);
-  const auto collisions = api::num(set.json(), "status.collisionCount");
-  if (collisions != 0) api::set(status, "collisionCount", collisions);
-  MK_CO_TRY(co_await write_status(set, std::move(status)));
+  MK_CO_TRY(co_await write_status(kDaemonSets, set, daemonset::with_status(set, view)));
   if (const auto wait = next_available(pods, view.min_ready, clock().now())) enqueue_after(set.key(), *wait);
   co_return acted;
 }
@@ -92,8 +88,8 @@ rt::Task<Result<void>> DaemonSetController::act(api::Object set, View view) {
   for (auto& pod : due_ends(set, std::move(todo.ended))) todo.remove.push_back(std::move(pod));
   if (todo.create.size() > kMade) todo.create.resize(kMade);
   if (!todo.create.empty()) {
-    auto demands = std::make_shared<daemonset::Demands>(template_json(set));
-    std::function<api::Json(int)> make = [set, demands, nodes = todo.create, hash = view.hash](int i) {
+    auto demands = std::make_shared<daemonset::Demands>(appsv1::DaemonSet(set).spec().template_());
+    std::function<api::Object(int)> make = [set, demands, nodes = todo.create, hash = view.hash](int i) {
       return daemonset::make_pod(set, *demands, nodes[static_cast<std::size_t>(i)], hash);
     };
     const auto problem = co_await create_pods(set, static_cast<int>(todo.create.size()), std::move(make));
@@ -117,11 +113,9 @@ std::vector<api::Object> DaemonSetController::due_ends(const api::Object& set,
       continue;
     }
     // A pod that lasted long has earned a fresh start.
-    if (now - pause.until > 2 * kPauseMost) pause.length = rt::Duration(0);
-    pause.length = pause.length == rt::Duration(0) ? rt::Duration(kPauseFirst)
-                                                   : std::min<rt::Duration>(2 * pause.length, kPauseMost);
-    pause.until = now + pause.length;
-    const bool failed = pod.text_at("status.phase") == "Failed";
+    if (now - pause.until > 2 * kPauseMost) pause.ends = 0;
+    pause.until = now + rt::Backoff(kPauseFirst, kPauseMost).after(++pause.ends);
+    const bool failed = corev1::Pod(pod).status().phase() == corev1::PodPhase::kFailed;
     event(set, failed ? "Warning" : "Normal", failed ? "FailedDaemonPod" : "SucceededDaemonPod",
           fmt::format("Found {} daemon pod {}/{} on node {}, will {} it", failed ? "failed" : "succeeded",
                       pod.ns(), pod.name(), node, failed ? "try to kill" : "delete"));
@@ -137,8 +131,8 @@ rt::Task<Result<void>> DaemonSetController::trim(api::Object set, std::vector<ap
   std::function<bool(const api::Object&)> in_use = [&live, &current](const api::Object& revision) {
     return revision.name() == current.name() || live.count(revision.label(daemonset::kHash)) != 0;
   };
-  auto old = expendable_revisions(std::move(revisions), api::num(set.json(), "spec.revisionHistoryLimit", 10),
-                                  in_use);
+  auto old = expendable_revisions(
+      std::move(revisions), appsv1::DaemonSet(set).spec().revision_history_limit().value_or(10), in_use);
   co_return co_await history_.remove(std::move(old));
 }
 

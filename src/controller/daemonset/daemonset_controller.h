@@ -28,7 +28,7 @@ class DaemonSetController : public PodOwnerController {
 
   // A pod that ends again and again on a node is replaced after growing pauses.
   struct Pause {
-    rt::Duration length{0};
+    int ends = 0;
     rt::MonoTime until{};
   };
 

@@ -36,7 +36,7 @@ api::Object node(const std::string& name, const std::string& labels = "", const 
 }
 
 Placement place(const std::string& pod_spec, const api::Object& on) {
-  return daemonset::Demands(*api::find(object(manifest(pod_spec)).json(), "spec.template")).on(on);
+  return daemonset::Demands(Viewed(*api::find(object(manifest(pod_spec)).json(), "spec.template"))).on(on);
 }
 
 // "1 new ready": a pod on node n1.
@@ -122,7 +122,7 @@ TEST_CASE("a daemon's pod is bound to its node by affinity, and tolerates its tr
   const auto set =
       object(manifest(", affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: "
                       "{nodeSelectorTerms: [{matchExpressions: [{key: a, operator: Exists}]}]}}}"));
-  const daemonset::Demands demands(*api::find(set.json(), "spec.template"));
+  const daemonset::Demands demands(Viewed(*api::find(set.json(), "spec.template")));
   const api::Object made(daemonset::make_pod(set, demands, "n7", "abc"));
   CHECK(daemonset::node_of(made) == "n7");
   CHECK(made.label(daemonset::kHash) == "abc");
@@ -160,10 +160,14 @@ TEST_CASE("a daemon update with surge starts the new pod first") {
 }
 
 TEST_CASE("a DaemonSet's status counts nodes") {
-  const auto status = daemonset::status_of(object(manifest()), view({"1 new ready", "2 old ready", "3 new"}));
-  CHECK(api::to_json(status) ==
-        R"({"currentNumberScheduled":3,"numberMisscheduled":0,"desiredNumberScheduled":3,"numberReady":2,)"
-        R"("observedGeneration":1,"updatedNumberScheduled":2,"numberAvailable":2,"numberUnavailable":1})");
+  const auto status =
+      daemonset::with_status(object(manifest()), view({"1 new ready", "2 old ready", "3 new"}))
+          .part("status");
+  CHECK(
+      status ==
+      *api::parse_json(
+          R"({"currentNumberScheduled":3,"numberMisscheduled":0,"desiredNumberScheduled":3,"numberReady":2,)"
+          R"("observedGeneration":1,"updatedNumberScheduled":2,"numberAvailable":2,"numberUnavailable":1})"));
 }
 
 TEST_CASE("a DaemonSet follows its nodes, and rolls out") {
@@ -216,22 +220,22 @@ TEST_CASE("a daemon that fails is replaced, the second time after a pause") {
 TEST_CASE("what a revision stores brings the template back") {
   const auto set = object(manifest());
   const auto& pod_template = *api::find(set.json(), "spec.template");
-  const auto data = revision_data(pod_template);
-  CHECK(api::to_json(data) ==
+  const auto data = revision_data(Viewed(pod_template));
+  CHECK(data.bytes().view() ==
         R"({"spec":{"template":{"$patch":"replace","metadata":{"labels":{"app":"d"}},"spec":{"containers":)"
         R"([{"image":"nginx:1","name":"c","resources":{}}]}}}})");
-  const api::Object revision(api::Json(api::JsonObject{{"data", data}}));
+  const api::Object revision(api::Json(api::JsonObject{{"data", data.json()}}));
   CHECK(same_data(revision, data));
-  CHECK(api::find(template_of(revision), "$patch") == nullptr);
+  CHECK(template_of(revision).spec().containers().front().image() == "nginx:1");
 }
 
 TEST_CASE("a daemon tolerates an unreachable node for ever, whatever its template says") {
   const auto set =
       object(manifest(", tolerations: [{key: node.kubernetes.io/unreachable, operator: Exists, effect: "
                       "NoExecute, tolerationSeconds: 5}]"));
-  const daemonset::Demands demands(*api::find(set.json(), "spec.template"));
+  const daemonset::Demands demands(Viewed(*api::find(set.json(), "spec.template")));
   CHECK(demands.tolerations().size() == 6);
-  CHECK(api::to_json(demands.tolerations()).find("tolerationSeconds") == std::string::npos);
+  CHECK(demands.tolerations().json().find("tolerationSeconds") == std::string::npos);
 }
 
 TEST_CASE("a daemon that has ended and that only a finalizer keeps is replaced") {
@@ -242,14 +246,17 @@ TEST_CASE(
     "with surge, an old daemon that is not ready makes way, and a node is updated when its old pod is gone") {
   const char* surge = "{maxSurge: 1, maxUnavailable: 0}";
   CHECK(plan({"1 old", "1 new young", "2 old ready", "3 new ready"}, surge) == "-1 old ");
-  const auto status = daemonset::status_of(
-      object(manifest()), view({"1 old ready", "1 new young", "2 new ready", "3 new ready"}, surge));
+  const auto status =
+      daemonset::with_status(object(manifest()),
+                             view({"1 old ready", "1 new young", "2 new ready", "3 new ready"}, surge))
+          .part("status");
   CHECK(api::num(status, "updatedNumberScheduled") == 2);
 }
 
 TEST_CASE("of two daemons for a node, the one that is bound stays") {
   const auto set = object(manifest());
-  api::Json unbound = daemonset::make_pod(set, daemonset::Demands(api::JsonObject()), "n1", "new");
+  api::Json unbound =
+      daemonset::make_pod(set, daemonset::Demands(Viewed(api::JsonObject())), "n1", "new").json();
   api::set(unbound, "metadata.name", "unbound");
   const auto todo =
       daemonset::plan(View(set, {node("n1")}, {api::Object(unbound), pod("1 new ready")}, "new", kNow));
@@ -267,8 +274,8 @@ TEST_CASE("a DaemonSet that is being deleted makes no revision") {
 }
 
 TEST_CASE("a revision that an older Kubernetes stored matches its template") {
-  const auto data = revision_data(*api::find(object(manifest()).json(), "spec.template"));
-  api::Json stored = api::JsonObject{{"data", data}};
+  const auto data = revision_data(Viewed(*api::find(object(manifest()).json(), "spec.template")));
+  api::Json stored = api::JsonObject{{"data", data.json()}};
   api::set(stored, "data.spec.template.metadata.creationTimestamp", nullptr);
   CHECK(same_data(api::Object(stored), data));
 }

@@ -11,74 +11,70 @@ namespace mk::controller::daemonset {
 namespace {
 
 struct Trouble {
-  const char *key, *effect;
+  const char* key;
+  corev1::TaintEffect effect;
 };
-constexpr std::array<Trouble, 6> kTroubles{{{"node.kubernetes.io/not-ready", "NoExecute"},
-                                            {"node.kubernetes.io/unreachable", "NoExecute"},
-                                            {"node.kubernetes.io/disk-pressure", "NoSchedule"},
-                                            {"node.kubernetes.io/memory-pressure", "NoSchedule"},
-                                            {"node.kubernetes.io/pid-pressure", "NoSchedule"},
-                                            {"node.kubernetes.io/unschedulable", "NoSchedule"}}};
-constexpr Trouble kNoNetwork{"node.kubernetes.io/network-unavailable", "NoSchedule"};
+constexpr std::array<Trouble, 6> kTroubles{
+    {{"node.kubernetes.io/not-ready", corev1::TaintEffect::kNoExecute},
+     {"node.kubernetes.io/unreachable", corev1::TaintEffect::kNoExecute},
+     {"node.kubernetes.io/disk-pressure", corev1::TaintEffect::kNoSchedule},
+     {"node.kubernetes.io/memory-pressure", corev1::TaintEffect::kNoSchedule},
+     {"node.kubernetes.io/pid-pressure", corev1::TaintEffect::kNoSchedule},
+     {"node.kubernetes.io/unschedulable", corev1::TaintEffect::kNoSchedule}}};
+constexpr Trouble kNoNetwork{"node.kubernetes.io/network-unavailable", corev1::TaintEffect::kNoSchedule};
 
-api::JsonArray with_tolerations(const api::Json& pod_template) {
-  api::JsonArray all = api::list(pod_template, "spec.tolerations");
-  const auto add = [&all](const Trouble& trouble) {
-    api::JsonObject made;
-    made["key"] = trouble.key;
-    made["operator"] = "Exists";
-    made["effect"] = trouble.effect;
+api::Object with_tolerations(corev1::PodSpec spec) {
+  api::Draft<corev1::PodSpec> draft(spec);
+  const auto add = [&draft](const Trouble& trouble) {
+    const auto write = [&trouble](api::Editor<corev1::Toleration> toleration) {
+      toleration.erase();
+      toleration.key().set(trouble.key);
+      toleration.op().set(corev1::TolerationOperator::kExists);
+      toleration.effect().set(trouble.effect);
+    };
     // The template's own toleration is replaced, because its tolerationSeconds would evict the daemon.
     bool replaced = false;
-    for (auto& present : all) {
-      if (api::str(present, "key") != trouble.key || api::str(present, "effect") != trouble.effect ||
-          api::str(present, "operator") != "Exists")
-        continue;
-      present = made;
+    draft.tolerations().for_each([&](corev1::Toleration present, auto editor) {
+      if (present.key() != trouble.key || present.effect() != trouble.effect ||
+          present.op() != corev1::TolerationOperator::kExists)
+        return;
+      write(editor);
       replaced = true;
-    }
-    if (!replaced) all.push_back(std::move(made));
+    });
+    if (!replaced) write(draft.tolerations().append());
   };
   for (const auto& trouble : kTroubles) add(trouble);
-  if (api::flag(pod_template, "spec.hostNetwork")) add(kNoNetwork);
-  return all;
+  if (spec.host_network()) add(kNoNetwork);
+  return draft.finish();
 }
 
-constexpr char kRequired[] = "spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution";
+// Of a PodSpec or its editor.
+auto required_nodes(auto spec) {
+  return spec.affinity().node_affinity().required_during_scheduling_ignored_during_execution();
+}
 
 }  // namespace
 
-Demands::Demands(const api::Json& pod_template)
-    : node_name_(api::str(pod_template, "spec.nodeName")),
-      node_selector_(api::object(pod_template, "spec.nodeSelector")),
-      tolerations_(with_tolerations(pod_template)) {
-  if (const auto* required = api::find(pod_template, kRequired)) {
-    has_terms_ = true;
-    terms_ = api::parse_node_terms(*required);
-  }
-}
-
-bool Demands::tolerated(const api::Json& taint) const {
-  return std::any_of(tolerations_.begin(), tolerations_.end(),
-                     [&taint](const api::Json& toleration) { return api::tolerates(toleration, taint); });
+Demands::Demands(corev1::PodTemplateSpec pod_template) : spec_(with_tolerations(pod_template.spec())) {
+  if (const auto required = required_nodes(pod_template.spec())) terms_ = api::parse_node_terms(required);
 }
 
 Placement Demands::on(const api::Object& node) const {
   const std::string name(node.name());
-  const api::Json all_labels = node.part("metadata.labels"), taints = node.part("spec.taints");
-  const auto& labels = api::object(all_labels, "");
-  if (!node_name_.empty() && node_name_ != name) return {};
-  for (const auto& [key, value] : node_selector_) {
-    const auto* label = labels.if_contains(key);
-    if (!label || *label != value) return {};
+  const auto labels = api::metadata_of(node).labels();
+  if (!spec().node_name().empty() && spec().node_name() != name) return {};
+  for (const auto& [key, value] : spec().node_selector()) {
+    if (!labels.contains(key) || labels[key] != value) return {};
   }
-  if (has_terms_ && !api::any_term_matches(terms_, labels, name)) return {};
+  if (terms_ && !api::any_term_matches(*terms_, api::to_json_object(labels), name)) return {};
   Placement placement{true, true};
-  for (const auto& taint : api::list(taints, "")) {
-    const auto effect = api::str(taint, "effect");
-    if (effect == "PreferNoSchedule" || tolerated(taint)) continue;
+  for (const auto taint : corev1::Node(node).spec().taints()) {
+    const auto tolerates_it = [taint](auto toleration) { return api::tolerates(toleration, taint); };
+    if (taint.effect() == corev1::TaintEffect::kPreferNoSchedule ||
+        std::ranges::any_of(tolerations(), tolerates_it))
+      continue;
     placement.run = false;
-    if (effect == "NoExecute") placement.stay = false;
+    if (taint.effect() == corev1::TaintEffect::kNoExecute) placement.stay = false;
   }
   return placement;
 }
@@ -87,32 +83,29 @@ std::string template_generation(const api::Object& set) {
   return std::string(set.annotation("deprecated.daemonset.template.generation"));
 }
 
-api::Json make_pod(const api::Object& set, const Demands& demands, const std::string& node,
-                   const std::string& hash) {
-  const auto* pod_template = api::find(set.json(), "spec.template");
-  auto pod = pod_from_template(pod_template ? *pod_template : api::Json(api::JsonObject()), set, kSetKind);
-  api::JsonObject labels = api::object(pod, "metadata.labels");
-  labels[kHash] = hash;
-  if (const auto generation = template_generation(set); !generation.empty()) labels[kGeneration] = generation;
-  api::set(pod, "metadata.labels", std::move(labels));
-  api::set(pod, "spec.tolerations", demands.tolerations());
-  api::JsonObject field;
-  field["key"] = "metadata.name";
-  field["operator"] = "In";
-  field["values"] = api::JsonArray{api::text(node)};
-  api::JsonObject term;
-  term["matchFields"] = api::JsonArray{std::move(field)};
-  api::set(pod, std::string(kRequired) + ".nodeSelectorTerms", api::JsonArray{std::move(term)});
-  return pod;
+api::Object make_pod(const api::Object& set, const Demands& demands, const std::string& node,
+                     const std::string& hash) {
+  api::Draft<corev1::Pod> pod;
+  fill_from_template(pod, appsv1::DaemonSet(set).spec().template_(), set, kSetKind);
+  pod.metadata().labels()[kHash].set(hash);
+  if (const auto generation = template_generation(set); !generation.empty())
+    pod.metadata().labels()[kGeneration].set(generation);
+  pod.spec().tolerations().set(demands.tolerations());
+  const auto terms = required_nodes(pod.spec()).node_selector_terms();
+  terms.erase();
+  const auto field = terms.append().match_fields().append();
+  field.key().set("metadata.name");
+  field.op().set(corev1::NodeSelectorOperator::kIn);
+  field.values().append().set(node);
+  return pod.finish();
 }
 
 std::string node_of(const api::Object& pod) {
-  if (const auto name = pod.text_at("spec.nodeName"); !name.empty()) return std::string(name);
-  for (const auto& term : api::list(pod.json(), std::string(kRequired) + ".nodeSelectorTerms")) {
-    for (const auto& field : api::list(term, "matchFields")) {
-      const auto& values = api::list(field, "values");
-      if (api::str(field, "key") == "metadata.name" && values.size() == 1 && values[0].is_string())
-        return std::string(values[0].get_string());
+  if (const auto name = node_name_of(pod); !name.empty()) return std::string(name);
+  for (const auto term : required_nodes(corev1::Pod(pod).spec()).node_selector_terms()) {
+    for (const auto field : term.match_fields()) {
+      if (field.key() == "metadata.name" && field.values().size() == 1)
+        return std::string(field.values().front());
     }
   }
   return "";

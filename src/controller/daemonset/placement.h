@@ -3,8 +3,8 @@
 #include <string>
 #include <vector>
 
+#include "kit/objects.h"
 #include "mk/api/node_selector.h"
-#include "mk/api/object.h"
 
 // Which nodes a DaemonSet's pods belong on. Pure.
 namespace mk::controller::daemonset {
@@ -23,23 +23,20 @@ struct Placement {
 // tainted with.
 class Demands {
  public:
-  explicit Demands(const api::Json& pod_template);
+  explicit Demands(corev1::PodTemplateSpec pod_template);
   Placement on(const api::Object& node) const;
-  const api::JsonArray& tolerations() const { return tolerations_; }
+  api::List<corev1::Toleration> tolerations() const { return spec().tolerations(); }
 
  private:
-  bool tolerated(const api::Json& taint) const;
+  corev1::PodSpec spec() const { return api::view_of<corev1::PodSpec>(spec_); }
 
-  std::string node_name_;
-  api::JsonObject node_selector_;
-  std::vector<api::NodeTerm> terms_;
-  bool has_terms_ = false;
-  api::JsonArray tolerations_;
+  api::Object spec_;  // the template's, with the daemons' tolerations
+  std::optional<std::vector<api::NodeTerm>> terms_;
 };
 
 // A pod for one node: the scheduler places it there by its node affinity.
-api::Json make_pod(const api::Object& set, const Demands& demands, const std::string& node,
-                   const std::string& hash);
+api::Object make_pod(const api::Object& set, const Demands& demands, const std::string& node,
+                     const std::string& hash);
 // Where a pod runs or is meant to run.
 std::string node_of(const api::Object& pod);
 // The text of the annotation that counts changes of the template.

@@ -10,9 +10,8 @@ namespace mk::controller::daemonset {
 View::View(const api::Object& set, const std::vector<api::Object>& nodes,
            const std::vector<api::Object>& pods, std::string hash_, rt::WallTime now_)
     : hash(std::move(hash_)), generation(template_generation(set)), now(now_) {
-  const auto& json = set.json();
-  const auto* pod_template = api::find(json, "spec.template");
-  const Demands demands(pod_template ? *pod_template : api::Json(api::JsonObject()));
+  const auto spec = appsv1::DaemonSet(set).spec();
+  const Demands demands(spec.template_());
   for (const auto& node : nodes) {
     auto& site = sites[std::string(node.name())];
     site.exists = true;
@@ -26,15 +25,16 @@ View::View(const api::Object& set, const std::vector<api::Object>& nodes,
   for (auto& [name, site] : sites) {
     std::stable_sort(site.pods.begin(), site.pods.end(), [](const api::Object& a, const api::Object& b) {
       const auto order = [](const api::Object& pod) {
-        return std::tuple(pod.text_at("spec.nodeName").empty(), created_at(pod), pod.name());
+        return std::tuple(node_name_of(pod).empty(), created_at(pod), pod.name());
       };
       return order(a) < order(b);
     });
   }
-  rolling = api::str(json, "spec.updateStrategy.type", "RollingUpdate") == "RollingUpdate";
-  min_ready = api::num(json, "spec.minReadySeconds");
-  max_surge = scaled_value(api::find(json, "spec.updateStrategy.rollingUpdate.maxSurge"), desired, true);
-  const auto* most = api::find(json, "spec.updateStrategy.rollingUpdate.maxUnavailable");
+  rolling = spec.update_strategy().type().value_or(appsv1::DaemonSetUpdateStrategyType::kRollingUpdate) ==
+            appsv1::DaemonSetUpdateStrategyType::kRollingUpdate;
+  min_ready = spec.min_ready_seconds();
+  max_surge = scaled_value(spec.update_strategy().rolling_update().max_surge(), desired, true);
+  const auto most = spec.update_strategy().rolling_update().max_unavailable();
   max_unavailable = most ? scaled_value(most, desired, true) : 1;
   if (max_surge == 0 && max_unavailable == 0) max_unavailable = 1;
 }
@@ -81,7 +81,7 @@ void plan_site(const View& view, const std::string& node, const Site& site, Todo
   if (!site.placement.stay) {
     for (const auto& pod : site.pods) {
       // On a node that is gone a pod may have run; only who waits for it waits in vain.
-      const bool ours = site.exists || pod.text_at("spec.nodeName").empty();
+      const bool ours = site.exists || node_name_of(pod).empty();
       if (ours && !pod.deleting()) todo.remove.push_back(pod);
     }
     return;
@@ -154,7 +154,7 @@ Todo plan(const View& view) {
   return todo;
 }
 
-api::Json status_of(const api::Object& set, const View& view) {
+api::Object with_status(const api::Object& set, const View& view) {
   std::int64_t current = 0, missed = 0, ready = 0, available = 0, updated = 0;
   for (const auto& [node, site] : view.sites) {
     if (!site.exists) continue;
@@ -171,23 +171,17 @@ api::Json status_of(const api::Object& set, const View& view) {
     available += view.available(pod);
     updated += view.updated(pod);
   }
-  api::Json status = api::object(set.json(), "status");
-  const auto put = [&status](const char* field, std::int64_t count) {
-    if (count != 0) {
-      api::set(status, field, count);
-    } else {
-      api::erase(status, field);
-    }
-  };
-  api::set(status, "currentNumberScheduled", current);
-  api::set(status, "numberMisscheduled", missed);
-  api::set(status, "desiredNumberScheduled", view.desired);
-  api::set(status, "numberReady", ready);
-  api::set(status, "observedGeneration", set.generation());
-  put("updatedNumberScheduled", updated);
-  put("numberAvailable", available);
-  put("numberUnavailable", view.desired - available);
-  return status;
+  api::Draft<appsv1::DaemonSet> changed(set);
+  const auto status = changed.status();
+  status.current_number_scheduled().set(current);
+  status.number_misscheduled().set(missed);
+  status.desired_number_scheduled().set(view.desired);
+  status.number_ready().set(ready);
+  status.observed_generation().set(set.generation());
+  api::set_unless_zero(status.updated_number_scheduled(), updated);
+  api::set_unless_zero(status.number_available(), available);
+  api::set_unless_zero(status.number_unavailable(), view.desired - available);
+  return changed.finish();
 }
 
 }  // namespace mk::controller::daemonset

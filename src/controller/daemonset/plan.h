@@ -39,7 +39,7 @@ struct Todo {
 // One pod on every node that should have one, none where it may not be; then the next step of an update.
 Todo plan(const View& view);
 
-// status, but for collisionCount.
-api::Json status_of(const api::Object& set, const View& view);
+// The set with its new status.
+api::Object with_status(const api::Object& set, const View& view);
 
 }  // namespace mk::controller::daemonset

@@ -19,7 +19,7 @@ const api::Gvk kReplicaSetKind{"apps", "v1", "ReplicaSet"};
 
 DeploymentController::Rollout::Rollout(api::Object deployment_, std::vector<api::Object> all_sets)
     : deployment(std::move(deployment_)), all(std::move(all_sets)) {
-  newest = deployment::find_new_set(deployment.json(), all);
+  newest = deployment::find_new_set(deployment, all);
   for (const auto& set : all) {
     if (!newest || set.uid() != newest.uid()) old.push_back(set);
   }
@@ -51,7 +51,7 @@ DeploymentController::DeploymentController(Context& context_)
 Controller::Keys DeploymentController::keys_of_set(const api::Object& before, const api::Object& after) {
   static const auto owners = controllers(kDeploymentKind);
   auto keys = owners(before, after);
-  if (after.controller("uid").empty()) selectors_.add_selecting(after, keys);
+  if (controller_ref(after).uid().empty()) selectors_.add_selecting(after, keys);
   return keys;
 }
 
@@ -62,8 +62,10 @@ Controller::Keys DeploymentController::keys_of_pod(const api::Object& before, co
   Keys keys;
   for (const auto& set_key : owners(before, api::Object())) {
     const auto set = sets_.get(set_key);
-    const api::Key key(set_key.ns, std::string(set.controller("name")));
-    if (deployments_.get(key).text_at("spec.strategy.type") == "Recreate") keys.push_back(key);
+    const api::Key key(set_key.ns, std::string(controller_ref(set).name()));
+    if (const auto owner = deployments_.get(key);
+        appsv1::Deployment(owner).spec().strategy().type() == appsv1::DeploymentStrategyType::kRecreate)
+      keys.push_back(key);
   }
   return keys;
 }
@@ -71,7 +73,7 @@ Controller::Keys DeploymentController::keys_of_pod(const api::Object& before, co
 rt::Task<Result<void>> DeploymentController::reconcile(api::Key key) {
   const auto deployment = deployments_.get(key);
   if (!deployment) co_return ok();
-  MK_CO_ASSIGN(auto selector, api::LabelSelector::from_json(api::find(deployment.json(), "spec.selector")));
+  MK_CO_ASSIGN(auto selector, SelectorIndex::label_selector_of(deployment));
   if (selector.everything()) {
     event(deployment, "Warning", "SelectingAll",
           "This deployment is selecting all pods. A non-empty selector is required.");
@@ -92,7 +94,7 @@ rt::Task<Result<void>> DeploymentController::step(api::Object deployment, std::v
 
   std::vector<deployment::Set> counts = rollout.old_counts();
   if (rollout.newest) counts.push_back(deployment::set_of(rollout.newest));
-  const bool paused = api::flag(deployment.json(), "spec.paused");
+  const bool paused = appsv1::Deployment(deployment).spec().paused();
   if (const auto revision = parse_int(deployment.annotation(deployment::kRollbackTo)); revision && !paused)
     co_return co_await roll_back(std::move(rollout), *revision);
   if (paused || deployment::scaling_needed(rollout.goal(), counts))
@@ -106,11 +108,11 @@ rt::Task<Result<void>> DeploymentController::scale_only(Rollout rollout) {
     MK_CO_ASSIGN(rollout, co_await ensure_new_set(std::move(rollout)));
   }
   const auto newest = rollout.newest ? deployment::set_of(rollout.newest) : deployment::Set();
-  auto scalings =
-      deployment::scale_in_proportion(rollout.goal(), api::num(rollout.deployment.json(), "status.replicas"),
-                                      rollout.newest ? &newest : nullptr, rollout.old_counts());
+  auto scalings = deployment::scale_in_proportion(rollout.goal(),
+                                                  appsv1::Deployment(rollout.deployment).status().replicas(),
+                                                  rollout.newest ? &newest : nullptr, rollout.old_counts());
   MK_CO_TRY(co_await scale(rollout, std::move(scalings)));
-  const bool paused = api::flag(rollout.deployment.json(), "spec.paused");
+  const bool paused = appsv1::Deployment(rollout.deployment).spec().paused();
   co_return co_await finish(std::move(rollout), paused);
 }
 
@@ -135,13 +137,10 @@ rt::Task<Result<void>> DeploymentController::roll_back(Rollout rollout, std::int
   MK_CO_ASSIGN(rollout, co_await ensure_new_set(std::move(rollout)));
   const auto target = deployment::rollback_target(rollout.all, revision);
   const bool differs = target && target.uid() != rollout.newest.uid();
-  auto changed = rollout.deployment.with([&](api::Json& json) {
-    if (differs) deployment::restore_from(json, target);
-    auto annotations = api::object(json, "metadata.annotations");
-    annotations.erase(deployment::kRollbackTo);
-    api::set(json, "metadata.annotations", std::move(annotations));
-  });
-  MK_CO_TRY(co_await client().update(kDeployments, std::move(changed), "", client::WriteOptions()));
+  api::Draft<appsv1::Deployment> changed(rollout.deployment);
+  if (differs) deployment::restore_from(changed, rollout.deployment, target);
+  changed.metadata().annotations()[deployment::kRollbackTo].erase();
+  MK_CO_TRY(co_await client().update(kDeployments, changed.finish(), "", client::WriteOptions()));
   if (differs) {
     event(rollout.deployment, "Normal", "DeploymentRollback",
           fmt::format("Rolled back deployment \"{}\" to revision {}", rollout.deployment.name(),
@@ -174,7 +173,7 @@ rt::Task<Result<void>> DeploymentController::recreate(Rollout rollout) {
 // Recreate must not overlap: a pod that is still terminating counts too.
 bool DeploymentController::old_pods_running(const Rollout& rollout) {
   for (const auto& set : rollout.old) {
-    if (api::num(set.json(), "status.replicas") > 0) return true;
+    if (appsv1::ReplicaSet(set).status().replicas() > 0) return true;
     for (const auto& pod : pods_.by_index(kByController, std::string(set.uid()))) {
       if (!pod_finished(pod)) return true;
     }
@@ -183,10 +182,10 @@ bool DeploymentController::old_pods_running(const Rollout& rollout) {
 }
 
 rt::Task<Result<void>> DeploymentController::clean_up(Rollout rollout) {
-  const auto* limit = api::find(rollout.deployment.json(), "spec.revisionHistoryLimit");
+  const auto limit = appsv1::Deployment(rollout.deployment).spec().revision_history_limit();
   if (!limit) co_return ok();
-  const auto count = api::num(rollout.deployment.json(), "spec.revisionHistoryLimit");
-  for (const auto& set : deployment::expendable(rollout.old, count)) {
+
+  for (const auto& set : deployment::expendable(rollout.old, *limit)) {
     auto gone = co_await client().remove(kReplicaSets, set.key(), client::DeleteOptions());
     if (!gone.ok() && !gone.error().is(Reason::kNotFound)) co_return std::move(gone).error();
   }
@@ -196,12 +195,12 @@ rt::Task<Result<void>> DeploymentController::clean_up(Rollout rollout) {
 rt::Task<Result<void>> DeploymentController::finish(Rollout rollout, bool may_clean) {
   const auto now = clock().now();
   const auto& before = rollout.deployment;
-  if (may_clean && (deployment::complete(before.json()) || api::flag(before.json(), "spec.paused"))) {
+  if (may_clean && (deployment::complete(before) || appsv1::Deployment(before).spec().paused())) {
     MK_CO_TRY(co_await clean_up(rollout));
   }
-  auto updated = deployment::with_counts(before.json(), rollout.newest, rollout.all, now);
-  if (!before.deleting() && !api::flag(before.json(), "spec.paused")) {
-    deployment::update_progress(before.json(), updated, rollout.newest, now);
+  auto updated = deployment::with_counts(before, rollout.newest, rollout.all, now);
+  if (!before.deleting() && !appsv1::Deployment(before).spec().paused()) {
+    updated = deployment::with_progress(before, updated, rollout.newest, now);
   }
   const auto wait = deployment::progress_check_after(updated, now);
   const auto key = before.key();
@@ -212,24 +211,18 @@ rt::Task<Result<void>> DeploymentController::finish(Rollout rollout, bool may_cl
 
 // Pausing stops the progress deadline's clock; resuming starts it anew.
 rt::Task<Result<DeploymentController::Rollout>> DeploymentController::note_pause(Rollout rollout) {
-  const auto& json = rollout.deployment.json();
-  if (!deployment::has_progress_deadline(json)) co_return rollout;
-  const auto* condition = find_condition(json, "Progressing");
-  const auto reason = condition ? api::str(*condition, "reason") : std::string_view();
+  const appsv1::Deployment view(rollout.deployment);
+  if (!deployment::has_progress_deadline(view)) co_return rollout;
+  const auto reason = deployment::progressing_of(view).reason();
   if (reason == "ProgressDeadlineExceeded") co_return rollout;
-  const bool paused = api::flag(json, "spec.paused");
+  const bool paused = view.spec().paused();
   const bool noted = reason == "DeploymentPaused";
   if (paused == noted) co_return rollout;
-  api::Json updated = json;
-  if (paused) {
-    deployment::set_progressing(updated, "Unknown", "DeploymentPaused", "Deployment is paused",
-                                clock().now());
-  } else {
-    deployment::set_progressing(updated, "Unknown", "DeploymentResumed", "Deployment is resumed",
-                                clock().now());
-  }
-  MK_CO_ASSIGN(rollout.deployment, co_await client().update(kDeployments, api::Object(std::move(updated)),
-                                                            "status", client::WriteOptions()));
+  auto updated =
+      deployment::with_progressing(view, "Unknown", paused ? "DeploymentPaused" : "DeploymentResumed",
+                                   paused ? "Deployment is paused" : "Deployment is resumed", clock().now());
+  MK_CO_ASSIGN(rollout.deployment,
+               co_await client().update(kDeployments, std::move(updated), "status", client::WriteOptions()));
   co_return rollout;
 }
 

@@ -18,7 +18,7 @@ class DeploymentController : public Controller {
     api::Object deployment, newest;
     std::vector<api::Object> all, old;
     bool scaled = false;  // something was changed: the rest waits for the caches to show it
-    deployment::Goal goal() const { return deployment::goal_of(deployment.json()); }
+    deployment::Goal goal() const { return deployment::goal_of(deployment); }
     std::vector<deployment::Set> old_counts() const;
     const api::Object* find(const std::string& name) const;
   };

@@ -16,15 +16,14 @@ rt::Task<Result<void>> DeploymentController::scale(Rollout& rollout, deployment:
   for (const auto& scaling : scalings) {
     const auto* set = rollout.find(scaling.name);
     if (!set) continue;
-    const auto from = api::num(set->json(), "spec.replicas");
-    auto annotations = api::object(set->json(), "metadata.annotations");
-    deployment::annotate_sizes(annotations, goal);
-    const bool stale = annotations != api::object(set->json(), "metadata.annotations");
-    if (from == scaling.replicas && !stale) continue;
-    auto changed = set->with([&](api::Json& json) {
-      api::set(json, "spec.replicas", scaling.replicas);
-      api::set(json, "metadata.annotations", annotations);
+    const auto from = appsv1::ReplicaSet(*set).spec().replicas().value_or(0);
+    auto changed = api::edited(appsv1::ReplicaSet(*set), [&](auto& draft) {
+      draft.spec().replicas().set(scaling.replicas);
+      deployment::annotate_sizes(draft.metadata().annotations(), goal);
     });
+    if (from == scaling.replicas &&
+        api::metadata_of(changed).annotations() == api::metadata_of(*set).annotations())
+      continue;
     MK_CO_TRY(co_await client().update(kReplicaSets, std::move(changed), "", client::WriteOptions()));
     if (from == scaling.replicas) continue;
     rollout.scaled = true;
@@ -39,15 +38,16 @@ rt::Task<Result<DeploymentController::Rollout>> DeploymentController::ensure_new
   const auto revision = deployment::max_revision(rollout.old) + 1;
   if (!rollout.newest) co_return co_await create_new_set(std::move(rollout), revision);
 
-  const auto& present = api::object(rollout.newest.json(), "metadata.annotations");
-  auto annotations = deployment::annotations_of(rollout.deployment, present, revision);
-  const auto min_ready = api::num(rollout.deployment.json(), "spec.minReadySeconds");
-  const bool same_min_ready = api::num(rollout.newest.json(), "spec.minReadySeconds") == min_ready;
-  if (annotations != present || !same_min_ready) {
-    auto changed = rollout.newest.with([&](api::Json& json) {
-      api::set(json, "metadata.annotations", annotations);
-      if (!same_min_ready) api::set(json, "spec.minReadySeconds", min_ready);
-    });
+  const appsv1::ReplicaSet newest(rollout.newest);
+  auto changed = api::edited(newest, [&](auto& draft) {
+    const appsv1::Deployment owner(rollout.deployment);
+    deployment::annotate_set(draft.metadata().annotations(), newest.metadata().annotations(), owner,
+                             revision);
+    if (const auto min_ready = owner.spec().min_ready_seconds();
+        min_ready != newest.spec().min_ready_seconds())
+      draft.spec().min_ready_seconds().set(min_ready);
+  });
+  if (!api::same_content(changed, rollout.newest)) {
     MK_CO_ASSIGN(auto updated,
                  co_await client().update(kReplicaSets, std::move(changed), "", client::WriteOptions()));
     for (auto& set : rollout.all) {
@@ -56,7 +56,7 @@ rt::Task<Result<DeploymentController::Rollout>> DeploymentController::ensure_new
     rollout.newest = updated;
   }
   auto number = std::string(rollout.newest.annotation(deployment::kRevision));
-  const bool known = find_condition(rollout.deployment.json(), "Progressing") != nullptr;
+  const bool known = static_cast<bool>(deployment::progressing_of(rollout.deployment));
   auto message = fmt::format("Found new replica set \"{}\"", rollout.newest.name());
   co_return co_await note_revision(std::move(rollout), std::move(number), known ? "" : "FoundNewReplicaSet",
                                    std::move(message));
@@ -67,17 +67,15 @@ rt::Task<Result<DeploymentController::Rollout>> DeploymentController::note_revis
                                                                                     std::string revision,
                                                                                     std::string reason,
                                                                                     std::string message) {
-  if (!reason.empty() && deployment::has_progress_deadline(rollout.deployment.json())) {
-    api::Json updated = rollout.deployment.json();
-    deployment::set_progressing(updated, "True", reason, message, clock().now());
-    MK_CO_ASSIGN(rollout.deployment, co_await client().update(kDeployments, api::Object(std::move(updated)),
-                                                              "status", client::WriteOptions()));
+  if (!reason.empty() && deployment::has_progress_deadline(rollout.deployment)) {
+    auto updated = deployment::with_progressing(rollout.deployment, "True", reason, message, clock().now());
+    MK_CO_ASSIGN(rollout.deployment, co_await client().update(kDeployments, std::move(updated), "status",
+                                                              client::WriteOptions()));
   }
   if (rollout.deployment.annotation(deployment::kRevision) == revision) co_return rollout;
-  auto annotations = api::object(rollout.deployment.json(), "metadata.annotations");
-  annotations[deployment::kRevision] = revision;
-  auto changed = rollout.deployment.with(
-      [&annotations](api::Json& json) { api::set(json, "metadata.annotations", annotations); });
+  auto changed = api::edited(appsv1::Deployment(rollout.deployment), [&](auto& draft) {
+    draft.metadata().annotations()[deployment::kRevision].set(revision);
+  });
   // Through the status subresource, a changed annotation does not start a new generation.
   MK_CO_ASSIGN(rollout.deployment,
                co_await client().update(kDeployments, std::move(changed), "status", client::WriteOptions()));
@@ -87,7 +85,7 @@ rt::Task<Result<DeploymentController::Rollout>> DeploymentController::note_revis
 rt::Task<Result<DeploymentController::Rollout>> DeploymentController::create_new_set(Rollout rollout,
                                                                                      std::int64_t revision) {
   std::int64_t total = 0;
-  for (const auto& set : rollout.old) total += api::num(set.json(), "spec.replicas");
+  for (const auto& set : rollout.old) total += appsv1::ReplicaSet(set).spec().replicas().value_or(0);
   const auto replicas = deployment::new_set_size(rollout.goal(), 0, total);
   api::Object wanted(deployment::make_new_set(rollout.deployment, replicas, revision));
   auto made = co_await client().create(kReplicaSets, std::string(rollout.deployment.ns()), wanted,
@@ -99,10 +97,11 @@ rt::Task<Result<DeploymentController::Rollout>> DeploymentController::create_new
     const auto message =
         fmt::format("Failed to create new replica set \"{}\": {}", wanted.name(), made.error().message());
     event(rollout.deployment, "Warning", "ReplicaSetCreateError", message);
-    api::Json updated = rollout.deployment.json();
-    if (deployment::has_progress_deadline(updated))
-      deployment::set_progressing(updated, "False", "ReplicaSetCreateError", message, clock().now());
-    MK_CO_TRY(co_await write_status(kDeployments, rollout.deployment, std::move(updated)));
+    if (deployment::has_progress_deadline(rollout.deployment)) {
+      auto updated = deployment::with_progressing(rollout.deployment, "False", "ReplicaSetCreateError",
+                                                  message, clock().now());
+      MK_CO_TRY(co_await write_status(kDeployments, rollout.deployment, std::move(updated)));
+    }
     co_return std::move(made).error();
   }
   if (replicas > 0) {
@@ -122,17 +121,18 @@ rt::Task<Result<DeploymentController::Rollout>> DeploymentController::create_new
 rt::Task<Result<DeploymentController::Rollout>> DeploymentController::adopt_existing(Rollout rollout,
                                                                                      api::Object wanted) {
   MK_CO_ASSIGN(auto live, co_await client().get(kReplicaSets, wanted.key()));
-  const auto* ours = api::find(wanted.json(), "spec.template");
-  const auto* theirs = api::find(live.json(), "spec.template");
+  const auto ours = appsv1::ReplicaSet(wanted).spec().template_();
+  const auto theirs = appsv1::ReplicaSet(live).spec().template_();
   if (controlled_by(live, rollout.deployment.uid()) && ours && theirs &&
-      deployment::same_template(*ours, *theirs)) {
+      deployment::same_template(ours, theirs)) {
     rollout.newest = live;
     rollout.all.push_back(live);
     co_return rollout;
   }
-  api::Json updated = rollout.deployment.json();
-  api::set(updated, "status.collisionCount", api::num(updated, "status.collisionCount") + 1);
-  MK_CO_TRY(co_await write_status(kDeployments, rollout.deployment, std::move(updated)));
+  api::Draft<appsv1::Deployment> updated(rollout.deployment);
+  updated.status().collision_count().set(
+      appsv1::Deployment(rollout.deployment).status().collision_count().value_or(0) + 1);
+  MK_CO_TRY(co_await write_status(kDeployments, rollout.deployment, updated.finish()));
   co_return Error(Reason::kConflict,
                   fmt::format("the name {} is taken by another ReplicaSet", wanted.name()));
 }

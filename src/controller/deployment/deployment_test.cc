@@ -48,10 +48,15 @@ TEST_CASE("the set of a Deployment with the longest name has a valid name") {
 
 TEST_CASE("a set that is rolled back to often forgets its oldest revisions") {
   const api::Object owner(*api::parse_yaml(manifest()));
-  api::Json annotations = api::JsonObject();
-  for (int revision = 1000; revision <= 2000; ++revision)
-    annotations = deployment::annotations_of(owner, annotations.get_object(), revision);
-  const std::string history(annotations.at(deployment::kRevisionHistory).as_string());
+  api::Object set;
+  for (int revision = 1000; revision <= 2000; ++revision) {
+    const api::AnyObject view(set);
+    set = api::edited(view, [&](auto& draft) {
+      deployment::annotate_set(draft.metadata().annotations(), view.metadata().annotations(), owner,
+                               revision);
+    });
+  }
+  const std::string history(set.annotation(deployment::kRevisionHistory));
   CHECK(history.size() == 1999);
   CHECK(history.starts_with("1600,"));
   CHECK(history.ends_with(",1999"));
@@ -67,7 +72,8 @@ TEST_CASE("a paused Deployment scales but does not roll, and its deadline starts
   world.settle(70s);
   CHECK(sets(world) == "1:3 ");
   CHECK(condition(world.find(kDeployments, "web"), "Progressing") == "DeploymentPaused");
-  CHECK_FALSE(deployment::progress_check_after(world.find(kDeployments, "web").json(), world.clock.now()));
+  CHECK_FALSE(
+      deployment::progress_check_after(Viewed(world.find(kDeployments, "web").json()), world.clock.now()));
   change(world, "spec.paused", false);
   CHECK(sets(world) == "1:3 2:1 ");
   CHECK(condition(world.find(kDeployments, "web"), "Progressing") == "ReplicaSetUpdated");

@@ -26,39 +26,32 @@ bool stays_behind(std::string_view key) {
   return std::find(kOwn.begin(), kOwn.end(), key) != kOwn.end();
 }
 
-std::string text_of(const api::JsonObject& object, std::string_view key) {
-  const auto* value = object.if_contains(key);
-  return value && value->is_string() ? std::string(value->get_string()) : std::string();
-}
-
 // The revision moves up only; what it was goes into the history.
-void annotate_revision(api::JsonObject& annotations, std::int64_t revision) {
-  const auto present = text_of(annotations, kRevision);
+void annotate_revision(Annotations annotations, api::Map<std::string_view> before, std::int64_t revision) {
+  const std::string present(before[kRevision]);
   if (parse_int(present).value_or(0) >= revision) return;
-  annotations[kRevision] = fmt::to_string(revision);
+  annotations[kRevision].set(fmt::to_string(revision));
   if (present.empty()) return;
-  auto history = text_of(annotations, kRevisionHistory);
+  std::string history(before[kRevisionHistory]);
   history = history.empty() ? present : history + "," + present;
   if (history.size() > kRevisionHistoryMax)
     history.erase(0, history.find(',', history.size() - kRevisionHistoryMax - 1) + 1);
-  annotations[kRevisionHistory] = history;
+  annotations[kRevisionHistory].set(history);
 }
 
 }  // namespace
 
-void annotate_sizes(api::JsonObject& annotations, const Goal& goal) {
-  annotations[kDesired] = fmt::to_string(goal.replicas);
-  annotations[kMaxReplicas] = fmt::to_string(goal.replicas + goal.max_surge);
+void annotate_sizes(Annotations annotations, const Goal& goal) {
+  annotations[kDesired].set(fmt::to_string(goal.replicas));
+  annotations[kMaxReplicas].set(fmt::to_string(goal.replicas + goal.max_surge));
 }
 
-api::JsonObject annotations_of(const api::Object& deployment, const api::JsonObject& present,
-                               std::int64_t revision) {
-  api::JsonObject annotations = present;
-  for (const auto& [key, value] : api::object(deployment.json(), "metadata.annotations")) {
-    if (!stays_behind(key)) annotations[key] = value;
+void annotate_set(Annotations annotations, api::Map<std::string_view> present, appsv1::Deployment deployment,
+                  std::int64_t revision) {
+  for (const auto& [key, value] : deployment.metadata().annotations()) {
+    if (!stays_behind(key)) annotations[key].set(value);
   }
-  annotate_revision(annotations, revision);
-  return annotations;
+  annotate_revision(annotations, present, revision);
 }
 
 std::int64_t max_revision(const std::vector<api::Object>& sets) {
@@ -76,54 +69,41 @@ api::Object rollback_target(std::vector<api::Object> sets, std::int64_t revision
   return {};
 }
 
-void restore_from(api::Json& deployment, const api::Object& set) {
-  api::JsonObject annotations, labels = api::object(set.json(), "spec.template.metadata.labels");
-  for (const auto& [key, value] : api::object(deployment, "metadata.annotations"))
-    if (stays_behind(key)) annotations[key] = value;
-  for (const auto& [key, value] : api::object(set.json(), "metadata.annotations"))
-    if (!stays_behind(key)) annotations[key] = value;
-  labels.erase(kHashLabel);
-  api::set(deployment, "metadata.annotations", std::move(annotations));
-  api::set(deployment, "spec.template", api::object(set.json(), "spec.template"));
-  api::set(deployment, "spec.template.metadata.labels", std::move(labels));
+void restore_from(api::Editor<appsv1::Deployment> editor, appsv1::Deployment deployment,
+                  appsv1::ReplicaSet set) {
+  const auto annotations = editor.metadata().annotations();
+  annotations.erase();
+  for (const auto& [key, value] : deployment.metadata().annotations())
+    if (stays_behind(key)) annotations[key].set(value);
+  for (const auto& [key, value] : set.metadata().annotations())
+    if (!stays_behind(key)) annotations[key].set(value);
+  editor.spec().template_().set(set.spec().template_());
+  editor.spec().template_().metadata().labels()[kHashLabel].erase();
 }
 
-api::Json make_new_set(const api::Object& deployment, std::int64_t replicas, std::int64_t revision) {
-  const auto& json = deployment.json();
-  const auto* found = api::find(json, "spec.template");
-  api::Json pod_template = found ? *found : api::Json(api::JsonObject());
-  const auto hash = stable_hash(pod_template, api::num(json, "status.collisionCount"));
-  auto labels = api::object(pod_template, "metadata.labels");
-  labels[kHashLabel] = hash;
-  api::set(pod_template, "metadata.labels", labels);
+api::Object make_new_set(const api::Object& deployment, std::int64_t replicas, std::int64_t revision) {
+  const appsv1::Deployment view(deployment);
+  const auto pod_template = view.spec().template_();
+  const auto hash = stable_hash(pod_template.as_value().parse(), view.status().collision_count().value_or(0));
 
-  api::Json selector = api::object(json, "spec.selector");
-  auto match = api::object(selector, "matchLabels");
-  match[kHashLabel] = hash;
-  api::set(selector, "matchLabels", match);
-
-  auto annotations = annotations_of(deployment, {}, revision);
-  annotate_sizes(annotations, goal_of(json));
-
-  api::JsonArray owners;
-  owners.push_back(controller_reference(deployment, api::Gvk{"apps", "v1", "Deployment"}));
-  api::JsonObject metadata;
-  metadata["name"] = std::string(deployment.name().substr(0, kSetNameMax - 1 - hash.size())) + "-" + hash;
-  metadata["namespace"] = deployment.ns();
-  metadata["labels"] = labels;
-  metadata["annotations"] = annotations;
-  metadata["ownerReferences"] = std::move(owners);
-  api::JsonObject spec;
-  spec["replicas"] = replicas;
-  if (const auto* min_ready = api::find(json, "spec.minReadySeconds")) spec["minReadySeconds"] = *min_ready;
-  spec["selector"] = std::move(selector);
-  spec["template"] = std::move(pod_template);
-  api::JsonObject set;
-  set["apiVersion"] = "apps/v1";
-  set["kind"] = "ReplicaSet";
-  set["metadata"] = std::move(metadata);
-  set["spec"] = std::move(spec);
-  return set;
+  api::Draft<appsv1::ReplicaSet> set;
+  set.set_kind();
+  const auto metadata = set.metadata();
+  metadata.name().set(std::string(deployment.name().substr(0, kSetNameMax - 1 - hash.size())) + "-" + hash);
+  metadata.ns().set(deployment.ns());
+  metadata.labels().set(pod_template.metadata().labels());
+  annotate_set(metadata.annotations(), {}, view, revision);
+  annotate_sizes(metadata.annotations(), goal_of(view));
+  add_controller(metadata, deployment, api::Gvk{"apps", "v1", "Deployment"});
+  const auto spec = set.spec();
+  spec.replicas().set(replicas);
+  api::set_unless_zero(spec.min_ready_seconds(), view.spec().min_ready_seconds());
+  spec.selector().set(view.spec().selector());
+  spec.template_().set(pod_template);
+  for (const auto labels :
+       {metadata.labels(), spec.selector().match_labels(), spec.template_().metadata().labels()})
+    labels[kHashLabel].set(hash);
+  return set.finish();
 }
 
 }  // namespace mk::controller::deployment

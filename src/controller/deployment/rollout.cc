@@ -8,15 +8,17 @@
 
 namespace mk::controller::deployment {
 
-Goal goal_of(const api::Json& deployment) {
+Goal goal_of(appsv1::Deployment deployment) {
   Goal goal;
-  goal.replicas = api::num(deployment, "spec.replicas", 1);
-  goal.rolling = api::str(deployment, "spec.strategy.type", "RollingUpdate") != "Recreate";
+  goal.replicas = deployment.spec().replicas().value_or(1);
+  goal.rolling =
+      deployment.spec().strategy().type().value_or(appsv1::DeploymentStrategyType::kRollingUpdate) !=
+      appsv1::DeploymentStrategyType::kRecreate;
   if (!goal.rolling) return goal;
   goal.max_surge =
-      scaled_value(api::find(deployment, "spec.strategy.rollingUpdate.maxSurge"), goal.replicas, true);
+      scaled_value(deployment.spec().strategy().rolling_update().max_surge(), goal.replicas, true);
   goal.max_unavailable =
-      scaled_value(api::find(deployment, "spec.strategy.rollingUpdate.maxUnavailable"), goal.replicas, false);
+      scaled_value(deployment.spec().strategy().rolling_update().max_unavailable(), goal.replicas, false);
   // Both zero (by rounding down) would never move.
   if (goal.max_surge == 0 && goal.max_unavailable == 0) goal.max_unavailable = 1;
   goal.max_unavailable = std::min(goal.max_unavailable, goal.replicas);
@@ -24,13 +26,13 @@ Goal goal_of(const api::Json& deployment) {
 }
 
 Set set_of(const api::Object& replica_set) {
-  const auto& json = replica_set.json();
+  const appsv1::ReplicaSet view(replica_set);
   Set set;
   set.name = replica_set.name();
   set.created = created_at(replica_set);
-  set.spec = api::num(json, "spec.replicas");
-  set.status = api::num(json, "status.replicas");
-  set.available = api::num(json, "status.availableReplicas");
+  set.spec = view.spec().replicas().value_or(0);
+  set.status = view.status().replicas();
+  set.available = view.status().available_replicas();
   set.desired = parse_int(replica_set.annotation(kDesired));
   set.max_replicas = parse_int(replica_set.annotation(kMaxReplicas));
   return set;
@@ -221,43 +223,39 @@ std::vector<api::Object> expendable(const std::vector<api::Object>& old, std::in
   });
   cleanable.resize(static_cast<std::size_t>(excess));
   std::erase_if(cleanable, [](const api::Object& set) {
-    return api::num(set.json(), "status.replicas") != 0 || api::num(set.json(), "spec.replicas") != 0 ||
-           set.generation() > api::num(set.json(), "status.observedGeneration");
+    return appsv1::ReplicaSet(set).status().replicas() != 0 ||
+           appsv1::ReplicaSet(set).spec().replicas().value_or(0) != 0 ||
+           set.generation() > appsv1::ReplicaSet(set).status().observed_generation();
   });
   return cleanable;
 }
 
 namespace {
-api::Json without_hash(const api::Json& pod_template) {
-  api::Json copy = pod_template;
+api::Object without_hash(corev1::PodTemplateSpec pod_template) {
+  api::Draft<corev1::PodTemplateSpec> copy(pod_template);
   // The API server drops this field from new sets, but a Deployment that already has it keeps it.
-  for (const auto* field : {"spec.containers", "spec.initContainers"}) {
-    auto containers = api::list(copy, field);
-    for (auto& container : containers) {
-      api::erase(container, "lifecycle.stopSignal");
-      if (api::object(container, "lifecycle").empty()) api::erase(container, "lifecycle");
-    }
-    if (!containers.empty()) api::set(copy, field, std::move(containers));
+  for (const auto containers : {copy.spec().containers(), copy.spec().init_containers()}) {
+    containers.for_each([](corev1::Container container, auto editor) {
+      editor.lifecycle().stop_signal().erase();
+      if (!container.lifecycle().post_start() && !container.lifecycle().pre_stop())
+        editor.lifecycle().erase();
+    });
   }
-  const auto* labels = api::find(copy, "metadata.labels");
-  if (!labels || !labels->is_object()) return copy;
-  auto remaining = labels->get_object();
-  remaining.erase(kHashLabel);
-  api::set(copy, "metadata.labels", remaining);
-  return copy;
+  copy.metadata().labels()[kHashLabel].erase();
+  return copy.finish();
 }
 }  // namespace
 
-bool same_template(const api::Json& a, const api::Json& b) {
-  return without_hash(a) == without_hash(b);
+bool same_template(corev1::PodTemplateSpec a, corev1::PodTemplateSpec b) {
+  return api::same_content(without_hash(a), without_hash(b));
 }
 
-api::Object find_new_set(const api::Json& deployment, const std::vector<api::Object>& sets) {
-  const auto* wanted = api::find(deployment, "spec.template");
+api::Object find_new_set(appsv1::Deployment deployment, const std::vector<api::Object>& sets) {
+  const auto wanted = deployment.spec().template_();
   api::Object found;
   for (const auto& set : sets) {
-    const auto* present = api::find(set.json(), "spec.template");
-    if (!wanted || !present || !same_template(*wanted, *present)) continue;
+    const auto present = appsv1::ReplicaSet(set).spec().template_();
+    if (!wanted || !present || !same_template(wanted, present)) continue;
     if (!found || created_at(set) < created_at(found) ||
         (created_at(set) == created_at(found) && set.name() < found.name())) {
       found = set;

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "mk/api/object.h"
+#include "kit/objects.h"
 #include "mk/rt/clock.h"
 
 // The decisions of the Deployment controller: which ReplicaSet gets how many replicas next. Pure.
@@ -22,7 +22,7 @@ struct Goal {
   std::int64_t replicas = 0, max_surge = 0, max_unavailable = 0;
   bool rolling = true;
 };
-Goal goal_of(const api::Json& deployment);
+Goal goal_of(appsv1::Deployment deployment);
 
 // What counts of a ReplicaSet.
 struct Set {
@@ -60,9 +60,9 @@ bool scaling_needed(const Goal& goal, const std::vector<Set>& sets);
 std::vector<api::Object> expendable(const std::vector<api::Object>& old, std::int64_t history_limit);
 
 // Equal but for the pod-template-hash label.
-bool same_template(const api::Json& a, const api::Json& b);
+bool same_template(corev1::PodTemplateSpec a, corev1::PodTemplateSpec b);
 // The set with the Deployment's template (the oldest, should there be several), or no object.
-api::Object find_new_set(const api::Json& deployment, const std::vector<api::Object>& sets);
+api::Object find_new_set(appsv1::Deployment deployment, const std::vector<api::Object>& sets);
 
 std::int64_t revision_of(const api::Object& replica_set);
 

@@ -6,54 +6,51 @@
 
 namespace mk::controller::disruption {
 
-using api::Json;
-
 namespace {
 
+constexpr char kAllowed[] = "DisruptionAllowed";
 // An eviction that has not led to a deletion by then never will.
 constexpr auto kDisruptionTimeout = std::chrono::minutes(2);
 
-void set_allowed(Json& budget, bool allowed, std::string reason, std::string message, rt::WallTime now) {
-  set_condition(
-      budget,
-      Condition("DisruptionAllowed", allowed ? "True" : "False", std::move(reason), std::move(message)), now);
-  auto conditions = api::list(budget, "status.conditions");
-  for (auto& condition : conditions) {
-    if (api::str(condition, "type") != "DisruptionAllowed") continue;
-    api::set(condition, "observedGeneration", api::num(budget, "metadata.generation"));
-    if (api::find(condition, "message") == nullptr) api::set(condition, "message", "");
-  }
-  api::set(budget, "status.conditions", std::move(conditions));
+void set_allowed(api::Editor<api::List<metav1::Condition>> conditions, std::int64_t generation,
+                 const Condition& wanted, rt::WallTime now) {
+  const auto complete = [&](api::Editor<metav1::Condition> editor) {
+    editor.observed_generation().set(generation);
+    editor.message().set(wanted.message);  // required, also if it is empty
+  };
+  if (const auto changed = set_condition(conditions, wanted, now)) return complete(*changed);
+  conditions.for_each([&](metav1::Condition present, auto editor) {
+    if (present.type() == wanted.type) complete(editor);
+  });
 }
 
-bool is_percent(const Json* value) {
-  return value != nullptr && value->is_string();
+bool is_percent(api::IntOrString value) {
+  return value && !value.integer();
 }
 
 }  // namespace
 
-bool needs_scale(const Json& budget) {
-  return api::find(budget, "spec.maxUnavailable") != nullptr ||
-         is_percent(api::find(budget, "spec.minAvailable"));
+bool needs_scale(policyv1::PodDisruptionBudget budget) {
+  return budget.spec().max_unavailable() || is_percent(budget.spec().min_available());
 }
 
-Demand demand(const Json& budget, std::int64_t pods, std::int64_t scale) {
-  if (const Json* most = api::find(budget, "spec.maxUnavailable"))
+Demand demand(policyv1::PodDisruptionBudget budget, std::int64_t pods, std::int64_t scale) {
+  if (const auto most = budget.spec().max_unavailable())
     return {scale, std::max<std::int64_t>(0, scale - scaled_value(most, scale, true))};
-  const Json* least = api::find(budget, "spec.minAvailable");
-  if (least == nullptr) return {};
+  const auto least = budget.spec().min_available();
+  if (!least) return {};
   if (is_percent(least)) return {scale, scaled_value(least, scale, true)};
   return {pods, scaled_value(least, 0, true)};
 }
 
-Disrupted pending_disruptions(const Json& budget, const std::vector<api::Object>& pods, rt::WallTime now) {
+Disrupted pending_disruptions(policyv1::PodDisruptionBudget budget, const std::vector<api::Object>& pods,
+                              rt::WallTime now) {
   Disrupted out;
-  const auto& granted = api::object(budget, "status.disruptedPods");
+  const auto granted = budget.status().disrupted_pods();
   if (granted.empty()) return out;
   for (const auto& pod : pods) {
-    const auto* since = granted.if_contains(pod.name());
-    if (since == nullptr || !since->is_string() || pod.deleting()) continue;
-    const std::string text(std::string_view(since->get_string()));
+    const std::string text(granted[pod.name()]);
+    if (pod.deleting()) continue;
     const auto time = rt::parse_time(text);
     if (!time) continue;
     const auto expires = *time + kDisruptionTimeout;
@@ -73,33 +70,32 @@ std::int64_t healthy_count(const std::vector<api::Object>& pods, const Disrupted
   });
 }
 
-Json with_status(const Json& budget, const Demand& demand, std::int64_t healthy, const Disrupted& disrupted,
-                 rt::WallTime now) {
+api::Object with_status(policyv1::PodDisruptionBudget budget, const Demand& demand, std::int64_t healthy,
+                        const Disrupted& disrupted, rt::WallTime now) {
   auto allowed = healthy - demand.desired_healthy;
   if (demand.expected <= 0 || allowed <= 0) allowed = 0;
-  Json out = budget;
-  api::set(out, "status.observedGeneration", api::num(budget, "metadata.generation"));
-  api::set(out, "status.currentHealthy", healthy);
-  api::set(out, "status.desiredHealthy", demand.desired_healthy);
-  api::set(out, "status.expectedPods", demand.expected);
-  api::set(out, "status.disruptionsAllowed", allowed);
-  if (disrupted.pods.empty()) {
-    api::erase(out, "status.disruptedPods");
-  } else {
-    api::JsonObject pending;
-    for (const auto& [name, since] : disrupted.pods) pending[name] = since;
-    api::set(out, "status.disruptedPods", std::move(pending));
-  }
-  set_allowed(out, allowed > 0, allowed > 0 ? "SufficientPods" : "InsufficientPods", "", now);
-  return out;
+  api::Draft<policyv1::PodDisruptionBudget> out(budget);
+  out.status().observed_generation().set(budget.metadata().generation());
+  out.status().current_healthy().set(healthy);
+  out.status().desired_healthy().set(demand.desired_healthy);
+  out.status().expected_pods().set(demand.expected);
+  out.status().disruptions_allowed().set(allowed);
+  out.status().disrupted_pods().erase();
+  for (const auto& [name, since] : disrupted.pods) out.status().disrupted_pods()[name].set(since);
+  set_allowed(out.status().conditions(), budget.metadata().generation(),
+              allowed > 0 ? Condition(kAllowed, "True", "SufficientPods", "")
+                          : Condition(kAllowed, "False", "InsufficientPods", ""),
+              now);
+  return out.finish();
 }
 
-Json with_failure(const Json& budget, const std::string& why, rt::WallTime now) {
-  Json out = budget;
-  api::set(out, "status.disruptionsAllowed", 0);
-  api::set(out, "status.observedGeneration", api::num(budget, "metadata.generation"));
-  set_allowed(out, false, "SyncFailed", why, now);
-  return out;
+api::Object with_failure(policyv1::PodDisruptionBudget budget, const std::string& why, rt::WallTime now) {
+  api::Draft<policyv1::PodDisruptionBudget> out(budget);
+  out.status().disruptions_allowed().set(0);
+  out.status().observed_generation().set(budget.metadata().generation());
+  set_allowed(out.status().conditions(), budget.metadata().generation(),
+              Condition(kAllowed, "False", "SyncFailed", why), now);
+  return out.finish();
 }
 
 }  // namespace mk::controller::disruption

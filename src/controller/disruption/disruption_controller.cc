@@ -14,25 +14,27 @@ const api::Gvr kBudgets{"policy", "v1", "poddisruptionbudgets"};
 constexpr auto kRetryFailedBudget = std::chrono::seconds(15);
 constexpr auto kStaleAfter = std::chrono::minutes(2);
 
-const api::Json* target_mark(const api::Object& pod) {
-  if (pod.condition("DisruptionTarget", "status") != "True" || pod.deleting() || pod_finished(pod))
-    return nullptr;
-  const auto* mark = find_condition(pod.json(), "DisruptionTarget");
+// Absent if the pod has no mark that may become stale.
+corev1::PodCondition target_mark(const api::Object& pod MK_INSIDE) {
+  const auto mark =
+      api::condition_of(corev1::Pod(pod).status().conditions(), corev1::PodConditionType::kDisruptionTarget);
   // The kubelet ends a pod without deleting it, which may take longer than the timeout.
-  return api::str(*mark, "reason") == "TerminationByKubelet" ? nullptr : mark;
+  if (!holds(mark) || pod.deleting() || pod_finished(pod) || mark.reason() == "TerminationByKubelet")
+    return {};
+  return mark;
 }
 
 // The cached object that a reference names; empty if there is none.
-api::Object cached_owner(client::Informer& cache, const std::string& ns, const api::Json* reference) {
-  if (reference == nullptr) return {};
-  auto found = cache.get(api::Key(ns, std::string(api::str(*reference, "name"))));
-  return found && found.uid() == api::str(*reference, "uid") ? found : api::Object();
+api::Object cached_owner(client::Informer& cache, const std::string& ns, metav1::OwnerReference reference) {
+  if (!reference) return {};
+  auto found = cache.get(api::Key(ns, std::string(reference.name())));
+  return found && found.uid() == reference.uid() ? found : api::Object();
 }
 
 // Of all that changes in a pod, a budget minds little.
 bool matters(const api::Object& before, const api::Object& after) {
-  return !same_at(before, after, {"metadata.labels", "metadata.ownerReferences"}) ||
-         pod_ready(before) != pod_ready(after) || before.deleting() != after.deleting();
+  return !same_labels_and_owners(before, after) || pod_ready(before) != pod_ready(after) ||
+         before.deleting() != after.deleting();
 }
 
 }  // namespace
@@ -63,35 +65,34 @@ rt::Task<Result<void>> DisruptionController::reconcile(api::Key key) {
       key.ns, SelectorIndex::label_selector_of(budget).value_or(api::LabelSelector::nothing()));
   if (pods.empty()) event(budget, "Normal", "NoPods", "No matching pods found");
   Scale scale;
-  if (disruption::needs_scale(budget.json())) {
+  if (disruption::needs_scale(budget)) {
     auto found = co_await scale_of(pods);
     if (!found.ok()) {
       const auto& why = found.error().message();
       enqueue_after(key, kRetryFailedBudget);  // no pod changes when the cause goes away
       event(budget, "Warning", "CalculateExpectedPodCountFailed",
             "Failed to calculate the number of expected pods: " + why);
-      co_return co_await write_status(kBudgets, budget,
-                                      disruption::with_failure(budget.json(), why, clock().now()));
+      co_return co_await write_status(kBudgets, budget, disruption::with_failure(budget, why, clock().now()));
     }
     scale = *found;
     if (scale.unmanaged > 0)
       event(budget, "Warning", "UnmanagedPods",
             "Pods selected by this PodDisruptionBudget (selector: " +
-                api::LabelSelector::from_json(api::find(budget.json(), "spec.selector")).value().str() +
+                SelectorIndex::label_selector_of(budget).value().str() +
                 ") were found to be unmanaged. As a result, the status of the PDB cannot be calculated "
                 "correctly, which may result in undefined behavior. To account for these pods please set "
                 "\".spec.minAvailable\" field of the PDB to an integer value.");
   }
   const auto now = clock().now();
-  const auto disrupted = disruption::pending_disruptions(budget.json(), pods, now);
+  const auto disrupted = disruption::pending_disruptions(budget, pods, now);
   for (const auto& pod : disrupted.expired)
     event(pod, "Warning", "NotDeleted",
           "Pod was expected by PDB " + key.str() + " to be deleted but it wasn't");
   if (disrupted.look_again) enqueue_after(key, *disrupted.look_again - now + std::chrono::milliseconds(1));
-  const auto demand = disruption::demand(budget.json(), static_cast<std::int64_t>(pods.size()), scale.total);
+  const auto demand = disruption::demand(budget, static_cast<std::int64_t>(pods.size()), scale.total);
   const auto healthy = disruption::healthy_count(pods, disrupted);
   co_return co_await write_status(kBudgets, budget,
-                                  disruption::with_status(budget.json(), demand, healthy, disrupted, now));
+                                  disruption::with_status(budget, demand, healthy, disrupted, now));
 }
 
 // The replicas that the controllers of these pods want, each asked once.
@@ -99,32 +100,32 @@ rt::Task<Result<DisruptionController::Scale>> DisruptionController::scale_of(std
   Scale scale;
   std::set<std::string> asked;
   for (const auto& pod : pods) {
-    const auto* owner = api::controller_of(pod);
-    if (owner == nullptr) {
+    const auto owner = controller_ref(pod);
+    if (!owner) {
       ++scale.unmanaged;
       continue;
     }
-    if (!asked.insert(std::string(api::str(*owner, "uid"))).second) continue;
-    api::Object scaled = deployment_of(std::string(pod.ns()), *owner);
+    if (!asked.insert(std::string(owner.uid())).second) continue;
+    api::Object scaled = deployment_of(std::string(pod.ns()), owner);
     if (scaled && !asked.emplace(scaled.uid()).second) continue;
     if (!scaled) {
       MK_CO_ASSIGN(scaled, co_await read_scale(pod));
     }
-    scale.total += api::num(scaled.json(), "spec.replicas");
+    scale.total += as_workload(scaled).spec().replicas().value_or(0);  // a Scale has this field too
   }
   co_return scale;
 }
 
 // Empty unless `owner` is a ReplicaSet of a Deployment. During a rollout several sets share its replicas.
-api::Object DisruptionController::deployment_of(const std::string& ns, const api::Json& owner) {
-  const auto set = cached_owner(sets_, ns, &owner);
-  return set ? cached_owner(deployments_, ns, api::controller_of(set)) : api::Object();
+api::Object DisruptionController::deployment_of(const std::string& ns, metav1::OwnerReference owner) {
+  const auto set = cached_owner(sets_, ns, owner);
+  return set ? cached_owner(deployments_, ns, controller_ref(set)) : api::Object();
 }
 
 // The Scale of the pod's controller. Without one the budget is unknown, and must allow nothing.
 rt::Task<Result<api::Object>> DisruptionController::read_scale(api::Object pod) {
-  const api::Json& owner = *api::controller_of(pod);
-  const auto kind = api::parse_gvk(api::str(owner, "apiVersion"), api::str(owner, "kind"));
+  const auto owner = controller_ref(pod);
+  const auto kind = api::parse_gvk(owner.api_version(), owner.kind());
   const auto* resource = defined_.find(kind);
   if (resource == nullptr) resource = defined_.find_any_version(kind);
   const auto name = resource ? resource->gvr.qualified() : kind.kind + "." + kind.group;
@@ -132,10 +133,9 @@ rt::Task<Result<api::Object>> DisruptionController::read_scale(api::Object pod) 
   const bool built_in = resource != nullptr && api::find_builtin(resource->gvr) != nullptr;
   if (resource == nullptr || (built_in && resource->subresource("scale") == nullptr))
     co_return Error(Reason::kNotFound, name + " does not implement the scale subresource");
-  const api::Key key(std::string(pod.ns()), std::string(api::str(owner, "name")));
+  const api::Key key(std::string(pod.ns()), std::string(owner.name()));
   auto scale = co_await client().get_subresource(resource->gvr, key, "scale");
-  if (scale.ok() ? scale->uid() == api::str(owner, "uid") : !scale.error().is(Reason::kNotFound))
-    co_return scale;
+  if (scale.ok() ? scale->uid() == owner.uid() : !scale.error().is(Reason::kNotFound)) co_return scale;
   co_return Error(Reason::kNotFound, "found no controllers for pod \"" + std::string(pod.name()) +
                                          "\": " + name + " " + key.name +
                                          " is gone or does not implement the scale subresource");
@@ -149,16 +149,15 @@ StaleDisruptionController::StaleDisruptionController(Context& context_)
 
 rt::Task<Result<void>> StaleDisruptionController::reconcile(api::Key key) {
   const auto pod = pods_.get(key);
-  const auto* mark = target_mark(pod);
-  if (mark == nullptr) co_return ok();
-  const auto since = time_at(*mark, "lastTransitionTime").value_or(clock().now());
+  const auto mark = target_mark(pod);
+  if (!mark) co_return ok();
+  const auto since = time_of(mark.last_transition_time()).value_or(clock().now());
   const auto left = since + kStaleAfter - clock().now();
   if (left > rt::Duration::zero()) {
     enqueue_after(key, left);
     co_return ok();
   }
-  api::Json changed = pod.json();
-  set_condition(changed, Condition("DisruptionTarget", "False", "", ""), clock().now());
+  auto changed = with_condition(pod, Condition("DisruptionTarget", "False", "", ""), clock().now());
   co_return co_await write_status(kPods, pod, std::move(changed));
 }
 

@@ -3,6 +3,7 @@
 #include "kit/controller.h"
 #include "kit/defined_resources.h"
 #include "kit/selector_index.h"
+#include "mk/api/views/metav1.h"
 
 namespace mk::controller {
 
@@ -21,7 +22,7 @@ class DisruptionController : public Controller {
   Keys budgets_of_pod(const api::Object& before, const api::Object& after);
   rt::Task<Result<void>> reconcile(api::Key key) override;
   rt::Task<Result<Scale>> scale_of(std::vector<api::Object> pods);
-  api::Object deployment_of(const std::string& ns, const api::Json& owner);
+  api::Object deployment_of(const std::string& ns, api::metav1::OwnerReference owner);
   rt::Task<Result<api::Object>> read_scale(api::Object pod);
 
   client::Informer& budgets_;

@@ -17,7 +17,7 @@ api::Json yaml(const std::string& text) {
 }
 
 disruption::Demand demand_of(const char* spec, std::int64_t pods, std::int64_t scale) {
-  return disruption::demand(yaml(std::string("{spec: ") + spec + "}"), pods, scale);
+  return disruption::demand(Viewed(yaml(std::string("{spec: ") + spec + "}")), pods, scale);
 }
 
 void put_budget(World& world, const char* spec) {

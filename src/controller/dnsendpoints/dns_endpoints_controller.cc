@@ -1,10 +1,13 @@
 #include "dnsendpoints/dns_endpoints_controller.h"
 
 #include "kit/objects.h"
+#include "mk/api/editors/discoveryv1.h"
 #include "mk/api/endpoints.h"
 #include "mk/api/nodes.h"
 
 namespace mk::controller {
+
+namespace discoveryv1 = api::discoveryv1;
 
 using api::Object;
 using api::resources::kEndpointSlices;
@@ -20,31 +23,36 @@ api::Key slice_key(IpFamily family) {
 
 }  // namespace
 
-api::Json dns_slice(const Object& service, const std::vector<Object>& nodes, IpFamily family, int port) {
-  api::JsonArray endpoints, ports;
-  for (const Object& node : nodes) {
-    const auto* ready = find_condition(node.json(), "Ready");
-    const bool selects = !api::object(service.json(), "spec.selector").empty();
-    if (selects || ready == nullptr || api::str(*ready, "status") != "True") continue;
-    for (const auto& address : api::node_addresses(node, "InternalIP"))
-      if (is_of(family, address) && endpoints.size() < kEndpointsMax)
-        endpoints.push_back(api::JsonObject{{"addresses", api::JsonArray{api::text(address)}},
-                                            {"conditions", api::JsonObject{{"ready", true}}},
-                                            {"nodeName", api::text(node.name())}});
-  }
-  for (const auto& [name, protocol] : {std::pair("dns", "UDP"), {"dns-tcp", "TCP"}})
-    ports.push_back(api::JsonObject{{"name", name}, {"port", port}, {"protocol", protocol}});
+Object dns_slice(const Object& service, const std::vector<Object>& nodes, IpFamily family, int port) {
+  api::Draft<discoveryv1::EndpointSlice> slice;
+  slice.set_kind();
   const api::Key key = slice_key(family);
-  const api::JsonObject labels{{"kubernetes.io/service-name", api::text(kDns.name)},
-                               {"endpointslice.kubernetes.io/managed-by", "dns-endpoints-controller.mk.io"}};
-  return api::JsonObject{
-      {"apiVersion", "discovery.k8s.io/v1"},
-      {"kind", "EndpointSlice"},
-      {"metadata",
-       api::JsonObject{{"name", api::text(key.name)}, {"namespace", api::text(key.ns)}, {"labels", labels}}},
-      {"addressType", words_of(family).name},
-      {"endpoints", std::move(endpoints)},
-      {"ports", std::move(ports)}};
+  slice.metadata().name().set(key.name);
+  slice.metadata().ns().set(key.ns);
+  slice.metadata().labels()["kubernetes.io/service-name"].set(kDns.name);
+  slice.metadata().labels()["endpointslice.kubernetes.io/managed-by"].set("dns-endpoints-controller.mk.io");
+  slice.address_type().set_text(words_of(family).name);
+  slice.endpoints().clear();
+  const bool selects = !corev1::Service(service).spec().selector().empty();
+  std::size_t count = 0;
+  for (const Object& node : nodes) {
+    if (selects || !node_ready(node)) continue;
+    for (const auto& address : api::node_addresses(node, "InternalIP")) {
+      if (!is_of(family, address) || ++count > kEndpointsMax) continue;
+      const auto endpoint = slice.endpoints().append();
+      endpoint.addresses().append().set(address);
+      endpoint.conditions().ready().set(true);
+      endpoint.node_name().set(node.name());
+    }
+  }
+  for (const auto& [name, protocol] :
+       {std::pair("dns", corev1::Protocol::kUdp), {"dns-tcp", corev1::Protocol::kTcp}}) {
+    const auto entry = slice.ports().append();
+    entry.name().set(name);
+    entry.port().set(port);
+    entry.protocol().set(protocol);
+  }
+  return slice.finish();
 }
 
 DnsEndpointsController::DnsEndpointsController(Context& context_)
@@ -77,18 +85,18 @@ rt::Task<Result<void>> DnsEndpointsController::put(api::Key service, IpFamily fa
     if (!gone.ok() && !gone.error().is(Reason::kNotFound)) co_return std::move(gone).error();
     co_return ok();
   }
-  const api::Json wanted = dns_slice(dns, nodes_.all(), family, port);
+  const Object wanted = dns_slice(dns, nodes_.all(), family, port);
   if (!found) {
-    Object made(wanted);
-    auto created = co_await client().create(kEndpointSlices, key.ns, std::move(made), client::WriteOptions());
+    auto created = co_await client().create(kEndpointSlices, key.ns, wanted, client::WriteOptions());
     if (!created.ok()) co_return std::move(created).error();
     co_return ok();
   }
-  api::Json changed = found.json();
-  api::set(changed, "endpoints", api::Json(api::list(wanted, "endpoints")));
-  api::set(changed, "ports", api::Json(api::list(wanted, "ports")));
-  if (changed == found.json()) co_return ok();
-  Object updated(std::move(changed));
+  const discoveryv1::EndpointSlice present(found), view(wanted);
+  if (present.endpoints() == view.endpoints() && present.ports() == view.ports()) co_return ok();
+  Object updated = api::edited(present, [view](auto& draft) {
+    draft.endpoints().set(view.endpoints());
+    draft.ports().set(view.ports());
+  });
   auto written = co_await client().update(kEndpointSlices, std::move(updated), "", client::WriteOptions());
   if (!written.ok()) co_return std::move(written).error();
   co_return ok();

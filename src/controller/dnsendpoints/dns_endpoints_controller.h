@@ -18,7 +18,7 @@ class DnsEndpointsController : public Controller {
 };
 
 // The slice of one family; without endpoints where the Service selects pods, which then answer. Pure.
-api::Json dns_slice(const api::Object& service, const std::vector<api::Object>& nodes, IpFamily family,
-                    int port);
+api::Object dns_slice(const api::Object& service, const std::vector<api::Object>& nodes, IpFamily family,
+                      int port);
 
 }  // namespace mk::controller

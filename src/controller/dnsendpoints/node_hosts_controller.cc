@@ -16,12 +16,11 @@ api::Key node_hosts_key() {
 std::string hosts_file(const api::Objects& nodes) {
   std::set<std::string> lines;
   for (const api::Object& node : nodes) {
-    const api::Json addresses = node.part("status.addresses");
-    if (!addresses.is_array()) continue;
     std::set<IpFamily> families;
-    for (const api::Json& entry : addresses.get_array()) {
-      const auto address = IpAddress::parse(api::str(entry, "address"));
-      if (address && api::str(entry, "type") == "InternalIP" && families.insert(address->family()).second)
+    for (const auto entry : corev1::Node(node).status().addresses()) {
+      const auto address = IpAddress::parse(entry.address());
+      if (address && entry.type() == corev1::NodeAddressType::kInternalIp &&
+          families.insert(address->family()).second)
         lines.insert(address->str() + " " + std::string(node.name()) + "\n");
     }
   }
@@ -36,7 +35,8 @@ NodeHostsController::NodeHostsController(Context& context_)
     : Controller(context_, "node-hosts-controller", 1),
       nodes_(watch(api::resources::kNodes,
                    [this](const api::Object& before, const api::Object& after) {
-                     if (!same_at(before, after, {"status.addresses"}))
+                     if (!unchanged<corev1::Node>(before, after,
+                                                  [](auto node) { return node.status().addresses().json(); }))
                        enqueue_batched(node_hosts_key(), std::ssize(nodes_));
                      return Keys();
                    })),
@@ -46,11 +46,12 @@ NodeHostsController::NodeHostsController(Context& context_)
 rt::Task<Result<void>> NodeHostsController::reconcile(api::Key key) {
   const std::string text = hosts_file(nodes_.all());
   const api::Object found = maps_.get(key);
-  if (found ? found.text_at("data.NodeHosts") == text : text.empty()) co_return ok();
-  api::Json map = found ? found.json() : api::JsonObject{{"apiVersion", "v1"}, {"kind", "ConfigMap"}};
-  api::set(map, "metadata.name", api::text(key.name));
-  api::set(map, "data.NodeHosts", api::text(text));
-  const api::Object wanted(std::move(map));
+  if (found ? corev1::ConfigMap(found).data()["NodeHosts"] == text : text.empty()) co_return ok();
+  api::Draft<corev1::ConfigMap> map(found);
+  map.set_kind();
+  map.metadata().name().set(key.name);
+  map.data()["NodeHosts"].set(text);
+  const api::Object wanted = map.finish();
   const auto& maps = api::resources::kConfigMaps;
   const auto written =
       co_await (found ? client().update(maps, wanted, "", {}) : client().create(maps, key.ns, wanted, {}));

@@ -9,22 +9,21 @@
 
 namespace mk::controller::endpoints {
 
-bool headless(const api::Json& service) {
-  return api::str(service, "spec.clusterIP") == "None";
+bool headless(corev1::Service service) {
+  return service.spec().cluster_ip() == "None";
 }
 
 bool backs(const api::Object& pod) {
-  return !pod_finished(pod) && !pod.text_at("status.podIP").empty();
+  return !pod_finished(pod) && !corev1::Pod(pod).status().pod_ip().empty();
 }
 
 std::string pod_address(const api::Object& pod, std::string_view family) {
   const auto fits = [family](std::string_view ip) {
     return !ip.empty() && words_of(family_of(ip)).name == family;
   };
-  if (const auto ip = pod.text_at("status.podIP"); fits(ip)) return std::string(ip);
-  const api::Json all = pod.part("status.podIPs");
-  for (const auto& entry : api::list(all, "")) {
-    const auto ip = api::str(entry, "ip");
+  if (const auto ip = corev1::Pod(pod).status().pod_ip(); fits(ip)) return std::string(ip);
+  for (const auto entry : corev1::Pod(pod).status().pod_ips()) {
+    const auto ip = entry.ip();
     if (fits(ip)) return std::string(ip);
   }
   return {};
@@ -33,137 +32,138 @@ std::string pod_address(const api::Object& pod, std::string_view family) {
 namespace {
 
 // Containers that serve: the ordinary ones and sidecars (init containers that always restart).
-std::int64_t named_port(const api::Object& pod, std::string_view name, std::string_view protocol) {
-  const auto search = [&](const api::Json& container) -> std::int64_t {
-    for (const auto& port : api::list(container, "ports")) {
-      if (api::str(port, "name") == name && api::str(port, "protocol", "TCP") == protocol) {
-        return api::num(port, "containerPort");
-      }
-    }
-    return 0;
+std::int64_t named_port(corev1::PodSpec pod, std::string_view name, api::Enum<corev1::Protocol> protocol) {
+  const auto search = [&](corev1::Container container) {
+    return container.ports()
+        .find_if([&](auto port) {
+          return port.name() == name && port.protocol().value_or(corev1::Protocol::kTcp) == protocol;
+        })
+        .container_port();
   };
-  const api::Json containers = pod.part("spec.containers");
-  for (const auto& container : api::list(containers, "")) {
+  for (const auto container : pod.containers()) {
     if (const auto found = search(container)) return found;
   }
-  const api::Json init = pod.part("spec.initContainers");
-  for (const auto& container : api::list(init, "")) {
-    if (api::str(container, "restartPolicy") != "Always") continue;
-    if (const auto found = search(container)) return found;
+  for (const auto container : pod.init_containers()) {
+    if (const auto found = search(container); found != 0 && api::is_sidecar(container)) return found;
   }
   return 0;
 }
 
-std::int64_t target_of(const api::Json& service_port, const api::Object& pod) {
-  const auto* target = api::find(service_port, "targetPort");
-  if (target && target->is_string()) {
-    return named_port(pod, target->get_string(), api::str(service_port, "protocol", "TCP"));
-  }
-  const auto number = api::num(service_port, "targetPort");
-  return number != 0 ? number : api::num(service_port, "port");
+std::int64_t target_of(corev1::ServicePort service_port, corev1::Pod pod) {
+  const auto target = service_port.target_port();
+  if (target && !target.integer())
+    return named_port(pod.spec(), target.string(), service_port.protocol().value_or(corev1::Protocol::kTcp));
+  const auto number = target.integer().value_or(0);
+  return number != 0 ? number : service_port.port();
 }
 
 }  // namespace
 
-Ports ports_for(const api::Json& service, const api::Object& pod) {
+Ports ports_for(corev1::Service service, const api::Object& pod) {
   Ports ports;
-  for (const auto& service_port : api::list(service, "spec.ports")) {
+  for (const auto service_port : service.spec().ports()) {
     Port port;
     port.port = target_of(service_port, pod);
     if (port.port == 0) continue;
-    port.name = api::str(service_port, "name");
-    port.protocol = api::str(service_port, "protocol", "TCP");
-    port.app_protocol = api::str(service_port, "appProtocol");
+    port.name = service_port.name();
+    port.protocol = service_port.protocol().value_or(corev1::Protocol::kTcp).text();
+    port.app_protocol = service_port.app_protocol();
     ports.push_back(std::move(port));
   }
   std::sort(ports.begin(), ports.end());
   return ports;
 }
 
-Endpoint endpoint_for(const api::Json& service, const api::Object& pod, const api::Object& node,
+Endpoint endpoint_for(corev1::Service service, const api::Object& pod, const api::Object& node,
                       std::string_view family) {
   Endpoint made;
   made.address = pod_address(pod, family);
   made.pod_name = pod.name();
   made.pod_ns = pod.ns();
   made.pod_uid = pod.uid();
-  made.node = pod.text_at("spec.nodeName");
+  made.node = corev1::Pod(pod).spec().node_name();
   if (node) made.zone = node.label("topology.kubernetes.io/zone");
-  const bool in_subdomain = pod.text_at("spec.subdomain") == api::str(service, "metadata.name");
-  if (in_subdomain) made.hostname = pod.text_at("spec.hostname");
+  const bool in_subdomain = corev1::Pod(pod).spec().subdomain() == service.metadata().name();
+  if (in_subdomain) made.hostname = corev1::Pod(pod).spec().hostname();
   made.serving = pod_ready(pod);
   made.terminating = pod.deleting();
-  made.ready = api::flag(service, "spec.publishNotReadyAddresses") || (made.serving && !made.terminating);
-  const auto distribution = made.ready ? api::str(service, "spec.trafficDistribution") : std::string_view();
+  made.ready = service.spec().publish_not_ready_addresses() || (made.serving && !made.terminating);
+  const auto distribution = made.ready ? service.spec().traffic_distribution() : std::string_view();
   made.zone_hint = !distribution.empty() && !made.zone.empty();
   made.node_hint = distribution == "PreferSameNode" && !made.node.empty();
   return made;
 }
 
-api::JsonObject derived_labels(const api::Json& service) {
-  auto labels = api::object(service, "metadata.labels");
-  labels.erase(kHeadless);
-  if (headless(service)) labels[kHeadless] = "";
-  return labels;
+void derive_labels(api::Editor<api::Map<std::string_view>> labels, corev1::Service service) {
+  labels.set(service.metadata().labels());
+  labels[kHeadless].erase();
+  if (headless(service)) labels[kHeadless].set("");
 }
 
 namespace {
-api::JsonObject target_reference(const Endpoint& endpoint) {
-  api::JsonObject reference;
-  reference["kind"] = "Pod";
-  reference["namespace"] = endpoint.pod_ns;
-  reference["name"] = endpoint.pod_name;
-  reference["uid"] = endpoint.pod_uid;
-  return reference;
+void write_target(api::Editor<corev1::ObjectReference> reference, const Endpoint& endpoint) {
+  reference.kind().set(corev1::Pod::kKind);
+  reference.ns().set(endpoint.pod_ns);
+  reference.name().set(endpoint.pod_name);
+  reference.uid().set(endpoint.pod_uid);
 }
 }  // namespace
 
-api::Json to_json(const Endpoint& endpoint) {
-  api::JsonObject made;
-  api::JsonArray addresses;
-  addresses.emplace_back(endpoint.address);
-  made["addresses"] = std::move(addresses);
-  api::JsonObject conditions;
-  conditions["ready"] = endpoint.ready;
-  conditions["serving"] = endpoint.serving;
-  conditions["terminating"] = endpoint.terminating;
-  made["conditions"] = std::move(conditions);
-  if (!endpoint.hostname.empty()) made["hostname"] = endpoint.hostname;
-  made["targetRef"] = target_reference(endpoint);
-  if (!endpoint.node.empty()) made["nodeName"] = endpoint.node;
-  if (!endpoint.zone.empty()) made["zone"] = endpoint.zone;
-  const auto hint = [&made](const char* field, const std::string& name) {
-    api::JsonArray names;
-    names.push_back(api::JsonObject{{"name", api::text(name)}});
-    api::set(made["hints"], field, std::move(names));
-  };
-  if (endpoint.zone_hint) hint("forZones", endpoint.zone);
-  if (endpoint.node_hint) hint("forNodes", endpoint.node);
-  return made;
+void write_endpoint(api::Editor<discoveryv1::Endpoint> editor, const Endpoint& endpoint) {
+  editor.addresses().append().set(endpoint.address);
+  editor.conditions().ready().set(endpoint.ready);
+  editor.conditions().serving().set(endpoint.serving);
+  editor.conditions().terminating().set(endpoint.terminating);
+  api::set_unless_empty(editor.hostname(), endpoint.hostname);
+  write_target(editor.target_ref(), endpoint);
+  api::set_unless_empty(editor.node_name(), endpoint.node);
+  api::set_unless_empty(editor.zone(), endpoint.zone);
+  if (endpoint.zone_hint) editor.hints().for_zones().append().name().set(endpoint.zone);
+  if (endpoint.node_hint) editor.hints().for_nodes().append().name().set(endpoint.node);
 }
 
-api::JsonArray to_json(const Ports& ports) {
-  api::JsonArray made;
+Endpoint read_endpoint(discoveryv1::Endpoint entry) {
+  Endpoint out;
+  out.address = entry.addresses().front();
+  out.pod_name = entry.target_ref().name();
+  out.pod_ns = entry.target_ref().ns();
+  out.pod_uid = entry.target_ref().uid();
+  out.node = entry.node_name();
+  out.zone = entry.zone();
+  out.hostname = entry.hostname();
+  out.ready = entry.conditions().ready().value_or(true);
+  out.serving = entry.conditions().serving().value_or(out.ready);
+  out.terminating = entry.conditions().terminating().is_true();
+  out.zone_hint = !entry.hints().for_zones().empty();
+  out.node_hint = !entry.hints().for_nodes().empty();
+  return out;
+}
+
+void write_ports(api::Editor<api::List<discoveryv1::EndpointPort>> editor, const Ports& ports) {
+  editor.clear();
   for (const auto& port : ports) {
-    api::JsonObject entry;
-    entry["name"] = port.name;
-    entry["port"] = port.port;
-    entry["protocol"] = port.protocol;
-    if (!port.app_protocol.empty()) entry["appProtocol"] = port.app_protocol;
-    made.push_back(std::move(entry));
+    const auto entry = editor.append();
+    entry.name().set(port.name);
+    entry.port().set(port.port);
+    entry.protocol().set_text(port.protocol);
+    api::set_unless_empty(entry.app_protocol(), port.app_protocol);
   }
-  return made;
+}
+
+Ports read_ports(discoveryv1::EndpointSlice slice) {
+  Ports out;
+  for (const auto port : slice.ports())
+    out.push_back({std::string(port.name()), std::string(port.protocol().text()),
+                   std::string(port.app_protocol()), port.port().value_or(0)});
+  return out;
 }
 
 namespace {
-
-api::JsonObject legacy_address(const Endpoint& endpoint) {
-  api::JsonObject address;
-  address["ip"] = endpoint.address;
-  if (!endpoint.hostname.empty()) address["hostname"] = endpoint.hostname;
-  if (!endpoint.node.empty()) address["nodeName"] = endpoint.node;
-  address["targetRef"] = target_reference(endpoint);
-  return address;
+void write_address(api::Editor<corev1::EndpointAddress> address, const Endpoint& endpoint) {
+  address.ip().set(endpoint.address);
+  api::set_unless_empty(address.hostname(), endpoint.hostname);
+  api::set_unless_empty(address.node_name(), endpoint.node);
+  write_target(address.target_ref(), endpoint);
 }
 
 // How many more addresses an Endpoints object takes.
@@ -181,9 +181,10 @@ AddressBudget address_budget(const Groups& groups) {
   return {kAddressesMax, kAddressesMax - std::min(ready, kAddressesMax)};
 }
 
-api::JsonObject legacy_subset(const Ports& ports, const std::vector<Endpoint>& endpoints,
-                              AddressBudget& budget) {
-  api::JsonArray ready, not_ready;
+// A subset without addresses stays absent.
+void write_subset(api::Editor<corev1::EndpointSubset> subset, const Ports& ports,
+                  const std::vector<Endpoint>& endpoints, AddressBudget& budget) {
+  bool any = false;
   for (const auto& endpoint : endpoints) {
     if (endpoint.terminating && !endpoint.ready) continue;
     auto& left = endpoint.ready ? budget.ready : budget.not_ready;
@@ -192,53 +193,36 @@ api::JsonObject legacy_subset(const Ports& ports, const std::vector<Endpoint>& e
       continue;
     }
     --left;
-    (endpoint.ready ? ready : not_ready).push_back(legacy_address(endpoint));
+    any = true;
+    write_address((endpoint.ready ? subset.addresses() : subset.not_ready_addresses()).append(), endpoint);
   }
-  api::JsonObject subset;
-  if (ready.empty() && not_ready.empty()) return subset;
-  if (!ready.empty()) subset["addresses"] = std::move(ready);
-  if (!not_ready.empty()) subset["notReadyAddresses"] = std::move(not_ready);
-  api::JsonArray entries;
-  for (auto& entry : to_json(ports)) {
-    if (api::str(entry, "name").empty()) api::erase(entry, "name");
-    entries.push_back(std::move(entry));
+  if (!any) return;
+  for (const auto& port : ports) {
+    const auto entry = subset.ports().append();
+    api::set_unless_empty(entry.name(), port.name);
+    entry.port().set(port.port);
+    entry.protocol().set_text(port.protocol);
+    api::set_unless_empty(entry.app_protocol(), port.app_protocol);
   }
-  if (!entries.empty()) subset["ports"] = std::move(entries);
-  return subset;
 }
 
 }  // namespace
 
-api::Json make_endpoints(const api::Object& service, const Groups& groups, const api::Object& present) {
+api::Object make_endpoints(const api::Object& service, const Groups& groups, const api::Object& present) {
   constexpr char kOverCapacity[] = "endpoints.kubernetes.io/over-capacity";
+  api::Draft<corev1::Endpoints> made(present);
+  made.set_kind();
   auto budget = address_budget(groups);
-  api::JsonArray subsets;
-  for (const auto& [ports, endpoints] : groups) {
-    auto subset = legacy_subset(ports, endpoints, budget);
-    if (!subset.empty()) subsets.push_back(std::move(subset));
-  }
-  api::Json made = present ? present.json() : api::Json(api::JsonObject());
-  api::set(made, "apiVersion", "v1");
-  api::set(made, "kind", "Endpoints");
-  api::set(made, "metadata.name", api::text(service.name()));
-  api::set(made, "metadata.namespace", api::text(service.ns()));
-  auto labels = derived_labels(service.json());
-  labels["endpoints.kubernetes.io/managed-by"] = "endpoint-controller";
-  api::set(made, "metadata.labels", labels);
-  auto annotations = present ? api::object(made, "metadata.annotations") : api::JsonObject();
-  annotations.erase(kOverCapacity);
-  if (budget.exceeded) annotations[kOverCapacity] = "truncated";
-  if (annotations.empty()) {
-    api::erase(made, "metadata.annotations");
-  } else {
-    api::set(made, "metadata.annotations", annotations);
-  }
-  if (subsets.empty()) {
-    api::erase(made, "subsets");
-  } else {
-    api::set(made, "subsets", std::move(subsets));
-  }
-  return made;
+  made.subsets().erase();
+  for (const auto& [ports, endpoints] : groups)
+    write_subset(made.subsets().append(), ports, endpoints, budget);
+  const auto metadata = made.metadata();
+  metadata.name().set(service.name());
+  metadata.ns().set(service.ns());
+  derive_labels(metadata.labels(), service);
+  metadata.labels()["endpoints.kubernetes.io/managed-by"].set("endpoint-controller");
+  api::set_unless_empty(metadata.annotations()[kOverCapacity], budget.exceeded ? "truncated" : "");
+  return made.finish();
 }
 
 }  // namespace mk::controller::endpoints

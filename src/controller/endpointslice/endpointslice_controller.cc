@@ -35,7 +35,10 @@ Controller::Keys ServiceBackends::keys_of_pod(const api::Object& before, const a
   const bool backed = endpoints::backs(before), backs = endpoints::backs(after);
   Keys keys;
   if (backed && backs && before.deleting() == after.deleting() && pod_ready(before) == pod_ready(after) &&
-      same_at(before, after, {"metadata.labels", "spec", "status.podIP", "status.podIPs"}))
+      unchanged<corev1::Pod>(before, after, [](auto pod) {
+        return std::tuple(pod.metadata().labels().json(), pod.spec().json(), pod.status().pod_ip(),
+                          pod.status().pod_ips().json());
+      }))
     return keys;
   if (backed) selectors_.add_selecting(before, keys);
   if (backs) selectors_.add_selecting(after, keys);
@@ -55,12 +58,11 @@ Groups ServiceBackends::groups_of(const api::Object& service, const std::vector<
   Groups groups;
   for (const auto& pod : pods) {
     if (endpoints::pod_address(pod, family).empty()) continue;
-    auto ports = endpoints::ports_for(service.json(), pod);
-    const bool portless =
-        api::list(service.json(), "spec.ports").empty() && endpoints::headless(service.json());
+    auto ports = endpoints::ports_for(service, pod);
+    const bool portless = corev1::Service(service).spec().ports().empty() && endpoints::headless(service);
     if (ports.empty() && !portless) continue;
-    const auto node = nodes_.get(api::Key("", std::string(pod.text_at("spec.nodeName"))));
-    groups[std::move(ports)].push_back(endpoints::endpoint_for(service.json(), pod, node, family));
+    const auto node = nodes_.get(api::Key("", std::string(node_name_of(pod))));
+    groups[std::move(ports)].push_back(endpoints::endpoint_for(service, pod, node, family));
   }
   // The order of a hash table must not cause writes.
   for (auto& [ports, list] : groups) {
@@ -70,18 +72,16 @@ Groups ServiceBackends::groups_of(const api::Object& service, const std::vector<
 }
 
 namespace {
-std::vector<std::string> families_of(const api::Json& service) {
+std::vector<std::string> families_of(corev1::Service service) {
   std::vector<std::string> families;
-  for (const auto& family : api::list(service, "spec.ipFamilies")) {
-    if (family.is_string()) families.emplace_back(family.get_string());
-  }
+  for (const auto family : service.spec().ip_families()) families.emplace_back(family.text());
   if (families.empty()) families.emplace_back("IPv4");
   return families;
 }
 
 bool has_selector(const api::Object& service) {
-  return !api::object(service.json(), "spec.selector").empty() &&
-         api::str(service.json(), "spec.type") != "ExternalName";
+  return !corev1::Service(service).spec().selector().empty() &&
+         corev1::Service(service).spec().type() != corev1::ServiceType::kExternalName;
 }
 
 const api::Gvr& kSlices = api::resources::kEndpointSlices;
@@ -121,16 +121,17 @@ rt::Task<Result<void>> EndpointSliceController::reconcile(api::Key key) {
     // The garbage collector would delete a slice of an earlier Service of this name, so it is replaced.
     const bool owned = controlled_by(slice, service.uid());
     if (!owned && service.deleting()) continue;
-    by_family[std::string(owned ? api::str(slice.json(), "addressType") : "")].push_back(slice);
+    by_family[std::string(owned ? api::discoveryv1::EndpointSlice(slice).address_type().text() : "")]
+        .push_back(slice);
   }
-  for (const auto& family : families_of(service.json())) {
+  for (const auto& family : families_of(service)) {
     auto slices = by_family.extract(family);
     const auto of_family = slices ? slices.mapped() : std::vector<api::Object>();
     auto changes = endpoints::plan_slices(service, family, groups_of(service, pods, family), of_family);
     // A Service that a finalizer holds still gets traffic, but new slices would delay its deletion.
     if (service.deleting()) changes.create.clear();
     for (auto* written : {&changes.create, &changes.update})
-      for (auto& slice : *written) endpoints::set_trigger_time(slice, changed_at);
+      for (auto& slice : *written) slice = endpoints::with_trigger_time(slice, changed_at);
     MK_CO_TRY(co_await write(service, std::move(changes)));
   }
   for (const auto& [family, slices] : by_family) {
@@ -145,7 +146,7 @@ rt::Task<Result<void>> EndpointSliceController::reconcile(api::Key key) {
 rt::Task<Result<void>> EndpointSliceController::write(api::Object service, endpoints::SliceChanges changes) {
   for (auto& slice : changes.create) {
     expectations().expect_creations(queue_text(service.key()), 1);
-    auto made = co_await client().create(kSlices, std::string(service.ns()), api::Object(std::move(slice)),
+    auto made = co_await client().create(kSlices, std::string(service.ns()), std::move(slice),
                                          client::WriteOptions());
     if (made.ok()) continue;
     expectations().creation_observed(queue_text(service.key()));
@@ -153,7 +154,7 @@ rt::Task<Result<void>> EndpointSliceController::write(api::Object service, endpo
     co_return std::move(made).error();
   }
   for (auto& slice : changes.update) {
-    MK_CO_TRY(co_await client().update(kSlices, api::Object(std::move(slice)), "", client::WriteOptions()));
+    MK_CO_TRY(co_await client().update(kSlices, std::move(slice), "", client::WriteOptions()));
   }
   for (const auto& slice : changes.remove) {
     auto gone = co_await client().remove(kSlices, slice.key(), client::DeleteOptions());
@@ -182,14 +183,13 @@ rt::Task<Result<void>> EndpointsController::reconcile(api::Key key) {
   }
   if (!has_selector(service)) co_return ok();
   auto wanted = endpoints::make_endpoints(
-      service, groups_of(service, pods_of(service), families_of(service.json()).front()), present);
-  if (present && present.json() == wanted) co_return ok();
-  api::Object object(std::move(wanted));
+      service, groups_of(service, pods_of(service), families_of(service).front()), present);
+  if (present && api::same_content(present, wanted)) co_return ok();
   if (present) {
     MK_CO_TRY(
-        co_await client().update(api::resources::kEndpoints, std::move(object), "", client::WriteOptions()));
+        co_await client().update(api::resources::kEndpoints, std::move(wanted), "", client::WriteOptions()));
   } else {
-    auto made = co_await client().create(api::resources::kEndpoints, key.ns, std::move(object),
+    auto made = co_await client().create(api::resources::kEndpoints, key.ns, std::move(wanted),
                                          client::WriteOptions());
     if (made.ok() || namespace_terminating(made.error())) co_return ok();
     // Already there: the cache lags, and its next change brings the key back.

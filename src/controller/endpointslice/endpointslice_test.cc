@@ -38,7 +38,7 @@ TEST_CASE("trafficDistribution becomes hints of ready endpoints") {
     return api::to_json(api::object(listed(world).at(0), "hints"));
   };
   CHECK(hints(", trafficDistribution: PreferSameNode") ==
-        R"({"forZones":[{"name":"north"}],"forNodes":[{"name":"node"}]})");
+        R"({"forNodes":[{"name":"node"}],"forZones":[{"name":"north"}]})");
   CHECK(hints(", trafficDistribution: PreferSameZone") == R"({"forZones":[{"name":"north"}]})");
   CHECK(hints("") == "{}");
   world.make_ready(world.find(kPods, "a"), false);
@@ -84,7 +84,8 @@ TEST_CASE("Endpoints that are cut off lose addresses that are not ready first") 
   all.resize(1001);
   all.back().ready = true;
   const auto made =
-      controller::endpoints::make_endpoints(api::Object(*api::parse_yaml(service("uid: s"))), groups, {});
+      controller::endpoints::make_endpoints(api::Object(*api::parse_yaml(service("uid: s"))), groups, {})
+          .json();
   const auto& subset = api::list(made, "subsets").at(0);
   CHECK(api::list(subset, "addresses").size() == 1);
   CHECK(api::list(subset, "notReadyAddresses").size() == 999);

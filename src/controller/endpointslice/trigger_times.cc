@@ -1,6 +1,6 @@
 #include "endpointslice/trigger_times.h"
 
-#include "mk/api/json.h"
+#include "kit/objects.h"
 
 namespace mk::controller::endpoints {
 namespace {
@@ -14,26 +14,22 @@ std::string TriggerTimes::next(const api::Object& service, const std::vector<api
   Times now;
   std::string earliest;
   for (const auto& pod : pods) {
-    const auto time = std::string(pod.condition("Ready", "lastTransitionTime"));
+    const auto time = std::string(
+        api::condition_of(corev1::Pod(pod).status().conditions(), corev1::PodConditionType::kReady)
+            .last_transition_time());
     const auto before = entry->second.find(std::string(pod.name()));
     const bool changed = before == entry->second.end() ? !time.empty() : before->second < time;
     if (changed && (earliest.empty() || time < earliest)) earliest = time;
     now.emplace(pod.name(), time);
   }
   entry->second = std::move(now);
-  return is_new ? std::string(api::str(service.json(), "metadata.creationTimestamp")) : earliest;
+  return is_new ? std::string(corev1::Service(service).metadata().creation_timestamp()) : earliest;
 }
 
-void set_trigger_time(api::Json& slice, const std::string& time) {
-  auto annotations = api::object(slice, "metadata.annotations");
-  if (time.empty())
-    annotations.erase(kAnnotation);
-  else
-    annotations[kAnnotation] = time;
-  if (annotations.empty())
-    api::erase(slice, "metadata.annotations");
-  else
-    api::set(slice, "metadata.annotations", annotations);
+api::Object with_trigger_time(const api::Object& slice, const std::string& time) {
+  api::Draft<api::AnyObject> draft(slice);
+  api::set_unless_empty(draft.metadata().annotations()[kAnnotation], time);
+  return draft.finish();
 }
 
 }  // namespace mk::controller::endpoints

@@ -24,7 +24,7 @@ class TriggerTimes {
   std::unordered_map<std::string, Times> known_;
 };
 
-// The annotation of slices that tells it; without a time it goes.
-void set_trigger_time(api::Json& slice, const std::string& time);
+// The slice with that time in its annotation, or without the annotation if the time is "".
+api::Object with_trigger_time(const api::Object& slice, const std::string& time);
 
 }  // namespace mk::controller::endpoints

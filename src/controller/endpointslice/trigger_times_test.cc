@@ -33,8 +33,8 @@ TEST_CASE("endpoints tell the earliest change that they follow from, once") {
 
 TEST_CASE("a slice has the time of its change, and other annotations stay") {
   api::Json slice{{"metadata", {{"annotations", {{"mine", "x"}}}}}};
-  controller::endpoints::set_trigger_time(slice, "2026-01-01T00:00:05Z");
+  slice = controller::endpoints::with_trigger_time(api::Object(slice), "2026-01-01T00:00:05Z").json();
   CHECK(api::object(slice, "metadata.annotations").size() == 2);
-  controller::endpoints::set_trigger_time(slice, "");
+  slice = controller::endpoints::with_trigger_time(api::Object(slice), "").json();
   CHECK(slice == api::Json{{"metadata", {{"annotations", {{"mine", "x"}}}}}});
 }

@@ -52,16 +52,14 @@ rt::Task<Result<void>> EndpointSliceMirroringController::reconcile(api::Key key)
   auto changes = mirror::plan(present, existing);
   for (auto& slice : changes.create) {
     expectations().expect_creations(queue_text(key), 1);
-    auto made =
-        co_await client().create(kEndpointSlices, key.ns, Object(std::move(slice)), client::WriteOptions());
+    auto made = co_await client().create(kEndpointSlices, key.ns, std::move(slice), client::WriteOptions());
     if (made.ok()) continue;
     expectations().creation_observed(queue_text(key));
     if (namespace_terminating(made.error())) co_return ok();
     co_return std::move(made).error();
   }
   for (auto& slice : changes.update)
-    MK_CO_TRY(
-        co_await client().update(kEndpointSlices, Object(std::move(slice)), "", client::WriteOptions()));
+    MK_CO_TRY(co_await client().update(kEndpointSlices, std::move(slice), "", client::WriteOptions()));
   co_return co_await remove_all(std::move(changes.remove));
 }
 

@@ -4,142 +4,115 @@
 
 #include "endpointslice/endpoints.h"
 #include "kit/objects.h"
+#include "mk/api/editors/discoveryv1.h"
 #include "mk/base/ip.h"
 
 namespace mk::controller::mirror {
 
-using api::Json;
+namespace discoveryv1 = api::discoveryv1;
+
 using api::Object;
 
 namespace {
 
 constexpr std::size_t kPlanBytes = 4 << 20;  // of metadata in the slices that one plan writes
 
-Json mirrored_endpoint(const Json& address, bool ready) {
-  api::JsonObject conditions, endpoint;
-  conditions["ready"] = ready;
+void write_mirrored(api::Editor<discoveryv1::Endpoint> endpoint, corev1::EndpointAddress address,
+                    bool ready) {
   // Endpoints may spell an IPv6 address in any way, but a slice takes only the canonical form.
-  const auto ip = IpAddress::parse(api::str(address, "ip"));
-  endpoint["addresses"] = api::JsonArray{api::text(ip ? ip->str() : api::str(address, "ip"))};
-  endpoint["conditions"] = std::move(conditions);
-  if (const auto name = api::str(address, "hostname"); !name.empty()) endpoint["hostname"] = name;
-  if (const auto node = api::str(address, "nodeName"); !node.empty()) endpoint["nodeName"] = node;
-  if (const Json* target = api::find(address, "targetRef")) endpoint["targetRef"] = *target;
-  return endpoint;
+  const auto ip = IpAddress::parse(address.ip());
+  endpoint.addresses().append().set(ip ? ip->str() : std::string(address.ip()));
+  endpoint.conditions().ready().set(ready);
+  api::set_unless_empty(endpoint.hostname(), address.hostname());
+  api::set_unless_empty(endpoint.node_name(), address.node_name());
+  endpoint.target_ref().set(address.target_ref());
 }
 
 // A slice's ports; without a protocol in the older object they speak TCP.
-api::JsonArray mirrored_ports(const Json& subset) {
-  api::JsonArray ports;
-  for (const auto& port : api::list(subset, "ports")) {
-    api::JsonObject mirrored;
-    mirrored["name"] = api::str(port, "name");
-    mirrored["port"] = api::num(port, "port");
-    mirrored["protocol"] = api::str(port, "protocol", "TCP");
-    if (const auto app = api::str(port, "appProtocol"); !app.empty()) mirrored["appProtocol"] = app;
-    ports.push_back(std::move(mirrored));
-  }
+endpoints::Ports mirrored_ports(corev1::EndpointSubset subset) {
+  endpoints::Ports ports;
+  for (const auto port : subset.ports())
+    ports.push_back({std::string(port.name()),
+                     std::string(port.protocol().value_or(corev1::Protocol::kTcp).text()),
+                     std::string(port.app_protocol()), port.port()});
   return ports;
 }
 
-struct Wanted {
-  std::string family;
-  api::JsonArray ports, endpoints;
-};
+using FamilyAndPorts = std::pair<std::string, endpoints::Ports>;
+using Addresses = std::vector<std::pair<corev1::EndpointAddress, bool>>;  // and whether each is ready
 
-// By family and ports.
-std::map<std::string, Wanted> wanted_slices(const Json& endpoints) {
-  std::map<std::string, Wanted> wanted;
-  for (const auto& subset : api::list(endpoints, "subsets")) {
+std::map<FamilyAndPorts, Addresses> wanted_slices(corev1::Endpoints endpoints) {
+  std::map<FamilyAndPorts, Addresses> wanted;
+  for (const auto subset : endpoints.subsets()) {
     const auto ports = mirrored_ports(subset);
-    std::map<std::string, Wanted*> by_family;  // so that the ports are not compared for each address
+    std::map<std::string, Addresses*> by_family;  // so that the ports are not compared for each address
     for (const bool ready : {true, false}) {
-      for (const auto& address : api::list(subset, ready ? "addresses" : "notReadyAddresses")) {
-        const std::string family = words_of(family_of(api::str(address, "ip"))).name;
-        Wanted*& slice = by_family[family];
-        if (slice == nullptr)
-          slice =
-              &wanted.try_emplace(family + canonical_json(ports), Wanted{family, ports, {}}).first->second;
-        if (slice->endpoints.size() < kEndpointsMax)
-          slice->endpoints.push_back(mirrored_endpoint(address, ready));
+      for (const auto address : ready ? subset.addresses() : subset.not_ready_addresses()) {
+        const std::string family = words_of(family_of(address.ip())).name;
+        Addresses*& slice = by_family[family];
+        if (slice == nullptr) slice = &wanted[{family, ports}];
+        if (slice->size() < kEndpointsMax) slice->emplace_back(address, ready);
       }
     }
   }
   return wanted;
 }
 
-api::JsonObject mirrored_labels(const Object& endpoints) {
-  auto labels = api::object(endpoints.json(), "metadata.labels");
-  labels[endpoints::kServiceName] = endpoints.name();
-  labels[endpoints::kManagedBy] = kManager;
-  return labels;
-}
-
-api::JsonObject mirrored_annotations(const Object& endpoints) {
-  auto annotations = api::object(endpoints.json(), "metadata.annotations");
-  annotations.erase("kubectl.kubernetes.io/last-applied-configuration");
-  return annotations;
-}
-
-Json make_slice(const Object& endpoints, Wanted wanted) {
-  api::JsonObject metadata, slice;
-  metadata["generateName"] = std::string(endpoints.name()) + "-";
-  metadata["namespace"] = endpoints.ns();
-  metadata["labels"] = mirrored_labels(endpoints);
-  if (auto annotations = mirrored_annotations(endpoints); !annotations.empty())
-    metadata["annotations"] = std::move(annotations);
-  metadata["ownerReferences"] =
-      api::JsonArray{controller_reference(endpoints, api::Gvk{"", "v1", "Endpoints"})};
-  slice["apiVersion"] = "discovery.k8s.io/v1";
-  slice["kind"] = "EndpointSlice";
-  slice["metadata"] = std::move(metadata);
-  slice["addressType"] = wanted.family;
-  slice["endpoints"] = std::move(wanted.endpoints);
-  slice["ports"] = std::move(wanted.ports);
-  return slice;
-}
-
-Json changed_slice(const Object& endpoints, const Object& slice, Wanted wanted) {
-  Json json = slice.json();
-  api::set(json, "metadata.labels", mirrored_labels(endpoints));
-  auto annotations = mirrored_annotations(endpoints);
-  if (!annotations.empty() || api::find(json, "metadata.annotations") != nullptr)
-    api::set(json, "metadata.annotations", std::move(annotations));
-  api::set(json, "endpoints", std::move(wanted.endpoints));
-  return json;
+// `present` is empty for a new slice.
+Object mirrored_slice(const Object& endpoints, const Object& present, const FamilyAndPorts& key,
+                      const Addresses& addresses) {
+  api::Draft<discoveryv1::EndpointSlice> slice(present);
+  const auto metadata = slice.metadata();
+  if (!present) {
+    slice.set_kind();
+    metadata.generate_name().set(std::string(endpoints.name()) + "-");
+    metadata.ns().set(endpoints.ns());
+    add_controller(metadata, endpoints, api::Gvk{"", "v1", "Endpoints"});
+    slice.address_type().set_text(key.first);
+    endpoints::write_ports(slice.ports(), key.second);
+  }
+  metadata.labels().set(api::metadata_of(endpoints).labels());
+  metadata.labels()[endpoints::kServiceName].set(endpoints.name());
+  metadata.labels()[endpoints::kManagedBy].set(kManager);
+  metadata.annotations().erase();
+  for (const auto& [name, value] : api::metadata_of(endpoints).annotations())
+    if (name != "kubectl.kubernetes.io/last-applied-configuration") metadata.annotations()[name].set(value);
+  slice.endpoints().clear();
+  for (const auto& [address, ready] : addresses) write_mirrored(slice.endpoints().append(), address, ready);
+  return slice.finish();
 }
 
 }  // namespace
 
 bool wants_mirror(const Object& endpoints, const Object& service) {
   if (!endpoints || !service || endpoints.deleting()) return false;
-  if (!api::object(service.part("spec.selector"), "").empty()) return false;
+  if (!corev1::Service(service).spec().selector().empty()) return false;
   if (endpoints.label("endpointslice.kubernetes.io/skip-mirror") == "true") return false;
-  if (api::object(endpoints.json(), "metadata.annotations")
-          .contains("control-plane.alpha.kubernetes.io/leader"))
+  if (corev1::Endpoints(endpoints).metadata().annotations().contains(
+          "control-plane.alpha.kubernetes.io/leader"))
     return false;
-  return api::str(service.json(), "spec.type") != "ExternalName";
+  return corev1::Service(service).spec().type() != corev1::ServiceType::kExternalName;
 }
 
 Changes plan(const Object& endpoints, const std::vector<Object>& existing) {
   Changes changes;
-  auto wanted = wanted_slices(endpoints.json());
+  auto wanted = wanted_slices(endpoints);
   // Every slice repeats the labels and annotations, and there may be thousands of slices.
-  const std::size_t most =
-      kPlanBytes / (api::to_json(api::object(endpoints.json(), "metadata")).size() + 1) + 1;
+  const std::size_t most = kPlanBytes / (api::metadata_of(endpoints).json().size() + 1) + 1;
   for (const auto& slice : existing) {
-    const auto found = wanted.find(std::string(api::str(slice.json(), "addressType")) +
-                                   canonical_json(api::list(slice.json(), "ports")));
+    const auto found = wanted.find(
+        {std::string(discoveryv1::EndpointSlice(slice).address_type().text()), endpoints::read_ports(slice)});
     if (found == wanted.end()) {
       changes.remove.push_back(slice);
       continue;
     }
-    auto json = changed_slice(endpoints, slice, std::move(found->second));
-    if (json != slice.json() && changes.update.size() < most) changes.update.push_back(std::move(json));
+    auto changed = mirrored_slice(endpoints, slice, found->first, found->second);
+    if (!api::same_content(changed, slice) && changes.update.size() < most)
+      changes.update.push_back(std::move(changed));
     wanted.erase(found);
   }
-  for (auto& [key, slice] : wanted)
-    if (changes.create.size() < most) changes.create.push_back(make_slice(endpoints, std::move(slice)));
+  for (const auto& [key, addresses] : wanted)
+    if (changes.create.size() < most) changes.create.push_back(mirrored_slice(endpoints, {}, key, addresses));
   return changes;
 }
 

@@ -14,7 +14,7 @@ inline constexpr std::size_t kEndpointsMax = 1000;  // of a slice; more are not 
 bool wants_mirror(const api::Object& endpoints, const api::Object& service);
 
 struct Changes {
-  std::vector<api::Json> create, update;
+  std::vector<api::Object> create, update;
   std::vector<api::Object> remove;
 };
 // One slice for each address family and set of ports; what exists is reused where these are the same.

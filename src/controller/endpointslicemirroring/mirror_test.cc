@@ -34,7 +34,7 @@ TEST_CASE("hand-made Endpoints are mirrored, followed and removed") {
   CHECK(slice.label("kubernetes.io/service-name") == "db");
   CHECK(slice.label("endpointslice.kubernetes.io/managed-by") == "endpointslicemirroring-controller.k8s.io");
   CHECK(slice.label("tier") == "data");
-  CHECK(api::str(*api::controller_of(slice), "uid") == "e");
+  CHECK(api::str(*api::controller_of(slice.json()), "uid") == "e");
   const auto& mirrored = api::list(slice.json(), "endpoints");
   REQUIRE(mirrored.size() == 2);
   CHECK(api::flag(mirrored[0], "conditions.ready"));

@@ -6,7 +6,6 @@
 
 namespace mk::controller {
 
-using api::Json;
 using api::Object;
 using api::resources::kPods;
 using api::volume::kClaims;
@@ -17,9 +16,9 @@ const std::string kPodsByEphemeralClaim = "pods-by-ephemeral-claim";
 
 std::vector<std::string> ephemeral_claims(const Object& pod) {
   std::vector<std::string> out;
-  if (pod_claims(pod).empty()) return out;
-  for (const Json& volume : api::list(pod.json(), "spec.volumes"))
-    if (api::find(volume, "ephemeral") != nullptr)
+
+  for (const auto volume : corev1::Pod(pod).spec().volumes())
+    if (volume.ephemeral())
       out.push_back(std::string(pod.ns()) + "/" + api::volume::claim_of_volume(pod.name(), volume));
   return out;
 }
@@ -48,13 +47,13 @@ EphemeralVolumeController::EphemeralVolumeController(Context& context_)
 rt::Task<Result<void>> EphemeralVolumeController::reconcile(api::Key key) {
   const auto pod = pods_.get(key);
   if (!pod || pod.deleting() || pod_finished(pod)) co_return ok();
-  for (const auto& volume : api::list(pod.json(), "spec.volumes")) {
-    if (api::find(volume, "ephemeral") != nullptr) MK_CO_TRY(co_await make_claim(pod, volume));
+  for (const auto volume : corev1::Pod(pod).spec().volumes()) {
+    if (volume.ephemeral()) MK_CO_TRY(co_await make_claim(pod, volume));
   }
   co_return ok();
 }
 
-rt::Task<Result<void>> EphemeralVolumeController::make_claim(Object pod, const Json& volume) {
+rt::Task<Result<void>> EphemeralVolumeController::make_claim(Object pod, corev1::Volume volume) {
   const auto name = api::volume::claim_of_volume(pod.name(), volume);
   const auto present = claims_.get(api::Key(std::string(pod.ns()), name));
   if (present && controlled_by(present, pod.uid())) co_return ok();
@@ -67,18 +66,17 @@ rt::Task<Result<void>> EphemeralVolumeController::make_claim(Object pod, const J
     foreign();
     co_return ok();
   }
-  Json claim = api::JsonObject{{"apiVersion", "v1"}, {"kind", "PersistentVolumeClaim"}};
-  const Json& wanted = *api::find(volume, "ephemeral");
-  api::set(claim, "metadata.labels", api::object(wanted, "volumeClaimTemplate.metadata.labels"));
-  api::set(claim, "metadata.annotations", api::object(wanted, "volumeClaimTemplate.metadata.annotations"));
-  api::set(claim, "metadata.name", api::text(name));
-  api::set(claim, "metadata.namespace", api::text(pod.ns()));
-  const api::Gvk kPod{"", "v1", "Pod"};
-  api::set(claim, "metadata.ownerReferences", api::JsonArray{controller_reference(pod, kPod)});
-  api::set(claim, "spec", api::object(wanted, "volumeClaimTemplate.spec"));
-  Object object(std::move(claim));
+  const auto wanted = volume.ephemeral().volume_claim_template();
+  api::Draft<corev1::PersistentVolumeClaim> claim;
+  claim.set_kind();
+  claim.metadata().labels().set(wanted.metadata().labels());
+  claim.metadata().annotations().set(wanted.metadata().annotations());
+  claim.metadata().name().set(name);
+  claim.metadata().ns().set(pod.ns());
+  add_controller(claim.metadata(), pod, api::Gvk{"", "v1", "Pod"});
+  claim.spec().set(wanted.spec());
   auto made =
-      co_await client().create(kClaims, std::string(pod.ns()), std::move(object), client::WriteOptions());
+      co_await client().create(kClaims, std::string(pod.ns()), claim.finish(), client::WriteOptions());
   if (made.ok()) co_return ok();
   if (made.error().is(Reason::kAlreadyExists) || namespace_terminating(made.error())) co_return ok();
   event(pod, "Warning", "FailedBinding",

@@ -2,6 +2,8 @@
 
 #include "kit/controller.h"
 
+#include "mk/api/views/corev1.h"
+
 namespace mk::controller {
 
 // Makes the claims of pods' generic ephemeral volumes, "<pod>-<volume>", owned by the pod, so that they leave
@@ -12,7 +14,7 @@ class EphemeralVolumeController : public Controller {
 
  private:
   rt::Task<Result<void>> reconcile(api::Key key) override;
-  rt::Task<Result<void>> make_claim(api::Object pod, const api::Json& volume);
+  rt::Task<Result<void>> make_claim(api::Object pod, api::corev1::Volume volume);
 
   client::Informer& pods_;
   client::Informer& claims_;

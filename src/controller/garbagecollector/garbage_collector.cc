@@ -4,7 +4,9 @@
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 
+#include "kit/finalizers.h"
 #include "kit/objects.h"
+#include "mk/rt/backoff.h"
 
 namespace mk::controller {
 
@@ -74,7 +76,7 @@ rt::Task<> GarbageCollector::begin() {
 
 rt::Task<> GarbageCollector::follow(const api::ResourceInfo* resource, std::uint64_t turn) {
   bool first = true;
-  rt::Duration delay = std::chrono::seconds(1);
+  rt::Backoff retry(std::chrono::seconds(1), std::chrono::seconds(60));
   const auto seen_once = [&] {
     if (std::exchange(first, false) && --unsynced_ == 0) synced_.notify_all();
   };
@@ -92,14 +94,13 @@ rt::Task<> GarbageCollector::follow(const api::ResourceInfo* resource, std::uint
           "resource", resource->gvr.qualified(), "error", version.error().message());
     }
     if (version.ok()) {
-      delay = std::chrono::seconds(1);
+      retry.reset();
       const auto error = co_await watch_from(resource, *version);
       log().debug("watch ended", "resource", resource->gvr.qualified(), "why", error.message());
       if (followed(resource, turn)) unlisted_.insert(resource);
     }
     if (!followed(resource, turn)) break;
-    co_await clock().sleep_for(delay);
-    delay = std::min<rt::Duration>(delay * 2, std::chrono::seconds(60));
+    co_await clock().sleep_for(retry.next());
   }
   seen_once();
   if (!turns_.contains(resource)) forget_all(resource);
@@ -293,12 +294,10 @@ rt::Task<Result<void>> GarbageCollector::unblock_cycle(Node node) {
   if (!circle || std::none_of(node.owners.begin(), node.owners.end(), blocks)) co_return ok();
   auto live = co_await client().get(node.resource->gvr, node.key);
   if (!live.ok() || live->uid() != node.uid) co_return ok();
-  auto changed = live->with([](api::Json& json) {
-    api::JsonArray owners = api::list(json, "metadata.ownerReferences");
-    for (auto& owner : owners) api::set(owner, "blockOwnerDeletion", false);
-    api::set(json, "metadata.ownerReferences", std::move(owners));
-  });
-  auto done = co_await client().update(node.resource->gvr, std::move(changed), "", client::WriteOptions());
+  api::Draft<api::AnyObject> changed(*live);
+  changed.metadata().owner_references().for_each(
+      [](auto, auto owner) { owner.block_owner_deletion().set(false); });
+  auto done = co_await client().update(node.resource->gvr, changed.finish(), "", client::WriteOptions());
   if (done.ok() || done.error().is(Reason::kNotFound)) co_return ok();
   co_return std::move(done).error();
 }
@@ -310,20 +309,12 @@ rt::Task<Result<void>> GarbageCollector::drop_references(Node node, std::vector<
     co_return std::move(live).error();
   }
   if (live->uid() != node.uid) co_return ok();
-  api::JsonArray kept;
-  for (const auto& reference : api::list(live->json(), "metadata.ownerReferences")) {
-    if (std::find(owners.begin(), owners.end(), api::str(reference, "uid")) == owners.end())
-      kept.push_back(reference);
-  }
-  if (kept.size() == api::list(live->json(), "metadata.ownerReferences").size()) co_return ok();
-  auto changed = live->with([&kept](api::Json& json) {
-    if (kept.empty()) {
-      api::erase(json, "metadata.ownerReferences");
-    } else {
-      api::set(json, "metadata.ownerReferences", std::move(kept));
-    }
-  });
-  auto done = co_await client().update(node.resource->gvr, std::move(changed), "", client::WriteOptions());
+  api::Draft<api::AnyObject> changed(*live);
+  const auto is_dropped = [&owners](auto reference) {
+    return std::ranges::find(owners, reference.uid()) != owners.end();
+  };
+  if (!api::erase_elements(changed.metadata().owner_references(), is_dropped)) co_return ok();
+  auto done = co_await client().update(node.resource->gvr, changed.finish(), "", client::WriteOptions());
   if (done.ok() || done.error().is(Reason::kNotFound)) co_return ok();
   co_return std::move(done).error();
 }
@@ -335,16 +326,7 @@ rt::Task<Result<void>> GarbageCollector::drop_finalizer(Node node, std::string f
     co_return std::move(live).error();
   }
   if (live->uid() != node.uid) co_return ok();
-  auto changed = live->with([&finalizer](api::Json& json) {
-    api::JsonArray kept;
-    for (const auto& present : api::list(json, "metadata.finalizers")) {
-      if (!present.is_string() || present.get_string() != finalizer) kept.push_back(present);
-    }
-    api::set(json, "metadata.finalizers", std::move(kept));
-  });
-  auto done = co_await client().update(node.resource->gvr, std::move(changed), "", client::WriteOptions());
-  if (done.ok() || done.error().is(Reason::kNotFound)) co_return ok();
-  co_return std::move(done).error();
+  co_return co_await write_finalizer(client(), node.resource->gvr, *live, finalizer, false);
 }
 
 // The object may have gained an owner, or been orphaned, since `version`: the conflict brings it back.

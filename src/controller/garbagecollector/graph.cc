@@ -2,28 +2,26 @@
 
 #include <algorithm>
 
+#include "mk/api/any_object.h"
+
 namespace mk::controller::gc {
 
 Node node_of(const api::ResourceInfo& resource, const api::Object& object) {
-  const api::Json finalizers = object.part("metadata.finalizers"),
-                  owners = object.part("metadata.ownerReferences");
+  const auto metadata = api::metadata_of(object);
   Node node;
   node.resource = &resource;
   node.key = object.key();
   node.uid = object.uid();
   node.deleting = object.deleting();
-  for (const auto& finalizer : api::list(finalizers, "")) {
-    if (!finalizer.is_string()) continue;
-    if (finalizer.get_string() == "foregroundDeletion") node.foreground = true;
-    if (finalizer.get_string() == "orphan") node.orphan = true;
-  }
-  for (const auto& reference : api::list(owners, "")) {
+  node.foreground = metadata.finalizers().contains("foregroundDeletion");
+  node.orphan = metadata.finalizers().contains("orphan");
+  for (const auto reference : metadata.owner_references()) {
     Owner owner;
-    owner.uid = api::str(reference, "uid");
-    owner.api_version = api::str(reference, "apiVersion");
-    owner.kind = api::str(reference, "kind");
-    owner.name = api::str(reference, "name");
-    owner.blocks = api::flag(reference, "blockOwnerDeletion");
+    owner.uid = reference.uid();
+    owner.api_version = reference.api_version();
+    owner.kind = reference.kind();
+    owner.name = reference.name();
+    owner.blocks = reference.block_owner_deletion().is_true();
     node.owners.push_back(std::move(owner));
   }
   return node;

@@ -44,7 +44,7 @@ std::map<std::string, std::string> proxies_of_environment() {
 }
 
 bool has_succeeded(const Object& job) {
-  return api::num(job.json(), "status.succeeded") > 0;
+  return batchv1::Job(job).status().succeeded() > 0;
 }
 
 // Records `hash` if the chart is as the migration found it, and ends the adoption otherwise.
@@ -179,18 +179,17 @@ rt::Task<Result<void>> HelmChartController::end(Object job) {
 }
 
 rt::Task<Result<void>> HelmChartController::tell(Object chart, Object job) {
-  const Json* failed = find_condition(job.json(), "Failed");
-  const bool has_failed = failed != nullptr && api::str(*failed, "status") == "True";
+  const auto failed =
+      api::condition_of(batchv1::Job(job).status().conditions(), batchv1::JobConditionType::kFailed);
   const std::string name(job.name());
-  Json changed = chart.json();
-  api::set(changed, "status.jobName", api::text(name));
-  set_condition(changed,
-                {"JobCreated", "True", "Job created", "Applying HelmChart using Job " + job.key().str()},
-                clock().now());
-  set_condition(
+  Object changed = chart.with([&name](Json& json) { api::set(json, "status.jobName", api::text(name)); });
+  changed = with_condition(
+      changed, {"JobCreated", "True", "Job created", "Applying HelmChart using Job " + job.key().str()},
+      clock().now());
+  changed = with_condition(
       changed,
-      {"Failed", has_failed ? "True" : "False", has_failed ? std::string(api::str(*failed, "reason")) : "",
-       has_failed ? std::string(api::str(*failed, "message")) : ""},
+      holds(failed) ? Condition("Failed", "True", std::string(failed.reason()), std::string(failed.message()))
+                    : Condition("Failed", "False", "", ""),
       clock().now());
   co_return co_await write_status(kCharts, std::move(chart), std::move(changed));
 }

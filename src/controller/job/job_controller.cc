@@ -22,13 +22,13 @@ constexpr char kSelf[] = "kubernetes.io/job-controller";
 const std::string kTrackedBy = "tracked by job";
 std::vector<std::string> tracked_index(const api::Object& pod) {
   if (!job::tracked(pod)) return {};
-  const auto* owner = api::controller_of(pod);
-  if (owner && api::str(*owner, "kind") != kKind.kind) return {};
-  return {queue_text(api::Key(std::string(pod.ns()), owner ? std::string(api::str(*owner, "name")) : ""))};
+  const auto owner = controller_ref(pod);
+  if (owner && owner.kind() != kKind.kind) return {};
+  return {queue_text(api::Key(std::string(pod.ns()), std::string(owner.name())))};
 }
 
-bool is_ours(const api::Json& job) {
-  const auto manager = api::str(job, "spec.managedBy");
+bool is_ours(batchv1::Job job) {
+  const auto manager = job.spec().managed_by();
   return manager.empty() || manager == kSelf;
 }
 
@@ -41,12 +41,13 @@ JobController::JobController(Context& context_)
 
 // Pods that lost their Job must lose the finalizer too, or they could never go.
 void JobController::add_keys_of_pod(const api::Object& before, const api::Object& after, Keys& keys) {
-  if (job::tracked(after) && after.controller("uid").empty()) keys.emplace_back(std::string(after.ns()), "");
+  if (job::tracked(after) && controller_ref(after).uid().empty())
+    keys.emplace_back(std::string(after.ns()), "");
 }
 
 std::int64_t JobController::size_of(const api::Object& job) const {
-  return api::num(job.json(), "status.succeeded") + api::num(job.json(), "status.failed") +
-         api::num(job.json(), "spec.parallelism", 1);
+  return batchv1::Job(job).status().succeeded() + batchv1::Job(job).status().failed() +
+         batchv1::Job(job).spec().parallelism().value_or(1);
 }
 
 rt::Task<Result<void>> JobController::reconcile(api::Key key) {
@@ -56,8 +57,8 @@ rt::Task<Result<void>> JobController::reconcile(api::Key key) {
     co_return co_await untrack_left_over(key);
   }
   MK_CO_TRY(co_await untrack_left_over(key));
-  if (!is_ours(job.json())) co_return ok();
-  if (job::finished(job.json())) {
+  if (!is_ours(job)) co_return ok();
+  if (final_condition(job)) {
     co_return co_await untrack(pods().by_index(kTrackedBy, queue_text(key)));
   }
   std::function<bool(const api::Object&)> adoptable = [](const api::Object& pod) { return !pod.deleting(); };
@@ -65,14 +66,14 @@ rt::Task<Result<void>> JobController::reconcile(api::Key key) {
   const auto start = clock().mono();
   std::string_view action = "reconciling";
   auto done = co_await step(job, std::move(owned), action);
-  measures_.looked(job.json(), action, done.ok(), clock().mono() - start);
+  measures_.looked(job, action, done.ok(), clock().mono() - start);
   co_return done;
 }
 
 rt::Task<Result<void>> JobController::step(api::Object job, std::vector<api::Object> pods,
                                            std::string_view& action) {
-  const auto stock = job::take_stock(job.json(), pods);
-  const auto verdict = job::judge(job.json(), stock, clock().now());
+  const auto stock = job::take_stock(job, pods);
+  const auto verdict = job::judge(job, stock, clock().now());
   // A pod that the cache does not show yet would outlive the Job's end.
   if (verdict && !may_count(job.key())) {
     enqueue_after(job.key(), std::chrono::seconds(1));
@@ -87,7 +88,7 @@ rt::Task<Result<void>> JobController::step(api::Object job, std::vector<api::Obj
   auto step = job::settle(job, stock, verdict, change.created, change.removed, clock().now());
   MK_CO_TRY(co_await write(job, std::move(step.job)));
   MK_CO_TRY(co_await untrack(std::move(step.untrack)));
-  if (const auto left = job::deadline_in(job.json(), clock().now()); left && !verdict)
+  if (const auto left = job::deadline_in(job, clock().now()); left && !verdict)
     enqueue_after(job.key(), std::max<rt::Duration>(*left, rt::Duration(0)));
   // Creation refused (quota, admission): try again with growing delay.
   if (!change.problem.reason.empty()) co_return Error(Reason::kUnknown, change.problem.message);
@@ -106,7 +107,7 @@ rt::Task<JobController::Change> JobController::change_pods(api::Object job, Stoc
     change.problem = co_await delete_pods(job, stock.active);
     co_return change;
   }
-  auto todo = job::plan(job.json(), stock, clock().now());
+  auto todo = job::plan(job, stock, clock().now());
   if (todo.wait) enqueue_after(job.key(), *todo.wait);
   if (!todo.remove.empty()) {
     // Pods that are too many have not failed.
@@ -123,7 +124,7 @@ rt::Task<JobController::Change> JobController::create(api::Object job, Stock sto
   const int count = static_cast<int>(todo.create.size());
   auto indexes = std::make_shared<std::vector<std::int64_t>>(std::move(todo.create));
   auto shared = std::make_shared<Stock>(std::move(stock));
-  std::function<api::Json(int)> make = [job, shared, indexes](int i) {
+  std::function<api::Object(int)> make = [job, shared, indexes](int i) {
     return job::make_pod(job, *shared, (*indexes)[static_cast<std::size_t>(i)]);
   };
   Change change;
@@ -133,29 +134,30 @@ rt::Task<JobController::Change> JobController::create(api::Object job, Stock sto
   co_return change;
 }
 
-rt::Task<Result<void>> JobController::write(api::Object before, api::Json after) {
-  if (after == before.json()) co_return ok();
-  MK_CO_ASSIGN(const auto written, co_await client().update(kJobs, api::Object(std::move(after)), "status",
-                                                            client::WriteOptions()));
-  tell(written, before.json());
-  measures_.written(written.json(), before.json());
+rt::Task<Result<void>> JobController::write(api::Object before, api::Object after) {
+  if (api::same_content(after, before)) co_return ok();
+  MK_CO_ASSIGN(const auto written,
+               co_await client().update(kJobs, std::move(after), "status", client::WriteOptions()));
+  tell(written, before);
+  measures_.written(written, before);
   co_return ok();
 }
 
 // Events about conditions that have just come.
-void JobController::tell(const api::Object& job, const api::Json& before) {
-  const auto turned = [&](const char* type, const char* status) {
-    const auto* now = find_condition(job.json(), type);
-    const auto* then = find_condition(before, type);
-    const bool is = now && api::str(*now, "status") == status;
-    return is && !(then && api::str(*then, "status") == status);
+void JobController::tell(const api::Object& job, batchv1::Job before) {
+  using Type = batchv1::JobConditionType;
+  using Status = corev1::ConditionStatus;
+  const auto conditions = batchv1::Job(job).status().conditions();
+  const auto turned = [&](Type type, Status status) {
+    return api::condition_of(conditions, type).status() == status &&
+           api::condition_of(before.status().conditions(), type).status() != status;
   };
-  if (turned("Suspended", "True")) event(job, "Normal", "Suspended", "Job suspended");
-  if (turned("Suspended", "False")) event(job, "Normal", "Resumed", "Job resumed");
-  if (turned("Complete", "True")) event(job, "Normal", "Completed", "Job completed");
-  if (!turned("Failed", "True")) return;
-  const auto* failed = find_condition(job.json(), "Failed");
-  event(job, "Warning", std::string(api::str(*failed, "reason")), std::string(api::str(*failed, "message")));
+  if (turned(Type::kSuspended, Status::kTrue)) event(job, "Normal", "Suspended", "Job suspended");
+  if (turned(Type::kSuspended, Status::kFalse)) event(job, "Normal", "Resumed", "Job resumed");
+  if (turned(Type::kComplete, Status::kTrue)) event(job, "Normal", "Completed", "Job completed");
+  if (!turned(Type::kFailed, Status::kTrue)) return;
+  const auto failed = api::condition_of(conditions, Type::kFailed);
+  event(job, "Warning", std::string(failed.reason()), std::string(failed.message()));
 }
 
 rt::Task<Result<void>> JobController::untrack(std::vector<api::Object> pods) {
@@ -169,9 +171,9 @@ rt::Task<Result<void>> JobController::untrack(std::vector<api::Object> pods) {
 }
 
 rt::Task<> JobController::untrack_one(api::Object pod, std::shared_ptr<Result<void>> outcome) {
-  api::Json patch;
-  api::set(patch, "metadata.uid", api::text(pod.uid()));
-  api::set(patch, "metadata.$deleteFromPrimitiveList/finalizers", api::JsonArray{job::kTracking});
+  const api::JsonObject metadata{{"uid", pod.uid()},
+                                 {"$deleteFromPrimitiveList/finalizers", api::texts({job::kTracking})}};
+  api::Json patch = api::JsonObject{{"metadata", metadata}};
   auto done = co_await client().patch(kPods, pod.key(), "", client::PatchType::kStrategicMerge,
                                       std::move(patch), client::WriteOptions());
   // A pod that is gone or has been replaced has no finalizer of ours.

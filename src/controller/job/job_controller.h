@@ -27,8 +27,8 @@ class JobController : public PodOwnerController {
   rt::Task<Result<void>> step(api::Object job, std::vector<api::Object> pods, std::string_view& action);
   rt::Task<Change> change_pods(api::Object job, job::Stock stock, job::Verdict verdict);
   rt::Task<Change> create(api::Object job, job::Stock stock, job::Todo todo);
-  rt::Task<Result<void>> write(api::Object before, api::Json after);
-  void tell(const api::Object& job, const api::Json& before);
+  rt::Task<Result<void>> write(api::Object before, api::Object after);
+  void tell(const api::Object& job, batchv1::Job before);
 
   rt::Task<Result<void>> untrack(std::vector<api::Object> pods);
   rt::Task<> untrack_one(api::Object pod, std::shared_ptr<Result<void>> outcome);

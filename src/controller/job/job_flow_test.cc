@@ -263,7 +263,7 @@ TEST_CASE("the pause after a deleted pod counts from its deletion, not from when
       *api::parse_yaml(R"({metadata: {name: p, uid: p, deletionTimestamp: '2026-01-01T12:00:30Z',
     deletionGracePeriodSeconds: 30}, status: {phase: Running,
     conditions: [{type: Ready, status: 'True', lastTransitionTime: '2026-01-01T08:00:00Z'}]}})"));
-  const auto stock = job::take_stock(*api::parse_yaml(manifest("completions: 1")), {pod});
+  const auto stock = job::take_stock(Viewed(*api::parse_yaml(manifest("completions: 1"))), {pod});
   REQUIRE(stock.history.size() == 1);
   CHECK(rt::format_time(stock.history[0].first) == "2026-01-01T12:00:00Z");
 }

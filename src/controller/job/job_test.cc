@@ -2,13 +2,12 @@
 #include <catch2/catch.hpp>
 
 #include "job/status.h"
-#include "kit/objects.h"
+#include "kit/test_objects.h"
 #include "ttlafterfinished/ttl_after_finished_controller.h"
 
 using namespace mk;
 using namespace mk::controller;
 using namespace std::chrono_literals;
-using api::Json;
 
 namespace {
 
@@ -55,16 +54,16 @@ std::string at(int index, int failures = -1) {
 }
 
 job::Verdict verdict(const api::Object& job, const std::vector<api::Object>& pods) {
-  return job::judge(job.json(), job::take_stock(job.json(), pods), kNow);
+  return job::judge(job, job::take_stock(job, pods), kNow);
 }
 
-std::string field(const Json& json, const char* path) {
-  const auto* found = api::find(json, path);
+std::string field(const api::Object& object, const char* path) {
+  const auto* found = api::find(object.json(), path);
   return found ? api::to_json(*found) : "absent";
 }
 
-std::string condition(const Json& json, const char* type) {
-  const auto* found = find_condition(json, type);
+std::string condition(const api::Object& object, const char* type) {
+  const auto* found = find_condition(object.json(), type);
   return found ? std::string(api::str(*found, "status")) + " " + std::string(api::str(*found, "reason"))
                : "absent";
 }
@@ -90,8 +89,8 @@ TEST_CASE("sets of completion indexes are written as runs") {
 TEST_CASE("a pod that ended is noted, then untracked, then counted") {
   auto job = make_job("{completions: 2, parallelism: 2, backoffLimit: 6}");
   const auto settle = [&job](std::vector<api::Object> pods) {
-    const auto stock = job::take_stock(job.json(), pods);
-    auto step = job::settle(job, stock, job::judge(job.json(), stock, kNow), 0, 0, kNow);
+    const auto stock = job::take_stock(job, pods);
+    auto step = job::settle(job, stock, job::judge(job, stock, kNow), 0, 0, kNow);
     job = api::Object(step.job);
     return step;
   };
@@ -153,14 +152,14 @@ TEST_CASE("when a Job has failed, and why") {
 
 TEST_CASE("pods that are going count as failed at once, or when they are gone, as the policy says") {
   const auto going = pod({.name = "a", .deleting = true});
-  auto stock = job::take_stock(make_job("{completions: 1, parallelism: 1}").json(), {going});
+  auto stock = job::take_stock(Viewed(make_job("{completions: 1, parallelism: 1}").json()), {going});
   CHECK(stock.failed.size() == 1);
   CHECK(stock.going.size() == 1);
   const auto patient = make_job("{completions: 1, parallelism: 1, podReplacementPolicy: Failed}");
-  stock = job::take_stock(patient.json(), {going});
+  stock = job::take_stock(patient, {going});
   CHECK(stock.failed.empty());
   CHECK(stock.going.size() == 1);
-  CHECK(job::plan(patient.json(), stock, kNow).create.empty());
+  CHECK(job::plan(patient, stock, kNow).create.empty());
 }
 
 TEST_CASE("failures are followed by growing pauses, which a success ends") {
@@ -170,7 +169,7 @@ TEST_CASE("failures are followed by growing pauses, which a success ends") {
   CHECK(job::backoff_after(40) == 600s);
   const auto job = make_job("{completions: 5, parallelism: 1}");
   const auto plan = [&job](const std::vector<api::Object>& pods) {
-    return job::plan(job.json(), job::take_stock(job.json(), pods), kNow);
+    return job::plan(job, job::take_stock(job, pods), kNow);
   };
   const auto first = pod({.name = "a", .phase = "Failed", .finished = "2026-01-01T11:59:45Z"});
   const auto second = pod({.name = "b", .phase = "Failed", .finished = "2026-01-01T11:59:55Z"});
@@ -184,18 +183,17 @@ TEST_CASE("failures are followed by growing pauses, which a success ends") {
 TEST_CASE("an Indexed Job fills the lowest free indexes with one pod each") {
   const auto job = make_job("{completions: 5, parallelism: 3, completionMode: Indexed}",
                             "{startTime: \"2026-01-01T11:00:00Z\", completedIndexes: \"0\"}");
-  auto todo =
-      job::plan(job.json(), job::take_stock(job.json(), {pod({.name = "a", .annotations = at(2)})}), kNow);
+  auto todo = job::plan(job, job::take_stock(job, {pod({.name = "a", .annotations = at(2)})}), kNow);
   CHECK(todo.create == std::vector<std::int64_t>{1, 3});
   // Doubles and strangers go first.
   const std::vector<api::Object> crowd{
       pod({.name = "a", .annotations = at(2)}), pod({.name = "b", .annotations = at(2)}),
       pod({.name = "c", .annotations = at(9)}), pod({.name = "d"}), pod({.name = "e", .annotations = at(0)})};
-  todo = job::plan(job.json(), job::take_stock(job.json(), crowd), kNow);
+  todo = job::plan(job, job::take_stock(job, crowd), kNow);
   CHECK(todo.remove.size() == 4);
   CHECK(todo.create.empty());
 
-  const auto stock = job::take_stock(job.json(), {});
+  const auto stock = job::take_stock(job, {});
   const api::Object made(job::make_pod(
       object(
           "{metadata: {name: j, namespace: default, uid: j-1}, spec: {template: {metadata: {labels: {a: b}}, "
@@ -218,10 +216,10 @@ TEST_CASE("with a limit per index each index fails alone") {
   const auto job = make_job(spec + "}");
   const auto once =
       pod({.name = "a", .phase = "Failed", .annotations = at(1, 0), .finished = "2026-01-01T11:59:55Z"});
-  auto stock = job::take_stock(job.json(), {once});
+  auto stock = job::take_stock(job, {once});
   CHECK(stock.failed_indexes.empty());
   // Index 1 waits for its own pause only; its pod stays until it has a successor that knows of it.
-  const auto todo = job::plan(job.json(), stock, kNow);
+  const auto todo = job::plan(job, stock, kNow);
   CHECK(todo.create == std::vector<std::int64_t>{0, 2});
   CHECK(*todo.wait == 5s);
   auto step = job::settle(job, stock, {}, 0, 0, kNow);
@@ -229,11 +227,11 @@ TEST_CASE("with a limit per index each index fails alone") {
   CHECK(field(step.job, "status.failedIndexes") == "\"\"");
   const api::Object next(job::make_pod(job, stock, 1));
   CHECK(next.annotation(job::kIndexFailures) == "1");
-  stock = job::take_stock(job.json(), {once, pod({.name = "b", .annotations = at(1, 1)})});
+  stock = job::take_stock(job, {once, pod({.name = "b", .annotations = at(1, 1)})});
   CHECK(job::settle(job, stock, {}, 0, 0, kNow).untrack.size() == 1);
 
   const auto twice = pod({.name = "b", .phase = "Failed", .annotations = at(1, 1)});
-  stock = job::take_stock(job.json(), {once, twice});
+  stock = job::take_stock(job, {once, twice});
   CHECK(stock.failed_indexes.str() == "1");
   CHECK(verdict(job, {once, twice}).reason.empty());
   CHECK(verdict(make_job(spec + ", maxFailedIndexes: 0}"), {once, twice}).reason ==
@@ -265,7 +263,7 @@ TEST_CASE("a pod failure policy ignores, counts, fails the index or the job") {
   CHECK(verdict(ignoring, {evicted}).reason.empty());
   CHECK(verdict(ignoring, {failed}).reason == "BackoffLimitExceeded");
   const auto stock = job::take_stock(
-      rules("{action: FailIndex, onExitCodes: {operator: NotIn, values: [7]}}").json(), {failed});
+      Viewed(rules("{action: FailIndex, onExitCodes: {operator: NotIn, values: [7]}}").json()), {failed});
   CHECK(stock.failed_indexes.str() == "0");
 }
 
@@ -287,8 +285,8 @@ TEST_CASE("a finished Job expires when its time to live has passed") {
   const auto job = make_job("{ttlSecondsAfterFinished: 60}",
                             "{conditions: [{type: Failed, status: \"True\", lastTransitionTime: "
                             "\"2026-01-01T12:00:00Z\"}]}");
-  CHECK(*expiry_of(job.json()) == kNow + 60s);
-  CHECK(!expiry_of(make_job("{ttlSecondsAfterFinished: 60}").json()));
+  CHECK(*expiry_of(job) == kNow + 60s);
+  CHECK(!expiry_of(make_job("{ttlSecondsAfterFinished: 60}")));
 }
 
 TEST_CASE("the status of a Job passes the API server's rules") {
@@ -296,18 +294,18 @@ TEST_CASE("the status of a Job passes the API server's rules") {
     const auto job = make_job("{parallelism: 1}");
     const std::string ready = ", conditions: [{type: Ready, status: \"True\"}]";
     const auto stock =
-        job::take_stock(job.json(), {pod({.name = "a", .more = ready}), pod({.name = "b", .more = ready})});
+        job::take_stock(job, {pod({.name = "a", .more = ready}), pod({.name = "b", .more = ready})});
     CHECK(field(job::settle(job, stock, {}, 0, 1, kNow).job, "status.ready") == "1");
   }
   SECTION("a Job does not complete before its start, whatever the clock says") {
     const auto job = make_job("{completions: 1}", "{startTime: \"2026-01-01T13:00:00Z\", succeeded: 1}");
-    const auto step = job::settle(job, job::take_stock(job.json(), {}), verdict(job, {}), 0, 0, kNow);
+    const auto step = job::settle(job, job::take_stock(job, {}), verdict(job, {}), 0, 0, kNow);
     CHECK(field(step.job, "status.completionTime") == "\"2026-01-01T13:00:00Z\"");
   }
   SECTION("a failed index does not also complete") {
     const auto job = make_job("{completions: 2, completionMode: Indexed, backoffLimitPerIndex: 0}",
                               "{failedIndexes: \"1\"}");
-    CHECK(job::take_stock(job.json(), {pod({.name = "a", .phase = "Succeeded", .annotations = at(1)})})
+    CHECK(job::take_stock(job, {pod({.name = "a", .phase = "Succeeded", .annotations = at(1)})})
               .completed.empty());
   }
 }

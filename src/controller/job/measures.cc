@@ -20,13 +20,14 @@ constexpr Metric kFinished{"job_controller_jobs_finished_total", "counter", "The
 constexpr Metric kPods{"job_controller_job_pods_finished_total", "counter",
                        "The number of finished Pods that are fully tracked"};
 
-std::string mode_of(const api::Json& job) {
-  return metric_label("completion_mode", api::str(job, "spec.completionMode", "NonIndexed"));
+std::string mode_of(batchv1::Job job) {
+  return metric_label("completion_mode",
+                      job.spec().completion_mode().value_or(batchv1::CompletionMode::kNonIndexed).text());
 }
 
 }  // namespace
 
-void Measures::looked(const api::Json& job, std::string_view action, bool fine, rt::Duration took) {
+void Measures::looked(batchv1::Job job, std::string_view action, bool fine, rt::Duration took) {
   if (metrics_ == nullptr) return;
   const std::string labels =
       fmt::format("action=\"{}\",{},result=\"{}\"", action, mode_of(job), fine ? "success" : "error");
@@ -34,26 +35,21 @@ void Measures::looked(const api::Json& job, std::string_view action, bool fine, 
   metrics_->observe(kDuration, labels, std::chrono::duration<double>(took).count());
 }
 
-void Measures::written(const api::Json& job, const api::Json& before) {
+void Measures::written(batchv1::Job job, batchv1::Job before) {
   if (metrics_ == nullptr) return;
   const std::string mode = mode_of(job);
-  for (const char* result : {"succeeded", "failed"}) {
-    const std::string field = fmt::format("status.{}", result);
-    const auto more = api::num(job, field) - api::num(before, field);
+  const std::pair<const char*, std::int64_t> counts[] = {
+      {"succeeded", job.status().succeeded() - before.status().succeeded()},
+      {"failed", job.status().failed() - before.status().failed()}};
+  for (const auto& [result, more] : counts) {
     if (more > 0)
       metrics_->add(kPods, fmt::format("{},result=\"{}\"", mode, result), static_cast<double>(more));
   }
-  for (const auto& [type, result] : {std::pair("Complete", "succeeded"), std::pair("Failed", "failed")}) {
-    const auto holds = [&type](const api::Json& of) {
-      const auto* condition = find_condition(of, type);
-      return condition != nullptr && api::str(*condition, "status") == "True";
-    };
-    if (!holds(job) || holds(before)) continue;
-    metrics_->add(
-        kFinished,
-        fmt::format("{},{},result=\"{}\"", mode,
-                    metric_label("reason", api::str(*find_condition(job, type), "reason")), result));
-  }
+  const auto end = final_condition(job);
+  if (!end || final_condition(before)) return;
+  metrics_->add(kFinished,
+                fmt::format("{},{},result=\"{}\"", mode, metric_label("reason", end.reason()),
+                            end.type() == batchv1::JobConditionType::kComplete ? "succeeded" : "failed"));
 }
 
 }  // namespace mk::controller::job

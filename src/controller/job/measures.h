@@ -2,7 +2,7 @@
 
 #include <string_view>
 
-#include "mk/api/json.h"
+#include "kit/objects.h"
 #include "mk/base/metrics.h"
 #include "mk/rt/clock.h"
 
@@ -14,9 +14,9 @@ class Measures {
   explicit Measures(MetricSet* metrics) : metrics_(metrics) {}
 
   // One look at a Job; `action`: "reconciling", "tracking", "pods_created" or "pods_deleted".
-  void looked(const api::Json& job, std::string_view action, bool fine, rt::Duration took);
+  void looked(batchv1::Job job, std::string_view action, bool fine, rt::Duration took);
   // What a write of the status says that it did not say before.
-  void written(const api::Json& job, const api::Json& before);
+  void written(batchv1::Job job, batchv1::Job before);
 
  private:
   MetricSet* metrics_;

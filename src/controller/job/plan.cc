@@ -6,6 +6,7 @@
 #include "kit/objects.h"
 #include "kit/pod_owner.h"
 #include "kit/pod_rank.h"
+#include "mk/rt/backoff.h"
 
 namespace mk::controller::job {
 namespace {
@@ -103,11 +104,11 @@ void choose_indexes(const Stock& stock, const std::vector<api::Object>& kept, st
 
 rt::Duration backoff_after(std::int64_t failures) {
   if (failures <= 0) return rt::Duration(0);
-  const auto doublings = std::min<std::int64_t>(failures - 1, 10);
-  return std::min<std::chrono::seconds>(kBackoffBase * (std::int64_t{1} << doublings), kBackoffMost);
+  return rt::Backoff(kBackoffBase, kBackoffMost)
+      .after(static_cast<int>(std::min<std::int64_t>(failures, INT32_MAX)));
 }
 
-Todo plan(const api::Json& job, const Stock& stock, rt::WallTime now) {
+Todo plan(batchv1::Job job, const Stock& stock, rt::WallTime now) {
   Todo todo;
   if (stock.shape.suspended) {
     todo.remove = stock.active;

@@ -16,11 +16,10 @@ struct Verdict {
   std::string reason, message;
   explicit operator bool() const { return kind != Kind::kNone; }
 };
-Verdict judge(const api::Json& job, const Stock& stock, rt::WallTime now);
-// True once it is final: Complete or Failed.
-bool finished(const api::Json& job);
+Verdict judge(batchv1::Job job, const Stock& stock, rt::WallTime now);
+
 // Until activeDeadlineSeconds have passed; nullopt without such a limit, or while it does not run.
-std::optional<rt::Duration> deadline_in(const api::Json& job, rt::WallTime now);
+std::optional<rt::Duration> deadline_in(batchv1::Job job, rt::WallTime now);
 
 // What to do about the number of pods.
 struct Todo {
@@ -28,12 +27,12 @@ struct Todo {
   std::vector<api::Object> remove;
   std::optional<rt::Duration> wait;  // more may be created then
 };
-Todo plan(const api::Json& job, const Stock& stock, rt::WallTime now);
+Todo plan(batchv1::Job job, const Stock& stock, rt::WallTime now);
 
 // After `failures` in a row: 10 s, 20 s, 40 s ... six minutes.
 rt::Duration backoff_after(std::int64_t failures);
 
 // The pod for an index (ignored for NonIndexed).
-api::Json make_pod(const api::Object& job, const Stock& stock, std::int64_t index);
+api::Object make_pod(const api::Object& job, const Stock& stock, std::int64_t index);
 
 }  // namespace mk::controller::job

@@ -8,85 +8,77 @@
 namespace mk::controller::job {
 namespace {
 
-FailureAction action_of(std::string_view text) {
-  if (text == "Ignore") return FailureAction::kIgnore;
-  if (text == "FailIndex") return FailureAction::kFailIndex;
-  if (text == "FailJob") return FailureAction::kFailJob;
+FailureAction action_of(api::Enum<batchv1::PodFailurePolicyAction> action) {
+  if (action == batchv1::PodFailurePolicyAction::kIgnore) return FailureAction::kIgnore;
+  if (action == batchv1::PodFailurePolicyAction::kFailIndex) return FailureAction::kFailIndex;
+  if (action == batchv1::PodFailurePolicyAction::kFailJob) return FailureAction::kFailJob;
   return FailureAction::kCount;
 }
 
 // The container whose exit code the rule is about, if one matches.
-const api::Json* failed_container(const api::Json& codes, const api::Object& pod) {
-  const auto name = api::str(codes, "containerName");
-  const bool among = api::str(codes, "operator") == "In";
-  const auto& values = api::list(codes, "values");
-  for (const char* field : {"status.containerStatuses", "status.initContainerStatuses"}) {
-    for (const auto& container : api::list(pod.json(), field)) {
-      if (!name.empty() && api::str(container, "name") != name) continue;
-      const auto* ended = api::find(container, "state.terminated");
-      const auto code = ended ? api::num(*ended, "exitCode") : 0;
-      if (code == 0) continue;
-      const bool listed = std::any_of(values.begin(), values.end(), [code](const api::Json& value) {
-        return value.is_int64() ? value.get_int64() == code
-                                : value.is_uint64() && value.get_uint64() == static_cast<std::uint64_t>(code);
-      });
-      if (listed == among) return &container;
+corev1::ContainerStatus failed_container(batchv1::PodFailurePolicyOnExitCodesRequirement codes,
+                                         corev1::Pod pod) {
+  const bool among = codes.op() == batchv1::PodFailurePolicyOnExitCodesOperator::kIn;
+  for (const auto containers : {pod.status().container_statuses(), pod.status().init_container_statuses()}) {
+    for (const auto container : containers) {
+      if (!codes.container_name().empty() && container.name() != codes.container_name()) continue;
+      const auto code = container.state().terminated().exit_code();
+      if (code != 0 && codes.values().contains(code) == among) return container;
     }
   }
-  return nullptr;
+  return {};
 }
 
-const api::Json* matching_condition(const api::Json& rule, const api::Object& pod) {
-  for (const auto& pattern : api::list(rule, "onPodConditions")) {
-    for (const auto& condition : api::list(pod.json(), "status.conditions")) {
-      if (api::str(condition, "type") == api::str(pattern, "type") &&
-          api::str(condition, "status") == api::str(pattern, "status", "True"))
-        return &condition;
+corev1::PodCondition matching_condition(batchv1::PodFailurePolicyRule rule, corev1::Pod pod) {
+  for (const auto pattern : rule.on_pod_conditions()) {
+    for (const auto condition : pod.status().conditions()) {
+      if (condition.type() == pattern.type() &&
+          condition.status() == pattern.status().value_or(corev1::ConditionStatus::kTrue))
+        return condition;
     }
   }
-  return nullptr;
+  return {};
 }
 
 }  // namespace
 
-FailureMatch match_failure(const api::Json& job, const api::Object& pod) {
+FailureMatch match_failure(batchv1::Job job, const api::Object& pod) {
   FailureMatch match;
-  const auto& rules = api::list(job, "spec.podFailurePolicy.rules");
-  for (std::size_t i = 0; i < rules.size(); ++i) {
-    const auto action = api::str(rules[i], "action");
+  int index = -1;
+  for (const auto rule : job.spec().pod_failure_policy().rules()) {
+    ++index;
     const auto where = fmt::format("{}/{}", pod.ns(), pod.name());
-    if (const auto* codes = api::find(rules[i], "onExitCodes")) {
-      const auto* container = failed_container(*codes, pod);
+    if (const auto codes = rule.on_exit_codes()) {
+      const auto container = failed_container(codes, pod);
       if (!container) continue;
       match.message = fmt::format(
-          "Container {} for pod {} failed with exit code {} matching {} rule at index {}",
-          api::str(*container, "name"), where, api::num(*container, "state.terminated.exitCode"), action, i);
-    } else if (const auto* condition = matching_condition(rules[i], pod)) {
+          "Container {} for pod {} failed with exit code {} matching {} rule at index {}", container.name(),
+          where, container.state().terminated().exit_code(), rule.action().text(), index);
+    } else if (const auto condition = matching_condition(rule, pod)) {
       match.message = fmt::format("Pod {} has condition {} matching {} rule at index {}", where,
-                                  api::str(*condition, "type"), action, i);
+                                  condition.type().text(), rule.action().text(), index);
     } else {
       continue;
     }
-    match.action = action_of(action);
+    match.action = action_of(rule.action());
     return match;
   }
   return match;
 }
 
-std::optional<std::string> match_success(const api::Json& job, const IndexSet& completed,
+std::optional<std::string> match_success(batchv1::Job job, const IndexSet& completed,
                                          std::int64_t completions) {
-  const auto& rules = api::list(job, "spec.successPolicy.rules");
-  for (std::size_t i = 0; i < rules.size(); ++i) {
-    const auto* listed = api::find(rules[i], "succeededIndexes");
-    const auto* count = api::find(rules[i], "succeededCount");
+  int index = 0;
+  for (const auto rule : job.spec().success_policy().rules()) {
     auto have = completed.count();
-    auto need = api::num(rules[i], "succeededCount");
-    if (listed) {
-      const auto wanted = IndexSet::parse(api::str(rules[i], "succeededIndexes"), completions);
+    auto need = rule.succeeded_count().value_or(0);
+    if (rule.has_succeeded_indexes()) {
+      const auto wanted = IndexSet::parse(rule.succeeded_indexes(), completions);
       have = completed.count_common(wanted);
-      if (!count) need = wanted.count();
+      need = rule.succeeded_count().value_or(wanted.count());
     }
-    if (have >= need && need > 0) return fmt::format("Matched rules at index {}", i);
+    if (have >= need && need > 0) return fmt::format("Matched rules at index {}", index);
+    ++index;
   }
   return std::nullopt;
 }

@@ -11,67 +11,44 @@ namespace {
 
 constexpr std::size_t kUncountedMost = 500;
 
-void put_count(api::Json& status, const char* field, std::int64_t count) {
-  if (count != 0) {
-    api::set(status, field, count);
-  } else {
-    api::erase(status, field);
-  }
-}
+using JobStatusEditor = api::Editor<batchv1::JobStatus>;
 
-void put_condition(api::Json& job, const Condition& condition, rt::WallTime now) {
-  if (!set_condition(job, condition, now)) return;
-  api::JsonArray conditions = api::list(job, "status.conditions");
-  for (auto& one : conditions) {
-    if (api::str(one, "type") == condition.type)
-      api::set(one, "lastProbeTime", api::text(rt::format_time(now)));
-  }
-  api::set(job, "status.conditions", std::move(conditions));
+void put_condition(JobStatusEditor status, const Condition& condition, rt::WallTime now) {
+  if (const auto changed = set_condition(status.conditions(), condition, now))
+    changed->last_probe_time().set(rt::format_time(now));
 }
 
 // The two lists of uids, on their way from pods to numbers.
 class Uncounted {
  public:
-  explicit Uncounted(api::Json& status)
-      : status_(status),
-        succeeded_(api::list(status, "uncountedTerminatedPods.succeeded")),
-        failed_(api::list(status, "uncountedTerminatedPods.failed")) {}
+  // Without the uids that become numbers in this step.
+  Uncounted(batchv1::UncountedTerminatedPods present, const Stock& stock)
+      : succeeded_(without(present.succeeded(), stock.counted_succeeded)),
+        failed_(without(present.failed(), stock.counted_failed)) {}
 
-  void count(const std::vector<std::string>& succeeded, const std::vector<std::string>& failed,
-             bool indexed) {
-    if (!indexed) add_to("succeeded", static_cast<std::int64_t>(succeeded.size()));
-    add_to("failed", static_cast<std::int64_t>(failed.size()));
-    drop(succeeded_, succeeded);
-    drop(failed_, failed);
-  }
   bool full() const { return succeeded_.size() + failed_.size() >= kUncountedMost; }
   bool empty() const { return succeeded_.empty() && failed_.empty(); }
-  void note_succeeded(const api::Object& pod) { succeeded_.push_back(api::text(pod.uid())); }
-  void note_failed(const api::Object& pod) { failed_.push_back(api::text(pod.uid())); }
+  void note_succeeded(const api::Object& pod) { succeeded_.emplace_back(pod.uid()); }
+  void note_failed(const api::Object& pod) { failed_.emplace_back(pod.uid()); }
 
-  void store() {
-    api::JsonObject lists;
-    if (!succeeded_.empty()) lists["succeeded"] = succeeded_;
-    if (!failed_.empty()) lists["failed"] = failed_;
-    api::set(status_, "uncountedTerminatedPods", std::move(lists));
+  void store(api::Editor<batchv1::UncountedTerminatedPods> lists) const {
+    lists.erase();
+    lists.create();
+    for (const auto& uid : succeeded_) lists.succeeded().append().set(uid);
+    for (const auto& uid : failed_) lists.failed().append().set(uid);
   }
 
  private:
-  void add_to(const char* field, std::int64_t count) {
-    put_count(status_, field, api::num(status_, field) + count);
-  }
-  static void drop(api::JsonArray& list, const std::vector<std::string>& uids) {
-    api::JsonArray kept;
-    for (auto& uid : list) {
-      const bool gone = uid.is_string() &&
-                        std::find(uids.begin(), uids.end(), std::string_view(uid.get_string())) != uids.end();
-      if (!gone) kept.push_back(uid);
-    }
-    list = std::move(kept);
+  static std::vector<std::string> without(api::List<std::string_view> uids,
+                                          const std::vector<std::string>& counted) {
+    auto kept = api::to_strings(uids);
+    std::erase_if(kept, [&counted](const std::string& uid) {
+      return std::ranges::find(counted, uid) != counted.end();
+    });
+    return kept;
   }
 
-  api::Json& status_;
-  api::JsonArray succeeded_, failed_;
+  std::vector<std::string> succeeded_, failed_;
 };
 
 bool awaits_successor(const Stock& stock, const Failure& failure) {
@@ -108,43 +85,39 @@ bool note_ended(const Stock& stock, bool ending, Uncounted& uncounted, Step& ste
   return all;
 }
 
-void follow_suspension(api::Json& job, const Stock& stock, rt::WallTime now) {
-  const auto* suspended = find_condition(job, "Suspended");
-  const bool was = suspended && api::str(*suspended, "status") == "True";
+void follow_suspension(batchv1::JobStatus present, JobStatusEditor status, const Stock& stock,
+                       rt::WallTime now) {
+  const bool was = api::is_true(present.conditions(), batchv1::JobConditionType::kSuspended);
   if (stock.shape.suspended) {
-    put_condition(job, Condition("Suspended", "True", "JobSuspended", "Job suspended"), now);
-    api::erase(job, "status.startTime");
+    put_condition(status, Condition("Suspended", "True", "JobSuspended", "Job suspended"), now);
+    status.start_time().erase();
   } else {
-    if (was) put_condition(job, Condition("Suspended", "False", "JobResumed", "Job resumed"), now);
-    if (was || !api::find(job, "status.startTime"))
-      api::set(job, "status.startTime", api::text(rt::format_time(now)));
+    if (was) put_condition(status, Condition("Suspended", "False", "JobResumed", "Job resumed"), now);
+    if (was || present.start_time().empty()) status.start_time().set(rt::format_time(now));
   }
 }
 
-void follow_verdict(api::Json& job, const Verdict& verdict, bool all_ended, rt::WallTime now) {
+void follow_verdict(batchv1::JobStatus present, JobStatusEditor status, const Verdict& verdict,
+                    bool all_ended, rt::WallTime now) {
+  if (present.start_time().empty()) status.start_time().set(rt::format_time(now));
   const bool success = verdict.kind == Verdict::Kind::kSuccess;
   put_condition(
-      job,
+      status,
       Condition(success ? "SuccessCriteriaMet" : "FailureTarget", "True", verdict.reason, verdict.message),
       now);
   if (!all_ended) return;
-  put_condition(job, Condition(success ? "Complete" : "Failed", "True", verdict.reason, verdict.message),
+  put_condition(status, Condition(success ? "Complete" : "Failed", "True", verdict.reason, verdict.message),
                 now);
   // The start may have been read from the clock of another server.
-  const auto ended = std::max(rt::format_time(now), std::string(api::str(job, "status.startTime")));
-  if (success) api::set(job, "status.completionTime", api::text(ended));
+  const auto ended = std::max(rt::format_time(now), std::string(present.start_time()));
+  if (success) status.completion_time().set(ended);
 }
 
-void put_indexes(api::Json& status, const Stock& stock) {
+void put_indexes(JobStatusEditor status, const Stock& stock) {
   if (!stock.shape.indexed) return;
-  const auto completed = stock.completed.str();
-  if (completed.empty()) {
-    api::erase(status, "completedIndexes");
-  } else {
-    api::set(status, "completedIndexes", api::text(completed));
-  }
-  put_count(status, "succeeded", stock.completed.count());
-  if (stock.shape.per_index) api::set(status, "failedIndexes", api::text(stock.failed_indexes.str()));
+  api::set_unless_empty(status.completed_indexes(), stock.completed.str());
+  api::set_unless_zero(status.succeeded(), stock.completed.count());
+  if (stock.shape.per_index) status.failed_indexes().set(stock.failed_indexes.str());
 }
 
 }  // namespace
@@ -152,35 +125,31 @@ void put_indexes(api::Json& status, const Stock& stock) {
 Step settle(const api::Object& job, const Stock& stock, const Verdict& verdict, std::int64_t created,
             std::int64_t removed, rt::WallTime now) {
   Step step;
-  step.job = job.json();
-  const auto* present = api::find(step.job, "status");
-  api::Json status = present ? *present : api::Json(api::JsonObject());
-
-  Uncounted uncounted(status);
-  uncounted.count(stock.counted_succeeded, stock.counted_failed, stock.shape.indexed);
+  const auto present = batchv1::Job(job).status();
+  api::Draft<batchv1::Job> draft(job);
+  const auto status = draft.status();
+  if (!stock.shape.indexed)
+    api::set_unless_zero(status.succeeded(), present.succeeded() + std::ssize(stock.counted_succeeded));
+  api::set_unless_zero(status.failed(), present.failed() + std::ssize(stock.counted_failed));
+  Uncounted uncounted(present.uncounted_terminated_pods(), stock);
   const bool all_noted = note_ended(stock, bool(verdict) || job.deleting(), uncounted, step);
   if (job.deleting()) {
     // No count is awaited any more, and the finalizer would keep the pods of a lost node for ever.
     for (const auto* pods : {&stock.active, &stock.going})
       step.untrack.insert(step.untrack.end(), pods->begin(), pods->end());
   }
-  uncounted.store();
+  uncounted.store(status.uncounted_terminated_pods());
   put_indexes(status, stock);
   const auto active = static_cast<std::int64_t>(stock.active.size()) + created - removed;
-  put_count(status, "active", active);
-  api::set(status, "ready",
-           removed > 0 && stock.shape.suspended ? 0 : std::min<std::int64_t>(stock.ready, active));
-  api::set(status, "terminating", static_cast<std::int64_t>(stock.going.size()) + removed);
-  api::set(step.job, "status", std::move(status));
+  api::set_unless_zero(status.active(), active);
+  status.ready().set(removed > 0 && stock.shape.suspended ? 0 : std::min<std::int64_t>(stock.ready, active));
+  status.terminating().set(static_cast<std::int64_t>(stock.going.size()) + removed);
 
-  if (!job.deleting() && !verdict) follow_suspension(step.job, stock, now);
+  if (!job.deleting() && !verdict) follow_suspension(present, status, stock, now);
   const bool all_ended =
       all_noted && uncounted.empty() && step.untrack.empty() && stock.active.empty() && stock.going.empty();
-  if (verdict) {
-    if (!api::find(step.job, "status.startTime"))
-      api::set(step.job, "status.startTime", api::text(rt::format_time(now)));
-    follow_verdict(step.job, verdict, all_ended, now);
-  }
+  if (verdict) follow_verdict(present, status, verdict, all_ended, now);
+  step.job = draft.finish();
   return step;
 }
 

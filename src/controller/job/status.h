@@ -8,7 +8,7 @@ namespace mk::controller::job {
 
 // What one step writes.
 struct Step {
-  api::Json job;                     // with its new status
+  api::Object job;                   // with its new status
   std::vector<api::Object> untrack;  // lose the finalizer once the status is stored
 };
 

@@ -10,19 +10,17 @@
 
 namespace mk::controller::job {
 
-Shape::Shape(const api::Json& job) {
-  indexed = api::str(job, "spec.completionMode") == "Indexed";
-  per_index = indexed && api::find(job, "spec.backoffLimitPerIndex") != nullptr;
-  suspended = api::flag(job, "spec.suspend");
-  replace_failed_only = api::str(job, "spec.podReplacementPolicy") == "Failed";
-  if (api::find(job, "spec.completions")) completions = api::num(job, "spec.completions");
-  parallelism = api::num(job, "spec.parallelism", 1);
+Shape::Shape(batchv1::Job job) {
+  indexed = job.spec().completion_mode() == batchv1::CompletionMode::kIndexed;
+  per_index = indexed && job.spec().backoff_limit_per_index().has_value();
+  suspended = job.spec().suspend().is_true();
+  replace_failed_only = job.spec().pod_replacement_policy() == batchv1::PodReplacementPolicy::kFailed;
+  completions = job.spec().completions();
+  parallelism = job.spec().parallelism().value_or(1);
 }
 
 bool tracked(const api::Object& pod) {
-  const api::Json part = pod.part("metadata.finalizers");
-  const auto& finalizers = api::list(part, "");
-  return std::find(finalizers.begin(), finalizers.end(), api::Json(kTracking)) != finalizers.end();
+  return api::metadata_of(pod).finalizers().contains(kTracking);
 }
 
 std::optional<std::int64_t> index_of(const api::Object& pod) {
@@ -31,40 +29,38 @@ std::optional<std::int64_t> index_of(const api::Object& pod) {
 }
 
 bool ended_badly(const Shape& shape, const api::Object& pod) {
-  const auto phase = pod.text_at("status.phase");
-  if (phase == "Failed") return true;
-  if (phase == "Succeeded" || !pod.deleting()) return false;
+  const auto phase = corev1::Pod(pod).status().phase();
+  if (phase == corev1::PodPhase::kFailed) return true;
+  if (phase == corev1::PodPhase::kSucceeded || !pod.deleting()) return false;
   // Nobody will ever say of an unassigned pod that it failed.
-  return !shape.replace_failed_only || pod.text_at("spec.nodeName").empty();
+  return !shape.replace_failed_only || corev1::Pod(pod).spec().node_name().empty();
 }
 
 namespace {
 
-std::unordered_set<std::string_view> uids_at(const api::Json& job, std::string_view path) {
-  std::unordered_set<std::string_view> uids;
-  for (const auto& uid : api::list(job, path)) {
-    if (uid.is_string()) uids.emplace(uid.get_string());
-  }
-  return uids;
+std::unordered_set<std::string_view> set_of_uids(api::List<std::string_view> uids) {
+  return {uids.begin(), uids.end()};
 }
 
 rt::WallTime finished_at(const api::Object& pod) {
   std::optional<rt::WallTime> latest;
-  for (const auto& container : api::list(pod.json(), "status.containerStatuses")) {
-    const auto at = time_at(container, "state.terminated.finishedAt");
+  for (const auto container : corev1::Pod(pod).status().container_statuses()) {
+    const auto at = time_of(container.state().terminated().finished_at());
     if (at && (!latest || *at > *latest)) latest = at;
   }
   if (latest) return *latest;
-  if (const auto* ready = find_condition(pod.json(), "Ready"); ready && !pod_ready(pod)) {
-    if (const auto at = time_at(*ready, "lastTransitionTime")) return *at;
+  if (const auto ready =
+          api::condition_of(corev1::Pod(pod).status().conditions(), corev1::PodConditionType::kReady);
+      ready && !pod_ready(pod)) {
+    if (const auto at = time_of(ready.last_transition_time())) return *at;
   }
-  if (const auto at = time_at(pod.json(), "metadata.deletionTimestamp")) {
-    return *at - duration_at(pod.json(), "metadata.deletionGracePeriodSeconds");
+  if (const auto at = time_of(corev1::Pod(pod).metadata().deletion_timestamp())) {
+    return *at - duration_of(corev1::Pod(pod).metadata().deletion_grace_period_seconds().value_or(0));
   }
   return created_at(pod);
 }
 
-Failure failure_of(const api::Json& job, const Shape& shape, const api::Object& pod) {
+Failure failure_of(batchv1::Job job, const Shape& shape, const api::Object& pod) {
   Failure failure;
   failure.pod = pod;
   failure.match = match_failure(job, pod);
@@ -78,21 +74,20 @@ Failure failure_of(const api::Json& job, const Shape& shape, const api::Object& 
 // Sorts a Job's pods into its stock.
 class Taker {
  public:
-  Taker(const api::Json& job, Stock& stock)
+  Taker(batchv1::Job job, Stock& stock)
       : job_(job),
         stock_(stock),
-        known_succeeded_(uids_at(job, "status.uncountedTerminatedPods.succeeded")),
-        known_failed_(uids_at(job, "status.uncountedTerminatedPods.failed")) {
+        known_succeeded_(set_of_uids(job.status().uncounted_terminated_pods().succeeded())),
+        known_failed_(set_of_uids(job.status().uncounted_terminated_pods().failed())) {
     const auto limit = stock.shape.completions.value_or(0);
     if (!stock.shape.indexed) return;
-    stock.completed = IndexSet::parse(api::str(job, "status.completedIndexes"), limit);
-    if (stock.shape.per_index)
-      stock.failed_indexes = IndexSet::parse(api::str(job, "status.failedIndexes"), limit);
+    stock.completed = IndexSet::parse(job.status().completed_indexes(), limit);
+    if (stock.shape.per_index) stock.failed_indexes = IndexSet::parse(job.status().failed_indexes(), limit);
   }
 
   void take(const api::Object& pod) {
     const bool bad = ended_badly(stock_.shape, pod);
-    const bool good = !bad && pod.text_at("status.phase") == "Succeeded";
+    const bool good = !bad && corev1::Pod(pod).status().phase() == corev1::PodPhase::kSucceeded;
     if (!bad && !good && !pod.deleting()) {
       stock_.active.push_back(pod);
       if (pod_ready(pod)) ++stock_.ready;
@@ -107,16 +102,15 @@ class Taker {
     sum_known();
     std::sort(stock_.history.begin(), stock_.history.end());
     std::erase_if(stock_.last_failure, [this](const auto& entry) { return stock_.resolved(entry.first); });
-    const auto& status = job_;
+
     auto& total = stock_.succeeded_total;
     if (stock_.shape.indexed) {
       total = stock_.completed.count();
     } else {
-      total = api::num(status, "status.succeeded") + static_cast<std::int64_t>(known_succeeded_.size()) +
+      total = job_.status().succeeded() + static_cast<std::int64_t>(known_succeeded_.size()) +
               static_cast<std::int64_t>(stock_.succeeded.size());
     }
-    stock_.failed_total = api::num(status, "status.failed") +
-                          static_cast<std::int64_t>(known_failed_.size()) +
+    stock_.failed_total = job_.status().failed() + static_cast<std::int64_t>(known_failed_.size()) +
                           std::count_if(stock_.failed.begin(), stock_.failed.end(),
                                         [](const Failure& failure) { return failure.counts(); });
   }
@@ -162,7 +156,7 @@ class Taker {
 
   void note_index(const Failure& failure) {
     const bool hopeless = failure.match.action == FailureAction::kFailIndex ||
-                          failure.counted > api::num(job_, "spec.backoffLimitPerIndex");
+                          failure.counted > job_.spec().backoff_limit_per_index().value_or(0);
     if (hopeless) {
       if (!stock_.completed.contains(*failure.index)) stock_.failed_indexes.add(*failure.index);
       return;
@@ -182,14 +176,14 @@ class Taker {
     }
   }
 
-  const api::Json& job_;
+  batchv1::Job job_;
   Stock& stock_;
   std::unordered_set<std::string_view> known_succeeded_, known_failed_, still_tracked_;
 };
 
 }  // namespace
 
-Stock take_stock(const api::Json& job, const std::vector<api::Object>& pods) {
+Stock take_stock(batchv1::Job job, const std::vector<api::Object>& pods) {
   Stock stock(job);
   Taker taker(job, stock);
   for (const auto& pod : pods) taker.take(pod);

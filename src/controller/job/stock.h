@@ -7,7 +7,7 @@
 
 #include "job/indexes.h"
 #include "job/policies.h"
-#include "mk/api/object.h"
+#include "kit/objects.h"
 #include "mk/rt/clock.h"
 
 // What there is of a Job: its pods, and what its status knows already. Pure.
@@ -23,7 +23,7 @@ inline constexpr char kIndexFailures[] = "batch.kubernetes.io/job-index-failure-
 inline constexpr char kIndexIgnored[] = "batch.kubernetes.io/job-index-ignored-failure-count";
 
 struct Shape {
-  explicit Shape(const api::Json& job);
+  explicit Shape(batchv1::Job job);
   bool indexed = false, per_index = false, suspended = false;
   bool replace_failed_only = false;         // a pod that is going still holds its place
   std::optional<std::int64_t> completions;  // absent: done when any pod succeeds
@@ -41,7 +41,7 @@ struct Failure {
 };
 
 struct Stock {
-  explicit Stock(const api::Json& job) : shape(job) {}
+  explicit Stock(batchv1::Job job) : shape(job) {}
 
   Shape shape;
   std::vector<api::Object> active;                             // neither finished nor going
@@ -71,6 +71,6 @@ std::optional<std::int64_t> index_of(const api::Object& pod);
 // and never ran.
 bool ended_badly(const Shape& shape, const api::Object& pod);
 
-Stock take_stock(const api::Json& job, const std::vector<api::Object>& pods);
+Stock take_stock(batchv1::Job job, const std::vector<api::Object>& pods);
 
 }  // namespace mk::controller::job

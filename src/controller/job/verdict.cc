@@ -7,10 +7,6 @@
 namespace mk::controller::job {
 namespace {
 
-bool is_true(const api::Json* condition) {
-  return condition && api::str(*condition, "status") == "True";
-}
-
 Verdict make(Verdict::Kind kind, std::string_view reason, std::string_view message) {
   Verdict verdict;
   verdict.kind = kind;
@@ -24,41 +20,41 @@ Verdict failure(std::string_view reason, std::string_view message) {
 }
 
 // What was decided before stays.
-Verdict decided(const api::Json& job) {
-  const std::pair<std::string_view, Verdict::Kind> kinds[] = {
-      {"FailureTarget", Verdict::Kind::kFailure}, {"SuccessCriteriaMet", Verdict::Kind::kSuccess}};
+Verdict decided(batchv1::Job job) {
+  const std::pair<batchv1::JobConditionType, Verdict::Kind> kinds[] = {
+      {batchv1::JobConditionType::kFailureTarget, Verdict::Kind::kFailure},
+      {batchv1::JobConditionType::kSuccessCriteriaMet, Verdict::Kind::kSuccess}};
   for (const auto& [type, kind] : kinds) {
-    const auto* condition = find_condition(job, type);
-    if (is_true(condition))
-      return make(kind, api::str(*condition, "reason"), api::str(*condition, "message"));
+    const auto condition = api::condition_of(job.status().conditions(), type);
+    if (holds(condition)) return make(kind, condition.reason(), condition.message());
   }
   return {};
 }
 
 // Containers restarted in place count too.
-bool restarted_too_often(const api::Json& job, const Stock& stock) {
-  if (api::str(job, "spec.template.spec.restartPolicy") != "OnFailure") return false;
+bool restarted_too_often(batchv1::Job job, const Stock& stock) {
+  if (job.spec().template_().spec().restart_policy() != corev1::RestartPolicy::kOnFailure) return false;
   std::int64_t restarts = 0;
-  for (const auto& pod : stock.active) {
-    for (const char* field : {"status.initContainerStatuses", "status.containerStatuses"}) {
-      for (const auto& container : api::list(pod.json(), field))
-        restarts += api::num(container, "restartCount");
+  for (const corev1::Pod pod : stock.active) {
+    for (const auto containers :
+         {pod.status().init_container_statuses(), pod.status().container_statuses()}) {
+      for (const auto container : containers) restarts += container.restart_count();
     }
   }
-  const auto limit = api::num(job, "spec.backoffLimit", 6);
+  const auto limit = job.spec().backoff_limit().value_or(6);
   return limit == 0 ? restarts > 0 : restarts >= limit;
 }
 
-Verdict judge_failure(const api::Json& job, const Stock& stock, rt::WallTime now) {
+Verdict judge_failure(batchv1::Job job, const Stock& stock, rt::WallTime now) {
   if (stock.fail_job) return failure("PodFailurePolicy", *stock.fail_job);
-  if (stock.failed_total > api::num(job, "spec.backoffLimit", 6) || restarted_too_often(job, stock))
+  if (stock.failed_total > job.spec().backoff_limit().value_or(6) || restarted_too_often(job, stock))
     return failure("BackoffLimitExceeded", "Job has reached the specified backoff limit");
   const auto left = deadline_in(job, now);
   if (left && *left <= rt::Duration(0))
     return failure("DeadlineExceeded", "Job was active longer than specified deadline");
   const auto failed = stock.failed_indexes.count();
   if (!stock.shape.per_index || failed == 0) return {};
-  if (api::find(job, "spec.maxFailedIndexes") && failed > api::num(job, "spec.maxFailedIndexes"))
+  if (failed > job.spec().max_failed_indexes().value_or(INT64_MAX))
     return failure("MaxFailedIndexesExceeded",
                    "Job has exceeded the specified maximal number of failed indexes");
   if (failed + stock.completed.count() >= stock.shape.completions.value_or(0))
@@ -66,7 +62,7 @@ Verdict judge_failure(const api::Json& job, const Stock& stock, rt::WallTime now
   return {};
 }
 
-Verdict judge_success(const api::Json& job, const Stock& stock) {
+Verdict judge_success(batchv1::Job job, const Stock& stock) {
   const auto success = [](std::string_view reason, std::string_view message) {
     return make(Verdict::Kind::kSuccess, reason, message);
   };
@@ -83,18 +79,14 @@ Verdict judge_success(const api::Json& job, const Stock& stock) {
 
 }  // namespace
 
-bool finished(const api::Json& job) {
-  return is_true(find_condition(job, "Complete")) || is_true(find_condition(job, "Failed"));
-}
-
-std::optional<rt::Duration> deadline_in(const api::Json& job, rt::WallTime now) {
-  const auto started = time_at(job, "status.startTime");
-  if (!started || api::flag(job, "spec.suspend") || !api::find(job, "spec.activeDeadlineSeconds"))
+std::optional<rt::Duration> deadline_in(batchv1::Job job, rt::WallTime now) {
+  const auto started = time_of(job.status().start_time());
+  if (!started || job.spec().suspend().is_true() || !job.spec().active_deadline_seconds())
     return std::nullopt;
-  return *started + duration_at(job, "spec.activeDeadlineSeconds") - now;
+  return *started + duration_of(job.spec().active_deadline_seconds().value_or(0)) - now;
 }
 
-Verdict judge(const api::Json& job, const Stock& stock, rt::WallTime now) {
+Verdict judge(batchv1::Job job, const Stock& stock, rt::WallTime now) {
   if (auto before = decided(job)) return before;
   if (auto failed = judge_failure(job, stock, now)) return failed;
   return judge_success(job, stock);

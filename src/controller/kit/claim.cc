@@ -10,7 +10,7 @@ namespace mk::controller {
 
 ClaimAction claim_action(const Claimant& claimant, const api::Object& candidate, bool adoptable) {
   const bool matches = claimant.selector.matches(candidate);
-  if (const auto owner = candidate.controller("uid"); !owner.empty()) {
+  if (const auto owner = controller_ref(candidate).uid(); !owner.empty()) {
     if (owner != claimant.owner.uid()) return ClaimAction::kIgnore;
     if (matches) return ClaimAction::kKeep;
     return claimant.owner.deleting() ? ClaimAction::kIgnore : ClaimAction::kRelease;
@@ -25,22 +25,11 @@ std::vector<api::Object> claim_candidates(const client::Informer& cache, const C
   const std::string ns(claimant.owner.ns());
   if (cache.count(kByController, orphans(ns)) == 0) return out;
   for (auto object : cache.matching(ns, claimant.selector))
-    if (object.controller("uid").empty()) out.push_back(std::move(object));
+    if (controller_ref(object).uid().empty()) out.push_back(std::move(object));
   return out;
 }
 
 namespace {
-
-api::Json metadata_patch(const api::Object& object, api::Json owner_entry) {
-  api::JsonArray owners;
-  owners.push_back(std::move(owner_entry));
-  api::JsonObject metadata;
-  metadata["uid"] = object.uid();
-  metadata["ownerReferences"] = std::move(owners);
-  api::JsonObject patch;
-  patch["metadata"] = std::move(metadata);
-  return patch;
-}
 
 rt::Task<Result<void>> check_owner_alive(client::Client& client, Claimant claimant) {
   auto live = co_await client.get(claimant.resource, claimant.owner.key());
@@ -53,24 +42,22 @@ rt::Task<Result<void>> check_owner_alive(client::Client& client, Claimant claima
 
 rt::Task<Result<api::Object>> adopt(client::Client& client, Claimant claimant, api::Gvr resource,
                                     api::Object object) {
-  auto patch = metadata_patch(object, controller_reference(claimant.owner, claimant.kind));
-  if (!claimant.finalizer.empty())
-    api::set(patch, "metadata.finalizers", api::JsonArray{api::text(claimant.finalizer)});
+  api::Draft<api::AnyObject> patch;
+  patch.metadata().uid().set(object.uid());
+  add_controller(patch.metadata(), claimant.owner, claimant.kind);
+  if (!claimant.finalizer.empty()) patch.metadata().finalizers().append().set(claimant.finalizer);
   co_return co_await client.patch(resource, object.key(), "", client::PatchType::kStrategicMerge,
-                                  std::move(patch), client::WriteOptions());
+                                  patch.patch(), client::WriteOptions());
 }
 
 // An object that is gone or has been replaced needs no release.
 rt::Task<Result<void>> release(client::Client& client, Claimant claimant, api::Gvr resource,
                                api::Object object) {
-  api::JsonObject entry;
-  entry["$patch"] = "delete";
-  entry["uid"] = claimant.owner.uid();
-  auto patch = metadata_patch(object, std::move(entry));
-  if (!claimant.finalizer.empty()) {
-    api::set(patch, "metadata.$deleteFromPrimitiveList/finalizers",
-             api::JsonArray{api::text(claimant.finalizer)});
-  }
+  const api::JsonObject entry{{"$patch", "delete"}, {"uid", claimant.owner.uid()}};
+  api::JsonObject metadata{{"uid", object.uid()}, {"ownerReferences", api::JsonArray(1, entry)}};
+  if (!claimant.finalizer.empty())
+    metadata["$deleteFromPrimitiveList/finalizers"] = api::texts({claimant.finalizer});
+  api::Json patch = api::JsonObject{{"metadata", std::move(metadata)}};
   auto done = co_await client.patch(resource, object.key(), "", client::PatchType::kStrategicMerge,
                                     std::move(patch), client::WriteOptions());
   if (!done.ok() && !done.error().is(Reason::kNotFound) && !done.error().is(Reason::kInvalid)) {

@@ -1,5 +1,7 @@
 #include "kit/context.h"
 
+#include "kit/objects.h"
+
 namespace mk::controller {
 
 InformerFactory::InformerFactory(client::Client& client, rt::Clock& clock, rt::Random& random)
@@ -47,12 +49,12 @@ std::string orphans(std::string_view ns) {
 }
 
 std::vector<std::string> controller_index(const api::Object& object) {
-  const auto owner = object.controller("uid");
+  const auto owner = controller_ref(object).uid();
   return {owner.empty() ? orphans(object.ns()) : std::string(owner)};
 }
 
 std::vector<std::string> node_index(const api::Object& pod) {
-  const auto node = pod.text_at("spec.nodeName");
+  const auto node = node_name_of(pod);
   if (node.empty()) return {};
   return {std::string(node)};
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kit/objects.h"
 #include "mk/rt/contain.h"
 
 namespace mk::controller {
@@ -72,9 +73,10 @@ Controller::Mapper Controller::controllers(api::Gvk kind) {
   return [kind = std::move(kind)](const api::Object& before, const api::Object& after) {
     Keys keys;
     for (const auto* object : {&before, &after}) {
-      if (object->controller("kind") != kind.kind) continue;
-      if (api::parse_gvk(object->controller("apiVersion"), kind.kind).group != kind.group) continue;
-      api::Key key(std::string(object->ns()), std::string(object->controller("name")));
+      const auto owner = controller_ref(*object);
+      if (owner.kind() != kind.kind || api::parse_gvk(owner.api_version(), kind.kind).group != kind.group)
+        continue;
+      api::Key key(std::string(object->ns()), std::string(owner.name()));
       if (keys.empty() || keys.front() != key) keys.push_back(std::move(key));
     }
     return keys;
@@ -135,12 +137,11 @@ void Controller::report_fault(const api::Key& key, const Error& fault) {
       return event(about, "Warning", "InternalError", fault.message());
 }
 
-rt::Task<Result<void>> Controller::write_status(api::Gvr resource, api::Object before, api::Json changed) {
-  const auto* present = api::find(before.json(), "status");
-  const auto* wanted = api::find(changed, "status");
-  if (wanted == nullptr || (present != nullptr && *present == *wanted)) co_return ok();
-  auto done = co_await client().update(std::move(resource), api::Object(std::move(changed)), "status",
-                                       client::WriteOptions());
+rt::Task<Result<void>> Controller::write_status(api::Gvr resource, api::Object before, api::Object changed) {
+  const auto wanted = api::AnyObject(changed).status().as_value();
+  if (!wanted || wanted == api::AnyObject(before).status().as_value()) co_return ok();
+  auto done =
+      co_await client().update(std::move(resource), std::move(changed), "status", client::WriteOptions());
   if (done.ok() || done.error().is(Reason::kNotFound)) co_return ok();
   co_return std::move(done).error();
 }

@@ -63,7 +63,7 @@ class Controller {
   void enqueue_after(const api::Key& key, rt::Duration delay);
 
   // Writes the status of `changed`; nothing where it is that of `before`, or the object is gone.
-  rt::Task<Result<void>> write_status(api::Gvr resource, api::Object before, api::Json changed);
+  rt::Task<Result<void>> write_status(api::Gvr resource, api::Object before, api::Object changed);
 
   // Deletes the object when its time has come, and until then looks at it again.
   rt::Task<Result<void>> remove_at(rt::WallTime when, api::Gvr resource, api::Object object);

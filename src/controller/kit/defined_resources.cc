@@ -23,7 +23,7 @@ const api::ResourceInfo* DefinedResources::keep(api::ResourceInfo resource) {
 void DefinedResources::follow(const std::string& definition, const api::Object& object) {
   Versions now;
   if (object) {
-    for (auto& resource : api::defined_resources(object.json())) now.push_back(keep(std::move(resource)));
+    for (auto& resource : api::defined_resources(object)) now.push_back(keep(std::move(resource)));
   }
   const Versions before = std::exchange(served_[definition], now);
   if (now.empty()) served_.erase(definition);

@@ -5,9 +5,9 @@ namespace mk::controller {
 rt::Task<Result<void>> delete_disrupted(client::Client& client, api::Object pod, std::string reason,
                                         std::string message, rt::WallTime now) {
   const api::Gvr pods = api::resources::kPods;
-  api::Json marked = pod.json();
-  set_condition(marked, Condition("DisruptionTarget", "True", std::move(reason), std::move(message)), now);
-  auto noted = co_await client.update(pods, api::Object(std::move(marked)), "status", client::WriteOptions());
+  auto marked =
+      with_condition(pod, Condition("DisruptionTarget", "True", std::move(reason), std::move(message)), now);
+  auto noted = co_await client.update(pods, std::move(marked), "status", client::WriteOptions());
   if (!noted.ok() && !noted.error().is(Reason::kNotFound)) co_return std::move(noted).error();
   client::DeleteOptions options;
   options.uid = pod.uid();

@@ -1,31 +1,20 @@
 #include "kit/finalizers.h"
 
-#include <algorithm>
+#include "mk/api/any_object.h"
 
 namespace mk::controller {
 
 bool has_finalizer(const api::Object& object, std::string_view name) {
-  const auto& names = api::list(object.json(), "metadata.finalizers");
-  return std::any_of(names.begin(), names.end(), [name](const api::Json& present) {
-    return present.is_string() && std::string_view(present.get_string()) == name;
-  });
+  return api::metadata_of(object).finalizers().contains(name);
 }
 
 rt::Task<Result<void>> write_finalizer(client::Client& client, api::Gvr resource, api::Object object,
                                        std::string_view name, bool present) {
-  api::JsonArray names;
-  for (const auto& other : api::list(object.json(), "metadata.finalizers")) {
-    if (!other.is_string() || std::string_view(other.get_string()) != name) names.push_back(other);
-  }
-  if (present) names.push_back(api::text(name));
-  api::Json changed = object.json();
-  if (names.empty()) {
-    api::erase(changed, "metadata.finalizers");
-  } else {
-    api::set(changed, "metadata.finalizers", std::move(names));
-  }
-  auto done = co_await client.update(std::move(resource), api::Object(std::move(changed)), "",
-                                     client::WriteOptions());
+  api::Draft<api::AnyObject> changed(object);
+  const auto names = changed.metadata().finalizers();
+  api::erase_elements(names, [name](std::string_view other) { return other == name; });
+  if (present) names.append().set(name);
+  auto done = co_await client.update(std::move(resource), changed.finish(), "", client::WriteOptions());
   if (done.ok() || done.error().is(Reason::kNotFound)) co_return ok();
   co_return std::move(done).error();
 }

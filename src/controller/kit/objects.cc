@@ -5,92 +5,42 @@
 #include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
-#include <charconv>
 
 #include "mk/api/volume_matching.h"
 #include "mk/base/strings.h"
 
 namespace mk::controller {
 
-namespace {
-api::JsonArray& conditions_of(api::Json& object) {
-  const auto* found = api::find(object, "status.conditions");
-  if (!found || !found->is_array()) api::set(object, "status.conditions", api::JsonArray());
-  return const_cast<api::Json*>(api::find(object, "status.conditions"))->get_array();
-}
-
-api::Json make_condition(const Condition& condition, std::string transition) {
-  api::JsonObject made;
-  made["type"] = condition.type;
-  made["status"] = condition.status;
-  made["lastTransitionTime"] = std::move(transition);
-  if (!condition.reason.empty()) made["reason"] = condition.reason;
-  if (!condition.message.empty()) made["message"] = condition.message;
-  return made;
-}
-}  // namespace
-
-bool set_condition(api::Json& object, const Condition& condition, rt::WallTime now) {
-  auto& conditions = conditions_of(object);
-  for (auto& present : conditions) {
-    if (api::str(present, "type") != condition.type) continue;
-    const bool same_status = api::str(present, "status") == condition.status;
-    if (same_status && api::str(present, "reason") == condition.reason &&
-        api::str(present, "message") == condition.message) {
-      return false;
-    }
-    std::string since(api::str(present, "lastTransitionTime"));
-    if (!same_status || since.empty()) since = rt::format_time(now);
-    api::set(present, "status", api::text(condition.status));
-    api::set(present, "reason", api::text(condition.reason));
-    api::set(present, "message", api::text(condition.message));
-    api::set(present, "lastTransitionTime", api::text(since));
-    return true;
-  }
-  conditions.push_back(make_condition(condition, rt::format_time(now)));
-  return true;
-}
-
-bool remove_condition(api::Json& object, std::string_view type) {
-  if (!find_condition(object, type)) return false;
-  auto& conditions = conditions_of(object);
-  for (auto it = conditions.begin(); it != conditions.end();) {
-    it = api::str(*it, "type") == type ? conditions.erase(it) : it + 1;
-  }
-  if (conditions.empty()) api::erase(object, "status.conditions");
-  return true;
-}
-
-bool same_at(const api::Object& before, const api::Object& after,
-             std::initializer_list<std::string_view> paths) {
-  return before && after && before.uid() == after.uid() &&
-         std::all_of(paths.begin(), paths.end(),
-                     [&](std::string_view path) { return before.json_at(path) == after.json_at(path); });
+bool same_labels_and_owners(const api::Object& before, const api::Object& after) {
+  return unchanged<api::AnyObject>(before, after, [](auto object) {
+    return std::pair(object.metadata().labels().json(), object.metadata().owner_references().json());
+  });
 }
 
 bool same_for_traffic(const api::Object& before, const api::Object& after) {
-  return same_at(before, after,
-                 {"metadata.labels", "metadata.annotations", "metadata.deletionTimestamp", "spec",
-                  "status.addresses", "status.daemonEndpoints"}) &&
-         before.condition("Ready", "status") == after.condition("Ready", "status");
+  return unchanged<corev1::Node>(before, after, [](auto node) {
+    const auto metadata = node.metadata();
+    const auto status = node.status();
+    return std::tuple(metadata.labels().json(), metadata.annotations().json(), metadata.deletion_timestamp(),
+                      node.spec().json(), status.addresses().json(), status.daemon_endpoints().json(),
+                      api::condition_of(status.conditions(), corev1::NodeConditionType::kReady).status());
+  });
 }
 
-std::optional<rt::WallTime> time_at(const api::Json& object, std::string_view path) {
-  const auto text = api::str(object, path);
-  return text.empty() ? std::nullopt : rt::parse_time(text);
+std::optional<rt::WallTime> time_of(std::string_view field) {
+  return field.empty() ? std::nullopt : rt::parse_time(field);
 }
 
 rt::WallTime created_at(const api::Object& object) {
-  return rt::parse_time(object.text_at("metadata.creationTimestamp")).value_or(rt::WallTime());
+  return time_of(api::metadata_of(object).creation_timestamp()).value_or(rt::WallTime());
 }
 
-rt::Duration duration_at(const api::Json& object, std::string_view path) {
-  return std::chrono::seconds(std::clamp<std::int64_t>(api::num(object, path), 0, INT32_MAX));
+rt::Duration duration_of(std::int64_t seconds) {
+  return std::chrono::seconds(std::clamp<std::int64_t>(seconds, 0, INT32_MAX));
 }
 
 bool pod_finished(const api::Object& pod) {
-  const auto phase = pod.text_at("status.phase");
-  return phase == "Succeeded" || phase == "Failed";
+  return api::has_ended(pod);
 }
 
 bool pod_active(const api::Object& pod) {
@@ -98,12 +48,23 @@ bool pod_active(const api::Object& pod) {
 }
 
 bool pod_ready(const api::Object& pod) {
-  return pod.condition("Ready", "status") == "True";
+  return api::is_true(corev1::Pod(pod).status().conditions(), corev1::PodConditionType::kReady);
+}
+
+bool pod_running(const api::Object& pod) {
+  return corev1::Pod(pod).status().phase() == corev1::PodPhase::kRunning;
+}
+
+std::string_view node_name_of(const api::Object& pod) {
+  return corev1::Pod(pod).spec().node_name();
 }
 
 std::optional<rt::WallTime> pod_ready_since(const api::Object& pod) {
   if (!pod_ready(pod)) return std::nullopt;
-  return rt::parse_time(pod.condition("Ready", "lastTransitionTime")).value_or(rt::WallTime());
+  return rt::parse_time(
+             api::condition_of(corev1::Pod(pod).status().conditions(), corev1::PodConditionType::kReady)
+                 .last_transition_time())
+      .value_or(rt::WallTime());
 }
 
 bool pod_available(const api::Object& pod, std::int64_t min_ready_seconds, rt::WallTime now) {
@@ -114,11 +75,7 @@ bool pod_available(const api::Object& pod, std::int64_t min_ready_seconds, rt::W
 
 std::vector<std::string> pod_claims(const api::Object& pod) {
   std::vector<std::string> out;
-  // Most pods have only the volume of their token, which is not worth parsing.
-  const std::string_view text = pod.json_at("spec.volumes");
-  if (text.find("Claim") == text.npos && text.find("ephemeral") == text.npos) return out;
-  const api::Json volumes = pod.part("spec.volumes");
-  for (const auto& volume : api::list(volumes, "")) {
+  for (const auto volume : corev1::Pod(pod).spec().volumes()) {
     const auto name = api::volume::claim_of_volume(pod.name(), volume);
     if (!name.empty()) out.push_back(std::string(pod.ns()) + "/" + name);
   }
@@ -139,46 +96,56 @@ std::optional<rt::Duration> next_available(const std::vector<api::Object>& pods,
   return soonest;
 }
 
-api::Json controller_reference(const api::Object& owner, const api::Gvk& gvk) {
-  api::JsonObject reference;
-  reference["apiVersion"] = gvk.api_version();
-  reference["kind"] = gvk.kind;
-  reference["name"] = owner.name();
-  reference["uid"] = owner.uid();
-  reference["controller"] = true;
-  reference["blockOwnerDeletion"] = true;
-  return reference;
+bool node_ready(const api::Object& node) {
+  return api::is_true(corev1::Node(node).status().conditions(), corev1::NodeConditionType::kReady);
+}
+
+bool has_out_of_service_taint(const api::Object& node) {
+  return std::ranges::any_of(corev1::Node(node).spec().taints(),
+                             [](auto taint) { return taint.key() == "node.kubernetes.io/out-of-service"; });
+}
+
+batchv1::JobCondition final_condition(batchv1::Job job) {
+  for (const auto type : {batchv1::JobConditionType::kComplete, batchv1::JobConditionType::kFailed})
+    if (const auto condition = api::condition_of(job.status().conditions(), type); holds(condition))
+      return condition;
+  return {};
+}
+
+metav1::OwnerReference controller_ref(const api::Object& object) {
+  return api::controller_of(api::metadata_of(object));
+}
+
+void add_controller(api::Editor<metav1::ObjectMeta> metadata, const api::Object& owner, const api::Gvk& gvk) {
+  const auto reference = metadata.owner_references().append();
+  reference.api_version().set(gvk.api_version());
+  reference.kind().set(gvk.kind);
+  reference.name().set(owner.name());
+  reference.uid().set(owner.uid());
+  reference.controller().set(true);
+  reference.block_owner_deletion().set(true);
 }
 
 bool controlled_by(const api::Object& object, std::string_view uid) {
-  return !uid.empty() && object.controller("uid") == uid;
+  return !uid.empty() && controller_ref(object).uid() == uid;
 }
 
-api::Json pod_from_template(const api::Json& pod_template, const api::Object& owner, const api::Gvk& gvk) {
-  api::JsonObject metadata;
-  metadata["generateName"] = std::string(owner.name()) + "-";
-  metadata["namespace"] = owner.ns();
-  for (const char* field : {"labels", "annotations", "finalizers"}) {
-    if (const auto* value = api::find(pod_template, std::string("metadata.") + field))
-      metadata[field] = *value;
-  }
-  api::JsonArray owners;
-  owners.push_back(controller_reference(owner, gvk));
-  metadata["ownerReferences"] = std::move(owners);
-  api::JsonObject pod;
-  pod["apiVersion"] = "v1";
-  pod["kind"] = "Pod";
-  pod["metadata"] = std::move(metadata);
-  if (const auto* spec = api::find(pod_template, "spec")) pod["spec"] = *spec;
-  return pod;
+void fill_from_template(api::Draft<corev1::Pod>& pod, corev1::PodTemplateSpec pod_template,
+                        const api::Object& owner, const api::Gvk& gvk) {
+  pod.set_kind();
+  const auto metadata = pod.metadata();
+  metadata.generate_name().set(std::string(owner.name()) + "-");
+  metadata.ns().set(owner.ns());
+  metadata.labels().set(pod_template.metadata().labels());
+  metadata.annotations().set(pod_template.metadata().annotations());
+  metadata.finalizers().set(pod_template.metadata().finalizers());
+  add_controller(metadata, owner, gvk);
+  pod.spec().set(pod_template.spec());
 }
 
-std::int64_t scaled_value(const api::Json* value, std::int64_t total, bool round_up) {
-  if (!value) return 0;
-  if (value->is_int64()) return value->get_int64();
-  if (value->is_uint64()) return static_cast<std::int64_t>(value->get_uint64());
-  if (!value->is_string()) return 0;
-  std::string_view text = value->get_string();
+std::int64_t scaled_value(api::IntOrString value, std::int64_t total, bool round_up) {
+  if (const auto number = value.integer()) return *number;
+  std::string_view text = value.string();
   if (text.empty() || text.back() != '%') return 0;
   text.remove_suffix(1);
   const auto percent = parse_int(text);

@@ -4,6 +4,7 @@
 
 #include "kit/defined_resources.h"
 #include "mk/base/log.h"
+#include "mk/rt/backoff.h"
 
 namespace mk::controller {
 namespace {
@@ -19,7 +20,7 @@ rt::Task<bool> are_served(client::Client& client, const std::vector<api::Object>
     if (!found.ok())
       kLog.warn("cannot create a CustomResourceDefinition", "name", wanted.name(), "error",
                 found.error().message());
-    served &= found.ok() && !api::defined_resources(found->json()).empty();
+    served &= found.ok() && !api::defined_resources(*found).empty();
   }
   co_return served;
 }
@@ -34,10 +35,8 @@ std::vector<api::Object> read_definitions(const char* yaml) {
 }
 
 rt::Task<> define_kinds(client::Client& client, rt::Clock& clock, std::vector<api::Object> definitions) {
-  constexpr rt::Duration kFirst = std::chrono::milliseconds(200), kLast = std::chrono::seconds(30);
-  for (rt::Duration retry = kFirst; !co_await are_served(client, definitions);
-       retry = std::min(2 * retry, kLast))
-    co_await clock.sleep_for(retry);
+  rt::Backoff retry(std::chrono::milliseconds(200), std::chrono::seconds(30));
+  while (!co_await are_served(client, definitions)) co_await clock.sleep_for(retry.next());
 }
 
 }  // namespace mk::controller

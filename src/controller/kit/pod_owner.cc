@@ -9,6 +9,16 @@ namespace mk::controller {
 
 using api::resources::kPods;
 
+namespace {
+
+bool same_intent(const api::Object& before, const api::Object& after) {
+  return unchanged<api::AnyObject>(before, after, [](auto owner) {
+    return std::pair(owner.spec().json(), owner.metadata().deletion_timestamp());
+  });
+}
+
+}  // namespace
+
 PodOwnerController::PodOwnerController(Context& context_, Variant variant, int workers)
     : Controller(context_, variant.name, workers),
       variant_(std::move(variant)),
@@ -18,8 +28,7 @@ PodOwnerController::PodOwnerController(Context& context_, Variant variant, int w
                             if (before && (!after || after.uid() != before.uid()))
                               expectations().forget(queue_text(before.key()));
                             // A step's own status write must not start the next step at once.
-                            if (!same_at(before, after, {"spec", "metadata.deletionTimestamp"}))
-                              return self(before, after);
+                            if (!same_intent(before, after)) return self(before, after);
                             enqueue_batched(after.key(), size_of(after));
                             return Keys();
                           })),
@@ -33,7 +42,7 @@ Result<api::LabelSelector> PodOwnerController::selector_of(const api::Object& ow
 }
 
 std::int64_t PodOwnerController::size_of(const api::Object& owner) const {
-  return api::num(owner.part("spec.replicas"), "", 1);
+  return as_workload(owner).spec().replicas().value_or(1);
 }
 
 // Keeps the expectations and says which owners a pod's change concerns: its controller, before and after, and
@@ -46,8 +55,7 @@ Controller::Keys PodOwnerController::keys_of_pod(const api::Object& before, cons
     for (const auto& key : keys)
       expectations().deletion_observed(queue_text(key), std::string(after ? after.uid() : before.uid()));
   }
-  if (!same_at(before, after, {"metadata.labels", "metadata.ownerReferences"}) && !after.deleting() &&
-      after.controller("uid").empty())
+  if (!same_labels_and_owners(before, after) && !after.deleting() && controller_ref(after).uid().empty())
     selectors_.add_selecting(after, keys);
   add_keys_of_pod(before, after, keys);
   return keys;
@@ -69,7 +77,7 @@ rt::Task<Result<std::vector<api::Object>>> PodOwnerController::claim_pods(
 }
 
 rt::Task<Problem> PodOwnerController::create_pods(api::Object owner, int count,
-                                                  std::function<api::Json(int)> make, int* made) {
+                                                  std::function<api::Object(int)> make, int* made) {
   const auto key = queue_text(owner.key());
   expectations().expect_creations(key, count);
   auto attempt = std::make_shared<Attempt>();
@@ -88,11 +96,11 @@ rt::Task<Problem> PodOwnerController::create_pods(api::Object owner, int count,
   co_return attempt->problem;
 }
 
-rt::Task<> PodOwnerController::create_pod(api::Object owner, api::Json pod,
+rt::Task<> PodOwnerController::create_pod(api::Object owner, api::Object pod,
                                           std::shared_ptr<Attempt> attempt) {
-  const std::string name(api::str(pod, "metadata.name"));
-  auto made = co_await client().create(kPods, std::string(owner.ns()), api::Object(std::move(pod)),
-                                       client::WriteOptions());
+  const std::string name(pod.name());
+  auto made =
+      co_await client().create(kPods, std::string(owner.ns()), std::move(pod), client::WriteOptions());
   if (made.ok()) {
     ++attempt->made;
     event(owner, "Normal", "SuccessfulCreate", told(true, owner, made->name(), nullptr));
@@ -103,14 +111,6 @@ rt::Task<> PodOwnerController::create_pod(api::Object owner, api::Json pod,
   event(owner, "Warning", "FailedCreate", told(true, owner, name, &made.error()));
   attempt->problem.reason = "FailedCreate";
   attempt->problem.message = made.error().message();
-}
-
-rt::Task<Result<void>> PodOwnerController::write_status(api::Object owner, api::Json status) {
-  const auto* present = api::find(owner.json(), "status");
-  if (present && *present == status) co_return ok();
-  api::Json changed = owner.json();
-  api::set(changed, "status", std::move(status));
-  co_return co_await Controller::write_status(variant_.resource, std::move(owner), std::move(changed));
 }
 
 rt::Task<Problem> PodOwnerController::delete_pods(api::Object owner, std::vector<api::Object> pods) {

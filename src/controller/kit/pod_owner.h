@@ -50,11 +50,10 @@ class PodOwnerController : public Controller {
 
   // Slow start: one, two, four ... at a time, so that an owner whose pods are refused makes few failing
   // calls. `make(i)` is the i-th pod; `made` counts those created.
-  rt::Task<Problem> create_pods(api::Object owner, int count, std::function<api::Json(int)> make,
+  rt::Task<Problem> create_pods(api::Object owner, int count, std::function<api::Object(int)> make,
                                 int* made = nullptr);
   rt::Task<Problem> delete_pods(api::Object owner, std::vector<api::Object> pods);
-  // No write where nothing changes.
-  rt::Task<Result<void>> write_status(api::Object owner, api::Json status);
+
   // May the owner count its pods, or has it done something that the cache does not show yet?
   bool may_count(const api::Key& key) const { return expectations().satisfied(queue_text(key)); }
 
@@ -68,7 +67,7 @@ class PodOwnerController : public Controller {
     int made = 0;
   };
   Keys keys_of_pod(const api::Object& before, const api::Object& after);
-  rt::Task<> create_pod(api::Object owner, api::Json pod, std::shared_ptr<Attempt> attempt);
+  rt::Task<> create_pod(api::Object owner, api::Object pod, std::shared_ptr<Attempt> attempt);
   rt::Task<> delete_pod(api::Object owner, api::Object pod, std::shared_ptr<Attempt> attempt);
 
   Variant variant_;

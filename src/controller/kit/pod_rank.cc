@@ -24,30 +24,29 @@ struct Rank {
   std::string_view uid;
 };
 
-int phase_rank(std::string_view phase) {
-  return phase == "Running" ? 2 : phase == "Unknown" ? 1 : 0;
+int phase_rank(api::Enum<corev1::PodPhase> phase) {
+  return phase == corev1::PodPhase::kRunning ? 2 : phase == corev1::PodPhase::kUnknown ? 1 : 0;
 }
 
 Rank rank_of(const api::Object& pod, const std::unordered_map<std::string, int>& pods_per_node,
              rt::WallTime now) {
-  const api::Json statuses = pod.part("status.containerStatuses"), init = pod.part("spec.initContainers");
+  const corev1::Pod view(pod);
   Rank rank{};
-  const std::string node(pod.text_at("spec.nodeName"));
+  const std::string node(view.spec().node_name());
   rank.assigned = !node.empty();
-  rank.phase = phase_rank(pod.text_at("status.phase"));
+  rank.phase = phase_rank(view.status().phase());
   rank.ready = pod_ready(pod);
   rank.cost = parse_int(pod.annotation("controller.kubernetes.io/pod-deletion-cost")).value_or(0);
   const auto found = pods_per_node.find(node);
   rank.neighbours = found == pods_per_node.end() ? 0 : found->second;
   if (const auto since = pod_ready_since(pod)) rank.ready_span = magnitude(*since, now);
-  for (const auto& container : api::list(statuses, "")) {
-    rank.restarts = std::max(rank.restarts, api::num(container, "restartCount"));
-  }
-  for (const auto& container : api::list(init, "")) {
-    if (api::str(container, "restartPolicy") != "Always") continue;
-    for (const auto& status : api::list(pod.json(), "status.initContainerStatuses"))
-      if (api::str(status, "name") == api::str(container, "name"))
-        rank.sidecar_restarts = std::max(rank.sidecar_restarts, api::num(status, "restartCount"));
+  for (const auto container : view.status().container_statuses())
+    rank.restarts = std::max(rank.restarts, container.restart_count());
+  for (const auto container : view.spec().init_containers()) {
+    if (!api::is_sidecar(container)) continue;
+    for (const auto status : view.status().init_container_statuses())
+      if (status.name() == container.name())
+        rank.sidecar_restarts = std::max(rank.sidecar_restarts, status.restart_count());
   }
   rank.age = magnitude(created_at(pod), now);
   rank.uid = pod.uid();

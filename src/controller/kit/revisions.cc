@@ -11,15 +11,8 @@ namespace {
 
 constexpr std::size_t kPrefixMost = 223;  // of a name's 253 characters, hash and hyphen left out
 
-// Kubernetes' own encoding of a container always says this.
-void add_resources(api::Json& pod_template, const char* field) {
-  api::JsonArray containers = api::list(pod_template, field);
-  if (containers.empty()) return;
-  for (auto& container : containers) {
-    if (!api::find(container, "resources")) api::set(container, "resources", api::JsonObject());
-  }
-  api::set(pod_template, field, std::move(containers));
-}
+// A revision's data is a patch of spec.template.
+using TemplatePatch = api::Map<api::Map<corev1::PodTemplateSpec>>;
 
 std::string name_of(const api::Object& owner, const std::string& hash) {
   return std::string(owner.name()).substr(0, kPrefixMost) + "-" + hash;
@@ -27,36 +20,33 @@ std::string name_of(const api::Object& owner, const std::string& hash) {
 
 }  // namespace
 
-api::Json revision_data(const api::Json& pod_template) {
-  api::Json copy = pod_template;
-  add_resources(copy, "spec.containers");
-  add_resources(copy, "spec.initContainers");
-  api::set(copy, "$patch", "replace");
-  api::Json data;
-  api::set(data, "spec.template", std::move(copy));
-  auto ordered = api::parse_json(canonical_json(data));
-  return ordered.ok() ? std::move(ordered).value() : data;
+api::Object revision_data(corev1::PodTemplateSpec pod_template) {
+  api::Draft<corev1::PodTemplateSpec> copy(pod_template);
+  // Kubernetes' own encoding of a container always has this field.
+  for (const auto containers : {copy.spec().containers(), copy.spec().init_containers()})
+    containers.for_each([](auto, auto container) { container.resources().create(); });
+  api::Json replacement = copy.patch();
+  replacement.get_object()["$patch"] = "replace";
+  const api::JsonObject spec{{"template", std::move(replacement)}};
+  return api::Object(SharedBytes(canonical_json(api::JsonObject{{"spec", spec}})));
 }
 
-api::Json template_of(const api::Object& revision) {
-  const auto* stored = api::find(revision.json(), "data.spec.template");
-  api::Json pod_template = stored ? *stored : api::Json(api::JsonObject());
-  api::erase(pod_template, "$patch");
-  return pod_template;
+corev1::PodTemplateSpec template_of(const api::Object& revision) {
+  return TemplatePatch(appsv1::ControllerRevision(revision).data())["spec"]["template"];
 }
 
-bool same_data(const api::Object& revision, const api::Json& data) {
-  const auto* stored = api::find(revision.json(), "data");
-  if (stored == nullptr) return false;
-  if (*stored == data) return true;
+bool same_data(const api::Object& revision, const api::Object& data) {
+  const api::Value stored = appsv1::ControllerRevision(revision).data();
+  if (!stored) return false;
+  if (stored == api::view_of<api::Value>(data)) return true;
   // Kubernetes before 1.34 stored this field as null. A mismatch would restart every pod after a migration.
-  api::Json trimmed = *stored;
-  api::erase(trimmed, "spec.template.metadata.creationTimestamp");
-  return trimmed == data;
+  return api::same_content(data, api::edited(TemplatePatch(stored), [](auto& trimmed) {
+                             trimmed["spec"]["template"].metadata().creation_timestamp().erase();
+                           }));
 }
 
 std::int64_t revision_number(const api::Object& revision) {
-  return api::num(revision.json(), "revision");
+  return appsv1::ControllerRevision(revision).revision();
 }
 
 std::int64_t max_revision_number(const std::vector<api::Object>& revisions) {
@@ -82,7 +72,7 @@ RevisionHistory::RevisionHistory(client::Client& client, client::Informer& revis
     : client_(client), revisions_(revisions), owners_(owners), hash_label_(std::move(hash_label)) {}
 
 rt::Task<Result<std::vector<api::Object>>> RevisionHistory::claim(api::Object owner) {
-  MK_CO_ASSIGN(auto selector, api::LabelSelector::from_json(api::find(owner.json(), "spec.selector")));
+  MK_CO_ASSIGN(auto selector, SelectorIndex::label_selector_of(owner));
   Claimant claimant(owner, owners_.resource, owners_.kind, std::move(selector));
   auto candidates = claim_candidates(revisions_, claimant);
   std::function<bool(const api::Object&)> any = [](const api::Object&) { return true; };
@@ -97,38 +87,35 @@ rt::Task<Result<std::vector<api::Object>>> RevisionHistory::claim(api::Object ow
 
 rt::Task<Result<api::Object>> RevisionHistory::current(api::Object owner,
                                                        std::vector<api::Object> revisions) {
-  const auto* pod_template = api::find(owner.json(), "spec.template");
-  auto data = revision_data(pod_template ? *pod_template : api::Json(api::JsonObject()));
+  auto data = revision_data(as_workload(owner).spec().template_());
   const auto newest = max_revision_number(revisions);
   const auto found = std::find_if(revisions.rbegin(), revisions.rend(),
                                   [&data](const api::Object& one) { return same_data(one, data); });
   if (found == revisions.rend()) co_return co_await make(owner, std::move(data), newest + 1);
   if (revision_number(*found) == newest) co_return *found;
   // An older template is wanted again.
-  auto raised = found->with([newest](api::Json& json) { api::set(json, "revision", newest + 1); });
+  auto raised = api::edited(appsv1::ControllerRevision(*found),
+                            [newest](auto& draft) { draft.revision().set(newest + 1); });
   co_return co_await client_.update(kControllerRevisions, std::move(raised), "", client::WriteOptions());
 }
 
-rt::Task<Result<api::Object>> RevisionHistory::make(api::Object owner, api::Json data, std::int64_t number) {
-  const auto hash = stable_hash(data, api::num(owner.json(), "status.collisionCount"));
-  api::JsonObject labels = api::object(owner.json(), "spec.template.metadata.labels");
-  labels[hash_label_] = hash;
-  api::JsonObject metadata;
-  metadata["name"] = name_of(owner, hash);
-  metadata["namespace"] = owner.ns();
-  metadata["labels"] = std::move(labels);
-  if (const auto* annotations = api::find(owner.json(), "metadata.annotations"))
-    metadata["annotations"] = *annotations;
-  api::JsonArray references;
-  references.push_back(controller_reference(owner, owners_.kind));
-  metadata["ownerReferences"] = std::move(references);
-  api::JsonObject revision;
-  revision["apiVersion"] = "apps/v1";
-  revision["kind"] = "ControllerRevision";
-  revision["metadata"] = std::move(metadata);
-  revision["data"] = data;
-  revision["revision"] = number;
-  api::Object made{api::Json(std::move(revision))};
+rt::Task<Result<api::Object>> RevisionHistory::make(api::Object owner, api::Object data,
+                                                    std::int64_t number) {
+  const auto workload = as_workload(owner);
+  const auto hash =
+      stable_hash(api::view_of<api::Value>(data).parse(), workload.status().collision_count().value_or(0));
+  api::Draft<appsv1::ControllerRevision> revision;
+  revision.set_kind();
+  const auto metadata = revision.metadata();
+  metadata.name().set(name_of(owner, hash));
+  metadata.ns().set(owner.ns());
+  metadata.labels().set(workload.spec().template_().metadata().labels());
+  metadata.labels()[hash_label_].set(hash);
+  metadata.annotations().set(workload.metadata().annotations());
+  add_controller(metadata, owner, owners_.kind);
+  revision.data().set(api::view_of<api::Value>(data));
+  revision.revision().set(number);
+  api::Object made = revision.finish();
   const auto key = made.key();
   auto created =
       co_await client_.create(kControllerRevisions, key.ns, std::move(made), client::WriteOptions());
@@ -140,9 +127,9 @@ rt::Task<Result<api::Object>> RevisionHistory::make(api::Object owner, api::Json
 }
 
 rt::Task<Result<void>> RevisionHistory::count_collision(api::Object owner) {
-  auto raised = owner.with([](api::Json& json) {
-    api::set(json, "status.collisionCount", api::num(json, "status.collisionCount") + 1);
-  });
+  const auto collisions = as_workload(owner).status().collision_count().value_or(0);
+  auto raised = api::edited(as_workload(owner),
+                            [&](auto& draft) { draft.status().collision_count().set(collisions + 1); });
   MK_CO_TRY(co_await client_.update(owners_.resource, std::move(raised), "status", client::WriteOptions()));
   co_return ok();
 }

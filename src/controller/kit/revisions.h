@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "kit/pod_owner.h"
+#include "mk/api/views/corev1.h"
 
 // The history of pod templates that StatefulSets and DaemonSets keep as ControllerRevisions.
 namespace mk::controller {
@@ -13,10 +14,10 @@ inline const api::Gvr kControllerRevisions{"apps", "v1", "controllerrevisions"};
 
 // A pod template as a revision stores it: a strategic patch that brings it back. The keys are in order, so
 // that equal templates are equal bytes, which clients compare.
-api::Json revision_data(const api::Json& pod_template);
+api::Object revision_data(api::corev1::PodTemplateSpec pod_template);
 // The template that a revision stores.
-api::Json template_of(const api::Object& revision);
-bool same_data(const api::Object& revision, const api::Json& data);
+api::corev1::PodTemplateSpec template_of(const api::Object& revision MK_INSIDE);
+bool same_data(const api::Object& revision, const api::Object& data);
 std::int64_t revision_number(const api::Object& revision);
 std::int64_t max_revision_number(const std::vector<api::Object>& revisions);
 
@@ -41,7 +42,7 @@ class RevisionHistory {
   rt::Task<Result<void>> remove(std::vector<api::Object> revisions);
 
  private:
-  rt::Task<Result<api::Object>> make(api::Object owner, api::Json data, std::int64_t number);
+  rt::Task<Result<api::Object>> make(api::Object owner, api::Object data, std::int64_t number);
   rt::Task<Result<void>> count_collision(api::Object owner);
 
   client::Client& client_;

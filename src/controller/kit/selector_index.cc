@@ -1,5 +1,7 @@
 #include "kit/selector_index.h"
 
+#include "kit/objects.h"
+
 namespace mk::controller {
 namespace {
 
@@ -23,21 +25,20 @@ bool selects_anything(const Result<api::LabelSelector>& selector) {
 SelectorIndex::SelectorIndex(client::Informer& informer, SelectorOf selector_of)
     : selector_of_(std::move(selector_of)) {
   informer.on_change([this](const api::Object& before, const api::Object& after) {
-    if (before.json_at("spec.selector") == after.json_at("spec.selector")) return;
+    if (as_workload(before).spec().selector().json() == as_workload(after).spec().selector().json()) return;
     erase(before);
     insert(after);
   });
 }
 
 Result<api::LabelSelector> SelectorIndex::label_selector_of(const api::Object& object) {
-  const api::Json selector = object.part("spec.selector");
-  return api::LabelSelector::from_json(&selector);
+  return api::LabelSelector::from_view(as_workload(object).spec().selector());
 }
 
 Result<api::LabelSelector> SelectorIndex::map_selector_of(const api::Object& object) {
-  const api::Json selector = object.part("spec.selector");
-  const auto& labels = api::object(selector, "");
-  return labels.empty() ? api::LabelSelector::nothing() : api::LabelSelector::from_map(labels);
+  const auto labels = api::view_of<corev1::Service>(object).spec().selector();
+  return labels.empty() ? api::LabelSelector::nothing()
+                        : api::LabelSelector::from_map(api::to_json_object(labels));
 }
 
 void SelectorIndex::insert(const api::Object& object) {

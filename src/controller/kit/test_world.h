@@ -2,8 +2,8 @@
 
 #include <catch2/catch.hpp>
 
-#include "kit/objects.h"
 #include "kit/roles.h"
+#include "kit/test_objects.h"
 #include "mk/api/resource.h"
 #include "mk/client/fake_client.h"
 #include "mk/controller/manager.h"

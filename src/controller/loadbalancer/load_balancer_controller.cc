@@ -24,25 +24,28 @@ constexpr char kBalanced[] = "load balancers";
 constexpr const char* kConditions[] = {"NodeAddresses", api::kPoolAddresses};
 
 bool is_kept(const Object& service) {
-  return std::any_of(std::begin(kConditions), std::end(kConditions),
-                     [&](const char* type) { return !service.condition(type, "type").empty(); });
+  return std::any_of(std::begin(kConditions), std::end(kConditions), [&](const char* type) {
+    return condition_named(corev1::Service(service).status().conditions(), type);
+  });
 }
 
 std::vector<std::string> balanced_index(const Object& service) {
-  if (service.text_at("spec.type") != "LoadBalancer" && !is_kept(service)) return {};
+  if (corev1::Service(service).spec().type() != corev1::ServiceType::kLoadBalancer && !is_kept(service))
+    return {};
   return {""};
 }
 
 bool follows_endpoints(const Object& service) {
-  return service.text_at("spec.externalTrafficPolicy") == "Local";
+  return corev1::Service(service).spec().external_traffic_policy() ==
+         corev1::ServiceExternalTrafficPolicy::kLocal;
 }
 
 bool has_others_addresses(const Object& service) {
   const auto present = api::load_balancer_ips(service);
   return !present.empty() &&
          std::none_of(std::begin(kConditions), std::end(kConditions), [&](const char* type) {
-           const auto* given = find_condition(service.json(), type);
-           return given != nullptr && api::str(*given, "message") == join(present, ", ");
+           const auto given = condition_named(corev1::Service(service).status().conditions(), type);
+           return given && given.message() == join(present, ", ");
          });
 }
 
@@ -95,29 +98,35 @@ rt::Task<Result<void>> LoadBalancerController::reconcile(api::Key) {
 
 // An assignment without a reason: the Service is none of ours any more.
 rt::Task<Result<void>> LoadBalancerController::write(Object service, Assignment assignment) {
-  api::Json changed = service.json();
-  api::JsonArray ingress;
-  for (const auto& address : assignment.addresses)
-    ingress.push_back(api::JsonObject{{"ip", address}, {"ipMode", "VIP"}});
-  api::set(changed, "status.loadBalancer",
-           ingress.empty() ? api::JsonObject() : api::JsonObject{{"ingress", std::move(ingress)}});
+  api::Draft<corev1::Service> draft(service);
+  const auto balancer = draft.status().load_balancer();
+  balancer.erase();
+  balancer.create();
+  for (const auto& address : assignment.addresses) {
+    const auto ingress = balancer.ingress().append();
+    ingress.ip().set(address);
+    ingress.ip_mode().set(corev1::LoadBalancerIPMode::kVip);
+  }
   const bool given = !assignment.addresses.empty();
   const char* type = kConditions[context().options.load_balancer_pool.empty() ? 0 : 1];
-  for (const char* each : kConditions)
-    if (assignment.reason.empty() || each != type) remove_condition(changed, each);
+  const auto conditions = draft.status().conditions();
+  api::erase_elements(conditions, [&](metav1::Condition present) {
+    if (present.type() == api::kInternalAddresses) return assignment.internal.empty();
+    return std::ranges::find(kConditions, present.type()) != std::end(kConditions) &&
+           (assignment.reason.empty() || present.type() != type);
+  });
   if (!assignment.reason.empty())
-    set_condition(changed,
+    set_condition(conditions,
                   Condition(type, given ? "True" : "False", assignment.reason,
                             given ? join(assignment.addresses, ", ") : assignment.message),
                   clock().now());
-  if (assignment.internal.empty())
-    remove_condition(changed, api::kInternalAddresses);
-  else
+  if (!assignment.internal.empty())
     set_condition(
-        changed,
+        conditions,
         Condition(api::kInternalAddresses, "True", assignment.reason, join(assignment.internal, ", ")),
         clock().now());
-  if (!given && !assignment.reason.empty() && changed != service.json())
+  Object changed = draft.finish();
+  if (!given && !assignment.reason.empty() && !api::same_content(changed, service))
     event(service, "Warning", assignment.reason, assignment.message);
   co_return co_await write_status(api::resources::kServices, std::move(service), std::move(changed));
 }

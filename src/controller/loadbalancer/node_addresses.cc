@@ -5,13 +5,16 @@
 #include <algorithm>
 
 #include "kit/objects.h"
-#include "mk/api/conditions.h"
+
+#include "mk/api/editors/discoveryv1.h"
 #include "mk/api/endpoints.h"
 #include "mk/api/load_balancers.h"
 #include "mk/api/nodes.h"
 #include "mk/api/overlay_ports.h"
 
 namespace mk::controller::loadbalancer {
+
+namespace discoveryv1 = api::discoveryv1;
 
 using api::Object;
 
@@ -32,9 +35,10 @@ std::string port_text(std::string_view protocol, std::int64_t port) {
 std::vector<Place> usable(const std::vector<Object>& nodes) {
   std::vector<Place> out;
   for (Object& node : api::balancing_nodes(nodes)) {
-    if (!api::condition_holds(node.json(), "Ready")) continue;
+    if (!node_ready(node)) continue;
     auto addresses = api::node_addresses(node, "InternalIP");
-    const auto kubelet = api::num(node.json(), "status.daemonEndpoints.kubeletEndpoint.Port", 10250);
+    const auto endpoint = corev1::Node(node).status().daemon_endpoints().kubelet_endpoint();
+    const std::int64_t kubelet = endpoint ? endpoint.port() : 10250;
     out.push_back({std::move(node), std::move(addresses), {{port_text("TCP", kubelet), "the kubelet"}}});
   }
   return out;
@@ -42,10 +46,9 @@ std::vector<Place> usable(const std::vector<Object>& nodes) {
 
 // A server's node need not have the address that the server advertises, so its label counts too.
 bool is_server(const Place& place, const Object& api_slice) {
-  if (api::object(place.node.json(), "metadata.labels").contains("node-role.kubernetes.io/control-plane"))
-    return true;
-  for (const auto& endpoint : api::list(api_slice.json(), "endpoints"))
-    for (const auto& address : api::strings(endpoint, "addresses"))
+  if (place.node.find_label("node-role.kubernetes.io/control-plane")) return true;
+  for (const auto endpoint : discoveryv1::EndpointSlice(api_slice).endpoints())
+    for (const auto& address : api::to_strings(endpoint.addresses()))
       if (std::find(place.addresses.begin(), place.addresses.end(), address) != place.addresses.end())
         return true;
   return false;
@@ -57,8 +60,8 @@ void keep_server_ports(const std::vector<Object>& slices, std::vector<Place>& pl
     if (slice.key().str() != kApi) continue;
     for (Place& place : places) {
       if (!is_server(place, slice)) continue;
-      for (const auto& port : api::list(slice.json(), "ports"))
-        place.ports[port_text("TCP", api::num(port, "port"))] = "the API server";
+      for (const auto port : discoveryv1::EndpointSlice(slice).ports())
+        place.ports[port_text("TCP", port.port().value_or(0))] = "the API server";
       for (const int port : api::peer_ports(slice))
         place.ports[port_text("TCP", port)] = "the servers' peer connections";
     }
@@ -75,10 +78,11 @@ void keep_overlay_ports(const std::vector<Object>& nodes, std::vector<Place>& pl
 
 // The addresses of the Service's families.
 std::vector<std::string> addresses_for(const Object& service, std::vector<std::string> out) {
-  const auto families = api::strings(service.json(), "spec.ipFamilies");
+  const auto families = corev1::Service(service).spec().ip_families();
   if (!families.empty())
     std::erase_if(out, [&families](const std::string& address) {
-      return std::find(families.begin(), families.end(), words_of(family_of(address)).name) == families.end();
+      return !families.contains(family_of(address) == IpFamily::kV4 ? corev1::IPFamily::kIpv4
+                                                                    : corev1::IPFamily::kIpv6);
     });
   return out;
 }
@@ -95,20 +99,20 @@ std::string holder_of(const Place& place, const std::vector<std::string>& ports)
 
 std::vector<std::string> ports_of(const Object& service) {
   std::vector<std::string> out;
-  for (const auto& port : api::list(service.json(), "spec.ports"))
-    out.push_back(port_text(api::str(port, "protocol", "TCP"), api::num(port, "port")));
+  for (const auto port : corev1::Service(service).spec().ports())
+    out.push_back(port_text(port.protocol().value_or(corev1::Protocol::kTcp).text(), port.port()));
   return out;
 }
 
 bool is_ours(const Object& service) {
-  return service.text_at("spec.type") == "LoadBalancer" &&
-         service.text_at("spec.loadBalancerClass").empty() && !service.deleting();
+  return corev1::Service(service).spec().type() == corev1::ServiceType::kLoadBalancer &&
+         corev1::Service(service).spec().load_balancer_class().empty() && !service.deleting();
 }
 
 void put_in_turn(std::vector<Object>& services) {
   std::erase_if(services, [](const Object& service) { return !is_ours(service); });
   const auto turn = [](const Object& service) {
-    const bool waits = api::list(service.json(), "status.loadBalancer.ingress").empty();
+    const bool waits = corev1::Service(service).status().load_balancer().ingress().empty();
     return std::tuple(waits, created_at(service), service.key().str());
   };
   std::sort(services.begin(), services.end(),

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "kit/objects.h"
 #include "mk/api/load_balancers.h"
 #include "mk/api/nodes.h"
 #include "mk/base/strings.h"
@@ -22,14 +23,14 @@ constexpr std::string_view kWishes[] = {"metallb.io/loadBalancerIPs", "metallb.u
 std::string wish_of(const Object& service) {
   for (const auto name : kWishes)
     if (const auto given = service.annotation(name); !given.empty()) return std::string(given);
-  return std::string(service.text_at("spec.loadBalancerIP"));
+  return std::string(corev1::Service(service).spec().load_balancer_ip());
 }
 
 // A node or a Service that has an address.
 struct Owner {
   std::string name;
   std::string sharing_key = {};  // "": it does not share
-  api::Json nodes = {};          // what decides which nodes may announce the address
+  std::string nodes = {};        // what decides which nodes may announce the address
   std::vector<std::string> ports = {};
 };
 
@@ -37,12 +38,10 @@ Owner owner_of(const Object& service) {
   auto key = service.annotation("metallb.io/allow-shared-ip");
   if (key.empty()) key = service.annotation("metallb.universe.tf/allow-shared-ip");
   const api::WantedNodes wanted(service, {});
-  api::JsonArray nodes;
-  nodes.push_back(api::text(wanted.pool()));
-  if (wanted.local()) {
-    nodes.push_back(api::text(service.ns()));
-    nodes.push_back(service.part("spec.selector"));
-  }
+  std::string nodes = wanted.pool();
+  if (wanted.local())
+    nodes += fmt::format("/{}/{}", service.ns(),
+                         canonical_json(corev1::Service(service).spec().selector().as_value().parse()));
   return {service.key().str(), std::string(is_ours(service) ? key : ""), std::move(nodes), ports_of(service)};
 }
 
@@ -57,7 +56,7 @@ class Pool {
 
   // What it has already, whoever gave it.
   void keep(const Object& service) {
-    if (service.text_at("spec.type") != "LoadBalancer") return;
+    if (corev1::Service(service).spec().type() != corev1::ServiceType::kLoadBalancer) return;
     const Owner self = owner_of(service);
     for (const auto& text : api::load_balancer_ips(service))
       if (const auto address = IpAddress::parse(text);
@@ -79,7 +78,8 @@ class Pool {
         return refuse(key, "AddressInUse", fmt::format("{} belongs to {}", trim(part), owner));
       wishes.push_back(*address);
     }
-    auto families = api::strings(service.json(), "spec.ipFamilies");
+    std::vector<std::string_view> families;
+    for (const auto family : corev1::Service(service).spec().ip_families()) families.push_back(family.text());
     if (families.empty()) families.emplace_back(words_of(IpFamily::kV4).name);
     std::string missing;
     for (const auto& name : families) {
@@ -90,7 +90,8 @@ class Pool {
       else
         missing = name;
     }
-    const bool some_do = service.text_at("spec.ipFamilyPolicy") == "PreferDualStack";
+    const bool some_do =
+        corev1::Service(service).spec().ip_family_policy() == corev1::IPFamilyPolicy::kPreferDualStack;
     if (got.empty() || (!missing.empty() && !some_do))
       return refuse(key, "PoolExhausted", fmt::format("the pool has no free {} address", missing));
     if (std::any_of(wishes.begin(), wishes.end(), [&](const IpAddress& each) {

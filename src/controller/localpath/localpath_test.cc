@@ -53,7 +53,7 @@ void remove(World& world, const api::Gvr& gvr, api::Key key) {
 }
 
 api::Object class_with(const api::JsonObject& parameters) {
-  auto json = localpath::storage_class();
+  auto json = localpath::storage_class().json();
   api::set(json, "parameters", parameters);
   return api::Object(json);
 }
@@ -64,7 +64,8 @@ std::string planned_path(const api::JsonObject& parameters, const std::string& c
   api::set(json, "metadata.annotations", api::JsonObject{{"note", note}, {"example.com/dir", "films"}});
   const api::Object map(api::Json(api::JsonObject{{"data", api::JsonObject{{"config.json", config}}}}));
   const auto plan = localpath::plan_volume(api::Object(json), class_with(parameters), object(kNode), map);
-  return plan.ok() ? std::string(api::str(*plan, "spec.local.path")) : "refused: " + plan.error().message();
+  return plan.ok() ? std::string(api::str(plan->json(), "spec.local.path"))
+                   : "refused: " + plan.error().message();
 }
 bool refused(const std::string& path, const char* why) {
   return path.starts_with("refused: ") && path.find(why) != std::string::npos;
@@ -77,11 +78,11 @@ TEST_CASE("a local volume is planned on the node, and what no directory can be i
   const api::Object storage_class(localpath::storage_class());
   const auto plan = localpath::plan_volume(object(kClaim), storage_class, node);
   REQUIRE(plan.ok());
-  CHECK(api::str(*plan, "metadata.name") == "pvc-u1");
-  CHECK(api::str(*plan, "spec.local.path") == "/data/storage/pvc-u1_default_data");
-  CHECK(api::str(*plan, "spec.capacity.storage") == "1Gi");
-  CHECK(api::str(*plan, "spec.persistentVolumeReclaimPolicy") == "Delete");
-  CHECK(api::to_json(*api::find(*plan, "spec.nodeAffinity")).find("host1") != std::string::npos);
+  CHECK(api::str(plan->json(), "metadata.name") == "pvc-u1");
+  CHECK(api::str(plan->json(), "spec.local.path") == "/data/storage/pvc-u1_default_data");
+  CHECK(api::str(plan->json(), "spec.capacity.storage") == "1Gi");
+  CHECK(api::str(plan->json(), "spec.persistentVolumeReclaimPolicy") == "Delete");
+  CHECK(api::to_json(*api::find(plan->json(), "spec.nodeAffinity")).find("host1") != std::string::npos);
   const auto refusal = [&](const char* path, api::Json value) {
     auto json = object(kClaim).json();
     api::set(json, path, std::move(value));
@@ -292,8 +293,8 @@ TEST_CASE("only the packaged class of the first release is upgraded") {
       "{defaultVolumeType: hostPath}}";
   const auto newer = localpath::upgraded(object(first + "}"));
   REQUIRE(newer);
-  CHECK(api::flag(*newer, "allowVolumeExpansion"));
-  CHECK(api::str(*newer, "metadata.annotations.defaultVolumeType") == "local");
+  CHECK(api::flag(newer.json(), "allowVolumeExpansion"));
+  CHECK(api::str(newer.json(), "metadata.annotations.defaultVolumeType") == "local");
   CHECK_FALSE(localpath::upgraded(object(first + ", allowVolumeExpansion: true}")));
   CHECK_FALSE(localpath::upgraded(object("{metadata: {name: local-path}}")));
 }

@@ -4,12 +4,13 @@
 
 #include <algorithm>
 
+#include "kit/objects.h"
 #include "localpath/plan.h"
+#include "mk/api/views/storagev1.h"
 #include "mk/base/strings.h"
 
 namespace mk::controller::localpath {
 
-using api::Json;
 using api::Object;
 
 namespace {
@@ -62,8 +63,10 @@ Result<std::string> expand_pattern(std::string_view pattern, const Object& claim
 }
 
 bool allows_any_prefix(const Object& storage_class) {
-  const std::string value = to_lower(api::str(storage_class.json(), "parameters.allowUnsafePathPattern",
-                                              storage_class.annotation("allowUnsafePathPattern")));
+  constexpr std::string_view kName = "allowUnsafePathPattern";
+  const auto parameters = api::storagev1::StorageClass(storage_class).parameters();
+  const std::string value =
+      to_lower(parameters.contains(kName) ? parameters[kName] : storage_class.annotation(kName));
   return value == "true" || value == "t" || value == "1";
 }
 
@@ -85,7 +88,7 @@ Result<std::string> clean_path(std::string_view path) {
 }
 
 Result<std::string> directory_of(const Object& claim, const Object& storage_class) {
-  const auto pattern = api::str(storage_class.json(), "parameters.pathPattern");
+  const auto pattern = api::storagev1::StorageClass(storage_class).parameters()["pathPattern"];
   // Readable for people who look into the folder; the uid in front makes it unique.
   if (pattern.empty())
     return fmt::format("{}_{}_{}", volume_name(claim), claim.ns(), claim.name()).substr(0, kNameMax);
@@ -99,20 +102,22 @@ Result<std::string> directory_of(const Object& claim, const Object& storage_clas
 
 Result<bool> is_configured(const Object& config, std::string_view storage_class, std::string_view node,
                            const std::string& path) {
-  const Json* text = config ? api::object(config.json(), "data").if_contains("config.json") : nullptr;
-  if (text == nullptr || !text->is_string()) return false;
-  const auto json = api::parse_json(text->get_string());
+  const auto data = corev1::ConfigMap(config).data();
+  if (!data.contains("config.json")) return false;
+  const auto json = api::parse_json(data["config.json"]);
   if (!json.ok())
     return Error(Reason::kInvalid, fmt::format("config.json of the ConfigMap kube-system/{}: {}", kConfigName,
                                                json.error().message()));
-  const Json* of_class = api::object(*json, "storageClassConfigs").if_contains(storage_class);
-  const Json* chosen = nullptr;
-  for (const Json& entry : api::list(of_class != nullptr ? *of_class : *json, "nodePathMap")) {
-    const auto name = api::str(entry, "node");
-    if (name == node || (name == "DEFAULT_PATH_FOR_NON_LISTED_NODES" && chosen == nullptr)) chosen = &entry;
+  using Fields = api::Map<api::Value>;
+  const Object document(*json);
+  const auto root = api::view_of<Fields>(document),
+             of_class = api::Map<Fields>(root["storageClassConfigs"])[storage_class];
+  Fields chosen;
+  for (const Fields entry : api::List<Fields>((of_class ? of_class : root)["nodePathMap"])) {
+    const auto name = entry["node"].string();
+    if (name == node || (name == "DEFAULT_PATH_FOR_NON_LISTED_NODES" && !chosen)) chosen = entry;
   }
-  if (chosen == nullptr) return false;
-  for (const auto& listed : api::strings(*chosen, "paths"))
+  for (const auto listed : api::List<std::string_view>(chosen["paths"]))
     if (listed.starts_with('/') && "/" + clean_path(listed).value_or("") == path) return true;
   return false;
 }

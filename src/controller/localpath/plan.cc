@@ -2,16 +2,17 @@
 
 #include <fmt/format.h>
 
+#include "kit/objects.h"
 #include "localpath/location.h"
+#include "mk/api/editors/storagev1.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/strings.h"
 #include "mk/client/attachment.h"
 
 namespace mk::controller::localpath {
 
-using api::Json;
-using api::JsonArray;
-using api::JsonObject;
+namespace storagev1 = api::storagev1;
+
 using api::Object;
 using namespace api::volume;
 
@@ -24,19 +25,20 @@ Error never(std::string why) {
 }
 
 Result<void> check_claim(const Object& claim, const Object& storage_class) {
-  for (const auto& mode : api::list(claim.json(), "spec.accessModes")) {
-    if (mode != "ReadWriteOnce" && mode != "ReadWriteOncePod")
+  for (const auto mode : corev1::PersistentVolumeClaim(claim).spec().access_modes()) {
+    if (mode != corev1::PersistentVolumeAccessMode::kReadWriteOnce &&
+        mode != corev1::PersistentVolumeAccessMode::kReadWriteOncePod)
       return never(
           "only support ReadWriteOnce and ReadWriteOncePod access modes: a directory is on one node");
   }
-  if (api::find(claim.json(), "spec.selector") != nullptr)
+  if (corev1::PersistentVolumeClaim(claim).spec().selector())
     return never("claim.spec.selector is not supported");
-  if (api::find(claim.json(), "spec.dataSourceRef") != nullptr)
+  if (corev1::PersistentVolumeClaim(claim).spec().data_source_ref())
     return never("volumes cannot be made from a data source");
-  if (api::str(claim.json(), "spec.volumeMode", "Filesystem") != "Filesystem")
+  if (corev1::PersistentVolumeClaim(claim).spec().volume_mode().value_or(
+          corev1::PersistentVolumeMode::kFilesystem) != corev1::PersistentVolumeMode::kFilesystem)
     return never("block volumes are not supported");
-  for (const auto& parameter : api::object(storage_class.json(), "parameters")) {
-    const std::string_view name = parameter.key();
+  for (const auto& [name, value] : storagev1::StorageClass(storage_class).parameters()) {
     if (name != "nodePath" && name != "pathPattern" && name != "allowUnsafePathPattern")
       return never(
           fmt::format("storage class parameter \"{}\" is not supported; use nodePath, pathPattern or "
@@ -46,16 +48,11 @@ Result<void> check_claim(const Object& claim, const Object& storage_class) {
   return ok();
 }
 
-JsonObject one_node(const Object& node) {
-  JsonArray values{api::text(node.label("kubernetes.io/hostname"))};
-  JsonObject expression{{"key", "kubernetes.io/hostname"}, {"operator", "In"}, {"values", std::move(values)}};
-  JsonArray expressions;
-  expressions.push_back(std::move(expression));
-  JsonObject term{{"matchExpressions", std::move(expressions)}};
-  JsonArray terms;
-  terms.push_back(std::move(term));
-  JsonObject required{{"nodeSelectorTerms", std::move(terms)}};
-  return JsonObject{{"required", std::move(required)}};
+void require_node(api::Editor<corev1::VolumeNodeAffinity> affinity, const Object& node) {
+  const auto expression = affinity.required().node_selector_terms().append().match_expressions().append();
+  expression.key().set("kubernetes.io/hostname");
+  expression.op().set(corev1::NodeSelectorOperator::kIn);
+  expression.values().append().set(node.label("kubernetes.io/hostname"));
 }
 
 // The kubelet of mk's first release knows no base directories. It is the one that lacks this annotation.
@@ -64,14 +61,14 @@ bool has_first_kubelet(const Object& node) {
 }
 
 // hostPath, or a local volume where the claim or else its class asks for one (k3s' annotations).
-Result<void> set_source(Json& volume, const Object& claim, const Object& storage_class,
-                        const std::string& path) {
+Result<void> set_source(api::Editor<corev1::PersistentVolume> volume, const Object& claim,
+                        const Object& storage_class, const std::string& path) {
   auto type = to_lower(claim.annotation("volumeType"));
   if (type.empty()) type = to_lower(storage_class.annotation("defaultVolumeType"));
   if (!type.empty() && type != "local" && type != "hostpath")
     return never(fmt::format("volume type \"{}\" is not supported; use local or hostPath", type));
-  api::set(volume, type == "local" ? "spec.local.path" : "spec.hostPath.path", api::text(path));
-  if (type != "local") api::set(volume, "spec.hostPath.type", "DirectoryOrCreate");
+  (type == "local" ? volume.spec().local().path() : volume.spec().host_path().path()).set(path);
+  if (type != "local") volume.spec().host_path().type().set(corev1::HostPathType::kDirectoryOrCreate);
   return ok();
 }
 
@@ -82,7 +79,7 @@ Result<std::string> base_directory(const Object& storage_class, const Object& no
   };
   if (has_first_kubelet(node)) return elsewhere("must be upgraded to support nodePath and pathPattern");
   const auto folder = node.annotation(kLocalPathFolder),
-             wanted = api::str(storage_class.json(), "parameters.nodePath");
+             wanted = storagev1::StorageClass(storage_class).parameters()["nodePath"];
   const std::string own = "/" + clean_path(folder).value_or("");
   if (wanted.empty()) return folder.starts_with('/') && own != "/" ? own : std::string(folder);
   const auto clean = clean_path(wanted);
@@ -99,72 +96,74 @@ Result<std::string> base_directory(const Object& storage_class, const Object& no
 
 }  // namespace
 
-Json storage_class() {
-  JsonObject labels{{std::string(kManagedBy), "mk"}};
-  JsonObject annotations{{"storageclass.kubernetes.io/is-default-class", "true"},
-                         {"defaultVolumeType", "local"}};
-  JsonObject metadata{{"name", api::text(kClassName)},
-                      {"labels", std::move(labels)},
-                      {"annotations", std::move(annotations)}};
-  return JsonObject{{"apiVersion", "storage.k8s.io/v1"}, {"kind", "StorageClass"},
-                    {"metadata", std::move(metadata)},   {"provisioner", api::text(kLocalPath)},
-                    {"reclaimPolicy", "Delete"},         {"volumeBindingMode", "WaitForFirstConsumer"},
-                    {"allowVolumeExpansion", true}};
+Object storage_class() {
+  api::Draft<storagev1::StorageClass> draft;
+  draft.set_kind();
+  draft.metadata().name().set(kClassName);
+  draft.metadata().labels()[kManagedBy].set("mk");
+  draft.metadata().annotations()["storageclass.kubernetes.io/is-default-class"].set("true");
+  draft.metadata().annotations()["defaultVolumeType"].set("local");
+  draft.provisioner().set(kLocalPath);
+  draft.reclaim_policy().set(corev1::PersistentVolumeReclaimPolicy::kDelete);
+  draft.volume_binding_mode().set(storagev1::VolumeBindingMode::kWaitForFirstConsumer);
+  draft.allow_volume_expansion().set(true);
+  return draft.finish();
 }
 
 bool packaged(const Object& storage_class) {
   return storage_class.label(kManagedBy) == "mk";
 }
 
-std::optional<Json> upgraded(const Object& storage_class) {
-  if (!packaged(storage_class) || api::find(storage_class.json(), "allowVolumeExpansion") != nullptr)
-    return std::nullopt;
-  Json out = storage_class.json();
-  api::set(out, "allowVolumeExpansion", true);
+Object upgraded(const Object& storage_class) {
+  const auto expansion = storagev1::StorageClass(storage_class).allow_volume_expansion();
+  if (!packaged(storage_class) || expansion.is_true() || expansion.is_false()) return {};
+  api::Draft<storagev1::StorageClass> out(storage_class);
+  out.allow_volume_expansion().set(true);
   if (storage_class.annotation("defaultVolumeType") == "hostPath")
-    api::set(out, "metadata.annotations.defaultVolumeType", "local");
-  return out;
+    out.metadata().annotations()["defaultVolumeType"].set("local");
+  return out.finish();
 }
 
 std::string volume_name(const Object& claim) {
   return "pvc-" + std::string(claim.uid());
 }
 
-Result<Json> plan_volume(const Object& claim, const Object& storage_class, const Object& node,
-                         const Object& config) {
+Result<Object> plan_volume(const Object& claim, const Object& storage_class, const Object& node,
+                           const Object& config) {
   MK_TRY(check_claim(claim, storage_class));
   std::string folder(node.annotation(kLocalPathFolder));
   if (folder.empty())
     return Error(Reason::kServiceUnavailable,
                  fmt::format("node \"{}\" keeps no local volumes (it has no annotation {})", node.name(),
                              kLocalPathFolder));
-  const auto name = volume_name(claim);
-  JsonArray finalizers{api::text(kLocalPathFinalizer)};
-  JsonObject labels{{std::string(kLocalPathNode), api::text(node.name())}};
-  JsonObject annotations{{std::string(kProvisionedBy), api::text(kLocalPath)}};
+  api::Draft<corev1::PersistentVolume> volume;
+  volume.set_kind();
+  const auto metadata = volume.metadata();
+  metadata.name().set(volume_name(claim));
+  metadata.finalizers().append().set(kLocalPathFinalizer);
+  metadata.labels()[kLocalPathNode].set(node.name());
+  metadata.annotations()[kProvisionedBy].set(kLocalPath);
   auto directory = directory_of(claim, storage_class);
   if (!directory.ok()) return std::move(directory).error().wrap("pathPattern");
-  if (!api::object(storage_class.json(), "parameters").empty()) {
+  if (!storagev1::StorageClass(storage_class).parameters().empty()) {
     MK_ASSIGN(folder, base_directory(storage_class, node, config));
-    annotations[kLocalPathFolder] = folder;
+    metadata.annotations()[kLocalPathFolder].set(folder);
   }
-  JsonObject metadata{{"name", api::text(name)},
-                      {"labels", std::move(labels)},
-                      {"annotations", std::move(annotations)},
-                      {"finalizers", std::move(finalizers)}};
-  Json volume =
-      JsonObject{{"apiVersion", "v1"}, {"kind", "PersistentVolume"}, {"metadata", std::move(metadata)}};
+
   MK_TRY(set_source(volume, claim, storage_class, folder + "/" + *directory));
-  api::set(volume, "spec.accessModes", api::list(claim.json(), "spec.accessModes"));
-  api::set(volume, "spec.capacity.storage",
-           api::text(api::str(claim.json(), "spec.resources.requests.storage")));
-  api::set(volume, "spec.volumeMode", "Filesystem");
-  api::set(volume, "spec.storageClassName", api::text(storage_class.name()));
-  api::set(volume, "spec.persistentVolumeReclaimPolicy",
-           api::text(api::str(storage_class.json(), "reclaimPolicy", "Delete")));
-  api::set(volume, "spec.nodeAffinity", one_node(node));
-  api::set(volume, "spec.claimRef", claim_reference(claim));
-  return volume;
+  volume.spec().access_modes().set(corev1::PersistentVolumeClaim(claim).spec().access_modes());
+  volume.spec().capacity()["storage"].set(
+      corev1::PersistentVolumeClaim(claim).spec().resources().requests()["storage"].value_or(
+          api::Quantity()));
+  volume.spec().volume_mode().set(corev1::PersistentVolumeMode::kFilesystem);
+  volume.spec().storage_class_name().set(storage_class.name());
+  volume.spec().persistent_volume_reclaim_policy().set(
+      storagev1::StorageClass(storage_class)
+          .reclaim_policy()
+          .value_or(corev1::PersistentVolumeReclaimPolicy::kDelete));
+  require_node(volume.spec().node_affinity(), node);
+  set_claim_reference(volume.spec().claim_ref(), claim);
+  return volume.finish();
 }
 
 }  // namespace mk::controller::localpath

@@ -11,18 +11,18 @@ namespace mk::controller::localpath {
 
 // The StorageClass of that name, the default one of a cluster, as k3s has it.
 inline constexpr std::string_view kClassName = "local-path";
-api::Json storage_class();
+api::Object storage_class();
 // Did mk make this class? One that a user wrote under the name is the user's.
 bool packaged(const api::Object& storage_class);
-// The packaged class of the first release with the present defaults; nullopt for any other class.
-std::optional<api::Json> upgraded(const api::Object& storage_class);
+// The packaged class of the first release with the present defaults; empty for any other class.
+api::Object upgraded(const api::Object& storage_class);
 
 // "pvc-<uid of the claim>"
 std::string volume_name(const api::Object& claim);
 
 // The volume for a claim whose pod goes to `node`. kInvalid: this claim or class can never be served, and
 // why; kServiceUnavailable: not on this node. `config` is the ConfigMap local-path-config, if there is one.
-Result<api::Json> plan_volume(const api::Object& claim, const api::Object& storage_class,
-                              const api::Object& node, const api::Object& config = {});
+Result<api::Object> plan_volume(const api::Object& claim, const api::Object& storage_class,
+                                const api::Object& node, const api::Object& config = {});
 
 }  // namespace mk::controller::localpath

@@ -5,12 +5,16 @@
 #include <algorithm>
 
 #include "kit/finalizers.h"
+#include "kit/objects.h"
 #include "localpath/location.h"
 #include "localpath/plan.h"
+#include "mk/api/editors/storagev1.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_matching.h"
 
 namespace mk::controller {
+
+namespace storagev1 = api::storagev1;
 
 using api::Object;
 using namespace api::volume;
@@ -29,7 +33,8 @@ std::vector<std::string> node_of_volume(const Object& volume) {
 }
 
 std::string_view path_of(const Object& volume) {
-  return api::str(volume.json(), "spec.hostPath.path", api::str(volume.json(), "spec.local.path"));
+  const auto spec = corev1::PersistentVolume(volume).spec();
+  return spec.host_path() ? spec.host_path().path() : spec.local().path();
 }
 
 // A claim that cannot be served is looked at again, because its class, the ConfigMap or the volume in its way
@@ -63,16 +68,18 @@ rt::Task<Result<void>> LocalPathProvisioner::reconcile(api::Key key) {
     co_return co_await reclaim(volume);
   }
   const auto claim = claims_.get(key);
-  if (!claim || claim.deleting() || !api::str(claim.json(), "spec.volumeName").empty()) co_return ok();
+  if (!claim || claim.deleting() || !corev1::PersistentVolumeClaim(claim).spec().volume_name().empty())
+    co_return ok();
   co_return co_await provision(claim);
 }
 
 rt::Task<Result<void>> LocalPathProvisioner::provision(Object claim) {
   const auto storage_class = classes_.get(api::Key("", class_of(claim)));
-  if (!storage_class || api::str(storage_class.json(), "provisioner") != kLocalPath) co_return ok();
+  if (!storage_class || storagev1::StorageClass(storage_class).provisioner() != kLocalPath) co_return ok();
   const std::string node_name(claim.annotation(kSelectedNode));
   if (node_name.empty()) {
-    if (api::str(storage_class.json(), "volumeBindingMode") != "WaitForFirstConsumer")
+    if (storagev1::StorageClass(storage_class).volume_binding_mode() !=
+        storagev1::VolumeBindingMode::kWaitForFirstConsumer)
       event(claim, "Warning", "ProvisioningFailed",
             "no node was specified: a class of local volumes needs volumeBindingMode WaitForFirstConsumer");
     co_return ok();
@@ -81,14 +88,14 @@ rt::Task<Result<void>> LocalPathProvisioner::provision(Object claim) {
   const auto node = nodes_.get(api::Key("", node_name));
   if (!node) co_return co_await choose_again(claim, "node \"" + node_name + "\" not found");
   Object config;
-  if (!api::str(storage_class.json(), "parameters.nodePath").empty()) {
+  if (!storagev1::StorageClass(storage_class).parameters()["nodePath"].empty()) {
     auto found =
         co_await client().get(api::resources::kConfigMaps, api::Key("kube-system", localpath::kConfigName));
     if (!found.ok() && !found.error().is(Reason::kNotFound)) co_return std::move(found).error();
     config = found.value_or(Object());
   }
   auto planned = localpath::plan_volume(claim, storage_class, node, config);
-  if (planned.ok() && !api::str(storage_class.json(), "parameters.pathPattern").empty()) {
+  if (planned.ok() && !storagev1::StorageClass(storage_class).parameters()["pathPattern"].empty()) {
     const Object wanted(*planned);
     for (const auto& other : volumes_.by_index(kVolumesByNode, node_name))
       if (other.name() != wanted.name() && localpath::paths_overlap(path_of(wanted), path_of(other)))
@@ -120,10 +127,8 @@ rt::Task<Result<void>> LocalPathProvisioner::provision(Object claim) {
 // The scheduler takes the missing annotation for the order to look for a node anew.
 rt::Task<Result<void>> LocalPathProvisioner::choose_again(Object claim, std::string why) {
   event(claim, "Warning", "ProvisioningFailed", std::move(why));
-  const auto without = claim.with([](api::Json& json) {
-    auto annotations = api::object(json, "metadata.annotations");
-    annotations.erase(kSelectedNode);
-    api::set(json, "metadata.annotations", std::move(annotations));
+  const auto without = api::edited(corev1::PersistentVolumeClaim(claim), [](auto& draft) {
+    draft.metadata().annotations()[kSelectedNode].erase();
   });
   auto done = co_await client().update(kClaims, without, "", client::WriteOptions());
   if (!done.ok() && !done.error().is(Reason::kNotFound)) co_return std::move(done).error();
@@ -139,8 +144,11 @@ rt::Task<Result<void>> LocalPathProvisioner::reclaim(Object volume) {
     event(volume, "Warning", "VolumeDelete", "its node " + node + " is gone; the directory is left there");
     co_return co_await write_finalizer(client(), kVolumes, volume, kLocalPathFinalizer, false);
   }
-  const bool released = api::str(volume.json(), "status.phase") == "Released";
-  if (!released || api::str(volume.json(), "spec.persistentVolumeReclaimPolicy") != "Delete") co_return ok();
+  const bool released =
+      corev1::PersistentVolume(volume).status().phase() == corev1::PersistentVolumePhase::kReleased;
+  if (!released || corev1::PersistentVolume(volume).spec().persistent_volume_reclaim_policy() !=
+                       corev1::PersistentVolumeReclaimPolicy::kDelete)
+    co_return ok();
   client::DeleteOptions options;
   options.uid = volume.uid();
   options.resource_version = volume.resource_version();
@@ -160,8 +168,8 @@ void LocalPathClass::start() {
 rt::Task<Result<void>> LocalPathClass::reconcile(api::Key key) {
   const auto present = classes_.get(key);
   if (context().options.local_storage) {
-    if (const auto newer = present ? localpath::upgraded(present) : std::nullopt)
-      MK_CO_TRY(co_await client().update(kClasses, Object(*newer), "", client::WriteOptions()));
+    if (const auto newer = localpath::upgraded(present))
+      MK_CO_TRY(co_await client().update(kClasses, newer, "", client::WriteOptions()));
     if (present) co_return ok();
     Object wanted(localpath::storage_class());
     auto made = co_await client().create(kClasses, "", std::move(wanted), client::WriteOptions());

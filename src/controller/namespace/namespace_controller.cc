@@ -13,7 +13,7 @@ NamespaceController::NamespaceController(Context& context_)
 
 rt::Task<Result<void>> NamespaceController::reconcile(api::Key key) {
   const auto ns = namespaces_.get(key);
-  if (!ns || !ns.deleting() || !nslifecycle::has_finalizer(ns.json())) co_return ok();
+  if (!ns || !ns.deleting() || !nslifecycle::has_finalizer(ns)) co_return ok();
   // The cache may still show the predecessor of a namespace that has been created again.
   const auto live = co_await client().get(kNamespaces, key);
   if (!live.ok()) co_return live.error().is(Reason::kNotFound) ? ok() : Result<void>(live.error());
@@ -76,11 +76,8 @@ rt::Task<> NamespaceController::count_rest(api::ResourceInfo resource, std::stri
       static_cast<int>(rest->items.size());
   std::size_t held = 0;
   for (const auto& item : rest->items) {
-    const api::Json part = item.part("metadata.finalizers");
-    const auto& finalizers = api::list(part, "");
-    for (const auto& finalizer : finalizers) {
-      if (finalizer.is_string()) ++remains.finalizers[std::string(finalizer.get_string())];
-    }
+    const auto finalizers = api::metadata_of(item).finalizers();
+    for (const auto finalizer : finalizers) ++remains.finalizers[std::string(finalizer)];
     if (!finalizers.empty()) ++held;
   }
   if (resource.gvr == api::resources::kPods && held > 0) remains.pods_blocked = true;
@@ -89,10 +86,9 @@ rt::Task<> NamespaceController::count_rest(api::ResourceInfo resource, std::stri
 rt::Task<Result<void>> NamespaceController::publish(api::Key key, Remains remains) {
   const auto ns = namespaces_.get(key);
   if (!ns) co_return ok();
-  api::Json updated = ns.json();
-  if (!nslifecycle::write_conditions(updated, remains, clock().now())) co_return ok();
-  auto done = co_await client().update(kNamespaces, api::Object(std::move(updated)), "status",
-                                       client::WriteOptions());
+  auto updated = nslifecycle::with_conditions(ns, remains, clock().now());
+  if (!updated) co_return ok();
+  auto done = co_await client().update(kNamespaces, std::move(updated), "status", client::WriteOptions());
   if (done.ok() || done.error().is(Reason::kNotFound)) co_return ok();
   co_return std::move(done).error();
 }
@@ -105,7 +101,7 @@ rt::Task<Result<void>> NamespaceController::finalize(api::Key key) {
     co_return std::move(live).error();
   }
   if (!live->deleting()) co_return ok();
-  api::Object emptied(nslifecycle::without_finalizer(live->json()));
+  api::Object emptied(nslifecycle::without_finalizer(*live));
   auto done = co_await client().update(kNamespaces, std::move(emptied), "finalize", client::WriteOptions());
   if (done.ok() || done.error().is(Reason::kNotFound)) co_return ok();
   co_return std::move(done).error();

@@ -10,8 +10,6 @@
 namespace mk::controller::nslifecycle {
 namespace {
 
-constexpr char kFinalizer[] = "kubernetes";
-
 Condition content_remaining(const Remains& remains) {
   if (remains.instances.empty()) {
     return Condition("NamespaceContentRemaining", "False", "ContentRemoved",
@@ -53,34 +51,29 @@ Condition content_failure(const Remains& remains) {
 
 }  // namespace
 
-bool write_conditions(api::Json& ns, const Remains& remains, rt::WallTime now) {
+api::Object with_conditions(corev1::Namespace ns, const Remains& remains, rt::WallTime now) {
   const Condition discovery("NamespaceDeletionDiscoveryFailure", "False", "ResourcesDiscovered",
                             "All resources successfully discovered");
   const Condition parsing("NamespaceDeletionGroupVersionParsingFailure", "False", "ParsedGroupVersions",
                           "All legacy kube types successfully parsed");
+  api::Draft<corev1::Namespace> draft(ns);
   bool changed = false;
   for (const auto& condition : {discovery, parsing, content_failure(remains), content_remaining(remains),
                                 finalizers_remaining(remains)}) {
-    changed = set_condition(ns, condition, now) || changed;
+    changed = set_condition(draft.status().conditions(), condition, now) || changed;
   }
-  return changed;
+  return changed ? draft.finish() : api::Object();
 }
 
-bool has_finalizer(const api::Json& ns) {
-  for (const auto& finalizer : api::list(ns, "spec.finalizers")) {
-    if (finalizer.is_string() && finalizer.get_string() == kFinalizer) return true;
-  }
-  return false;
+bool has_finalizer(corev1::Namespace ns) {
+  return ns.spec().finalizers().contains(corev1::FinalizerName::kKubernetes);
 }
 
-api::Json without_finalizer(const api::Json& ns) {
-  api::Json copy = ns;
-  api::JsonArray kept;
-  for (const auto& finalizer : api::list(ns, "spec.finalizers")) {
-    if (!finalizer.is_string() || finalizer.get_string() != kFinalizer) kept.push_back(finalizer);
-  }
-  api::set(copy, "spec.finalizers", std::move(kept));
-  return copy;
+api::Object without_finalizer(corev1::Namespace ns) {
+  api::Draft<corev1::Namespace> draft(ns);
+  api::erase_elements(draft.spec().finalizers(),
+                      [](auto name) { return name == corev1::FinalizerName::kKubernetes; });
+  return draft.finish();
 }
 
 }  // namespace mk::controller::nslifecycle

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "mk/api/object.h"
+#include "kit/objects.h"
 #include "mk/rt/clock.h"
 
 // What is known of the contents of a namespace that is being deleted, and how its conditions say it. Pure.
@@ -19,12 +19,12 @@ struct Remains {
   bool any() const { return !instances.empty() || !failures.empty(); }
 };
 
-// Writes the five NamespaceDeletion... conditions into status.conditions; foreign ones stay where they are.
-// Says whether anything changed.
-bool write_conditions(api::Json& ns, const Remains& remains, rt::WallTime now);
+// The namespace with the five NamespaceDeletion... conditions; foreign ones stay where they are. Empty if it
+// has them already.
+api::Object with_conditions(corev1::Namespace ns, const Remains& remains, rt::WallTime now);
 
 // The namespace without the finalizer "kubernetes" in spec.finalizers.
-api::Json without_finalizer(const api::Json& ns);
-bool has_finalizer(const api::Json& ns);
+api::Object without_finalizer(corev1::Namespace ns);
+bool has_finalizer(corev1::Namespace ns);
 
 }  // namespace mk::controller::nslifecycle

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kit/objects.h"
 #include "mk/api/nodes.h"
 
 namespace mk::controller {
@@ -28,7 +29,7 @@ NodeIpamController::NodeIpamController(Context& context_)
       pieces_(cut(context_.options)) {}
 
 bool NodeIpamController::lacks_range(const api::Object& node) const {
-  const auto has = api::pod_ranges(node.json());
+  const auto has = api::pod_ranges(node);
   return std::any_of(pieces_.begin(), pieces_.end(),
                      [&has](const CidrSet& each) { return of_family(has, each.family()) == nullptr; });
 }
@@ -40,14 +41,14 @@ void NodeIpamController::node_changed(const api::Object& before, const api::Obje
       for (const auto& range : offer.mapped())
         for (auto& pieces : pieces_) pieces.release(range);
   }
-  for (const auto& range : api::pod_ranges((after ? after : before).json()))
+  for (const auto& range : api::pod_ranges((after ? after : before)))
     for (auto& pieces : pieces_) after ? pieces.occupy(range) : pieces.release(range);
 }
 
 rt::Task<Result<void>> NodeIpamController::reconcile(api::Key key) {
   const auto node = nodes_.get(key);
   if (!node || node.deleting() || !lacks_range(node)) co_return ok();
-  auto ranges = api::pod_ranges(node.json());
+  auto ranges = api::pod_ranges(node);
   auto& offer = offered_[key.name];
   for (auto& pieces : pieces_) {
     if (of_family(ranges, pieces.family()) != nullptr) continue;
@@ -61,14 +62,12 @@ rt::Task<Result<void>> NodeIpamController::reconcile(api::Key key) {
     if (!earlier) offer.push_back(*range);
     ranges.push_back(*range);
   }
-  api::JsonArray all;
-  for (const auto& range : ranges) all.push_back(api::text(range.str()));
-  api::Json patch{api::JsonObject()};
-  api::set(patch, "metadata.uid", api::text(node.uid()));
-  api::set(patch, "spec.podCIDR", api::Json(all.front()));
-  api::set(patch, "spec.podCIDRs", std::move(all));
+  api::Draft<corev1::Node> patch;
+  patch.metadata().uid().set(node.uid());
+  patch.spec().pod_cidr().set(ranges.front().str());
+  for (const auto& range : ranges) patch.spec().pod_cidrs().append().set(range.str());
   auto done = co_await client().patch(api::resources::kNodes, key, "", client::PatchType::kMerge,
-                                      std::move(patch), client::WriteOptions());
+                                      patch.patch(), client::WriteOptions());
   if (done.ok() || done.error().is(Reason::kNotFound)) co_return ok();
   co_return std::move(done).error();
 }

@@ -41,7 +41,7 @@ double zone_rate(const NodeCounts& zone, const NodeEvictionOptions& options) {
 }  // namespace
 
 NodeSummary summarize_node(const api::Object& node) {
-  const auto& labels = api::object(node.json(), "metadata.labels");
+  const auto labels = corev1::Node(node).metadata().labels();
   const auto topology = [&](const std::string& name) {
     const std::string deprecated = "failure-domain.beta.kubernetes.io/" + name;
     return std::string(
@@ -50,13 +50,15 @@ NodeSummary summarize_node(const api::Object& node) {
   NodeSummary out;
   const std::string region = topology("region"), zone = topology("zone");
   if (!region.empty() || !zone.empty()) out.zone = region + ":" + zone;
-  const auto* condition = find_condition(node.json(), "Ready");
-  const auto status = condition != nullptr ? api::str(*condition, "status") : std::string_view();
-  if (status != "True")
-    out.readiness = status == "Unknown" ? NodeReadiness::kUnreachable : NodeReadiness::kNotReady;
+  const auto condition =
+      api::condition_of(corev1::Node(node).status().conditions(), corev1::NodeConditionType::kReady);
+  const auto status = condition.status();
+  if (status != corev1::ConditionStatus::kTrue)
+    out.readiness =
+        status == corev1::ConditionStatus::kUnknown ? NodeReadiness::kUnreachable : NodeReadiness::kNotReady;
   out.excluded = labels.contains("node.kubernetes.io/exclude-disruption");
   out.control_plane = labels.contains("node-role.kubernetes.io/control-plane");
-  out.evicting = node_health::eviction_of(node.json()) == node_health::Eviction::kAllowed;
+  out.evicting = node_health::eviction_of(node) == node_health::Eviction::kAllowed;
   return out;
 }
 

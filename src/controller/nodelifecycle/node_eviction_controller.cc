@@ -18,8 +18,9 @@ api::Key all_nodes_key() {
 }
 
 std::pair<std::string_view, std::string_view> eviction_order(const api::Object& node) {
-  const auto* ready = find_condition(node.json(), "Ready");
-  return {ready != nullptr ? api::str(*ready, "lastTransitionTime") : std::string_view(), node.name()};
+  const auto ready =
+      api::condition_of(corev1::Node(node).status().conditions(), corev1::NodeConditionType::kReady);
+  return {ready.last_transition_time(), node.name()};
 }
 
 }  // namespace
@@ -72,9 +73,8 @@ rt::Task<Result<void>> NodeEvictionController::reconcile_zone(std::string name, 
   // Nodes also return some seconds apart.
   if (std::exchange(zone.suspended, false))
     zone.resumes = clock().mono() + context().options.node_monitor_grace;
-  std::erase_if(unhealthy, [](const api::Object& node) {
-    return node_health::eviction_of(node.json()) == Eviction::kAllowed;
-  });
+  std::erase_if(unhealthy,
+                [](const api::Object& node) { return node_health::eviction_of(node) == Eviction::kAllowed; });
   if (unhealthy.empty()) co_return ok();
   const auto interval = std::chrono::duration_cast<rt::Duration>(
       std::chrono::duration<double>(std::min(1 / rate, kLongestIntervalSeconds)));
@@ -94,7 +94,7 @@ rt::Task<Result<void>> NodeEvictionController::reconcile_zone(std::string name, 
 
 rt::Task<Result<void>> NodeEvictionController::write_taints(api::Object node,
                                                             node_health::Eviction eviction) {
-  if (node_health::eviction_of(node.json()) == eviction) co_return ok();
+  if (node_health::eviction_of(node) == eviction) co_return ok();
   auto updated = node_health::with_corrected_taints(node, eviction, clock().now());
   if (!updated) co_return ok();
   auto done =

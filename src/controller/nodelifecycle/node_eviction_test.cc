@@ -153,7 +153,7 @@ TEST_CASE("a node with a long Lease may be silent for longer, but not for ever")
                    "{metadata: {name: a, namespace: kube-node-lease}, spec: {leaseDurationSeconds: 9999}}"));
   site.reporting.erase("a");
   const auto ready = [&] {
-    return std::string(site.world.server.find(kNodes, api::Key("", "a")).condition("Ready", "status"));
+    return testing::condition(site.world.server.find(kNodes, api::Key("", "a")), "Ready", "status");
   };
   site.pass(470);
   CHECK(ready() == "True");

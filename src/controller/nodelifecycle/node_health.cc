@@ -16,9 +16,10 @@ namespace {
 constexpr char kNeverUpdated[] = "NodeStatusNeverUpdated";
 constexpr char kUnknownReason[] = "NodeStatusUnknown";
 
-std::string_view status_of(const api::Json& node, std::string_view type) {
-  const auto* condition = find_condition(node, type);
-  return condition ? api::str(*condition, "status") : std::string_view();
+using corev1::TaintEffect;
+
+std::string_view status_of(corev1::Node node, std::string_view type) {
+  return condition_named(node.status().conditions(), type).status().text();
 }
 
 constexpr std::array<std::pair<const char*, const char*>, 3> kPressures = {{
@@ -30,8 +31,8 @@ constexpr std::array<std::pair<const char*, const char*>, 3> kPressures = {{
 // Does this controller own the taint? The same key with another effect is an administrator's.
 bool managed(const Taint& taint) {
   const std::string_view key = taint.key;
-  if (key == kNotReady || key == kUnreachable) return taint.effect != "PreferNoSchedule";
-  if (taint.effect != "NoSchedule") return false;
+  if (key == kNotReady || key == kUnreachable) return taint.effect != TaintEffect::kPreferNoSchedule;
+  if (taint.effect != TaintEffect::kNoSchedule) return false;
   if (key == kUnschedulable) return true;
   if (key == "node.kubernetes.io/network-unavailable") return true;
   return std::any_of(kPressures.begin(), kPressures.end(),
@@ -40,31 +41,31 @@ bool managed(const Taint& taint) {
 
 }  // namespace
 
-bool mark_silent(api::Json& node, rt::WallTime now) {
+api::Object marked_silent(corev1::Node node, rt::WallTime now) {
+  api::Draft<corev1::Node> draft(node);
   bool changed = false;
   for (const char* type : {"Ready", "MemoryPressure", "DiskPressure", "PIDPressure"}) {
     if (status_of(node, type) == "Unknown") continue;
-    if (find_condition(node, type)) {
-      changed |= set_condition(
-          node, Condition(type, "Unknown", kUnknownReason, "Kubelet stopped posting node status."), now);
-    } else {
-      changed |= set_condition(
-          node, Condition(type, "Unknown", kNeverUpdated, "Kubelet never posted node status."), now);
-    }
+    const Condition unknown =
+        condition_named(node.status().conditions(), type)
+            ? Condition(type, "Unknown", kUnknownReason, "Kubelet stopped posting node status.")
+            : Condition(type, "Unknown", kNeverUpdated, "Kubelet never posted node status.");
+    set_condition(draft.status().conditions(), unknown, now);
+    changed = true;
   }
-  return changed;
+  return changed ? draft.finish() : api::Object();
 }
 
-Eviction eviction_of(const api::Json& node) {
-  for (const auto& taint : api::list(node, "spec.taints")) {
-    const auto key = api::str(taint, "key");
-    if (api::str(taint, "effect") == "NoExecute" && (key == kUnreachable || key == kNotReady))
+Eviction eviction_of(corev1::Node node) {
+  for (const auto taint : node.spec().taints()) {
+    const auto key = taint.key();
+    if (taint.effect() == corev1::TaintEffect::kNoExecute && (key == kUnreachable || key == kNotReady))
       return Eviction::kAllowed;
   }
   return Eviction::kWithheld;
 }
 
-std::vector<Taint> wanted_taints(const api::Json& node, Eviction eviction) {
+std::vector<Taint> wanted_taints(corev1::Node node, Eviction eviction) {
   std::vector<Taint> wanted;
   const auto ready = status_of(node, "Ready");
   const char* health = ready == "False"                      ? kNotReady
@@ -73,83 +74,60 @@ std::vector<Taint> wanted_taints(const api::Json& node, Eviction eviction) {
   // A node that has never said anything is not ready yet, rather than out of reach.
   if (ready.empty()) health = kNotReady;
   if (health) {
-    wanted.push_back({health, "NoSchedule"});
-    if (eviction == Eviction::kAllowed) wanted.push_back({health, "NoExecute"});
+    wanted.push_back({health, TaintEffect::kNoSchedule});
+    if (eviction == Eviction::kAllowed) wanted.push_back({health, TaintEffect::kNoExecute});
   }
   for (const auto& [type, key] : kPressures) {
-    if (status_of(node, type) == "True") wanted.push_back({key, "NoSchedule"});
+    if (status_of(node, type) == "True") wanted.push_back({key, TaintEffect::kNoSchedule});
   }
   if (status_of(node, "NetworkUnavailable") == "True") {
-    wanted.push_back({"node.kubernetes.io/network-unavailable", "NoSchedule"});
+    wanted.push_back({"node.kubernetes.io/network-unavailable", TaintEffect::kNoSchedule});
   }
-  if (api::flag(node, "spec.unschedulable")) wanted.push_back({kUnschedulable, "NoSchedule"});
+  if (node.spec().unschedulable()) wanted.push_back({kUnschedulable, TaintEffect::kNoSchedule});
   return wanted;
 }
 
-std::optional<api::JsonArray> corrected_taints(const api::Json& node, Eviction eviction, rt::WallTime now) {
-  auto missing = wanted_taints(node, eviction);
-  api::JsonArray taints;
-  bool changed = false;
-  for (const auto& present : api::list(node, "spec.taints")) {
-    const Taint taint{std::string(api::str(present, "key")), std::string(api::str(present, "effect"))};
-    const auto found = std::find(missing.begin(), missing.end(), taint);
-    if (found != missing.end()) {
-      missing.erase(found);
-    } else if (managed(taint)) {
-      changed = true;
-      continue;
-    }
-    taints.push_back(present);
-  }
-  for (const auto& taint : missing) {
-    api::JsonObject made;
-    made["key"] = taint.key;
-    made["effect"] = taint.effect;
-    made["timeAdded"] = rt::format_time(now);
-    taints.push_back(std::move(made));
-    changed = true;
-  }
-  if (!changed) return std::nullopt;
-  return taints;
-}
-
 api::Object with_corrected_taints(const api::Object& node, Eviction eviction, rt::WallTime now) {
-  auto taints = corrected_taints(node.json(), eviction, now);
-  if (!taints) return api::Object();
-  return node.with([&taints](api::Json& json) {
-    if (taints->empty()) {
-      api::erase(json, "spec.taints");
-    } else {
-      api::set(json, "spec.taints", std::move(*taints));
-    }
+  auto missing = wanted_taints(node, eviction);
+  api::Draft<corev1::Node> draft(node);
+  const bool erased = api::erase_elements(draft.spec().taints(), [&missing](corev1::Taint present) {
+    const Taint taint{present.key(), present.effect()};
+    return std::erase(missing, taint) == 0 && managed(taint);
   });
+  for (const auto& taint : missing) {
+    const auto made = draft.spec().taints().append();
+    made.key().set(taint.key);
+    made.effect().set(taint.effect);
+    made.time_added().set(rt::format_time(now));
+  }
+  return erased || !missing.empty() ? draft.finish() : api::Object();
 }
 
-std::optional<api::Json> not_ready_status(const api::Json& pod, rt::WallTime now) {
-  const auto* ready = find_condition(pod, "Ready");
-  if (!ready || api::str(*ready, "status") != "True") return std::nullopt;
-  api::Json changed = pod;
-  const Condition condition("Ready", "False", std::string(api::str(*ready, "reason")),
-                            std::string(api::str(*ready, "message")));
-  set_condition(changed, condition, now);
-  return changed;
+api::Object not_ready_status(corev1::Pod pod, rt::WallTime now) {
+  const auto ready = api::condition_of(pod.status().conditions(), corev1::PodConditionType::kReady);
+  if (!holds(ready)) return {};
+  api::Draft<corev1::Pod> draft(pod);
+  set_condition(draft.status().conditions(),
+                Condition("Ready", "False", std::string(ready.reason()), std::string(ready.message())), now);
+  return draft.finish();
 }
 
 namespace {
 // How long one taint is tolerated: nullopt not at all, Duration::max() for ever. The first match decides.
-std::optional<rt::Duration> tolerated_for(const api::Json& pod, const api::Json& taint) {
-  for (const auto& toleration : api::list(pod, "spec.tolerations")) {
+std::optional<rt::Duration> tolerated_for(corev1::Pod pod, corev1::Taint taint) {
+  for (const auto toleration : pod.spec().tolerations()) {
     if (!api::tolerates(toleration, taint)) continue;
-    if (!api::find(toleration, "tolerationSeconds")) return rt::Duration::max();
-    return duration_at(toleration, "tolerationSeconds");
+    if (!toleration.toleration_seconds()) return rt::Duration::max();
+    return duration_of(toleration.toleration_seconds().value_or(0));
   }
   return std::nullopt;
 }
 
-rt::WallTime bound_at(const api::Json& pod) {
-  const auto created = time_at(pod, "metadata.creationTimestamp").value_or(rt::WallTime());
-  const auto* scheduled = find_condition(pod, "PodScheduled");
-  return scheduled ? time_at(*scheduled, "lastTransitionTime").value_or(created) : created;
+rt::WallTime bound_at(corev1::Pod pod) {
+  const auto created = time_of(pod.metadata().creation_timestamp()).value_or(rt::WallTime());
+  const auto scheduled =
+      api::condition_of(pod.status().conditions(), corev1::PodConditionType::kPodScheduled);
+  return scheduled ? time_of(scheduled.last_transition_time()).value_or(created) : created;
 }
 }  // namespace
 
@@ -161,19 +139,19 @@ std::optional<rt::Duration> parse_replace_after(std::string_view label) {
   return std::min<rt::Duration>(std::chrono::nanoseconds(*nanoseconds), kCentury);
 }
 
-std::optional<rt::Duration> time_left(const api::Json& pod, const api::JsonArray& taints, rt::WallTime seen,
+std::optional<rt::Duration> time_left(corev1::Pod pod, api::List<corev1::Taint> taints, rt::WallTime seen,
                                       rt::WallTime now, std::optional<rt::Duration> node_limit) {
   std::optional<rt::Duration> left;
-  for (const auto& taint : taints) {
-    if (api::str(taint, "effect") != "NoExecute") continue;
+  for (const auto taint : taints) {
+    if (taint.effect() != corev1::TaintEffect::kNoExecute) continue;
     auto span = tolerated_for(pod, taint);
-    const auto key = api::str(taint, "key");
+    const auto key = taint.key();
     if (node_limit && span != rt::Duration::max() && (key == kUnreachable || key == kNotReady))
       span = node_limit;
     if (!span) return rt::Duration(0);
     if (*span == rt::Duration::max()) continue;
     // A pod that arrives after the taint gets its whole time.
-    const auto since = std::max(time_at(taint, "timeAdded").value_or(seen), bound_at(pod));
+    const auto since = std::max(time_of(taint.time_added()).value_or(seen), bound_at(pod));
     const rt::Duration remaining = since + *span - now;
     left = left ? std::min(*left, remaining) : remaining;
   }

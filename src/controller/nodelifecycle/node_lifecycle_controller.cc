@@ -3,9 +3,12 @@
 #include <algorithm>
 
 #include "kit/objects.h"
+#include "mk/api/editors/coordinationv1.h"
 #include "nodelifecycle/node_health.h"
 
 namespace mk::controller {
+
+namespace coordinationv1 = api::coordinationv1;
 
 using api::resources::kNodes;
 using api::resources::kPods;
@@ -16,7 +19,7 @@ constexpr char kLeaseNamespace[] = "kube-node-lease";
 // itself, so it is bounded.
 rt::Duration extra_grace(const api::Object& lease) {
   constexpr std::int64_t kUsual = 40, kLongest = 480;
-  const std::int64_t seconds = lease ? api::num(lease.json(), "spec.leaseDurationSeconds") : 0;
+  const std::int64_t seconds = coordinationv1::Lease(lease).spec().lease_duration_seconds().value_or(0);
   return std::chrono::seconds(std::clamp(seconds, kUsual, kLongest) - kUsual);
 }
 }  // namespace
@@ -31,7 +34,11 @@ NodeLifecycleController::NodeLifecycleController(Context& context_)
                       Keys keys;
                       if (!after || after.ns() != kLeaseNamespace) return keys;
                       const api::Key key("", std::string(after.name()));
-                      if (nodes_.get(key).condition("Ready", "status") == "Unknown") keys.push_back(key);
+                      const auto node = nodes_.get(key);
+                      if (api::condition_of(corev1::Node(node).status().conditions(),
+                                            corev1::NodeConditionType::kReady)
+                              .status() == corev1::ConditionStatus::kUnknown)
+                        keys.push_back(key);
                       return keys;
                     })),
       pods_(context_.informers.indexed(kPods, kByNode, node_index)) {}
@@ -39,9 +46,10 @@ NodeLifecycleController::NodeLifecycleController(Context& context_)
 // A heartbeat counts from when it was first seen: what a node writes must change, not be recent.
 rt::MonoTime NodeLifecycleController::last_heard(const api::Object& node) {
   const auto lease = leases_.get(api::Key(kLeaseNamespace, std::string(node.name())));
-  const std::string renewed(lease ? api::str(lease.json(), "spec.renewTime") : std::string_view());
-  const auto* ready = find_condition(node.json(), "Ready");
-  const std::string condition(ready ? api::str(*ready, "lastHeartbeatTime") : std::string_view());
+  const std::string renewed(coordinationv1::Lease(lease).spec().renew_time());
+  const auto ready =
+      api::condition_of(corev1::Node(node).status().conditions(), corev1::NodeConditionType::kReady);
+  const std::string condition(ready.last_heartbeat_time());
   auto& heard = heard_[std::string(node.name())];
   if (heard.at == rt::MonoTime() || heard.renewed != renewed || heard.condition != condition) {
     heard.renewed = renewed;
@@ -73,10 +81,8 @@ rt::Task<Result<void>> NodeLifecycleController::reconcile(api::Key key) {
 }
 
 rt::Task<Result<void>> NodeLifecycleController::write_silence(api::Object node) {
-  api::Json updated = node.json();
-  if (node_health::mark_silent(updated, clock().now())) {
-    auto done =
-        co_await client().update(kNodes, api::Object(std::move(updated)), "status", client::WriteOptions());
+  if (auto updated = node_health::marked_silent(node, clock().now())) {
+    auto done = co_await client().update(kNodes, std::move(updated), "status", client::WriteOptions());
     if (!done.ok()) co_return std::move(done).error();
     event(node, "Normal", "NodeNotReady",
           "Node " + std::string(node.name()) + " status is now: NodeNotReady");
@@ -88,10 +94,9 @@ rt::Task<Result<void>> NodeLifecycleController::write_silence(api::Object node) 
 rt::Task<Result<void>> NodeLifecycleController::mark_pods(std::string node) {
   auto result = ok();  // one pod whose update is refused must not keep the others in their Services
   for (const auto& pod : pods_.by_index(kByNode, node)) {
-    auto updated = node_health::not_ready_status(pod.json(), clock().now());
+    auto updated = node_health::not_ready_status(pod, clock().now());
     if (!updated) continue;
-    auto done =
-        co_await client().update(kPods, api::Object(std::move(*updated)), "status", client::WriteOptions());
+    auto done = co_await client().update(kPods, std::move(updated), "status", client::WriteOptions());
     if (!done.ok() && !done.error().is(Reason::kNotFound)) result = std::move(done).error();
   }
   co_return result;
@@ -100,8 +105,7 @@ rt::Task<Result<void>> NodeLifecycleController::mark_pods(std::string node) {
 rt::Task<Result<void>> NodeLifecycleController::write_taints(api::Key key) {
   const auto node = nodes_.get(key);
   if (!node || node.deleting()) co_return ok();
-  auto updated =
-      node_health::with_corrected_taints(node, node_health::eviction_of(node.json()), clock().now());
+  auto updated = node_health::with_corrected_taints(node, node_health::eviction_of(node), clock().now());
   if (!updated) co_return ok();
   auto done = co_await client().update(kNodes, std::move(updated), "", client::WriteOptions());
   if (done.ok() || done.error().is(Reason::kNotFound)) co_return ok();

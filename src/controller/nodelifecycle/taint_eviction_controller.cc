@@ -19,8 +19,10 @@ TaintEvictionController::TaintEvictionController(Context& context_)
       })) {
   watch(kPods, [this](const api::Object& before, const api::Object& after) {
     // A taint that comes later brings all pods of its node.
-    const auto node = nodes_.get(api::Key("", std::string(after.text_at("spec.nodeName"))));
-    if (node.json_at("spec.taints").empty() || same_at(before, after, {"spec.nodeName", "spec.tolerations"}))
+    const auto node = nodes_.get(api::Key("", std::string(node_name_of(after))));
+    if (corev1::Node(node).spec().taints().empty() || unchanged<corev1::Pod>(before, after, [](auto pod) {
+          return std::pair(pod.spec().node_name(), pod.spec().tolerations().json());
+        }))
       return Keys();
     return self(before, after);
   });
@@ -28,7 +30,7 @@ TaintEvictionController::TaintEvictionController(Context& context_)
 
 Controller::Keys TaintEvictionController::pods_of_node(const api::Object& before, const api::Object& after) {
   Keys keys;
-  if (!after || (before.json_at("spec.taints") == after.json_at("spec.taints") &&
+  if (!after || (corev1::Node(before).spec().taints().json() == corev1::Node(after).spec().taints().json() &&
                  before.label(api::kReplacePodsAfter) == after.label(api::kReplacePodsAfter)))
     return keys;
   for (const auto& pod : pods_.by_index(kByNode, std::string(after.name()))) keys.push_back(pod.key());
@@ -41,7 +43,7 @@ rt::Task<Result<void>> TaintEvictionController::reconcile(api::Key key) {
     seen_.erase(key);
     co_return ok();
   }
-  const auto node = nodes_.get(api::Key("", std::string(pod.text_at("spec.nodeName"))));
+  const auto node = nodes_.get(api::Key("", std::string(node_name_of(pod))));
   if (!node) co_return ok();
   auto& seen = seen_[key];
   if (seen.uid != pod.uid()) seen = Seen{std::string(pod.uid()), clock().now()};
@@ -53,8 +55,8 @@ rt::Task<Result<void>> TaintEvictionController::reconcile(api::Key key) {
           std::string(api::kReplacePodsAfter) +
               " must be a duration such as 10m, or never; the node keeps its pods");
   }
-  const auto left = node_health::time_left(pod.json(), api::list(node.json(), "spec.taints"), seen.since,
-                                           clock().now(), limit);
+  const auto left =
+      node_health::time_left(pod, corev1::Node(node).spec().taints(), seen.since, clock().now(), limit);
   if (!left) {
     seen_.erase(key);
     co_return ok();

@@ -9,23 +9,21 @@ namespace {
 
 constexpr rt::Duration kDefaultPeriod = std::chrono::seconds(15);
 
-void read_rules(const api::Json& autoscaler, const std::string& path, Rules& rules, double& tolerance) {
-  const api::Json* given = api::find(autoscaler, path);
-  if (given == nullptr) return;
-  if (api::find(*given, "stabilizationWindowSeconds") != nullptr)
-    rules.window = std::chrono::seconds(api::num(*given, "stabilizationWindowSeconds"));
-  const auto select = api::str(*given, "selectPolicy", "Max");
-  rules.select = select == "Min"        ? Rules::Select::kMin
-                 : select == "Disabled" ? Rules::Select::kDisabled
-                                        : Rules::Select::kMax;
-  if (const auto& policies = api::list(*given, "policies"); !policies.empty()) {
+void read_rules(autoscalingv2::HPAScalingRules given, Rules& rules, double& tolerance) {
+  if (!given) return;
+  if (const auto seconds = given.stabilization_window_seconds())
+    rules.window = std::chrono::seconds(*seconds);
+  const auto select = given.select_policy().value_or(autoscalingv2::ScalingPolicySelect::kMax);
+  rules.select = select == autoscalingv2::ScalingPolicySelect::kMin        ? Rules::Select::kMin
+                 : select == autoscalingv2::ScalingPolicySelect::kDisabled ? Rules::Select::kDisabled
+                                                                           : Rules::Select::kMax;
+  if (const auto policies = given.policies(); !policies.empty()) {
     rules.policies.clear();
-    for (const api::Json& policy : policies)
-      rules.policies.push_back({api::str(policy, "type") == "Percent", api::num(policy, "value"),
-                                std::chrono::seconds(api::num(policy, "periodSeconds"))});
+    for (const auto policy : policies)
+      rules.policies.push_back({policy.type() == autoscalingv2::HPAScalingPolicyType::kPercent,
+                                policy.value(), std::chrono::seconds(policy.period_seconds())});
   }
-  if (const auto milli = milli_at(api::find(*given, "tolerance")))
-    tolerance = static_cast<double>(*milli) / 1000;
+  if (const auto milli = milli_of(given.tolerance())) tolerance = static_cast<double>(*milli) / 1000;
 }
 
 std::int64_t sum_since(const std::vector<History::Entry>& entries, rt::WallTime since) {
@@ -74,15 +72,15 @@ std::int64_t stabilize(std::int64_t current, std::int64_t proposed, const Behavi
 
 }  // namespace
 
-Behavior parse_behavior(const api::Json& autoscaler, const AutoscalerOptions& options) {
+Behavior parse_behavior(autoscalingv2::HorizontalPodAutoscaler autoscaler, const AutoscalerOptions& options) {
   Behavior out;
   out.tolerance = {options.tolerance, options.tolerance};
   out.up.policies = {{false, 4, kDefaultPeriod}, {true, 100, kDefaultPeriod}};
   out.down.policies = {{true, 100, kDefaultPeriod}};
   out.down.window = options.down_window;
-  out.specified = api::find(autoscaler, "spec.behavior") != nullptr;
-  read_rules(autoscaler, "spec.behavior.scaleUp", out.up, out.tolerance.up);
-  read_rules(autoscaler, "spec.behavior.scaleDown", out.down, out.tolerance.down);
+  out.specified = static_cast<bool>(autoscaler.spec().behavior());
+  read_rules(autoscaler.spec().behavior().scale_up(), out.up, out.tolerance.up);
+  read_rules(autoscaler.spec().behavior().scale_down(), out.down, out.tolerance.down);
   return out;
 }
 

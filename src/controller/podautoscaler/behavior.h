@@ -3,7 +3,6 @@
 #include <string>
 #include <vector>
 
-#include "mk/api/json.h"
 #include "mk/controller/manager.h"
 #include "mk/rt/clock.h"
 #include "podautoscaler/usage.h"
@@ -31,7 +30,8 @@ struct Behavior {
   bool specified = false;
 };
 // Of the autoscaler's spec; these where it says nothing.
-Behavior parse_behavior(const api::Json& autoscaler, const AutoscalerOptions& options = {});
+Behavior parse_behavior(autoscalingv2::HorizontalPodAutoscaler autoscaler,
+                        const AutoscalerOptions& options = {});
 
 // What an autoscaler remembers from one look to the next. It is lost with the process, which costs no more
 // than a window's stability.

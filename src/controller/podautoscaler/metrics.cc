@@ -11,35 +11,50 @@ namespace {
 
 constexpr std::int64_t kDefaultCpu = 80;
 
-Metric cpu_metric(std::int64_t utilization) {
-  return {"Resource", Target{"cpu", "", utilization, 0}, {}, {}};
+using MetricType = Metric::Type;
+
+// Reads what the type's own field of the spec has besides the target, which it returns.
+autoscalingv2::MetricTarget read_source(autoscalingv2::MetricSpec spec, Metric& metric, Target& target) {
+  if (metric.type == MetricType::kResource) {
+    target.resource = spec.resource().name().text();
+    return spec.resource().target();
+  }
+  if (metric.type == MetricType::kContainerResource) {
+    target.resource = spec.container_resource().name().text();
+    target.container = spec.container_resource().container();
+    return spec.container_resource().target();
+  }
+  if (metric.type == MetricType::kPods) {
+    metric.identifier = spec.pods().metric();
+    return spec.pods().target();
+  }
+  if (metric.type == MetricType::kObject) {
+    metric.identifier = spec.object().metric();
+    metric.object = spec.object().described_object();
+    return spec.object().target();
+  }
+  if (metric.type != MetricType::kExternal) return {};
+  metric.identifier = spec.external().metric();
+  return spec.external().target();
 }
 
-// The field that holds a metric of this type, in the spec and in the status.
-std::string source_field(const std::string& type) {
-  return type == "ContainerResource" ? "containerResource" : to_lower(type);
-}
-
-Metric read(const api::Json& metric) {
+Metric read(autoscalingv2::MetricSpec spec) {
   Metric out;
-  out.type = api::str(metric, "type");
-  const api::Json* source = api::member(metric, source_field(out.type));
-  if (source == nullptr) return out;
-  if (out.type == "Pods" || out.single_value()) out.source = *source;
+  out.type = spec.type();
   Target target;
-  target.resource = api::str(*source, "name");
-  target.container = api::str(*source, "container");
-  const auto average = milli_at(api::find(*source, "target.averageValue"));
+  const auto given = read_source(spec, out, target);
+  const auto average = milli_of(given.average_value());
   // An Object target may hold both amounts, because the API's version 1 always has a value.
-  const bool by_value =
-      out.type == "Object" ? api::str(*source, "target.type") == "Value" : out.type == "External" && !average;
+  const bool by_value = out.type == MetricType::kObject
+                            ? given.type() == autoscalingv2::MetricTargetType::kValue
+                            : out.type == MetricType::kExternal && !average;
   if (by_value) {
-    out.value = milli_at(api::find(*source, "target.value"));
+    out.value = milli_of(given.value());
     if (!out.value) return out;
   } else if (average) {
     target.average = *average;
-  } else if (!out.from_adapter() && api::find(*source, "target.averageUtilization") != nullptr) {
-    target.utilization = api::num(*source, "target.averageUtilization");
+  } else if (!out.from_adapter() && given.average_utilization()) {
+    target.utilization = given.average_utilization();
   } else {
     return out;
   }
@@ -47,37 +62,55 @@ Metric read(const api::Json& metric) {
   return out;
 }
 
+// Writes what names the metric, and returns the place of its value.
+api::Editor<autoscalingv2::MetricValueStatus> write_source(api::Editor<autoscalingv2::MetricStatus> status,
+                                                           const Metric& metric) {
+  if (metric.type == MetricType::kResource) {
+    status.resource().name().set_text(metric.target->resource);
+    return status.resource().current();
+  }
+  if (metric.type == MetricType::kContainerResource) {
+    status.container_resource().name().set_text(metric.target->resource);
+    status.container_resource().container().set(metric.target->container);
+    return status.container_resource().current();
+  }
+  if (metric.type == MetricType::kPods) {
+    status.pods().metric().set(metric.identifier);
+    return status.pods().current();
+  }
+  if (metric.type == MetricType::kObject) {
+    status.object().metric().set(metric.identifier);
+    status.object().described_object().set(metric.object);
+    return status.object().current();
+  }
+  status.external().metric().set(metric.identifier);
+  return status.external().current();
+}
+
 }  // namespace
 
 std::string Metric::name() const {
   if (from_adapter())
-    return fmt::format("{} metric {}", api::str(source, "describedObject.kind", source_field(type)),
-                       api::str(source, "metric.name"));
-  if (!target) return type + " metric";
+    return fmt::format("{} metric {}", object ? std::string(object.kind()) : to_lower(type.text()),
+                       identifier.name());
+  if (!target) return fmt::format("{} metric", type.text());
   return fmt::format("{} {}resource{}", target->resource, target->container.empty() ? "" : "container ",
                      target->utilization ? " utilization (percentage of request)" : "");
 }
 
-std::vector<Metric> metrics_of(const api::Json& autoscaler) {
+std::vector<Metric> metrics_of(autoscalingv2::HorizontalPodAutoscaler autoscaler) {
   std::vector<Metric> out;
-  for (const api::Json& metric : api::list(autoscaler, "spec.metrics")) out.push_back(read(metric));
-  if (out.empty())
-    out.push_back(cpu_metric(api::num(autoscaler, "spec.targetCPUUtilizationPercentage", kDefaultCpu)));
+  for (const auto metric : autoscaler.spec().metrics()) out.push_back(read(metric));
+  if (out.empty()) out.emplace_back().target = Target{"cpu", "", kDefaultCpu, 0};
   return out;
 }
 
-api::Json metric_status(const Metric& metric, const Proposal& measured) {
-  api::Json source = metric.source;
-  api::erase(source, "target");
-  if (!metric.from_adapter()) api::set(source, "name", api::text(metric.target->resource));
-  if (!metric.target->container.empty()) api::set(source, "container", api::text(metric.target->container));
-  api::set(source, metric.value ? "current.value" : "current.averageValue",
-           api::text(api::Quantity::milli(measured.average).str()));
-  if (measured.utilization) api::set(source, "current.averageUtilization", *measured.utilization);
-  api::JsonObject status;
-  status["type"] = metric.type;
-  status[source_field(metric.type)] = std::move(source);
-  return status;
+void write_metric_status(api::Editor<autoscalingv2::MetricStatus> status, const Metric& metric,
+                         const Proposal& measured) {
+  status.type().set(metric.type);
+  const auto current = write_source(status, metric);
+  (metric.value ? current.value() : current.average_value()).set(api::Quantity::milli(measured.average));
+  if (measured.utilization) current.average_utilization().set(*measured.utilization);
 }
 
 }  // namespace mk::controller::podautoscaler

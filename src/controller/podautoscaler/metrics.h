@@ -4,27 +4,31 @@
 #include <string>
 #include <vector>
 
-#include "mk/api/json.h"
 #include "podautoscaler/usage.h"
 
 // The metrics of an autoscaler's spec, and how its status shows them. Pure.
 namespace mk::controller::podautoscaler {
 
+// Its views are valid as long as the autoscaler's object.
 struct Metric {
-  std::string type;                   // "Resource", "ContainerResource", "Pods", "Object" or "External"
-  std::optional<Target> target;       // nullopt: the spec gives no target that fits the type
-  api::Json source;                   // of the last three types: the spec's `pods`, `object` or `external`
-  std::optional<std::int64_t> value;  // a target of type Value, which replaces target->average
+  using Type = autoscalingv2::MetricSourceType;
 
-  bool from_adapter() const { return !source.is_null(); }
-  bool single_value() const { return type == "Object" || type == "External"; }
+  api::Enum<Type> type = Type::kResource;
+  std::optional<Target> target;                // nullopt: the spec gives no target that fits the type
+  std::optional<std::int64_t> value;           // a target of type Value, which replaces target->average
+  autoscalingv2::MetricIdentifier identifier;  // of the types Pods, Object and External
+  autoscalingv2::CrossVersionObjectReference object;  // of the type Object
+
+  bool from_adapter() const { return type == Type::kPods || single_value(); }
+  bool single_value() const { return type == Type::kObject || type == Type::kExternal; }
   std::string name() const;  // in messages: "cpu resource utilization (percentage of request)"
 };
 
-// CPU at 80 per cent where the spec (or the older form's targetCPUUtilizationPercentage) says nothing.
-std::vector<Metric> metrics_of(const api::Json& autoscaler);
+// CPU at 80 per cent where the spec  says nothing.
+std::vector<Metric> metrics_of(autoscalingv2::HorizontalPodAutoscaler autoscaler);
 
-// An entry of status.currentMetrics.
-api::Json metric_status(const Metric& metric, const Proposal& measured);
+// Writes an entry of status.currentMetrics.
+void write_metric_status(api::Editor<autoscalingv2::MetricStatus> status, const Metric& metric,
+                         const Proposal& measured);
 
 }  // namespace mk::controller::podautoscaler

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "kit/objects.h"
+#include "mk/api/editors/autoscalingv1.h"
 #include "podautoscaler/adapters.h"
 
 namespace mk::controller {
@@ -21,10 +22,8 @@ constexpr char kScaledToZero[] = "the HPA controller scaled the workload to zero
 
 // Our own writes of the status need no look.
 std::vector<api::Key> changed_spec(const api::Object& before, const api::Object& after) {
-  if (before && after && before.uid() == after.uid()) {
-    const api::Json *old = api::find(before.json(), "spec"), *now = api::find(after.json(), "spec");
-    if (old != nullptr && now != nullptr && *old == *now) return {};
-  }
+  if (unchanged<api::AnyObject>(before, after, [](auto autoscaler) { return autoscaler.spec().as_value(); }))
+    return {};
   return {(after ? after : before).key()};
 }
 
@@ -40,8 +39,9 @@ PodAutoscalerController::PodAutoscalerController(Context& context_)
 
 void PodAutoscalerController::say(Look& look, const char* type, bool status, std::string reason,
                                   std::string message) {
-  set_condition(look.after, Condition(type, status ? "True" : "False", std::move(reason), std::move(message)),
-                clock().now());
+  look.after = with_condition(
+      look.after, Condition(type, status ? "True" : "False", std::move(reason), std::move(message)),
+      clock().now());
 }
 
 rt::Task<Result<void>> PodAutoscalerController::reconcile(api::Key key) {
@@ -59,9 +59,9 @@ rt::Task<Result<void>> PodAutoscalerController::reconcile(api::Key key) {
     state.next = now + context().options.autoscaler.every;
   }
   enqueue_after(key, state.next - clock().mono());
-  Look look{autoscaler, autoscaler.json(), {}, {}, 0, 0, ""};
+  Look look{autoscaler, autoscaler, {}, {}, 0, 0, ""};
   co_await decide(look, state);
-  if (look.after == autoscaler.json()) co_return ok();
+  if (api::same_content(look.after, autoscaler)) co_return ok();
   api::Object changed(std::move(look.after));
   const client::WriteOptions options;
   auto written = co_await client().update(kAutoscalers, std::move(changed), "status", options);
@@ -69,9 +69,10 @@ rt::Task<Result<void>> PodAutoscalerController::reconcile(api::Key key) {
   co_return std::move(written).error();
 }
 
-Result<api::ResourceInfo> PodAutoscalerController::target_of(const api::Json& autoscaler) const {
-  const auto gvk = api::parse_gvk(api::str(autoscaler, "spec.scaleTargetRef.apiVersion"),
-                                  api::str(autoscaler, "spec.scaleTargetRef.kind"));
+Result<api::ResourceInfo> PodAutoscalerController::target_of(
+    api::autoscalingv2::HorizontalPodAutoscaler autoscaler) const {
+  const auto gvk = api::parse_gvk(autoscaler.spec().scale_target_ref().api_version(),
+                                  autoscaler.spec().scale_target_ref().kind());
   const auto* info = defined_.find_any_version(gvk);
   if (info == nullptr)
     return Error(Reason::kNotFound,
@@ -86,8 +87,7 @@ rt::Task<bool> PodAutoscalerController::find_scale(Look& look) {
       target.ok() ? Result<api::Object>(api::Object()) : Result<api::Object>(target.error());
   if (target.ok()) {
     look.target = *target;
-    const api::Key key(std::string(look.before.ns()),
-                       std::string(api::str(look.after, "spec.scaleTargetRef.name")));
+    const api::Key key(std::string(look.before.ns()), std::string(look.spec().scale_target_ref().name()));
     scale = co_await client().get_subresource(look.target.gvr, key, "scale");
   }
   if (!scale.ok()) {
@@ -97,7 +97,7 @@ rt::Task<bool> PodAutoscalerController::find_scale(Look& look) {
     co_return false;
   }
   look.scale = std::move(*scale);
-  look.current = look.desired = api::num(look.scale.json(), "spec.replicas");
+  look.current = look.desired = api::autoscalingv1::Scale(look.scale).spec().replicas();
   say(look, "AbleToScale", true, "SucceededGetScale",
       "the HPA controller was able to get the target's current scale");
   co_return true;
@@ -105,20 +105,21 @@ rt::Task<bool> PodAutoscalerController::find_scale(Look& look) {
 
 rt::Task<> PodAutoscalerController::decide(Look& look, State& state) {
   if (look.before.generation() != 0)
-    api::set(look.after, "status.observedGeneration", look.before.generation());
+    look.change_status([&](auto status) { status.observed_generation().set(look.before.generation()); });
   if (!co_await find_scale(look)) co_return;
-  const Limits limits{api::num(look.after, "spec.minReplicas", 1),
-                      api::num(look.after, "spec.maxReplicas", 1)};
+  const Limits limits{look.spec().min_replicas().value_or(1), look.spec().max_replicas()};
   const Behavior behavior = parse_behavior(look.after, context().options.autoscaler);
   const auto now = clock().now();
   state.history.forget(behavior, now);
   // What runs when nothing is remembered was recommended by somebody: windows begin with it.
   if (state.history.recommendations.empty()) state.history.recommendations.push_back({now, look.current});
-  api::set(look.after, "status.currentReplicas", look.current);
+  look.change_status([&](auto status) { status.current_replicas().set(look.current); });
   if (look.current != 0) state.scaled_to_zero = false;
   if (state.scaled_to_zero) say(look, "ScaledToZero", true, "ScaledToZero", kScaledToZero);
   // A target that a person scaled to zero is paused. One that this autoscaler scaled to zero is not.
-  if (look.current == 0 && !api::condition_holds(look.after, "ScaledToZero")) {
+  if (look.current == 0 &&
+      !holds(api::condition_of(autoscalingv2::HorizontalPodAutoscaler(look.after).status().conditions(),
+                               autoscalingv2::HorizontalPodAutoscalerConditionType::kScaledToZero))) {
     say(look, "ScalingActive", false, "ScalingDisabled",
         "scaling is disabled since the replica count of the target is zero");
   } else if (look.current > limits.max) {
@@ -144,7 +145,7 @@ rt::Task<> PodAutoscalerController::decide(Look& look, State& state) {
     say(look, "ScalingLimited", verdict.limited, verdict.reason, verdict.message);
   }
   if (look.desired != look.current) co_await rescale(look, state);
-  api::set(look.after, "status.desiredReplicas", look.desired);
+  look.change_status([&](auto status) { status.desired_replicas().set(look.desired); });
 }
 
 rt::Task<Result<Proposal>> PodAutoscalerController::ask(const Look& look, Metric metric, std::string selector,
@@ -162,7 +163,8 @@ rt::Task<Result<Proposal>> PodAutoscalerController::ask(const Look& look, Metric
     if (metric.value)
       co_return propose_for_value(value, *metric.value, look.current, pods, behavior.tolerance);
     co_return propose_for_average(value, metric.target->average,
-                                  api::num(look.scale.json(), "status.replicas"), behavior.tolerance);
+                                  api::autoscalingv1::Scale(look.scale).status().replicas(),
+                                  behavior.tolerance);
   }
   client::ListOptions options;
   options.label_selector = std::move(selector);
@@ -183,7 +185,7 @@ std::optional<std::vector<api::Object>> PodAutoscalerController::select_pods(Loo
     say(look, "ScalingActive", false, reason, message);
     return std::nullopt;
   };
-  const auto text = api::str(look.scale.json(), "status.selector");
+  const auto text = api::autoscalingv1::Scale(look.scale).status().selector();
   auto selector = api::LabelSelector::parse(text);
   if (text.empty()) return refuse("InvalidSelector", "the HPA target's scale is missing a selector");
   if (!selector.ok())
@@ -208,35 +210,38 @@ std::optional<std::vector<api::Object>> PodAutoscalerController::select_pods(Loo
 rt::Task<bool> PodAutoscalerController::measure(Look& look, State& state, std::int64_t& proposed) {
   const auto pods = select_pods(look, state);
   if (!pods) co_return false;
-  const std::string text(api::str(look.scale.json(), "status.selector"));
-  const auto metrics = metrics_of(look.after);
+  const std::string text(api::autoscalingv1::Scale(look.scale).status().selector());
+  const auto metrics = metrics_of(look.before);
   std::optional<std::int64_t> most;
   std::optional<std::pair<std::string, std::string>> failure;
   std::string leading;
   int failures = 0;
-  api::JsonArray shown;  // kubectl pairs the entries with the spec's by position
+  api::Draft<autoscalingv2::HorizontalPodAutoscaler> draft(look.after);
+  const auto shown =
+      draft.status().current_metrics();  // kubectl pairs the entries with the spec's by position
+  shown.clear();
   for (const Metric& metric : metrics) {
     auto answer = co_await ask(look, metric, text, *pods);
     if (!answer.ok()) {
-      const std::string reason = "FailedGet" + metric.type + "Metric";
+      const std::string reason = fmt::format("FailedGet{}Metric", metric.type.text());
       event(look.before, "Warning", reason, answer.error().message());
       if (failures++ == 0) failure = {reason, answer.error().message()};
-      shown.push_back(api::JsonObject{{"type", ""}});
+      shown.append().type().set_text("");
       continue;
     }
-    shown.push_back(metric_status(metric, *answer));
+    write_metric_status(shown.append(), metric, *answer);
     if (most && *most >= answer->replicas) continue;
     most = answer->replicas;
     leading = metric.name();
   }
-  api::set(look.after, "status.currentMetrics", std::move(shown));
+  look.after = draft.finish();
   if (failure && (!most || *most < look.current)) {
     event(look.before, "Warning", "FailedComputeMetricsReplicas",
           fmt::format("invalid metrics ({} invalid out of {}), first error is: {}", failures, metrics.size(),
                       failure->second));
     say(look, "ScalingActive", false, failure->first,
         "the HPA was unable to compute the replica count: " + failure->second);
-    api::set(look.after, "status.desiredReplicas", look.current);
+    look.change_status([&](auto status) { status.desired_replicas().set(look.current); });
     co_return false;
   }
   proposed = *most;
@@ -250,14 +255,15 @@ rt::Task<bool> PodAutoscalerController::measure(Look& look, State& state, std::i
 rt::Task<Result<void>> PodAutoscalerController::write_scale(const Look& look) {
   api::Object scale = look.scale;
   for (int attempt = 1;; ++attempt) {
-    auto changed = scale.with([&look](api::Json& json) { api::set(json, "spec.replicas", look.desired); });
+    auto changed = api::edited(api::autoscalingv1::Scale(scale),
+                               [&look](auto& draft) { draft.spec().replicas().set(look.desired); });
     auto written =
         co_await client().update(look.target.gvr, std::move(changed), "scale", client::WriteOptions());
     if (written.ok()) co_return ok();
     if (!written.error().is(Reason::kConflict) || attempt == kScaleAttempts) co_return written.error();
     MK_CO_ASSIGN(scale, co_await client().get_subresource(look.target.gvr, scale.key(), "scale"));
     // The decision does not hold for another count, such as the zero that KEDA has just set.
-    if (api::num(scale.json(), "spec.replicas") != look.current) co_return written.error();
+    if (api::autoscalingv1::Scale(scale).spec().replicas() != look.current) co_return written.error();
   }
 }
 
@@ -285,7 +291,7 @@ rt::Task<> PodAutoscalerController::rescale(Look& look, State& state) {
         "the HPA controller did not scale the workload to zero");
   }
   state.history.note_change(look.current, look.desired, now);
-  api::set(look.after, "status.lastScaleTime", api::text(rt::format_time(now)));
+  look.change_status([&](auto status) { status.last_scale_time().set(rt::format_time(now)); });
 }
 
 }  // namespace mk::controller

@@ -28,11 +28,20 @@ class PodAutoscalerController : public Controller {
   // One look at one autoscaler: what is read, and the object with its status on the way.
   struct Look {
     api::Object before;
-    api::Json after;
+    api::Object after;
     api::ResourceInfo target;
     api::Object scale;
     std::int64_t current = 0, desired = 0;
     std::string why;  // of a change
+
+    api::autoscalingv2::HorizontalPodAutoscalerSpec spec() const {
+      return api::autoscalingv2::HorizontalPodAutoscaler(before).spec();
+    }
+    template <class Change>
+    void change_status(Change change) {
+      after = api::edited(api::autoscalingv2::HorizontalPodAutoscaler(after),
+                          [&](auto& draft) { change(draft.status()); });
+    }
   };
 
   rt::Task<Result<void>> reconcile(api::Key key) override;
@@ -44,7 +53,7 @@ class PodAutoscalerController : public Controller {
                                                 std::string selector, std::vector<api::Object> pods);
   rt::Task<> rescale(Look& look, State& state);
   rt::Task<Result<void>> write_scale(const Look& look);
-  Result<api::ResourceInfo> target_of(const api::Json& autoscaler) const;
+  Result<api::ResourceInfo> target_of(api::autoscalingv2::HorizontalPodAutoscaler autoscaler) const;
   void say(Look& look, const char* type, bool status, std::string reason, std::string message);
 
   client::Informer& autoscalers_;

@@ -56,7 +56,7 @@ std::int64_t replicas(const Target& target, std::int64_t current, const std::vec
 }
 
 Behavior behavior_of(const char* spec) {
-  return parse_behavior(*api::parse_yaml(std::string("{spec: {behavior: ") + spec + "}}"));
+  return parse_behavior(Viewed(*api::parse_yaml(std::string("{spec: {behavior: ") + spec + "}}")));
 }
 
 }  // namespace
@@ -197,12 +197,14 @@ TEST_CASE("a window upwards waits until all of it asked for more; tolerance is r
   CHECK(follow(2, 4, {1, 10}, slow, history, kNow + 61s).replicas == 4);
 }
 
-TEST_CASE("the metrics of a spec, and the older form's") {
-  const auto read = [](const char* spec) {
-    return metrics_of(*api::parse_yaml(std::string("{spec: ") + spec + "}"));
+TEST_CASE("the metrics of a spec, and their status") {
+  api::Object autoscaler;
+  const auto read = [&autoscaler](const char* spec) {
+    autoscaler = api::Object(*api::parse_yaml(std::string("{spec: ") + spec + "}"));
+    return metrics_of(autoscaler);
   };
   CHECK(*read("{}")[0].target->utilization == 80);
-  CHECK(*read("{targetCPUUtilizationPercentage: 30}")[0].target->utilization == 30);
+
   const auto two = read(R"({metrics: [
     {type: Resource, resource: {name: memory, target: {type: AverageValue, averageValue: 100Mi}}},
     {type: ContainerResource, containerResource: {name: cpu, container: a, target: {type: Utilization, averageUtilization: 60}}},
@@ -211,7 +213,9 @@ TEST_CASE("the metrics of a spec, and the older form's") {
   CHECK(two[0].target->average == std::int64_t(100 << 20) * 1000);
   CHECK(two[1].target->container == "a");
   CHECK(two[2].target->average == 1000);
-  const auto shown = metric_status(two[1], {3, 55, 110, kNow});
+  api::Draft<autoscalingv2::MetricStatus> status;
+  write_metric_status(status, two[1], {3, 55, 110, kNow});
+  const auto shown = status.patch();
   CHECK(api::num(shown, "containerResource.current.averageUtilization") == 55);
   CHECK(api::str(shown, "containerResource.current.averageValue") == "110m");
 }

@@ -14,9 +14,25 @@ namespace mk::controller::podautoscaler {
 
 namespace {
 
-std::optional<std::int64_t> milli_of(const api::JsonObject& amounts, std::string_view resource) {
-  return milli_at(amounts.if_contains(resource));
-}
+// The resource metrics API is not part of the schema, so its views are written here.
+class ContainerMetrics : public api::View {
+ public:
+  using View::View;
+  std::string_view name() const { return find_member("name").string(); }
+  api::Map<std::optional<api::Quantity>> usage() const {
+    return api::Map<std::optional<api::Quantity>>(find_member("usage"));
+  }
+};
+
+class PodMetrics : public api::View {
+ public:
+  using View::View;
+  api::List<ContainerMetrics> containers() const {
+    return api::List<ContainerMetrics>(find_member("containers"));
+  }
+  std::string_view timestamp() const { return find_member("timestamp").string(); }
+  std::string_view window() const { return find_member("window").string(); }
+};
 
 // Rounded up, and within the range of a replica count.
 std::int64_t replica_count(double wanted) {
@@ -27,31 +43,30 @@ double ratio_of(std::int64_t value, std::int64_t target) {
   return target <= 0 ? 1 : static_cast<double>(value) / static_cast<double>(target);
 }
 
-std::optional<Sample> sample_of(const api::Json& metrics, const Target& target) {
+std::optional<Sample> sample_of(PodMetrics metrics, const Target& target) {
   Sample out;
   bool found = false;
-  for (const api::Json& container : api::list(metrics, "containers")) {
-    if (!target.container.empty() && api::str(container, "name") != target.container) continue;
-    const auto amount = milli_of(api::object(container, "usage"), target.resource);
+  for (const auto container : metrics.containers()) {
+    if (!target.container.empty() && container.name() != target.container) continue;
+    const auto amount = milli_of(container.usage()[target.resource]);
     if (!amount) return std::nullopt;
     out.value = saturated_sum(out.value, *amount);
     found = true;
   }
   if (!found) return std::nullopt;
-  out.at = time_at(metrics, "timestamp").value_or(rt::WallTime());
-  if (const auto window = cel::parse_duration(api::str(metrics, "window")))
-    out.window = rt::Duration(window->nanos);
+  out.at = time_of(metrics.timestamp()).value_or(rt::WallTime());
+  if (const auto window = cel::parse_duration(metrics.window())) out.window = rt::Duration(window->nanos);
   return out;
 }
 
 // A pod that has just begun to run tells little by its CPU: it may still be initializing.
-bool cpu_not_yet_telling(const api::Json& pod, const Sample& sample, rt::WallTime now,
+bool cpu_not_yet_telling(corev1::Pod pod, const Sample& sample, rt::WallTime now,
                          const AutoscalerOptions& options) {
-  const auto started = time_at(pod, "status.startTime");
-  const api::Json* ready = find_condition(pod, "Ready");
-  if (ready == nullptr || !started) return true;
-  const auto since = time_at(*ready, "lastTransitionTime").value_or(*started);
-  const bool is_ready = api::str(*ready, "status") == "True";
+  const auto started = time_of(pod.status().start_time());
+  const auto ready = api::condition_of(pod.status().conditions(), corev1::PodConditionType::kReady);
+  if (!ready || !started) return true;
+  const auto since = time_of(ready.last_transition_time()).value_or(*started);
+  const bool is_ready = ready.status() == corev1::ConditionStatus::kTrue;
   if (*started + options.cpu_initialization > now) return !is_ready || sample.at < since + sample.window;
   // Never ready since it was started.
   return !is_ready && *started + options.readiness_delay > since;
@@ -66,15 +81,15 @@ Groups group(const Target& target, const std::vector<api::Object>& pods, const S
   Groups out;
   for (const auto& pod : pods) {
     const std::string name(pod.name());
-    const auto phase = pod.text_at("status.phase");
+    const auto phase = corev1::Pod(pod).status().phase();
     const auto sample = samples.find(name);
-    if (pod.deleting() || phase == "Failed")
+    if (pod.deleting() || phase == corev1::PodPhase::kFailed)
       out.ignored.insert(name);
-    else if (phase == "Pending")
+    else if (phase == corev1::PodPhase::kPending)
       out.unready.insert(name);
     else if (sample == samples.end())
       out.missing.insert(name);
-    else if (target.resource == "cpu" && cpu_not_yet_telling(pod.json(), sample->second, now, options))
+    else if (target.resource == "cpu" && cpu_not_yet_telling(pod, sample->second, now, options))
       out.unready.insert(name);
     else
       out.ready.insert(name);
@@ -83,23 +98,23 @@ Groups group(const Target& target, const std::vector<api::Object>& pods, const S
 }
 
 // What a pod asked for. nullopt: some container does not say, whose name is in `who`.
-std::optional<std::int64_t> request_of(const api::Json& pod, const Target& target, std::string& who) {
-  if (const auto whole = milli_of(api::object(pod, "spec.resources.requests"), target.resource);
+std::optional<std::int64_t> request_of(corev1::Pod pod, const Target& target, std::string& who) {
+  if (const auto whole = milli_of(pod.spec().resources().requests()[target.resource]);
       whole && target.container.empty())
     return whole;
   std::int64_t sum = 0;
-  const auto add = [&](const api::Json& container) {
-    const auto name = api::str(container, "name");
+  const auto add = [&](corev1::Container container) {
+    const auto name = container.name();
     if (!target.container.empty() && name != target.container) return true;
-    const auto request = milli_of(api::object(container, "resources.requests"), target.resource);
+    const auto request = milli_of(container.resources().requests()[target.resource]);
     if (!request) who = name;
     sum = saturated_sum(sum, request.value_or(0));
     return request.has_value();
   };
-  for (const api::Json& container : api::list(pod, "spec.containers"))
+  for (const auto container : pod.spec().containers())
     if (!add(container)) return std::nullopt;
-  for (const api::Json& container : api::list(pod, "spec.initContainers"))
-    if (api::str(container, "restartPolicy") == "Always" && !add(container)) return std::nullopt;
+  for (const auto container : pod.spec().init_containers())
+    if (api::is_sidecar(container) && !add(container)) return std::nullopt;
   return sum;
 }
 
@@ -111,7 +126,7 @@ class Gauge {
     if (!target.utilization) return out;
     for (const auto& pod : pods) {
       std::string who;
-      const auto request = request_of(pod.json(), target, who);
+      const auto request = request_of(pod, target, who);
       if (!request)
         return Error(
             Reason::kInvalid,
@@ -181,11 +196,8 @@ std::int64_t cautious(const Gauge& gauge, const Groups& groups, Samples samples,
 
 }  // namespace
 
-std::optional<std::int64_t> milli_at(const api::Json* value) {
-  if (value == nullptr) return std::nullopt;
-  const auto text = value->is_string() ? std::string(value->get_string()) : api::to_json(*value);
-  const auto quantity = api::Quantity::parse(text);
-  return quantity.ok() ? std::optional(quantity->milli_value()) : std::nullopt;
+std::optional<std::int64_t> milli_of(const std::optional<api::Quantity>& amount) {
+  return amount ? std::optional(amount->milli_value()) : std::nullopt;
 }
 
 std::int64_t saturated_sum(std::int64_t a, std::int64_t b) {
@@ -197,7 +209,8 @@ std::int64_t saturated_sum(std::int64_t a, std::int64_t b) {
 Samples samples_of(const std::vector<api::Object>& pod_metrics, const Target& target) {
   Samples out;
   for (const auto& metrics : pod_metrics)
-    if (const auto sample = sample_of(metrics.json(), target)) out[std::string(metrics.name())] = *sample;
+    if (const auto sample = sample_of(api::view_of<PodMetrics>(metrics), target))
+      out[std::string(metrics.name())] = *sample;
   return out;
 }
 
@@ -240,9 +253,8 @@ Result<Proposal> propose_for_value(std::int64_t value, std::int64_t target, std:
   if (current == 0 || within(tolerance, ratio)) return out;
   if (pods.empty())
     return Error(Reason::kInvalid, "no pods returned by selector while calculating replica count");
-  const auto ready = std::count_if(pods.begin(), pods.end(), [](const api::Object& pod) {
-    return pod.text_at("status.phase") == "Running" && pod_ready(pod);
-  });
+  const auto ready = std::count_if(pods.begin(), pods.end(),
+                                   [](const api::Object& pod) { return pod_running(pod) && pod_ready(pod); });
   out.replicas = replica_count(ratio * static_cast<double>(ready));
   return out;
 }

@@ -5,7 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "mk/api/object.h"
+#include "kit/objects.h"
+#include "mk/api/editors/autoscalingv2.h"
 #include "mk/base/result.h"
 #include "mk/controller/manager.h"
 #include "mk/rt/clock.h"
@@ -13,6 +14,8 @@
 // How many replicas a metric asks for (Kubernetes' documentation, "Horizontal Pod Autoscaling:
 // algorithm details"). All pure. Amounts are in thousandths of the resource's unit.
 namespace mk::controller::podautoscaler {
+
+namespace autoscalingv2 = api::autoscalingv2;
 
 // A metric that each pod has: of type Resource, ContainerResource, or Pods, which names no resource.
 struct Target {
@@ -34,8 +37,7 @@ struct Sample {
 };
 using Samples = std::map<std::string, Sample>;  // by pod name
 
-// A quantity in thousandths; nullopt where `value` is none.
-std::optional<std::int64_t> milli_at(const api::Json* value);
+std::optional<std::int64_t> milli_of(const std::optional<api::Quantity>& amount);
 std::int64_t saturated_sum(std::int64_t a, std::int64_t b);
 
 // The samples of PodMetrics; pods that lack the resource or the container are left out.

@@ -23,11 +23,7 @@ std::vector<std::string> end_index(const api::Object& pod) {
 
 // Its administrator says that nothing runs there any more.
 bool out_of_service(const api::Object& node) {
-  if (node.condition("Ready", "status") == "True") return false;
-  const auto taints = api::list(node.json(), "spec.taints");
-  return std::any_of(taints.begin(), taints.end(), [](const api::Json& taint) {
-    return api::str(taint, "key") == "node.kubernetes.io/out-of-service";
-  });
+  return !node_ready(node) && has_out_of_service_taint(node);
 }
 }  // namespace
 
@@ -47,7 +43,7 @@ std::vector<api::Object> excess_finished(std::vector<api::Object> pods, std::siz
   if (pods.size() <= keep) return {};
   std::sort(pods.begin(), pods.end(), [](const api::Object& a, const api::Object& b) {
     const auto order = [](const api::Object& pod) {
-      return std::tuple(pod.text_at("status.reason") != "Evicted", created_at(pod), pod.name());
+      return std::tuple(corev1::Pod(pod).status().reason() != "Evicted", created_at(pod), pod.name());
     };
     return order(a) < order(b);
   });
@@ -63,7 +59,7 @@ rt::Task<Result<void>> PodGcController::reconcile(api::Key) {
       log().warn("cannot delete a pod", "pod", pod.key().str(), "error", done.error().message());
   };
   for (const api::Object& pod : pods_.by_index(kByEnd, kDeletingPods)) {
-    const std::string node(pod.text_at("spec.nodeName"));
+    const std::string node(node_name_of(pod));
     if (node.empty() || out_of_service(nodes_.get(api::Key("", node))))
       report(pod, co_await fail_and_remove(pod, std::nullopt));
   }
@@ -91,14 +87,13 @@ rt::Task<Result<void>> PodGcController::reconcile(api::Key) {
 // Nobody can tell any more how the pod ended; its owner must see that it did.
 rt::Task<Result<void>> PodGcController::fail_and_remove(api::Object pod, std::optional<Condition> why) {
   if (!pod_finished(pod)) {
-    api::Json marked = pod.json();
-    if (why) set_condition(marked, *why, clock().now());
-    api::Json patch = api::JsonObject();
-    api::set(patch, "metadata.uid", api::text(pod.uid()));
-    api::set(patch, "status.phase", "Failed");
-    api::set(patch, "status.conditions", api::list(marked, "status.conditions"));
+    api::Draft<corev1::Pod> patch;
+    patch.metadata().uid().set(pod.uid());
+    patch.status().phase().set(corev1::PodPhase::kFailed);
+    patch.status().conditions().set(corev1::Pod(pod).status().conditions());
+    if (why) set_condition(patch.status().conditions(), *why, clock().now());
     auto done = co_await client().patch(kPods, pod.key(), "status", client::PatchType::kStrategicMerge,
-                                        std::move(patch), client::WriteOptions());
+                                        patch.patch(), client::WriteOptions());
     if (!done.ok() && !done.error().is(Reason::kNotFound)) co_return std::move(done).error();
   }
   co_return co_await remove(std::move(pod));

@@ -15,25 +15,12 @@ Plan plan(std::int64_t replicas, std::size_t active_pods) {
   return made;
 }
 
-namespace {
-
-void write_failure_condition(api::Json& set, const Problem& problem, rt::WallTime now) {
-  if (problem.reason.empty()) {
-    remove_condition(set, "ReplicaFailure");
-  } else if (!find_condition(set, "ReplicaFailure")) {
-    // Said once: the text names a pod of that attempt, and following each would be a write for every attempt,
-    // each of which would wake us for the next.
-    set_condition(set, Condition("ReplicaFailure", "True", problem.reason, problem.message), now);
-  }
-}
-
-}  // namespace
-
-api::Json status_of(const api::Json& set, const std::vector<api::Object>& active, std::size_t terminating,
-                    const Problem& problem, rt::WallTime now) {
+api::Object with_status(const api::Object& object, const std::vector<api::Object>& active,
+                        std::size_t terminating, const Problem& problem, rt::WallTime now) {
+  const auto set = api::view_of<appsv1::ReplicaSet>(object);  // a ReplicationController has these fields too
   const auto template_labels =
-      api::LabelSelector::from_map(api::object(set, "spec.template.metadata.labels"));
-  const auto min_ready = api::num(set, "spec.minReadySeconds");
+      api::LabelSelector::from_map(api::to_json_object(set.spec().template_().metadata().labels()));
+  const auto min_ready = set.spec().min_ready_seconds();
   std::int64_t labeled = 0, ready = 0, available = 0;
   for (const auto& pod : active) {
     if (template_labels.matches(pod)) ++labeled;
@@ -41,27 +28,25 @@ api::Json status_of(const api::Json& set, const std::vector<api::Object>& active
     ++ready;
     if (pod_available(pod, min_ready, now)) ++available;
   }
-  api::Json changed;
-  api::set(changed, "status", api::object(set, "status"));
-  write_failure_condition(changed, problem, now);
-  api::Json status = api::object(changed, "status");
-  // Counts other than replicas have omitempty in Kubernetes: zero is absent.
-  const auto put = [&status](const char* field, std::int64_t count) {
-    if (count != 0) {
-      api::set(status, field, count);
-    } else {
-      api::erase(status, field);
-    }
-  };
-  api::set(status, "replicas", static_cast<std::int64_t>(active.size()));
-  put("fullyLabeledReplicas", labeled);
-  put("readyReplicas", ready);
-  put("availableReplicas", available);
-  if (api::str(set, "kind") != "ReplicationController") {
-    api::set(status, "terminatingReplicas", static_cast<std::int64_t>(terminating));
+  api::Draft<appsv1::ReplicaSet> changed(set);
+  const auto status = changed.status();
+  if (problem.reason.empty()) {
+    remove_condition(status.conditions(), "ReplicaFailure");
+  } else if (!api::condition_of(set.status().conditions(),
+                                appsv1::ReplicaSetConditionType::kReplicaFailure)) {
+    // Said once: the text names a pod of that attempt, and following each would be a write for every attempt,
+    // each of which would wake us for the next.
+    set_condition(status.conditions(), Condition("ReplicaFailure", "True", problem.reason, problem.message),
+                  now);
   }
-  api::set(status, "observedGeneration", api::num(set, "metadata.generation"));
-  return status;
+  status.replicas().set(std::ssize(active));
+  api::set_unless_zero(status.fully_labeled_replicas(), labeled);
+  api::set_unless_zero(status.ready_replicas(), ready);
+  api::set_unless_zero(status.available_replicas(), available);
+  if (set.kind() != corev1::ReplicationController::kKind)
+    status.terminating_replicas().set(static_cast<std::int64_t>(terminating));
+  status.observed_generation().set(set.metadata().generation());
+  return changed.finish();
 }
 
 }  // namespace mk::controller::replicaset

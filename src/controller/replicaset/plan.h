@@ -16,9 +16,9 @@ struct Plan {
 };
 Plan plan(std::int64_t replicas, std::size_t active_pods);
 
-// The status that follows from the pods of a set; what is present in `set` and not ours stays.
+// The set with the status that follows from its pods.
 // `problem`: why pods could not be created or deleted, if so.
-api::Json status_of(const api::Json& set, const std::vector<api::Object>& active, std::size_t terminating,
-                    const Problem& problem, rt::WallTime now);
+api::Object with_status(const api::Object& set, const std::vector<api::Object>& active,
+                        std::size_t terminating, const Problem& problem, rt::WallTime now);
 
 }  // namespace mk::controller::replicaset

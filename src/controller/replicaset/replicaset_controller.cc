@@ -49,9 +49,9 @@ rt::Task<Result<void>> ReplicaSetController::reconcile(api::Key key) {
   Problem problem;
   if (decide && !set.deleting()) problem = co_await manage(set, active);
 
-  MK_CO_TRY(co_await write_status(
-      set, replicaset::status_of(set.json(), active, terminating, problem, clock().now())));
-  if (const auto wait = next_available(active, api::num(set.json(), "spec.minReadySeconds"), clock().now()))
+  MK_CO_TRY(co_await write_status(variant().resource, set,
+                                  replicaset::with_status(set, active, terminating, problem, clock().now())));
+  if (const auto wait = next_available(active, as_workload(set).spec().min_ready_seconds(), clock().now()))
     enqueue_after(key, *wait);
   // Creation refused (quota, admission): try again with growing delay.
   if (!problem.reason.empty()) co_return Error(Reason::kUnknown, problem.message);
@@ -59,12 +59,11 @@ rt::Task<Result<void>> ReplicaSetController::reconcile(api::Key key) {
 }
 
 rt::Task<Problem> ReplicaSetController::manage(api::Object set, std::vector<api::Object> active) {
-  const Plan todo = replicaset::plan(api::num(set.json(), "spec.replicas", 1), active.size());
+  const Plan todo = replicaset::plan(size_of(set), active.size());
   if (todo.create > 0) {
-    const auto* pod_template = api::find(set.json(), "spec.template");
-    const api::Json pod =
-        pod_from_template(pod_template ? *pod_template : api::Json(api::JsonObject()), set, variant().kind);
-    std::function<api::Json(int)> make = [pod](int) { return pod; };
+    api::Draft<corev1::Pod> draft;
+    fill_from_template(draft, as_workload(set).spec().template_(), set, variant().kind);
+    std::function<api::Object(int)> make = [pod = draft.finish()](int) { return pod; };
     co_return co_await create_pods(set, todo.create, std::move(make));
   }
   if (todo.remove == 0) co_return Problem();
@@ -78,13 +77,13 @@ rt::Task<Problem> ReplicaSetController::manage(api::Object set, std::vector<api:
 // Active pods, by node, of every set that has the same controller (the ReplicaSets of one Deployment).
 std::unordered_map<std::string, int> ReplicaSetController::related_pods_per_node(const api::Object& set) {
   std::vector<api::Object> related{set};
-  if (const auto* owner = api::controller_of(set)) {
-    related = owners().by_index(kByController, std::string(api::str(*owner, "uid")));
+  if (const auto owner = controller_ref(set)) {
+    related = owners().by_index(kByController, std::string(owner.uid()));
   }
   std::unordered_map<std::string, int> counts;
   for (const auto& one : related) {
     for (const auto& pod : pods().by_index(kByController, std::string(one.uid()))) {
-      if (pod_active(pod)) ++counts[std::string(pod.text_at("spec.nodeName"))];
+      if (pod_active(pod)) ++counts[std::string(node_name_of(pod))];
     }
   }
   return counts;

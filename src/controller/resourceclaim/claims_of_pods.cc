@@ -5,12 +5,14 @@
 #include <algorithm>
 
 #include "kit/objects.h"
+#include "mk/api/editors/resourcev1.h"
 #include "mk/api/resource.h"
 #include "mk/api/resource_claims.h"
 
 namespace mk::controller {
 
-using api::Json;
+namespace resourcev1 = api::resourcev1;
+
 using api::Object;
 using api::resources::kPods;
 using namespace api::dra;
@@ -22,17 +24,17 @@ constexpr std::size_t kNameBaseMax = 57;  // of a name with 63 characters, five 
 
 std::vector<std::string> templates_of(const Object& pod) {
   std::vector<std::string> out;
-  const Json claims = pod.part("spec.resourceClaims");
-  for (const Json& wanted : api::list(claims, ""))
-    if (const auto name = api::str(wanted, "resourceClaimTemplateName"); !name.empty())
+
+  for (const auto wanted : corev1::Pod(pod).spec().resource_claims())
+    if (const auto name = wanted.resource_claim_template_name(); !name.empty())
       out.push_back(std::string(pod.ns()) + "/" + std::string(name));
   return out;
 }
 
 std::vector<std::string> named_claims(const Object& pod) {
   std::vector<std::string> out;
-  const Json claims = pod.part("spec.resourceClaims");
-  for (const Json& wanted : api::list(claims, ""))
+
+  for (const auto wanted : corev1::Pod(pod).spec().resource_claims())
     if (const auto name = claim_name(pod, wanted); !name.empty())
       out.push_back(std::string(pod.ns()) + "/" + name);
   return out;
@@ -47,17 +49,18 @@ std::string name_base(std::string_view pod, std::string_view name) {
 }
 
 Object claim_from_template(const Object& pod, std::string_view name, const Object& from) {
-  Json claim = api::JsonObject{{"apiVersion", "resource.k8s.io/v1"}, {"kind", "ResourceClaim"}};
-  api::set(claim, "metadata.generateName", api::text(name_base(pod.name(), name)));
-  api::set(claim, "metadata.namespace", api::text(pod.ns()));
-  api::set(claim, "metadata.labels", api::object(from.json(), "spec.metadata.labels"));
-  auto annotations = api::object(from.json(), "spec.metadata.annotations");
-  annotations[kPodClaimName] = api::text(name);
-  api::set(claim, "metadata.annotations", std::move(annotations));
-  const api::Gvk kPod{"", "v1", "Pod"};
-  api::set(claim, "metadata.ownerReferences", api::JsonArray{controller_reference(pod, kPod)});
-  api::set(claim, "spec", api::object(from.json(), "spec.spec"));
-  return Object(std::move(claim));
+  const auto spec = resourcev1::ResourceClaimTemplate(from).spec();
+  api::Draft<resourcev1::ResourceClaim> claim;
+  claim.set_kind();
+  const auto metadata = claim.metadata();
+  metadata.generate_name().set(name_base(pod.name(), name));
+  metadata.ns().set(pod.ns());
+  metadata.labels().set(spec.metadata().labels());
+  metadata.annotations().set(spec.metadata().annotations());
+  metadata.annotations()[kPodClaimName].set(name);
+  add_controller(metadata, pod, api::Gvk{"", "v1", "Pod"});
+  claim.spec().set(spec.spec());
+  return claim.finish();
 }
 
 }  // namespace
@@ -67,7 +70,7 @@ ClaimsOfPods::ClaimsOfPods(Context& context_)
       pods_(watch(kPods,
                   [this](const Object& before, const Object& after) {
                     const Object& pod = after ? after : before;
-                    if (pod.json_at("spec.resourceClaims").empty()) return Keys();
+                    if (corev1::Pod(pod).spec().resource_claims().empty()) return Keys();
                     if (!after)
                       std::erase_if(made_,
                                     [&](const auto& entry) { return entry.first.first == before.uid(); });
@@ -94,23 +97,24 @@ ClaimsOfPods::ClaimsOfPods(Context& context_)
 rt::Task<Result<void>> ClaimsOfPods::reconcile(api::Key key) {
   const Object pod = pods_.get(key);
   if (!pod || pod.deleting() || pod_finished(pod)) co_return ok();
-  api::JsonArray news;
-  for (const Json& wanted : api::list(pod.json(), "spec.resourceClaims")) {
-    if (api::str(wanted, "resourceClaimTemplateName").empty()) continue;
+  api::Draft<corev1::Pod> patch;
+  bool has_news = false;
+  for (const auto wanted : corev1::Pod(pod).spec().resource_claims()) {
+    if (wanted.resource_claim_template_name().empty()) continue;
     MK_CO_ASSIGN(const std::string claim, co_await ensure_claim(pod, wanted));
-    if (!claim.empty() && claim != claim_name(pod, wanted))
-      news.push_back(api::JsonObject{{"name", api::text(api::str(wanted, "name"))},
-                                     {"resourceClaimName", api::text(claim)}});
+    if (claim.empty() || claim == claim_name(pod, wanted)) continue;
+    const auto status = patch.status().resource_claim_statuses().append();
+    status.name().set(wanted.name());
+    status.resource_claim_name().set(claim);
+    has_news = true;
   }
-  if (!news.empty()) {
-    Json patch = api::JsonObject();
-    api::set(patch, "metadata.uid", api::text(pod.uid()));
-    api::set(patch, "status.resourceClaimStatuses", std::move(news));
+  if (has_news) {
+    patch.metadata().uid().set(pod.uid());
     auto told = co_await client().patch(kPods, key, "status", client::PatchType::kStrategicMerge,
-                                        std::move(patch), client::WriteOptions());
+                                        patch.patch(), client::WriteOptions());
     if (!told.ok() && !told.error().is(Reason::kNotFound)) co_return std::move(told).error();
   }
-  if (pod.text_at("spec.nodeName").empty()) co_return ok();  // the scheduler reserves
+  if (node_name_of(pod).empty()) co_return ok();  // the scheduler reserves
   co_return co_await reserve(pod);
 }
 
@@ -118,9 +122,9 @@ Object ClaimsOfPods::find_claim(const Object& pod, const std::string& name) cons
   const auto is_it = [&](const Object& claim) {
     return claim && claim.annotation(kPodClaimName) == name && controlled_by(claim, pod.uid());
   };
-  for (const Json& wanted : api::list(pod.json(), "spec.resourceClaims")) {
+  for (const auto wanted : corev1::Pod(pod).spec().resource_claims()) {
     Object claim = claims_.get(api::Key(std::string(pod.ns()), claim_name(pod, wanted)));
-    if (api::str(wanted, "name") == name && is_it(claim)) return claim;
+    if (wanted.name() == name && is_it(claim)) return claim;
   }
   const auto all = claims_.by_index(kByController, std::string(pod.uid()));
   const auto found = std::find_if(all.begin(), all.end(), is_it);
@@ -128,8 +132,8 @@ Object ClaimsOfPods::find_claim(const Object& pod, const std::string& name) cons
 }
 
 // "": it cannot be made now; the template's change will wake us.
-rt::Task<Result<std::string>> ClaimsOfPods::ensure_claim(Object pod, const Json& wanted) {
-  const std::string name(api::str(wanted, "name"));
+rt::Task<Result<std::string>> ClaimsOfPods::ensure_claim(Object pod, corev1::PodResourceClaim wanted) {
+  const std::string name(wanted.name());
   const auto key = std::pair(std::string(pod.uid()), name);
   if (const Object present = find_claim(pod, name)) {
     made_.erase(key);
@@ -141,7 +145,7 @@ rt::Task<Result<std::string>> ClaimsOfPods::ensure_claim(Object pod, const Json&
     if (!live.error().is(Reason::kNotFound)) co_return live.error();
     made_.erase(key);
   }
-  const std::string from(api::str(wanted, "resourceClaimTemplateName"));
+  const std::string from(wanted.resource_claim_template_name());
   const Object source = templates_.get(api::Key(std::string(pod.ns()), from));
   if (!source) {
     event(pod, "Warning", "FailedResourceClaimCreation",
@@ -166,12 +170,15 @@ rt::Task<Result<std::string>> ClaimsOfPods::ensure_claim(Object pod, const Json&
 rt::Task<Result<void>> ClaimsOfPods::reserve(Object pod) {
   for (const PodClaim& wanted : claims_of(pod).value_or({})) {
     const Object claim = claims_.get(api::Key(std::string(pod.ns()), wanted.claim));
-    if (!claim || api::find(claim.json(), "status.allocation") == nullptr || reserved_for(claim, pod.uid()))
+    if (!claim || !resourcev1::ResourceClaim(claim).status().allocation() || reserved_for(claim, pod.uid()))
       continue;
     if (wanted.must_own) MK_CO_TRY(check_owner(pod, claim));
-    Json changed = claim.json();
-    reserve_for(changed, pod.name(), pod.uid());
-    MK_CO_TRY(co_await write_status(kResourceClaims, claim, std::move(changed)));
+    api::Draft<resourcev1::ResourceClaim> changed(claim);
+    const auto user = changed.status().reserved_for().append();
+    user.resource().set("pods");
+    user.name().set(pod.name());
+    user.uid().set(pod.uid());
+    MK_CO_TRY(co_await write_status(kResourceClaims, claim, changed.finish()));
   }
   co_return ok();
 }

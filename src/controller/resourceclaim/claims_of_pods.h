@@ -4,6 +4,7 @@
 #include <string>
 
 #include "kit/controller.h"
+#include "mk/api/views/corev1.h"
 
 namespace mk::controller {
 
@@ -15,7 +16,7 @@ class ClaimsOfPods : public Controller {
 
  private:
   rt::Task<Result<void>> reconcile(api::Key key) override;
-  rt::Task<Result<std::string>> ensure_claim(api::Object pod, const api::Json& wanted);
+  rt::Task<Result<std::string>> ensure_claim(api::Object pod, api::corev1::PodResourceClaim wanted);
   api::Object find_claim(const api::Object& pod, const std::string& name) const;
   rt::Task<Result<void>> reserve(api::Object pod);
 

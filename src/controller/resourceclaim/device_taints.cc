@@ -3,12 +3,14 @@
 #include <algorithm>
 
 #include "kit/disruption.h"
+#include "mk/api/editors/resourcev1.h"
 #include "mk/api/resource.h"
 #include "mk/api/resource_claims.h"
 
 namespace mk::controller {
 
-using api::Json;
+namespace resourcev1 = api::resourcev1;
+
 using api::Object;
 using api::resources::kPods;
 using namespace api::dra;
@@ -22,24 +24,28 @@ std::string pool_of(std::string_view driver, std::string_view pool) {
 }
 
 std::vector<std::string> slice_index(const Object& slice) {
-  return {pool_of(api::str(slice.json(), "spec.driver"), api::str(slice.json(), "spec.pool.name"))};
+  return {pool_of(resourcev1::ResourceSlice(slice).spec().driver(),
+                  resourcev1::ResourceSlice(slice).spec().pool().name())};
 }
 
 std::vector<std::string> allocated_pools(const Object& claim) {
   std::vector<std::string> out;
-  for (const Json& result : api::list(claim.json(), "status.allocation.devices.results"))
-    out.push_back(pool_of(api::str(result, "driver"), api::str(result, "pool")));
+  for (const auto result : resourcev1::ResourceClaim(claim).status().allocation().devices().results())
+    out.push_back(pool_of(result.driver(), result.pool()));
   return out;
 }
 
 // Of one taint, by the tolerations that the claim had when it got the device.
-std::optional<rt::Duration> tolerated_for(const Json& result, const Json& taint) {
+std::optional<rt::Duration> tolerated_for(resourcev1::DeviceRequestAllocationResult result,
+                                          resourcev1::DeviceTaint taint) {
   std::optional<rt::Duration> least;
-  for (const Json& toleration : api::list(result, "tolerations")) {
-    if (api::str(toleration, "effect") != "NoExecute" || !tolerates_taint(toleration, taint)) continue;
-    const Json* seconds = api::find(toleration, "tolerationSeconds");
-    if (seconds == nullptr) return std::nullopt;
-    const auto given = duration_at(toleration, "tolerationSeconds");
+  for (const auto toleration : result.tolerations()) {
+    if (toleration.effect() != resourcev1::DeviceTaintEffect::kNoExecute ||
+        !tolerates_taint(toleration, taint))
+      continue;
+    const auto seconds = toleration.toleration_seconds();
+    if (!seconds) return std::nullopt;
+    const auto given = duration_of(toleration.toleration_seconds().value_or(0));
     least = std::min(least.value_or(given), given);
   }
   return least.value_or(rt::Duration(0));
@@ -54,9 +60,9 @@ DeviceTaints::DeviceTaints(Context& context_)
                     [](const Object&, const Object& after) {
                       Keys keys;
                       if (!after) return keys;
-                      for (const Json& user : api::list(after.json(), "status.reservedFor"))
-                        if (api::str(user, "resource") == "pods")
-                          keys.emplace_back(std::string(after.ns()), std::string(api::str(user, "name")));
+                      for (const auto user : resourcev1::ResourceClaim(after).status().reserved_for())
+                        if (user.resource() == "pods")
+                          keys.emplace_back(std::string(after.ns()), std::string(user.name()));
                       return keys;
                     })),
       slices_(
@@ -70,16 +76,16 @@ DeviceTaints::DeviceTaints(Context& context_)
 Controller::Keys DeviceTaints::pods_with_devices(const Object& slice) const {
   Keys keys;
   for (const Object& claim : claims_.by_index(kByPool, slice_index(slice).front()))
-    for (const Json& user : api::list(claim.json(), "status.reservedFor"))
-      keys.emplace_back(std::string(claim.ns()), std::string(api::str(user, "name")));
+    for (const auto user : resourcev1::ResourceClaim(claim).status().reserved_for())
+      keys.emplace_back(std::string(claim.ns()), std::string(user.name()));
   return keys;
 }
 
 Controller::Keys DeviceTaints::pods_with_claims() const {
   Keys keys;
   for (const Object& claim : claims_.all())
-    for (const Json& user : api::list(claim.json(), "status.reservedFor"))
-      keys.emplace_back(std::string(claim.ns()), std::string(api::str(user, "name")));
+    for (const auto user : resourcev1::ResourceClaim(claim).status().reserved_for())
+      keys.emplace_back(std::string(claim.ns()), std::string(user.name()));
   return keys;
 }
 
@@ -88,14 +94,14 @@ std::optional<rt::Duration> DeviceTaints::tolerated(const Object& pod) const {
   for (const PodClaim& wanted : claims_of(pod).value_or({})) {
     const Object claim = claims_.get(api::Key(std::string(pod.ns()), wanted.claim));
     if (!claim || !reserved_for(claim, pod.uid())) continue;
-    for (const Json& result : api::list(claim.json(), "status.allocation.devices.results")) {
-      const auto pool = pool_of(api::str(result, "driver"), api::str(result, "pool"));
+    for (const auto result : resourcev1::ResourceClaim(claim).status().allocation().devices().results()) {
+      const auto pool = pool_of(result.driver(), result.pool());
       for (const Object& plain : slices_.by_index(kByPool, pool)) {
         const Object slice = with_taint_rules(plain, rules_.all());
-        for (const Json& device : api::list(slice.json(), "spec.devices")) {
-          if (api::str(device, "name") != api::str(result, "device")) continue;
-          for (const Json& taint : api::list(device, "taints")) {
-            if (api::str(taint, "effect") != "NoExecute") continue;
+        for (const auto device : resourcev1::ResourceSlice(slice).spec().devices()) {
+          if (device.name() != result.device()) continue;
+          for (const auto taint : device.taints()) {
+            if (taint.effect() != resourcev1::DeviceTaintEffect::kNoExecute) continue;
             if (const auto time = tolerated_for(result, taint))
               least = std::min(least.value_or(*time), *time);
           }
@@ -108,7 +114,7 @@ std::optional<rt::Duration> DeviceTaints::tolerated(const Object& pod) const {
 
 rt::Task<Result<void>> DeviceTaints::reconcile(api::Key key) {
   const Object pod = pods_.get(key);
-  const bool runs = pod && !pod.deleting() && !pod_finished(pod) && !pod.text_at("spec.nodeName").empty();
+  const bool runs = pod && !pod.deleting() && !pod_finished(pod) && !node_name_of(pod).empty();
   const auto time = runs ? tolerated(pod) : std::nullopt;
   if (!time) {
     seen_.erase(key);

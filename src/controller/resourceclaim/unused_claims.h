@@ -2,6 +2,8 @@
 
 #include "kit/controller.h"
 
+#include "mk/api/views/resourcev1.h"
+
 namespace mk::controller {
 
 // Takes pods that will not run any more off the ResourceClaims that were reserved for them. A claim that
@@ -13,8 +15,9 @@ class UnusedClaims : public Controller {
 
  private:
   rt::Task<Result<void>> reconcile(api::Key key) override;
-  rt::Task<Result<bool>> will_run(std::string ns, const api::Json& user);
-  rt::Task<Result<void>> release(api::Object claim, api::JsonArray users);
+  rt::Task<Result<bool>> will_run(std::string ns, api::resourcev1::ResourceClaimConsumerReference user);
+  rt::Task<Result<void>> release(api::Object claim,
+                                 std::vector<api::resourcev1::ResourceClaimConsumerReference> users);
 
   client::Informer& pods_;
   client::Informer& claims_;

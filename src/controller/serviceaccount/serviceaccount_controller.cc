@@ -30,38 +30,25 @@ ServiceAccountController::ServiceAccountController(Context& context_)
 
 rt::Task<Result<void>> ServiceAccountController::reconcile(api::Key key) {
   if (!active(namespaces_.get(key)) || accounts_.get(api::Key(key.name, kDefault))) co_return ok();
-  api::JsonObject metadata;
-  metadata["name"] = kDefault;
-  metadata["namespace"] = key.name;
-  api::JsonObject account;
-  account["apiVersion"] = "v1";
-  account["kind"] = "ServiceAccount";
-  account["metadata"] = std::move(metadata);
-  api::Object object{api::Json(std::move(account))};
+  api::Draft<corev1::ServiceAccount> account;
+  account.set_kind();
+  account.metadata().name().set(kDefault);
+  account.metadata().ns().set(key.name);
   co_return created_or_there(co_await client().create(api::resources::kServiceAccounts, key.name,
-                                                      std::move(object), client::WriteOptions()));
+                                                      account.finish(), client::WriteOptions()));
 }
 
-api::Json root_ca_config_map(const std::string& ns, const std::string& ca_pem) {
-  api::JsonObject annotations;
-  annotations["kubernetes.io/description"] =
+api::Object root_ca_config_map(const std::string& ns, const std::string& ca_pem) {
+  api::Draft<corev1::ConfigMap> map;
+  map.set_kind();
+  map.metadata().name().set(kRootCa);
+  map.metadata().ns().set(ns);
+  map.metadata().annotations()["kubernetes.io/description"].set(
       "Contains a CA bundle that can be used to verify the kube-apiserver when using internal endpoints such "
-      "as the "
-      "internal service IP or kubernetes.default.svc. No other usage is guaranteed across distributions of "
-      "Kubernetes "
-      "clusters.";
-  api::JsonObject metadata;
-  metadata["name"] = kRootCa;
-  metadata["namespace"] = ns;
-  metadata["annotations"] = std::move(annotations);
-  api::JsonObject data;
-  data["ca.crt"] = ca_pem;
-  api::JsonObject map;
-  map["apiVersion"] = "v1";
-  map["kind"] = "ConfigMap";
-  map["metadata"] = std::move(metadata);
-  map["data"] = std::move(data);
-  return map;
+      "as the internal service IP or kubernetes.default.svc. No other usage is guaranteed across "
+      "distributions of Kubernetes clusters.");
+  map.data()["ca.crt"].set(ca_pem);
+  return map.finish();
 }
 
 RootCaPublisher::RootCaPublisher(Context& context_)
@@ -74,12 +61,12 @@ rt::Task<Result<void>> RootCaPublisher::reconcile(api::Key key) {
   const auto wanted = root_ca_config_map(key.name, context().options.ca_pem);
   const auto present = config_maps_.get(api::Key(key.name, kRootCa));
   if (!present) {
-    co_return created_or_there(co_await client().create(api::resources::kConfigMaps, key.name,
-                                                        api::Object(wanted), client::WriteOptions()));
+    co_return created_or_there(
+        co_await client().create(api::resources::kConfigMaps, key.name, wanted, client::WriteOptions()));
   }
-  if (api::object(present.json(), "data") == api::object(wanted, "data")) co_return ok();
-  auto repaired =
-      present.with([&wanted](api::Json& json) { api::set(json, "data", api::object(wanted, "data")); });
+  if (corev1::ConfigMap(present).data() == corev1::ConfigMap(wanted).data()) co_return ok();
+  auto repaired = api::edited(corev1::ConfigMap(present),
+                              [&wanted](auto& draft) { draft.data().set(corev1::ConfigMap(wanted).data()); });
   MK_CO_TRY(
       co_await client().update(api::resources::kConfigMaps, std::move(repaired), "", client::WriteOptions()));
   co_return ok();

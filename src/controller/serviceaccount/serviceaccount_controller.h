@@ -28,6 +28,6 @@ class RootCaPublisher : public Controller {
 };
 
 // The ConfigMap as it must be. Pure.
-api::Json root_ca_config_map(const std::string& ns, const std::string& ca_pem);
+api::Object root_ca_config_map(const std::string& ns, const std::string& ca_pem);
 
 }  // namespace mk::controller

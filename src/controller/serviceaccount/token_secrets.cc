@@ -1,8 +1,12 @@
 #include "serviceaccount/token_secrets.h"
 
+#include "kit/objects.h"
+#include "mk/api/editors/authenticationv1.h"
 #include "mk/base/strings.h"
 
 namespace mk::controller {
+
+namespace authenticationv1 = api::authenticationv1;
 
 using api::Object;
 using api::resources::kSecrets;
@@ -21,9 +25,7 @@ std::vector<std::string> account_index(const Object& secret) {
 }
 
 std::string data_of(const Object& secret, const char* key) {
-  const auto* value = api::object(secret.json(), "data").if_contains(key);
-  const auto* text = value ? value->if_string() : nullptr;
-  return text ? base64_decode(*text).value_or("") : "";
+  return base64_decode(corev1::Secret(secret).data()[key]).value_or("");
 }
 
 }  // namespace
@@ -56,15 +58,17 @@ rt::Task<Result<Object>> TokenSecrets::account_of(Object secret) {
 }
 
 rt::Task<Result<std::string>> TokenSecrets::make_token(Object secret, Object account) {
-  api::Json request = api::JsonObject{{"apiVersion", "authentication.k8s.io/v1"}, {"kind", "TokenRequest"}};
-  api::set(request, "spec.expirationSeconds", kForEver);
-  api::set(request, "spec.boundObjectRef",
-           api::JsonObject{
-               {"apiVersion", "v1"}, {"kind", "Secret"}, {"name", secret.name()}, {"uid", secret.uid()}});
-  Object asked(std::move(request));
+  api::Draft<authenticationv1::TokenRequest> request;
+  request.set_kind();
+  request.spec().expiration_seconds().set(kForEver);
+  const auto bound = request.spec().bound_object_ref();
+  bound.api_version().set(corev1::Secret::kApiVersion);
+  bound.kind().set(corev1::Secret::kKind);
+  bound.name().set(secret.name());
+  bound.uid().set(secret.uid());
   MK_CO_ASSIGN(const Object answer, co_await client().create_subresource(kServiceAccounts, account.key(),
-                                                                         "token", std::move(asked)));
-  co_return std::string(api::str(answer.json(), "status.token"));
+                                                                         "token", request.finish()));
+  co_return std::string(authenticationv1::TokenRequest(answer).status().token());
 }
 
 rt::Task<Result<void>> TokenSecrets::reconcile(api::Key key) {
@@ -87,15 +91,10 @@ rt::Task<Result<void>> TokenSecrets::reconcile(api::Key key) {
   if (wanted["token"].empty()) {
     MK_CO_ASSIGN(wanted["token"], co_await make_token(secret, account));
   }
-  auto filled = secret.with([&](api::Json& json) {
-    auto data = api::object(json, "data");
-    for (const auto& [name, text] : wanted) data[name] = base64_encode(text);
-    api::set(json, "data", std::move(data));
-    auto annotations = api::object(json, "metadata.annotations");
-    annotations[kAccountUid] = account.uid();
-    api::set(json, "metadata.annotations", std::move(annotations));
-  });
-  MK_CO_TRY(co_await client().update(kSecrets, std::move(filled), "", client::WriteOptions()));
+  api::Draft<corev1::Secret> filled(secret);
+  for (const auto& [name, text] : wanted) filled.data()[name].set(base64_encode(text));
+  filled.metadata().annotations()[kAccountUid].set(account.uid());
+  MK_CO_TRY(co_await client().update(kSecrets, filled.finish(), "", client::WriteOptions()));
   co_return ok();
 }
 

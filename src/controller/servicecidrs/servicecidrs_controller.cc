@@ -4,9 +4,12 @@
 
 #include "kit/finalizers.h"
 #include "kit/objects.h"
+#include "mk/api/editors/networkingv1.h"
 #include "mk/base/ip.h"
 
 namespace mk::controller {
+
+namespace networkingv1 = api::networkingv1;
 
 using api::Object;
 
@@ -15,7 +18,7 @@ namespace {
 constexpr std::string_view kFinalizer = "networking.k8s.io/service-cidr-finalizer";
 
 bool contains(const Object& service_cidr, const IpAddress& address) {
-  const auto ranges = api::strings(service_cidr.json(), "spec.cidrs");
+  const auto ranges = api::to_strings(networkingv1::ServiceCIDR(service_cidr).spec().cidrs());
   return std::any_of(ranges.begin(), ranges.end(), [&address](const std::string& text) {
     const auto range = IpRange::parse(text);
     return range && range->contains(address);
@@ -69,8 +72,7 @@ rt::Task<Result<void>> ServiceCidrsController::reconcile(api::Key key) {
 // First nothing new is taken from it, then it may go: an address allocated just before is seen by then.
 rt::Task<Result<void>> ServiceCidrsController::finish(Object service_cidr) {
   if (!has_finalizer(service_cidr, kFinalizer)) co_return ok();
-  const auto* ready = find_condition(service_cidr.json(), "Ready");
-  if (ready != nullptr && api::str(*ready, "status") == "True")
+  if (api::is_true(networkingv1::ServiceCIDR(service_cidr).status().conditions(), "Ready"))
     co_return co_await set_ready(service_cidr, false);  // its own change brings it back
   MK_CO_ASSIGN(const auto addresses,
                co_await client().list(api::resources::kIpAddresses, "", client::ListOptions()));
@@ -81,20 +83,16 @@ rt::Task<Result<void>> ServiceCidrsController::finish(Object service_cidr) {
 }
 
 rt::Task<Result<void>> ServiceCidrsController::set_ready(Object service_cidr, bool ready) {
-  api::Json changed = service_cidr.json();
+  api::Draft<networkingv1::ServiceCIDR> changed(service_cidr);
   const Condition condition =
       ready ? Condition("Ready", "True", "", "Kubernetes Service CIDR is ready")
             : Condition("Ready", "False", "Terminating",
                         "There are still IPAddresses referencing the ServiceCIDR, please remove them or "
                         "create a new ServiceCIDR");
-  if (!set_condition(changed, condition, clock().now())) co_return ok();
-  // The type wants a reason, if an empty one.
-  auto conditions = api::list(changed, "status.conditions");
-  for (auto& one : conditions) {
-    if (api::find(one, "reason") == nullptr) api::set(one, "reason", "");
-  }
-  api::set(changed, "status.conditions", std::move(conditions));
-  co_return co_await write_status(api::resources::kServiceCidrs, service_cidr, std::move(changed));
+  const auto editor = set_condition(changed.status().conditions(), condition, clock().now());
+  if (!editor) co_return ok();
+  editor->reason().set(condition.reason);  // required, also if it is empty
+  co_return co_await write_status(api::resources::kServiceCidrs, service_cidr, changed.finish());
 }
 
 }  // namespace mk::controller

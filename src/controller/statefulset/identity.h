@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "mk/api/object.h"
+#include "kit/objects.h"
 
 // What makes a pod of a StatefulSet that one and no other: its name, its place in the network, its claims.
 // Pure.
@@ -19,17 +19,17 @@ inline const api::Gvk kSetKind{"apps", "v1", "StatefulSet"};
 std::optional<std::int64_t> ordinal_of(const api::Object& set, const api::Object& pod);
 std::string pod_name(const api::Object& set, std::int64_t ordinal);
 
-api::Json make_pod(const api::Object& set, const api::Json& pod_template, std::int64_t ordinal,
-                   std::string_view revision);
-// The pod with what it must have (an adopted one may not); nullopt when it has it all.
-std::optional<api::Json> with_identity(const api::Object& set, const api::Object& pod, std::int64_t ordinal);
+api::Object make_pod(const api::Object& set, corev1::PodTemplateSpec pod_template, std::int64_t ordinal,
+                     std::string_view revision);
+// The pod with what it must have (an adopted one may not); empty when it has it all.
+api::Object with_identity(const api::Object& set, const api::Object& pod, std::int64_t ordinal);
 
 // The claims of an ordinal, as they are created.
-std::vector<api::Json> make_claims(const api::Object& set, std::int64_t ordinal);
+std::vector<api::Object> make_claims(const api::Object& set, std::int64_t ordinal);
 // spec.persistentVolumeClaimRetentionPolicy: the claim with the owner that decides when it goes (the set, or
-// the pod that scaling down removes), or nullopt when it is right already. `condemned`: the pod is to go.
-std::optional<api::Json> with_retention(const api::Object& set, const api::Object& pod, bool condemned,
-                                        const api::Object& claim);
+// the pod that scaling down removes), or no object when it is right already. `condemned`: the pod is to go.
+api::Object with_retention(const api::Object& set, const api::Object& pod, bool condemned,
+                           const api::Object& claim);
 
 // True if the claim belongs to an earlier pod of this ordinal, so that the garbage collector will delete it.
 bool awaits_collection(const api::Object& set, std::int64_t ordinal, const api::Object& claim);

@@ -13,14 +13,15 @@ namespace mk::controller::statefulset {
 View::View(const api::Object& set, const std::vector<api::Object>& pods, std::string current_,
            std::string update_, rt::WallTime now_)
     : current(std::move(current_)), update(std::move(update_)), now(now_) {
-  const auto& json = set.json();
-  ordered = api::str(json, "spec.podManagementPolicy") != "Parallel";
-  rolling = api::str(json, "spec.updateStrategy.type", "RollingUpdate") == "RollingUpdate";
-  first = api::num(json, "spec.ordinals.start");
-  partition = api::num(json, "spec.updateStrategy.rollingUpdate.partition");
-  min_ready = api::num(json, "spec.minReadySeconds");
-  const auto replicas = api::num(json, "spec.replicas", 1);
-  if (const auto* most = api::find(json, "spec.updateStrategy.rollingUpdate.maxUnavailable"))
+  const auto spec = appsv1::StatefulSet(set).spec();
+  ordered = spec.pod_management_policy() != appsv1::PodManagementPolicyType::kParallel;
+  rolling = spec.update_strategy().type().value_or(appsv1::StatefulSetUpdateStrategyType::kRollingUpdate) ==
+            appsv1::StatefulSetUpdateStrategyType::kRollingUpdate;
+  first = spec.ordinals().start();
+  partition = spec.update_strategy().rolling_update().partition().value_or(0);
+  min_ready = spec.min_ready_seconds();
+  const auto replicas = spec.replicas().value_or(1);
+  if (const auto most = spec.update_strategy().rolling_update().max_unavailable())
     max_unavailable = std::max<std::int64_t>(scaled_value(most, replicas, false), 1);
   std::map<std::int64_t, api::Object> by_ordinal;
   for (const auto& pod : pods) {
@@ -42,8 +43,7 @@ View::View(const api::Object& set, const std::vector<api::Object>& pods, std::st
 }
 
 bool View::healthy(const api::Object& pod) const {
-  return pod && !pod.deleting() && pod.text_at("status.phase") == "Running" &&
-         pod_available(pod, min_ready, now);
+  return pod && !pod.deleting() && pod_running(pod) && pod_available(pod, min_ready, now);
 }
 
 const std::string& View::revision_for(std::int64_t ordinal) const {
@@ -130,13 +130,13 @@ Todo plan(const View& view) {
   return todo;
 }
 
-api::Json status_of(const api::Object& set, const View& view) {
+api::Object with_status(const api::Object& set, const View& view) {
   std::int64_t replicas = 0, ready = 0, available = 0, current = 0, updated = 0;
   for (const auto* slots : {&view.slots, &view.condemned}) {
     for (const auto& slot : *slots) {
       if (!slot.pod) continue;
       ++replicas;
-      if (slot.pod.text_at("status.phase") == "Running" && pod_ready(slot.pod)) {
+      if (pod_running(slot.pod) && pod_ready(slot.pod)) {
         ++ready;
         if (pod_available(slot.pod, view.min_ready, view.now)) ++available;
       }
@@ -151,23 +151,18 @@ api::Json status_of(const api::Object& set, const View& view) {
     current_name = view.update;
     current = updated;
   }
-  api::Json status = api::object(set.json(), "status");
-  const auto put = [&status](const char* field, std::int64_t count) {
-    if (count != 0) {
-      api::set(status, field, count);
-    } else {
-      api::erase(status, field);
-    }
-  };
-  api::set(status, "observedGeneration", set.generation());
-  api::set(status, "replicas", replicas);
-  put("readyReplicas", ready);
-  put("currentReplicas", current);
-  put("updatedReplicas", updated);
-  api::set(status, "availableReplicas", available);
-  api::set(status, "currentRevision", api::text(current_name));
-  api::set(status, "updateRevision", api::text(view.update));
-  return status;
+  api::Draft<appsv1::StatefulSet> changed(set);
+  const auto status = changed.status();
+  status.observed_generation().set(set.generation());
+  status.replicas().set(replicas);
+  api::set_unless_zero(status.ready_replicas(), ready);
+  api::set_unless_zero(status.current_replicas(), current);
+  api::set_unless_zero(status.updated_replicas(), updated);
+  status.available_replicas().set(available);
+  status.current_revision().set(current_name);
+  status.update_revision().set(view.update);
+  status.collision_count().set(appsv1::StatefulSet(set).status().collision_count().value_or(0));
+  return changed.finish();
 }
 
 }  // namespace mk::controller::statefulset

@@ -42,8 +42,8 @@ struct Todo {
 // The next step. OrderedReady: one pod at a time, waiting for every one before it; Parallel: all at once.
 Todo plan(const View& view);
 
-// status, but for collisionCount. An update that is complete makes its revision the current one.
-api::Json status_of(const api::Object& set, const View& view);
+// The set with its new status. An update that is complete makes its revision the current one.
+api::Object with_status(const api::Object& set, const View& view);
 std::string_view revision_of(const api::Object& pod);
 
 }  // namespace mk::controller::statefulset

@@ -72,15 +72,14 @@ rt::Task<Result<void>> StatefulSetController::reconcile(api::Key key) {
 rt::Task<Result<void>> StatefulSetController::step(api::Object set, std::vector<api::Object> pods,
                                                    std::vector<api::Object> revisions, api::Object update) {
   if (!find_named(revisions, update.name())) revisions.push_back(update);
-  const auto* current = find_named(revisions, api::str(set.json(), "status.currentRevision"));
+  const auto* current = find_named(revisions, appsv1::StatefulSet(set).status().current_revision());
   const View view(set, pods, std::string(current ? current->name() : update.name()),
                   std::string(update.name()), clock().now());
   auto acted = ok();
   if (!set.deleting() && may_count(set.key())) acted = co_await act(set, view, revisions);
-  auto status = statefulset::status_of(set, view);
-  api::set(status, "collisionCount", api::num(set.json(), "status.collisionCount"));
-  MK_CO_TRY(co_await write_status(set, status));
-  MK_CO_TRY(co_await trim(set, pods, std::move(revisions), std::move(status)));
+  const api::Object changed = statefulset::with_status(set, view);
+  MK_CO_TRY(co_await write_status(kStatefulSets, set, changed));
+  MK_CO_TRY(co_await trim(changed, pods, std::move(revisions)));
   wake_when_available(set, pods);
   co_return acted;
 }
@@ -103,11 +102,11 @@ rt::Task<Result<void>> StatefulSetController::act(api::Object set, View view,
     if (!claimed.error().is(Reason::kConflict)) break;
   }
   if (!todo.create.empty()) {
-    std::function<api::Json(int)> make = [set, view, revisions, ordinals = todo.create](int i) {
+    std::function<api::Object(int)> make = [set, view, revisions, ordinals = todo.create](int i) {
       const auto ordinal = ordinals[static_cast<std::size_t>(i)];
       const auto& name = view.revision_for(ordinal);
       const auto* revision = find_named(revisions, name);
-      return statefulset::make_pod(set, template_of(revision ? *revision : api::Object(api::JsonObject())),
+      return statefulset::make_pod(set, revision ? template_of(*revision) : corev1::PodTemplateSpec(),
                                    ordinal, name);
     };
     const auto problem = co_await create_pods(set, static_cast<int>(todo.create.size()), std::move(make));
@@ -123,7 +122,7 @@ rt::Task<Result<void>> StatefulSetController::keep_identities(api::Object set, V
   for (const auto& slot : view.slots) {
     if (!slot.pod || slot.pod.deleting()) continue;
     if (auto wanted = statefulset::with_identity(set, slot.pod, slot.ordinal)) {
-      MK_CO_TRY(co_await client().update(kPods, api::Object(std::move(*wanted)), "", client::WriteOptions()));
+      MK_CO_TRY(co_await client().update(kPods, std::move(wanted), "", client::WriteOptions()));
     }
     MK_CO_TRY(co_await keep_claims(set, slot.ordinal, slot.pod, false));
   }
@@ -136,13 +135,12 @@ rt::Task<Result<void>> StatefulSetController::keep_identities(api::Object set, V
 // Claims exist before their pod does, and have the owners that the retention policy wants.
 rt::Task<Result<void>> StatefulSetController::keep_claims(api::Object set, std::int64_t ordinal,
                                                           api::Object pod, bool condemned) {
-  for (auto& wanted : statefulset::make_claims(set, ordinal)) {
-    api::Object fresh(std::move(wanted));
+  for (auto& fresh : statefulset::make_claims(set, ordinal)) {
     const auto present = claims_.get(fresh.key());
     if (!present) {
       if (condemned) continue;
       if (auto owned = statefulset::with_retention(set, api::Object(), false, fresh))
-        fresh = api::Object(std::move(*owned));
+        fresh = std::move(owned);
       const std::string ns(set.ns()), name(fresh.name());
       auto made = co_await client().create(kClaims, ns, fresh, client::WriteOptions());
       if (made.ok()) {
@@ -159,30 +157,29 @@ rt::Task<Result<void>> StatefulSetController::keep_claims(api::Object set, std::
       co_return Error(Reason::kConflict, "pvc " + std::string(present.name()) + " is being deleted");
     auto changed = statefulset::with_retention(set, pod, condemned, present);
     if (changed && !present.deleting()) {
-      MK_CO_TRY(
-          co_await client().update(kClaims, api::Object(std::move(*changed)), "", client::WriteOptions()));
+      MK_CO_TRY(co_await client().update(kClaims, std::move(changed), "", client::WriteOptions()));
     }
   }
   co_return ok();
 }
 
 rt::Task<Result<void>> StatefulSetController::trim(api::Object set, std::vector<api::Object> pods,
-                                                   std::vector<api::Object> revisions, api::Json status) {
-  std::set<std::string, std::less<>> live{std::string(api::str(status, "currentRevision")),
-                                          std::string(api::str(status, "updateRevision"))};
+                                                   std::vector<api::Object> revisions) {
+  std::set<std::string, std::less<>> live{std::string(appsv1::StatefulSet(set).status().current_revision()),
+                                          std::string(appsv1::StatefulSet(set).status().update_revision())};
   for (const auto& pod : pods) live.emplace(statefulset::revision_of(pod));
   std::function<bool(const api::Object&)> in_use = [&live](const api::Object& revision) {
     return live.count(revision.name()) != 0;
   };
-  auto old = expendable_revisions(std::move(revisions), api::num(set.json(), "spec.revisionHistoryLimit", 10),
-                                  in_use);
+  auto old = expendable_revisions(
+      std::move(revisions), appsv1::StatefulSet(set).spec().revision_history_limit().value_or(10), in_use);
   if (set.deleting()) co_return ok();
   co_return co_await history_.remove(std::move(old));
 }
 
 void StatefulSetController::wake_when_available(const api::Object& set,
                                                 const std::vector<api::Object>& pods) {
-  const auto wait = next_available(pods, api::num(set.json(), "spec.minReadySeconds"), clock().now());
+  const auto wait = next_available(pods, appsv1::StatefulSet(set).spec().min_ready_seconds(), clock().now());
   if (wait) enqueue_after(set.key(), *wait);
 }
 

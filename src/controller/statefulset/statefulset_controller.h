@@ -21,7 +21,7 @@ class StatefulSetController : public PodOwnerController {
   rt::Task<Result<void>> keep_identities(api::Object set, View view);
   rt::Task<Result<void>> keep_claims(api::Object set, std::int64_t ordinal, api::Object pod, bool condemned);
   rt::Task<Result<void>> trim(api::Object set, std::vector<api::Object> pods,
-                              std::vector<api::Object> revisions, api::Json status);
+                              std::vector<api::Object> revisions);
   void wake_when_available(const api::Object& set, const std::vector<api::Object>& pods);
 
   std::string told(bool created, const api::Object& owner, std::string_view pod,

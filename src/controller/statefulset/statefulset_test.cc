@@ -103,12 +103,14 @@ TEST_CASE("a rolling update goes from the top down to the partition") {
 
 TEST_CASE("a StatefulSet's status counts by revision, and ends a complete update") {
   auto view = View(set("replicas: 2"), pods_of({"0 ready old", "1 running new"}), "old", "new", kNow);
-  auto status = statefulset::status_of(set("replicas: 2"), view);
-  CHECK(api::to_json(status) ==
-        R"({"observedGeneration":1,"replicas":2,"readyReplicas":1,"currentReplicas":1,"updatedReplicas":1,)"
-        R"("availableReplicas":1,"currentRevision":"old","updateRevision":"new"})");
+  auto status = statefulset::with_status(set("replicas: 2"), view).part("status");
+  CHECK(
+      status ==
+      *api::parse_json(
+          R"({"collisionCount":0,"observedGeneration":1,"replicas":2,"readyReplicas":1,"currentReplicas":1,"updatedReplicas":1,)"
+          R"("availableReplicas":1,"currentRevision":"old","updateRevision":"new"})"));
   view = View(set("replicas: 2"), pods_of({"0 ready new", "1 ready new"}), "old", "new", kNow);
-  status = statefulset::status_of(set("replicas: 2"), view);
+  status = statefulset::with_status(set("replicas: 2"), view).part("status");
   CHECK(api::str(status, "currentRevision") == "new");
   CHECK(api::num(status, "currentReplicas") == 2);
 }
@@ -117,7 +119,7 @@ TEST_CASE("a pod of a StatefulSet has name, labels, host name and claims of its 
   const auto object =
       set("volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce]}}]");
   const api::Object pod(
-      statefulset::make_pod(object, *api::find(object.json(), "spec.template"), 3, "web-abc"));
+      statefulset::make_pod(object, Viewed(*api::find(object.json(), "spec.template")), 3, "web-abc"));
   CHECK(pod.name() == "web-3");
   CHECK(pod.label(statefulset::kPodName) == "web-3");
   CHECK(pod.label(statefulset::kPodIndex) == "3");
@@ -128,8 +130,8 @@ TEST_CASE("a pod of a StatefulSet has name, labels, host name and claims of its 
         R"([{"name":"data","persistentVolumeClaim":{"claimName":"data-web-3"}}])");
   const auto claims = statefulset::make_claims(object, 3);
   REQUIRE(claims.size() == 1);
-  CHECK(api::str(claims[0], "metadata.name") == "data-web-3");
-  CHECK(api::str(claims[0], "metadata.labels.app") == "web");
+  CHECK(api::str(claims[0].json(), "metadata.name") == "data-web-3");
+  CHECK(api::str(claims[0].json(), "metadata.labels.app") == "web");
 
   CHECK(statefulset::ordinal_of(object, pod) == 3);
   for (const char* other : {"web-03", "web-x", "webs-3", "web"}) {
@@ -147,7 +149,7 @@ TEST_CASE("the retention policy decides who owns a claim") {
                             ", whenScaled: " + scaled + "}");
     const auto changed = statefulset::with_retention(object, pod, condemned, of);
     if (!changed) return std::string("right");
-    const auto& owners = api::list(*changed, "metadata.ownerReferences");
+    const auto& owners = api::list(changed.json(), "metadata.ownerReferences");
     return owners.empty() ? std::string("nobody") : std::string(api::str(owners[0], "kind"));
   };
   CHECK(owner("Retain", "Retain", true, claim) == "right");
@@ -248,7 +250,7 @@ TEST_CASE("statefulset: the work of a step does not grow with replicas") {
   CHECK(todo.create.size() == 500);
   CHECK(todo.create.back() == 500);
   CHECK(todo.remove.empty());
-  CHECK(api::num(statefulset::status_of(set(most), view), "replicas") == 2);
+  CHECK(api::num(statefulset::with_status(set(most), view).part("status"), "replicas") == 2);
 }
 
 TEST_CASE("a StatefulSet's maxUnavailable in per cent is rounded down") {

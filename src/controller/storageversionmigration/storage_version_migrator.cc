@@ -3,8 +3,13 @@
 #include <fmt/format.h>
 
 #include "kit/objects.h"
+#include "mk/api/editors/apiextensionsv1.h"
+#include "mk/api/editors/storagemigrationv1.h"
 
 namespace mk::controller {
+
+namespace apiextensionsv1 = api::apiextensionsv1;
+namespace storagemigrationv1 = api::storagemigrationv1;
 namespace {
 
 const api::Gvr kMigrations{"storagemigration.k8s.io", "v1", "storageversionmigrations"};
@@ -15,13 +20,14 @@ constexpr auto kAskAgainIn = std::chrono::seconds(5);
 
 constexpr char kMigrating[] = "StorageMigrating";  // a condition of definitions
 
-bool ended(const api::Json& migration) {
-  return api::condition_holds(migration, "Succeeded") || api::condition_holds(migration, "Failed");
+bool ended(storagemigrationv1::StorageVersionMigration migration) {
+  return holds(condition_named(migration.status().conditions(), "Succeeded")) ||
+         holds(condition_named(migration.status().conditions(), "Failed"));
 }
 
-std::string storage_version(const api::Json& definition) {
-  for (const auto& version : api::list(definition, "spec.versions"))
-    if (api::flag(version, "storage")) return std::string(api::str(version, "name"));
+std::string storage_version(apiextensionsv1::CustomResourceDefinition definition) {
+  for (const auto version : definition.spec().versions())
+    if (version.storage()) return std::string(version.name());
   return "";
 }
 
@@ -50,17 +56,19 @@ std::optional<api::Gvr> StorageVersionMigrator::find(std::string_view group, std
 
 // Nothing to tell where a resource is built in.
 rt::Task<Result<void>> StorageVersionMigrator::tell_definition(api::Object migration, std::string reason) {
-  const api::Key key("", fmt::format("{}.{}", api::str(migration.json(), "spec.resource.resource"),
-                                     api::str(migration.json(), "spec.resource.group")));
+  const api::Key key(
+      "", fmt::format("{}.{}",
+                      storagemigrationv1::StorageVersionMigration(migration).spec().resource().resource(),
+                      storagemigrationv1::StorageVersionMigration(migration).spec().resource().group()));
   const auto found = co_await client().get(kDefinitions, key);
   if (!found.ok() && found.error().is(Reason::kNotFound)) co_return ok();
   if (!found.ok()) co_return found.error();
 
-  api::Json definition = found->json();
-  const auto generation = api::num(definition, "metadata.generation");
+  const apiextensionsv1::CustomResourceDefinition definition(*found);
+  const auto generation = definition.metadata().generation();
   // Whoever changed it meanwhile may have chosen another version to store.
-  const api::Json* before = find_condition(definition, kMigrating);
-  const bool as_it_was = before != nullptr && api::num(*before, "observedGeneration") == generation;
+  const auto before = condition_named(definition.status().conditions(), kMigrating);
+  const bool as_it_was = before && before.observed_generation() == generation;
   const bool running = reason == "MigrationRunning", moved = reason == "MigrationSucceeded";
   std::string message = running ? fmt::format("Migration {} is running", migration.name())
                         : moved ? "The migration has succeeded"
@@ -68,20 +76,18 @@ rt::Task<Result<void>> StorageVersionMigrator::tell_definition(api::Object migra
   if (moved)
     message += as_it_was ? " and the stored versions have been updated"
                          : " but the stored versions have not been updated due to a generation mismatch";
-  set_condition(definition, Condition(kMigrating, running ? "True" : "False", reason, message),
-                clock().now());
-
-  api::JsonArray conditions = api::list(definition, "status.conditions");
-  for (auto& condition : conditions)
-    if (api::str(condition, "type") == kMigrating)
-      api::set(condition, "observedGeneration", api::Json(generation));
-  api::JsonObject status{{"conditions", std::move(conditions)}};
-  if (moved && as_it_was) status["storedVersions"] = api::JsonArray{api::text(storage_version(definition))};
-  api::Json patch = api::JsonObject{
-      {"metadata",
-       api::JsonObject{{"resourceVersion", api::text(api::str(definition, "metadata.resourceVersion"))}}},
-      {"status", std::move(status)}};
-  MK_CO_TRY(co_await client().patch(kDefinitions, key, "status", client::PatchType::kMerge, std::move(patch),
+  api::Draft<apiextensionsv1::CustomResourceDefinition> patch;
+  patch.metadata().resource_version().set(found->resource_version());
+  const auto conditions = patch.status().conditions();
+  conditions.set(definition.status().conditions());
+  if (const auto changed = set_condition(
+          conditions, Condition(kMigrating, running ? "True" : "False", reason, message), clock().now()))
+    changed->observed_generation().set(generation);
+  conditions.for_each([generation](auto present, auto editor) {
+    if (present.type().text() == kMigrating) editor.observed_generation().set(generation);
+  });
+  if (moved && as_it_was) patch.status().stored_versions().append().set(storage_version(definition));
+  MK_CO_TRY(co_await client().patch(kDefinitions, key, "status", client::PatchType::kMerge, patch.patch(),
                                     client::WriteOptions()));
   co_return ok();
 }
@@ -89,9 +95,8 @@ rt::Task<Result<void>> StorageVersionMigrator::tell_definition(api::Object migra
 // The change of its status brings the migration back here.
 rt::Task<Result<void>> StorageVersionMigrator::begin(api::Object migration) {
   MK_CO_TRY(co_await tell_definition(migration, "MigrationRunning"));
-  api::Json changed = migration.json();
-  set_condition(changed, Condition("Running", "True", "MigrationRunning", "The migration is running"),
-                clock().now());
+  auto changed = with_condition(
+      migration, Condition("Running", "True", "MigrationRunning", "The migration is running"), clock().now());
   co_return co_await write_status(kMigrations, migration, std::move(changed));
 }
 
@@ -103,11 +108,11 @@ rt::Task<Result<std::string>> StorageVersionMigrator::migrate(api::Gvr resource)
     MK_CO_ASSIGN(const auto list, co_await client().list(resource, "", page));
     if (began_with.empty()) began_with = list.resource_version;
     for (const auto& object : list.items) {
-      const auto version = api::str(object.json(), "metadata.resourceVersion");
-      api::Json nothing = api::JsonObject{
-          {"metadata", api::JsonObject{{"uid", object.uid()}, {"resourceVersion", std::string(version)}}}};
+      api::Draft<api::AnyObject> nothing;
+      nothing.metadata().uid().set(object.uid());
+      nothing.metadata().resource_version().set(object.resource_version());
       const auto written = co_await client().patch(resource, object.key(), "", client::PatchType::kMerge,
-                                                   std::move(nothing), client::WriteOptions());
+                                                   nothing.patch(), client::WriteOptions());
       if (!written.ok() && !was_done_by_others(written.error())) co_return written.error();
     }
     page.continue_token = list.continue_token;
@@ -117,10 +122,12 @@ rt::Task<Result<std::string>> StorageVersionMigrator::migrate(api::Gvr resource)
 
 rt::Task<Result<void>> StorageVersionMigrator::reconcile(api::Key key) {
   const auto migration = migrations_.get(key);
-  if (!migration || migration.deleting() || ended(migration.json())) co_return ok();
-  if (!api::condition_holds(migration.json(), "Running")) co_return co_await begin(migration);
-  const std::string group(api::str(migration.json(), "spec.resource.group")),
-      name(api::str(migration.json(), "spec.resource.resource"));
+  if (!migration || migration.deleting() || ended(migration)) co_return ok();
+  if (!holds(condition_named(storagemigrationv1::StorageVersionMigration(migration).status().conditions(),
+                             "Running")))
+    co_return co_await begin(migration);
+  const std::string group(storagemigrationv1::StorageVersionMigration(migration).spec().resource().group()),
+      name(storagemigrationv1::StorageVersionMigration(migration).spec().resource().resource());
   const auto resource = find(group, name);
   if (!resource && clock().now() < created_at(migration) + kLookFor) {
     enqueue_after(key, kAskAgainIn);
@@ -138,12 +145,12 @@ rt::Task<Result<void>> StorageVersionMigrator::reconcile(api::Key key) {
                     fmt::format("migration encountered unhandled error: {}", done.error().message()));
   }
   MK_CO_TRY(co_await tell_definition(migration, done.ok() ? "MigrationSucceeded" : "MigrationFailed"));
-  api::Json changed = migration.json();
-  if (done.ok()) api::set(changed, "status.resourceVersion", api::text(*done));
-  set_condition(changed, Condition("Running", "False", "MigrationCompleted", "Migration completed"),
-                clock().now());
-  set_condition(changed, end, clock().now());
-  co_return co_await write_status(kMigrations, migration, std::move(changed));
+  api::Draft<storagemigrationv1::StorageVersionMigration> changed(migration);
+  if (done.ok()) changed.status().resource_version().set(*done);
+  set_condition(changed.status().conditions(),
+                Condition("Running", "False", "MigrationCompleted", "Migration completed"), clock().now());
+  set_condition(changed.status().conditions(), end, clock().now());
+  co_return co_await write_status(kMigrations, migration, changed.finish());
 }
 
 }  // namespace mk::controller

@@ -9,21 +9,17 @@ using api::resources::kJobs;
 TtlAfterFinishedController::TtlAfterFinishedController(Context& context_)
     : Controller(context_, "ttl-after-finished-controller"), jobs_(watch(kJobs, self)) {}
 
-std::optional<rt::WallTime> expiry_of(const api::Json& job) {
-  if (!api::find(job, "spec.ttlSecondsAfterFinished")) return std::nullopt;
-  for (const char* type : {"Complete", "Failed"}) {
-    const auto* condition = find_condition(job, type);
-    if (!condition || api::str(*condition, "status") != "True") continue;
-    const auto since = time_at(*condition, "lastTransitionTime");
-    if (since) return *since + std::chrono::seconds(api::num(job, "spec.ttlSecondsAfterFinished"));
-  }
-  return std::nullopt;
+std::optional<rt::WallTime> expiry_of(const api::Object& job) {
+  const auto seconds = batchv1::Job(job).spec().ttl_seconds_after_finished();
+  const auto since = time_of(final_condition(job).last_transition_time());
+  if (!seconds || !since) return std::nullopt;
+  return *since + std::chrono::seconds(*seconds);
 }
 
 rt::Task<Result<void>> TtlAfterFinishedController::reconcile(api::Key key) {
   const auto job = jobs_.get(key);
   if (!job || job.deleting()) co_return ok();
-  const auto expiry = expiry_of(job.json());
+  const auto expiry = expiry_of(job);
   if (!expiry) co_return ok();
   if (const auto left = *expiry - clock().now(); left > rt::Duration(0)) {
     enqueue_after(key, left);
@@ -32,7 +28,7 @@ rt::Task<Result<void>> TtlAfterFinishedController::reconcile(api::Key key) {
   // The time to live may just have been raised.
   const auto live = co_await client().get(kJobs, key);
   if (!live.ok()) co_return live.error().is(Reason::kNotFound) ? ok() : Result<void>(live.error());
-  const auto now_expires = expiry_of(live->json());
+  const auto now_expires = expiry_of(*live);
   if (live->uid() != job.uid() || !now_expires || *now_expires > clock().now()) co_return ok();
   client::DeleteOptions options;
   options.uid = live->uid();

@@ -18,6 +18,6 @@ class TtlAfterFinishedController : public Controller {
 };
 
 // When the Job has to go; nullopt without a time to live, or while it is not finished.
-std::optional<rt::WallTime> expiry_of(const api::Json& job);
+std::optional<rt::WallTime> expiry_of(const api::Object& job);
 
 }  // namespace mk::controller

@@ -12,12 +12,7 @@ namespace mk::controller::upgradeplan {
 namespace {
 
 bool is_server(const api::Object& node) {
-  return api::member(api::object(node.json(), "metadata.labels"), "node-role.kubernetes.io/control-plane") !=
-         nullptr;
-}
-
-bool is_ready(const api::Object& node) {
-  return api::condition_holds(node.json(), "Ready");
+  return node.find_label("node-role.kubernetes.io/control-plane").has_value();
 }
 
 // Why the node went back to its release; "": it did not.
@@ -41,8 +36,9 @@ Progress next_step(const api::Object& plan, std::vector<api::Object> nodes) {
   });
   const std::string version(plan.text_at("spec.version")), id = api::upgrade_plan_id(plan);
   const std::string refusal = api::upgrade_plan_refusal(plan);
-  const bool servers_ready = std::all_of(
-      nodes.begin(), nodes.end(), [](const api::Object& node) { return !is_server(node) || is_ready(node); });
+  const bool servers_ready = std::all_of(nodes.begin(), nodes.end(), [](const api::Object& node) {
+    return !is_server(node) || node_ready(node);
+  });
   std::size_t all = 0, done = 0;
   std::vector<std::string> busy, away;
   std::vector<const api::Object*> waiting;
@@ -50,7 +46,7 @@ Progress next_step(const api::Object& plan, std::vector<api::Object> nodes) {
   for (const auto& node : nodes) {
     const bool has_turn = node.annotation(api::kUpgradePlan) == plan.name();
     const bool is_there =
-        api::str(node.json(), "status.nodeInfo.kubeletVersion") == version && is_ready(node);
+        corev1::Node(node).status().node_info().kubelet_version() == version && node_ready(node);
     const auto why = failure_of(node, id);
     const bool counts = selector->matches(node);
     all += counts;
@@ -59,10 +55,10 @@ Progress next_step(const api::Object& plan, std::vector<api::Object> nodes) {
     if (!counts || is_there) continue;
     if (!why.empty())
       failed = fmt::format("{} went back to {}: {}; change the plan to try again", node.name(),
-                           api::str(node.json(), "status.nodeInfo.kubeletVersion"), why);
+                           corev1::Node(node).status().node_info().kubelet_version(), why);
     else if (has_turn)
       busy.emplace_back(node.name());
-    else if (is_ready(node) && (servers_ready || !is_server(node)))
+    else if (node_ready(node) && (servers_ready || !is_server(node)))
       waiting.push_back(&node);
     else
       away.emplace_back(node.name());

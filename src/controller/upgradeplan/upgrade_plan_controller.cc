@@ -38,8 +38,7 @@ rt::Task<Result<void>> UpgradePlanController::reconcile(api::Key key) {
     log().info("upgrading a node", "node", node.name, "version", plan.text_at("spec.version"));
     MK_CO_TRY(co_await set_turn(node, api::text(key.name)));
   }
-  api::Json changed = plan.json();
-  set_condition(changed, step.complete, clock().now());
+  auto changed = with_condition(plan, step.complete, clock().now());
   co_return co_await write_status(api::kUpgradePlans, plan, std::move(changed));
 }
 

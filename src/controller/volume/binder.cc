@@ -1,12 +1,14 @@
 #include "volume/binder.h"
 
 #include "kit/objects.h"
+#include "mk/api/editors/storagev1.h"
 #include "mk/api/quantity.h"
 #include "mk/api/volume_matching.h"
 
 namespace mk::controller {
 
-using api::Json;
+namespace storagev1 = api::storagev1;
+
 using api::Object;
 using namespace api::volume;
 
@@ -16,17 +18,11 @@ const std::string kUnbound = "unbound-by-class", kByClass = "by-class", kByReser
                   kByVolumeName = "claims-by-volume-name";
 
 bool has(const Object& object, std::string_view annotation) {
-  return api::object(object.json(), "metadata.annotations").contains(annotation);
-}
-
-void annotate(Json& object, std::string_view name, std::string_view value) {
-  auto annotations = api::object(object, "metadata.annotations");
-  annotations[name] = value;
-  api::set(object, "metadata.annotations", std::move(annotations));
+  return object.find_annotation(annotation).has_value();
 }
 
 std::string_view volume_name(const Object& claim) {
-  return api::str(claim.json(), "spec.volumeName");
+  return corev1::PersistentVolumeClaim(claim).spec().volume_name();
 }
 
 std::vector<std::string> unbound_class(const Object& claim) {
@@ -40,11 +36,11 @@ std::vector<std::string> named_volume_index(const Object& claim) {
 }
 
 // A resizer records the old size while the node still has to grow the file system.
-api::JsonObject usable_capacity(const Object& volume) {
-  auto capacity = api::object(volume.json(), "spec.capacity");
-  const auto before = volume.annotation("volume.alpha.kubernetes.io/pre-resize-capacity");
-  if (!before.empty() && api::Quantity::parse(before).ok()) capacity["storage"] = before;
-  return capacity;
+void set_usable_capacity(api::Editor<corev1::PersistentVolumeClaimStatus> status, const Object& volume) {
+  status.capacity().set(corev1::PersistentVolume(volume).spec().capacity());
+  const auto before =
+      api::Quantity::parse(volume.annotation("volume.alpha.kubernetes.io/pre-resize-capacity"));
+  if (before.ok()) status.capacity()["storage"].set(*before);
 }
 
 std::vector<std::string> class_index(const Object& object) {
@@ -95,11 +91,10 @@ Controller::Keys VolumeBinder::concerned_by_volume(const Object& before, const O
   for (const auto& claim : claims_.by_index(kByVolumeName, std::string(volume.name())))
     keys.push_back(claim.key());
   for (const auto* object : {&before, &after}) {
-    const auto* ref = *object ? api::find(object->json(), "spec.claimRef") : nullptr;
-    if (ref != nullptr)
-      keys.emplace_back(std::string(api::str(*ref, "namespace")), std::string(api::str(*ref, "name")));
+    if (const auto ref = corev1::PersistentVolume(*object).spec().claim_ref())
+      keys.emplace_back(std::string(ref.ns()), std::string(ref.name()));
   }
-  if (!after || api::find(after.json(), "spec.claimRef") != nullptr) return keys;
+  if (!after || corev1::PersistentVolume(after).spec().claim_ref()) return keys;
   for (const auto& claim : claims_.by_index(kUnbound, class_of(after))) keys.push_back(claim.key());
   return keys;
 }
@@ -126,15 +121,14 @@ rt::Task<Result<void>> VolumeBinder::reconcile_claim(Object claim) {
 
 // A claim that left its class open gets the default class also when that comes after it.
 rt::Task<Result<bool>> VolumeBinder::take_default_class(Object claim) {
-  const bool open = api::find(claim.json(), "spec.storageClassName") == nullptr &&
+  const bool open = !corev1::PersistentVolumeClaim(claim).spec().has_storage_class_name() &&
                     !has(claim, "volume.beta.kubernetes.io/storage-class");
   if (!open) co_return false;
   const auto found = default_class(classes_.all());
   if (!found) co_return false;
-  const Edit edit = [&found](Json& json) {
-    api::set(json, "spec.storageClassName", api::text(found.name()));
-  };
-  MK_CO_TRY(co_await change(kClaims, claim, "", edit));
+  api::Draft<corev1::PersistentVolumeClaim> changed(claim);
+  changed.spec().storage_class_name().set(found.name());
+  MK_CO_TRY(co_await client().update(kClaims, changed.finish(), "", {}));
   co_return true;  // its own change brings it back
 }
 
@@ -144,14 +138,14 @@ rt::Task<Result<void>> VolumeBinder::look_for_volume(Object claim) {
   if (reserved) co_return co_await bind(claim, reserved);
   const auto class_name = class_of(claim);
   const auto storage_class = class_name.empty() ? Object() : classes_.get(api::Key("", class_name));
-  const bool waits =
-      storage_class && api::str(storage_class.json(), "volumeBindingMode") == "WaitForFirstConsumer";
+  const bool waits = storage_class && storagev1::StorageClass(storage_class).volume_binding_mode() ==
+                                          storagev1::VolumeBindingMode::kWaitForFirstConsumer;
   const bool scheduled = has(claim, kSelectedNode);
   const auto volume = choose(claim, volumes_.by_index(kByClass, class_name), waits);
   if (volume) co_return co_await bind(claim, volume);
   MK_CO_ASSIGN(const bool changed, co_await take_default_class(claim));
   if (changed) co_return ok();
-  MK_CO_TRY(co_await set_phase(kClaims, claim, "Pending"));
+  MK_CO_TRY(co_await set_claim_phase(claim, corev1::PersistentVolumeClaimPhase::kPending));
   if (waits && !scheduled) {
     event(claim, "Normal", "WaitForFirstConsumer", "waiting for first consumer to be created before binding");
   } else if (storage_class) {
@@ -167,16 +161,14 @@ rt::Task<Result<void>> VolumeBinder::look_for_volume(Object claim) {
 }
 
 rt::Task<Result<void>> VolumeBinder::wait_for_provisioner(Object claim, Object storage_class) {
-  const std::string provisioner(api::str(storage_class.json(), "provisioner"));
+  const std::string provisioner(storagev1::StorageClass(storage_class).provisioner());
   if (provisioner == "kubernetes.io/no-provisioner") co_return ok();
   static constexpr std::string_view kNew = "volume.kubernetes.io/storage-provisioner",
                                     kOld = "volume.beta.kubernetes.io/storage-provisioner";
   if (claim.annotation(kNew) != provisioner || claim.annotation(kOld) != provisioner) {
-    const Edit mark = [&provisioner](Json& json) {
-      annotate(json, kNew, provisioner);
-      annotate(json, kOld, provisioner);
-    };
-    MK_CO_TRY(co_await change(kClaims, claim, "", mark));
+    api::Draft<corev1::PersistentVolumeClaim> marked(claim);
+    for (const auto name : {kNew, kOld}) marked.metadata().annotations()[name].set(provisioner);
+    MK_CO_TRY(co_await client().update(kClaims, marked.finish(), "", {}));
   }
   event(claim, "Normal", "ExternalProvisioning",
         "Waiting for a volume to be created either by the external provisioner '" + provisioner +
@@ -188,7 +180,7 @@ rt::Task<Result<void>> VolumeBinder::wait_for_provisioner(Object claim, Object s
 // A user named the volume.
 rt::Task<Result<void>> VolumeBinder::bind_named(Object claim) {
   const auto volume = volumes_.get(api::Key("", std::string(volume_name(claim))));
-  if (volume && api::find(volume.json(), "spec.claimRef") == nullptr) {
+  if (volume && !corev1::PersistentVolume(volume).spec().claim_ref()) {
     const auto why = volume.deleting() ? "the volume is marked for deletion" : mismatch(claim, volume);
     if (why.empty()) co_return co_await bind(claim, volume);
     event(claim, "Warning", "VolumeMismatch",
@@ -199,7 +191,7 @@ rt::Task<Result<void>> VolumeBinder::bind_named(Object claim) {
     event(claim, "Warning", "FailedBinding",
           "volume \"" + std::string(volume.name()) + "\" already bound to a different claim.");
   }
-  co_return co_await set_phase(kClaims, claim, "Pending");
+  co_return co_await set_claim_phase(claim, corev1::PersistentVolumeClaimPhase::kPending);
 }
 
 // A binding is for ever: without its volume the claim is lost.
@@ -219,68 +211,76 @@ rt::Task<Result<void>> VolumeBinder::keep_bound(Object claim) {
     if (!live.ok()) co_return std::move(live).error();
     volume = *live;
   }
-  if (api::find(volume.json(), "spec.claimRef") == nullptr || refers_to(volume, claim))
+  if (!corev1::PersistentVolume(volume).spec().claim_ref() || refers_to(volume, claim))
     co_return co_await bind(claim, volume);
   co_return co_await lose(claim, "ClaimMisbound",
                           "Two claims are bound to the same volume, this one is bound incorrectly");
 }
 
 rt::Task<Result<void>> VolumeBinder::lose(Object claim, std::string reason, std::string message) {
-  if (api::str(claim.json(), "status.phase") == "Lost") co_return ok();
+  if (corev1::PersistentVolumeClaim(claim).status().phase() == corev1::PersistentVolumeClaimPhase::kLost)
+    co_return ok();
   event(claim, "Warning", std::move(reason), std::move(message));
-  co_return co_await set_phase(kClaims, claim, "Lost");
+  co_return co_await set_claim_phase(claim, corev1::PersistentVolumeClaimPhase::kLost);
 }
 
 // Four writes, in an order in which a crash between any two is completed by the next run: the volume is
 // reserved before the claim says that it has it.
 rt::Task<Result<void>> VolumeBinder::bind(Object claim, Object volume) {
-  if (api::str(volume.json(), "spec.claimRef.uid") != claim.uid()) {
-    const bool reserved = api::find(volume.json(), "spec.claimRef") != nullptr;
-    const Edit reserve = [&claim, reserved](Json& json) {
-      api::set(json, "spec.claimRef", claim_reference(claim));
-      if (!reserved) annotate(json, kBoundByController, "yes");
-    };
-    MK_CO_ASSIGN(volume, co_await change(kVolumes, volume, "", reserve));
+  if (corev1::PersistentVolume(volume).spec().claim_ref().uid() != claim.uid()) {
+    api::Draft<corev1::PersistentVolume> reserved(volume);
+    set_claim_reference(reserved.spec().claim_ref(), claim);
+    if (!corev1::PersistentVolume(volume).spec().claim_ref())
+      reserved.metadata().annotations()[kBoundByController].set("yes");
+    MK_CO_ASSIGN(volume, co_await client().update(kVolumes, reserved.finish(), "", {}));
   }
-  MK_CO_TRY(co_await set_phase(kVolumes, volume, "Bound"));
+  MK_CO_TRY(co_await set_volume_phase(volume, corev1::PersistentVolumePhase::kBound));
   if (volume_name(claim) != volume.name() || !has(claim, kBindCompleted)) {
-    const Edit take = [&claim, &volume](Json& json) {
-      if (volume_name(claim).empty()) annotate(json, kBoundByController, "yes");
-      api::set(json, "spec.volumeName", api::text(volume.name()));
-      annotate(json, kBindCompleted, "yes");
-    };
-    MK_CO_ASSIGN(claim, co_await change(kClaims, claim, "", take));
+    api::Draft<corev1::PersistentVolumeClaim> taken(claim);
+    if (volume_name(claim).empty()) taken.metadata().annotations()[kBoundByController].set("yes");
+    taken.spec().volume_name().set(volume.name());
+    taken.metadata().annotations()[kBindCompleted].set("yes");
+    MK_CO_ASSIGN(claim, co_await client().update(kClaims, taken.finish(), "", {}));
   }
-  const bool was_bound = api::str(claim.json(), "status.phase") == "Bound";
-  if (was_bound &&
-      api::list(claim.json(), "status.accessModes") == api::list(volume.json(), "spec.accessModes"))
+  const bool was_bound =
+      corev1::PersistentVolumeClaim(claim).status().phase() == corev1::PersistentVolumeClaimPhase::kBound;
+  if (was_bound && corev1::PersistentVolumeClaim(claim).status().access_modes() ==
+                       corev1::PersistentVolume(volume).spec().access_modes())
     co_return ok();
-  const Edit bound = [&volume, was_bound](Json& json) {
-    api::set(json, "status.phase", "Bound");
-    api::set(json, "status.accessModes", api::list(volume.json(), "spec.accessModes"));
-    if (was_bound) return;  // from then on the resizer writes the rest
-    api::set(json, "status.capacity", usable_capacity(volume));
-    if (const auto attributes = api::str(volume.json(), "spec.volumeAttributesClassName");
-        !attributes.empty())
-      api::set(json, "status.currentVolumeAttributesClassName", api::text(attributes));
-  };
-  MK_CO_TRY(co_await change(kClaims, claim, "status", bound));
+  const auto spec = corev1::PersistentVolume(volume).spec();
+  api::Draft<corev1::PersistentVolumeClaim> bound(claim);
+  bound.status().phase().set(corev1::PersistentVolumeClaimPhase::kBound);
+  bound.status().access_modes().set(spec.access_modes());
+  if (!was_bound) {  // from then on the resizer writes these
+    set_usable_capacity(bound.status(), volume);
+    if (const auto attributes = spec.volume_attributes_class_name(); !attributes.empty())
+      bound.status().current_volume_attributes_class_name().set(attributes);
+  }
+  MK_CO_TRY(co_await client().update(kClaims, bound.finish(), "status", {}));
   co_return ok();
 }
 
 // --- volumes --------------------------------------------------------------------------------------------
 
 rt::Task<Result<void>> VolumeBinder::reconcile_volume(Object volume) {
-  const auto* ref = api::find(volume.json(), "spec.claimRef");
+  const auto ref = corev1::PersistentVolume(volume).spec().claim_ref();
   // Free, or reserved by name for a claim that has not come yet.
-  if (ref == nullptr || api::str(*ref, "uid").empty())
-    co_return co_await set_phase(kVolumes, volume, "Available");
+  if (!ref || ref.uid().empty())
+    co_return co_await set_volume_phase(volume, corev1::PersistentVolumePhase::kAvailable);
   MK_CO_ASSIGN(const auto claim, co_await live_claim(volume));
   if (!claim) co_return co_await release(volume);
-  if (volume_name(claim) == volume.name()) co_return co_await set_phase(kVolumes, volume, "Bound");
+  if (volume_name(claim) == volume.name())
+    co_return co_await set_volume_phase(volume, corev1::PersistentVolumePhase::kBound);
   if (volume_name(claim).empty()) {
-    if (api::str(claim.json(), "spec.volumeMode", "Filesystem") !=
-        api::str(volume.json(), "spec.volumeMode", "Filesystem")) {
+    if (corev1::PersistentVolumeClaim(claim)
+            .spec()
+            .volume_mode()
+            .value_or(corev1::PersistentVolumeMode::kFilesystem)
+            .text() != corev1::PersistentVolume(volume)
+                           .spec()
+                           .volume_mode()
+                           .value_or(corev1::PersistentVolumeMode::kFilesystem)
+                           .text()) {
       const auto message = "Cannot bind PersistentVolume \"" + std::string(volume.name()) +
                            "\" to PersistentVolumeClaim \"" + std::string(claim.name()) +
                            "\" due to incompatible volumeMode.";
@@ -292,16 +292,17 @@ rt::Task<Result<void>> VolumeBinder::reconcile_volume(Object volume) {
   }
   // The claim has another volume.
   const bool made_for_it = has(volume, kProvisionedBy) &&
-                           api::str(volume.json(), "spec.persistentVolumeReclaimPolicy") == "Delete";
+                           corev1::PersistentVolume(volume).spec().persistent_volume_reclaim_policy() ==
+                               corev1::PersistentVolumeReclaimPolicy::kDelete;
   if (made_for_it) co_return co_await release(volume);
   co_return co_await unbind(volume);
 }
 
 // The claim that the volume is bound to; empty when it is gone for certain.
 rt::Task<Result<Object>> VolumeBinder::live_claim(Object volume) {
-  const Json ref = *api::find(volume.json(), "spec.claimRef");
-  const api::Key key(std::string(api::str(ref, "namespace")), std::string(api::str(ref, "name")));
-  const auto uid = api::str(ref, "uid");
+  const auto ref = corev1::PersistentVolume(volume).spec().claim_ref();
+  const api::Key key(std::string(ref.ns()), std::string(ref.name()));
+  const auto uid = ref.uid();
   auto claim = claims_.get(key);
   if (claim && claim.uid() == uid) co_return claim;
   auto live = co_await client().get(kClaims, key);
@@ -311,10 +312,10 @@ rt::Task<Result<Object>> VolumeBinder::live_claim(Object volume) {
 }
 
 rt::Task<Result<void>> VolumeBinder::release(Object volume) {
-  const auto phase = api::str(volume.json(), "status.phase");
-  if (phase == "Failed") co_return ok();
-  if (phase != "Released") {
-    MK_CO_TRY(co_await set_phase(kVolumes, volume, "Released"));
+  const auto phase = corev1::PersistentVolume(volume).status().phase();
+  if (phase == corev1::PersistentVolumePhase::kFailed) co_return ok();
+  if (phase != corev1::PersistentVolumePhase::kReleased) {
+    MK_CO_TRY(co_await set_volume_phase(volume, corev1::PersistentVolumePhase::kReleased));
     co_return ok();  // its own change brings it back
   }
   co_return co_await reclaim(volume);
@@ -323,66 +324,57 @@ rt::Task<Result<void>> VolumeBinder::release(Object volume) {
 // Retained volumes wait for their administrator; those of an outside provisioner are deleted by it. mk has no
 // plugin that could delete or recycle any other.
 rt::Task<Result<void>> VolumeBinder::reclaim(Object volume) {
-  const auto policy = api::str(volume.json(), "spec.persistentVolumeReclaimPolicy", "Retain");
-  const bool recycle = policy == "Recycle";
-  const bool has_deleter = has(volume, kProvisionedBy) || api::find(volume.json(), "spec.csi") != nullptr;
-  if (policy == "Retain" || volume.deleting() || (has_deleter && !recycle)) co_return ok();
+  const auto policy = corev1::PersistentVolume(volume).spec().persistent_volume_reclaim_policy().value_or(
+      corev1::PersistentVolumeReclaimPolicy::kRetain);
+  const bool recycle = policy == corev1::PersistentVolumeReclaimPolicy::kRecycle;
+  const bool has_deleter = has(volume, kProvisionedBy) || corev1::PersistentVolume(volume).spec().csi();
+  if (policy == corev1::PersistentVolumeReclaimPolicy::kRetain || volume.deleting() ||
+      (has_deleter && !recycle))
+    co_return ok();
   const auto message = recycle ? std::string("No recycler plugin found for the volume!")
                                : "error getting deleter volume plugin for volume \"" +
                                      std::string(volume.name()) + "\": no volume plugin matched";
   const char* reason = recycle ? "VolumeFailedRecycle" : "VolumeFailedDelete";
   event(volume, "Warning", reason, message);
-  co_return co_await set_phase(kVolumes, volume, "Failed", reason, message);
+  co_return co_await set_volume_phase(volume, corev1::PersistentVolumePhase::kFailed, reason, message);
 }
 
 // Back to what it was before the controller, or as the user who reserved it wrote it.
 rt::Task<Result<void>> VolumeBinder::unbind(Object volume) {
-  const Edit free = [&volume](Json& json) {
-    if (!has(volume, kBoundByController)) return api::erase(json, "spec.claimRef.uid");
-    api::erase(json, "spec.claimRef");
-    auto annotations = api::object(json, "metadata.annotations");
-    annotations.erase(kBoundByController);
-    api::set(json, "metadata.annotations", std::move(annotations));
-  };
-  MK_CO_TRY(co_await change(kVolumes, volume, "", free));
+  api::Draft<corev1::PersistentVolume> freed(volume);
+  if (has(volume, kBoundByController)) {
+    freed.spec().claim_ref().erase();
+    freed.metadata().annotations()[kBoundByController].erase();
+  } else {
+    freed.spec().claim_ref().uid().erase();
+  }
+  MK_CO_TRY(co_await client().update(kVolumes, freed.finish(), "", {}));
   co_return ok();
 }
 
 // --- writes ---------------------------------------------------------------------------------------------
 
-rt::Task<Result<Object>> VolumeBinder::change(api::Gvr resource, Object object, std::string subresource,
-                                              Edit edit) {
-  Json json = object.json();
-  edit(json);
-  co_return co_await client().update(std::move(resource), Object(std::move(json)), std::move(subresource),
-                                     client::WriteOptions());
+rt::Task<Result<void>> VolumeBinder::set_claim_phase(Object claim, corev1::PersistentVolumeClaimPhase phase) {
+  if (corev1::PersistentVolumeClaim(claim).status().phase() == phase) co_return ok();
+  api::Draft<corev1::PersistentVolumeClaim> changed(claim);
+  const auto status = changed.status();
+  status.phase().set(phase);
+  status.access_modes().erase();
+  status.capacity().erase();
+  status.current_volume_attributes_class_name().erase();
+  co_return co_await write_status(kClaims, claim, changed.finish());
 }
 
-rt::Task<Result<void>> VolumeBinder::set_phase(api::Gvr resource, Object object, std::string phase,
-                                               std::string reason, std::string message) {
-  if (api::str(object.json(), "status.phase") == phase) co_return ok();
-  const bool of_volume = resource == kVolumes;
-  const auto now = rt::format_time(clock().now());
-  const Edit edit = [&](Json& json) {
-    api::set(json, "status.phase", api::text(phase));
-    if (!of_volume) {  // Pending or Lost
-      for (const char* path :
-           {"status.accessModes", "status.capacity", "status.currentVolumeAttributesClassName"})
-        api::erase(json, path);
-      return;
-    }
-    api::set(json, "status.lastPhaseTransitionTime", api::text(now));
-    for (const auto& [path, text] : {std::pair("status.reason", &reason), {"status.message", &message}}) {
-      if (text->empty()) {
-        api::erase(json, path);
-      } else {
-        api::set(json, path, api::text(*text));
-      }
-    }
-  };
-  auto done = co_await change(std::move(resource), object, "status", edit);
-  if (done.ok() || done.error().is(Reason::kNotFound)) co_return ok();
-  co_return std::move(done).error();
+rt::Task<Result<void>> VolumeBinder::set_volume_phase(Object volume, corev1::PersistentVolumePhase phase,
+                                                      std::string reason, std::string message) {
+  if (corev1::PersistentVolume(volume).status().phase() == phase) co_return ok();
+  api::Draft<corev1::PersistentVolume> changed(volume);
+  const auto status = changed.status();
+  status.phase().set(phase);
+  status.last_phase_transition_time().set(rt::format_time(clock().now()));
+  api::set_unless_empty(status.reason(), reason);
+  api::set_unless_empty(status.message(), message);
+  co_return co_await write_status(kVolumes, volume, changed.finish());
 }
 
 }  // namespace mk::controller

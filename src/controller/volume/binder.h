@@ -2,6 +2,8 @@
 
 #include "kit/controller.h"
 
+#include "kit/objects.h"
+
 namespace mk::controller {
 
 // Binds claims to volumes that are there, and says of each in which phase it is. Keys are claims, and volumes
@@ -14,8 +16,6 @@ class VolumeBinder : public Controller {
   explicit VolumeBinder(Context& context);
 
  private:
-  using Edit = std::function<void(api::Json&)>;
-
   Keys concerned_by_claim(const api::Object& before, const api::Object& after);
   Keys concerned_by_volume(const api::Object& before, const api::Object& after);
   rt::Task<Result<void>> reconcile(api::Key key) override;
@@ -35,10 +35,10 @@ class VolumeBinder : public Controller {
   rt::Task<Result<void>> unbind(api::Object volume);
   rt::Task<Result<api::Object>> live_claim(api::Object volume);
 
-  rt::Task<Result<api::Object>> change(api::Gvr resource, api::Object object, std::string subresource,
-                                       Edit edit);
-  rt::Task<Result<void>> set_phase(api::Gvr resource, api::Object object, std::string phase,
-                                   std::string reason = {}, std::string message = {});
+  rt::Task<Result<void>> set_claim_phase(api::Object claim,
+                                         corev1::PersistentVolumeClaimPhase phase);  // Pending or Lost
+  rt::Task<Result<void>> set_volume_phase(api::Object volume, corev1::PersistentVolumePhase phase,
+                                          std::string reason = {}, std::string message = {});
 
   client::Informer& claims_;
   client::Informer& volumes_;

@@ -1,5 +1,6 @@
 #include "volume/expander.h"
 
+#include "kit/objects.h"
 #include "mk/api/quantity.h"
 #include "mk/api/volume_matching.h"
 
@@ -10,15 +11,23 @@ using namespace api::volume;
 
 namespace {
 
-constexpr char kRequested[] = "spec.resources.requests.storage";
+api::Quantity storage_in(api::Map<std::optional<api::Quantity>> amounts) {
+  return amounts["storage"].value_or(api::Quantity());
+}
 
-api::Quantity size_at(const Object& object, const char* path) {
-  return api::Quantity::parse(api::str(object.json(), path)).value_or(api::Quantity());
+api::Quantity requested_size(corev1::PersistentVolumeClaim claim) {
+  return storage_in(claim.spec().resources().requests());
+}
+
+api::Quantity size_of(corev1::PersistentVolume volume) {
+  return storage_in(volume.spec().capacity());
 }
 
 bool wants_more(const Object& claim) {
-  return claim && api::str(claim.json(), "status.phase") == "Bound" &&
-         size_at(claim, "status.capacity.storage") < size_at(claim, kRequested);
+  return claim &&
+         corev1::PersistentVolumeClaim(claim).status().phase() ==
+             corev1::PersistentVolumeClaimPhase::kBound &&
+         storage_in(corev1::PersistentVolumeClaim(claim).status().capacity()) < requested_size(claim);
 }
 
 }  // namespace
@@ -26,15 +35,14 @@ bool wants_more(const Object& claim) {
 VolumeExpander::VolumeExpander(Context& context_)
     : Controller(context_, "expand-controller", 1),
       claims_(watch(kClaims, [](const Object& before, const Object& after) {
-        const bool known =
-            wants_more(before) && after && before.text_at(kRequested) == after.text_at(kRequested);
+        const bool known = wants_more(before) && after && requested_size(before) == requested_size(after);
         return !known && wants_more(after) ? Keys{after.key()} : Keys();
       })) {}
 
 rt::Task<Result<void>> VolumeExpander::reconcile(api::Key key) {
   const auto claim = claims_.get(key);
   if (!wants_more(claim)) co_return ok();
-  const api::Key volume_key("", std::string(claim.text_at("spec.volumeName")));
+  const api::Key volume_key("", std::string(corev1::PersistentVolumeClaim(claim).spec().volume_name()));
   auto found = co_await client().get(kVolumes, volume_key);
   if (!found.ok()) co_return found.error().is(Reason::kNotFound) ? ok() : Result<void>(found.error());
   Object volume = *found;
@@ -43,15 +51,15 @@ rt::Task<Result<void>> VolumeExpander::reconcile(api::Key key) {
     event(claim, "Normal", "ExternalExpanding", "waiting for an external controller to expand this PVC");
     co_return ok();
   }
-  if (size_at(volume, "spec.capacity.storage") < size_at(claim, kRequested)) {
-    const Object bigger = volume.with([&](api::Json& json) {
-      api::set(json, "spec.capacity.storage", api::text(claim.text_at(kRequested)));
+  if (size_of(volume) < requested_size(claim)) {
+    const Object bigger = api::edited(corev1::PersistentVolume(volume), [&](auto& draft) {
+      draft.spec().capacity()["storage"].set(requested_size(claim));
     });
     MK_CO_ASSIGN(volume, co_await client().update(kVolumes, bigger, "", client::WriteOptions()));
   }
-  api::Json grown = claim.json();
-  api::set(grown, "status.capacity.storage", api::text(volume.text_at("spec.capacity.storage")));
-  MK_CO_TRY(co_await write_status(kClaims, claim, std::move(grown)));
+  api::Draft<corev1::PersistentVolumeClaim> grown(claim);
+  grown.status().capacity()["storage"].set(size_of(volume));
+  MK_CO_TRY(co_await write_status(kClaims, claim, grown.finish()));
   event(claim, "Normal", "VolumeResizeSuccessful", "ExpandVolume succeeded for volume " + volume_key.name);
   co_return ok();
 }

@@ -25,10 +25,11 @@ const api::Gvr kAttributesClasses{"storage.k8s.io", "v1", "volumeattributesclass
 // Of a claim the wanted one, the one it has, and the one it is on its way to; of a volume the one it has.
 std::set<std::string> attributes_classes(const Object& object) {
   std::set<std::string> out;
-  if (!object) return out;
-  for (const char* path : {"spec.volumeAttributesClassName", "status.currentVolumeAttributesClassName",
-                           "status.modifyVolumeStatus.targetVolumeAttributesClassName"})
-    out.emplace(api::str(object.json(), path));
+  // A volume has the first of these fields too.
+  const auto claim = api::view_of<corev1::PersistentVolumeClaim>(object);
+  out.emplace(claim.spec().volume_attributes_class_name());
+  out.emplace(claim.status().current_volume_attributes_class_name());
+  out.emplace(claim.status().modify_volume_status().target_volume_attributes_class_name());
   out.erase("");
   return out;
 }
@@ -43,18 +44,18 @@ std::vector<api::Key> attributes_classes_set_free(const Object& before, const Ob
 
 // The kubelet has done with it, volumes included; it is there for its finalizers alone.
 bool has_gone(const Object& pod) {
-  return pod.deleting() && pod.json_at("metadata.deletionGracePeriodSeconds") == "0";
+  return pod.deleting() && api::metadata_of(pod).deletion_grace_period_seconds() == 0;
 }
 
 // A kubelet starts no pod whose claim is being deleted, so only those that a node has already count. A pod
 // that was deleted in the foreground waits for the claims that were made for it: they do not wait for the
 // pod.
 bool uses(const Object& pod, const std::string& claim) {
-  if (pod.text_at("spec.nodeName").empty()) return false;
-  const auto& volumes = api::list(pod.json(), "spec.volumes");
-  return std::any_of(volumes.begin(), volumes.end(), [&](const api::Json& volume) {
-    const bool own = api::find(volume, "ephemeral") != nullptr;
-    return api::volume::claim_of_volume(pod.name(), volume) == claim && !(own && has_gone(pod));
+  if (node_name_of(pod).empty()) return false;
+  const auto volumes = corev1::Pod(pod).spec().volumes();
+  return std::any_of(volumes.begin(), volumes.end(), [&](corev1::Volume volume) {
+    return api::volume::claim_of_volume(pod.name(), volume) == claim &&
+           !(volume.ephemeral() && has_gone(pod));
   });
 }
 
@@ -97,15 +98,16 @@ rt::Task<Result<void>> ClaimProtection::reconcile(api::Key key) {
 
 // Of bound claims alone: whoever binds one writes its status too.
 rt::Task<Result<void>> ClaimProtection::tell_use(Object claim) {
-  if (api::str(claim.json(), "status.phase") != "Bound") co_return ok();
+  if (corev1::PersistentVolumeClaim(claim).status().phase() != corev1::PersistentVolumeClaimPhase::kBound)
+    co_return ok();
   const auto pods = pods_.by_index(kPodsByClaim, claim.key().str());
   const bool used = std::any_of(pods.begin(), pods.end(), names_claims);
   const char* status = used ? "False" : "True";
-  const api::Json* known = find_condition(claim.json(), "Unused");
-  if (known != nullptr && api::str(*known, "status") == status) co_return ok();
-  api::Json changed = claim.json();
-  set_condition(
-      changed,
+  const auto known = api::condition_of(corev1::PersistentVolumeClaim(claim).status().conditions(),
+                                       corev1::PersistentVolumeClaimConditionType::kUnused);
+  if (known.status().text() == status) co_return ok();
+  auto changed = with_condition(
+      claim,
       used ? Condition("Unused", status, "PodUsingPVC", "A pod is currently referencing this PVC")
            : Condition("Unused", status, "NoPodsUsingPVC", "No pods are currently referencing this PVC"),
       clock().now());
@@ -154,7 +156,8 @@ rt::Task<Result<void>> VolumeProtection::reconcile(api::Key key) {
     if (held) co_return ok();
     co_return co_await write_finalizer(client(), kVolumes, volume, kVolumeFinalizer, true);
   }
-  const bool used = api::str(volume.json(), "status.phase") == "Bound";
+  const bool used =
+      corev1::PersistentVolume(volume).status().phase() == corev1::PersistentVolumePhase::kBound;
   if (!held || used) co_return ok();
   co_return co_await write_finalizer(client(), kVolumes, volume, kVolumeFinalizer, false);
 }

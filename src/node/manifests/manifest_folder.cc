@@ -188,7 +188,7 @@ rt::Task<Result<api::ResourceInfo>> ManifestFolder::resource_of(api::Gvk gvk) {
   if (const auto* builtin = api::find_builtin(gvk); builtin != nullptr) co_return *builtin;
   MK_CO_ASSIGN(const auto definitions, co_await admin_.list(kDefinitions, "", client::ListOptions()));
   for (const auto& definition : definitions.items)
-    for (auto& resource : api::defined_resources(definition.json()))
+    for (auto& resource : api::defined_resources(definition))
       if (resource.gvk() == gvk) co_return std::move(resource);
   co_return Error(Reason::kNotFound,
                   fmt::format("no matches for kind \"{}\" in version \"{}\"", gvk.kind, gvk.api_version()));

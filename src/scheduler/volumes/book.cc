@@ -283,9 +283,9 @@ rt::Task<Result<void>> VolumeBook::write(ClaimChoice choice, std::string node) {
   if (choice.volume) {
     const corev1::PersistentVolume volume(choice.volume);
     if (refers_to(choice.volume, choice.claim) && !volume.spec().claim_ref().uid().empty()) co_return ok();
-    const Object reference(claim_reference(choice.claim));
+
     api::Draft reserved(volume);
-    reserved.spec().claim_ref().set(api::view_of<corev1::ObjectReference>(reference));
+    set_claim_reference(reserved.spec().claim_ref(), choice.claim);
     if (!volume.spec().claim_ref()) reserved.metadata().annotations()[kBoundByController].set("yes");
     auto done = co_await client_.update(kVolumes, reserved.finish(), "", client::WriteOptions());
     if (!done.ok()) co_return std::move(done).error();
