@@ -1,5 +1,6 @@
 #include "mk/api/endpoints.h"
 
+#include "mk/api/views/discoveryv1.h"
 #include "mk/base/ip.h"
 #include "mk/base/strings.h"
 
@@ -26,14 +27,14 @@ std::vector<int> peer_ports(const Object& api_slice) {
 std::vector<std::string> ready_endpoints(const std::vector<Object>& slices, std::string_view port_name) {
   std::vector<std::string> out;
   for (const Object& slice : slices) {
-    for (const Json& port : list(slice.json(), "ports")) {
-      if (str(port, "name") != port_name) continue;
-      for (const Json& endpoint : list(slice.json(), "endpoints")) {
-        const auto addresses = strings(endpoint, "addresses");  // all lead to the same pod
-        if (addresses.empty() || !flag(endpoint, "conditions.ready", true)) continue;
-        const auto address = IpAddress::parse(addresses[0]);
+    for (const auto port : discoveryv1::EndpointSlice(slice).ports()) {
+      if (port.name() != port_name) continue;
+      for (const auto endpoint : discoveryv1::EndpointSlice(slice).endpoints()) {
+        const auto addresses = endpoint.addresses();  // all lead to the same pod
+        if (addresses.empty() || !endpoint.conditions().ready().value_or(true)) continue;
+        const auto address = IpAddress::parse(addresses.front());
         if (address && address->names_one_machine())
-          out.push_back(endpoint_text(addresses[0], num(port, "port")));
+          out.push_back(endpoint_text(std::string(addresses.front()), port.port().value_or(0)));
       }
     }
   }

@@ -1,12 +1,15 @@
 #include "acme_issuer.h"
 
 #include "acme_client.h"
+#include "mk/api/any_object.h"
+#include "mk/api/editors/corev1.h"
 #include "mk/api/resource.h"
 #include "mk/api/secrets.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/pki/acme.h"
 #include "mk/pki/jwt.h"
+#include "mk/rt/backoff.h"
 
 namespace mk::gateway {
 namespace {
@@ -17,25 +20,25 @@ constexpr auto kOrderTime = std::chrono::minutes(3), kLockLife = std::chrono::mi
 constexpr auto kSpreadTime = std::chrono::seconds(2);  // for the gateways of all servers to learn of a change
 constexpr auto kLockedPause = std::chrono::seconds(10);
 // Let's Encrypt allows five failed validations of a host in an hour.
-constexpr auto kFirstPause = std::chrono::minutes(5);
-constexpr int kDoublingsMax = 6;
+constexpr rt::Backoff kOrderPauses(std::chrono::minutes(5), std::chrono::minutes(320));
 
-api::Json secret_with(const std::string& name, const std::map<std::string, std::string>& data) {
-  api::JsonObject encoded;
-  for (const auto& [key, value] : data) encoded[key] = api::text(base64_encode(value));
-  return {{"apiVersion", "v1"},
-          {"kind", "Secret"},
-          {"metadata", api::JsonObject{{"namespace", kSystemNamespace}, {"name", api::text(name)}}},
-          {"data", std::move(encoded)}};
+api::Object secret_with(const std::string& name, const std::map<std::string, std::string>& data) {
+  api::Draft<api::corev1::Secret> secret;
+  secret.set_kind();
+  secret.metadata().ns().set(kSystemNamespace);
+  secret.metadata().name().set(name);
+  for (const auto& [key, value] : data) secret.data()[key].set(base64_encode(value));
+  return secret.finish();
 }
 
 api::Object certificate_secret(const std::string& host, const pki::KeyPair& pair, const std::string& server) {
   const std::string name = "mk-acme-" + (host.size() > 240 ? pki::sha256_hex(host) : host);
-  api::Json out = secret_with(name, {{"tls.crt", pair.certificate_pem}, {"tls.key", pair.key_pem}});
-  api::set(out, "type", "kubernetes.io/tls");
-  api::set(out, "metadata.labels", api::JsonObject{{"mk.io/acme", "certificate"}});
-  api::set(out, "metadata.annotations", api::JsonObject{{kAcmeServerAnnotation, api::text(server)}});
-  return api::Object(std::move(out));
+  const api::Object plain = secret_with(name, {{"tls.crt", pair.certificate_pem}, {"tls.key", pair.key_pem}});
+  api::Draft<api::corev1::Secret> out(plain);
+  out.type().set(api::corev1::SecretType::kTls);
+  out.metadata().labels()["mk.io/acme"].set("certificate");
+  out.metadata().annotations()[kAcmeServerAnnotation].set(server);
+  return out.finish();
 }
 
 }  // namespace
@@ -104,7 +107,7 @@ rt::Task<> AcmeIssuer::run() {
     }
     if (is_new) count_order(about);
     // A success pauses too, in case the new certificate is due at once.
-    const auto length = kFirstPause * (1 << std::min(pause.failures++, kDoublingsMax));
+    const auto length = kOrderPauses.after(++pause.failures);
     pause.until = clock_.mono() + length;
     if (outcome.ok()) {
       recorder_.normal(about, "CertificateIssued", "The ACME server has issued a certificate for " + host);
@@ -118,13 +121,13 @@ rt::Task<> AcmeIssuer::run() {
 }
 
 rt::Task<Result<AcmeIssuer::Outcome>> AcmeIssuer::issue(std::string host) {
-  const auto lock =
-      co_await client_.create(api::resources::kSecrets, kSystemNamespace,
-                              api::Object(secret_with(kChallengeSecret, {})), client::WriteOptions());
+  const auto lock = co_await client_.create(api::resources::kSecrets, kSystemNamespace,
+                                            secret_with(kChallengeSecret, {}), client::WriteOptions());
   if (!lock.ok() && lock.error().is(Reason::kAlreadyExists)) {
     const auto held =
         co_await client_.get(api::resources::kSecrets, api::Key(kSystemNamespace, kChallengeSecret));
-    const auto since = held.ok() ? rt::parse_time(held->text_at("metadata.creationTimestamp")) : std::nullopt;
+    const auto since =
+        held.ok() ? rt::parse_time(api::metadata_of(*held).creation_timestamp()) : std::nullopt;
     if (since && std::chrono::abs(clock_.now() - *since) > kLockLife) co_await unlock(*held);
     co_return Outcome::kOtherServerOrders;
   }
@@ -172,10 +175,10 @@ rt::Task<Result<void>> AcmeIssuer::publish(std::string host, api::Object lock, s
     data["tls.crt"] = pair.certificate_pem;
     data["tls.key"] = pair.key_pem;
   }
-  api::Json changed = secret_with(kChallengeSecret, data);
-  api::set(changed, "metadata.uid", api::text(lock.uid()));
-  MK_CO_TRY(co_await client_.update(api::resources::kSecrets, api::Object(std::move(changed)), "",
-                                    client::WriteOptions()));
+  const api::Object challenge = secret_with(kChallengeSecret, data);
+  api::Draft<api::corev1::Secret> changed(challenge);
+  changed.metadata().uid().set(lock.uid());
+  MK_CO_TRY(co_await client_.update(api::resources::kSecrets, changed.finish(), "", client::WriteOptions()));
 
   const auto deadline = clock_.mono() + std::chrono::seconds(30);
   while (served_challenge_ != host && clock_.mono() < deadline)

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "dialects.h"
+#include "mk/api/any_object.h"
 #include "mk/base/strings.h"
 
 namespace mk::gateway {
@@ -95,23 +96,18 @@ Effect effect_of(std::string_view key, std::string_view value) {
 
 }  // namespace
 
-ForeignAnnotations foreign_annotations(const api::Json& ingress) {
-  const api::JsonObject& annotations = api::object(ingress, "metadata.annotations");
-  const auto value_of = [](const api::Json* value) {
-    return value != nullptr && value->is_string() ? std::string_view(value->get_string())
-                                                  : std::string_view();
-  };
-  const auto ignored = listed_names(value_of(annotations.if_contains(kIgnoreAnnotations)));
+ForeignAnnotations foreign_annotations(const api::Object& ingress) {
+  const auto ignored = listed_names(ingress.annotation(kIgnoreAnnotations));
   ForeignAnnotations out;
-  for (const auto& each : annotations) {
-    const Effect effect = effect_of(to_lower(each.key()), to_lower(trim(value_of(&each.value()))));
-    if (effect == Effect::kNone || ignored.contains(each.key())) continue;
+  for (const auto& [key, value] : api::metadata_of(ingress).annotations()) {
+    const Effect effect = effect_of(to_lower(key), to_lower(trim(value)));
+    if (effect == Effect::kNone || ignored.contains(key)) continue;
     if (effect == Effect::kHttpOnly) {
       out.http_only = true;
     } else if (effect == Effect::kHttpsOnly) {
       out.https_only = true;
     } else {
-      (effect == Effect::kProtective ? out.protective : out.other).emplace_back(each.key());
+      (effect == Effect::kProtective ? out.protective : out.other).emplace_back(key);
     }
   }
   std::sort(out.protective.begin(), out.protective.end());
@@ -121,10 +117,9 @@ ForeignAnnotations foreign_annotations(const api::Json& ingress) {
 
 Annotations::Annotations(const api::Object& object) {
   const auto ignored = listed_names(object.annotation(kIgnoreAnnotations));
-  for (const auto& each : api::object(object.json(), "metadata.annotations"))
-    if (each.value().is_string() && is_for_controllers(to_lower(each.key())) && !ignored.contains(each.key()))
-      entries_[to_lower(each.key())] = {std::string(each.key()),
-                                        std::string(trim(each.value().get_string()))};
+  for (const auto& [key, value] : api::metadata_of(object).annotations())
+    if (is_for_controllers(to_lower(key)) && !ignored.contains(key))
+      entries_[to_lower(key)] = {std::string(key), std::string(trim(value))};
 }
 
 std::optional<std::string> Annotations::peek(const std::string& name) const {
@@ -155,11 +150,9 @@ std::size_t Annotations::bytes() const {
 }
 
 ForeignAnnotations Annotations::rest() const {
-  api::JsonObject left;
-  for (const auto& [lower, entry] : entries_) left[entry.first] = api::text(entry.second);
-  api::Json object;
-  api::set(object, "metadata.annotations", std::move(left));
-  return foreign_annotations(object);
+  api::Draft<api::AnyObject> left;
+  for (const auto& [lower, entry] : entries_) left.metadata().annotations()[entry.first].set(entry.second);
+  return foreign_annotations(left.finish());
 }
 
 }  // namespace mk::gateway

@@ -14,7 +14,7 @@ const std::string kNginx = "nginx.ingress.kubernetes.io/", kTraefik = "traefik.i
 const std::string kPassword = kNginx + "auth-type: basic";
 
 ForeignAnnotations found_in(const std::string& annotations) {
-  return foreign_annotations(object_of("{metadata: {annotations: {" + annotations + "}}}").json());
+  return foreign_annotations(object_of("{metadata: {annotations: {" + annotations + "}}}"));
 }
 
 std::string backend(const std::string& service) {

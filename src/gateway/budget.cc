@@ -70,7 +70,7 @@ Budget::Budget(const World& world, std::size_t namespaces, std::size_t total)
   world_.secret = [this, &world](const api::Key& key) {
     if (is_exceeded()) return api::Object();
     const api::Object found = world.secret(key);
-    if (!found || found.text_at("type") != "kubernetes.io/tls") watch("Secret " + key.str());
+    if (!found || corev1::Secret(found).type() != corev1::SecretType::kTls) watch("Secret " + key.str());
     return charged(found);
   };
   world_.config_map = [this, &world](const api::Key& key) {

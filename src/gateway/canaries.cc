@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "mk/api/any_object.h"
 #include "mk/base/strings.h"
 
 namespace mk::gateway {
@@ -13,7 +14,8 @@ constexpr std::int64_t kCanaryTotalMax = 1'000'000;
 
 // A header goes before a cookie, and both go before the weight.
 Result<std::vector<Route>> split_route(Route& main, const Canary& canary, Budget& budget) {
-  if (!budget.read(canary.ingress.json_at("metadata.annotations").size())) return invalid("it is too large");
+  if (!budget.read(api::metadata_of(canary.ingress).annotations().json().size()))
+    return invalid("it is too large");
   const Annotations annotations(canary.ingress);
   const auto option = [&](const char* name) {
     return annotations.peek(kNginxPrefix + std::string(name)).value_or("");

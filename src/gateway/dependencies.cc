@@ -17,9 +17,11 @@ void Dependencies::note(Table& table) {
 bool Dependencies::needs_table(Kind kind, const api::Object& before, const api::Object& after) const {
   if (!read_.contains({kind, (after ? after : before).key()})) return false;
   if (kind != Kind::kService || !before || !after) return true;
-  static constexpr const char* kRead[] = {"spec.ports", "spec.externalName", "spec.sessionAffinity",
-                                          "metadata.annotations"};
-  return std::ranges::any_of(kRead, [&](const char* path) { return before.part(path) != after.part(path); });
+  const auto read = [](corev1::Service service) {
+    return std::tuple(service.spec().ports(), service.spec().external_name(),
+                      service.spec().session_affinity(), service.metadata().annotations());
+  };
+  return read(before) != read(after);
 }
 
 void Dependencies::slice_changed(const api::Key& service) {

@@ -48,7 +48,7 @@ struct IngressPath {
   const api::Object& ingress;
   std::string_view class_name;
   std::string host, path;
-  const api::Json& backend;
+  networkingv1::IngressBackend backend;
   const HostSettings& host_settings;
 };
 
@@ -75,7 +75,7 @@ void apply_service_options(const api::Json& options, const api::Object& service,
                            const Result<api::Object>& transport, Translation& translation, Policy& policy,
                            Backend& backend);
 // Traefik speaks TLS to such a port of a Service.
-bool is_https_port(const api::Json* port);
+bool is_https_port(corev1::ServicePort port);
 // `cookie` is Traefik's description of a sticky cookie.
 Result<Affinity> cookie_affinity(const api::Json& cookie, const std::string& default_name);
 

@@ -12,11 +12,14 @@
 #include "gateways.h"
 #include "ingress_sources.h"
 #include "ingresses.h"
+#include "mk/api/any_object.h"
+#include "mk/api/editors/networkingv1.h"
 #include "mk/api/endpoints.h"
 #include "mk/api/resource.h"
 #include "mk/base/log.h"
 #include "mk/client/informer.h"
 #include "mk/net/machine_roots.h"
+#include "mk/rt/backoff.h"
 #include "mk/rt/event.h"
 #include "mk/rt/group.h"
 #include "registration.h"
@@ -135,7 +138,7 @@ class GatewayImpl final : public Gateway {
   rt::Task<> follow();
   rt::Task<bool> publish();
   rt::Task<> wait_for_news();
-  rt::Task<> make(api::Gvr resource, std::function<api::Json()> wanted, rt::Duration delay = {});
+  rt::Task<> make(api::Gvr resource, std::function<Object()> wanted, rt::Duration delay = {});
   rt::Task<> know_gateway_api();
   rt::Task<bool> has_gateway_api();
   rt::Task<> know(std::vector<client::Informer*> informers);
@@ -207,9 +210,9 @@ std::vector<Object> GatewayImpl::own_gateways() const {
 }
 
 // After a failure, further attempts run in the background.
-rt::Task<> GatewayImpl::make(api::Gvr resource, std::function<api::Json()> wanted, rt::Duration delay) {
+rt::Task<> GatewayImpl::make(api::Gvr resource, std::function<Object()> wanted, rt::Duration delay) {
   if (delay > rt::Duration(0)) co_await clock_.sleep_for(delay);
-  auto made = co_await client_.create(resource, "", Object(wanted()), client::WriteOptions());
+  auto made = co_await client_.create(resource, "", wanted(), client::WriteOptions());
   if (made.ok() || made.error().is(Reason::kAlreadyExists)) co_return;
   kLog.warn("cannot create an object, will retry", "resource", resource.resource, "name", kClassName, "error",
             made.error().message());
@@ -231,8 +234,7 @@ rt::Task<bool> GatewayImpl::has_gateway_api() {
         kLog.warn("cannot create a CustomResourceDefinition", "name", wanted.name(), "error",
                   found.error().message());
     }
-    const auto resources =
-        found.ok() ? api::defined_resources(found->json()) : std::vector<api::ResourceInfo>();
+    const auto resources = found.ok() ? api::defined_resources(*found) : std::vector<api::ResourceInfo>();
     for (const Kind& kind : kKinds)
       for (const auto& each : resources)
         if (each.gvr.resource == kind.resource && each.gvr.version == kind.version) served_.insert(kind.name);
@@ -242,11 +244,12 @@ rt::Task<bool> GatewayImpl::has_gateway_api() {
 }
 
 rt::Task<> GatewayImpl::know_gateway_api() {
-  for (rt::Duration retry = kTogether; !co_await has_gateway_api(); retry = std::min(2 * retry, kLastRetry))
-    co_await clock_.sleep_for(retry);
+  rt::Backoff retry(kTogether, kLastRetry);
+  while (!co_await has_gateway_api()) co_await clock_.sleep_for(retry.next());
   co_await know_kinds(true);
   const client::Informer& classes = *gateway_api_.at("GatewayClass");
-  if (!classes.get(api::Key("", kClassName))) co_await make(classes.resource(), gateway_class);
+  if (!classes.get(api::Key("", kClassName)))
+    co_await make(classes.resource(), [] { return Object(gateway_class()); });
   knows_gateway_api_ = true;
   change();
 }
@@ -431,14 +434,14 @@ std::vector<std::string> GatewayImpl::addresses(const std::vector<std::string>& 
 
 Object GatewayImpl::with_addresses(const Object& ingress) const {
   std::vector<std::string> before;
-  for (const auto& each : api::list(ingress.json(), "status.loadBalancer.ingress"))
-    before.emplace_back(api::str(each, "ip"));
-  api::JsonArray now;
-  for (const auto& each : addresses(before, {})) now.push_back(api::JsonObject{{"ip", api::text(each)}});
-  return ingress.with([&now](api::Json& json) {
-    api::set(json, "status.loadBalancer",
-             now.empty() ? api::JsonObject() : api::JsonObject{{"ingress", std::move(now)}});
-  });
+  for (const auto each : networkingv1::Ingress(ingress).status().load_balancer().ingress())
+    before.emplace_back(each.ip());
+  api::Draft<networkingv1::Ingress> changed(ingress);
+  const auto balancer = changed.status().load_balancer();
+  balancer.erase();
+  balancer.create();
+  for (const auto& each : addresses(before, {})) balancer.ingress().append().ip().set(each);
+  return changed.finish();
 }
 
 rt::Task<> GatewayImpl::write_statuses(std::vector<Object> ingresses, ObjectsByKind judged) {
@@ -465,7 +468,7 @@ rt::Task<> GatewayImpl::retry_statuses() {
 // here.
 rt::Task<bool> GatewayImpl::write_status(client::Informer& informer, Object wanted) {
   const Object before = informer.get(wanted.key());
-  if (!before || before.json() == wanted.json()) co_return true;
+  if (!before || api::same_content(before, wanted)) co_return true;
   const api::Gvr& resource = informer.resource();
   auto written = co_await client_.update(resource, std::move(wanted), "status", client::WriteOptions());
   if (written.ok() || written.error().is(Reason::kConflict) || written.error().is(Reason::kNotFound))

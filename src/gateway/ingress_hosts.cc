@@ -13,8 +13,7 @@ constexpr std::size_t kAliasBytes = 256;
 
 std::set<std::string> hosts_of_ingress(const api::Object& ingress) {
   std::set<std::string> out;
-  for (const api::Json& rule : api::list(ingress.json(), "spec.rules"))
-    out.insert(to_lower(api::str(rule, "host")));
+  for (const auto rule : networkingv1::Ingress(ingress).spec().rules()) out.insert(to_lower(rule.host()));
   return out;
 }
 
@@ -30,7 +29,8 @@ std::string refusal_for_host(const api::Object& ingress, const Annotations& anno
 }  // namespace
 
 std::string_view class_of(const api::Object& ingress) {
-  const std::string_view name = ingress.text_at("spec.ingressClassName");
+  const std::string_view name =
+      api::view_of<networkingv1::Ingress>(ingress).spec().ingress_class_name();  // of an IngressRoute too
   return name.empty() ? ingress.annotation("kubernetes.io/ingress.class") : name;
 }
 
@@ -66,9 +66,9 @@ void IngressHosts::merge(const api::Object& ingress, const std::set<std::string>
     if (settings.refused.empty()) settings.refused = refused;
     if (!settings.client_certificates) settings.client_certificates = certificates;
   }
-  const api::JsonArray& rules = api::list(ingress.json(), "spec.rules");
+  const auto rules = networkingv1::Ingress(ingress).spec().rules();
   if (is_canary || rules.empty()) return;
-  const std::string first_host = to_lower(api::str(rules.front(), "host"));
+  const std::string first_host = to_lower(rules.front().host());
   for (const std::string& alias : aliases)
     if (!hosts_.contains(alias) && translation_.budget.keep(kAliasBytes + alias.size()))
       translation_.table.aliases.try_emplace(alias, first_host);

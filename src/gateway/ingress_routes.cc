@@ -40,14 +40,13 @@ void add_route_service(const api::Object& owner, const api::Json& service, Trans
     return policy.refuse(source, "it is in another namespace, and the setting cross-namespace is off");
   if (api::find(service, "middlewares") != nullptr)
     return policy.refuse(source, "middlewares of a service are not supported");
-  api::JsonObject port{{"number", parse_int(api::str(service, "port")).value_or(api::num(service, "port"))}};
-  if (port["number"] == 0) port = {{"name", api::text(api::str(service, "port"))}};
+  PortReference port(parse_int(api::str(service, "port")).value_or(api::num(service, "port")));
+  if (port.number == 0) port.name = api::str(service, "port");
   Backend& backend = policy.route.backends.emplace_back(translation.backend(owner, key, port));
   backend.weight = std::clamp<std::int64_t>(api::num(service, "weight", 1), 0, kWeightMax);
   const api::Object found = translation.world.service(key);
   if (!found) return;
-  if (is_https_port(find_port(found, port)) || port["number"] == kHttpsPort)
-    backend.proof = unverified_tls("");
+  if (is_https_port(find_port(found, port)) || port.number == kHttpsPort) backend.proof = unverified_tls("");
   const std::string transport = string_at(service, "serversTransport");
   apply_service_options(service, found,
                         transport.empty() ? api::Object()

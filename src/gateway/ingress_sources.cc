@@ -7,6 +7,7 @@
 #include "mk/api/secrets.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/rt/backoff.h"
 
 namespace mk::gateway {
 namespace {
@@ -77,12 +78,11 @@ void IngressSources::add_source(const std::string& kind, const api::Gvr& resourc
 
 rt::Task<> IngressSources::follow_when_defined(Source& source) {
   const api::Gvr resource = source.informer->resource();
-  for (rt::Duration retry = std::chrono::milliseconds(250);;
-       retry = std::min<rt::Duration>(2 * retry, std::chrono::minutes(1))) {
+  for (rt::Backoff retry(std::chrono::milliseconds(250), std::chrono::minutes(1));;) {
     auto found = co_await client_.get(kCrds, api::Key("", resource.qualified()));
     source.is_absent = !found.ok() && found.error().is(Reason::kNotFound);
     if (found.ok()) break;
-    co_await clock_.sleep_for(retry);
+    co_await clock_.sleep_for(retry.next());
   }
   source.informer->start(group_);
 }
@@ -91,16 +91,15 @@ rt::Task<> IngressSources::define_kinds() {
   for (const TraefikKind& kind : kTraefikKinds) {
     if (!kind.is_served) continue;
     const api::Object wanted = traefik_definition(kind);
-    for (rt::Duration retry = std::chrono::seconds(1);;
-         retry = std::min<rt::Duration>(2 * retry, std::chrono::minutes(1))) {
+    for (rt::Backoff retry(std::chrono::seconds(1), std::chrono::minutes(1));;) {
       auto found = co_await client_.get(kCrds, wanted.key());
       client::WriteOptions options;
       options.field_manager = "kubectl";  // so that applying Traefik's own definition meets no conflict
       if (!found.ok() && found.error().is(Reason::kNotFound))
-        found = co_await client_.patch(kCrds, wanted.key(), "", client::PatchType::kApply, wanted.json(),
-                                       std::move(options));
+        found = co_await client_.patch(kCrds, wanted.key(), "", client::PatchType::kApply,
+                                       api::view_of<api::Value>(wanted).parse(), std::move(options));
       if (found.ok()) break;
-      co_await clock_.sleep_for(retry);
+      co_await clock_.sleep_for(retry.next());
     }
   }
 }

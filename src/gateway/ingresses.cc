@@ -6,6 +6,8 @@
 #include "certificates.h"
 #include "dialects.h"
 #include "ingress_hosts.h"
+
+#include "mk/api/editors/networkingv1.h"
 #include "mk/base/strings.h"
 #include "traefik_rule.h"
 
@@ -19,7 +21,7 @@ namespace {
 constexpr std::string_view kIsDefault = "ingressclass.kubernetes.io/is-default-class";
 
 bool has_controller(const Object& ingress_class) {
-  return ingress_class.text_at("spec.controller") == kController;
+  return networkingv1::IngressClass(ingress_class).spec().controller() == kController;
 }
 
 // Other controllers may read a path as a regular expression. Every match of it begins with this text.
@@ -76,19 +78,19 @@ void close_ingress(const Object& ingress, Closures& closures) {
   bool is_complete = !annotations.peek(kTraefikPrefix + std::string("router.priority")) &&
                      !annotations.peek(kTraefikPrefix + std::string("router.pathmatcher"));
   std::vector<Route> routes;
-  const api::JsonArray& rules = api::list(ingress.json(), "spec.rules");
-  for (const Json& rule : rules) {
-    for (const Json& path : api::list(rule, "http.paths")) {
+  const auto rules = networkingv1::Ingress(ingress).spec().rules();
+  for (const auto rule : rules) {
+    for (const auto path : rule.http().paths()) {
       if (!is_complete) break;
       Route& route = routes.emplace_back();
-      route.host = to_lower(api::str(rule, "host"));
-      if (!api::str(path, "path").empty()) route.path = api::str(path, "path");
-      if (api::str(path, "pathType") == "Exact") route.type = Route::Path::kExact;
+      route.host = to_lower(rule.host());
+      if (!path.path().empty()) route.path = path.path();
+      if (path.path_type() == networkingv1::PathType::kExact) route.type = Route::Path::kExact;
       is_complete = routes.size() <= Closures::kRoutesMax && literal_prefix(route.path) == route.path;
     }
   }
   if (is_complete && closures.close_routes(ingress, std::move(routes))) return;
-  for (const Json& rule : rules) closures.close_host(ingress, to_lower(api::str(rule, "host")));
+  for (const auto rule : rules) closures.close_host(ingress, to_lower(rule.host()));
 }
 
 class IngressTranslator {
@@ -114,13 +116,12 @@ class IngressTranslator {
     add_certificates(ingress);
     Annotations all(ingress);
     nginx_option(ingress, all, "server-alias");  // IngressHosts has applied it
-    const std::size_t read_per_path = all.bytes() + ingress.json_at("spec.tls").size();
-    for (const Json& rule : api::list(ingress.json(), "spec.rules"))
-      for (const Json& path : api::list(rule, "http.paths"))
-        if (translation_.budget.read(read_per_path))
-          add_path(ingress, to_lower(api::str(rule, "host")), path, all);
-    if (const Json* backend = api::find(ingress.json(), "spec.defaultBackend")) {
-      Policy policy = policy_for({ingress, class_of(ingress), "", "/", *backend, HostSettings()}, all);
+    const std::size_t read_per_path = all.bytes() + networkingv1::Ingress(ingress).spec().tls().json().size();
+    for (const auto rule : networkingv1::Ingress(ingress).spec().rules())
+      for (const auto path : rule.http().paths())
+        if (translation_.budget.read(read_per_path)) add_path(ingress, to_lower(rule.host()), path, all);
+    if (const auto backend = networkingv1::Ingress(ingress).spec().default_backend()) {
+      Policy policy = policy_for({ingress, class_of(ingress), "", "/", backend, HostSettings()}, all);
       defaults.push_back(conclude(ingress, all, std::move(policy), {}));
     }
   }
@@ -131,10 +132,10 @@ class IngressTranslator {
     policy.route.name = "ingress/" + path.ingress.key().str();
     policy.route.host = path.host;
     policy.route.path = path.path;
-    const Json* port = api::find(path.backend, "service.port");
-    const api::Key service(std::string(path.ingress.ns()), string_at(path.backend, "service.name"));
+    const auto target = path.backend.service();
+    const api::Key service(std::string(path.ingress.ns()), std::string(target.name()));
     policy.route.backends.push_back(
-        translation_.backend(path.ingress, service, port == nullptr ? Json() : *port));
+        translation_.backend(path.ingress, service, PortReference(target.port())));
     apply_traefik_annotations(path, annotations, translation_, policy);
     apply_nginx_annotations(path, annotations, translation_, policy);
     return policy;
@@ -155,9 +156,9 @@ class IngressTranslator {
 
   // With use-regex or rewrite-target in any Ingress of a host, nginx reads all of its prefixes as
   // expressions. A restricted route must take at least the paths that it takes in its own controller.
-  void choose_path_type(const Object& ingress, std::string_view path_type, Policy& policy) {
+  void choose_path_type(const Object& ingress, api::Enum<networkingv1::PathType> path_type, Policy& policy) {
     Route& route = policy.route;
-    if (path_type == "Exact") {
+    if (path_type == networkingv1::PathType::kExact) {
       route.type = Route::Path::kExact;
     } else if (hosts_.settings(route.host).has_patterns) {
       route.type = Route::Path::kPatternPrefix;
@@ -169,7 +170,7 @@ class IngressTranslator {
       route.path = "(?i)\\Q" + literal_prefix(route.path) + "\\E.*";
       route.compile_path();
     } else if (route.guarded &&
-               (path_type != "Prefix" || class_of(ingress) == "traefik" ||
+               (path_type != networkingv1::PathType::kPrefix || class_of(ingress) == "traefik" ||
                 !ingress.annotation(kTraefikPrefix + std::string("router.middlewares")).empty())) {
       route.type = Route::Path::kTextPrefix;
     }
@@ -195,13 +196,14 @@ class IngressTranslator {
     if (route.priority == 0) route.priority = static_cast<std::int64_t>(text.size());
   }
 
-  void add_path(const Object& ingress, const std::string& host, const Json& path, Annotations annotations) {
-    const Json* backend = api::find(path, "backend");
-    if (backend == nullptr) return;
-    const std::string written = api::str(path, "path").empty() ? "/" : string_at(path, "path");
+  void add_path(const Object& ingress, const std::string& host, networkingv1::HTTPIngressPath path,
+                Annotations annotations) {
+    const auto backend = path.backend();
+    if (!backend) return;
+    const std::string written = path.path().empty() ? "/" : std::string(path.path());
     Policy policy =
-        policy_for({ingress, class_of(ingress), host, written, *backend, hosts_.settings(host)}, annotations);
-    choose_path_type(ingress, api::str(path, "pathType"), policy);
+        policy_for({ingress, class_of(ingress), host, written, backend, hosts_.settings(host)}, annotations);
+    choose_path_type(ingress, path.path_type(), policy);
     rank(annotations, policy);
     const bool is_canary = parse_boolean(nginx_option(ingress, annotations, "canary")) == true;
     if (is_canary) annotations.take_all(kNginxPrefix + std::string("canary-"));
@@ -248,14 +250,14 @@ class IngressTranslator {
   }
 
   void add_certificates(const Object& ingress) {
-    const api::JsonObject& annotations = api::object(ingress.json(), "metadata.annotations");
+    const auto annotations = networkingv1::Ingress(ingress).metadata().annotations();
     const bool has_cert_manager = std::ranges::any_of(annotations, [](const auto& each) {
-      return each.key().starts_with("cert-manager.io/") || each.key() == "kubernetes.io/tls-acme";
+      return each.first.starts_with("cert-manager.io/") || each.first == "kubernetes.io/tls-acme";
     });
     const bool uses_acme = translation_.settings.acme.is_automatic() && !has_cert_manager;
-    for (const Json& tls : api::list(ingress.json(), "spec.tls")) {
-      const api::Key secret(std::string(ingress.ns()), string_at(tls, "secretName"));
-      std::vector<std::string> hosts = api::strings(tls, "hosts");
+    for (const auto tls : networkingv1::Ingress(ingress).spec().tls()) {
+      const api::Key secret(std::string(ingress.ns()), std::string(tls.secret_name()));
+      std::vector<std::string> hosts = api::to_strings(tls.hosts());
       for (std::string& host : hosts) host = to_lower(host);
       if (translation_.add_certificate(secret, hosts) || translation_.budget.is_exceeded()) continue;
       const bool exists = !secret.name.empty() && translation_.world.secret(secret);
@@ -284,12 +286,13 @@ void apply_settings(const Settings& settings, Table& out) {
 
 }  // namespace
 
-Json ingress_class(bool is_default) {
-  Json out = api::JsonObject{{"apiVersion", "networking.k8s.io/v1"}, {"kind", "IngressClass"}};
-  api::set(out, "metadata.name", kClassName);
-  if (is_default) api::set(out, "metadata.annotations", api::JsonObject{{kIsDefault, "true"}});
-  api::set(out, "spec.controller", kController);
-  return out;
+Object ingress_class(bool is_default) {
+  api::Draft<networkingv1::IngressClass> out;
+  out.set_kind();
+  out.metadata().name().set(kClassName);
+  if (is_default) out.metadata().annotations()[kIsDefault].set("true");
+  out.spec().controller().set(kController);
+  return out.finish();
 }
 
 bool is_ours(const Object& ingress, const api::Objects& classes, bool serves_nginx) {
@@ -303,7 +306,7 @@ bool is_ours(const Object& ingress, const api::Objects& classes, bool serves_ngi
 
 bool runs_traefik(const api::Objects& classes) {
   for (const Object& each : classes)
-    if (each.text_at("spec.controller") == "traefik.io/ingress-controller") return true;
+    if (networkingv1::IngressClass(each).spec().controller() == "traefik.io/ingress-controller") return true;
   return false;
 }
 

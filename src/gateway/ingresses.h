@@ -10,7 +10,7 @@ namespace mk::gateway {
 inline constexpr const char* kController = "mk.gateway/ingress";
 
 // The class that mk makes; the cluster's default one if there is no other.
-api::Json ingress_class(bool is_default);
+api::Object ingress_class(bool is_default);
 
 // Is the Ingress for this gateway? It says so by its class; one without a class belongs to the default one.
 // "traefik", k3s' own, means this one too while there is no such class, and so does "nginx" if the

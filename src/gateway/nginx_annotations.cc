@@ -109,9 +109,9 @@ class NginxAnnotations {
   }
 
   bool has_tls() const {
-    for (const api::Json& tls : api::list(path_.ingress.json(), "spec.tls")) {
-      const api::JsonArray& hosts = api::list(tls, "hosts");
-      const auto fits = [this](const api::Json& each) { return fits_host(api::str(each, ""), path_.host); };
+    for (const auto tls : networkingv1::Ingress(path_.ingress).spec().tls()) {
+      const auto hosts = tls.hosts();
+      const auto fits = [this](std::string_view host) { return fits_host(host, path_.host); };
       if (hosts.empty() || std::ranges::any_of(hosts, fits)) return true;
     }
     return false;
@@ -192,7 +192,8 @@ class NginxAnnotations {
       const api::Object found = key.ok() ? translation_.world.config_map(*key) : api::Object();
       if (found) {
         policy_.wish(full("custom-headers"),
-                     {{"type", "headers"}, {"customResponseHeaders", api::object(found.json(), "data")}});
+                     {{"type", "headers"},
+                      {"customResponseHeaders", api::to_json_object(corev1::ConfigMap(found).data())}});
       } else {
         policy_.ignore(full("custom-headers"),
                        key.ok() ? "the ConfigMap does not exist" : key.error().message());
@@ -232,8 +233,8 @@ class NginxAnnotations {
     const auto make = [&]() -> Result<api::Json> {
       MK_ASSIGN(const api::Object found, secret(reference));
       std::string users = is_map ? "" : api::secret_value(found, "auth");
-      for (const auto& each : api::object(found.json(), "data"))
-        if (is_map) users += std::string(each.key()) + ":" + api::secret_value(found, each.key()) + "\n";
+      for (const auto& [user, encoded] : corev1::Secret(found).data())
+        if (is_map) users += std::string(user) + ":" + base64_decode(encoded).value_or("") + "\n";
       return api::Json{
           {"type", "basicAuth"}, {"users", api::text(base64_encode(users))}, {"realm", api::text(realm)}};
     };
@@ -352,9 +353,8 @@ class NginxAnnotations {
 std::optional<ClientCertificateCheck> read_client_certificates(const api::Object& ingress,
                                                                Annotations& annotations,
                                                                Translation& translation, Policy& policy) {
-  const api::Json no_backend;
   const HostSettings no_host;
-  const IngressPath path{ingress, "", "", "", no_backend, no_host};
+  const IngressPath path{ingress, "", "", "", {}, no_host};
   return NginxAnnotations(path, annotations, translation, policy).own_client_certificates();
 }
 

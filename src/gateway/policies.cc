@@ -80,12 +80,11 @@ Policies::Policies(std::vector<Object> policies, const GatewayWorld& world) : wo
   }
 }
 
-void Policies::apply(const api::Key& service, const Json& port, Backend& backend) const {
+void Policies::apply(const api::Key& service, const PortReference& port, Backend& backend) const {
   if (by_service_.count(service) == 0) return;
   const Object object = world_.service(service);
-  const Json* found = find_port(object, port);
-  auto policy =
-      found == nullptr ? by_target_.end() : by_target_.find({service, std::string(api::str(*found, "name"))});
+  const auto found = find_port(object, port);
+  auto policy = !found ? by_target_.end() : by_target_.find({service, std::string(found.name())});
   if (policy == by_target_.end()) policy = by_target_.find({service, ""});
   if (policy == by_target_.end()) return;
   backend.proof = policies_[policy->second].proof;

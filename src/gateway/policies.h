@@ -19,7 +19,7 @@ class Policies {
   Policies(std::vector<api::Object> policies, const GatewayWorld& world);
 
   // `backend` is a port of a Service. Broken if the policy for it cannot be followed.
-  void apply(const api::Key& service, const api::Json& port, Backend& backend) const;
+  void apply(const api::Key& service, const PortReference& port, Backend& backend) const;
   // Requests come to the Service through this Gateway.
   void lead(const api::Key& gateway, const api::Key& service);
   // With their status.

@@ -5,8 +5,11 @@
 #include <algorithm>
 #include <set>
 
+#include "mk/api/editors/corev1.h"
+#include "mk/api/editors/discoveryv1.h"
 #include "mk/api/load_balancers.h"
 #include "mk/api/nodes.h"
+#include "mk/api/pods.h"
 #include "mk/api/resource.h"
 #include "mk/base/strings.h"
 
@@ -16,11 +19,9 @@ namespace {
 constexpr char kByBridge[] = "bridge", kServerNodes[] = "servers";
 constexpr char kServerLabel[] = "node-role.kubernetes.io/control-plane";
 // The ports have the names of Traefik's Service in k3s.
-constexpr char kServicePorts[] =
-    R"([{"name":"web","port":80,"protocol":"TCP"},{"name":"websecure","port":443,"protocol":"TCP"}])";
 
 bool is_ready_node(const api::Object& node) {
-  return node && node.condition("Ready", "status") == "True";
+  return api::is_true(api::corev1::Node(node).status().conditions(), api::corev1::NodeConditionType::kReady);
 }
 
 bool lists_address(const std::vector<std::string>& addresses, const std::string& address) {
@@ -31,12 +32,22 @@ std::string slice_name(const std::string& node, IpFamily family) {
   return fmt::format("{}-{}-{}", api::kGatewayService, node, to_lower(words_of(family).name));
 }
 
+// Of the Service or of its EndpointSlices.
+void write_service_ports(auto ports) {
+  for (const auto& [name, number] : {std::pair("web", 80), {"websecure", 443}}) {
+    const auto port = ports.append();
+    port.name().set(name);
+    port.port().set(number);
+    port.protocol().set(api::corev1::Protocol::kTcp);
+  }
+}
+
 api::Object new_service() {
-  api::Json out;
-  api::set(out, "metadata.name", api::kGatewayService);
-  api::set(out, "spec.ipFamilyPolicy", "PreferDualStack");
-  api::set(out, "spec.ports", api::parse_json(kServicePorts).value());
-  return api::Object(std::move(out));
+  api::Draft<api::corev1::Service> out;
+  out.metadata().name().set(api::kGatewayService);
+  out.spec().ip_family_policy().set(api::corev1::IPFamilyPolicy::kPreferDualStack);
+  write_service_ports(out.spec().ports());
+  return out.finish();
 }
 
 // After these errors an informer delivers the other writer's change.
@@ -61,9 +72,11 @@ Registration::Registration(client::Client& client, rt::Clock& clock, rt::Random&
     return std::vector<std::string>(node.label(kServerLabel).empty() ? 0 : 1);
   });
   nodes_.on_change([changed = std::move(changed)](const api::Object& before, const api::Object& after) {
+    const auto addresses_of = [](api::corev1::Node node) {
+      return std::pair(node.spec().pod_cidrs(), node.status().addresses());
+    };
     if (is_ready_node(before) != is_ready_node(after) || before.uid() != after.uid() ||
-        before.part("spec.podCIDRs") != after.part("spec.podCIDRs") ||
-        before.part("status.addresses") != after.part("status.addresses"))
+        addresses_of(before) != addresses_of(after))
       changed();
   });
 }
@@ -128,20 +141,26 @@ api::Object Registration::own_slice(IpFamily family) const {
   for (const auto& text : api::node_addresses(node_, "InternalIP")) {
     const auto address = IpAddress::parse(text);
     if (!address || address->family() != family || !address->names_one_machine()) continue;
-    // No value needs escaping: they are names, a UID and addresses.
-    return api::Object(
-        api::parse_json(
-            fmt::format(
-                R"({{"metadata":{{"namespace":"{0}","name":"{1}","labels":{{"kubernetes.io/service-name":"{2}",)"
-                R"("endpointslice.kubernetes.io/managed-by":"{2}"}},"annotations":{{"{3}":"{4}","{5}":"{6}"}},)"
-                R"("ownerReferences":[{{"apiVersion":"v1","kind":"Node","name":"{7}","uid":"{8}"}}]}},)"
-                R"("addressType":"{9}","ports":{10},)"
-                R"("endpoints":[{{"addresses":["{11}"],"nodeName":"{7}","conditions":{{"ready":{12}}}}}]}})",
-                api::kGatewayNamespace, slice_name(options_.node_name, family), api::kGatewayService,
-                api::kBridgeAddressAnnotation, bridge == nullptr ? "" : bridge->str(),
-                api::kProxyProtocolAnnotation, proxy_protocol_, node_.name(), node_.uid(),
-                words_of(family).name, kServicePorts, address->str(), is_ready_node(node_)))
-            .value());
+    api::Draft<api::discoveryv1::EndpointSlice> slice;
+    const auto metadata = slice.metadata();
+    metadata.ns().set(api::kGatewayNamespace);
+    metadata.name().set(slice_name(options_.node_name, family));
+    for (const char* label : {"kubernetes.io/service-name", "endpointslice.kubernetes.io/managed-by"})
+      metadata.labels()[label].set(api::kGatewayService);
+    metadata.annotations()[api::kBridgeAddressAnnotation].set(bridge == nullptr ? "" : bridge->str());
+    metadata.annotations()[api::kProxyProtocolAnnotation].set(fmt::to_string(proxy_protocol_));
+    const auto owner = metadata.owner_references().append();
+    owner.api_version().set(api::corev1::Node::kApiVersion);
+    owner.kind().set(api::corev1::Node::kKind);
+    owner.name().set(node_.name());
+    owner.uid().set(node_.uid());
+    slice.address_type().set_text(words_of(family).name);
+    write_service_ports(slice.ports());
+    const auto endpoint = slice.endpoints().append();
+    endpoint.addresses().append().set(address->str());
+    endpoint.node_name().set(node_.name());
+    endpoint.conditions().ready().set(is_ready_node(node_));
+    return slice.finish();
   }
   return {};
 }
@@ -159,10 +178,12 @@ rt::Task<Result<void>> Registration::write_own_slice(IpFamily family, bool serve
   if (present == slices_.end())
     co_return unless_raced(
         co_await client_.create(resource, key.ns, std::move(wanted), client::WriteOptions()));
-  for (const char* path : {"endpoints", "metadata.annotations", "metadata.ownerReferences"})
-    if (present->part(path) != wanted.part(path))
-      co_return unless_raced(
-          co_await client_.update(resource, std::move(wanted), "", client::WriteOptions()));
+  const auto content = [](api::discoveryv1::EndpointSlice slice) {
+    return std::tuple(slice.endpoints(), slice.metadata().annotations(), slice.metadata().owner_references());
+  };
+  const api::Object stored = *present;
+  if (content(stored) != content(wanted))
+    co_return unless_raced(co_await client_.update(resource, std::move(wanted), "", client::WriteOptions()));
   co_return ok();
 }
 

@@ -4,6 +4,7 @@
 #include "mk/api/resource.h"
 #include "mk/base/log.h"
 #include "mk/gateway/gateway.h"
+#include "mk/rt/backoff.h"
 #include "mk/rt/event.h"
 #include "mk/rt/group.h"
 #include "table.h"
@@ -80,7 +81,7 @@ class Relay final : public Gateway {
     }
     if (!front_.is_running()) MK_CO_TRY(co_await front_.start());
     MK_CO_TRY(co_await front_.tell(std::move(table)));
-    retry_ = kFirstRelayRetry;
+    retry_.reset();
     if (!std::exchange(has_sent_table_, true))
       group_.spawn("relay predecessors", front_.retire_predecessors());
     if (co_await rt::race(wait_for_change(), front_.ended()) == 0) co_return ok();
@@ -94,14 +95,13 @@ class Relay final : public Gateway {
       const auto served = co_await serve_until_change();
       co_await rt::yield();  // throws if mk is stopping, which must not kill the process
       if (served.ok()) continue;
-      if (retry_ == kFirstRelayRetry)
+      if (retry_.failures() == 0)
         kLog.error(
             "this node cannot relay connections to the gateways, will retry; --gateway off disables the "
             "relay",
             "why", served.error().message());
       front_.kill();
-      co_await clock_.sleep_for(retry_);
-      retry_ = std::min(2 * retry_, kLastRelayRetry);
+      co_await clock_.sleep_for(retry_.next());
     }
   }
 
@@ -111,7 +111,7 @@ class Relay final : public Gateway {
   FrontProcess front_;
   std::string table_;
   bool changed_ = false, has_sent_table_ = false;
-  rt::Duration retry_ = kFirstRelayRetry;
+  rt::Backoff retry_{kFirstRelayRetry, kLastRelayRetry};
   rt::Event news_;
   rt::Group group_;
 };

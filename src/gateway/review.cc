@@ -32,7 +32,7 @@ std::vector<Finding> review(const std::vector<api::Object>& objects) {
   std::vector<Finding> out;
   environment.settings = read_settings(world.config_map({kSystemNamespace, kSettingsName}),
                                        getter("HelmChartConfig")({kSystemNamespace, "traefik"}), out);
-  const api::Objects classes(std::vector{api::Object(ingress_class(true))});
+  const api::Objects classes(std::vector{ingress_class(true)});
   std::vector<api::Object> ingresses;
   for (const api::Object& each : objects)
     if (each.kind() == "Ingress" && is_ours(each, classes, environment.settings.serves_nginx))

@@ -136,7 +136,7 @@ class RuleReader {
           "no ReferenceGrant in the target namespace permits the use of Service " + key.str()};
       return out;
     }
-    const Json port = api::JsonObject{{"number", api::num(ref, "port")}};
+    const PortReference port(api::num(ref, "port"));
     out = find_backend(key, port, world_.world);
     if (out.broken) {
       rules_.unresolved = {"BackendNotFound", "Service or port not found: " + key.str()};

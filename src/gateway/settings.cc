@@ -2,6 +2,7 @@
 
 #include <map>
 
+#include "mk/api/views/corev1.h"
 #include "mk/base/strings.h"
 #include "mk/net/client.h"
 #include "text.h"
@@ -151,11 +152,9 @@ Settings read_settings(const api::Object& config_map, const api::Object& chart_c
   out.options.metrics_clients = ip_ranges("127.0.0.0/8,::1/128");
   if (chart_config) read_chart_config(chart_config, out, findings);
   if (!config_map) return out;
-  for (const auto& each : api::object(config_map.json(), "data")) {
-    const std::string name(each.key());
-    const auto applied = apply_setting(
-        name, std::string(trim(each.value().is_string() ? std::string_view(each.value().get_string()) : "")),
-        out);
+  for (const auto& [key, value] : api::corev1::ConfigMap(config_map).data()) {
+    const std::string name(key);
+    const auto applied = apply_setting(name, std::string(trim(value)), out);
     if (!applied.ok())
       findings.push_back({config_map, Finding::Kind::kIgnored,
                           "mk's gateway cannot use the setting " + name + ": " + applied.error().message()});

@@ -18,23 +18,23 @@ void add_listed_middlewares(Annotations& annotations, const char* name, Translat
 void apply_service_annotations(const api::Object& service, Translation& translation, Policy& policy) {
   Annotations annotations(service);
   if (!translation.budget.read(annotations.bytes())) return;
-  api::Json options = api::JsonObject();
+  api::JsonObject options, cookie;
   const auto take = [&annotations](const std::string& name) {
     return annotations.take(traefik_name("service." + name));
   };
-  if (const auto scheme = take("serversscheme")) api::set(options, "scheme", api::text(to_lower(*scheme)));
+  if (const auto scheme = take("serversscheme")) options["scheme"] = to_lower(*scheme);
   if (const auto passes = take("passhostheader"))
-    api::set(options, "passHostHeader", parse_boolean(*passes).value_or(true));
-  if (parse_boolean(take("sticky.cookie").value_or("")) == true)
-    api::set(options, "sticky.cookie", api::JsonObject());
+    options["passHostHeader"] = parse_boolean(*passes).value_or(true);
+  const bool is_sticky = parse_boolean(take("sticky.cookie").value_or("")) == true;
   for (const std::string field : {"name", "path", "domain", "sameSite", "maxAge", "secure", "httpOnly"}) {
     const auto value = take("sticky.cookie." + to_lower(field));
     if (!value) continue;
     api::Json typed = api::text(*value);
     if (field == "maxAge") typed = parse_int(*value).value_or(0);
     if (field == "secure" || field == "httpOnly") typed = parse_boolean(*value).value_or(false);
-    api::set(options, "sticky.cookie." + field, std::move(typed));
+    cookie[field] = std::move(typed);
   }
+  if (is_sticky || !cookie.empty()) options["sticky"] = api::JsonObject{{"cookie", std::move(cookie)}};
   const auto transport = take("serverstransport");
   apply_service_options(options, service,
                         transport ? translation.find_by_id("ServersTransport", *transport) : api::Object(),
@@ -61,14 +61,13 @@ void apply_traefik_annotations(const IngressPath& path, Annotations& annotations
   add_listed_middlewares(annotations, "router.middlewares", translation, policy);
 
   const api::Object service =
-      translation.world.service({std::string(path.ingress.ns()), string_at(path.backend, "service.name")});
-  const api::Json* wanted = api::find(path.backend, "service.port");
-  if (!service || wanted == nullptr) return;
+      translation.world.service({std::string(path.ingress.ns()), std::string(path.backend.service().name())});
+  const auto wanted = path.backend.service().port();
+  if (!service || !wanted) return;
   // For other classes than Traefik's, both the number and the name must say HTTPS.
-  const api::Json* port = find_port(service, *wanted);
-  const bool is_plainly_https = port != nullptr && api::num(*port, "port") == kHttpsPort &&
-                                api::str(*port, "name").starts_with("https");
-  if (is_https_port(port) && api::str(*port, "appProtocol").empty() &&
+  const auto port = find_port(service, PortReference(wanted));
+  const bool is_plainly_https = port.port() == kHttpsPort && port.name().starts_with("https");
+  if (is_https_port(port) && port.app_protocol().empty() &&
       (path.class_name == "traefik" || (is_plainly_https && path.class_name != "nginx")))
     policy.route.backends.front().proof = unverified_tls("");
   apply_service_annotations(service, translation, policy);

@@ -264,9 +264,8 @@ void begin_policy(const std::string& source, const Result<api::Object>& tls_opti
     add_middleware("the setting middlewares", translation.find_by_id("Middleware", id), translation, policy);
 }
 
-bool is_https_port(const api::Json* port) {
-  return port != nullptr &&
-         (api::num(*port, "port") == kHttpsPort || api::str(*port, "name").starts_with("https"));
+bool is_https_port(corev1::ServicePort port) {
+  return port.port() == kHttpsPort || port.name().starts_with("https");
 }
 
 Result<Affinity> cookie_affinity(const api::Json& cookie, const std::string& default_name) {

@@ -146,32 +146,31 @@ Result<api::Object> Translation::secret(const api::Key& key) const {
   return invalid("the Secret " + key.str() + " does not exist");
 }
 
-Backend Translation::backend(const api::Object& about, const api::Key& service, const api::Json& port) {
+Backend Translation::backend(const api::Object& about, const api::Key& service, const PortReference& port) {
   Backend out = follow(about, service, port, 0);
   out.broken = false;  // such a route answers 503
   return out;
 }
 
-Backend Translation::follow(const api::Object& about, const api::Key& key, const api::Json& wanted,
+Backend Translation::follow(const api::Object& about, const api::Key& key, const PortReference& wanted,
                             int aliases) {
   const api::Object service = world.service(key);
-  const api::Json* port = service ? find_port(service, wanted) : nullptr;
-  const bool is_external = service && service.text_at("spec.type") == "ExternalName";
+  const auto port = find_port(service, wanted);
+  const bool is_external = corev1::Service(service).spec().type() == corev1::ServiceType::kExternalName;
   const std::string named = "The Service " + (key.ns == about.ns() ? key.name : key.str());
   Backend out = find_backend(key, wanted, world);
   if (!service) {
     note(about, Finding::Kind::kBroken, named + " does not exist");
-  } else if (port == nullptr && !(is_external && api::num(wanted, "number") > 0)) {
-    note(about, Finding::Kind::kBroken, named + " has no port " + api::to_json(wanted));
+  } else if (!port && !(is_external && wanted.number > 0)) {
+    note(about, Finding::Kind::kBroken, named + " has no port " + wanted.str());
   } else if (is_external && (!settings.follows_external_names || aliases >= kAliasesMax)) {
     note(about, Finding::Kind::kBroken,
          named + " is an ExternalName, and " +
              (aliases >= kAliasesMax ? "causes a loop" : "the setting external-names is off"));
   } else if (is_external) {
-    const auto number =
-        port == nullptr ? api::num(wanted, "number") : api::num(*port, "targetPort", api::num(*port, "port"));
+    const auto number = port ? port.target_port().integer().value_or(port.port()) : wanted.number;
     const Backend target =
-        backend_at(about, std::string(service.text_at("spec.externalName")), number, aliases + 1);
+        backend_at(about, std::string(corev1::Service(service).spec().external_name()), number, aliases + 1);
     out.source = target.source;
     out.endpoints = target.endpoints;
   }
@@ -188,8 +187,7 @@ Backend Translation::backend_at(const api::Object& about, const std::string& hos
   const bool is_address = IpAddress::parse(name).has_value();
   const api::Key service(std::string(labels.size() > 1 ? labels[1] : about.ns()), std::string(labels[0]));
   if (!is_address && (labels.size() > 2 ? labels[2] == "svc" : static_cast<bool>(world.service(service)))) {
-    if (!is_confined || service.ns == about.ns())
-      return follow(about, service, api::JsonObject{{"number", port}}, aliases);
+    if (!is_confined || service.ns == about.ns()) return follow(about, service, PortReference(port), aliases);
     note(about, Finding::Kind::kBroken,
          "The Service " + service.str() + " is in another namespace, and the setting cross-namespace is off");
     return {};

@@ -96,7 +96,7 @@ class Translation {
 
   // The backend for a port of a Service, which may be of type ExternalName. `about` gets a finding if there
   // is no such port.
-  Backend backend(const api::Object& about, const api::Key& service, const api::Json& port);
+  Backend backend(const api::Object& about, const api::Key& service, const PortReference& port);
   // Completes a forwardAuth step with the server at `url`, and adds it.
   void add_forward_auth(const api::Object& about, const std::string& source, const std::string& url,
                         api::Json step, std::shared_ptr<const net::ServerProof> proof, Policy& policy);
@@ -121,7 +121,7 @@ class Translation {
 
  private:
   Backend backend_at(const api::Object& about, const std::string& host, std::int64_t port, int aliases);
-  Backend follow(const api::Object& about, const api::Key& service, const api::Json& port, int aliases);
+  Backend follow(const api::Object& about, const api::Key& service, const PortReference& port, int aliases);
 
   std::map<std::pair<std::string, std::string>, std::vector<api::Object>> by_id_;  // by kind and id
   std::map<std::pair<std::string, Finding::Kind>, std::set<std::string>> noted_;   // by object

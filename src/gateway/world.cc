@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <tuple>
 
+#include "mk/api/any_object.h"
 #include "mk/api/endpoints.h"
 #include "mk/api/secrets.h"
 #include "mk/base/strings.h"
 
 namespace mk::gateway {
 
-using api::Json;
 using api::Object;
 
 namespace {
@@ -22,27 +22,29 @@ std::shared_ptr<const net::ServerProof> no_proof() {
 
 }  // namespace
 
-const Json* find_port(const Object& service, const Json& wanted) {
-  const auto name = api::str(wanted, "name");
-  const auto number = api::num(wanted, "number");
-  for (const Json& port : api::list(service.json(), "spec.ports"))
-    if (name.empty() ? api::num(port, "port") == number : api::str(port, "name") == name) return &port;
-  return nullptr;
+std::string PortReference::str() const {
+  return api::to_json(name.empty() ? api::JsonObject{{"number", number}} : api::JsonObject{{"name", name}});
 }
 
-Backend find_backend(const api::Key& key, const Json& wanted, const World& world) {
+corev1::ServicePort find_port(const Object& service, const PortReference& wanted) {
+  return corev1::Service(service).spec().ports().find_if([&wanted](auto port) {
+    return wanted.name.empty() ? port.port() == wanted.number : port.name() == wanted.name;
+  });
+}
+
+Backend find_backend(const api::Key& key, const PortReference& wanted, const World& world) {
   const Object service = world.service(key);
-  const Json* port = service ? find_port(service, wanted) : nullptr;
+  const auto port = find_port(service, wanted);
   Backend out;
-  out.broken = port == nullptr;
+  out.broken = !port;
   if (out.broken) return out;
   // kubernetes.io/ws and all others are HTTP/1.1.
-  const auto protocol = to_lower(api::str(*port, "appProtocol"));
+  const auto protocol = to_lower(port.app_protocol());
   if (protocol == "kubernetes.io/h2c" || protocol == "h2c" || protocol == "grpc")
     out.protocol = net::Protocol::kHttp2;
   if (protocol == "https" || protocol == "kubernetes.io/wss") out.proof = no_proof();
   // The port of the pods is the one of the same name.
-  out.source = {key, std::string(api::str(*port, "name"))};
+  out.source = {key, std::string(port.name())};
   out.endpoints = find_endpoints(out.source, world);
   return out;
 }
@@ -70,7 +72,7 @@ std::optional<Certificate> certificate_in(const Object& secret) {
 
 bool is_older(const Object& one, const Object& other) {
   const auto age = [](const Object& object) {
-    return std::tuple(object.text_at("metadata.creationTimestamp"), object.ns(), object.name());
+    return std::tuple(api::metadata_of(object).creation_timestamp(), object.ns(), object.name());
   };
   return age(one) < age(other);
 }

@@ -5,10 +5,26 @@
 #include <vector>
 
 #include "mk/api/object.h"
+#include "mk/api/views/corev1.h"
+#include "mk/api/views/networkingv1.h"
 #include "table.h"
 
 // What routes lead to. Pure.
 namespace mk::gateway {
+
+namespace corev1 = api::corev1;
+namespace networkingv1 = api::networkingv1;
+
+// A port of a Service, by its name, or without one by its number.
+struct PortReference {
+  explicit PortReference(std::int64_t number_, std::string name_ = {})
+      : number(number_), name(std::move(name_)) {}
+  explicit PortReference(networkingv1::ServiceBackendPort port) : number(port.number()), name(port.name()) {}
+  std::string str() const;  // for messages
+
+  std::int64_t number;
+  std::string name;
+};
 
 inline constexpr const char* kClassName = "mk";  // of Ingresses and Gateways
 
@@ -21,10 +37,10 @@ struct World {
 };
 
 // That of a Service: {"name": ...} or {"number": ...}; nullptr if there is none.
-const api::Json* find_port(const api::Object& service MK_INSIDE, const api::Json& wanted);
+corev1::ServicePort find_port(const api::Object& service MK_INSIDE, const PortReference& wanted);
 
 // The ready pods behind a port of a Service. Broken if there is no such port.
-Backend find_backend(const api::Key& service, const api::Json& port, const World& world);
+Backend find_backend(const api::Key& service, const PortReference& port, const World& world);
 Endpoints find_endpoints(const EndpointSource& source, const World& world);
 
 // The certificate in a Secret, for the hosts that it names; nullopt if the Secret has no whole one.

@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "mk/api/json.h"
+#include "mk/api/object.h"
 
 // Annotations of other Ingress controllers. This classifies those that no dialect of the gateway applies.
 namespace mk::gateway {
@@ -19,6 +19,6 @@ struct ForeignAnnotations {
   bool http_only = false;  // Traefik applies the annotations to port 80 alone
 };
 
-ForeignAnnotations foreign_annotations(const api::Json& ingress);
+ForeignAnnotations foreign_annotations(const api::Object& ingress);
 
 }  // namespace mk::gateway
