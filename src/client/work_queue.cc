@@ -1,10 +1,11 @@
 #include "mk/client/work_queue.h"
 
-#include <cmath>
 #include <deque>
 #include <set>
 #include <unordered_map>
 #include <unordered_set>
+
+#include "mk/rt/backoff.h"
 
 namespace mk::client {
 
@@ -172,11 +173,9 @@ void WorkQueue::add_batched(std::string key, rt::Duration period) {
 }
 
 void WorkQueue::add_rate_limited(std::string key) {
-  const int before = state_->failures[key]++;
+  const int count = ++state_->failures[key];
   state_->meter.failed();
-  const double wanted = static_cast<double>(state_->backoff.base.count()) * std::pow(2.0, before);
-  const double most = static_cast<double>(state_->backoff.most.count());
-  add_after(std::move(key), rt::Duration(static_cast<std::int64_t>(std::min(wanted, most))));
+  add_after(std::move(key), rt::Backoff(state_->backoff.base, state_->backoff.most).after(count));
 }
 
 void WorkQueue::forget(const std::string& key) {

@@ -10,6 +10,7 @@
 #include "mk/base/strings.h"
 #include "mk/net/datagram.h"
 #include "mk/net/handover.h"
+#include "mk/rt/backoff.h"
 #include "mk/rt/server_process.h"
 #include "updates.h"
 #include "zone_feed.h"
@@ -120,16 +121,15 @@ rt::Task<Result<void>> DnsImpl::start_child() {
 }
 
 rt::Task<> DnsImpl::supervise() {
-  for (rt::Duration delay = kFirstRestart;;) {
+  for (rt::Backoff restart(kFirstRestart, kLastRestart);;) {
     const auto began = clock_.mono();
     co_await rt::race(send_updates(), wait_for_child_end());
     co_await rt::yield();  // throws if both ended because this task was cancelled
     kLog.error("the DNS process exited or does not respond; restarting it");
-    if (clock_.mono() - began > kLastRestart) delay = kFirstRestart;
+    if (clock_.mono() - began > kLastRestart) restart.reset();
     for (;;) {
       child_->kill();
-      co_await clock_.sleep_for(delay);
-      delay = std::min(2 * delay, kLastRestart);
+      co_await clock_.sleep_for(restart.next());
       const auto started = co_await start_child();
       if (started.ok()) break;
       kLog.error("cannot restart the DNS process, will retry", "error", started.error().message());

@@ -8,6 +8,7 @@
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/client/https_client.h"
+#include "mk/rt/backoff.h"
 
 namespace mk::node {
 
@@ -123,9 +124,9 @@ rt::Task<> AgentServers::until_unwanted(std::string url) {
 
 rt::Task<> AgentServers::watch_always(std::string url) {
   rt::Clock& clock = *process_.clock;
-  for (rt::Duration pause = kStandbyPauseMin;; pause = std::min(2 * pause, kStandbyPauseMax)) {
-    if (co_await watch_through(url)) pause = kStandbyPauseMin;
-    co_await clock.sleep_for(pause);
+  for (rt::Backoff retry(kStandbyPauseMin, kStandbyPauseMax);;) {
+    if (co_await watch_through(url)) retry.reset();
+    co_await clock.sleep_for(retry.next());
   }
 }
 

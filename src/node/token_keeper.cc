@@ -6,6 +6,7 @@
 #include "mk/base/ids.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/rt/backoff.h"
 
 namespace mk::node {
 
@@ -43,8 +44,8 @@ rt::Task<bool> TokenKeeper::try_to_agree() {
 }
 
 rt::Task<> TokenKeeper::keep_trying() {
-  for (rt::Duration pause = kFirstPause;; pause = std::min<rt::Duration>(pause * 2, kLongestPause)) {
-    co_await process_.clock->sleep_for(pause);
+  for (rt::Backoff retry(kFirstPause, kLongestPause);;) {
+    co_await process_.clock->sleep_for(retry.next());
     const bool agreed = co_await try_to_agree();
     if (agreed) co_return;
   }

@@ -15,6 +15,7 @@
 #include "mk/client/event_recorder.h"
 #include "mk/client/informer.h"
 #include "mk/netlink/firewall.h"
+#include "mk/rt/backoff.h"
 #include "programming_times.h"
 #include "reservations.h"
 
@@ -316,18 +317,17 @@ bool ProxyImpl::has_work() const {
 
 // The first change of a burst is written at once, the others together after a pause.
 rt::Task<> ProxyImpl::run() {
-  auto retry = std::chrono::duration_cast<rt::Duration>(kRetryFirst);
+  rt::Backoff retry(kRetryFirst, kRetryMost);
   for (;;) {
     while (!has_work()) co_await changed_.wait();
     const auto done = co_await apply();
     if (done.ok()) {
-      retry = kRetryFirst;
+      retry.reset();
       co_await clock_.sleep_for(kBurst);
       continue;
     }
     kLog.error("cannot update Service rules, will retry", "error", done.error().message());
-    co_await clock_.sleep_for(retry);
-    retry = std::min<rt::Duration>(retry * 2, kRetryMost);
+    co_await clock_.sleep_for(retry.next());
   }
 }
 

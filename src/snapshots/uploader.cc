@@ -6,6 +6,7 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/instance/health_notes.h"
+#include "mk/rt/backoff.h"
 #include "mk/snapshots/places.h"
 
 namespace mk::snapshots {
@@ -58,11 +59,11 @@ rt::Task<> SnapshotUploader::run() {
   }
   if (!options_.s3.config_secret.empty() && !options_.s3.uses_secret())
     kLog.warn("--s3-config-secret has no effect, because --s3-bucket is set");
-  for (rt::Duration pause = kUploadRetryFirst;; pause = std::min(2 * pause, kUploadRetryMax)) {
+  for (rt::Backoff retry(kUploadRetryFirst, kUploadRetryMax);;) {
     const auto outcome = co_await upload(options_, "");
-    if (outcome.ok()) pause = kUploadRetryFirst;
+    if (outcome.ok()) retry.reset();
     while (!failing_) co_await changed_.wait();
-    co_await process_.clock->sleep_for(pause);
+    co_await process_.clock->sleep_for(retry.next());
   }
 }
 

@@ -1,6 +1,7 @@
 #include "peers/wire.h"
 
 #include "mk/base/log.h"
+#include "mk/rt/backoff.h"
 
 namespace mk::quorum {
 
@@ -128,12 +129,12 @@ rt::Task<> Wire::serve(net::RawStream& stream) {
 }
 
 rt::Task<> Wire::run() {
-  auto pause = rt::Duration(kRedialFirst);
+  rt::Backoff redial(kRedialFirst, kRedialMax);
   std::string said;
   for (;;) {
     auto stream = co_await dial();
     if (stream.ok()) {
-      pause = kRedialFirst;
+      redial.reset();
       said.clear();
       co_await serve(**stream);
       kLog.warn("lost the connection to a server", "id", peer_.id, "address", peer_.address);
@@ -142,10 +143,10 @@ rt::Task<> Wire::run() {
       said = stream.error().message();
       kLog.warn("cannot connect to a server", "id", peer_.id, "address", peer_.address, "error", said);
     }
+    const rt::Duration pause = redial.next();
     // Chance keeps servers that restart together from dialing in step.
     co_await clock_.sleep_for(pause / 2 + rt::Duration(static_cast<std::int64_t>(
                                               random_.below(static_cast<std::uint64_t>(pause.count())))));
-    pause = std::min<rt::Duration>(pause * 2, kRedialMax);
   }
 }
 

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "mk/rt/backoff.h"
+
 namespace mk::scheduler {
 namespace {
 constexpr rt::Duration kBackoffFirst = std::chrono::seconds(1);
@@ -146,9 +148,7 @@ void SchedulingQueue::tick() {
 }
 
 rt::Duration SchedulingQueue::backoff_of(const Entry& entry) const {
-  rt::Duration delay = kBackoffFirst;
-  for (int i = 1; i < entry.attempts && delay < kBackoffMost; ++i) delay *= 2;
-  return std::min(delay, kBackoffMost);
+  return rt::Backoff(kBackoffFirst, kBackoffMost).after(entry.attempts);
 }
 
 void SchedulingQueue::set_pod(Entry& entry, const PodPtr& pod) {
