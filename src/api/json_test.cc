@@ -201,10 +201,6 @@ TEST_CASE("an object is bytes or JSON, each made from the other") {
   CHECK(changed.bytes().view().find("\"q\"") != std::string_view::npos);
   CHECK(!Object());
   CHECK(Object().name().empty());
-  const Object owned(Json(
-      JsonObject{{"metadata", JsonObject{{"ownerReferences", JsonArray{owner_reference(from_bytes)}}}}}));
-  REQUIRE(controller_of(owned) != nullptr);
-  CHECK(str(*controller_of(owned), "name") == "p");
 }
 
 TEST_CASE("YAML: text without a node is refused, not read forever") {

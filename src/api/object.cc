@@ -1,47 +1,19 @@
 #include "mk/api/object.h"
 
-#include <deque>
-
-#include <array>
 #include <atomic>
+#include <chrono>
+#include <deque>
 #include <mutex>
-#include "mk/api/conditions.h"
-#include "mk/api/document.h"
-#include "mk/api/raw_json.h"
+
+#include "mk/api/view.h"
 #include "mk/base/assert.h"
 
 namespace mk::api {
 
 namespace {
 
-// The fields that caches, selectors and controllers read of every object. Their places in the text are found
-// once for each version. A field comes before the one that contains it.
-constexpr RawPath kHotFields[] = {{"metadata", "name"},
-                                  {"metadata", "namespace"},
-                                  {"metadata", "uid"},
-                                  {"metadata", "labels"},
-                                  {"metadata", "annotations"},
-                                  {"metadata", "ownerReferences"},
-                                  {"metadata", "finalizers"},
-                                  {"metadata", "deletionTimestamp"},
-                                  {"spec", "nodeName"},
-                                  {"spec", "volumes"},
-                                  {"spec", "resourceClaims"},
-                                  {"spec", "subdomain"},
-                                  {"spec", ""},
-                                  {"status", "phase"},
-                                  {"status", "conditions"},
-                                  {"status", "podIP"},
-                                  {"status", ""}};
-
 thread_local ObjectWork work_of_thread;
 std::atomic<std::uint64_t> saved_by_all_cells = 0;
-
-std::string_view take_key(std::string_view& path) {
-  const std::string_view key = path.substr(0, path.find('.'));
-  path.remove_prefix(std::min(key.size() + 1, path.size()));
-  return key;
-}
 
 }  // namespace
 
@@ -49,13 +21,8 @@ std::string_view take_key(std::string_view& path) {
 // or the parsed form that the first handle holds (hence mutable: an Object is immutable in value, not in
 // representation). A member is read without the mutex once its flag is set, and never changes afterwards.
 struct Object::Cell {
-  struct Span {
-    std::uint32_t begin = 0, size = 0;
-  };
-  using Spans = std::array<Span, std::size(kHotFields)>;
-
   mutable std::mutex mutex;
-  mutable std::atomic<bool> has_bytes = false, has_spans = false;
+  mutable std::atomic<bool> has_bytes = false;
   bool stays_closed = false;
   mutable std::uint32_t saved = 0;  // its part of saved_by_all_cells
   mutable SharedBytes bytes;        // before has_bytes: closed, or empty
@@ -63,7 +30,6 @@ struct Object::Cell {
   std::int64_t number = 0;  // for open()
   mutable std::weak_ptr<const Json> parsed;
   mutable std::weak_ptr<const Document> indexed;
-  mutable Spans spans;
 
   ~Cell() { count_savings(0); }
 
@@ -74,43 +40,44 @@ struct Object::Cell {
     saved = static_cast<std::uint32_t>(opened_size - bytes.size());
     saved_by_all_cells += saved;
   }
-
-  const Spans& spans_in(std::string_view text) const {
-    if (has_spans.load(std::memory_order_acquire)) return spans;
-    std::array<std::string_view, std::size(kHotFields)> values;
-    raw_find_all(text, kHotFields, values);
-    const std::lock_guard lock(mutex);
-    if (has_spans) return spans;
-    for (std::size_t i = 0; i < values.size(); ++i) {
-      if (values[i].empty()) continue;
-      spans[i] = {static_cast<std::uint32_t>(values[i].data() - text.data()),
-                  static_cast<std::uint32_t>(values[i].size())};
-    }
-    has_spans.store(true, std::memory_order_release);
-    return spans;
-  }
 };
 
 namespace {
 
-// Keeps what was parsed or indexed last: one change is looked at by a dozen controllers, one after the other.
+// Keeps the trees or indexes that were built last, because one change is read by a dozen controllers on
+// several threads, and again as the previous version of the next change. Entries expire, so the memory
+// returns after a burst.
 class Recent {
  public:
-  void keep(std::shared_ptr<const void> parsed, std::size_t size) {
-    kept_.emplace_back(std::move(parsed), size);
+  explicit Recent(std::size_t size_max) : size_max_(size_max) {}
+
+  void keep(std::shared_ptr<const void> built, std::size_t size) {
+    const auto now = std::chrono::steady_clock::now();
+    const std::lock_guard lock(mutex_);
+    kept_.push_back({std::move(built), size, now + kLifetime});
     size_ += size;
-    while (size_ > kMost && kept_.size() > 1) {
-      size_ -= kept_.front().second;
+    while (kept_.size() > 1 && (size_ > size_max_ || kept_.front().expires < now)) {
+      size_ -= kept_.front().size;
       kept_.pop_front();
     }
   }
 
  private:
-  static constexpr std::size_t kMost = 128
-                                       << 10;  // bytes of text, for each thread; parsed, about ten times that
-  std::deque<std::pair<std::shared_ptr<const void>, std::size_t>> kept_;
+  static constexpr std::chrono::seconds kLifetime{2};
+  struct Entry {
+    std::shared_ptr<const void> built;
+    std::size_t size;
+    std::chrono::steady_clock::time_point expires;
+  };
+
+  const std::size_t size_max_;
+  std::mutex mutex_;
+  std::deque<Entry> kept_;
   std::size_t size_ = 0;
 };
+
+constexpr std::size_t kRecentTreeText = 128 << 10;  // for each thread; a tree takes about four times its text
+constexpr std::size_t kRecentDocuments = 8 << 20;   // for the process
 
 }  // namespace
 
@@ -181,7 +148,7 @@ const Json& Object::json() const {
   parsed_ = cell_->parsed.lock();
   if (parsed_) return *parsed_;
   lock.unlock();
-  static thread_local Recent recent;
+  static thread_local Recent recent(kRecentTreeText);
   auto json = parse_json(text());
   MK_ASSERT(json.ok());  // the constructor's contract
   ++work_of_thread.parsed;
@@ -199,7 +166,7 @@ const Token* Object::index() const {
   indexed_ = cell_->indexed.lock();
   if (indexed_) return &indexed_->root();
   lock.unlock();
-  static thread_local Recent recent;
+  static auto& recent = *new Recent(kRecentDocuments);  // never destroyed: threads may outlive main()
   (void)text();
   // Not make_shared: the cell's weak pointer would keep the memory of the Document itself.
   indexed_ = std::make_unique<const Document>(opened_.empty() ? bytes() : opened_);
@@ -212,6 +179,12 @@ const Token* Object::index() const {
 
 Json Object::take_json() && {
   const Object taken = std::move(*this);
+  if (taken.cell_ && !taken.parsed_) {  // a tree that nobody shares needs no copy
+    auto json = parse_json(taken.text());
+    MK_ASSERT(json.ok());
+    ++work_of_thread.parsed;
+    return std::move(json).value();
+  }
   // An object with bytes may have been cached, and so read by other threads.
   if (taken.cell_.use_count() != 1 || taken.parsed_.use_count() != 1 || taken.cell_->has_bytes)
     return taken.json();
@@ -258,65 +231,22 @@ std::string_view Object::resource_version() const {
 }
 
 std::int64_t Object::generation() const {
-  return num(json(), "metadata.generation");
+  constexpr std::string_view kPath = "metadata.generation";
+  return reads_tree() ? num(json(), kPath) : value_at(*this, kPath).integer().value_or(0);
 }
 
 bool Object::deleting() const {
   return !text_at("metadata.deletionTimestamp").empty();
 }
 
-std::string_view Object::json_at(std::string_view path) const {
-  if (!cell_) return {};
-  const std::string_view whole = text();
-  std::string_view below_first = path;
-  const std::string_view first = take_key(below_first);
-  std::string_view below_second = below_first;
-  const std::string_view second = take_key(below_second);
-  for (std::size_t i = 0; i < std::size(kHotFields); ++i) {
-    const RawPath& field = kHotFields[i];
-    if ((!field.second.empty() && field.second != second) || field.first != first) continue;
-    const Cell::Span span = cell_->spans_in(whole)[i];
-    return raw_find(whole.substr(span.begin, span.size), field.second.empty() ? below_first : below_second);
-  }
-  return raw_find(whole, path);
-}
-
 std::string_view Object::text_at(std::string_view path) const {
-  if (!parsed_) {
-    if (const auto value = raw_string(json_at(path))) return *value;
-  }
-  return str(json(), path);
+  return reads_tree() ? str(json(), path) : value_at(*this, path).string();
 }
 
 Json Object::part(std::string_view path) const {
-  if (!parsed_) {
-    const auto found = json_at(path);
-    return found.empty() ? Json() : parse_json(found).value();
-  }
+  if (!reads_tree()) return value_at(*this, path).parse();
   const Json* found = find(json(), path);
   return found ? *found : Json();
-}
-
-std::string_view Object::controller(std::string_view field) const {
-  if (!parsed_) {
-    const auto owner = raw_element(json_at("metadata.ownerReferences"), [](std::string_view one) {
-      return raw_member(one, "controller") == "true";
-    });
-    if (const auto value = raw_string(raw_member(owner, field))) return *value;
-  }
-  const Json* owner = controller_of(json());
-  return owner ? str(*owner, field) : std::string_view();
-}
-
-std::string_view Object::condition(std::string_view type, std::string_view field) const {
-  if (!parsed_) {
-    const auto found = raw_element(json_at("status.conditions"), [type](std::string_view one) {
-      return raw_string(raw_member(one, "type")) == type;
-    });
-    if (const auto value = raw_string(raw_member(found, field))) return *value;
-  }
-  const Json* found = find_condition(json(), type);
-  return found ? str(*found, field) : std::string_view();
 }
 
 Packed::Packed(const Object& object) : cell_(object.cell_) {
@@ -324,12 +254,12 @@ Packed::Packed(const Object& object) : cell_(object.cell_) {
 }
 
 std::optional<std::string_view> Object::entry(std::string_view map, std::string_view key) const {
-  if (!parsed_) {
-    const auto found = raw_member(json_at(map), key);
-    if (!found.starts_with('"')) return std::nullopt;
-    if (const auto value = raw_string(found)) return value;
+  if (!reads_tree()) {
+    const Value value = Map<Map<Value>>(value_at(*this, "metadata"))[map][key];
+    return value.is(Token::Kind::kString) ? std::optional(value.string()) : std::nullopt;
   }
-  const auto* value = object(json(), map).if_contains(key);
+  const Json* metadata = member(json(), "metadata");
+  const auto* value = metadata == nullptr ? nullptr : object(*metadata, map).if_contains(key);
   if (value == nullptr || !value->is_string()) return std::nullopt;
   return std::string_view(value->get_string());
 }
@@ -347,19 +277,6 @@ const Json* controller_of(const Json& object) {
     if (flag(owner, "controller")) return &owner;
   }
   return nullptr;
-}
-
-const Json* controller_of(const Object& object) {
-  return controller_of(object.json());
-}
-
-Json owner_reference(const Object& owner) {
-  return JsonObject{{"apiVersion", owner.api_version()},
-                    {"kind", owner.kind()},
-                    {"name", owner.name()},
-                    {"uid", owner.uid()},
-                    {"controller", true},
-                    {"blockOwnerDeletion", true}};
 }
 
 }  // namespace mk::api

@@ -50,8 +50,6 @@ TEST_CASE("the fields of an object read the same from its text as from its parse
       REQUIRE(std::string(kept.open().text_at(path)) == parsed.text_at(path));
     }
     REQUIRE((kept.open().find_label("name") == parsed.find_label("name")));
-    REQUIRE(std::string(kept.open().controller("uid")) == parsed.controller("uid"));
-    REQUIRE(std::string(kept.open().condition("Ready", "status")) == parsed.condition("Ready", "status"));
   }
 }
 
@@ -70,7 +68,7 @@ TEST_CASE("threads open, parse and serialize the same objects at once") {
   const auto read = [&](std::vector<Object> own) {
     for (const Object& object : own) {
       const std::string_view name = object.name();
-      right += object.bytes().view() == text.view() && object.json_at("metadata.labels.k") == R"("v")" &&
+      right += object.bytes().view() == text.view() && object.label("k") == "v" &&
                str(object.json(), "metadata.name") == name;
     }
   };

@@ -79,8 +79,9 @@ TEST_CASE("a closed object is opened by each who looks into it, and for all by w
     CHECK(looked.text_at("is") == "closed7");
     CHECK(looked.part("is") == Json("closed7"));
   }
-  CHECK(opened == 2);
+  CHECK(opened == 1);  // the second handle has found the index of the first
   CHECK(str(kept.open().json(), "is") == "closed7");
+  CHECK(opened == 2);
   const Object first = kept.open();
   const std::string_view before = first.text_at("is");
   CHECK(kept.open().bytes().view() == R"({"is":"closed7"})");

@@ -46,30 +46,6 @@ class Walker {
     return {begin, at_};
   }
 
-  // As take_value(), and an object shows its members on the way.
-  template <class Visit>
-  std::string_view take_value(Visit visit) {
-    space();
-    if (at() != '{') return take_value();
-    const char* begin = at_;
-    members([&](std::string_view name) {
-      visit(name, take_value());
-      return false;
-    });
-    return {begin, at_};
-  }
-
-  std::string_view element(const std::function<bool(std::string_view)>& wanted) {
-    if (!take('[')) return {};
-    do {
-      space();
-      const std::string_view one = take_value();
-      if (one.empty() || wanted(one)) return one;
-      space();
-    } while (take(','));
-    return {};
-  }
-
  private:
   char at() const { return at_ == end_ ? '\0' : *at_; }
   bool take(char expected) {
@@ -156,31 +132,6 @@ std::string_view raw_find(std::string_view json, std::string_view path) {
     path = dot == std::string_view::npos ? std::string_view() : path.substr(dot + 1);
   }
   return walker.take_value();
-}
-
-void raw_find_all(std::string_view json, std::span<const RawPath> paths, std::span<std::string_view> values) {
-  Walker walker(json);
-  walker.members([&](std::string_view first) {
-    const auto note = [&](std::string_view second, std::string_view value) {
-      for (std::size_t i = 0; i < paths.size(); ++i)
-        if (paths[i].second == second && paths[i].first == first) values[i] = value;
-    };
-    if (std::any_of(paths.begin(), paths.end(), [&](const RawPath& path) { return path.first == first; })) {
-      note("", walker.take_value(note));
-    } else {
-      walker.take_value();
-    }
-    return false;
-  });
-}
-
-std::string_view raw_element(std::string_view array, const std::function<bool(std::string_view)>& wanted) {
-  return Walker(array).element(wanted);
-}
-
-void raw_members(std::string_view json,
-                 const std::function<void(std::string_view key, std::string_view value)>& visit) {
-  Walker(json).take_value(std::cref(visit));
 }
 
 std::optional<std::string_view> raw_string(std::string_view value) {

@@ -3,7 +3,6 @@
 #include <boost/json/basic_parser_impl.hpp>
 #include <cstdint>
 
-#include "mk/api/raw_json.h"
 #include "mk/base/utf8.h"
 
 namespace mk::api {
@@ -58,7 +57,7 @@ void repair_utf8(Json& value) {
 }
 
 bool is_unreadable(const Object& object) {
-  return !raw_member(object.json_at("metadata.annotations"), kUnreadableAnnotation).empty();
+  return object.find_annotation(kUnreadableAnnotation).has_value();
 }
 
 }  // namespace mk::api

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "mk/api/any_object.h"
 #include "mk/api/validation.h"
 #include "mk/api/views/metav1.h"
 #include "mk/base/strings.h"
@@ -251,10 +252,9 @@ bool LabelSelector::matches(const JsonObject& labels) const {
 
 bool LabelSelector::matches(const Object& object) const {
   if (nothing_) return false;
-  // Each search in the text walks over the labels, so many requirements are looked up in a table instead.
+  // Each search walks over the labels, so many requirements are looked up in a table instead.
   constexpr std::size_t kFewRequirements = 16;
-  if (requirements_.size() > kFewRequirements)
-    return matches(api::object(object.part("metadata.labels"), ""));
+  if (requirements_.size() > kFewRequirements) return matches(to_json_object(metadata_of(object).labels()));
   return std::all_of(requirements_.begin(), requirements_.end(), [&](const Requirement& requirement) {
     return satisfied(requirement, object.find_label(requirement.key));
   });

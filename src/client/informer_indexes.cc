@@ -1,6 +1,6 @@
 #include <algorithm>
 
-#include "mk/api/raw_json.h"
+#include "mk/api/any_object.h"
 #include "mk/base/fault.h"
 #include "mk/client/informer.h"
 
@@ -16,13 +16,11 @@ std::string label_index_value(std::string_view ns, std::string_view key, std::st
   return out;
 }
 
-// Valid labels have no character that JSON escapes.
 std::vector<std::string> label_index_values(const api::Object& object) {
   std::vector<std::string> out;
   const std::string_view ns = object.ns();
-  api::raw_members(object.json_at("metadata.labels"), [&](std::string_view key, std::string_view value) {
-    out.push_back(label_index_value(ns, key, api::raw_string(value).value_or("")));
-  });
+  for (const auto& [key, value] : api::metadata_of(object).labels())
+    out.push_back(label_index_value(ns, key, value));
   return out;
 }
 

@@ -9,9 +9,10 @@
 
 namespace mk::api {
 
-// One JSON value of a Document. Its members or elements follow it directly.
+// One JSON value of a Document. Its members or elements follow it directly. The field sets of managedFields
+// are kOpaque and have no members: they are half of an object's values, and no view reads them.
 struct Token {
-  enum class Kind : std::uint8_t { kNull, kFalse, kTrue, kNumber, kString, kArray, kObject };
+  enum class Kind : std::uint8_t { kNull, kFalse, kTrue, kNumber, kString, kArray, kObject, kOpaque };
 
   const char* key_data = nullptr;  // of a member, without escapes
   const char* data = nullptr;      // a string's characters without escapes, or any other value's JSON text
@@ -33,7 +34,8 @@ class Document {
   ~Document() = default;
 
   const Token& root() const { return tokens_.front(); }
-  std::size_t size() const { return text_.size(); }
+  // The bytes that it keeps allocated, with the text.
+  std::size_t size() const { return text_.size() + tokens_.capacity() * sizeof(Token) + unescaped_.size(); }
 
  private:
   const SharedBytes text_;

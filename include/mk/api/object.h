@@ -16,15 +16,15 @@ namespace mk::api {
 class Document;
 struct Token;
 
-// An API object: an immutable handle to its bytes, its parsed form, or both; each is made from the other when
-// first asked for. Copies share, also between threads; one handle is used by one thread at a time.
+// An API object: an immutable handle to its JSON text. Copies share, also between threads; one handle is used
+// by one thread at a time.
 //
-// An object may also be closed: what its bytes are made of. Whoever only looks into it opens it for himself;
-// for others it stays as small as it was. Whoever asks for bytes() opens it for all.
+// Views read the text through an index, and patches and CEL need a tree. Both are made on demand, and are
+// shared while they are in use. A reference into either is valid as long as the handle that gave it, or a
+// later copy of that handle. Long-lived containers hold objects Packed, without either.
 //
-// A parsed form takes about ten times the memory of the bytes. So it lives only as long as somebody uses it:
-// references into json() are good as long as the handle they were asked of, or a copy made of it since. What
-// keeps objects keeps them Packed.
+// An object may also be closed: it holds what its text is made from, such as compressed bytes. A handle that
+// only reads it opens its own copy. bytes() opens it for all.
 class Object {
  public:
   Object() = default;          // no object
@@ -57,7 +57,7 @@ class Object {
   // json() as a value, which the only handle gives up without a copy.
   MK_BY_PATH Json take_json() &&;
 
-  // metadata and type. Where nobody has parsed the object yet, reading them does not make it so.
+  // Type and metadata. These build no tree.
   std::string_view api_version() const MK_INSIDE;
   std::string_view kind() const MK_INSIDE;
   std::string_view name() const MK_INSIDE;
@@ -68,20 +68,17 @@ class Object {
   MK_BY_PATH std::string_view text_at(std::string_view path) const MK_INSIDE;
   // A copy of the value at a dotted path; null where there is none.
   MK_BY_PATH Json part(std::string_view path) const;
-  // The JSON text of that value; "" where there is none. Equal texts are equal values, so comparing them is a
-  // cheap way to ignore a change.
-  MK_BY_PATH std::string_view json_at(std::string_view path) const MK_INSIDE;
-  // A string field of the controlling ownerReference, and of the condition of a type; "" where there is none.
-  MK_BY_PATH std::string_view controller(std::string_view field) const MK_INSIDE;
-  MK_BY_PATH std::string_view condition(std::string_view type, std::string_view field) const MK_INSIDE;
   std::int64_t generation() const;
   bool deleting() const;
   std::optional<std::string_view> find_label(std::string_view key) const MK_INSIDE {
-    return entry("metadata.labels", key);
+    return entry("labels", key);
+  }
+  std::optional<std::string_view> find_annotation(std::string_view key) const MK_INSIDE {
+    return entry("annotations", key);
   }
   std::string_view label(std::string_view key) const MK_INSIDE { return find_label(key).value_or(""); }
   std::string_view annotation(std::string_view key) const MK_INSIDE {
-    return entry("metadata.annotations", key).value_or("");
+    return find_annotation(key).value_or("");
   }
   Key key() const { return Key(std::string(ns()), std::string(name())); }
 
@@ -99,6 +96,7 @@ class Object {
   explicit Object(std::shared_ptr<const Cell> cell);
   std::optional<std::string_view> entry(std::string_view map, std::string_view key) const MK_INSIDE;
   std::string_view text() const;
+  bool reads_tree() const { return parsed_ && !indexed_; }
 
   std::shared_ptr<const Cell> cell_;
   mutable std::shared_ptr<const Json> parsed_;
@@ -170,8 +168,5 @@ std::uint64_t bytes_saved_by_compression();
 
 // The controlling owner (ownerReferences with controller: true), or nullptr.
 const Json* controller_of(const Json& object MK_INSIDE);
-MK_BY_PATH const Json* controller_of(const Object& object MK_INSIDE);
-// An ownerReference that makes `owner` the controller and blocks its foreground deletion.
-Json owner_reference(const Object& owner);
 
 }  // namespace mk::api

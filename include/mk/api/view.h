@@ -218,6 +218,9 @@ class Map : public Children<std::pair<std::string_view, T>, read_entry<T>> {
   T operator[](std::string_view key) const { return read_as<T>(this->find_member(key)); }  // empty if absent
 };
 
+// The value at a dotted path, for fields that are known only at run time, such as those of a field selector.
+MK_BY_PATH Value value_at(const Object& object MK_INSIDE, std::string_view path);
+
 // Copies that outlive the object.
 std::vector<std::string> to_strings(List<std::string_view> list);
 JsonObject to_json_object(Map<std::string_view> map);

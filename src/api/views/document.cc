@@ -8,7 +8,7 @@
 namespace mk::api {
 namespace {
 
-constexpr std::size_t kBytesPerToken = 20;  // of a typical pod
+constexpr std::size_t kBytesPerToken = 28;  // of a typical pod
 
 class Indexer {
  public:
@@ -21,7 +21,10 @@ class Indexer {
     while (at_ != end_ && (tokens_.empty() || open_ != kNone)) {
       switch (*at_) {
         case '{':
-          open(Token::Kind::kObject);
+          if (at_field_set())
+            take_opaque();
+          else
+            open(Token::Kind::kObject);
           break;
         case '[':
           open(Token::Kind::kArray);
@@ -49,6 +52,12 @@ class Indexer {
   static constexpr std::uint32_t kNone = UINT32_MAX;
 
   static bool is_separator(char c) { return c == ',' || c == ':' || static_cast<unsigned char>(c) <= ' '; }
+
+  static bool is_escaped(const char* begin, const char* at) {
+    const char* escapes = at;
+    while (escapes != begin && escapes[-1] == '\\') --escapes;
+    return (at - escapes) % 2 != 0;
+  }
 
   const char* find(char wanted, const char* from) const {
     const void* found =
@@ -82,6 +91,30 @@ class Indexer {
     key_ = {};
   }
 
+  bool at_field_set() const {
+    if (key_ != "fieldsV1") return false;
+    const std::uint32_t list = tokens_[open_].span;
+    return list != kNone && tokens_[list].key() == "managedFields";
+  }
+
+  void take_opaque() {
+    const char* begin = at_;
+    std::size_t depth = 0;
+    do {
+      const char c = *at_++;
+      if (c == '"') {
+        while (at_ != end_ && *at_ != '"') at_ += *at_ == '\\' && at_ + 1 != end_ ? 2 : 1;
+        if (at_ != end_) ++at_;
+      } else if (c == '{') {
+        ++depth;
+      } else if (c == '}') {
+        --depth;
+      }
+    } while (depth != 0 && at_ != end_);
+    if (next_escape_ < at_) next_escape_ = find('\\', at_);
+    add(Token::Kind::kOpaque, {begin, at_});
+  }
+
   void take_word() {
     const char* begin = at_;
     while (at_ != end_ && !is_separator(*at_) && *at_ != '}' && *at_ != ']') ++at_;
@@ -97,8 +130,7 @@ class Indexer {
     const char* quote = find('"', begin);
     std::string_view text(begin, quote);
     if (next_escape_ < quote) {
-      for (quote = begin; quote != end_ && *quote != '"';)
-        quote += *quote == '\\' && quote + 1 != end_ ? 2 : 1;
+      while (quote != end_ && is_escaped(begin, quote)) quote = find('"', quote + 1);
       text = unescape({begin, quote});
       next_escape_ = find('\\', quote);
     }
@@ -114,15 +146,15 @@ class Indexer {
     if (unescaped_.capacity() == 0) unescaped_.reserve(static_cast<std::size_t>(end_ - text.data()));
     const std::size_t begin = unescaped_.size();
     constexpr std::string_view kLetters = "bfnrt", kControls = "\b\f\n\r\t";
-    for (std::size_t i = 0; i < text.size(); ++i) {
-      char c = text[i];
-      if (c == '\\' && ++i < text.size()) {
-        c = text[i];
-        if (c == 'u') return parse_string(text, begin);
-        if (const std::size_t letter = kLetters.find(c); letter != std::string_view::npos)
-          c = kControls[letter];
-      }
-      unescaped_.push_back(c);
+    for (std::string_view rest = text; !rest.empty();) {
+      const std::string_view plain = rest.substr(0, rest.find('\\'));
+      unescaped_.insert(unescaped_.end(), plain.begin(), plain.end());
+      if (plain.size() + 1 >= rest.size()) break;
+      const char c = rest[plain.size() + 1];
+      if (c == 'u') return parse_string(text, begin);
+      const std::size_t letter = kLetters.find(c);
+      unescaped_.push_back(letter == std::string_view::npos ? c : kControls[letter]);
+      rest.remove_prefix(plain.size() + 2);
     }
     return {unescaped_.data() + begin, unescaped_.size() - begin};
   }

@@ -1,5 +1,6 @@
 #include "mk/api/view.h"
 
+#include <algorithm>
 #include <charconv>
 #include <cmath>
 
@@ -13,6 +14,39 @@ std::optional<Number> parse_whole(std::string_view text) {
   Number number{};
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
   return error == std::errc() && end == text.data() + text.size() ? std::optional(number) : std::nullopt;
+}
+
+bool same_value(const Token& one, const Token& other);
+
+std::vector<const Token*> members_by_key(const Token& object) {
+  std::vector<const Token*> out;
+  for (const Token* each = &object + 1; each != &object + object.span; each += each->span)
+    out.push_back(each);
+  std::ranges::sort(out, {}, &Token::key);
+  return out;
+}
+
+// Their spans are equal.
+bool same_children(const Token& one, const Token& other) {
+  for (const Token *left = &one + 1, *right = &other + 1; left != &one + one.span;
+       left += left->span, right += right->span) {
+    if (right == &other + other.span) return false;
+    if (left->key() != right->key())
+      return std::ranges::equal(
+          members_by_key(one), members_by_key(other),
+          [](const Token* a, const Token* b) { return a->key() == b->key() && same_value(*a, *b); });
+    if (!same_value(*left, *right)) return false;
+  }
+  return true;
+}
+
+bool same_value(const Token& one, const Token& other) {
+  if (one.kind == other.kind && one.text() == other.text()) return true;
+  if (one.kind == Token::Kind::kOpaque || other.kind == Token::Kind::kOpaque ||
+      one.kind == Token::Kind::kNumber)
+    return Value(&one).parse() == Value(&other).parse();
+  return one.kind == other.kind && one.kind != Token::Kind::kString && one.span == other.span &&
+         same_children(one, other);
 }
 
 }  // namespace
@@ -50,8 +84,7 @@ Json Value::parse() const {
 
 bool Value::operator==(const Value& other) const {
   if (token_ == nullptr || other.token_ == nullptr) return token_ == other.token_;
-  if (token_->kind != other.token_->kind) return false;
-  return token_->text() == other.token_->text() || (!is(Token::Kind::kString) && parse() == other.parse());
+  return same_value(*token_, *other.token_);
 }
 
 Value Container::find_member(std::string_view key) const {
@@ -63,6 +96,16 @@ Value Container::find_member(std::string_view key) const {
 View::View(const Object& object, std::string_view kind) : View(Value(object.index())) {
   const std::string_view given = find_member("kind").string();
   MK_ASSERT(given.empty() || given == kind);
+}
+
+Value value_at(const Object& object, std::string_view path) {
+  Value at(object.index());
+  while (at && !path.empty()) {
+    const std::string_view key = path.substr(0, path.find('.'));
+    path.remove_prefix(std::min(key.size() + 1, path.size()));
+    at = Map<Value>(at)[key];
+  }
+  return at;
 }
 
 std::vector<std::string> to_strings(List<std::string_view> list) {

@@ -1,6 +1,7 @@
 #include <catch2/catch.hpp>
 #include <thread>
 
+#include "mk/api/any_object.h"
 #include "mk/api/editors/corev1.h"
 #include "mk/api/pods.h"
 #include "object_generator.h"
@@ -143,4 +144,38 @@ TEST_CASE("views: handles share one index without parsing, also between threads"
     elsewhere = third.index();
   }).join();
   CHECK(elsewhere == first.index());
+}
+
+TEST_CASE("views: values are equal exactly if their trees are, in any order of members") {
+  const auto reversed = [](const auto& self, const Json& tree) -> Json {
+    if (!tree.is_object()) return tree;
+    JsonObject out;
+    for (auto at = tree.get_object().rbegin(); at != tree.get_object().rend(); ++at)
+      out[at->key()] = self(self, at->value());
+    return out;
+  };
+  ObjectGenerator random(2);
+  for (int round = 0; round < 3000; ++round) {
+    const Json one = any_value(random, round % 4), other = any_value(random, round % 4);
+    INFO(to_json(one) << " " << to_json(other));
+    REQUIRE(same_content(Object(one), Object(other)) == (one == other));
+    REQUIRE(same_content(Object(one), Object(reversed(reversed, one))));
+  }
+}
+
+TEST_CASE("views: the field sets of managedFields are skipped, and still compare and survive edits") {
+  ObjectGenerator random(3);
+  for (int round = 0; round < 1000; ++round) {
+    const Json fields = JsonObject{{"k:{\"name\":\"}\"}", any_value(random, 4)}};
+    const Json entry = JsonObject{{"fieldsV1", fields}, {"manager", "a\nb"}};
+    const Object object(JsonObject{{"metadata", JsonObject{{"managedFields", JsonArray(1, entry)}}}});
+    const auto read = metadata_of(object).managed_fields().front();
+    REQUIRE(read.fields_v1().is(Token::Kind::kOpaque));
+    REQUIRE(read.manager() == "a\nb");
+    const Object changed = edited(AnyObject(object), [](auto& draft) {
+      draft.metadata().managed_fields().for_each([](auto, auto editor) { editor.manager().set("c"); });
+    });
+    REQUIRE(metadata_of(changed).managed_fields().front().fields_v1().parse() == fields);
+    REQUIRE(same_content(object, Object(SharedBytes(to_pretty_json(object.json())))));
+  }
 }

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "auth/node_authorizer.h"
+#include "mk/api/views/corev1.h"
 
 namespace mk::apiserver {
 namespace {
@@ -106,11 +107,12 @@ std::set<std::string> volume_secrets(const api::Json& volume) {
 
 void NodeGraph::change_pod(const api::Object& before, const api::Object& after) {
   // references() reads only these fields, and most changes are to the rest of the status.
-  constexpr std::string_view kRead[] = {"spec", "metadata.annotations", "status.resourceClaimStatuses",
-                                        "status.extendedResourceClaimStatus"};
-  if (std::all_of(std::begin(kRead), std::end(kRead),
-                  [&](std::string_view path) { return before.json_at(path) == after.json_at(path); }))
-    return;
+  const auto read = [](api::corev1::Pod pod) {
+    return std::tuple(pod.spec().json(), pod.metadata().annotations().json(),
+                      pod.status().resource_claim_statuses().json(),
+                      pod.status().extended_resource_claim_status().json());
+  };
+  if (read(before) == read(after)) return;
   if (before) count_pod(before, -1);
   if (after) count_pod(after, +1);
 }

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <map>
 
-#include "mk/api/raw_json.h"
+#include "mk/api/view.h"
 
 namespace mk::apiserver {
 namespace {
@@ -48,13 +48,12 @@ bool supported(const api::ResourceInfo& resource, std::string_view path) {
 
 // A leaf as a field selector sees it: text, numbers and booleans spelled out, absent as `zero`.
 std::string field_text(const api::Object& object, std::string_view path, const char* zero = "") {
-  const std::string_view value = object.json_at(path);
-  if (value.empty() || value == "null") return zero;
-  if (value.front() == '{' || value.front() == '[') return "";
-  if (value.front() != '"') return std::string(value);
-  if (const auto plain = api::raw_string(value)) return std::string(*plain);
-  const auto parsed = api::parse_json(value);
-  return parsed.ok() ? std::string(parsed->get_string()) : "";
+  const api::Value value = api::value_at(object, path);
+  if (!value) return zero;
+  if (value.is(api::Token::Kind::kString)) return std::string(value.string());
+  std::string out;
+  if (!value.is(api::Token::Kind::kObject) && !value.is(api::Token::Kind::kArray)) value.append_json(out);
+  return out;
 }
 
 }  // namespace

@@ -121,8 +121,10 @@ class LocalClient : public client::Client {
 
   rt::Task<Result<Object>> update(Gvr gvr, Object object_, std::string subresource,
                                   client::WriteOptions options) override {
-    RequestInfo info = describe("update", gvr, object_.key(), subresource);
-    return write(gvr, std::move(info), std::move(object_).take_json(), std::move(options));
+    api::Json body = std::move(object_).take_json();
+    Key key(std::string(api::str(body, "metadata.namespace")), std::string(api::str(body, "metadata.name")));
+    return write(gvr, describe("update", gvr, std::move(key), subresource), std::move(body),
+                 std::move(options));
   }
 
   rt::Task<Result<Object>> patch(Gvr gvr, Key key, std::string subresource, client::PatchType type,

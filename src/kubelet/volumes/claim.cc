@@ -22,7 +22,7 @@ rt::Task<SetUp> sync_claim(PodSite& site, Volume& volume, VolumeSource source) {
       std::find(finalizers.begin(), finalizers.end(), "kubernetes.io/pvc-protection") == finalizers.end())
     co_return Error(Reason::kConflict,
                     fmt::format("persistentvolumeclaim \"{}\" is being deleted", key.name));
-  const Json* owner = api::controller_of(source.claim);
+  const Json* owner = api::controller_of(source.claim.json());
   if (api::find(source.spec, "ephemeral") != nullptr &&
       (owner == nullptr || api::str(*owner, "uid") != pod.uid()))
     co_return Error(Reason::kConflict, fmt::format("PVC {} was not created for pod {} (pod is not owner)",

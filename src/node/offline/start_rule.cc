@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "mk/api/any_object.h"
 #include "mk/api/node_selector.h"
+#include "mk/api/pods.h"
 #include "mk/api/silent_node.h"
 #include "mk/api/volume_matching.h"
 
@@ -43,9 +45,10 @@ bool is_shared(const api::Object& volume) {
 }  // namespace
 
 bool is_stateful(const api::Object& pod) {
-  const auto volumes = pod.json_at("spec.volumes");
-  return pod.controller("kind") == "StatefulSet" || volumes.find("\"claimName\"") != std::string_view::npos ||
-         volumes.find("\"volumeClaimTemplate\"") != std::string_view::npos;
+  return api::controller_of(api::metadata_of(pod)).kind() == "StatefulSet" ||
+         std::ranges::any_of(api::corev1::Pod(pod).spec().volumes(), [](auto volume) {
+           return volume.persistent_volume_claim() || volume.ephemeral();
+         });
 }
 
 std::string reason_to_wait(const api::Object& pod, const api::Object& node, const VolumeOfClaim& volume_of) {
@@ -61,7 +64,7 @@ std::string reason_to_wait(const api::Object& pod, const api::Object& node, cons
     else if (!volume || !is_shared(volume))
       return "another node may use the volume of its claim " + claim;
   }
-  if (pod.controller("kind") == "StatefulSet" && !pinned)
+  if (api::controller_of(api::metadata_of(pod)).kind() == "StatefulSet" && !pinned)
     return "its StatefulSet may have replaced it on another node";
   return "";
 }

@@ -6,6 +6,8 @@
 
 #include "admission/plugins.h"
 #include "admission/pod_security/options.h"
+#include "mk/api/any_object.h"
+#include "mk/api/pods.h"
 #include "mk/api/validation.h"
 
 namespace mk::apiserver {
@@ -149,8 +151,8 @@ class PodSecurity : public AdmissionPlugin {
     std::vector<Object> first, repeated;  // of each controller
     std::set<std::string> controllers;
     cacher_.resource(api::resources::kPods).for_each(ns, [&](const Object& pod) {
-      const auto* owner = api::controller_of(pod);
-      const bool fresh = !owner || controllers.insert(std::string(api::str(*owner, "uid"))).second;
+      const auto owner = api::controller_of(api::metadata_of(pod));
+      const bool fresh = !owner || controllers.insert(std::string(owner.uid())).second;
       (fresh ? first : repeated).push_back(pod);
       return true;
     });
