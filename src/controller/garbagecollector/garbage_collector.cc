@@ -246,7 +246,11 @@ rt::Task<Result<void>> GarbageCollector::collect(Node stale) {
 }
 
 rt::Task<Result<void>> GarbageCollector::finish_foreground(Node node) {
-  look_at(graph_.dependents(node.uid));
+  // A dependent that is being deleted needs nothing more. In a circle it would queue this object again.
+  for (const auto& uid : graph_.dependents(node.uid)) {
+    if (const auto* dependent = graph_.find(uid); dependent && !dependent->deleting)
+      enqueue(api::Key("", uid));
+  }
   if (graph_.blocked(node.uid)) co_return ok();  // the end of the last dependent brings us back
   co_return co_await drop_finalizer(node, "foregroundDeletion");
 }

@@ -105,3 +105,19 @@ TEST_CASE("dependents go with an owner whose definition is deleted right after i
   world.settle(10s);
   CHECK_FALSE(world.find(kConfigMaps, "left"));
 }
+
+TEST_CASE("an object that blocks its own deletion waits, and other garbage is still collected") {
+  World world;
+  world.put(kSecrets,
+            "{metadata: {name: self, namespace: default, uid: self, finalizers: [foregroundDeletion], "
+            "deletionTimestamp: '2026-01-01T00:00:00Z', ownerReferences: "
+            "[{apiVersion: v1, kind: Secret, name: self, uid: self, blockOwnerDeletion: true}]}}");
+  world.put(kConfigMaps, owned("garbage", kSecretOwner));
+  CHECK_FALSE(world.find(kConfigMaps, "garbage"));
+  REQUIRE(world.find(kSecrets, "self"));
+  api::Json freed = world.find(kSecrets, "self").json();
+  api::erase(freed, "metadata.ownerReferences");
+  world.server.put(kSecrets, freed);
+  world.settle();
+  CHECK_FALSE(world.find(kSecrets, "self"));
+}

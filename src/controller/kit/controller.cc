@@ -96,7 +96,10 @@ void Controller::enqueue_after(const api::Key& key, rt::Duration delay) {
 }
 
 rt::Task<> Controller::work() {
-  while (true) co_await handle(co_await queue_.take());
+  while (true) {
+    co_await handle(co_await queue_.take());
+    co_await rt::yield();  // a key that always queues itself again must not stop the other controllers
+  }
 }
 
 rt::Task<> Controller::reconcile_into(Result<void>& result, api::Key key) {

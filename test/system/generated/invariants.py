@@ -188,6 +188,9 @@ class Invariants:
             kept = [each for each in metadata["finalizers"] if each != "a.test/keep"]
             api.request("PATCH", path, {"metadata": {"finalizers": kept, "resourceVersion": metadata["resourceVersion"]}},
                         "application/merge-patch+json", 60 * BUSY)
+        # Owners that block each other's deletion in the foreground wait for ever, in Kubernetes too.
+        if "foregroundDeletion" in metadata.get("finalizers", []) and {"deletionTimestamp", "ownerReferences"} <= set(metadata):
+            api.request("PATCH", path, {"metadata": {"ownerReferences": None}}, "application/merge-patch+json", 60 * BUSY)
         if name == "HelmChart":  # an annotation can hand the chart and its finalizer to another controller
             others = {"helmcharts.cattle.io/managed-by": None, "helmcharts.helm.cattle.io/unmanaged": None}
             api.request("PATCH", path, {"metadata": {"annotations": others}}, "application/merge-patch+json", 60 * BUSY)
