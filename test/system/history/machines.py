@@ -1,6 +1,5 @@
 """A machine with mk as its service, a disk that can fill or fail, a clock that can jump, and a packet filter."""
 
-import contextlib
 import os
 import shutil
 import signal
@@ -110,9 +109,8 @@ class Machine(Cluster):
         with self._lock:
             self.holds.add(reason)
             process, self.server = self.server, None
-        if process and orderly and not self.faults and process.running():
-            with contextlib.suppress(ProcessLookupError):
-                process.stop(30 * BUSY)
+        if process and orderly and not self.faults:
+            process.stop(30 * BUSY)
         elif process:
             eventually(lambda: kill(process), 30, f"the end of mk on {self}")
 

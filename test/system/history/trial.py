@@ -4,6 +4,7 @@ import os
 import random
 import shutil
 import time
+import traceback
 
 from history import stateful
 from history.clients import NAMESPACE, Allocator, Clients, Informer, NodeProbe, Writer, list_maps, revision_of
@@ -49,6 +50,8 @@ class Trial:
             return None
         except Violation as violation:
             return self.report(violation)
+        except Exception:  # the seed and the logs are needed then too
+            return self.report(Violation("the test runs", traceback.format_exc()))
         finally:
             self.end()
 

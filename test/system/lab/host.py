@@ -3,6 +3,7 @@
 Ending a host's first process is like pulling its plug: every process, mount and interface in it is gone at once.
 """
 
+import contextlib
 import os
 import select
 import shutil
@@ -130,7 +131,7 @@ class Process:
 
     def find(self):
         if self.pid is None and self.running():
-            self.pid = eventually(lambda: children(self._entered.pid), 5, "the started process")[0]
+            self.pid = eventually(lambda: children(self._entered.pid) if self.running() else [None], 5, "the started process")[0]
         return self.pid
 
     def running(self):
@@ -141,8 +142,9 @@ class Process:
         return self._entered.poll()
 
     def signal(self, number):
-        if self.running():
-            os.kill(self.find(), number)
+        if self.running() and self.find():
+            with contextlib.suppress(ProcessLookupError):  # it has just ended
+                os.kill(self.pid, number)
 
     def kill(self):
         """kill -9, and wait until it is gone."""
