@@ -237,6 +237,8 @@ class AgentsOfThree(unittest.TestCase):
         agent = clusters[0].join("worker", ["--heartbeat-seconds", "120"])
         self.addCleanup(agent.host.end)
         space = clusters[1].namespace()
+        # A request of the agent would time out, and so reveal the silence. This one is its last before the heartbeat.
+        eventually(lambda: clusters[1].api.get("/api/v1/nodes/" + agent.host.name)["status"].get("images"), 30, "its images")
         clusters[0].host.unplug()
         path = f"/apis/apps/v1/namespaces/{space}/deployments"
         eventually(lambda: clusters[1].client().request("POST", path, deployment("d", 1), timeout=5).status in (201, 409), 30,
