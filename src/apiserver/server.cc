@@ -52,8 +52,6 @@ namespace {
 
 constexpr Log kLog("apiserver");
 
-// How much of the past the store keeps: what Kubernetes keeps, five minutes.
-
 // A server that returns is heard before its report arrives that it is still starting.
 constexpr auto kReadinessSettles = std::chrono::milliseconds(500);
 
