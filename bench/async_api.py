@@ -23,7 +23,7 @@ class Connection:
             self._reader, self._writer = await asyncio.open_connection("127.0.0.1", PORT, ssl=TLS, limit=1 << 22)
             self._open = True
         data = b"" if body is None else json.dumps(body).encode()
-        kind = "merge-patch+json" if method == "PATCH" else "json"
+        kind = "json" if method != "PATCH" else "apply-patch+yaml" if "fieldManager=" in path else "merge-patch+json"
         self._writer.write(f"{method} {path} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {self._token}\r\n"
                            f"Content-Type: application/{kind}\r\nContent-Length: {len(data)}\r\n\r\n".encode() + data)
         head = (await self._reader.readuntil(b"\r\n\r\n")).lower()

@@ -47,7 +47,8 @@ async def settle(plane: ControlPlane) -> None:
         last = used
 
 
-async def phase(plane: ControlPlane, name: str, pods: int, begin: Awaitable[object], done: Callable[[], bool]) -> Figures:
+async def phase(plane: ControlPlane, name: str, count: int, begin: Awaitable[object], done: Callable[[], bool],
+                unit: str = "pod") -> Figures:
     api, reads = Connection(plane.token), []
     await api.request("GET", "/readyz")
     cpu, began = plane.cpu_seconds(), time.monotonic()
@@ -63,7 +64,7 @@ async def phase(plane: ControlPlane, name: str, pods: int, begin: Awaitable[obje
         await asyncio.sleep(0.05)
     seconds = time.monotonic() - began
     await settle(plane)
-    return {f"{name}: CPU per pod, ms": (plane.cpu_seconds() - cpu) / pods * 1e3, f"{name}: time, s": seconds,
+    return {f"{name}: CPU per {unit}, ms": (plane.cpu_seconds() - cpu) / count * 1e3, f"{name}: time, s": seconds,
             f"{name}: p99 of a GET, ms": percentile(reads, 99) * 1e3}
 
 
@@ -149,10 +150,23 @@ async def scheduling(plane: ControlPlane, pods: int) -> Figures:
     return await beside(main(), nodes.send_heartbeats())
 
 
+async def first_requests(plane: ControlPlane) -> float:
+    """The slowest of the requests that a user sends to a server that has just started."""
+    api, slowest = Connection(plane.token), 0.0
+    for request in (api.request("GET", "/apis"), api.request("GET", "/api/v1/pods"),
+                    api.request("POST", "/api/v1/namespaces", {"metadata": {"name": "s0"}}), deploy(api, 0),
+                    api.request("DELETE", "/apis/apps/v1/namespaces/s0/deployments/a0")):
+        asked = time.monotonic()
+        await request
+        slowest = max(slowest, time.monotonic() - asked)
+    return slowest * 1e3
+
+
 async def requests(plane: ControlPlane, listed: int) -> Figures:
     """wrk with 16 connections on ConfigMaps of 0.7 KB."""
     plane.start(scheduler=False)
-    path, out = "/api/v1/namespaces/default/configmaps", {}
+    path = "/api/v1/namespaces/default/configmaps"
+    out = {"slowest of the first requests, ms": await first_requests(plane)}
     await for_each(plane.token, listed, lambda api, number: api.request("POST", path, load.configmap(f"map-{number}")))
     for name, words in (("GET", load.read(path + "/map-0")), ("LIST", load.read(path)),
                         ("durable CREATE", load.Write("POST", path, load.configmap("NAME")).words)):

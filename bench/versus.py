@@ -4,6 +4,7 @@
   sudo bench/versus.py cluster 300 3000 9000 --mk-alone 30000 --plot cost.svg     sizes in pods
   sudo bench/versus.py scheduling 600 2000 6000                                   sizes in pods
   sudo bench/versus.py requests 50 500 5000                                       sizes in listed objects
+  sudo bench/versus.py operator 1000                                              sizes in custom resources
 """
 
 import argparse
@@ -19,15 +20,16 @@ from typing import Any
 
 from cost_plot import cost_plot
 
-# run.py puts the laboratory on the path, which the other two need.
+# run.py puts the laboratory on the path, which the others need.
 run: Any = importlib.import_module("run")
 work: Any = importlib.import_module("cluster_work")
+operator_work: Any = importlib.import_module("operator_work")
 planes: Any = importlib.import_module("control_planes")
 
 
 def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("work", choices=("cluster", "scheduling", "requests"))
+    parser.add_argument("work", choices=("cluster", "scheduling", "requests", "operator"))
     parser.add_argument("sizes", type=int, nargs="*", metavar="SIZE")
     parser.add_argument("--mk-alone", type=int, nargs="+", default=[], metavar="SIZE", help="further sizes, without Kubernetes")
     parser.add_argument("--binary", default=os.path.join(run.ROOT, "build", "release", "mk"))
@@ -47,10 +49,11 @@ def parse() -> argparse.Namespace:
 def measure(arguments: argparse.Namespace, size: int) -> dict[str, dict[str, float]]:
     """The medians, by figure and by control plane."""
     values: dict[str, dict[str, list[float]]] = {}
+    module = operator_work if arguments.work == "operator" else work
     for kind in ([planes.Mk, planes.Kubernetes] if size in arguments.sizes else [planes.Mk]) * arguments.runs:
         plane = kind(Path(tempfile.mkdtemp(prefix=f"{kind.name}-{size}-", dir=arguments.inside)), arguments.binary)
         try:
-            for name, value in asyncio.run(getattr(work, arguments.work)(plane, size)).items():
+            for name, value in asyncio.run(getattr(module, arguments.work)(plane, size)).items():
                 values.setdefault(name, {}).setdefault(kind.name, []).append(value)
         finally:
             plane.stop()
