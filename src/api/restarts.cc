@@ -1,30 +1,39 @@
 #include "mk/api/restarts.h"
 
-#include <algorithm>
-
 namespace mk::api {
+namespace {
 
-std::string_view restart_rule(const Json& container, std::int64_t exit_code) {
-  for (const Json& rule : list(container, "restartPolicyRules")) {
-    const auto& values = list(rule, "exitCodes.values");
-    const bool listed = std::any_of(values.begin(), values.end(),
-                                    [exit_code](const Json& value) { return value == exit_code; });
-    if (listed == (str(rule, "exitCodes.operator") == "In")) return str(rule, "action");
-  }
-  return "";
+bool restarts_all(corev1::ContainerRestartRule rule) {
+  return rule.action() == corev1::ContainerRestartRuleAction::kRestartAllContainers;
 }
 
-bool restarts_after(const Json& pod, const Json& container, std::int64_t exit_code) {
-  if (!restart_rule(container, exit_code).empty()) return true;
-  const auto policy = str(container, "restartPolicy", str(pod, "spec.restartPolicy", "Always"));
-  return policy == "Always" || (policy == "OnFailure" && exit_code != 0);
+}  // namespace
+
+corev1::ContainerRestartRule restart_rule(corev1::Container container, std::int64_t exit_code) {
+  return container.restart_policy_rules().find_if([exit_code](corev1::ContainerRestartRule rule) {
+    const auto codes = rule.exit_codes();
+    return codes.values().contains(exit_code) ==
+           (codes.op() == corev1::ContainerRestartRuleOnExitCodesOperator::kIn);
+  });
 }
 
-bool may_restart_all(const Json& pod) {
-  for (const std::string_view field : {"spec.containers", "spec.initContainers"})
-    for (const Json& container : list(pod, field))
-      for (const Json& rule : list(container, "restartPolicyRules"))
-        if (str(rule, "action") == kRestartAllContainers) return true;
+bool restarts_all_after(corev1::Container container, std::int64_t exit_code) {
+  return restarts_all(restart_rule(container, exit_code));
+}
+
+bool restarts_after(corev1::Pod pod, corev1::Container container, std::int64_t exit_code) {
+  if (restart_rule(container, exit_code)) return true;
+  const auto own = container.restart_policy();
+  const auto policy =
+      own.empty() ? pod.spec().restart_policy().value_or(corev1::RestartPolicy::kAlways).text() : own.text();
+  return policy == name_of(corev1::RestartPolicy::kAlways) ||
+         (policy == name_of(corev1::RestartPolicy::kOnFailure) && exit_code != 0);
+}
+
+bool may_restart_all(corev1::Pod pod) {
+  for (const auto containers : {pod.spec().containers(), pod.spec().init_containers()})
+    for (const auto container : containers)
+      if (container.restart_policy_rules().find_if(restarts_all)) return true;
   return false;
 }
 

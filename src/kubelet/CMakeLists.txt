@@ -11,7 +11,14 @@ if(MK_COVERAGE)
 endif()
 set_target_properties(mk-supervisor PROPERTIES LINKER_LANGUAGE C)
 
-mk_room(kubelet FLOOR 4 USES base rt api pki net netlink client LINK mk_archive mk_re2)
+mk_room(kubelet FLOOR 4 USES base rt api pki net netlink client LINK mk_archive mk_re2
+  VIEWS_ONLY EXCEPT
+    cdi credentials/provider.cc  # CDI specs; credential plugins
+    images/import.cc images/index.cc images/manifest.cc images/packed.cc images/registry_client.cc  # OCI images and registries
+    network/cni_attachment.cc network/cni_config.cc network/cni_network.cc  # CNI
+    runtime/runtime.cc runtime/spec.cc  # the OCI runtime's log and configuration
+    devices/allotment.cc dra/claim_state.cc network/ipam.cc runtime/records.cc volumes/csi/folders.cc  # the kubelet's state files
+    view/static_manifest.cc)  # the uid of a static pod is a hash of its manifest's tree
 
 set(packed "${CMAKE_CURRENT_BINARY_DIR}/mk-supervisor.zst")
 add_custom_command(OUTPUT "${packed}" DEPENDS mk-supervisor

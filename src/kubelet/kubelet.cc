@@ -60,7 +60,7 @@ class NodeKubelet : public Kubelet {
         pod_resources_(context_, pods_),
         cri_(context_, options_.cri_socket),
         image_folder_(context_, options_.data_dir + "/images"),
-        statics_(context_, pods_, [this]() -> const Json& { return node_.node(); }),
+        statics_(context_, pods_, [this]() -> const api::Object& { return node_.node(); }),
         group_(loop.executor()) {}
 
   rt::Task<Result<void>> start() override {
@@ -108,7 +108,7 @@ class NodeKubelet : public Kubelet {
     services_.start(group_);
     // Containers see the services that exist when they start.
     co_await services_.wait_synced();
-    pods_.refuse = [this, unsafe = settings.unsafe_sysctls](const Json& pod) {
+    pods_.refuse = [this, unsafe = settings.unsafe_sysctls](corev1::Pod pod) {
       auto refused = refuse_sysctls(pod, unsafe);
       return refused ? refused : refuse_under_pressure(pod, context_.pressure);
     };
@@ -198,7 +198,7 @@ class NodeKubelet : public Kubelet {
   }
 
   rt::Task<> start_pods() {
-    const std::function<const Json&()> node = [this]() -> const Json& { return node_.node(); };
+    const std::function<const api::Object&()> node = [this]() -> const api::Object& { return node_.node(); };
     if (options_.static_pods_dir.empty()) co_return co_await pods_.start(node);
     pods_.static_changed = [this] { statics_.wake(); };
     auto statics = co_await statics_.load();

@@ -14,6 +14,15 @@ using api::Json;
 
 namespace {
 
+// Rarely needed, so the copy of the pod that the views need costs little.
+bool may_start_again(const Json& pod, bool init, std::string_view name, std::int64_t exit_code) {
+  const api::Object object(pod);
+  const auto view = api::view_of<api::corev1::Pod>(object);
+  const auto containers = init ? view.spec().init_containers() : view.spec().containers();
+  const auto container = containers.find_if([name](auto each) { return each.name() == name; });
+  return api::may_restart_all(view) || (container && api::restarts_after(view, container, exit_code));
+}
+
 const Json* element_named(const Json& object, std::string_view list, std::string_view name) {
   for (const auto& element : api::list(object, list))
     if (api::str(element, "name") == name) return &element;
@@ -29,13 +38,12 @@ void check_observed_generation(const Json& object, const Path& path, Report& rep
 void validate_state_transitions(const Json& pod, const Json& old, std::string_view statuses,
                                 std::string_view containers, const Path& path, Report& report) {
   const bool restartable = containers != "spec.ephemeralContainers";
-  if (restartable && api::may_restart_all(old)) return;
   for (const auto& [before, at] : Items(value_at(old, "status"), statuses, path)) {
     const Json* ended = api::find(before, "state.terminated");
     const Json* now = element_named(value_at(pod, "status"), statuses, api::str(before, "name"));
     if (ended == nullptr || now == nullptr || api::find(*now, "state.terminated")) continue;
-    const Json* container = element_named(old, containers, api::str(before, "name"));
-    if (restartable && container && api::restarts_after(old, *container, api::num(*ended, "exitCode")))
+    if (restartable && may_start_again(old, containers == "spec.initContainers", api::str(before, "name"),
+                                       api::num(*ended, "exitCode")))
       continue;
     report.forbidden(at.child("state"), "may not be transitioned to non-terminated state");
   }

@@ -19,11 +19,13 @@ void EventRecorder::start(rt::Group& group) {
   group.spawn("kubelet events", run());
 }
 
-void EventRecorder::pod(const Json& pod, std::string_view type, std::string_view reason, std::string message,
+void EventRecorder::pod(corev1::Pod pod, std::string_view type, std::string_view reason, std::string message,
                         std::string_view container) {
   JsonObject involved{{"kind", "Pod"}, {"apiVersion", "v1"}};
-  for (std::string_view field : {"namespace", "name", "uid", "resourceVersion"})
-    involved[field] = text(api::str(pod, "metadata." + std::string(field)));
+  involved["namespace"] = text(pod.metadata().ns());
+  involved["name"] = text(pod.metadata().name());
+  involved["uid"] = text(pod.metadata().uid());
+  involved["resourceVersion"] = text(pod.metadata().resource_version());
   for (const auto& candidate : all_containers(pod)) {
     if (container.empty() || candidate.name() != container) continue;
     const bool init = candidate.kind == ContainerKind::kInit || candidate.kind == ContainerKind::kSidecar;
@@ -32,9 +34,9 @@ void EventRecorder::pod(const Json& pod, std::string_view type, std::string_view
                                                                      : "containers";
     involved["fieldPath"] = text(fmt::format("spec.{}{{{}}}", list, container));
   }
-  push({fmt::format("{}|{}|{}|{}", api::str(pod, "metadata.uid"), container, reason, message),
-        std::string(api::str(pod, "metadata.namespace")), std::move(involved), std::string(type),
-        std::string(reason), std::move(message), clock_.now()});
+  push({fmt::format("{}|{}|{}|{}", pod.metadata().uid(), container, reason, message),
+        std::string(pod.metadata().ns()), std::move(involved), std::string(type), std::string(reason),
+        std::move(message), clock_.now()});
 }
 
 void EventRecorder::node(std::string_view type, std::string_view reason, std::string message) {
@@ -89,7 +91,7 @@ rt::Task<> EventRecorder::write(Pending event) {
   }
   // Looked up again: other events may have cleared the table meanwhile.
   Seen& fresh = seen_[event.key];
-  const auto about = api::str(event.involved, "name");
+  const auto about = event.involved.at("name").get_string().c_str();
   fresh.name = fmt::format("{}.{}", about, random_token(16));
   fresh.first = now;
   fresh.count = 1;

@@ -20,7 +20,7 @@ class EventRecorder {
 
   void start(rt::Group& group);
   // `container` names the container it is about, "" for the pod itself. `type` is Normal or Warning.
-  void pod(const Json& pod, std::string_view type, std::string_view reason, std::string message,
+  void pod(corev1::Pod pod, std::string_view type, std::string_view reason, std::string message,
            std::string_view container = {});
   void node(std::string_view type, std::string_view reason, std::string message);
 

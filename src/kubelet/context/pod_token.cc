@@ -1,28 +1,29 @@
 #include "context/pod_token.h"
 
+#include "mk/api/editors/authenticationv1.h"
 #include "mk/api/resource.h"
+#include "view/owned.h"
 
 namespace mk::kubelet {
 
 rt::Task<Result<PodToken>> request_pod_token(Context& context, api::Object pod, std::string audience,
                                              std::int64_t seconds) {
-  JsonArray audiences;
-  if (!audience.empty()) audiences.push_back(text(audience));
-  JsonObject bound{
-      {"kind", "Pod"}, {"apiVersion", "v1"}, {"name", text(pod.name())}, {"uid", text(pod.uid())}};
-  JsonObject spec{{"audiences", std::move(audiences)},
-                  {"expirationSeconds", seconds},
-                  {"boundObjectRef", std::move(bound)}};
-  Json request = JsonObject{
-      {"apiVersion", "authentication.k8s.io/v1"}, {"kind", "TokenRequest"}, {"spec", std::move(spec)}};
-  const api::Key account(std::string(pod.ns()),
-                         std::string(api::str(pod.json(), "spec.serviceAccountName", "default")));
-  api::Object body(std::move(request));
+  api::Draft<api::authenticationv1::TokenRequest> request;
+  request.set_kind();
+  request.spec().audiences().clear();
+  if (!audience.empty()) request.spec().audiences().append().set(audience);
+  request.spec().expiration_seconds().set(seconds);
+  const auto bound = request.spec().bound_object_ref();
+  bound.kind().set(corev1::Pod::kKind);
+  bound.api_version().set(corev1::Pod::kApiVersion);
+  bound.name().set(pod.name());
+  bound.uid().set(pod.uid());
+  const api::Key account(std::string(pod.ns()), std::string(service_account_of(pod)));
   MK_CO_ASSIGN(const api::Object answer,
                co_await context.client.create_subresource(api::resources::kServiceAccounts, account, "token",
-                                                          std::move(body)));
-  co_return PodToken(api::str(answer.json(), "status.token"),
-                     api::str(answer.json(), "status.expirationTimestamp"));
+                                                          request.finish()));
+  const auto status = api::authenticationv1::TokenRequest(answer).status();
+  co_return PodToken(status.token(), status.expiration_timestamp());
 }
 
 }  // namespace mk::kubelet

@@ -9,9 +9,9 @@
 namespace mk::kubelet {
 namespace {
 
-std::size_t exclusive_count(const Json& pod, const Json& container) {
-  if (qos_class(pod) != QosClass::kGuaranteed || !api::object(pod, "spec.resources").empty()) return 0;
-  const std::int64_t milli = container_amount(container, "limits", "cpu");
+std::size_t exclusive_count(corev1::Pod pod, corev1::Container container) {
+  if (qos_class(pod) != QosClass::kGuaranteed || has_fields(pod.spec().resources())) return 0;
+  const std::int64_t milli = amount_in(container.resources().limits(), "cpu");
   return milli % 1000 == 0 ? static_cast<std::size_t>(std::min<std::int64_t>(milli / 1000, INT32_MAX)) : 0;
 }
 
@@ -62,8 +62,8 @@ std::optional<CpuRefusal> CpuAssignments::check(std::size_t wanted, std::size_t 
                   wanted, available)};
 }
 
-std::optional<CpuRefusal> CpuAssignments::assign(const Json& pod) {
-  const std::string uid(api::str(pod, "metadata.uid"));
+std::optional<CpuRefusal> CpuAssignments::assign(corev1::Pod pod) {
+  const std::string uid(pod.metadata().uid());
   CpuSet free = policy_.full_cores_only ? topology_.whole_cores(unassigned()) : unassigned();
   const auto containers = all_containers(pod);
   // Init containers end before the next container starts, so they share CPUs with all that follow them.
@@ -73,7 +73,7 @@ std::optional<CpuRefusal> CpuAssignments::assign(const Json& pod) {
   const CpuSet adopted = of_later;
   ByContainer assigned;
   for (const auto& container : containers) {
-    const std::size_t count = exclusive_count(pod, *container.spec);
+    const std::size_t count = exclusive_count(pod, container.spec);
     if (count == 0) continue;
     const bool is_init = container.kind == ContainerKind::kInit;
     const std::string name(container.name());

@@ -35,7 +35,7 @@ class CpuAssignments {
   // Records what a container got from an earlier kubelet, unless those CPUs are reserved or taken now.
   void adopt(const std::string& pod_uid, const std::string& container, const CpuSet& cpus);
   // Assigns CPUs to all containers of the pod that lack them, or to none.
-  std::optional<CpuRefusal> assign(const Json& pod);
+  std::optional<CpuRefusal> assign(corev1::Pod pod);
   void release(const std::string& pod_uid) { pods_.erase(pod_uid); }
 
   bool has_exclusive(const std::string& pod_uid) const { return pods_.contains(pod_uid); }

@@ -5,6 +5,7 @@
 #include "mk/base/files.h"
 #include "mk/rt/random.h"
 #include "testing/small_topology.h"
+#include "testing/viewed.h"
 
 using namespace mk;
 using namespace mk::kubelet;
@@ -76,23 +77,24 @@ TEST_CASE("a topology is read from sysfs, which may lack NUMA nodes and thread l
 
 TEST_CASE("only whole CPUs of Guaranteed pods are exclusive, and a pod gets all of its CPUs or none") {
   CpuAssignments cpus = assignments_with({});
-  CHECK(!cpus.assign(sized_pod("a", sized_container("whole", "2") + "," + sized_container("part", "1500m"))));
+  CHECK(!cpus.assign(
+      Viewed(sized_pod("a", sized_container("whole", "2") + "," + sized_container("part", "1500m")))));
   CHECK(format_cpu_set(cpus.cpus_of("a", "whole")) == "1,5");
   CHECK(format_cpu_set(cpus.cpus_of("a", "part")) == "0,2-4,6-7");
-  CHECK(!cpus.assign(sized_pod("burstable", sized_container("whole", "1") + ",{name: other}")));
+  CHECK(!cpus.assign(Viewed(sized_pod("burstable", sized_container("whole", "1") + ",{name: other}"))));
   CHECK(!cpus.has_exclusive("burstable"));
   const Json large = sized_pod("b", sized_container("one", "3") + "," + sized_container("two", "3"));
-  CHECK(cpus.assign(large).value_or(CpuRefusal()).reason == "UnexpectedAdmissionError");
+  CHECK(cpus.assign(Viewed(large)).value_or(CpuRefusal()).reason == "UnexpectedAdmissionError");
   CHECK(!cpus.has_exclusive("b"));
   cpus.release("a");
-  CHECK(!cpus.assign(large));
+  CHECK(!cpus.assign(Viewed(large)));
 }
 
 TEST_CASE("containers reuse the CPUs of init containers, but not those of sidecars") {
   CpuAssignments cpus = assignments_with({});
   const std::string init =
       sized_container("side", "1", ", restartPolicy: Always") + "," + sized_container("init", "6");
-  CHECK(!cpus.assign(sized_pod("a", sized_container("main", "6"), init)));
+  CHECK(!cpus.assign(Viewed(sized_pod("a", sized_container("main", "6"), init))));
   CHECK(cpus.exclusive("a", "main") == cpus.exclusive("a", "init"));
   CHECK(without_cpus(cpus.exclusive("a", "side"), cpus.exclusive("a", "main")).size() == 1);
   CHECK(cpus.cpus_of("other", "any") == CpuSet{0});
@@ -105,14 +107,14 @@ TEST_CASE("adopted CPUs stay with their container, unless they are reserved or t
   cpus.adopt("c", "main", {0});
   CHECK(!cpus.has_exclusive("b"));
   CHECK(!cpus.has_exclusive("c"));
-  CHECK(!cpus.assign(sized_pod("a", sized_container("main", "2"))));
+  CHECK(!cpus.assign(Viewed(sized_pod("a", sized_container("main", "2")))));
   CHECK(cpus.exclusive("a", "main") == CpuSet{3, 7});
 }
 
 TEST_CASE("a running pod with a large init container is adopted on a full node") {
   CpuAssignments cpus = assignments_with({});
   cpus.adopt("a", "main", {1, 2, 3, 4, 5, 6, 7});
-  CHECK(!cpus.assign(sized_pod("a", sized_container("main", "7"), sized_container("init", "7"))));
+  CHECK(!cpus.assign(Viewed(sized_pod("a", sized_container("main", "7"), sized_container("init", "7")))));
   CHECK(cpus.exclusive("a", "init") == cpus.exclusive("a", "main"));
 }
 
@@ -121,9 +123,10 @@ TEST_CASE("the options of the static policy keep cores whole and reserved CPUs i
   policy.full_cores_only = policy.strict_reservation = true;
   CpuAssignments cpus = assignments_with(policy);
   for (const char* refused : {"3", "8"})
-    CHECK(cpus.assign(sized_pod("a", sized_container("main", refused))).value_or(CpuRefusal()).reason ==
-          "SMTAlignmentError");
-  CHECK(!cpus.assign(sized_pod("a", sized_container("main", "6"))));
+    CHECK(
+        cpus.assign(Viewed(sized_pod("a", sized_container("main", refused)))).value_or(CpuRefusal()).reason ==
+        "SMTAlignmentError");
+  CHECK(!cpus.assign(Viewed(sized_pod("a", sized_container("main", "6")))));
   CHECK(cpus.cpus_of("other", "any") == CpuSet{4});
   policy.reserved = {8};
   CHECK(!CpuAssignments::make(two_socket_topology(), policy).ok());

@@ -11,7 +11,7 @@ constexpr std::int64_t kTokenSeconds = 3600;
 }  // namespace
 
 rt::Task<Result<api::Object>> ApiAccounts::account(api::Object pod) {
-  const api::Key key(std::string(pod.ns()), std::string(api::str(pod.json(), "spec.serviceAccountName")));
+  const api::Key key(std::string(pod.ns()), std::string(corev1::Pod(pod).spec().service_account_name()));
   co_return co_await context_.client.get(api::resources::kServiceAccounts, key);
 }
 

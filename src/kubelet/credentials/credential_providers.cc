@@ -7,6 +7,7 @@
 
 #include "mk/base/log.h"
 #include "mk/rt/process.h"
+#include "view/pod_view.h"
 
 namespace mk::kubelet {
 namespace {
@@ -49,7 +50,7 @@ rt::Task<Result<CredentialProviders::Caller>> CredentialProviders::caller_for(
   Caller out;
   out.key = provider.program;
   if (!provider.account) co_return out;
-  if (api::str(pod.json(), "spec.serviceAccountName").empty()) {  // a static pod
+  if (corev1::Pod(pod).spec().service_account_name().empty()) {  // a static pod
     if (provider.account->required) co_return Error(Reason::kInvalid, "the pod has no service account");
     co_return out;
   }
@@ -58,14 +59,14 @@ rt::Task<Result<CredentialProviders::Caller>> CredentialProviders::caller_for(
   out.source = fmt::format("serviceaccount {}/{}/{}", account.ns(), account.name(), account.uid());
   out.key += "\n" + out.source;
   if (provider.account->per_pod) out.key += "\n" + std::string(pod.uid());
-  const auto& annotations = api::object(account.json(), "metadata.annotations");
+  const auto annotations = corev1::ServiceAccount(account).metadata().annotations();
   for (const auto& key : provider.account->required_annotations)
     if (!annotations.contains(key))
       co_return Error(Reason::kInvalid, fmt::format("service account {}/{} lacks the annotation {}",
                                                     account.ns(), account.name(), key));
   for (const auto* keys : {&provider.account->required_annotations, &provider.account->optional_annotations})
     for (const auto& key : *keys)
-      if (const auto* value = annotations.if_contains(key)) out.annotations[key] = *value;
+      if (annotations.contains(key)) out.annotations[key] = text(annotations[key]);
   out.key += api::to_json(out.annotations);
   co_return out;
 }

@@ -10,13 +10,13 @@ namespace {
 
 constexpr char kFile[] = "/devices.json";
 
-JsonObject texts(const std::map<std::string, std::string>& values) {
+JsonObject string_map(const std::map<std::string, std::string>& values) {
   JsonObject out;
   for (const auto& [key, value] : values) out[key] = text(value);
   return out;
 }
 
-std::map<std::string, std::string> texts(const JsonObject& values) {
+std::map<std::string, std::string> string_map(const JsonObject& values) {
   std::map<std::string, std::string> out;
   for (const auto& value : values) out[std::string(value.key())] = text_of(&value.value());
   return out;
@@ -36,8 +36,8 @@ Json to_json(const Allotment& allotment) {
     devices.push_back(JsonObject{{"host", text(device.host_path)},
                                  {"container", text(device.container_path)},
                                  {"permissions", text(device.permissions)}});
-  return JsonObject{{"ids", std::move(ids)},         {"env", texts(allotment.env)},
-                    {"mounts", std::move(mounts)},   {"annotations", texts(allotment.annotations)},
+  return JsonObject{{"ids", std::move(ids)},         {"env", string_map(allotment.env)},
+                    {"mounts", std::move(mounts)},   {"annotations", string_map(allotment.annotations)},
                     {"devices", std::move(devices)}, {"cdiDevices", api::texts(allotment.cdi_devices)}};
 }
 
@@ -47,8 +47,8 @@ Allotment from_json(const Json& json) {
     if (entry.value().is_array())
       for (const Json& name : entry.value().get_array())
         out.ids[std::string(entry.key())].push_back(text_of(&name));
-  out.env = texts(api::object(json, "env"));
-  out.annotations = texts(api::object(json, "annotations"));
+  out.env = string_map(api::object(json, "env"));
+  out.annotations = string_map(api::object(json, "annotations"));
   for (const Json& mount : api::list(json, "mounts"))
     out.mounts.emplace_back(std::string(api::str(mount, "host")), std::string(api::str(mount, "container")),
                             api::flag(mount, "readOnly"));
@@ -77,14 +77,12 @@ PodAllotment load_allotment(const std::string& pod_folder) {
   return out;
 }
 
-std::map<std::string, std::int64_t> extended_resources(const Json& container) {
+std::map<std::string, std::int64_t> extended_resources(corev1::Container container) {
   std::map<std::string, std::int64_t> out;
-  for (const auto& limit : api::object(container, "resources.limits")) {
-    const std::string_view name(limit.key().data(), limit.key().size());
+  for (const auto& [name, quantity] : container.resources().limits()) {
     if (name.find('/') == std::string_view::npos || name.find("kubernetes.io/") != std::string_view::npos)
       continue;
-    const auto quantity = api::Quantity::parse(text_of(&limit.value()));
-    if (quantity.ok() && quantity->value() > 0) out[std::string(name)] = quantity->value();
+    if (quantity && quantity->value() > 0) out[std::string(name)] = quantity->value();
   }
   return out;
 }

@@ -26,7 +26,7 @@ Result<void> save_allotment(const std::string& pod_folder, const PodAllotment& a
 PodAllotment load_allotment(const std::string& pod_folder);  // empty when there is none
 
 // The extended resources ("vendor.com/thing") that a container asks for, with their numbers. Pure.
-std::map<std::string, std::int64_t> extended_resources(const Json& container);
+std::map<std::string, std::int64_t> extended_resources(corev1::Container container);
 
 // Which devices to take: those of `preferred` that are free, then any. Fewer than `count` when there are no
 // more. Pure.

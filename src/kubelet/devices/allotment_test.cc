@@ -3,6 +3,7 @@
 #include <catch2/catch.hpp>
 
 #include "mk/base/temp_dir.h"
+#include "testing/viewed.h"
 
 using namespace mk;
 using namespace mk::kubelet;
@@ -17,7 +18,8 @@ TEST_CASE("extended resources are those of vendors, not of Kubernetes") {
   const auto container = api::parse_yaml(
       "resources: {limits: {cpu: 1, example.com/gpu: 2, example.com/none: 0, hugepages-2Mi: 1, "
       "requests.kubernetes.io/x: 1}}");
-  CHECK(extended_resources(*container) == std::map<std::string, std::int64_t>{{"example.com/gpu", 2}});
+  CHECK(extended_resources(Viewed(*container)) ==
+        std::map<std::string, std::int64_t>{{"example.com/gpu", 2}});
 }
 
 TEST_CASE("what a pod was given is read back as it was") {

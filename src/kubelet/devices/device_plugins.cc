@@ -221,8 +221,8 @@ rt::Task<Result<void>> DevicePlugins::allocate(api::Object pod) {
   const std::string uid(pod.uid());
   if (pods_.count(uid) != 0) co_return ok();
   std::map<std::string, std::vector<std::string>> again;  // by resource
-  for (const auto& container : all_containers(pod.json())) {
-    for (const auto& [resource, count] : extended_resources(*container.spec)) {
+  for (const auto& container : all_containers(pod)) {
+    for (const auto& [resource, count] : extended_resources(container.spec)) {
       if (plugins_.count(resource) == 0) continue;  // somebody else's
       Wish wish{uid, std::string(container.name()), resource, static_cast<std::size_t>(count),
                 again[resource]};
@@ -308,23 +308,26 @@ const Allotment* DevicePlugins::given(const std::string& pod_uid, const std::str
   return found == pod->second.end() ? nullptr : &found->second;
 }
 
-JsonArray DevicePlugins::health(const std::string& pod_uid, const std::string& container) const {
-  JsonArray out;
+std::vector<Owned<corev1::ResourceStatus>> DevicePlugins::health(const std::string& pod_uid,
+                                                                 const std::string& container) const {
+  std::vector<Owned<corev1::ResourceStatus>> out;
   const Allotment* allotment = given(pod_uid, container);
   if (allotment == nullptr) return out;
   for (const auto& [resource, ids] : allotment->ids) {
     const auto plugin = plugins_.find(resource);
-    JsonArray resources;
+    api::Draft<corev1::ResourceStatus> status;
+    status.name().set_text(resource);
     for (const auto& id : ids) {
       bool healthy = true;  // unless somebody says otherwise
       if (plugin != plugins_.end() && plugin->second != nullptr)
         if (const auto device = plugin->second->devices.find(id); device != plugin->second->devices.end())
           healthy = device->second.healthy;
-      resources.push_back(
-          JsonObject{{"resourceID", text(id)}, {"health", healthy ? "Healthy" : "Unhealthy"}});
+      const auto shown = status.resources().append();
+      shown.resource_id().set(id);
+      shown.health().set(healthy ? corev1::ResourceHealthStatus::kHealthy
+                                 : corev1::ResourceHealthStatus::kUnhealthy);
     }
-    if (!resources.empty())
-      out.push_back(JsonObject{{"name", text(resource)}, {"resources", std::move(resources)}});
+    if (!ids.empty()) out.emplace_back(status);
   }
   return out;
 }

@@ -14,6 +14,7 @@
 #include "mk/rt/group.h"
 #include "plugins/message.h"
 #include "plugins/registry.h"
+#include "view/owned.h"
 
 namespace mk::kubelet {
 
@@ -42,7 +43,8 @@ class DevicePlugins {
   // What a container was given; nullptr: nothing.
   const Allotment* given(const std::string& pod_uid, const std::string& container) const;
   // For its status (allocatedResourcesStatus): each resource with the health of its devices.
-  JsonArray health(const std::string& pod_uid, const std::string& container) const;
+  std::vector<Owned<corev1::ResourceStatus>> health(const std::string& pod_uid,
+                                                    const std::string& container) const;
   // Tells the plugins that want to know that the container is about to start.
   rt::Task<Result<void>> before_start(std::string pod_uid, std::string container);
 

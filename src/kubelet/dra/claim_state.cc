@@ -5,6 +5,8 @@
 
 #include <algorithm>
 
+#include "mk/api/views/resourcev1.h"
+
 namespace mk::kubelet {
 namespace {
 
@@ -108,32 +110,29 @@ Result<ClaimState> check_claim(const api::Object& pod, const api::dra::PodClaim&
   if (!api::dra::reserved_for(claim, pod.uid()))
     return Error(Reason::kConflict, fmt::format("pod {} ({}) is not allowed to use ResourceClaim {} ({})",
                                                 pod.name(), pod.uid(), claim.name(), claim.uid()));
-  if (api::find(claim.json(), "status.allocation") == nullptr)
+  const auto allocation = api::resourcev1::ResourceClaim(claim).status().allocation();
+  if (!allocation)
     return Error(Reason::kConflict, fmt::format("ResourceClaim {}: not allocated", claim.name()));
   ClaimState out;
   out.uid = claim.uid();
   out.ns = claim.ns();
   out.name = claim.name();
-  for (const Json& result : api::list(claim.json(), "status.allocation.devices.results"))
-    out.drivers[std::string(api::str(result, "driver"))];
+  for (const auto result : allocation.devices().results()) out.drivers[std::string(result.driver())];
   return out;
 }
 
-std::map<std::string, std::vector<std::string>> requests_of(const api::Object& pod, const Json& container) {
+std::map<std::string, std::vector<std::string>> requests_of(const api::Object& pod,
+                                                            corev1::Container container) {
   std::map<std::string, std::vector<std::string>> out;
   const auto claims = api::dra::claims_of(pod).value_or({});
-  for (const Json& used : api::list(container, "resources.claims"))
+  for (const auto used : container.resources().claims())
     for (const auto& claim : claims)
-      if (!claim.name.empty() && claim.name == api::str(used, "name"))
-        out[claim.claim].emplace_back(api::str(used, "request"));
-  const Json* extended = api::find(pod.json(), "status.extendedResourceClaimStatus");
-  if (extended == nullptr) return out;
-  const auto& asked = api::object(container, "resources.requests");
-  for (const Json& mapping : api::list(*extended, "requestMappings"))
-    if (api::str(mapping, "containerName") == api::str(container, "name") &&
-        asked.contains(api::str(mapping, "resourceName")))
-      out[std::string(api::str(*extended, "resourceClaimName"))].emplace_back(
-          api::str(mapping, "requestName"));
+      if (!claim.name.empty() && claim.name == used.name()) out[claim.claim].emplace_back(used.request());
+  const auto extended = corev1::Pod(pod).status().extended_resource_claim_status();
+  const auto asked = container.resources().requests();
+  for (const auto mapping : extended.request_mappings())
+    if (mapping.container_name() == container.name() && asked.contains(mapping.resource_name()))
+      out[std::string(extended.resource_claim_name())].emplace_back(mapping.request_name());
   return out;
 }
 

@@ -41,6 +41,7 @@ Result<ClaimState> check_claim(const api::Object& pod, const api::dra::PodClaim&
                                const api::Object& claim);
 
 // Which requests of which ResourceClaims a container has, "" for all of a claim.
-std::map<std::string, std::vector<std::string>> requests_of(const api::Object& pod, const Json& container);
+std::map<std::string, std::vector<std::string>> requests_of(const api::Object& pod,
+                                                            corev1::Container container);
 
 }  // namespace mk::kubelet

@@ -40,17 +40,17 @@ bool DeviceHealths::report(const std::string& driver, const std::string& message
   return changed;
 }
 
-JsonObject DeviceHealths::of(const std::string& driver, const std::string& pool, const std::string& device,
-                             rt::MonoTime now) const {
+void DeviceHealths::show(api::Editor<corev1::ResourceHealth> out, const std::string& driver,
+                         const std::string& pool, const std::string& device, rt::MonoTime now) const {
   const auto known = devices_.find(driver);
   if (known != devices_.end())
     if (const auto found = known->second.find(pool + "/" + device);
         found != known->second.end() && now <= found->second.until) {
-      JsonObject out{{"health", text(found->second.state)}};
-      if (!found->second.message.empty()) out["message"] = text(found->second.message);
-      return out;
+      out.health().set_text(found->second.state);
+      if (!found->second.message.empty()) out.message().set(found->second.message);
+      return;
     }
-  return JsonObject{{"health", "Unknown"}};
+  out.health().set(corev1::ResourceHealthStatus::kUnknown);
 }
 
 }  // namespace mk::kubelet

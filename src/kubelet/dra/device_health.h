@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "mk/rt/clock.h"
-#include "view/pod_view.h"
+#include "view/owned.h"
 
 namespace mk::kubelet {
 
@@ -15,9 +15,9 @@ class DeviceHealths {
   // A complete report of one driver; true: something has changed.
   bool report(const std::string& driver, const std::string& message, rt::MonoTime now);
   bool forget(const std::string& driver) { return devices_.erase(driver) != 0; }
-  // {"health": "Healthy", "message": ...}; Unknown for what nobody has told of lately.
-  JsonObject of(const std::string& driver, const std::string& pool, const std::string& device,
-                rt::MonoTime now) const;
+  // Sets health and message; Unknown for what nobody has told of lately.
+  void show(api::Editor<api::corev1::ResourceHealth> out, const std::string& driver, const std::string& pool,
+            const std::string& device, rt::MonoTime now) const;
 
  private:
   struct Health {

@@ -8,6 +8,7 @@
 #include "mk/net/grpc.h"
 #include "mk/rt/group.h"
 #include "testing/node_parts.h"
+#include "testing/viewed.h"
 
 using namespace mk;
 using namespace mk::kubelet;
@@ -160,7 +161,7 @@ struct Node : NodeParts {
     return out;
   }
   std::string cdi(const api::Object& pod, std::size_t container) {
-    const auto names = claims->cdi_devices(pod, api::list(pod.json(), "spec.containers")[container]);
+    const auto names = claims->cdi_devices(pod, Viewed(api::list(pod.json(), "spec.containers")[container]));
     std::string out;
     for (const auto& name : names.ok() ? *names : std::vector<std::string>{names.error().message()})
       out += name + " ";
@@ -284,15 +285,15 @@ TEST_CASE("a pod's status tells of its devices' health, as long as the driver do
   const auto pod = pod_with("p1", "c");
   REQUIRE(node.prepare(pod) == "ok");
   const auto told = [&] {
-    const auto list = node.claims->health(pod, api::list(pod.json(), "spec.containers")[0]);
+    const auto list = node.claims->health(pod, Viewed(api::list(pod.json(), "spec.containers")[0]));
     REQUIRE(list.size() == 1);
-    CHECK(api::str(list[0], "name") == "claim:gpu");
-    const auto& resource = api::list(list[0], "resources").front();
+    CHECK(api::str(tree_of(list[0]), "name") == "claim:gpu");
+    const Json resource = api::list(tree_of(list[0]), "resources").front();
     CHECK(api::str(resource, "resourceID") == "example.com/gpu=c");
     return std::string(api::str(resource, "health")) + " " + std::string(api::str(resource, "message"));
   };
   CHECK(told() == "Unhealthy too hot");
-  CHECK(node.claims->health(pod, api::list(pod.json(), "spec.containers")[1]).empty());
+  CHECK(node.claims->health(pod, Viewed(api::list(pod.json(), "spec.containers")[1])).empty());
   node.clock.advance(61s);
   CHECK(told() == "Unknown ");
 }
@@ -307,8 +308,8 @@ TEST_CASE("devices that share a CDI name are listed once in a pod's status") {
   node.usable_claim("c", "{uid: p1}");
   const auto pod = pod_with("p1", "c");
   REQUIRE(node.prepare(pod) == "ok");
-  const auto list = node.claims->health(pod, api::list(pod.json(), "spec.containers")[0]);
-  CHECK(api::list(list.at(0), "resources").size() == 1);
+  const auto list = node.claims->health(pod, Viewed(api::list(pod.json(), "spec.containers")[0]));
+  CHECK(api::list(tree_of(list.at(0)), "resources").size() == 1);
 }
 
 TEST_CASE("a driver that speaks another version is told which there are") {
@@ -346,5 +347,7 @@ TEST_CASE("a driver may give its report any lifetime") {
   device.message(1, id.text(1, "pool").text(2, "gpu-0")).number(2, 1).number(4, INT64_MAX);
   DeviceHealths healths;
   healths.report("d", report.message(1, device).bytes(), rt::MonoTime());
-  CHECK(healths.of("d", "pool", "gpu-0", rt::MonoTime() + 24h).at("health") == "Healthy");
+  api::Draft<corev1::ResourceHealth> shown;
+  healths.show(shown, "d", "pool", "gpu-0", rt::MonoTime() + 24h);
+  CHECK(shown.patch().at("health") == "Healthy");
 }

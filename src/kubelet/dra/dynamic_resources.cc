@@ -216,7 +216,7 @@ rt::Task<Result<void>> DynamicResources::unprepare(std::string pod_uid) {
 // --- containers -----------------------------------------------------------------------------------------
 
 Result<std::vector<std::string>> DynamicResources::cdi_devices(const api::Object& pod,
-                                                               const Json& container) const {
+                                                               corev1::Container container) const {
   std::vector<std::string> out;
   for (const auto& [name, requests] : requests_of(pod, container)) {
     const auto claim = claims_.find(std::string(pod.ns()) + "/" + name);
@@ -230,17 +230,18 @@ Result<std::vector<std::string>> DynamicResources::cdi_devices(const api::Object
   return out;
 }
 
-JsonArray DynamicResources::health(const api::Object& pod, const Json& container) const {
-  JsonArray out;
+std::vector<Owned<corev1::ResourceStatus>> DynamicResources::health(const api::Object& pod,
+                                                                    corev1::Container container) const {
+  std::vector<Owned<corev1::ResourceStatus>> out;
   const auto wanted = api::dra::claims_of(pod).value_or({});
-  for (const Json& used : api::list(container, "resources.claims")) {
-    const auto name = api::str(used, "name"), request = api::str(used, "request");
+  for (const auto used : container.resources().claims()) {
+    const auto name = used.name(), request = used.request();
     const auto named =
         std::find_if(wanted.begin(), wanted.end(), [&](const auto& each) { return each.name == name; });
     const auto claim =
         named == wanted.end() ? claims_.end() : claims_.find(std::string(pod.ns()) + "/" + named->claim);
     if (claim == claims_.end()) continue;
-    JsonArray resources;
+    api::Draft<corev1::ResourceStatus> status;
     std::set<std::string> ids;  // devices may share a CDI name, and the API refuses duplicates
     for (const auto& [driver, devices] : claim->second.drivers) {
       for (const auto& device : devices) {
@@ -248,19 +249,19 @@ JsonArray DynamicResources::health(const api::Object& pod, const Json& container
         const std::string id = device.cdi_devices.empty() ? driver + "/" + device.pool + "/" + device.name
                                                           : device.cdi_devices.front();
         if (!ids.insert(id).second) continue;
-        JsonObject shown = healths_.of(driver, device.pool, device.name, context_.clock.mono());
-        shown["resourceID"] = text(id);
-        resources.push_back(std::move(shown));
+        const auto shown = status.resources().append();
+        shown.resource_id().set(id);
+        healths_.show(shown, driver, device.pool, device.name, context_.clock.mono());
       }
     }
-    const std::string shown_name = fmt::format("claim:{}{}{}", name, request.empty() ? "" : "/", request);
-    if (!resources.empty())
-      out.push_back(JsonObject{{"name", text(shown_name)}, {"resources", std::move(resources)}});
+    status.name().set_text(fmt::format("claim:{}{}{}", name, request.empty() ? "" : "/", request));
+    if (!ids.empty()) out.emplace_back(status);
   }
   return out;
 }
 
-std::vector<const ClaimState*> DynamicResources::claims(const api::Object& pod, const Json& container) const {
+std::vector<const ClaimState*> DynamicResources::claims(const api::Object& pod,
+                                                        corev1::Container container) const {
   std::vector<const ClaimState*> out;
   for (const auto& [name, requests] : requests_of(pod, container))
     if (const auto claim = claims_.find(std::string(pod.ns()) + "/" + name); claim != claims_.end())

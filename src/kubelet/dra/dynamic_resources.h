@@ -29,11 +29,12 @@ class DynamicResources {
   rt::Task<Result<void>> unprepare(std::string pod_uid);  // fine when there is nothing to take back
 
   // Names of CDI devices for a container, once its pod is prepared.
-  Result<std::vector<std::string>> cdi_devices(const api::Object& pod, const Json& container) const;
+  Result<std::vector<std::string>> cdi_devices(const api::Object& pod, corev1::Container container) const;
   // The claims that a container uses; those that are prepared.
-  std::vector<const ClaimState*> claims(const api::Object& pod, const Json& container) const;
+  std::vector<const ClaimState*> claims(const api::Object& pod, corev1::Container container) const;
   // For its status (allocatedResourcesStatus): each claim or request with the health of its devices.
-  JsonArray health(const api::Object& pod, const Json& container) const;
+  std::vector<Owned<corev1::ResourceStatus>> health(const api::Object& pod,
+                                                    corev1::Container container) const;
 
  private:
   struct Hold;

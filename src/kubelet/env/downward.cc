@@ -53,23 +53,22 @@ std::string go_quoted(std::string_view value) {
   return out + "\"";
 }
 
-std::string map_lines(const JsonObject& map) {
-  std::map<std::string, std::string> sorted;
-  for (const auto& entry : map) sorted[std::string(entry.key())] = text_of(&entry.value());
+std::string map_lines(api::Map<std::string_view> map) {
+  const std::map<std::string, std::string_view> sorted(map.begin(), map.end());
   std::string out;
   for (const auto& [key, value] : sorted) out += (out.empty() ? "" : "\n") + key + "=" + go_quoted(value);
   return out;
 }
 
-Result<std::string> map_entry(const Json& pod, std::string_view path) {
+Result<std::string> map_entry(corev1::Pod pod, std::string_view path) {
   const auto open = path.find("['");
   if (path.size() < open + 4 || path.substr(path.size() - 2) != "']")
     return Error(Reason::kInvalid, fmt::format("unsupported fieldPath: {}", path));
   const auto map = path.substr(0, open);
   const auto key = path.substr(open + 2, path.size() - open - 4);
-  if (map != "metadata.labels" && map != "metadata.annotations")
-    return Error(Reason::kInvalid, fmt::format("fieldPath \"{}\" does not support subscript", path));
-  return text_of(api::object(pod, map).if_contains(key));
+  if (map == "metadata.labels") return std::string(pod.metadata().labels()[key]);
+  if (map == "metadata.annotations") return std::string(pod.metadata().annotations()[key]);
+  return Error(Reason::kInvalid, fmt::format("fieldPath \"{}\" does not support subscript", path));
 }
 
 std::int64_t ceil_div(std::int64_t amount, std::int64_t divisor) {
@@ -79,13 +78,15 @@ std::int64_t ceil_div(std::int64_t amount, std::int64_t divisor) {
 }  // namespace
 
 Result<std::string> field_value(const DownwardInputs& in, std::string_view path) {
-  const Json& pod = *in.pod;
+  const corev1::Pod pod = in.pod;
   if (path.find("['") != std::string_view::npos) return map_entry(pod, path);
-  if (path == "metadata.labels" || path == "metadata.annotations") return map_lines(api::object(pod, path));
-  if (path == "metadata.name" || path == "metadata.namespace" || path == "metadata.uid" ||
-      path == "spec.nodeName")
-    return std::string(api::str(pod, path));
-  if (path == "spec.serviceAccountName") return std::string(api::str(pod, path, "default"));
+  if (path == "metadata.labels") return map_lines(pod.metadata().labels());
+  if (path == "metadata.annotations") return map_lines(pod.metadata().annotations());
+  if (path == "metadata.name") return std::string(pod.metadata().name());
+  if (path == "metadata.namespace") return std::string(pod.metadata().ns());
+  if (path == "metadata.uid") return std::string(pod.metadata().uid());
+  if (path == "spec.nodeName") return std::string(pod.spec().node_name());
+  if (path == "spec.serviceAccountName") return std::string(service_account_of(pod));
   for (const auto& [one, all, addresses] : {std::tuple("status.hostIP", "status.hostIPs", &in.node_ips),
                                             std::tuple("status.podIP", "status.podIPs", &in.pod_ips)}) {
     if (path == one) return addresses->empty() ? std::string() : addresses->front();
@@ -94,21 +95,20 @@ Result<std::string> field_value(const DownwardInputs& in, std::string_view path)
   return Error(Reason::kInvalid, fmt::format("unsupported fieldPath: {}", path));
 }
 
-Result<std::string> resource_value(const DownwardInputs& in, const Json& ref,
+Result<std::string> resource_value(const DownwardInputs& in, corev1::ResourceFieldSelector ref,
                                    std::string_view default_container) {
-  const auto resource = api::str(ref, "resource");
-  const auto wanted = api::str(ref, "containerName", default_container);
-  const Json* container = nullptr;
-  for (const auto& candidate : all_containers(*in.pod))
-    if (candidate.name() == wanted) container = candidate.spec;
-  if (container == nullptr) return Error(Reason::kInvalid, fmt::format("container {} not found", wanted));
+  const auto resource = ref.resource();
+  const auto wanted = non_empty_or(ref.container_name(), default_container);
+  const auto container = find_container_spec(in.pod, wanted);
+  if (!container) return Error(Reason::kInvalid, fmt::format("container {} not found", wanted));
   const auto dot = resource.find('.');
   if (dot == std::string_view::npos)
     return Error(Reason::kInvalid, fmt::format("unsupported container resource: {}", resource));
   const auto which = resource.substr(0, dot);
   const auto name = resource.substr(dot + 1);
-  std::int64_t amount = which == "limits" ? container_limit(*in.pod, *container, name)
-                                          : container_amount(*container, which, name);
+  std::int64_t amount = 0;
+  if (which == "limits") amount = container_limit(in.pod, container, name);
+  if (which == "requests") amount = amount_in(container.resources().requests(), name);
   if (amount == 0 && which == "limits") {
     if (name == "cpu")
       amount = in.allocatable.cpu_milli;
@@ -118,11 +118,9 @@ Result<std::string> resource_value(const DownwardInputs& in, const Json& ref,
       amount = in.allocatable.ephemeral_storage;
   }
   std::int64_t divisor = name == "cpu" ? 1000 : 1;
-  if (const Json* given = api::find(ref, "divisor")) {
-    if (const auto quantity = api::Quantity::parse(text_of(given)); quantity.ok()) {
-      const auto value = name == "cpu" ? quantity->milli_value() : quantity->value();
-      if (value > 0) divisor = value;
-    }
+  if (const auto given = ref.divisor()) {
+    const auto value = name == "cpu" ? given->milli_value() : given->value();
+    if (value > 0) divisor = value;
   }
   return std::to_string(ceil_div(amount, divisor));
 }

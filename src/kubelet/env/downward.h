@@ -13,7 +13,7 @@
 namespace mk::kubelet {
 
 struct DownwardInputs {
-  const Json* pod = nullptr;
+  corev1::Pod pod;
   NodeCapacity allocatable;
   std::vector<std::string> node_ips, pod_ips;
 };
@@ -21,7 +21,7 @@ struct DownwardInputs {
 // "metadata.name", "status.podIP", "metadata.labels['x']" ... kInvalid for a path that is none of them.
 Result<std::string> field_value(const DownwardInputs& in, std::string_view path);
 // A resourceFieldRef; `default_container` where it names none.
-Result<std::string> resource_value(const DownwardInputs& in, const Json& ref,
+Result<std::string> resource_value(const DownwardInputs& in, corev1::ResourceFieldSelector ref,
                                    std::string_view default_container);
 
 }  // namespace mk::kubelet

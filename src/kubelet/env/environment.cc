@@ -6,6 +6,7 @@
 
 #include "env/env_file.h"
 #include "mk/base/strings.h"
+#include "view/owned.h"
 
 namespace mk::kubelet {
 
@@ -23,19 +24,19 @@ std::string upper_name(std::string_view name) {
   return out;
 }
 
-void add_service(Variables& out, const Json& service) {
-  const auto ip = api::str(service, "spec.clusterIP");
-  const auto& ports = api::list(service, "spec.ports");
+void add_service(Variables& out, corev1::Service service) {
+  const auto ip = service.spec().cluster_ip();
+  const auto ports = service.spec().ports();
   if (ip.empty() || ip == "None" || ports.empty()) return;
-  const std::string prefix = upper_name(api::str(service, "metadata.name"));
+  const std::string prefix = upper_name(service.metadata().name());
   const auto host = ip.find(':') == std::string_view::npos ? std::string(ip) : fmt::format("[{}]", ip);
   out[prefix + "_SERVICE_HOST"] = ip;
-  out[prefix + "_SERVICE_PORT"] = std::to_string(api::num(ports.front(), "port"));
+  out[prefix + "_SERVICE_PORT"] = std::to_string(ports.front().port());
   bool first = true;
-  for (const Json& port : ports) {
-    const auto number = api::num(port, "port");
-    const auto protocol = api::str(port, "protocol", "TCP");
-    const auto name = api::str(port, "name");
+  for (const auto port : ports) {
+    const auto number = port.port();
+    const auto protocol = port.protocol().value_or(corev1::Protocol::kTcp).text();
+    const auto name = port.name();
     const std::string link = fmt::format("{}_PORT_{}_{}", prefix, number, protocol);
     const std::string url = fmt::format("{}://{}:{}", to_lower(protocol), host, number);
     if (!name.empty()) out[prefix + "_SERVICE_PORT_" + upper_name(name)] = std::to_string(number);
@@ -49,47 +50,48 @@ void add_service(Variables& out, const Json& service) {
 }
 
 void add_services(Variables& out, const EnvironmentInputs& in) {
-  const Json& pod = *in.downward.pod;
-  const bool links = api::flag(pod, "spec.enableServiceLinks", true);
-  const auto ns = api::str(pod, "metadata.namespace");
+  const corev1::Pod pod = in.downward.pod;
+  const bool links = pod.spec().enable_service_links().value_or(true);
+  const auto ns = pod.metadata().ns();
   const api::Object* kubernetes = nullptr;
   for (const auto& service : in.services) {
     if (service.ns() == "default" && service.name() == "kubernetes")
       kubernetes = &service;
     else if (links && service.ns() == ns)
-      add_service(out, service.json());
+      add_service(out, service);
   }
-  if (kubernetes != nullptr) add_service(out, kubernetes->json());
+  if (kubernetes != nullptr) add_service(out, *kubernetes);
 }
 
-Result<void> add_env_from(Variables& out, const Json& container, const EnvironmentInputs& in,
+// `ref` names a ConfigMap or a Secret.
+Result<void> add_all_keys(Variables& out, auto ref, std::string_view kind, std::string_view prefix,
+                          const EnvironmentInputs& in, ByteBudget& budget) {
+  if (!ref) return ok();
+  const auto found = in.objects.find(fmt::format("{}s/{}", kind, ref.name()));
+  if (found == in.objects.end()) {
+    if (ref.optional().is_true()) return ok();
+    return Error(Reason::kInvalid, fmt::format("{} \"{}\" not found", kind, ref.name()));
+  }
+  for (const auto& [key, value] : object_data(found->second)) {
+    MK_TRY(budget.take(prefix.size() + key.size() + value.size()));
+    out[std::string(prefix) + key] = value;
+  }
+  return ok();
+}
+
+Result<void> add_env_from(Variables& out, corev1::Container container, const EnvironmentInputs& in,
                           ByteBudget& budget) {
-  for (const Json& source : api::list(container, "envFrom")) {
-    const auto prefix = api::str(source, "prefix");
-    for (const auto& [field, kind] :
-         {std::pair<const char*, const char*>{"configMapRef", "configmap"}, {"secretRef", "secret"}}) {
-      const Json* ref = api::find(source, field);
-      if (ref == nullptr) continue;
-      const std::string name(api::str(*ref, "name"));
-      const auto found = in.objects.find(fmt::format("{}s/{}", kind, name));
-      if (found == in.objects.end()) {
-        if (api::flag(*ref, "optional")) continue;
-        return Error(Reason::kInvalid, fmt::format("{} \"{}\" not found", kind, name));
-      }
-      for (const auto& [key, value] : object_data(found->second)) {
-        MK_TRY(budget.take(prefix.size() + key.size() + value.size()));
-        out[std::string(prefix) + key] = value;
-      }
-    }
+  for (const auto source : container.env_from()) {
+    MK_TRY(add_all_keys(out, source.config_map_ref(), "configmap", source.prefix(), in, budget));
+    MK_TRY(add_all_keys(out, source.secret_ref(), "secret", source.prefix(), in, budget));
   }
   return ok();
 }
 
 // The value of one key of a ConfigMap or Secret; nullopt: optional and not there.
-Result<std::optional<std::string>> key_value(const Json& ref, std::string_view kind,
-                                             const EnvironmentInputs& in) {
-  const std::string name(api::str(ref, "name")), key(api::str(ref, "key"));
-  const bool optional = api::flag(ref, "optional");
+Result<std::optional<std::string>> key_value(auto ref, std::string_view kind, const EnvironmentInputs& in) {
+  const std::string name(ref.name()), key(ref.key());
+  const bool optional = ref.optional().is_true();
   const auto found = in.objects.find(fmt::format("{}s/{}", kind, name));
   if (found == in.objects.end()) {
     if (optional) return std::optional<std::string>();
@@ -106,31 +108,41 @@ Result<std::optional<std::string>> key_value(const Json& ref, std::string_view k
   return value;
 }
 
-Result<std::optional<std::string>> file_value(const Json& ref, const EnvironmentInputs& in) {
-  const std::string key(api::str(ref, "key"));
-  const auto file = in.files.find(fmt::format("{}/{}", api::str(ref, "volumeName"), api::str(ref, "path")));
+Result<std::optional<std::string>> file_value(corev1::FileKeySelector ref, const EnvironmentInputs& in) {
+  const std::string key(ref.key());
+  const auto file = in.files.find(fmt::format("{}/{}", ref.volume_name(), ref.path()));
   std::optional<std::string> value;
   if (file != in.files.end()) {
     MK_ASSIGN(value, env_file_value(file->second, key));
   }
-  if (!value && !api::flag(ref, "optional"))
-    return Error(Reason::kInvalid, fmt::format("environment variable key \"{}\" not found in file \"{}\"",
-                                               key, api::str(ref, "path")));
+  if (!value && !ref.optional().is_true())
+    return Error(Reason::kInvalid,
+                 fmt::format("environment variable key \"{}\" not found in file \"{}\"", key, ref.path()));
   return value;
 }
 
-Result<std::optional<std::string>> value_from(const Json& source, const Json& container,
+Result<std::optional<std::string>> value_from(corev1::EnvVarSource source, corev1::Container container,
                                               const EnvironmentInputs& in) {
-  if (const Json* ref = api::find(source, "configMapKeyRef")) return key_value(*ref, "configmap", in);
-  if (const Json* ref = api::find(source, "secretKeyRef")) return key_value(*ref, "secret", in);
-  if (const Json* ref = api::find(source, "fileKeyRef")) return file_value(*ref, in);
+  if (const auto ref = source.config_map_key_ref()) return key_value(ref, "configmap", in);
+  if (const auto ref = source.secret_key_ref()) return key_value(ref, "secret", in);
+  if (const auto ref = source.file_key_ref()) return file_value(ref, in);
   Result<std::string> value = std::string();
-  if (const Json* ref = api::find(source, "fieldRef"))
-    value = field_value(in.downward, api::str(*ref, "fieldPath"));
-  else if (const Json* resource = api::find(source, "resourceFieldRef"))
-    value = resource_value(in.downward, *resource, api::str(container, "name"));
+  if (const auto ref = source.field_ref())
+    value = field_value(in.downward, ref.field_path());
+  else if (const auto resource = source.resource_field_ref())
+    value = resource_value(in.downward, resource, container.name());
   if (!value.ok()) return std::move(value).error();
   return std::optional<std::string>(std::move(*value));
+}
+
+api::Map<std::string_view> plain_data(const api::Object& object MK_INSIDE) {
+  return object.kind() == corev1::Secret::kKind ? api::Map<std::string_view>()
+                                                : corev1::ConfigMap(object).data();
+}
+
+api::Map<std::string_view> encoded_data(const api::Object& object MK_INSIDE) {
+  return object.kind() == corev1::Secret::kKind ? corev1::Secret(object).data()
+                                                : corev1::ConfigMap(object).binary_data();
 }
 
 }  // namespace
@@ -155,47 +167,47 @@ Result<std::string> expand(std::string_view text, const Variables& variables, By
   return out;
 }
 
+api::Object with_kind(const api::Object& object, bool secret) {
+  if (!object.kind().empty()) return object;
+  api::Draft out(api::view_of<corev1::ConfigMap>(object));  // either kind has the field
+  out.kind().set(secret ? corev1::Secret::kKind : corev1::ConfigMap::kKind);
+  return out.finish();
+}
+
 std::optional<std::string> object_value(const api::Object& object, std::string_view key) {
-  for (const std::string_view field : {"binaryData", "data"}) {
-    const Json* value = api::object(object.json(), field).if_contains(key);
-    if (value == nullptr) continue;
-    const bool encoded = field == "binaryData" || object.kind() == "Secret";
-    return encoded ? base64_decode(text_of(value)).value_or("") : text_of(value);
-  }
+  if (const auto data = encoded_data(object); data.contains(key))
+    return base64_decode(data[key]).value_or("");
+  if (const auto data = plain_data(object); data.contains(key)) return std::string(data[key]);
   return std::nullopt;
 }
 
 std::map<std::string, std::string> object_data(const api::Object& object) {
   std::map<std::string, std::string> out;
-  const bool secret = object.kind() == "Secret";
-  for (const auto& entry : api::object(object.json(), "data")) {
-    const std::string value = text_of(&entry.value());
-    out[std::string(entry.key())] = secret ? base64_decode(value).value_or("") : value;
-  }
-  for (const auto& entry : api::object(object.json(), "binaryData"))
-    out[std::string(entry.key())] = base64_decode(text_of(&entry.value())).value_or("");
+  for (const auto& [key, value] : plain_data(object)) out[std::string(key)] = value;
+  for (const auto& [key, value] : encoded_data(object))
+    out[std::string(key)] = base64_decode(value).value_or("");
   return out;
 }
 
-std::vector<std::string> referenced_objects(const Json& container) {
+std::vector<std::string> referenced_objects(corev1::Container container) {
   std::vector<std::string> out;
-  const auto add = [&](const Json* ref, std::string_view kind) {
-    if (ref == nullptr) return;
-    std::string key = fmt::format("{}/{}", kind, api::str(*ref, "name"));
+  const auto add = [&](auto ref, std::string_view kind) {
+    if (!ref) return;
+    std::string key = fmt::format("{}/{}", kind, ref.name());
     if (std::find(out.begin(), out.end(), key) == out.end()) out.push_back(std::move(key));
   };
-  for (const Json& source : api::list(container, "envFrom")) {
-    add(api::find(source, "configMapRef"), "configmaps");
-    add(api::find(source, "secretRef"), "secrets");
+  for (const auto source : container.env_from()) {
+    add(source.config_map_ref(), "configmaps");
+    add(source.secret_ref(), "secrets");
   }
-  for (const Json& variable : api::list(container, "env")) {
-    add(api::find(variable, "valueFrom.configMapKeyRef"), "configmaps");
-    add(api::find(variable, "valueFrom.secretKeyRef"), "secrets");
+  for (const auto variable : container.env()) {
+    add(variable.value_from().config_map_key_ref(), "configmaps");
+    add(variable.value_from().secret_key_ref(), "secrets");
   }
   return out;
 }
 
-Result<Variables> make_environment(const Json& container, const EnvironmentInputs& in) {
+Result<Variables> make_environment(corev1::Container container, const EnvironmentInputs& in) {
   Variables services, out;
   add_services(services, in);
   ByteBudget budget("the container's environment", kExecMebibytes);
@@ -203,16 +215,16 @@ Result<Variables> make_environment(const Json& container, const EnvironmentInput
   // Service variables serve "$(...)" references, but never replace what the container defines itself.
   Variables known = services;
   for (const auto& [name, value] : out) known[name] = value;
-  for (const Json& variable : api::list(container, "env")) {
-    const std::string name(api::str(variable, "name"));
+  for (const auto variable : container.env()) {
+    const std::string name(variable.name());
     std::string value;
-    if (const Json* source = api::find(variable, "valueFrom")) {
-      MK_ASSIGN(auto found, value_from(*source, container, in));
+    if (const auto source = variable.value_from()) {
+      MK_ASSIGN(auto found, value_from(source, container, in));
       if (!found) continue;
       MK_TRY(budget.take(found->size()));
       value = std::move(*found);
     } else {
-      MK_ASSIGN(value, expand(api::str(variable, "value"), known, budget));
+      MK_ASSIGN(value, expand(variable.value(), known, budget));
     }
     known[name] = value;
     out[name] = std::move(value);
@@ -222,17 +234,16 @@ Result<Variables> make_environment(const Json& container, const EnvironmentInput
   return out;
 }
 
-Result<std::vector<std::string>> make_argv(const Json& container, const ImageInfo& image,
+Result<std::vector<std::string>> make_argv(corev1::Container container, const ImageInfo& image,
                                            const Variables& variables) {
   ByteBudget budget("the container's command and arguments", kExecMebibytes);
   std::vector<std::string> out;
-  const auto& command = api::list(container, "command");
-  const auto& args = api::list(container, "args");
+  const auto command = container.command(), args = container.args();
   if (command.empty()) out = image.entrypoint;
   if (args.empty() && command.empty()) out.insert(out.end(), image.command.begin(), image.command.end());
-  for (const auto* words : {&command, &args}) {
-    for (const Json& word : *words) {
-      MK_ASSIGN(std::string expanded, expand(text_of(&word), variables, budget));
+  for (const auto words : {command, args}) {
+    for (const auto word : words) {
+      MK_ASSIGN(std::string expanded, expand(word, variables, budget));
       out.push_back(std::move(expanded));
     }
   }

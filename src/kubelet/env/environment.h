@@ -29,18 +29,20 @@ struct EnvironmentInputs {
 };
 
 // What a container's environment refers to, as keys of EnvironmentInputs::objects.
-std::vector<std::string> referenced_objects(const Json& container);
+std::vector<std::string> referenced_objects(corev1::Container container);
 
 // The complete environment. kInvalid is a CreateContainerConfigError: the message says what is missing.
-Result<Variables> make_environment(const Json& container, const EnvironmentInputs& inputs);
+Result<Variables> make_environment(corev1::Container container, const EnvironmentInputs& inputs);
 
+// Objects of typed lists and watches may come without their kind, which the next two functions need.
+api::Object with_kind(const api::Object& object, bool secret);
 // A ConfigMap's or Secret's data decoded: text, binaryData and base64 alike.
 std::map<std::string, std::string> object_data(const api::Object& object);
 // One value of it; nullopt if the key is absent.
 std::optional<std::string> object_value(const api::Object& object, std::string_view key);
 
 // Entrypoint and arguments: `command` replaces the image's both, `args` its arguments alone.
-Result<std::vector<std::string>> make_argv(const Json& container, const ImageInfo& image,
+Result<std::vector<std::string>> make_argv(corev1::Container container, const ImageInfo& image,
                                            const Variables& variables);
 
 }  // namespace mk::kubelet

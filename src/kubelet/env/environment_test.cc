@@ -2,6 +2,7 @@
 
 #include "env/env_file.h"
 #include "env/environment.h"
+#include "testing/viewed.h"
 
 using namespace mk;
 using namespace mk::kubelet;
@@ -14,7 +15,8 @@ const Json kPod =
     parse(R"({"metadata":{"name":"p","namespace":"ns","uid":"u","labels":{"b":"2","a":"say \"hi\"\n"}},
   "spec":{"nodeName":"n","containers":[{"name":"c","resources":{"limits":{"cpu":"1200m","memory":"64Mi"},"requests":{"cpu":"250m"}}}]}})");
 DownwardInputs inputs() {
-  return {&kPod, {2000, 1 << 30, 1 << 30, 110}, {"10.0.0.1"}, {"10.42.0.5"}};
+  static const Viewed pod(kPod);
+  return {pod, {2000, 1 << 30, 1 << 30, 110}, {"10.0.0.1"}, {"10.42.0.5"}};
 }
 }  // namespace
 
@@ -51,24 +53,27 @@ TEST_CASE("the downward API") {
   CHECK(*field_value(in, "status.podIP") == "10.42.0.5");
   CHECK(*field_value(in, "status.hostIP") == "10.0.0.1");
   CHECK(!field_value(in, "spec.nothing").ok());
-  CHECK(*resource_value(in, parse(R"({"resource":"limits.cpu"})"), "c") == "2");
-  CHECK(*resource_value(in, parse(R"({"resource":"requests.cpu","divisor":"1m"})"), "c") == "250");
-  CHECK(*resource_value(in, parse(R"({"resource":"limits.memory","divisor":"1Mi"})"), "c") == "64");
-  CHECK(*resource_value(in, parse(R"({"resource":"limits.ephemeral-storage"})"), "c") == "1073741824");
+  CHECK(*resource_value(in, Viewed(parse(R"({"resource":"limits.cpu"})")), "c") == "2");
+  CHECK(*resource_value(in, Viewed(parse(R"({"resource":"requests.cpu","divisor":"1m"})")), "c") == "250");
+  CHECK(*resource_value(in, Viewed(parse(R"({"resource":"limits.memory","divisor":"1Mi"})")), "c") == "64");
+  CHECK(*resource_value(in, Viewed(parse(R"({"resource":"limits.ephemeral-storage"})")), "c") ==
+        "1073741824");
 }
 
 TEST_CASE("a container without limits has those of its pod") {
   const Json pod = parse(R"({"metadata":{},"spec":{"resources":{"limits":{"cpu":"500m","memory":"32Mi"}},
     "containers":[{"name":"open"},{"name":"own","resources":{"limits":{"memory":"8Mi"}}}]}})");
-  const DownwardInputs in{&pod, {2000, 1 << 30, 1 << 30, 110}, {"10.0.0.1"}, {}};
+  const Viewed viewed(pod);
+  const DownwardInputs in{viewed, {2000, 1 << 30, 1 << 30, 110}, {"10.0.0.1"}, {}};
   const auto memory = parse(R"({"resource":"limits.memory","divisor":"1Mi"})");
-  CHECK(*resource_value(in, memory, "open") == "32");
-  CHECK(*resource_value(in, memory, "own") == "8");
-  CHECK(*resource_value(in, parse(R"({"resource":"limits.cpu","divisor":"1m"})"), "own") == "500");
-  const auto open = container_resources(pod, api::list(pod, "spec.containers")[0]);
+  CHECK(*resource_value(in, Viewed(memory), "open") == "32");
+  CHECK(*resource_value(in, Viewed(memory), "own") == "8");
+  CHECK(*resource_value(in, Viewed(parse(R"({"resource":"limits.cpu","divisor":"1m"})")), "own") == "500");
+  const auto open = container_resources(Viewed(pod), Viewed(api::list(pod, "spec.containers")[0]));
   CHECK(open.memory_limit == 32 << 20);
   CHECK(open.cpu_quota_us == open.cpu_period_us / 2);
-  CHECK(container_resources(pod, api::list(pod, "spec.containers")[1]).memory_limit == 8 << 20);
+  CHECK(container_resources(Viewed(pod), Viewed(api::list(pod, "spec.containers")[1])).memory_limit ==
+        8 << 20);
 }
 
 TEST_CASE("environment: later sources win, services are known, missing objects are named") {
@@ -88,7 +93,7 @@ TEST_CASE("environment: later sources win, services are known, missing objects a
     {"secretRef":{"name":"gone","optional":true}}],
     "env":[{"name":"dup","value":"own"},{"name":"PW","valueFrom":{"secretKeyRef":{"name":"s","key":"pw"}}},
     {"name":"ALL","value":"$(PW) $(FOO_SVC_SERVICE_HOST)"},{"name":"IP","valueFrom":{"fieldRef":{"fieldPath":"status.podIP"}}}]})J");
-  const auto made = make_environment(container, in);
+  const auto made = make_environment(Viewed(container), in);
   REQUIRE(made.ok());
   auto out = *made;
   CHECK(out["P_1-key"] == "a");
@@ -102,7 +107,7 @@ TEST_CASE("environment: later sources win, services are known, missing objects a
   CHECK(out["KUBERNETES_SERVICE_PORT_HTTPS"] == "443");
   CHECK(out.count("OTHER_SERVICE_HOST") == 0);
   const auto missing =
-      make_environment(parse(R"({"name":"c","envFrom":[{"secretRef":{"name":"gone"}}]})"), in);
+      make_environment(Viewed(parse(R"({"name":"c","envFrom":[{"secretRef":{"name":"gone"}}]})")), in);
   REQUIRE(!missing.ok());
   CHECK(missing.error().message() == "secret \"gone\" not found");
 }
@@ -113,10 +118,10 @@ TEST_CASE("command and args against the image's") {
   image.command = {"default"};
   const Variables variables{{"V", "x"}};
   using Words = std::vector<std::string>;
-  CHECK(*make_argv(parse("{}"), image, variables) == Words{"/entry", "default"});
-  CHECK(*make_argv(parse(R"J({"args":["a$(V)"]})J"), image, variables) == Words{"/entry", "ax"});
-  CHECK(*make_argv(parse(R"({"command":["c"]})"), image, variables) == Words{"c"});
-  CHECK(*make_argv(parse(R"({"command":["c"],"args":["d"]})"), image, variables) == Words{"c", "d"});
+  CHECK(*make_argv(Viewed(parse("{}")), image, variables) == Words{"/entry", "default"});
+  CHECK(*make_argv(Viewed(parse(R"J({"args":["a$(V)"]})J")), image, variables) == Words{"/entry", "ax"});
+  CHECK(*make_argv(Viewed(parse(R"({"command":["c"]})")), image, variables) == Words{"c"});
+  CHECK(*make_argv(Viewed(parse(R"({"command":["c"],"args":["d"]})")), image, variables) == Words{"c", "d"});
 }
 
 TEST_CASE("references cannot multiply an environment or arguments without limit") {
@@ -135,10 +140,10 @@ TEST_CASE("references cannot multiply an environment or arguments without limit"
            {"env", R"J({"name":"A","value":"x$(A)$(A)"})J"},
            {"env", R"({"name":"A","valueFrom":{"configMapKeyRef":{"name":"c","key":"k"}}})"},
            {"envFrom", R"({"configMapRef":{"name":"c"}})"}}) {
-    CHECK(make_environment(container(field, entry, 15), in).ok());
-    const auto large = make_environment(container(field, entry, 100), in);
+    CHECK(make_environment(Viewed(container(field, entry, 15)), in).ok());
+    const auto large = make_environment(Viewed(container(field, entry, 100)), in);
     CHECK((large.ok() ? "" : large.error().message()) == refused);
   }
-  CHECK(make_argv(container("args", R"J("$(A)")J", 15), {}, {{"A", value}}).ok());
-  CHECK(!make_argv(container("args", R"J("$(A)")J", 100), {}, {{"A", value}}).ok());
+  CHECK(make_argv(Viewed(container("args", R"J("$(A)")J", 15)), {}, {{"A", value}}).ok());
+  CHECK(!make_argv(Viewed(container("args", R"J("$(A)")J", 100)), {}, {{"A", value}}).ok());
 }

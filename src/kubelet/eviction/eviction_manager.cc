@@ -126,10 +126,10 @@ rt::Task<bool> EvictionManager::relieve(Breach breach) {
   }
   auto pods = rank(co_await measure(signal), signal);
   for (const auto& use : pods) {
-    if (is_critical(use.pod.json())) continue;
+    if (is_critical(use.pod)) continue;
     auto grace = kHardGrace;
     if (breach.threshold.soft)
-      grace = std::max(kHardGrace, std::min(settings_.pod_grace_max, grace_period(use.pod.json())));
+      grace = std::max(kHardGrace, std::min(settings_.pod_grace_max, grace_period(use.pod)));
     if (!co_await evict(std::string(use.pod.uid()), eviction_message(use, breach), grace)) continue;
     if (context_.options.metrics != nullptr)
       context_.options.metrics->add(kEvictions, metric_label("eviction_signal", to_string(signal)));
@@ -156,7 +156,7 @@ rt::Task<> EvictionManager::make_room() {
 std::vector<PodWorker*> EvictionManager::candidates() const {
   auto out = pods_.all_workers();
   std::erase_if(out, [](const PodWorker* worker) {
-    return !worker->holds_resources() || worker->terminating() || terminal_phase(worker->pod().json());
+    return !worker->holds_resources() || worker->terminating() || api::has_ended(worker->pod());
   });
   return out;
 }
@@ -168,13 +168,13 @@ rt::Task<bool> EvictionManager::evict_over_limits() {
   std::vector<std::pair<std::string, std::string>> over;
   std::vector<std::string> limited;
   for (const PodWorker* worker : candidates())
-    if (has_storage_limit(worker->pod().json())) limited.emplace_back(worker->pod().uid());
+    if (has_storage_limit(worker->pod())) limited.emplace_back(worker->pod().uid());
   for (const auto& uid : limited) {
     const PodWorker* worker = pods_.by_uid(uid);
     if (worker == nullptr) continue;
     const api::Object pod = worker->pod();
     const StorageUse use = co_await storage_of(*worker, false);
-    if (auto why = storage_excess(pod.json(), use)) over.emplace_back(uid, std::move(*why));
+    if (auto why = storage_excess(pod, use)) over.emplace_back(uid, std::move(*why));
   }
   const auto ended = context_.clock.mono();
   storage_due_ = ended + std::max<rt::Duration>(kStorageLook, kStorageShare * (ended - began));
@@ -188,7 +188,7 @@ rt::Task<StorageUse> EvictionManager::storage_of(const PodWorker& worker, bool i
   const api::Object pod = worker.pod();
   const PodPaths paths = worker.paths();
   std::vector<Folders> containers, volumes;
-  for (const auto& container : all_containers(pod.json())) {
+  for (const auto& container : all_containers(pod)) {
     Folders folders{std::string(container.name()), {paths.logs + "/" + std::string(container.name())}};
     if (worker.snapshot())
       for (const auto& status : worker.snapshot()->containers)
@@ -196,10 +196,10 @@ rt::Task<StorageUse> EvictionManager::storage_of(const PodWorker& worker, bool i
           folders.paths.push_back(status.writable_layer);
     containers.push_back(std::move(folders));
   }
-  for (const Json& volume : api::list(pod.json(), "spec.volumes")) {
-    const Json* source = api::find(volume, "emptyDir");
-    if (source == nullptr || api::str(*source, "medium") == "Memory") continue;
-    const std::string name(api::str(volume, "name"));
+  for (const auto volume : corev1::Pod(pod).spec().volumes()) {
+    const auto source = volume.empty_dir();
+    if (!source || source.medium() == corev1::StorageMedium::kMemory) continue;
+    const std::string name(volume.name());
     volumes.push_back({name, {paths.volume("kubernetes.io~empty-dir", name)}});
   }
   auto work = [containers, volumes, inodes] {
@@ -244,7 +244,7 @@ rt::Task<> EvictionManager::measure_processes(std::vector<PodUse>& pods, Signal 
 rt::Task<bool> EvictionManager::evict(std::string uid, std::string message, std::chrono::seconds grace) {
   PodWorker* worker = pods_.by_uid(uid);
   if (worker == nullptr || !worker->holds_resources()) co_return false;
-  const Json& pod = worker->pod().json();
+  const corev1::Pod pod = worker->pod();
   if (is_critical(pod)) co_return false;
   kLog.warn("evicting a pod", "pod", pod_key(pod), "why", message);
   context_.events.pod(pod, "Warning", "Evicted", message);

@@ -3,6 +3,7 @@
 #include "eviction/eviction_manager.h"
 #include "files/disk_use.h"
 #include "testing/pods_on_node.h"
+#include "testing/viewed.h"
 
 using namespace mk;
 using namespace mk::kubelet;
@@ -42,7 +43,7 @@ struct ShortNode : PodsOnNode {
   explicit ShortNode(const std::string& argument) {
     auto settings = parse_kubelet_arguments({argument});
     REQUIRE(settings.ok());
-    pods->refuse = [this](const Json& pod) { return refuse_under_pressure(pod, context.pressure); };
+    pods->refuse = [this](corev1::Pod pod) { return refuse_under_pressure(pod, context.pressure); };
     EvictionManager::Hooks hooks{[this] { ++told; },
                                  [this]() -> rt::Task<> {
                                    ++rooms;
@@ -182,18 +183,18 @@ TEST_CASE("a pod's own limits of local storage") {
   const Json pod = *api::parse_json(R"({"spec":{
     "volumes":[{"name":"v","emptyDir":{"sizeLimit":"1Mi"}},{"name":"m","emptyDir":{"medium":"Memory","sizeLimit":"1"}}],
     "containers":[{"name":"a","resources":{"limits":{"ephemeral-storage":"2Mi"}}},{"name":"b"}]}})");
-  CHECK(has_storage_limit(pod));
-  CHECK_FALSE(has_storage_limit(use_of("x", 0, "5Mi").pod.json()));
-  CHECK_FALSE(storage_excess(pod, {{{"a", kMi}, {"b", 0}}, {{"v", kMi}}}));
-  CHECK(*storage_excess(pod, {{}, {{"v", kMi + 1}}}) ==
+  CHECK(has_storage_limit(Viewed(pod)));
+  CHECK_FALSE(has_storage_limit(Viewed(use_of("x", 0, "5Mi").pod.json())));
+  CHECK_FALSE(storage_excess(Viewed(pod), {{{"a", kMi}, {"b", 0}}, {{"v", kMi}}}));
+  CHECK(*storage_excess(Viewed(pod), {{}, {{"v", kMi + 1}}}) ==
         "Usage of EmptyDir volume \"v\" exceeds the limit \"1Mi\". ");
-  CHECK(*storage_excess(pod, {{{"a", 3 * kMi}}, {}}) ==
+  CHECK(*storage_excess(Viewed(pod), {{{"a", 3 * kMi}}, {}}) ==
         "Pod ephemeral local storage usage exceeds the total limit of containers 2Mi. ");
-  CHECK(storage_excess(pod, {{{"a", kMi}, {"b", kMi}}, {{"v", kMi}}}));
+  CHECK(storage_excess(Viewed(pod), {{{"a", kMi}, {"b", kMi}}, {{"v", kMi}}}));
   const Json two = *api::parse_json(R"({"spec":{"containers":[
     {"name":"a","resources":{"limits":{"ephemeral-storage":"2Mi"}}},
     {"name":"b","resources":{"limits":{"ephemeral-storage":"2Mi"}}}]}})");
-  CHECK(*storage_excess(two, {{{"a", 3 * kMi}}, {}}) ==
+  CHECK(*storage_excess(Viewed(two), {{{"a", 3 * kMi}}, {}}) ==
         "Container a exceeded its local ephemeral storage limit \"2Mi\". ");
 }
 
@@ -201,16 +202,16 @@ TEST_CASE(
     "a node under pressure takes critical pods, and under memory pressure those that asked for memory") {
   const Json best = use_of("a", 0, "").pod.json(), burst = use_of("a", 0, "1Mi").pod.json();
   const Json critical = use_of("a", 0, "", 2'000'000'000).pod.json();
-  CHECK_FALSE(refuse_under_pressure(best, {}));
-  CHECK(refuse_under_pressure(best, {true, false, false})->message ==
+  CHECK_FALSE(refuse_under_pressure(Viewed(best), {}));
+  CHECK(refuse_under_pressure(Viewed(best), {true, false, false})->message ==
         "The node had condition: [MemoryPressure]. ");
-  CHECK_FALSE(refuse_under_pressure(burst, {true, false, false}));
-  CHECK(refuse_under_pressure(burst, {true, true, false})->reason == "Evicted");
-  CHECK_FALSE(refuse_under_pressure(critical, {true, true, true}));
+  CHECK_FALSE(refuse_under_pressure(Viewed(burst), {true, false, false}));
+  CHECK(refuse_under_pressure(Viewed(burst), {true, true, false})->reason == "Evicted");
+  CHECK_FALSE(refuse_under_pressure(Viewed(critical), {true, true, true}));
   Json tolerant = best;
   api::set(tolerant, "spec.tolerations",
            *api::parse_json(R"([{"key":"node.kubernetes.io/memory-pressure","operator":"Exists"}])"));
-  CHECK_FALSE(refuse_under_pressure(tolerant, {true, false, false}));
+  CHECK_FALSE(refuse_under_pressure(Viewed(tolerant), {true, false, false}));
 }
 
 TEST_CASE("disk use counts what a folder holds, and hard links once") {

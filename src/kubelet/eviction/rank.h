@@ -32,11 +32,11 @@ struct StorageUse {
   std::vector<ContainerUse> containers;  // writable layer and logs, bytes
   std::vector<ContainerUse> volumes;     // emptyDirs on disk
 };
-std::optional<std::string> storage_excess(const Json& pod, const StorageUse& use);
-bool has_storage_limit(const Json& pod);
+std::optional<std::string> storage_excess(corev1::Pod pod, const StorageUse& use);
+bool has_storage_limit(corev1::Pod pod);
 
 // May a node under that pressure take the pod? nullopt: it may.
-std::optional<ReasonMessage> refuse_under_pressure(const Json& pod, const NodePressure& pressure);
+std::optional<ReasonMessage> refuse_under_pressure(corev1::Pod pod, const NodePressure& pressure);
 
 std::string binary_text(std::int64_t bytes);  // "100Mi", "1234Ki"
 

@@ -27,14 +27,13 @@ rt::Task<Result<void>> report_failed_node(rt::Clock& clock, rt::BlockingPool& po
   client::WriteOptions how;
   auto existing = co_await client.get(api::resources::kNodes, key);
   if (existing.ok()) {
-    const Json status = make_node_status(options, inputs, existing->json());
+    const auto status = make_node_status(options, inputs, *existing);
     // The rest of the status stays what the last kubelet that worked has found.
-    JsonArray ready;
-    for (const Json& condition : api::list(status, "conditions"))
-      if (api::str(condition, "type") == "Ready") ready.push_back(condition);
-    JsonObject change{{"status", JsonObject{{"conditions", std::move(ready)}}}};
+    api::Draft<corev1::Node> change;
+    change.status().conditions().append().set(
+        api::condition_of(status.view().conditions(), corev1::NodeConditionType::kReady));
     auto patched = co_await client.patch(api::resources::kNodes, key, "status",
-                                         client::PatchType::kStrategicMerge, Json(std::move(change)), how);
+                                         client::PatchType::kStrategicMerge, change.patch(), how);
     if (!patched.ok()) co_return std::move(patched).error();
     co_return ok();
   }
@@ -46,8 +45,7 @@ rt::Task<Result<void>> report_failed_node(rt::Clock& clock, rt::BlockingPool& po
     node = make_node(options, inputs.facts);
   }
   if (!node.ok()) co_return std::move(node).error();
-  node->as_object()["status"] = make_node_status(options, inputs, *node);
-  api::Object object(std::move(*node));
+  api::Object object = with_first_status(options, inputs, *node);
   auto created = co_await client.create(api::resources::kNodes, "", std::move(object), how);
   if (!created.ok()) co_return std::move(created).error();
   co_return ok();

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "context/events.h"
+#include "mk/api/editors/coordinationv1.h"
 #include "mk/api/node_annotations.h"
 #include "mk/api/nodes.h"
 #include "mk/api/resource.h"
@@ -23,7 +24,23 @@ constexpr int kHeartbeatsPerStatus = 360;
 constexpr auto kUndecidedMax = std::chrono::seconds(10);
 constexpr int kHeartbeatsPerLease = 4;
 constexpr const char* kLeaseNamespace = "kube-node-lease";
-constexpr std::string_view kAttached = "status.volumesAttached";
+
+Json node_status_patch(corev1::NodeStatus current, corev1::NodeStatus wanted) {
+  const auto replace = Owned<corev1::NodeAddress>::parse(R"({"$patch":"replace"})");
+  api::Draft<corev1::Node> out;
+  const auto status = out.status();
+  status.set(wanted);
+  // Only our own conditions: those of others are kept by the merge.
+  status.conditions().for_each([](corev1::NodeCondition condition, auto editor) {
+    if (!is_own_condition(condition.type())) editor.erase();
+  });
+  for (const auto& [resource, amount] : current.allocatable())
+    if (!wanted.allocatable().contains(resource))
+      status.allocatable()[resource].set_null();  // it has no capacity any more
+  // A merge knows addresses by their type, of which there may be several.
+  status.addresses().append().set(replace.view());
+  return out.patch();
+}
 
 }  // namespace
 
@@ -34,9 +51,10 @@ NodeAgent::NodeAgent(Context& context, std::function<void()> news_for_pods)
              client::ListOptions()) {
   nodes_.on_change([this](const api::Object& before, const api::Object& after) {
     if (after && after.name() == context_.options.node_name) {
-      if (before && api::list(before.json(), kAttached) != api::list(after.json(), kAttached))
+      if (before &&
+          corev1::Node(before).status().volumes_attached() != corev1::Node(after).status().volumes_attached())
         news_for_pods_();
-      if (api::pod_ranges(after.json()) != api::pod_ranges(node_.json())) want_status();
+      if (api::pod_ranges(after) != api::pod_ranges(node_)) want_status();
       node_ = after;
       if (context_.options.see_node) context_.options.see_node(after);
     }
@@ -58,7 +76,7 @@ rt::Task<Result<void>> NodeAgent::register_node() {
                reserved = context_.reserved] { return read_node_facts(dir, pods, reserved); };
   facts_ = co_await context_.pool.run(std::move(read));
   context_.allocatable = facts_.allocatable;
-  MK_CO_ASSIGN(const Json wanted, make_node(context_.options, facts_));
+  MK_CO_ASSIGN(const api::Object wanted, make_node(context_.options, facts_));
   rt::Duration pause = std::chrono::milliseconds(200);
   while (true) {
     auto result = co_await register_once(wanted);
@@ -73,7 +91,7 @@ rt::Task<Result<void>> NodeAgent::register_node() {
   co_return ok();
 }
 
-rt::Task<Result<void>> NodeAgent::register_once(Json wanted) {
+rt::Task<Result<void>> NodeAgent::register_once(api::Object wanted) {
   const api::Key key("", context_.options.node_name);
   auto existing = co_await context_.client.get(api::resources::kNodes, key);
   client::WriteOptions options;
@@ -84,13 +102,16 @@ rt::Task<Result<void>> NodeAgent::register_once(Json wanted) {
   if (existing.ok()) {
     // Taken over: our labels and annotations are set again, taints are an administrator's matter once the
     // node exists.
-    JsonObject annotations = api::object(wanted, "metadata.annotations");
-    annotations.emplace(api::kUnappliedProtections, nullptr);  // removes one from an earlier start
-    JsonObject metadata{{"labels", api::object(wanted, "metadata.labels")},
-                        {"annotations", std::move(annotations)}};
-    JsonObject change{{"metadata", std::move(metadata)}};
+    const auto own = corev1::Node(wanted).metadata();
+    api::Draft<corev1::Node> change;
+    change.metadata().labels().set(own.labels());
+    change.metadata().annotations().set(own.annotations());
+    if (!own.annotations().contains(api::kUnappliedProtections))
+      change.metadata()
+          .annotations()[api::kUnappliedProtections]
+          .set_null();  // removes one from an earlier start
     auto patched = co_await context_.client.patch(api::resources::kNodes, key, "", client::PatchType::kMerge,
-                                                  Json(std::move(change)), options);
+                                                  change.patch(), options);
     if (!patched.ok()) co_return std::move(patched).error();
     node_ = *patched;
     co_return ok();
@@ -101,8 +122,7 @@ rt::Task<Result<void>> NodeAgent::register_once(Json wanted) {
   inputs.not_ready = not_ready();
   if (volumes_in_use) inputs.volumes_in_use = volumes_in_use();
   inputs.now = context_.clock.now();
-  wanted.as_object()["status"] = make_node_status(context_.options, inputs, wanted);
-  api::Object object(std::move(wanted));
+  api::Object object = with_first_status(context_.options, inputs, wanted);
   auto created = co_await context_.client.create(api::resources::kNodes, "", std::move(object), options);
   if (!created.ok()) co_return std::move(created).error();
   node_ = *created;
@@ -164,9 +184,8 @@ std::string NodeAgent::not_ready() const {
 // A node that was ready before mk was restarted is not said to be unready until that is known: its pods would
 // lose their Services for a moment.
 void NodeAgent::trust_last_status() {
-  for (const Json& each : api::list(node_.json(), "status.conditions"))
-    if (api::str(each, "type") == "Ready" && api::str(each, "status") == "True")
-      undecided_until_ = context_.clock.mono() + kUndecidedMax;
+  if (api::is_true(corev1::Node(node_).status().conditions(), corev1::NodeConditionType::kReady))
+    undecided_until_ = context_.clock.mono() + kUndecidedMax;
 }
 
 rt::Task<> NodeAgent::run_status() {
@@ -196,32 +215,21 @@ rt::Task<Result<void>> NodeAgent::write_status() {
   if (offered_devices) inputs.devices = offered_devices();
   if (volumes_in_use) inputs.volumes_in_use = volumes_in_use();
   inputs.now = context_.clock.now();
-  const Json wanted = make_node_status(context_.options, inputs, node_.json());
-  const Json* current = api::find(node_.json(), "status");
+  const auto wanted = make_node_status(context_.options, inputs, node_);
+  const auto current = corev1::Node(node_).status();
   const bool heartbeat =
       !written_ || context_.clock.mono() - written_at_ >=
                        std::chrono::seconds(kHeartbeatsPerStatus * context_.options.heartbeat_seconds);
-  if (!heartbeat && current != nullptr && !node_status_changed(*current, wanted)) co_return ok();
-  JsonObject status = wanted.get_object();
-  // Only our own conditions: those of others are kept by the merge.
-  JsonArray own;
-  for (const Json& entry : api::list(wanted, "conditions"))
-    if (is_own_condition(api::str(entry, "type"))) own.push_back(entry);
-  status["conditions"] = std::move(own);
-  for (const auto& entry : api::object(node_.json(), "status.allocatable"))
-    status["allocatable"].as_object().emplace(entry.key(), nullptr);  // removes what has no capacity any more
-  // A merge knows addresses by their type, of which there may be several.
-  status["addresses"].as_array().push_back(JsonObject{{"$patch", "replace"}});
-  JsonObject change{{"status", std::move(status)}};
+  if (!heartbeat && current && !node_status_changed(current, wanted.view())) co_return ok();
+  Json change = node_status_patch(current, wanted.view());
   const api::Key key("", context_.options.node_name);
   client::WriteOptions options;
-  auto patched =
-      co_await context_.client.patch(api::resources::kNodes, key, "status",
-                                     client::PatchType::kStrategicMerge, Json(std::move(change)), options);
+  auto patched = co_await context_.client.patch(
+      api::resources::kNodes, key, "status", client::PatchType::kStrategicMerge, std::move(change), options);
   if (!patched.ok()) {
     if (!patched.error().is(Reason::kNotFound)) co_return std::move(patched).error();
     // Somebody deleted the node while its kubelet lives: register again.
-    MK_CO_ASSIGN(Json again, make_node(context_.options, facts_));
+    MK_CO_ASSIGN(api::Object again, make_node(context_.options, facts_));
     configured_.clear();
     co_return co_await register_once(std::move(again));
   }
@@ -252,10 +260,10 @@ rt::Task<Result<void>> NodeAgent::renew_lease() {
   const api::Key key(kLeaseNamespace, name);
   const std::string now = rt::format_micro_time(context_.clock.now());
   if (!lease_owner_.empty() && lease_owner_ == node_.uid()) {
-    Json change;
-    api::set(change, "spec.renewTime", text(now));
+    api::Draft<api::coordinationv1::Lease> change;
+    change.spec().renew_time().set(now);
     auto patched = co_await context_.client.patch(api::resources::kLeases, key, "", client::PatchType::kMerge,
-                                                  std::move(change), options);
+                                                  change.patch(), options);
     if (patched.ok()) co_return ok();
     lease_owner_.clear();
     co_return std::move(patched).error();
@@ -264,16 +272,16 @@ rt::Task<Result<void>> NodeAgent::renew_lease() {
   const bool exists = existing.ok();
   if (!exists && !existing.error().is(Reason::kNotFound)) co_return std::move(existing).error();
   const std::string uid(node_.uid());
-  Json json = exists ? existing->json()
-                     : Json(JsonObject{{"apiVersion", "coordination.k8s.io/v1"}, {"kind", "Lease"}});
-  api::set(json, "metadata.name", text(name));
-  api::set(json, "metadata.namespace", kLeaseNamespace);
-  JsonObject owner{{"apiVersion", "v1"}, {"kind", "Node"}, {"name", text(name)}, {"uid", text(uid)}};
-  api::set(json, "metadata.ownerReferences", JsonArray{std::move(owner)});
-  api::set(json, "spec.holderIdentity", text(name));
-  api::set(json, "spec.leaseDurationSeconds", kHeartbeatsPerLease * context_.options.heartbeat_seconds);
-  api::set(json, "spec.renewTime", text(now));
-  api::Object object(std::move(json));
+  api::Draft lease(exists ? api::coordinationv1::Lease(*existing) : api::coordinationv1::Lease());
+  lease.set_kind();
+  lease.metadata().name().set(name);
+  lease.metadata().ns().set(kLeaseNamespace);
+  lease.metadata().owner_references().erase();
+  set_owner(lease.metadata().owner_references().append(), "Node", name, uid);
+  lease.spec().holder_identity().set(name);
+  lease.spec().lease_duration_seconds().set(kHeartbeatsPerLease * context_.options.heartbeat_seconds);
+  lease.spec().renew_time().set(now);
+  const api::Object object = lease.finish();
   auto written =
       exists ? co_await context_.client.update(api::resources::kLeases, object, "", options)
              : co_await context_.client.create(api::resources::kLeases, kLeaseNamespace, object, options);
@@ -306,7 +314,7 @@ rt::Task<> NodeAgent::run_network() {
 
 rt::Task<Result<void>> NodeAgent::set_up_network() {
   auto& network = *context_.runtime.network;
-  const auto pods = api::pod_ranges(node_.json());
+  const auto pods = api::pod_ranges(node_);
   if (pods.empty()) co_return ok();
   const std::string& wanted = context_.options.pod_network;
   auto peers = make_peers(nodes_.all(), context_.options.node_name);
@@ -334,11 +342,12 @@ rt::Task<Result<void>> NodeAgent::set_up_network() {
                      node_.annotation(kBackendAnnotation) == wanted &&
                      node_.annotation(kPublicKeyAnnotation) == network.public_key();
   if (!mac.empty() && !known) {
-    JsonObject change{{"metadata", JsonObject{{"annotations", network_annotations(node_, wanted, network)}}}};
+    api::Draft<corev1::Node> change;
+    set_network_annotations(change.metadata().annotations(), node_, wanted, network);
     client::WriteOptions options;
     const api::Key key("", context_.options.node_name);
     auto patched = co_await context_.client.patch(api::resources::kNodes, key, "", client::PatchType::kMerge,
-                                                  Json(std::move(change)), options);
+                                                  change.patch(), options);
     if (!patched.ok()) co_return std::move(patched).error();
     node_ = *patched;
   }

@@ -29,13 +29,13 @@ class NodeAgent {
   void start(rt::Group& group);
   void want_status();  // soon, not at the next look
   bool ready() const { return written_ready_; }
-  const Json& node() const { return node_.json(); }
+  const api::Object& node() const { return node_; }
 
   std::function<std::map<std::string, DeviceCount>()> offered_devices;  // by resource, for the status
   std::function<std::set<std::string>()> volumes_in_use;
 
  private:
-  rt::Task<Result<void>> register_once(Json wanted);
+  rt::Task<Result<void>> register_once(api::Object wanted);
   rt::Task<> run_trial();
   std::string not_ready() const;  // why; "": it is
   void trust_last_status();

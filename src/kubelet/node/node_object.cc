@@ -19,7 +19,9 @@ namespace {
 constexpr std::size_t kImagesMax = 50;
 constexpr std::string_view kLimitsIgnored = "LimitsIgnored";
 
-Result<void> add_labels(JsonObject& labels, const KubeletOptions& options) {
+using corev1::NodeConditionType;
+
+Result<void> add_labels(api::Editor<api::Map<std::string_view>> labels, const KubeletOptions& options) {
   for (const auto& label : options.node_labels) {
     const auto mark = label.find('=');
     const std::string key = label.substr(0, mark),
@@ -29,13 +31,12 @@ Result<void> add_labels(JsonObject& labels, const KubeletOptions& options) {
     if (!wrong.empty())
       return Error(Reason::kInvalid, fmt::format("node label \"{}\" is malformed (want key=value): {}", label,
                                                  join(wrong, "; ")));
-    labels[key] = text(value);
+    labels[key].set(value);
   }
   return ok();
 }
 
-Result<JsonArray> make_taints(const KubeletOptions& options) {
-  JsonArray out;
+Result<void> add_taints(api::Editor<api::List<corev1::Taint>> out, const KubeletOptions& options) {
   for (const auto& taint : options.node_taints) {
     const auto colon = taint.rfind(':');
     const std::string effect = colon == std::string::npos ? "" : taint.substr(colon + 1);
@@ -47,204 +48,213 @@ Result<JsonArray> make_taints(const KubeletOptions& options) {
           fmt::format(
               "node taint \"{}\" is malformed: want key=value:NoSchedule, :PreferNoSchedule or :NoExecute",
               taint));
-    JsonObject entry{{"key", text(pair.substr(0, mark))}, {"effect", text(effect)}};
-    if (mark != std::string::npos) entry["value"] = text(pair.substr(mark + 1));
-    out.push_back(std::move(entry));
+    const auto entry = out.append();
+    entry.key().set(pair.substr(0, mark));
+    entry.effect().set_text(effect);
+    if (mark != std::string::npos) entry.value().set(pair.substr(mark + 1));
   }
-  return out;
+  return ok();
 }
 
-std::string cpu_text(std::int64_t milli) {
-  return milli % 1000 == 0 ? std::to_string(milli / 1000) : std::to_string(milli) + "m";
-}
-
-JsonObject resource_list(const NodeFacts& facts, const NodeCapacity& capacity) {
-  JsonObject out{{"cpu", text(cpu_text(capacity.cpu_milli))},
-                 {"memory", text(fmt::format("{}Ki", capacity.memory / 1024))},
-                 {"ephemeral-storage", text(fmt::format("{}Ki", capacity.ephemeral_storage / 1024))},
-                 {"pods", text(std::to_string(capacity.pods))}};
-  for (const auto& [size, bytes] : facts.huge_pages)
-    out["hugepages-" + size] = text(api::Quantity::parse(fmt::format("{}Ki", bytes / 1024))->str());
-  return out;
+api::Quantity in_kibibytes(std::int64_t bytes) {
+  return api::Quantity::parse(fmt::format("{}Ki", bytes / 1024)).value();
 }
 
 // Extended resources of device plugins or of an administrator's patch stay.
-JsonObject with_foreign(JsonObject own, const JsonObject& current) {
-  for (const auto& entry : current)
-    if (own.if_contains(entry.key()) == nullptr) own[entry.key()] = entry.value();
-  return own;
+void set_resource_list(api::Editor<ResourceList> out, ResourceList current, const NodeFacts& facts,
+                       const NodeCapacity& capacity) {
+  out.set(current);
+  out["cpu"].set(api::Quantity::milli(capacity.cpu_milli));
+  out["memory"].set(in_kibibytes(capacity.memory));
+  out["ephemeral-storage"].set(in_kibibytes(capacity.ephemeral_storage));
+  out["pods"].set(api::Quantity::of(capacity.pods));
+  for (const auto& [size, bytes] : facts.huge_pages) out["hugepages-" + size].set(in_kibibytes(bytes));
 }
 
-Json condition(const Json& current, std::string_view type, bool value, std::string_view reason,
-               std::string_view message, rt::WallTime now) {
-  const std::string_view status = value ? "True" : "False";
-  const std::string stamp = rt::format_time(now);
-  JsonObject out{{"type", text(type)},
-                 {"status", text(status)},
-                 {"reason", text(reason)},
-                 {"message", text(message)},
-                 {"lastHeartbeatTime", text(stamp)}};
-  out["lastTransitionTime"] = text(stamp);
-  for (const Json& old : api::list(current, "status.conditions"))
-    if (api::str(old, "type") == type && api::str(old, "status") == status)
-      out["lastTransitionTime"] = text(api::str(old, "lastTransitionTime", stamp));
-  return out;
-}
-
-JsonArray make_conditions(const NodeStatusInputs& in, const Json& current) {
-  JsonArray out;
-  const auto& pressure = in.pressure;
-  out.push_back(pressure.memory ? condition(current, "MemoryPressure", true, "KubeletHasInsufficientMemory",
-                                            "kubelet has insufficient memory available", in.now)
-                                : condition(current, "MemoryPressure", false, "KubeletHasSufficientMemory",
-                                            "kubelet has sufficient memory available", in.now));
-  out.push_back(pressure.disk ? condition(current, "DiskPressure", true, "KubeletHasDiskPressure",
-                                          "kubelet has disk pressure", in.now)
-                              : condition(current, "DiskPressure", false, "KubeletHasNoDiskPressure",
-                                          "kubelet has no disk pressure", in.now));
-  out.push_back(pressure.pids ? condition(current, "PIDPressure", true, "KubeletHasInsufficientPID",
-                                          "kubelet has insufficient PID available", in.now)
-                              : condition(current, "PIDPressure", false, "KubeletHasSufficientPID",
-                                          "kubelet has sufficient PID available", in.now));
-  out.push_back(
-      in.not_ready.empty()
-          ? condition(current, "Ready", true, "KubeletReady", "kubelet is posting ready status", in.now)
-          : condition(current, "Ready", false, "KubeletNotReady", in.not_ready, in.now));
-  const auto& others = api::list(current, "status.conditions");
-  const bool had_ignored = std::any_of(
-      others.begin(), others.end(), [](const Json& old) { return api::str(old, "type") == kLimitsIgnored; });
+void set_node_conditions(api::Editor<api::List<corev1::NodeCondition>> out, const NodeStatusInputs& in,
+                         api::List<corev1::NodeCondition> current) {
+  using enum NodeConditionType;
+  const std::string now = rt::format_time(in.now);
+  const auto find_old = [current](std::string_view type) {
+    return current.find_if([type](corev1::NodeCondition old) { return old.type().text() == type; });
+  };
+  const auto add = [&](std::string_view type, bool value, std::string_view reason, std::string_view message) {
+    const auto status = value ? corev1::ConditionStatus::kTrue : corev1::ConditionStatus::kFalse;
+    const auto old = find_old(type);
+    const auto condition = out.append();
+    condition.type().set_text(type);
+    condition.status().set(status);
+    condition.reason().set(reason);
+    condition.message().set(message);
+    condition.last_heartbeat_time().set(now);
+    condition.last_transition_time().set(
+        non_empty_or(old.status() == status ? old.last_transition_time() : "", now));
+  };
+  if (in.pressure.memory)
+    add(name_of(kMemoryPressure), true, "KubeletHasInsufficientMemory",
+        "kubelet has insufficient memory available");
+  else
+    add(name_of(kMemoryPressure), false, "KubeletHasSufficientMemory",
+        "kubelet has sufficient memory available");
+  if (in.pressure.disk)
+    add(name_of(kDiskPressure), true, "KubeletHasDiskPressure", "kubelet has disk pressure");
+  else
+    add(name_of(kDiskPressure), false, "KubeletHasNoDiskPressure", "kubelet has no disk pressure");
+  if (in.pressure.pids)
+    add(name_of(kPidPressure), true, "KubeletHasInsufficientPID", "kubelet has insufficient PID available");
+  else
+    add(name_of(kPidPressure), false, "KubeletHasSufficientPID", "kubelet has sufficient PID available");
+  if (in.not_ready.empty())
+    add(name_of(kReady), true, "KubeletReady", "kubelet is posting ready status");
+  else
+    add(name_of(kReady), false, "KubeletNotReady", in.not_ready);
   if (!in.ignored_limits.empty())
-    out.push_back(
-        condition(current, kLimitsIgnored, true, "MissingCgroupControllers", in.ignored_limits, in.now));
-  else if (had_ignored)
-    out.push_back(condition(current, kLimitsIgnored, false, "AllLimitsKept",
-                            "pod resource limits are enforced", in.now));
-  for (const Json& old : others)
-    if (!is_own_condition(api::str(old, "type"))) out.push_back(old);
-  return out;
+    add(kLimitsIgnored, true, "MissingCgroupControllers", in.ignored_limits);
+  else if (find_old(kLimitsIgnored))
+    add(kLimitsIgnored, false, "AllLimitsKept", "pod resource limits are enforced");
+  for (const auto old : current)
+    if (!is_own_condition(old.type())) out.append().set(old);
 }
 
-JsonArray make_images(std::vector<ImageInfo> images) {
+void add_images(api::Editor<api::List<corev1::ContainerImage>> out, std::vector<ImageInfo> images) {
   std::sort(images.begin(), images.end(), [](const ImageInfo& a, const ImageInfo& b) {
     return a.size != b.size ? a.size > b.size : a.id < b.id;
   });
   if (images.size() > kImagesMax) images.resize(kImagesMax);
-  JsonArray out;
   for (const auto& image : images) {
-    JsonArray names = api::texts(image.digests);
-    for (const auto& name : image.names) names.push_back(text(name));
-    if (names.empty()) names.push_back(text(image.id));
-    out.push_back(JsonObject{{"names", std::move(names)}, {"sizeBytes", image.size}});
+    const auto entry = out.append();
+    set_texts(entry.names(), image.digests);
+    for (const auto& name : image.names) entry.names().append().set(name);
+    if (image.digests.empty() && image.names.empty()) entry.names().append().set(image.id);
+    entry.size_bytes().set(image.size);
   }
+}
+
+std::string_view hostname_of(const KubeletOptions& options) {
+  return non_empty_or(options.hostname, options.node_name);
+}
+
+void add_addresses(api::Editor<api::List<corev1::NodeAddress>> out, const KubeletOptions& options) {
+  std::set<std::pair<std::string_view, std::string_view>> added;
+  const auto add = [&](std::string_view type, std::string_view address) {
+    if (!added.emplace(type, address).second) return;
+    const auto entry = out.append();
+    entry.type().set_text(type);
+    entry.address().set(address);
+  };
+  for (const auto& address : options.node_ips) add(name_of(corev1::NodeAddressType::kInternalIp), address);
+  add(name_of(corev1::NodeAddressType::kHostname), hostname_of(options));
+  for (const auto& [type, address] : options.more_addresses) add(type, address);
+}
+
+void set_node_info(api::Editor<corev1::NodeSystemInfo> out, const KubeletOptions& options,
+                   const NodeFacts& facts) {
+  out.machine_id().set(facts.machine_id);
+  out.system_uuid().set(facts.system_uuid);
+  out.boot_id().set(facts.boot_id);
+  out.kernel_version().set(facts.kernel_version);
+  out.os_image().set(facts.os_image);
+  out.container_runtime_version().set("mk://" + options.version);
+  out.kubelet_version().set(options.version);
+  out.kube_proxy_version().set("");
+  out.operating_system().set("linux");
+  out.architecture().set(facts.architecture);
+}
+
+Owned<corev1::NodeStatus> without_heartbeats(corev1::NodeStatus status) {
+  api::Draft out(status);
+  out.conditions().for_each(
+      [](corev1::NodeCondition, auto condition) { condition.last_heartbeat_time().erase(); });
   return out;
 }
 
 // Flannel has a tunnel for each family. mk has one for both, which leads to that of the cluster's first
 // family.
 std::string_view flannel_annotation(const api::Object& node) {
-  const auto pods = api::pod_ranges(node.json());
+  const auto pods = api::pod_ranges(node);
   const bool v6 = !pods.empty() && pods.front().family() == IpFamily::kV6;
   return v6 ? kFlannelV6Annotation : kFlannelAnnotation;
 }
 
 // "" where flannel does not run, or not with this backend.
 std::string flannel_data(const api::Object& node, std::string_view backend, const char* field) {
-  const auto data = api::parse_json(node.annotation(flannel_annotation(node)), 4);
-  return data.ok() && node.annotation(kFlannelType) == backend ? std::string(api::str(*data, field)) : "";
+  const auto data = Owned<api::Map<std::string_view>>::parse(node.annotation(flannel_annotation(node)), 4);
+  return node.annotation(kFlannelType) == backend ? std::string(data.view()[field]) : "";
 }
 
 }  // namespace
 
-Result<Json> make_node(const KubeletOptions& options, const NodeFacts& facts) {
-  const std::string hostname = options.hostname.empty() ? options.node_name : options.hostname;
-  JsonObject labels{{"kubernetes.io/hostname", text(hostname)},
-                    {"kubernetes.io/os", "linux"},
-                    {"kubernetes.io/arch", text(facts.architecture)},
-                    {"beta.kubernetes.io/os", "linux"},
-                    {"beta.kubernetes.io/arch", text(facts.architecture)}};
+Result<api::Object> make_node(const KubeletOptions& options, const NodeFacts& facts) {
+  api::Draft<corev1::Node> out;
+  out.set_kind();
+  out.metadata().name().set(options.node_name);
+  const auto labels = out.metadata().labels(), annotations = out.metadata().annotations();
+  labels["kubernetes.io/hostname"].set(hostname_of(options));
+  labels["kubernetes.io/os"].set("linux");
+  labels["kubernetes.io/arch"].set(facts.architecture);
+  labels["beta.kubernetes.io/os"].set("linux");
+  labels["beta.kubernetes.io/arch"].set(facts.architecture);
   MK_TRY(add_labels(labels, options));
-  MK_ASSIGN(JsonArray taints, make_taints(options));
-  JsonObject metadata{{"name", text(options.node_name)}, {"labels", std::move(labels)}};
-  JsonObject annotations{{client::kManagedAttachDetach, "true"}};
+  annotations[client::kManagedAttachDetach].set("true");
   if (!options.local_path_folder.empty())
-    annotations[api::volume::kLocalPathFolder] = text(options.local_path_folder);
+    annotations[api::volume::kLocalPathFolder].set(options.local_path_folder);
   if (!options.unapplied_protections.empty())
-    annotations[api::kUnappliedProtections] = text(options.unapplied_protections);
-  metadata["annotations"] = std::move(annotations);
-  JsonObject spec;
-  if (!taints.empty()) spec["taints"] = std::move(taints);
-  return Json(JsonObject{
-      {"apiVersion", "v1"}, {"kind", "Node"}, {"metadata", std::move(metadata)}, {"spec", std::move(spec)}});
+    annotations[api::kUnappliedProtections].set(options.unapplied_protections);
+  out.spec().create();
+  MK_TRY(add_taints(out.spec().taints(), options));
+  return out.finish();
 }
 
-Json make_node_status(const KubeletOptions& options, const NodeStatusInputs& in, const Json& current) {
-  const std::string hostname = options.hostname.empty() ? options.node_name : options.hostname;
-  JsonObject info{{"machineID", text(in.facts.machine_id)},
-                  {"systemUUID", text(in.facts.system_uuid)},
-                  {"bootID", text(in.facts.boot_id)},
-                  {"kernelVersion", text(in.facts.kernel_version)},
-                  {"osImage", text(in.facts.os_image)},
-                  {"containerRuntimeVersion", text("mk://" + options.version)},
-                  {"kubeletVersion", text(options.version)},
-                  {"kubeProxyVersion", ""},
-                  {"operatingSystem", "linux"},
-                  {"architecture", text(in.facts.architecture)}};
-  JsonObject out;
-  out["capacity"] =
-      with_foreign(resource_list(in.facts, in.facts.capacity), api::object(current, "status.capacity"));
-  out["allocatable"] =
-      with_foreign(resource_list(in.facts, in.facts.allocatable), api::object(current, "status.capacity"));
+Owned<corev1::NodeStatus> make_node_status(const KubeletOptions& options, const NodeStatusInputs& in,
+                                           corev1::Node current) {
+  const auto old = current.status();
+  api::Draft<corev1::NodeStatus> out;
+  set_resource_list(out.capacity(), old.capacity(), in.facts, in.facts.capacity);
+  set_resource_list(out.allocatable(), old.capacity(), in.facts, in.facts.allocatable);
   for (const auto& [resource, count] : in.devices) {
-    out["capacity"].as_object()[resource] = text(std::to_string(count.capacity));
-    out["allocatable"].as_object()[resource] = text(std::to_string(count.allocatable));
+    out.capacity()[resource].set(api::Quantity::of(count.capacity));
+    out.allocatable()[resource].set(api::Quantity::of(count.allocatable));
   }
-  out["conditions"] = make_conditions(in, current);
-  JsonArray addresses;
-  for (const auto& address : options.node_ips)
-    addresses.push_back(JsonObject{{"type", "InternalIP"}, {"address", text(address)}});
-  addresses.push_back(JsonObject{{"type", "Hostname"}, {"address", text(hostname)}});
-  for (const auto& [type, address] : options.more_addresses)
-    addresses.push_back(JsonObject{{"type", text(type)}, {"address", text(address)}});
-  JsonArray distinct;
-  for (auto& address : addresses)
-    if (std::find(distinct.begin(), distinct.end(), address) == distinct.end())
-      distinct.push_back(std::move(address));
-  out["addresses"] = std::move(distinct);
-  out["daemonEndpoints"] = JsonObject{{"kubeletEndpoint", JsonObject{{"Port", options.port}}}};
-  out["nodeInfo"] = std::move(info);
+  set_node_conditions(out.conditions(), in, old.conditions());
+  add_addresses(out.addresses(), options);
+  out.daemon_endpoints().kubelet_endpoint().port().set(options.port);
+  set_node_info(out.node_info(), options, in.facts);
   // An empty list is not stored, so it is only written to clear the field.
-  if (auto images = make_images(in.images); !images.empty() || !api::list(current, "status.images").empty())
-    out["images"] = std::move(images);
-  if (!in.volumes_in_use.empty() || !api::list(current, "status.volumesInUse").empty())
-    out["volumesInUse"] = api::texts(in.volumes_in_use);
-  out["features"] = JsonObject{{"supplementalGroupsPolicy", true}};
-  const JsonObject features{{"recursiveReadOnlyMounts", true}, {"userNamespaces", true}};
-  out["runtimeHandlers"] = JsonArray{JsonObject{{"name", ""}, {"features", features}}};
-  out["declaredFeatures"] =
-      JsonArray{"InPlacePodLevelResourcesVerticalScaling", "InPlacePodVerticalScalingInitContainers",
-                "RestartAllContainersOnContainerExits"};
+  if (!old.images().empty()) out.images().clear();
+  add_images(out.images(), in.images);
+  if (!in.volumes_in_use.empty() || !old.volumes_in_use().empty())
+    set_texts(out.volumes_in_use(), in.volumes_in_use);
+  out.features().supplemental_groups_policy().set(true);
+  const auto handler = out.runtime_handlers().append();
+  handler.name().set("");
+  handler.features().recursive_read_only_mounts().set(true);
+  handler.features().user_namespaces().set(true);
+  for (const char* feature :
+       {"InPlacePodLevelResourcesVerticalScaling", "InPlacePodVerticalScalingInitContainers",
+        "RestartAllContainersOnContainerExits"})
+    out.declared_features().append().set(feature);
   return out;
 }
 
-bool is_own_condition(std::string_view type) {
-  return type == "Ready" || type == "MemoryPressure" || type == "DiskPressure" || type == "PIDPressure" ||
-         type == kLimitsIgnored;
+api::Object with_first_status(const KubeletOptions& options, const NodeStatusInputs& inputs,
+                              corev1::Node node) {
+  const auto status = make_node_status(options, inputs, node);
+  api::Draft out(node);
+  out.status().set(status.view());
+  return out.finish();
 }
 
-bool node_status_changed(const Json& before, const Json& after) {
-  const auto without_heartbeats = [](Json status) {
-    if (!status.is_object()) return status;
-    if (Json* conditions = status.get_object().if_contains("conditions");
-        conditions != nullptr && conditions->is_array())
-      for (Json& entry : conditions->get_array())
-        if (entry.is_object()) entry.get_object().erase("lastHeartbeatTime");
-    return status;
-  };
-  const Json old = without_heartbeats(before), fresh = without_heartbeats(after);
-  for (const auto& field : fresh.get_object()) {
-    const Json* had = old.is_object() ? old.get_object().if_contains(field.key()) : nullptr;
-    if (had == nullptr || *had != field.value()) return true;
-  }
+bool is_own_condition(api::Enum<NodeConditionType> type) {
+  using enum NodeConditionType;
+  return type == kReady || type == kMemoryPressure || type == kDiskPressure || type == kPidPressure ||
+         type.text() == kLimitsIgnored;
+}
+
+bool node_status_changed(corev1::NodeStatus before, corev1::NodeStatus after) {
+  const auto old = without_heartbeats(before), fresh = without_heartbeats(after);
+  const api::Map<api::Value> had(old.view().as_value());
+  for (const auto& [field, value] : api::Map<api::Value>(fresh.view().as_value()))
+    if (had[field] != value) return true;
   return false;
 }
 
@@ -252,19 +262,22 @@ std::vector<ImagePeer> nodes_with_image(const std::vector<api::Object>& nodes, c
                                         const std::vector<std::string>& names) {
   std::vector<ImagePeer> servers, agents;
   for (const auto& node : nodes) {
-    const Json& json = node.json();
-    const auto& images = api::list(json, "status.images");
-    const bool has = std::any_of(images.begin(), images.end(), [&names](const Json& image) {
-      const auto listed = api::strings(image, "names");
-      return std::find_first_of(listed.begin(), listed.end(), names.begin(), names.end()) != listed.end();
+    const auto status = corev1::Node(node).status();
+    const auto image = status.images().find_if([&names](corev1::ContainerImage each) {
+      return std::ranges::any_of(names,
+                                 [each](const std::string& name) { return each.names().contains(name); });
     });
-    const auto address = api::node_address(json, "InternalIP");
-    if (!has || node.name() == own.node_name || address.empty()) continue;
+    const auto address = status.addresses()
+                             .find_if([](corev1::NodeAddress each) {
+                               return each.type() == corev1::NodeAddressType::kInternalIp;
+                             })
+                             .address();
+    if (!image || node.name() == own.node_name || address.empty()) continue;
     // NodeRestriction keeps a node from giving itself this label.
     const bool is_server = !node.label("node-role.kubernetes.io/control-plane").empty();
     ImagePeer& peer = (is_server ? servers : agents).emplace_back();
-    peer.address =
-        endpoint_text(address, api::num(json, "status.daemonEndpoints.kubeletEndpoint.Port", 10250));
+    const auto port = status.daemon_endpoints().kubelet_endpoint().port();
+    peer.address = endpoint_text(address, port != 0 ? port : 10250);
     peer.tls.ca_pem = own.identity.client_ca_pem;
     peer.tls.cert_pem = own.client_certificate.certificate_pem;
     peer.tls.key_pem = own.client_certificate.key_pem;
@@ -274,19 +287,20 @@ std::vector<ImagePeer> nodes_with_image(const std::vector<api::Object>& nodes, c
   return servers;
 }
 
-JsonObject network_annotations(const api::Object& current, std::string_view pod_network,
-                               const PodNetwork& network) {
-  const auto or_null = [](std::string_view value) { return value.empty() ? Json() : text(value); };
-  JsonObject out{{kVtepMacAnnotation, text(network.vtep_mac())},
-                 {kBackendAnnotation, or_null(pod_network)},
-                 {kPublicKeyAnnotation, or_null(network.public_key())}};
+void set_network_annotations(api::Editor<api::Map<std::string_view>> out, const api::Object& current,
+                             std::string_view pod_network, const PodNetwork& network) {
+  const auto set_or_remove = [out](std::string_view key, std::string_view value) {
+    value.empty() ? out[key].set_null() : out[key].set(value);
+  };
+  out[kVtepMacAnnotation].set(network.vtep_mac());
+  set_or_remove(kBackendAnnotation, pod_network);
+  set_or_remove(kPublicKeyAnnotation, network.public_key());
   const std::string_view flannel = flannel_annotation(current);
-  if (current.annotation(flannel).empty()) return out;
+  if (current.annotation(flannel).empty()) return;
   const bool encrypts = pod_network == kWireGuard;
-  out[kFlannelType] = encrypts ? "wireguard" : "vxlan";
-  out[flannel] = text(api::to_json(encrypts ? JsonObject{{"PublicKey", text(network.public_key())}}
-                                            : JsonObject{{"VNI", 1}, {"VtepMAC", text(network.vtep_mac())}}));
-  return out;
+  out[kFlannelType].set(encrypts ? "wireguard" : "vxlan");
+  out[flannel].set(api::to_json(encrypts ? JsonObject{{"PublicKey", text(network.public_key())}}
+                                         : JsonObject{{"VNI", 1}, {"VtepMAC", text(network.vtep_mac())}}));
 }
 
 Encryption encryption_among(const std::vector<PeerNode>& peers, std::string_view pod_network) {
@@ -302,7 +316,7 @@ std::vector<PeerNode> make_peers(const std::vector<api::Object>& nodes, const st
     if (node.name() == own_name) continue;
     PeerNode peer;
     peer.name = std::string(node.name());
-    peer.pods = api::pod_ranges(node.json());
+    peer.pods = api::pod_ranges(node);
     peer.vtep_mac = std::string(node.annotation(kVtepMacAnnotation));
     peer.direct = node.annotation(kBackendAnnotation) == kHostGateway;
     peer.public_key = std::string(node.annotation(kPublicKeyAnnotation));

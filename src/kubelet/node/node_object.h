@@ -7,6 +7,7 @@
 
 #include "machine/node_facts.h"
 #include "mk/kubelet/kubelet.h"
+#include "view/owned.h"
 #include "view/resources.h"
 
 // The Node as this kubelet wants it. Pure.
@@ -23,14 +24,14 @@ inline constexpr std::string_view kFlannelAnnotation = "flannel.alpha.coreos.com
 inline constexpr std::string_view kFlannelV6Annotation = "flannel.alpha.coreos.com/backend-v6-data";
 inline constexpr std::string_view kFlannelType = "flannel.alpha.coreos.com/backend-type";
 
-// What this node tells the others of its network; null: not any more. `current`: its Node.
-JsonObject network_annotations(const api::Object& current, std::string_view pod_network,
-                               const PodNetwork& network);
+// What this node tells the others of its network, for a merge patch. `current`: its Node.
+void set_network_annotations(api::Editor<api::Map<std::string_view>> out, const api::Object& current,
+                             std::string_view pod_network, const PodNetwork& network);
 // As a node wants it with this --flannel-backend, among these others: one that requires it is enough.
 Encryption encryption_among(const std::vector<PeerNode>& peers, std::string_view pod_network);
 
 // kInvalid: a label or taint of the options is malformed; the message shows the right form.
-Result<Json> make_node(const KubeletOptions& options, const NodeFacts& facts);
+Result<api::Object> make_node(const KubeletOptions& options, const NodeFacts& facts);
 
 struct NodeStatusInputs {
   NodeFacts facts;
@@ -43,11 +44,15 @@ struct NodeStatusInputs {
   std::set<std::string> volumes_in_use = {};
 };
 // `current`: the Node of the API. Resources others have added to capacity and allocatable are kept.
-Json make_node_status(const KubeletOptions& options, const NodeStatusInputs& inputs, const Json& current);
+Owned<corev1::NodeStatus> make_node_status(const KubeletOptions& options, const NodeStatusInputs& inputs,
+                                           corev1::Node current);
+// A Node that is not in the API yet, with its first status.
+api::Object with_first_status(const KubeletOptions& options, const NodeStatusInputs& inputs,
+                              corev1::Node node);
 // Conditions that the kubelet writes; others are other people's.
-bool is_own_condition(std::string_view type);
+bool is_own_condition(api::Enum<corev1::NodeConditionType> type);
 // Do two statuses differ in more than heartbeat times?
-bool node_status_changed(const Json& before, const Json& after);
+bool node_status_changed(corev1::NodeStatus before, corev1::NodeStatus after);
 
 // The other nodes whose status lists an image of one of these names, servers first. A server does not trust
 // agents to resolve tags.

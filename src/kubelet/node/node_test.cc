@@ -5,6 +5,7 @@
 #include "node/node_agent.h"
 #include "node/node_object.h"
 #include "testing/node_parts.h"
+#include "testing/viewed.h"
 
 using namespace mk;
 using namespace mk::kubelet;
@@ -180,6 +181,12 @@ TEST_CASE("nodes tell each other of their network, those of k3s too") {
     api::set(json, "metadata.annotations", annotations);
     return api::Object(std::move(json));
   };
+  const auto network_annotations = [](const api::Object& current, std::string_view backend,
+                                      const PodNetwork& of) {
+    api::Draft<api::Map<std::string_view>> out;
+    set_network_annotations(out, current, backend, of);
+    return out.patch().as_object();
+  };
   const auto own = network_annotations(node(JsonObject()), kWireGuard, network);
   CHECK(own.size() == 3);
   const auto peers = make_peers({node(own)}, "n1");
@@ -282,7 +289,7 @@ TEST_CASE("limits that a machine cannot keep are told in a condition") {
   REQUIRE(condition_of(node, "LimitsIgnored") != nullptr);
   CHECK(api::str(*condition_of(node, "LimitsIgnored"), "message") == "no memory controller");
   NodeStatusInputs mended;
-  const Json after = make_node_status(test.options, mended, node.json());
+  const Json after = tree_of(make_node_status(test.options, mended, node));
   for (const Json& condition : api::list(after, "conditions"))
     if (api::str(condition, "type") == "LimitsIgnored") CHECK(api::str(condition, "status") == "False");
 }

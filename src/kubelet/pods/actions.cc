@@ -10,7 +10,7 @@ namespace {
 
 class Planner {
  public:
-  Planner(const Json& pod, const ActionInputs& inputs) : pod_(pod), in_(inputs) {}
+  Planner(corev1::Pod pod, const ActionInputs& inputs) : pod_(pod), in_(inputs) {}
 
   PodActions run() {
     if (in_.snapshot == nullptr || !in_.snapshot->sandbox.ready) {
@@ -43,7 +43,7 @@ class Planner {
     for (const auto& container : all_containers(pod_)) {
       for (const auto& each : in_.snapshot->containers)
         if (each.name == container.name() && each.sandbox_id == in_.snapshot->sandbox.id && ended(each) &&
-            api::restart_rule(*container.spec, each.exit_code) == api::kRestartAllContainers &&
+            api::restarts_all_after(container.spec, each.exit_code) &&
             (cause == nullptr || each.finished_at > cause->finished_at))
           cause = &each;
     }
@@ -87,11 +87,11 @@ class Planner {
         return std::nullopt;
       return ended(*status) ? status->exit_code : kKilled;
     }
-    const Json* reported = reported_status(pod_, name);
-    if (reported == nullptr) return std::nullopt;
-    if (api::find(*reported, "state.running") != nullptr) return kKilled;
-    if (api::find(*reported, "state.terminated") == nullptr) return std::nullopt;
-    return static_cast<int>(api::num(*reported, "state.terminated.exitCode"));
+    const auto reported = reported_status(pod_.status(), name);
+    if (!reported) return std::nullopt;
+    if (reported.state().running()) return kKilled;
+    if (!reported.state().terminated()) return std::nullopt;
+    return static_cast<int>(reported.state().terminated().exit_code());
   }
 
   // Whether a container that is not in the current sandbox has had its last run. Init containers that
@@ -136,8 +136,7 @@ class Planner {
   static bool image_changed(const ContainerRef& container, const ContainerStatus& status) {
     const auto started_with = status.annotations.find(kImageNameAnnotation);
     return (container.kind == ContainerKind::kRegular || container.kind == ContainerKind::kSidecar) &&
-           started_with != status.annotations.end() &&
-           started_with->second != api::str(*container.spec, "image");
+           started_with != status.annotations.end() && started_with->second != container.spec.image();
   }
 
   bool initialized() const {
@@ -203,7 +202,7 @@ class Planner {
     out_.starts.push_back({name, container.kind, next_attempt(pod_, in_.snapshot, name), ""});
   }
 
-  const Json& pod_;
+  const corev1::Pod pod_;
   const ActionInputs& in_;
   std::optional<rt::WallTime> beginning_;
   PodActions out_;
@@ -211,23 +210,17 @@ class Planner {
 
 }  // namespace
 
-std::uint32_t next_attempt(const Json& pod, const PodSnapshot* snapshot, std::string_view name) {
+std::uint32_t next_attempt(corev1::Pod pod, const PodSnapshot* snapshot, std::string_view name) {
   std::uint32_t next = 0;
   if (snapshot != nullptr)
     if (const auto* status = latest(*snapshot, name)) next = status->attempt + 1;
-  for (std::string_view field :
-       {"initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses"}) {
-    for (const Json& seen : api::list(pod, "status." + std::string(field))) {
-      if (api::str(seen, "name") != name) continue;
-      if (api::str(seen, "containerID").empty() && api::find(seen, "lastState.terminated") == nullptr)
-        continue;
-      next = std::max(next, static_cast<std::uint32_t>(api::num(seen, "restartCount") + 1));
-    }
-  }
+  if (const auto seen = reported_status(pod.status(), name);
+      !seen.container_id().empty() || seen.last_state().terminated())
+    next = std::max(next, static_cast<std::uint32_t>(seen.restart_count() + 1));
   return next;
 }
 
-PodActions compute_actions(const Json& pod, const ActionInputs& inputs) {
+PodActions compute_actions(corev1::Pod pod, const ActionInputs& inputs) {
   return Planner(pod, inputs).run();
 }
 

@@ -55,9 +55,9 @@ struct ActionInputs {
   rt::WallTime now;
 };
 
-PodActions compute_actions(const Json& pod, const ActionInputs& inputs);
+PodActions compute_actions(corev1::Pod pod, const ActionInputs& inputs);
 
 // Attempt of the next container of a name: behind every one that exists or that the API has seen.
-std::uint32_t next_attempt(const Json& pod, const PodSnapshot* snapshot, std::string_view name);
+std::uint32_t next_attempt(corev1::Pod pod, const PodSnapshot* snapshot, std::string_view name);
 
 }  // namespace mk::kubelet

@@ -1,6 +1,7 @@
 #include <catch2/catch.hpp>
 
 #include "pods/actions.h"
+#include "testing/viewed.h"
 
 using namespace mk;
 using namespace mk::kubelet;
@@ -45,7 +46,7 @@ std::string plan(const Json& pod, const PodSnapshot* snapshot, std::set<std::str
   inputs.started = std::move(started);
   inputs.unhealthy = std::move(unhealthy);
   inputs.backoff = backoff;
-  const auto actions = compute_actions(pod, inputs);
+  const auto actions = compute_actions(Viewed(pod), inputs);
   std::string out;
   const auto add = [&](const std::string& what) { out += (out.empty() ? "" : ", ") + what; };
   if (actions.create_sandbox) add("sandbox");

@@ -24,25 +24,25 @@ struct HostPort {
   }
 };
 
-std::vector<HostPort> host_ports(const Json& pod) {
+std::vector<HostPort> host_ports(corev1::Pod pod) {
   std::vector<HostPort> ports;
-  for (const char* field : {"spec.containers", "spec.initContainers"}) {
-    for (const auto& container : api::list(pod, field)) {
-      for (const auto& port : api::list(container, "ports")) {
-        const auto number = api::num(port, "hostPort");
+  for (const auto containers : {pod.spec().containers(), pod.spec().init_containers()}) {
+    for (const auto container : containers) {
+      for (const auto port : container.ports()) {
+        const auto number = port.host_port();
         if (number > 0)
-          ports.push_back({number, api::str(port, "hostIP"), api::str(port, "protocol", "TCP")});
+          ports.push_back({number, port.host_ip(), port.protocol().value_or(corev1::Protocol::kTcp).text()});
       }
     }
   }
   return ports;
 }
 
-bool ports_taken(const Json& pod, const std::vector<const Json*>& others) {
+bool ports_taken(corev1::Pod pod, const std::vector<api::Object>& others) {
   const auto wanted = host_ports(pod);
   if (wanted.empty()) return false;
-  return std::any_of(others.begin(), others.end(), [&wanted](const Json* other) {
-    const auto taken = host_ports(*other);
+  return std::any_of(others.begin(), others.end(), [&wanted](corev1::Pod other) {
+    const auto taken = host_ports(other);
     return std::any_of(taken.begin(), taken.end(), [&wanted](const HostPort& port) {
       return std::any_of(wanted.begin(), wanted.end(),
                          [&port](const HostPort& want) { return want.clashes(port); });
@@ -50,36 +50,32 @@ bool ports_taken(const Json& pod, const std::vector<const Json*>& others) {
   });
 }
 
-bool has_untolerated_no_execute_taint(const Json& pod, const Json& node) {
-  const JsonArray& tolerations = api::list(pod, "spec.tolerations");
-  for (const Json& taint : api::list(node, "spec.taints"))
-    if (api::str(taint, "effect") == "NoExecute" &&
-        std::none_of(tolerations.begin(), tolerations.end(),
-                     [&taint](const Json& toleration) { return api::tolerates(toleration, taint); }))
+bool has_untolerated_no_execute_taint(corev1::Pod pod, corev1::Node node) {
+  const auto tolerations = pod.spec().tolerations();
+  for (const auto taint : node.spec().taints())
+    if (taint.effect() == corev1::TaintEffect::kNoExecute &&
+        !tolerations.find_if(
+            [taint](corev1::Toleration toleration) { return api::tolerates(toleration, taint); }))
       return true;
   return false;
 }
 
 }  // namespace
 
-bool matches_node(const Json& pod, const Json& node) {
-  const auto& labels = api::object(node, "metadata.labels");
-  for (const auto& wanted : api::object(pod, "spec.nodeSelector")) {
-    const Json* have = labels.if_contains(wanted.key());
-    if (have == nullptr || *have != wanted.value()) return false;
-  }
-  const Json* required =
-      api::find(pod, "spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution");
-  if (required == nullptr) return true;
-  const std::string name(api::str(node, "metadata.name"));
-  const api::Object selector(*required);
-  return api::any_term_matches(api::parse_node_terms(api::view_of<api::corev1::NodeSelector>(selector)),
-                               labels, name);
+bool matches_node(corev1::Pod pod, corev1::Node node) {
+  const auto labels = node.metadata().labels();
+  for (const auto& [key, value] : pod.spec().node_selector())
+    if (!labels.contains(key) || labels[key] != value) return false;
+  const auto required =
+      pod.spec().affinity().node_affinity().required_during_scheduling_ignored_during_execution();
+  if (!required) return true;
+  const std::string name(node.metadata().name());
+  return api::any_term_matches(api::parse_node_terms(required), api::to_json_object(labels), name);
 }
 
-std::optional<ReasonMessage> admit(const Json& pod, const std::vector<const Json*>& others,
-                                   const NodeCapacity& node, const Json& node_object) {
-  if (api::str(pod, "spec.os.name", "linux") != "linux")
+std::optional<ReasonMessage> admit(corev1::Pod pod, const std::vector<api::Object>& others,
+                                   const NodeCapacity& node, corev1::Node node_object) {
+  if (pod.spec().os().name().value_or(corev1::OSName::kLinux) != corev1::OSName::kLinux)
     return ReasonMessage{"PodOSNotSupported", "Failed to admit pod as the OS field doesn't match node OS"};
   if (!matches_node(pod, node_object))
     return ReasonMessage{
@@ -106,7 +102,7 @@ std::optional<ReasonMessage> admit(const Json& pod, const std::vector<const Json
     const auto wanted = pod_request(pod, name);
     if (wanted == 0) continue;
     std::int64_t used = 0;
-    for (const Json* other : others) used = saturating_add(used, pod_request(*other, name));
+    for (const auto& other : others) used = saturating_add(used, pod_request(other, name));
     if (saturating_add(used, wanted) > capacity)
       return ReasonMessage{
           fmt::format("OutOf{}", name),

@@ -5,6 +5,8 @@
 
 #include <catch2/catch.hpp>
 
+#include "testing/viewed.h"
+
 using namespace mk;
 using namespace mk::kubelet;
 
@@ -24,7 +26,7 @@ std::string refusal(const char* pod) {
   const Json other = parse(kHolds), node = parse("{metadata: {name: n, labels: {color: blue}}}");
   NodeCapacity capacity;
   capacity.pods = 10;
-  const auto refused = admit(parse(pod), {&other}, capacity, node);
+  const auto refused = admit(Viewed(parse(pod)), {api::Object(other)}, capacity, Viewed(node));
   return refused ? refused->reason : "";
 }
 
@@ -69,7 +71,7 @@ TEST_CASE("a node refuses a pod that it was not chosen for") {
 TEST_CASE("unsafe sysctls are for whom the node's owner trusts") {
   const auto refused = [](const std::string& name, const std::string& more = "") {
     const auto why = refuse_sysctls(
-        parse(("{spec: {" + more + "securityContext: {sysctls: [{name: " + name + "}]}}}").c_str()),
+        Viewed(parse(("{spec: {" + more + "securityContext: {sysctls: [{name: " + name + "}]}}}").c_str())),
         {"kernel.msg*", "net.core.somaxconn"});
     return why ? why->message : "";
   };
@@ -88,7 +90,7 @@ TEST_CASE("AppArmor is asked for by field or annotation, and refused where the k
   const auto asked = [](const std::string& pod_more, const std::string& container_more) {
     const auto pod =
         parse(("{" + pod_more + "spec: {containers: [{name: c" + container_more + "}]}}").c_str());
-    return asked_app_armor(pod, api::list(pod, "spec.containers")[0]);
+    return asked_app_armor(Viewed(pod), Viewed(api::list(pod, "spec.containers")[0]));
   };
   const std::string own = ", securityContext: {appArmorProfile: {type: Localhost, localhostProfile: mine}}";
   const std::string old = "metadata: {annotations: {container.apparmor.security.beta.kubernetes.io/c: ";
@@ -101,7 +103,7 @@ TEST_CASE("AppArmor is asked for by field or annotation, and refused where the k
     const auto pod = parse((std::string("{spec: {securityContext: {appArmorProfile: {type: ") + type +
                             "}}, containers: [{name: c}]}}")
                                .c_str());
-    const auto why = refuse_app_armor(pod, host_has_it);
+    const auto why = refuse_app_armor(Viewed(pod), host_has_it);
     return why ? why->reason + ": " + why->message : "";
   };
   CHECK(refused("RuntimeDefault", true) == "");
@@ -125,10 +127,11 @@ TEST_CASE("a critical pod takes the room of as few as possible, the cheapest fir
   const Json critical = sized("500m", 2'000'001'000), plain = sized("500m", 0);
   const Json small = sized("100m", 0), large = sized("400m", 0), dear = sized("400m", 9),
              core = sized("100m", 2'000'000'000);
-  const std::vector<const Json*> others{&core, &dear, &large, &small};
-  CHECK(victims_for(critical, others, node, name) == std::vector<std::size_t>{2, 3});
-  CHECK(victims_for(sized("300m", 2'000'001'000), others, node, name) == std::vector<std::size_t>{2});
-  CHECK(victims_for(plain, others, node, name).empty());
-  CHECK(victims_for(sized("1001m", 2'000'001'000), others, node, name).empty());
-  CHECK(victims_for(critical, {&small}, node, name).empty());
+  const std::vector others{api::Object(core), api::Object(dear), api::Object(large), api::Object(small)};
+  CHECK(victims_for(Viewed(critical), others, node, Viewed(name)) == std::vector<std::size_t>{2, 3});
+  CHECK(victims_for(Viewed(sized("300m", 2'000'001'000)), others, node, Viewed(name)) ==
+        std::vector<std::size_t>{2});
+  CHECK(victims_for(Viewed(plain), others, node, Viewed(name)).empty());
+  CHECK(victims_for(Viewed(sized("1001m", 2'000'001'000)), others, node, Viewed(name)).empty());
+  CHECK(victims_for(Viewed(critical), {api::Object(small)}, node, Viewed(name)).empty());
 }

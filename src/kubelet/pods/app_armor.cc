@@ -46,10 +46,9 @@ constexpr const char* kDefaultRules = R"(
   deny /sys/{firmware,devices/virtual/powercap,kernel/security}/** rwklx,
 )";
 
-std::string of_field(const Json& profile) {
-  const auto type = api::str(profile, "type");
-  if (type != "Localhost") return std::string(type);
-  return std::string(kLocalhost) + std::string(api::str(profile, "localhostProfile"));
+std::string of_field(corev1::AppArmorProfile profile) {
+  if (profile.type() != corev1::AppArmorProfileType::kLocalhost) return std::string(profile.type().text());
+  return std::string(kLocalhost) + std::string(profile.localhost_profile());
 }
 
 std::string of_annotation(std::string_view value) {
@@ -135,20 +134,17 @@ bool host_has_app_armor() {
   return has;
 }
 
-std::string asked_app_armor(const Json& pod, const Json& container) {
-  if (const auto* own = api::find(container, "securityContext.appArmorProfile")) return of_field(*own);
-  const auto& annotations = api::object(pod, "metadata.annotations");
-  if (const auto* value =
-          annotations.if_contains(std::string(kAnnotation) + std::string(api::str(container, "name")))) {
-    if (auto asked = of_annotation(text_of(value)); !asked.empty()) return asked;
-  }
-  const auto* common = api::find(pod, "spec.securityContext.appArmorProfile");
-  return common ? of_field(*common) : "";
+std::string asked_app_armor(corev1::Pod pod, corev1::Container container) {
+  if (const auto own = container.security_context().app_armor_profile()) return of_field(own);
+  const auto annotation =
+      pod.metadata().annotations()[std::string(kAnnotation) + std::string(container.name())];
+  if (auto asked = of_annotation(annotation); !asked.empty()) return asked;
+  return of_field(pod.spec().security_context().app_armor_profile());
 }
 
-std::optional<ReasonMessage> refuse_app_armor(const Json& pod, bool host_has_it) {
+std::optional<ReasonMessage> refuse_app_armor(corev1::Pod pod, bool host_has_it) {
   for (const auto& container : all_containers(pod)) {
-    const auto asked = asked_app_armor(pod, *container.spec);
+    const auto asked = asked_app_armor(pod, container.spec);
     if (asked.empty() || asked == "Unconfined") continue;
     if (!host_has_it)
       return ReasonMessage{"AppArmor",

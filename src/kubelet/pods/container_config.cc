@@ -28,23 +28,17 @@ namespace {
 
 constexpr const char* kDefaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
-// A security setting of the container, else of the pod.
-const Json* setting(const Json& pod, const Json& container, std::string_view field) {
-  if (const Json* own = api::find(container, "securityContext." + std::string(field))) return own;
-  return api::find(pod, "spec.securityContext." + std::string(field));
+// The container's, else the pod's.
+corev1::SeccompProfile seccomp_profile(corev1::Pod pod, corev1::Container container) {
+  const auto own = container.security_context().seccomp_profile();
+  return own ? own : pod.spec().security_context().seccomp_profile();
 }
 
-std::optional<std::int64_t> number(const Json* value) {
-  if (value == nullptr || !value->is_number()) return std::nullopt;
-  return value->to_number<std::int64_t>();
-}
-
-std::string seccomp_of(const Json& pod, const Json& container) {
-  const Json* profile = setting(pod, container, "seccompProfile");
-  if (profile == nullptr) return "";
-  const auto type = api::str(*profile, "type");
-  if (type == "RuntimeDefault") return "RuntimeDefault";
-  if (type == "Localhost") return "Localhost:" + std::string(api::str(*profile, "localhostProfile"));
+std::string seccomp_of(corev1::Pod pod, corev1::Container container) {
+  const auto profile = seccomp_profile(pod, container);
+  if (profile.type() == corev1::SeccompProfileType::kRuntimeDefault) return "RuntimeDefault";
+  if (profile.type() == corev1::SeccompProfileType::kLocalhost)
+    return "Localhost:" + std::string(profile.localhost_profile());
   return "";
 }
 
@@ -82,7 +76,7 @@ Result<void> make_termination_file(const std::string& path) {
 }
 
 rt::Task<Result<std::map<std::string, api::Object>>> read_references(Context& context, api::Object pod,
-                                                                     const Json& container) {
+                                                                     corev1::Container container) {
   std::map<std::string, api::Object> out;
   for (const auto& reference : referenced_objects(container)) {
     const auto slash = reference.find('/');
@@ -91,8 +85,7 @@ rt::Task<Result<std::map<std::string, api::Object>>> read_references(Context& co
     auto object =
         co_await context.client.get(secret ? api::resources::kSecrets : api::resources::kConfigMaps, key);
     if (object.ok())
-      out[reference] =
-          object->with([&](Json& json) { json.as_object()["kind"] = secret ? "Secret" : "ConfigMap"; });
+      out[reference] = with_kind(*object, secret);
     else if (!object.error().is(Reason::kNotFound))
       co_return std::move(object).error();
   }
@@ -102,13 +95,13 @@ rt::Task<Result<std::map<std::string, api::Object>>> read_references(Context& co
 // What earlier containers of the pod have left in its volumes for this one's environment.
 rt::Task<Result<std::map<std::string, std::string>>> read_env_files(Context& context,
                                                                     const PodVolumes& volumes,
-                                                                    const Json& container) {
+                                                                    corev1::Container container) {
   std::map<std::string, std::string> out;
   ByteBudget budget("the files of the container's fileKeyRef variables", 64);
-  for (const Json& variable : api::list(container, "env")) {
-    const Json* ref = api::find(variable, "valueFrom.fileKeyRef");
-    if (ref == nullptr) continue;
-    const std::string volume(api::str(*ref, "volumeName")), path(api::str(*ref, "path"));
+  for (const auto variable : container.env()) {
+    const auto ref = variable.value_from().file_key_ref();
+    if (!ref) continue;
+    const std::string volume(ref.volume_name()), path(ref.path());
     if (out.contains(volume + "/" + path)) continue;
     auto read = [root = volumes.place(volume), path]() -> Result<std::string> {
       if (root.empty()) return std::string();
@@ -122,33 +115,33 @@ rt::Task<Result<std::map<std::string, std::string>>> read_env_files(Context& con
   co_return out;
 }
 
-std::vector<PortMapping> mapped_ports(const Json& pod) {
+std::vector<PortMapping> mapped_ports(corev1::Pod pod) {
   std::vector<PortMapping> out;
   for (const auto& container : all_containers(pod)) {
-    for (const Json& port : api::list(*container.spec, "ports")) {
-      const auto host_port = static_cast<int>(api::num(port, "hostPort"));
+    for (const auto port : container.spec.ports()) {
+      const auto host_port = static_cast<int>(port.host_port());
       if (host_port == 0) continue;
-      out.push_back({to_lower(api::str(port, "protocol", "TCP")), std::string(api::str(port, "hostIP")),
-                     host_port, static_cast<int>(api::num(port, "containerPort"))});
+      out.push_back({to_lower(port.protocol().value_or(corev1::Protocol::kTcp).text()),
+                     std::string(port.host_ip()), host_port, static_cast<int>(port.container_port())});
     }
   }
   return out;
 }
 
-void apply_basics(ContainerConfig& out, const Json& pod, const Json& spec, const ImageInfo& image,
+void apply_basics(ContainerConfig& out, corev1::Pod pod, corev1::Container spec, const ImageInfo& image,
                   const PodContext& context) {
   out.image_id = image.id;
-  out.working_dir = std::string(api::str(spec, "workingDir", image.working_dir));
-  out.stdin = api::flag(spec, "stdin");
-  out.stdin_once = api::flag(spec, "stdinOnce");
-  out.tty = api::flag(spec, "tty");
+  out.working_dir = non_empty_or(spec.working_dir(), image.working_dir);
+  out.stdin = spec.stdin_();
+  out.stdin_once = spec.stdin_once();
+  out.tty = spec.tty();
   out.resources = applied_container_resources(context, pod, spec);
   out.oom_score_adj = oom_score_adj(pod, spec, context.capacity);
-  out.annotations[kImageNameAnnotation] = api::str(spec, "image");
+  out.annotations[kImageNameAnnotation] = spec.image();
   if (context.cpus != nullptr &&
-      !context.cpus->exclusive(std::string(api::str(pod, "metadata.uid")), out.name).empty())
+      !context.cpus->exclusive(std::string(pod.metadata().uid()), out.name).empty())
     out.annotations[kExclusiveCpusAnnotation] = out.resources.cpus;
-  const auto signal = signal_number(api::str(spec, "lifecycle.stopSignal", image.stop_signal));
+  const auto signal = signal_number(non_empty_or(spec.lifecycle().stop_signal().text(), image.stop_signal));
   if (signal != 0) out.stop_signal = signal;
 }
 
@@ -157,10 +150,10 @@ void apply_basics(ContainerConfig& out, const Json& pod, const Json& spec, const
 namespace {
 
 // By which tools know a pod's sandbox and containers.
-std::map<std::string, std::string> standard_labels(const Json& pod) {
-  return {{"io.kubernetes.pod.name", std::string(api::str(pod, "metadata.name"))},
-          {"io.kubernetes.pod.namespace", std::string(api::str(pod, "metadata.namespace"))},
-          {"io.kubernetes.pod.uid", std::string(api::str(pod, "metadata.uid"))}};
+std::map<std::string, std::string> standard_labels(corev1::Pod pod) {
+  return {{"io.kubernetes.pod.name", std::string(pod.metadata().name())},
+          {"io.kubernetes.pod.namespace", std::string(pod.metadata().ns())},
+          {"io.kubernetes.pod.uid", std::string(pod.metadata().uid())}};
 }
 
 }  // namespace
@@ -186,16 +179,17 @@ int signal_number(std::string_view name) {
   return number >= 1 && number <= kLastRealTime ? static_cast<int>(number) : 0;
 }
 
-Result<SecurityContext> make_security_context(const Json& pod, const Json& container,
+Result<SecurityContext> make_security_context(corev1::Pod pod, corev1::Container container,
                                               const ImageInfo& image) {
   SecurityContext out;
-  out.run_as_user = number(setting(pod, container, "runAsUser"));
-  out.run_as_group = number(setting(pod, container, "runAsGroup"));
+  const auto own = container.security_context();
+  const auto common = pod.spec().security_context();
+  out.run_as_user = own.run_as_user() ? own.run_as_user() : common.run_as_user();
+  out.run_as_group = own.run_as_group() ? own.run_as_group() : common.run_as_group();
   if (!out.run_as_user && !image.user.empty()) set_image_user(out, image.user);
   MK_TRY(check_id("user", out.run_as_user.value_or(0)));
-  const Json* non_root = setting(pod, container, "runAsNonRoot");
-  if (non_root != nullptr && non_root->is_bool() && non_root->get_bool()) {
-    const auto name = api::str(container, "name");
+  if (own.run_as_non_root().value_or(common.run_as_non_root().is_true())) {
+    const auto name = container.name();
     if (!out.run_as_user && !out.run_as_user_name.empty())
       return Error(Reason::kInvalid, fmt::format("container has runAsNonRoot and image has non-numeric user "
                                                  "({}), cannot verify user is non-root "
@@ -207,49 +201,42 @@ Result<SecurityContext> make_security_context(const Json& pod, const Json& conta
           fmt::format("container has runAsNonRoot and image will run as root (pod: \"{}\", container: {})",
                       full_name(pod), name));
   }
-  for (const Json& group : api::list(pod, "spec.securityContext.supplementalGroups"))
-    out.supplemental_groups.push_back(number(&group).value_or(0));
-  if (const auto group = number(api::find(pod, "spec.securityContext.fsGroup")))
-    out.supplemental_groups.push_back(*group);
-  out.only_these_groups = api::str(pod, "spec.securityContext.supplementalGroupsPolicy") == "Strict";
-  out.privileged = api::flag(container, "securityContext.privileged");
-  out.read_only_root = api::flag(container, "securityContext.readOnlyRootFilesystem");
-  out.no_new_privileges = !api::flag(container, "securityContext.allowPrivilegeEscalation", true);
-  for (const Json& capability : api::list(container, "securityContext.capabilities.add"))
-    out.add_capabilities.push_back(text_of(&capability));
-  for (const Json& capability : api::list(container, "securityContext.capabilities.drop"))
-    out.drop_capabilities.push_back(text_of(&capability));
+  for (const auto group : common.supplemental_groups()) out.supplemental_groups.push_back(group);
+  if (const auto group = common.fs_group()) out.supplemental_groups.push_back(*group);
+  out.only_these_groups = common.supplemental_groups_policy() == corev1::SupplementalGroupsPolicy::kStrict;
+  out.privileged = own.privileged().is_true();
+  out.read_only_root = own.read_only_root_filesystem().is_true();
+  out.no_new_privileges = own.allow_privilege_escalation().is_false();
+  out.add_capabilities = api::to_strings(own.capabilities().add());
+  out.drop_capabilities = api::to_strings(own.capabilities().drop());
   out.seccomp = out.privileged ? "" : seccomp_of(pod, container);
   // Empty lists stand for the runtime's default masks, and "-" for none.
-  if (api::str(container, "securityContext.procMount") == "Unmasked" &&
-      !api::flag(pod, "spec.hostUsers", true))
+  if (own.proc_mount() == corev1::ProcMountType::kUnmasked && !pod.spec().host_users().value_or(true))
     out.masked_paths = out.readonly_paths = {"-"};
   return out;
 }
 
-SandboxConfig make_sandbox_config(const Json& pod, const KubeletOptions& options) {
+SandboxConfig make_sandbox_config(corev1::Pod pod, const KubeletOptions& options) {
   SandboxConfig out;
-  out.pod_uid = std::string(api::str(pod, "metadata.uid"));
-  out.pod_ns = std::string(api::str(pod, "metadata.namespace"));
-  out.pod_name = std::string(api::str(pod, "metadata.name"));
+  out.pod_uid = std::string(pod.metadata().uid());
+  out.pod_ns = std::string(pod.metadata().ns());
+  out.pod_name = std::string(pod.metadata().name());
   out.hostname = pod_hostname(pod, options);
-  if (api::flag(pod, "spec.setHostnameAsFQDN") && !api::str(pod, "spec.subdomain").empty())
-    out.hostname = fmt::format("{}.{}.{}.svc.{}", out.hostname, api::str(pod, "spec.subdomain"), out.pod_ns,
+  if (pod.spec().set_hostname_as_fqdn().is_true() && !pod.spec().subdomain().empty())
+    out.hostname = fmt::format("{}.{}.{}.svc.{}", out.hostname, pod.spec().subdomain(), out.pod_ns,
                                options.cluster_domain);
   out.host_network = host_network(pod);
   if (!out.host_network) out.ports = mapped_ports(pod);
-  out.host_pid = api::flag(pod, "spec.hostPID");
-  out.host_ipc = api::flag(pod, "spec.hostIPC");
-  out.share_processes = api::flag(pod, "spec.shareProcessNamespace");
-  for (const Json& sysctl : api::list(pod, "spec.securityContext.sysctls"))
-    out.sysctls[sysctl_name(api::str(sysctl, "name"))] = std::string(api::str(sysctl, "value"));
+  out.host_pid = pod.spec().host_pid();
+  out.host_ipc = pod.spec().host_ipc();
+  out.share_processes = pod.spec().share_process_namespace().is_true();
+  for (const auto sysctl : pod.spec().security_context().sysctls())
+    out.sysctls[sysctl_name(sysctl.name())] = std::string(sysctl.value());
   out.cgroup_parent = pod_cgroup(pod);
   out.resources = pod_resources(pod);
-  for (const auto& label : api::object(pod, "metadata.labels"))
-    out.labels[std::string(label.key())] = text_of(&label.value());
+  for (const auto& [key, value] : pod.metadata().labels()) out.labels[std::string(key)] = value;
   out.labels.merge(standard_labels(pod));
-  for (const auto& annotation : api::object(pod, "metadata.annotations"))
-    out.annotations[std::string(annotation.key())] = text_of(&annotation.value());
+  for (const auto& [key, value] : pod.metadata().annotations()) out.annotations[std::string(key)] = value;
   return out;
 }
 
@@ -275,20 +262,19 @@ rt::Task<Result<ContainerConfig>> make_container_config(PodContext& context, Pod
                                                         api::Object pod, std::string container,
                                                         std::uint32_t attempt, ImageInfo image,
                                                         std::vector<std::string> pod_ips) {
-  const Json* spec = find_container_spec(pod.json(), container);
-  MK_ASSERT(spec != nullptr);
+  const auto spec = find_container_spec(pod, container);
+  MK_ASSERT(spec);
   ContainerConfig out;
   out.name = container;
   out.attempt = attempt;
-  apply_basics(out, pod.json(), *spec, image, context);
-  MK_CO_ASSIGN(out.security, make_security_context(pod.json(), *spec, image));
+  apply_basics(out, pod, spec, image, context);
+  MK_CO_ASSIGN(out.security, make_security_context(pod, spec, image));
   for (const std::int64_t group : volumes.groups()) out.security.supplemental_groups.push_back(group);
-  if (context.seccomp_default && !out.security.privileged &&
-      setting(pod.json(), *spec, "seccompProfile") == nullptr)
+  if (context.seccomp_default && !out.security.privileged && !seccomp_profile(pod, spec))
     out.security.seccomp = "RuntimeDefault";
-  if (!api::object(pod.json(), "spec.securityContext.seLinuxOptions").empty() ||
-      !api::object(*spec, "securityContext.seLinuxOptions").empty())
-    context.events.pod(pod.json(), "Warning", "SELinuxOptionsIgnored",
+  if (has_fields(corev1::Pod(pod).spec().security_context().se_linux_options()) ||
+      has_fields(spec.security_context().se_linux_options()))
+    context.events.pod(pod, "Warning", "SELinuxOptionsIgnored",
                        "seLinuxOptions are not applied, because mk runs containers without SELinux labels; "
                        "confine the container with seccompProfile or appArmorProfile",
                        container);
@@ -299,29 +285,28 @@ rt::Task<Result<ContainerConfig>> make_container_config(PodContext& context, Pod
                                             "\" is not below the kubelet's seccomp folder");
     out.security.seccomp.insert(local.size(), context.options.data_dir + "/seccomp/");
   }
-  MK_CO_ASSIGN(
-      out.security.app_armor,
-      co_await app_armor_profile(context.pool, asked_app_armor(pod.json(), *spec), out.security.privileged));
-  out.labels = standard_labels(pod.json());
+  MK_CO_ASSIGN(out.security.app_armor,
+               co_await app_armor_profile(context.pool, asked_app_armor(pod, spec), out.security.privileged));
+  out.labels = standard_labels(pod);
   out.labels["io.kubernetes.container.name"] = container;
-  out.annotations.merge(shutdown_annotations(pod.json(), *spec, pod_ips.empty() ? "" : pod_ips.front()));
+  out.annotations.merge(shutdown_annotations(pod, spec, pod_ips.empty() ? "" : pod_ips.front()));
   EnvironmentInputs inputs;
-  inputs.downward = DownwardInputs{&pod.json(), context.allocatable, context.options.node_ips, pod_ips};
+  inputs.downward = DownwardInputs{pod, context.allocatable, context.options.node_ips, pod_ips};
   inputs.services = context.services.all();
   inputs.image = split_variables(image.env);
-  MK_CO_ASSIGN(inputs.objects, co_await read_references(context, pod, *spec));
-  MK_CO_ASSIGN(inputs.files, co_await read_env_files(context, volumes, *spec));
-  MK_CO_ASSIGN(Variables variables, make_environment(*spec, inputs));
+  MK_CO_ASSIGN(inputs.objects, co_await read_references(context, pod, spec));
+  MK_CO_ASSIGN(inputs.files, co_await read_env_files(context, volumes, spec));
+  MK_CO_ASSIGN(Variables variables, make_environment(spec, inputs));
   variables.emplace("PATH", kDefaultPath);
-  variables.emplace("HOSTNAME", pod_hostname(pod.json(), context.options));
+  variables.emplace("HOSTNAME", pod_hostname(pod, context.options));
   for (const auto& [name, value] : variables) out.env.push_back(name + "=" + value);
-  MK_CO_ASSIGN(out.argv, make_argv(*spec, image, variables));
+  MK_CO_ASSIGN(out.argv, make_argv(spec, image, variables));
   if (out.argv.empty())
     co_return Error(Reason::kInvalid, "no command specified: neither the container nor its image names one");
   MK_CO_ASSIGN(out.mounts, co_await volumes.container_mounts(pod, container, std::move(pod_ips), variables));
-  MK_CO_ASSIGN(out.devices, volumes.container_devices(*spec));
+  MK_CO_ASSIGN(out.devices, volumes.container_devices(spec));
   if (context.claims != nullptr) {
-    MK_CO_ASSIGN(out.cdi_devices, context.claims->cdi_devices(pod, *spec));
+    MK_CO_ASSIGN(out.cdi_devices, context.claims->cdi_devices(pod, spec));
   }
   add_devices(out, context, pod, variables);
   const std::string termination = volumes.paths().termination(container, attempt);
@@ -332,7 +317,7 @@ rt::Task<Result<ContainerConfig>> make_container_config(PodContext& context, Pod
   };
   MK_CO_TRY(co_await context.pool.run(std::move(prepare)));
   out.mounts.emplace_back(
-      termination, std::string(api::str(*spec, "terminationMessagePath", "/dev/termination-log")), false);
+      termination, std::string(non_empty_or(spec.termination_message_path(), "/dev/termination-log")), false);
   for (Mount& mount : out.mounts)
     if (!mount.container_path.starts_with('/')) mount.container_path.insert(0, "/");
   MK_CO_TRY(check_mount_point(out.mounts.back().container_path, termination));

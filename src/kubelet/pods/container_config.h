@@ -10,8 +10,9 @@
 namespace mk::kubelet {
 
 // Everything but environment, command and mounts. kInvalid: CreateContainerConfigError. Pure.
-Result<SecurityContext> make_security_context(const Json& pod, const Json& container, const ImageInfo& image);
-SandboxConfig make_sandbox_config(const Json& pod, const KubeletOptions& options);
+Result<SecurityContext> make_security_context(corev1::Pod pod, corev1::Container container,
+                                              const ImageInfo& image);
+SandboxConfig make_sandbox_config(corev1::Pod pod, const KubeletOptions& options);
 
 // The complete configuration of a container; reads the ConfigMaps and Secrets it refers to.
 rt::Task<Result<ContainerConfig>> make_container_config(PodContext& context, PodVolumes& volumes,

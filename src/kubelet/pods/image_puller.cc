@@ -10,7 +10,6 @@
 #include "mk/api/resource.h"
 #include "mk/base/strings.h"
 #include "mk/kubelet/saved_pod.h"
-#include "status/container_status.h"
 
 namespace mk::kubelet {
 
@@ -20,9 +19,13 @@ constexpr auto kTellProgress = std::chrono::seconds(30);
 
 }  // namespace
 
+corev1::PullPolicy pull_policy(api::Enum<corev1::PullPolicy> given) {
+  using enum corev1::PullPolicy;
+  return given == kAlways ? kAlways : given == kNever ? kNever : kIfNotPresent;
+}
+
 std::vector<RegistryAuth> registry_auths(const api::Object& secret, std::string_view image) {
-  const auto data = object_data(
-      secret.kind().empty() ? secret.with([](Json& json) { json.as_object()["kind"] = "Secret"; }) : secret);
+  const auto data = object_data(with_kind(secret, true));
   const auto modern = data.find(".dockerconfigjson"), old = data.find(".dockercfg");
   const auto* content = modern != data.end() ? &modern->second : old != data.end() ? &old->second : nullptr;
   const auto reference = parse_reference(image);
@@ -36,12 +39,12 @@ std::vector<RegistryAuth> registry_auths(const api::Object& secret, std::string_
 
 rt::Task<std::vector<RegistryAuth>> ImagePuller::credentials(api::Object pod, std::string image) {
   std::vector<RegistryAuth> out;
-  for (const Json& ref : api::list(pod.json(), "spec.imagePullSecrets")) {
-    const api::Key key(std::string(pod.ns()), std::string(api::str(ref, "name")));
+  for (const auto ref : corev1::Pod(pod).spec().image_pull_secrets()) {
+    const api::Key key(std::string(pod.ns()), std::string(ref.name()));
     if (key.name.empty()) continue;  // the API permits it, and charts render it for an unset value
     auto secret = co_await context_.client.get(api::resources::kSecrets, key);
     if (!secret.ok()) {
-      context_.events.pod(pod.json(), "Warning", "FailedToRetrieveImagePullSecret",
+      context_.events.pod(pod, "Warning", "FailedToRetrieveImagePullSecret",
                           fmt::format("Unable to retrieve some image pull secrets ({}); attempting to pull "
                                       "the image may not succeed.",
                                       key.name));
@@ -74,10 +77,10 @@ rt::Task<std::optional<ImageInfo>> ImagePuller::find_accessible(api::Object pod,
 }
 
 namespace {
-bool has_run_image(const Json& pod, const ImageInfo& image) {
-  for (const char* statuses : {"status.initContainerStatuses", "status.containerStatuses"})
-    for (const Json& status : api::list(pod, statuses)) {
-      const auto id = api::str(status, "imageID");
+bool has_run_image(corev1::Pod pod, const ImageInfo& image) {
+  for (const auto statuses : {pod.status().init_container_statuses(), pod.status().container_statuses()})
+    for (const auto status : statuses) {
+      const auto id = status.image_id();
       if (id == image.id || std::count(image.digests.begin(), image.digests.end(), id) != 0) return true;
     }
   return false;
@@ -85,41 +88,39 @@ bool has_run_image(const Json& pod, const ImageInfo& image) {
 }  // namespace
 
 rt::Task<ImageAnswer> ImagePuller::ensure(api::Object pod, std::string container) {
-  const Json* spec = nullptr;
-  for (const auto& candidate : all_containers(pod.json()))
-    if (candidate.name() == container) spec = candidate.spec;
-  MK_ASSERT(spec != nullptr);
-  std::string image(api::str(*spec, "image")), policy(api::str(*spec, "imagePullPolicy", "IfNotPresent"));
-  co_return co_await ensure_image(std::move(pod), std::move(image), std::move(policy), std::move(container));
+  const auto spec = find_container_spec(pod, container);
+  MK_ASSERT(spec);
+  co_return co_await ensure_image(pod, std::string(spec.image()), pull_policy(spec.image_pull_policy()),
+                                  std::move(container));
 }
 
-rt::Task<ImageAnswer> ImagePuller::ensure_image(api::Object pod, std::string image, std::string policy,
+rt::Task<ImageAnswer> ImagePuller::ensure_image(api::Object pod, std::string image, corev1::PullPolicy policy,
                                                 std::string container) {
   const auto now = context_.clock.now();
   if (const auto reference = parse_reference(image); !reference.ok()) {
     const auto message =
         fmt::format("Failed to apply default image tag \"{}\": {}", image, reference.error().message());
-    context_.events.pod(pod.json(), "Warning", "InspectFailed", message, container);
+    context_.events.pod(pod, "Warning", "InspectFailed", message, container);
     co_return ImageWait{{"InvalidImageName", message}, now + std::chrono::minutes(5)};
   }
   // The registry is probably as unreachable as the servers, whatever the pull policy asks for.
   if (is_saved_pod(pod))
-    if (auto stored = context_.runtime.images->find(image); stored && has_run_image(pod.json(), *stored))
+    if (auto stored = context_.runtime.images->find(image); stored && has_run_image(pod, *stored))
       co_return std::move(*stored);
   std::optional<ImageInfo> present;
-  if (policy != "Always") present = co_await find_accessible(pod, image);
+  if (policy != corev1::PullPolicy::kAlways) present = co_await find_accessible(pod, image);
   if (present) {
     context_.events.pod(
-        pod.json(), "Normal", "Pulled",
+        pod, "Normal", "Pulled",
         fmt::format("Container image \"{}\" already present on machine and can be accessed by the pod",
                     image),
         container);
     co_return std::move(*present);
   }
-  if (policy == "Never") {
+  if (policy == corev1::PullPolicy::kNever) {
     const auto message =
         fmt::format("Container image \"{}\" is not present with pull policy of Never", image);
-    context_.events.pod(pod.json(), "Warning", "ErrImageNeverPull", message, container);
+    context_.events.pod(pod, "Warning", "ErrImageNeverPull", message, container);
     co_return ImageWait{{"ErrImageNeverPull", message}, now + std::chrono::seconds(30)};
   }
   co_return co_await pull(std::move(pod), std::move(container), image);
@@ -131,7 +132,7 @@ rt::Task<> ImagePuller::tell_progress(api::Object pod, std::string container, st
     co_await context_.clock.sleep_for(kTellProgress);
     const auto progress = context_.runtime.images->progress(image);
     if (!progress) continue;
-    context_.events.pod(pod.json(), "Normal", "Pulling",
+    context_.events.pod(pod, "Normal", "Pulling",
                         fmt::format("Pulling image \"{}\": {:.1f} of {:.1f} MB downloaded", image,
                                     static_cast<double>(progress->received) / 1e6,
                                     static_cast<double>(progress->total) / 1e6),
@@ -141,7 +142,7 @@ rt::Task<> ImagePuller::tell_progress(api::Object pod, std::string container, st
 
 rt::Task<ImageAnswer> ImagePuller::pull(api::Object pod, std::string container, std::string image) {
   const auto began = context_.clock.mono();
-  context_.events.pod(pod.json(), "Normal", "Pulling", fmt::format("Pulling image \"{}\"", image), container);
+  context_.events.pod(pod, "Normal", "Pulling", fmt::format("Pulling image \"{}\"", image), container);
   auto auths = co_await credentials(pod, image);
   std::optional<Result<ImageInfo>> answer;
   auto fetch = [](ImageStore& images, std::string name, std::vector<RegistryAuth> with,
@@ -155,7 +156,7 @@ rt::Task<ImageAnswer> ImagePuller::pull(api::Object pod, std::string container, 
     backoff_.forget(image);
     const auto ms =
         std::chrono::duration_cast<std::chrono::milliseconds>(context_.clock.mono() - began).count();
-    context_.events.pod(pod.json(), "Normal", "Pulled",
+    context_.events.pod(pod, "Normal", "Pulled",
                         fmt::format("Successfully pulled image \"{}\" in {}ms. Image size: {} bytes.", image,
                                     ms, pulled->size),
                         container);
@@ -164,8 +165,8 @@ rt::Task<ImageAnswer> ImagePuller::pull(api::Object pod, std::string container, 
   const auto now = context_.clock.now();
   backoff_.next(image, now);
   const auto message = fmt::format("Failed to pull image \"{}\": {}", image, pulled.error().message());
-  context_.events.pod(pod.json(), "Warning", "Failed", message, container);
-  context_.events.pod(pod.json(), "Warning", "Failed", "Error: ErrImagePull", container);
+  context_.events.pod(pod, "Warning", "Failed", message, container);
+  context_.events.pod(pod, "Warning", "Failed", "Error: ErrImagePull", container);
   co_return ImageWait{{"ErrImagePull", message}, now + backoff_.delay(image)};
 }
 

@@ -17,13 +17,16 @@ struct ImageWait {
 };
 using ImageAnswer = std::variant<ImageInfo, ImageWait>;
 
+// IfNotPresent where the spec names no policy.
+corev1::PullPolicy pull_policy(api::Enum<corev1::PullPolicy> given);
+
 // Gets a container's image onto the node according to its pull policy, with events and back-off.
 class ImagePuller {
  public:
   explicit ImagePuller(PodContext& context) : context_(context) {}
   rt::Task<ImageAnswer> ensure(api::Object pod, std::string container);
   // Any image of the pod; `container` may be "" (events are the pod's then).
-  rt::Task<ImageAnswer> ensure_image(api::Object pod, std::string image, std::string policy,
+  rt::Task<ImageAnswer> ensure_image(api::Object pod, std::string image, corev1::PullPolicy policy,
                                      std::string container);
 
  private:

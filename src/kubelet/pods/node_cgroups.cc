@@ -50,8 +50,9 @@ rt::Task<> NodeCgroups::run() {
 rt::Task<Result<void>> NodeCgroups::sync_groups() {
   std::int64_t burstable_milli = 0;
   for (const PodWorker* worker : pods_.workers()) {
-    if (!worker->holds_resources() || qos_class(worker->pod().json()) != QosClass::kBurstable) continue;
-    burstable_milli = saturating_add(burstable_milli, pod_request(worker->granted_pod().json(), "cpu"));
+    if (!worker->holds_resources() || qos_class(worker->pod()) != QosClass::kBurstable) continue;
+    const api::Object granted = worker->granted_pod();
+    burstable_milli = saturating_add(burstable_milli, pod_request(granted, "cpu"));
   }
   LinuxResources burstable, best_effort;
   burstable.cpu_shares = cpu_shares(burstable_milli);

@@ -4,6 +4,7 @@
 
 #include "testing/pods_on_node.h"
 #include "testing/small_topology.h"
+#include "testing/viewed.h"
 
 using namespace mk;
 using namespace mk::kubelet;
@@ -156,9 +157,9 @@ spec:
   containers: [{name: main, resources: {requests: {cpu: 0, memory: 2Gi}, limits: {cpu: 1, memory: 2Gi}}}]
 )")
                        .value();
-  CHECK(pod_resources(pod).memory_limit == 4 * kGi);
-  CHECK(pod_resources(pod).cpu_quota_us == 225000);
-  CHECK(container_resources(pod, *find_container_spec(pod, "main")).cpu_shares == 2);
-  CHECK(oom_score_adj(pod, *find_container_spec(pod, "side"), {4000, 8 * kGi, 0, 110}) == 750);
+  CHECK(pod_resources(Viewed(pod)).memory_limit == 4 * kGi);
+  CHECK(pod_resources(Viewed(pod)).cpu_quota_us == 225000);
+  CHECK(container_resources(Viewed(pod), find_container_spec(Viewed(pod), "main")).cpu_shares == 2);
+  CHECK(oom_score_adj(Viewed(pod), find_container_spec(Viewed(pod), "side"), {4000, 8 * kGi, 0, 110}) == 750);
   CHECK(cpu_shares(1'000'000) == 262144);
 }

@@ -26,11 +26,10 @@ std::string seconds_text(rt::Duration duration) {
 }
 
 // What a failed probe grants the container that it ends.
-std::chrono::seconds grace_after(const Json& pod, std::string_view container, std::string_view probe) {
-  const Json* spec = find_container_spec(pod, container);
-  const auto field = probe == "startup probe" ? "startupProbe.terminationGracePeriodSeconds"
-                                              : "livenessProbe.terminationGracePeriodSeconds";
-  const auto own = spec == nullptr ? 0 : api::num(*spec, field);
+std::chrono::seconds grace_after(corev1::Pod pod, std::string_view container, std::string_view probe) {
+  const auto spec = find_container_spec(pod, container);
+  const auto failed = probe == "startup probe" ? spec.startup_probe() : spec.liveness_probe();
+  const auto own = failed.termination_grace_period_seconds().value_or(0);
   return own > 0 ? bounded_seconds(own) : grace_period(pod);
 }
 
@@ -118,13 +117,13 @@ rt::Task<bool> PodWorker::create_sandbox() {
   }
   if (!co_await prepare_claims()) co_return false;
   const api::Object granted = granted_pod();
-  SandboxConfig config = make_sandbox_config(granted.json(), context_.options);
+  SandboxConfig config = make_sandbox_config(granted, context_.options);
   config.first_user = volumes_.first_user();
-  config.resources = applied_pod_resources(context_, granted.json());
+  config.resources = applied_pod_resources(context_, granted);
   config.resources.pids_limit = context_.pod_pids_max;
   config.resolv_conf = volumes_.paths().etc + "/resolv.conf";
   // The saved endpoints and the other nodes know the pod by this address.
-  if (context_.options.offline()) config.preferred_ip = api::str(spec(), "status.podIP");
+  if (context_.options.offline()) config.preferred_ip = spec().status().pod_ip();
   Result<SandboxStatus> made = Error(Reason::kUnknown, "");
   auto handler = co_await runtime_handler(context_, granted);
   if (handler.ok()) {
@@ -169,7 +168,7 @@ rt::Task<bool> PodWorker::start(StartAction action) {
   if (const auto retry = retry_.find(action.name); retry != retry_.end() && retry->second > now) {
     auto& why = waiting_[action.name];
     if (why.reason == "ErrImagePull") {
-      const auto image = api::str(*find_container_spec(spec(), action.name), "image");
+      const auto image = find_container_spec(spec(), action.name).image();
       context_.events.pod(spec(), "Normal", "BackOff", fmt::format("Back-off pulling image \"{}\"", image),
                           action.name);
       why = {"ImagePullBackOff",
@@ -184,7 +183,7 @@ rt::Task<bool> PodWorker::start(StartAction action) {
                       std::optional<ImageAnswer>& out) -> rt::Task<> {
     out.emplace(co_await puller.ensure(std::move(pod), std::move(name)));
   };
-  const auto wanted_image = [&] { return api::str(*find_container_spec(spec(), action.name), "image"); };
+  const auto wanted_image = [&] { return find_container_spec(spec(), action.name).image(); };
   const std::string requested(wanted_image());
   if (!co_await interruptible(get_image(puller_, pod(), action.name, answer))) co_return false;
   if (wanted_image() != requested) co_return true;  // the spec has changed during the pull
@@ -217,8 +216,8 @@ rt::Task<bool> PodWorker::create_and_start(StartAction action, ImageInfo image) 
       context_.events.pod(spec(), "Warning", "Failed", "Error: " + config.error().message(), name);
       co_return false;
     }
-    config->pid_target =
-        co_await pid_target(std::string(api::str(*find_container_spec(spec(), name), "targetContainerName")));
+    const corev1::EphemeralContainer debugger(find_container_spec(spec(), name).as_value());
+    config->pid_target = co_await pid_target(std::string(debugger.target_container_name()));
     auto created = co_await runtime.create_container(snapshot_->sandbox.id, std::move(*config));
     if (!created.ok() && created.error().is(Reason::kBadRequest)) {
       record_failed_start(name, action.attempt, created.error().message());
@@ -286,13 +285,13 @@ void PodWorker::record_failed_start(const std::string& name, std::uint32_t attem
 // A failed hook kills its container; the restart policy then decides.
 rt::Task<> PodWorker::run_post_start(std::string name, std::string id) {
   const api::Object pod = this->pod();
-  const Json* container = find_container_spec(pod.json(), name);
-  const Json* hook = container == nullptr ? nullptr : api::find(*container, "lifecycle.postStart");
-  if (hook == nullptr) co_return;
+  const auto container = find_container_spec(pod, name);
+  const auto hook = container.lifecycle().post_start();
+  if (!hook) co_return;
   ActionTarget target{id, pod_ips().empty() ? "" : pod_ips().front(), container};
   ActionResult result;
   in_post_start_ = id;
-  const bool completed = co_await interruptible(run_hook(std::move(target), *hook, result));
+  const bool completed = co_await interruptible(run_hook(std::move(target), hook, result));
   if (!completed || result.outcome == ActionOutcome::kSuccess) co_return in_post_start_.clear();
   context_.events.pod(spec(), "Warning", "FailedPostStartHook", "PostStartHook failed: " + result.output,
                       name);

@@ -40,7 +40,8 @@ rt::Task<PodStage> PodWorker::allocate() {
 }
 
 bool PodWorker::assign_cpus() {
-  const auto refusal = context_.cpus == nullptr ? std::nullopt : context_.cpus->assign(granted_pod().json());
+  const api::Object granted = granted_pod();
+  const auto refusal = context_.cpus == nullptr ? std::nullopt : context_.cpus->assign(granted);
   if (!refusal) return true;
   // A pod that ran before the policy changed keeps running on the shared CPUs.
   context_.events.pod(spec(), "Warning", refusal->reason, refusal->message);
@@ -72,10 +73,10 @@ rt::Task<bool> PodWorker::prepare_claims() {
 void PodWorker::add_devices(StatusInputs& inputs) const {
   for (const auto& container : regular_containers(spec())) {
     const std::string name(container.name());
-    JsonArray all;
+    std::vector<Owned<corev1::ResourceStatus>> all;
     if (context_.devices != nullptr) all = context_.devices->health(volumes_.paths().uid, name);
     if (context_.claims != nullptr)
-      for (Json& claim : context_.claims->health(pod(), *container.spec)) all.push_back(std::move(claim));
+      for (auto& claim : context_.claims->health(pod(), container.spec)) all.push_back(std::move(claim));
     if (!all.empty()) inputs.devices[name] = std::move(all);
   }
 }

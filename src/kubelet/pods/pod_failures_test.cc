@@ -6,6 +6,7 @@
 #include "probes/action.h"
 #include "server/logged_attempt.h"
 #include "testing/pods_on_node.h"
+#include "testing/viewed.h"
 
 using namespace mk;
 using namespace mk::kubelet;
@@ -27,7 +28,7 @@ void reboot(PodsOnNode& node) {
 }
 
 std::string log_of(PodsOnNode& node, const std::string& pod, bool previous) {
-  const auto attempt = logged_attempt(node.status_of(pod), pod, previous);
+  const auto attempt = logged_attempt(Viewed(node.status_of(pod)), pod, previous);
   return attempt.ok() ? std::to_string(*attempt) : attempt.error().message();
 }
 
@@ -172,9 +173,11 @@ TEST_CASE("a debug container starts beside an init container that does not end")
 
 TEST_CASE("a pod that does not tolerate a NoExecute taint of its node is rejected") {
   PodsOnNode node;
-  api::set(
-      node.node, "spec.taints",
-      api::parse_json(R"([{"key":"k","effect":"NoExecute"},{"key":"s","effect":"NoSchedule"}])").value());
+  node.node = node.node.with([](Json& json) {
+    api::set(
+        json, "spec.taints",
+        api::parse_json(R"([{"key":"k","effect":"NoExecute"},{"key":"s","effect":"NoSchedule"}])").value());
+  });
   node.create("plain", R"({"containers":[{"name":"a","image":"img"}]})");
   node.create(
       "tolerant",
@@ -201,7 +204,7 @@ TEST_CASE("neither a slow runtime nor a probe that cannot run restarts a contain
 TEST_CASE("an HTTP action repeats headers, removes empty defaults and escapes its path") {
   using Headers = std::vector<std::pair<std::string, std::string>>;
   const auto headers = [](const std::string& list) {
-    return http_action_headers(api::parse_yaml("{httpHeaders: [" + list + "]}").value(), "agent");
+    return http_action_headers(Viewed(api::parse_yaml("{httpHeaders: [" + list + "]}").value()), "agent");
   };
   CHECK(headers("") == Headers{{"Accept", "*/*"}, {"User-Agent", "agent"}});
   CHECK(headers("{name: accept, value: ''}, {name: User-Agent, value: ''}").empty());

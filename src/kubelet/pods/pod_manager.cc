@@ -78,7 +78,7 @@ PodManager::PodManager(PodContext& context)
             of_node(context.options.node_name)),
       tasks_(context.loop.executor()) {}
 
-rt::Task<> PodManager::start(std::function<const Json&()> node, std::vector<api::Object> statics) {
+rt::Task<> PodManager::start(std::function<const api::Object&()> node, std::vector<api::Object> statics) {
   node_ = std::move(node);
   pods_.on_change([this](const api::Object& before, const api::Object& after) {
     if (started_) on_pod(before, after);
@@ -97,14 +97,13 @@ rt::Task<> PodManager::start(std::function<const Json&()> node, std::vector<api:
   // Nothing is waited for from here on: what changes after this list comes to on_pod().
   started_ = true;
   std::vector<api::Object> pods = pods_.all();
-  std::erase_if(pods, [](const api::Object& pod) { return is_mirror(pod.json()); });
+  std::erase_if(pods, [](const api::Object& pod) { return is_mirror(pod); });
   pods.insert(pods.begin(), statics.begin(), statics.end());
   // What runs already is admitted before what is new, the older pods first.
   std::stable_sort(pods.begin(), pods.end(), [&](const api::Object& a, const api::Object& b) {
     const bool ra = running.count(std::string(a.uid())) != 0, rb = running.count(std::string(b.uid())) != 0;
     if (ra != rb) return ra;
-    return api::str(a.json(), "metadata.creationTimestamp") <
-           api::str(b.json(), "metadata.creationTimestamp");
+    return corev1::Pod(a).metadata().creation_timestamp() < corev1::Pod(b).metadata().creation_timestamp();
   });
   for (const auto& pod : pods) add(pod);
   tasks_.spawn("pod clean-up", clean_up());
@@ -123,20 +122,20 @@ void PodManager::add_static(const api::Object& pod) {
 std::vector<PodWorker*> PodManager::static_workers() {
   std::vector<PodWorker*> out;
   for (const auto& [uid, worker] : workers_)
-    if (is_static(worker->pod().json())) out.push_back(worker.get());
+    if (is_static(worker->pod())) out.push_back(worker.get());
   return out;
 }
 
 std::vector<api::Object> PodManager::mirrors() const {
   std::vector<api::Object> out = pods_.all();
-  std::erase_if(out, [](const api::Object& pod) { return !is_mirror(pod.json()); });
+  std::erase_if(out, [](const api::Object& pod) { return !is_mirror(pod); });
   return out;
 }
 
 void PodManager::on_pod(const api::Object& before, const api::Object& after) {
-  if (is_mirror((after ? after : before).json())) {
+  if (is_mirror(after ? after : before)) {
     on_mirror(before, after);
-    if (before && !is_mirror(before.json())) on_pod(before, api::Object());
+    if (before && !is_mirror(before)) on_pod(before, api::Object());
     return;
   }
   // A re-list may show another pod in the place of one that went meanwhile.
@@ -158,7 +157,7 @@ void PodManager::on_pod(const api::Object& before, const api::Object& after) {
 
 namespace {
 bool holds_some(const PodWorker& worker) {
-  return worker.holds_resources() && !terminal_phase(worker.pod().json());
+  return worker.holds_resources() && !api::has_ended(worker.pod());
 }
 }  // namespace
 
@@ -172,15 +171,12 @@ std::vector<api::Object> PodManager::held_besides(const std::string& uid) const 
 
 // Room that became free goes to who comes first, not to who looks first.
 bool PodManager::resizes_another_first(const std::string& uid) const {
-  const Json& pod = workers_.at(uid)->pod().json();
+  const corev1::Pod pod = workers_.at(uid)->pod();
   for (const auto& [other, worker] : workers_) {
     if (other == uid || !worker->resize_deferred() || worker->terminating() || !holds_some(*worker)) continue;
-    const Json& waiting = worker->pod().json();
+    const corev1::Pod waiting = worker->pod();
     if (!resized_before(waiting, pod)) continue;
-    const auto held = held_besides(other);
-    std::vector<const Json*> others;
-    for (const auto& object : held) others.push_back(&object.json());
-    if (check_resize(waiting, others, context_.allocatable)) continue;
+    if (check_resize(waiting, held_besides(other), context_.allocatable)) continue;
     worker->wake();
     return true;
   }
@@ -195,20 +191,18 @@ std::vector<std::string> PodManager::ended_pods() const {
 }
 
 // A critical pod that lacks room gets it from others.
-std::optional<ReasonMessage> PodManager::admit_new(const Json& pod, const std::string& uid) {
+std::optional<ReasonMessage> PodManager::admit_new(corev1::Pod pod, const std::string& uid) {
   if (auto refused = refuse ? refuse(pod) : std::nullopt) return refused;
   if (auto refused = refuse_app_armor(pod, host_has_app_armor())) return refused;
-  const auto held = held_besides(uid);
-  std::vector<const Json*> others;
-  for (const auto& object : held) others.push_back(&object.json());
+  const auto others = held_besides(uid);
   auto refused = admit(pod, others, context_.allocatable, node_());
   if (!refused) return refused;
   const auto victims = victims_for(pod, others, context_.allocatable, node_());
   for (const auto index : victims) {
     constexpr const char* kWhy = "Preempted in order to admit critical pod";
-    const Json& victim = *others[index];
+    const corev1::Pod victim = others[index];
     context_.events.pod(victim, "Warning", "Preempting", kWhy);
-    if (PodWorker* worker = by_uid(std::string(api::str(victim, "metadata.uid"))))
+    if (PodWorker* worker = by_uid(std::string(victim.metadata().uid())))
       worker->evict("Preempting", kWhy, grace_period(victim));
   }
   return victims.empty() ? refused : std::nullopt;
@@ -218,33 +212,31 @@ void PodManager::add(const api::Object& pod) {
   const std::string uid(pod.uid());
   if (uid.empty() || workers_.count(uid) != 0) return;
   api::Object mirror;
-  if (is_static(pod.json())) mirror = pods_.get(pod.key());
-  if (mirror && !is_mirror(mirror.json())) mirror = api::Object();
-  auto worker =
-      std::make_shared<PodWorker>(context_, mirror ? api::Object(with_past(pod.json(), mirror.json())) : pod);
+  if (is_static(pod)) mirror = pods_.get(pod.key());
+  if (mirror && !is_mirror(mirror)) mirror = api::Object();
+  auto worker = std::make_shared<PodWorker>(context_, mirror ? with_past(pod, mirror) : pod);
   worker->others = [this, uid] { return held_besides(uid); };
   worker->another_first = [this, uid] { return resizes_another_first(uid); };
   worker->ended_pods = [this] { return ended_pods(); };
-  if (is_static(pod.json())) worker->set_mirror(mirror);
-  if (!terminal_phase(pod.json()) && !pod.deleting() &&
-      api::list(pod.json(), "status.containerStatuses").empty()) {
-    auto admission = contain("kubelet", "admission of Pod " + pod_key(pod.json()),
-                             [&] { return admit_new(pod.json(), uid); });
+  if (is_static(pod)) worker->set_mirror(mirror);
+  if (!api::has_ended(pod) && !pod.deleting() && corev1::Pod(pod).status().container_statuses().empty()) {
+    auto admission =
+        contain("kubelet", "admission of Pod " + pod_key(pod), [&] { return admit_new(pod, uid); });
     const auto refused = admission.ok()
                              ? std::move(admission).value()
                              : ReasonMessage{"UnexpectedAdmissionError", admission.error().message()};
     if (refused) {
-      context_.events.pod(pod.json(), "Warning", refused->reason, refused->message);
+      context_.events.pod(pod, "Warning", refused->reason, refused->message);
       worker->reject(refused->reason, refused->message);
     }
   }
   workers_[uid] = worker;
-  tasks_.spawn("pod " + pod_key(pod.json()), work(worker, uid));
+  tasks_.spawn("pod " + pod_key(pod), work(worker, uid));
 }
 
 rt::Task<> PodManager::work(std::shared_ptr<PodWorker> worker, std::string uid) {
   co_await worker->run();
-  const bool was_static = is_static(worker->pod().json());
+  const bool was_static = is_static(worker->pod());
   workers_.erase(uid);
   gone_.notify_all();
   if (was_static && static_changed) static_changed();

@@ -17,7 +17,7 @@ class PodManager {
 
   // Watches the node's pods, adopts what runs and cleans up what no longer has a pod. `node` gives the Node
   // as the API has it; `statics` are pods that the API does not have.
-  rt::Task<> start(std::function<const Json&()> node, std::vector<api::Object> statics = {});
+  rt::Task<> start(std::function<const api::Object&()> node, std::vector<api::Object> statics = {});
   rt::Task<> stop();
   rt::Task<> drain();  // stops every pod and waits
 
@@ -28,7 +28,7 @@ class PodManager {
   std::vector<PodWorker*> static_workers();
   std::vector<api::Object> mirrors() const;
   // Why the node takes no such pod now, whatever room it has; asked for each new pod.
-  std::function<std::optional<ReasonMessage>(const Json& pod)> refuse;
+  std::function<std::optional<ReasonMessage>(corev1::Pod pod)> refuse;
   std::function<void()> static_changed;  // a mirror changed, or a static pod has ended
   // The worker of "ns/name", nullptr when there is none.
   const PodWorker* find(const std::string& ns, const std::string& name) const;
@@ -42,7 +42,7 @@ class PodManager {
   void on_pod(const api::Object& before, const api::Object& after);
   void on_mirror(const api::Object& before, const api::Object& after);
   void add(const api::Object& pod);
-  std::optional<ReasonMessage> admit_new(const Json& pod, const std::string& uid);
+  std::optional<ReasonMessage> admit_new(corev1::Pod pod, const std::string& uid);
   std::vector<api::Object> held_besides(const std::string& uid) const;
   bool resizes_another_first(const std::string& uid) const;
   std::vector<std::string> ended_pods() const;
@@ -53,7 +53,7 @@ class PodManager {
 
   PodContext& context_;
   client::Informer pods_;
-  std::function<const Json&()> node_;
+  std::function<const api::Object&()> node_;
   std::map<std::string, std::shared_ptr<PodWorker>> workers_;                          // by uid
   std::map<std::string, std::pair<rt::MonoTime, std::vector<VolumeReport>>> volumes_;  // by uid, as seen last
   rt::Group tasks_;

@@ -31,11 +31,11 @@ constexpr Metric kContainerErrors{"kubelet_started_containers_errors_total", "co
 constexpr Metric kEnds{"kubelet_terminated_containers_total", "counter",
                        "Cumulative number of container terminations"};
 
-bool has_own_users(const api::Json& pod) {
-  return !api::flag(pod, "spec.hostUsers", true);
+bool has_own_users(corev1::Pod pod) {
+  return !pod.spec().host_users().value_or(true);
 }
 
-std::string type_label(const api::Json& pod, std::string_view name) {
+std::string type_label(corev1::Pod pod, std::string_view name) {
   const char* type = "container";
   for (const auto& container : all_containers(pod)) {
     if (container.name() != name) continue;
@@ -54,7 +54,7 @@ void PodMeasures::synced(rt::MonoTime began, bool ending) {
   metrics_->observe(kWorker, metric_label("operation_type", operation), since(began));
 }
 
-void PodMeasures::sandbox(const api::Json& pod, bool made) {
+void PodMeasures::sandbox(corev1::Pod pod, bool made) {
   if (metrics_ == nullptr) return;
   metrics_->add(kSandboxes);
   if (has_own_users(pod)) metrics_->add(kOwnUsers);
@@ -63,7 +63,7 @@ void PodMeasures::sandbox(const api::Json& pod, bool made) {
   if (has_own_users(pod)) metrics_->add(kOwnUsersErrors);
 }
 
-void PodMeasures::container(const api::Json& pod, std::string_view name, std::string_view problem) {
+void PodMeasures::container(corev1::Pod pod, std::string_view name, std::string_view problem) {
   if (metrics_ == nullptr) return;
   const std::string type = type_label(pod, name);
   metrics_->add(kContainers, type);
@@ -72,7 +72,7 @@ void PodMeasures::container(const api::Json& pod, std::string_view name, std::st
   if (has_own_users(pod)) metrics_->add(kOwnUsersErrors);
 }
 
-void PodMeasures::look(const api::Json& pod, const PodSnapshot& now) {
+void PodMeasures::look(corev1::Pod pod, const PodSnapshot& now) {
   if (metrics_ == nullptr) return;
   for (const auto& status : now.containers) {
     if (status.state == ContainerState::kRunning && !std::exchange(started_, true))

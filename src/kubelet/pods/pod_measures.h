@@ -4,10 +4,10 @@
 #include <set>
 #include <string>
 
-#include "mk/api/json.h"
 #include "mk/base/metrics.h"
 #include "mk/kubelet/runtime.h"
 #include "mk/rt/clock.h"
+#include "view/pod_view.h"
 
 namespace mk::kubelet {
 
@@ -21,11 +21,11 @@ class PodMeasures {
   // A look at everything has ended that began then: to create, keep or end the pod.
   void synced(rt::MonoTime began, bool ending);
   // A sandbox was made, or could not be.
-  void sandbox(const api::Json& pod, bool made);
+  void sandbox(corev1::Pod pod, bool made);
   // A container was started, or could not be: "CreateContainerError".
-  void container(const api::Json& pod, std::string_view name, std::string_view problem = {});
+  void container(corev1::Pod pod, std::string_view name, std::string_view problem = {});
   // What there is now: the first time that one runs counts, and each end once.
-  void look(const api::Json& pod, const PodSnapshot& now);
+  void look(corev1::Pod pod, const PodSnapshot& now);
   // It ran before this kubelet did.
   void adopt(const PodSnapshot& now);
 

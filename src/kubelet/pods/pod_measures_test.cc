@@ -2,6 +2,8 @@
 
 #include <catch2/catch.hpp>
 
+#include "testing/viewed.h"
+
 using namespace mk;
 using namespace mk::kubelet;
 
@@ -21,12 +23,12 @@ TEST_CASE("what pods start, and how it ends, is counted") {
       api::parse_json(
           R"({"spec":{"hostUsers":false,"initContainers":[{"name":"i"}],"containers":[{"name":"c"}]}})")
           .value();
-  measures.sandbox(pod, false);
-  measures.sandbox(pod, true);
+  measures.sandbox(Viewed(pod), false);
+  measures.sandbox(Viewed(pod), true);
   CHECK(tells(metrics, "kubelet_started_pods_total 2"));
   CHECK(tells(metrics, "kubelet_started_pods_errors_total 1"));
-  measures.container(pod, "i");
-  measures.container(pod, "c", "CreateContainerError");
+  measures.container(Viewed(pod), "i");
+  measures.container(Viewed(pod), "c", "CreateContainerError");
   CHECK(tells(metrics, "kubelet_started_containers_total{container_type=\"init_container\"} 1"));
   CHECK(tells(metrics,
               "kubelet_started_containers_errors_total{container_type=\"container\",code="
@@ -44,7 +46,7 @@ TEST_CASE("what pods start, and how it ends, is counted") {
   now.containers[1].name = "c";
   now.containers[1].state = ContainerState::kExited;
   now.containers[1].exit_code = 139;
-  for (int i = 0; i < 3; ++i) measures.look(pod, now);
+  for (int i = 0; i < 3; ++i) measures.look(Viewed(pod), now);
   CHECK(tells(metrics,
               "kubelet_terminated_containers_total{container_type=\"container\",exit_code=\"139\",reason="
               "\"Error\"} 1"));

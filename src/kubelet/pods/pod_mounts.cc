@@ -38,23 +38,22 @@ rt::Task<PodStage> PodWorker::mount_volumes() {
 
 rt::Task<bool> PodWorker::pull_volume_images() {
   const api::Object pod = this->pod();
-  for (const Json& volume : api::list(pod.json(), "spec.volumes")) {
-    const Json* source = api::find(volume, "image");
-    const std::string name(api::str(volume, "name"));
-    if (source == nullptr || volumes_.has_image(name)) continue;
+  for (const auto volume : corev1::Pod(pod).spec().volumes()) {
+    const auto source = volume.image();
+    const std::string name(volume.name());
+    if (!source || volumes_.has_image(name)) continue;
     const auto key = "volume " + name;
     if (const auto retry = retry_.find(key); retry != retry_.end() && retry->second > context_.clock.now()) {
       wake_at(retry->second);
       co_return false;
     }
     std::optional<ImageAnswer> answer;
-    auto get_image = [](ImagePuller& puller, api::Object of, const Json& wanted,
+    auto get_image = [](ImagePuller& puller, api::Object of, corev1::ImageVolumeSource wanted,
                         std::optional<ImageAnswer>& out) -> rt::Task<> {
-      out.emplace(co_await puller.ensure_image(std::move(of), std::string(api::str(wanted, "reference")),
-                                               std::string(api::str(wanted, "pullPolicy", "IfNotPresent")),
-                                               ""));
+      out.emplace(co_await puller.ensure_image(std::move(of), std::string(wanted.reference()),
+                                               pull_policy(wanted.pull_policy()), ""));
     };
-    if (!co_await interruptible(get_image(puller_, pod, *source, answer))) co_return false;
+    if (!co_await interruptible(get_image(puller_, pod, source, answer))) co_return false;
     if (const auto* wait = std::get_if<ImageWait>(&*answer)) {
       retry_[key] = wait->retry;
       wake_at(wait->retry);

@@ -5,7 +5,6 @@
 #include "pods/applied_resources.h"
 #include "pods/pod_worker.h"
 #include "pods/resize.h"
-#include "status/container_status.h"
 
 // How a pod's resources change while it runs: the part of PodWorker that grants and applies them.
 namespace mk::kubelet {
@@ -18,7 +17,7 @@ constexpr const char* kResizeKey = "pod resize";  // in retry_; no container can
 
 api::Object PodWorker::granted_pod() const {
   if (same_amounts(granted_, wanted_resources(spec()))) return pod();
-  return api::Object(with_resources(spec(), granted_));
+  return with_resources(spec(), granted_);
 }
 
 rt::Task<bool> PodWorker::sync_resize() {
@@ -29,16 +28,16 @@ rt::Task<bool> PodWorker::sync_resize() {
 // Resizes that ask for nothing more need no room.
 bool PodWorker::takes_more() const {
   const api::Object now = granted_pod();
-  return pod_request(spec(), "cpu") > pod_request(now.json(), "cpu") ||
-         pod_request(spec(), "memory") > pod_request(now.json(), "memory");
+  return pod_request(spec(), "cpu") > pod_request(now, "cpu") ||
+         pod_request(spec(), "memory") > pod_request(now, "memory");
 }
 
 std::optional<ReasonMessage> PodWorker::refuse_cpu_resize() const {
   if (context_.cpus == nullptr || qos_class(spec()) != QosClass::kGuaranteed) return std::nullopt;
   const api::Object granted = granted_pod();
   for (const auto& container : all_containers(spec()))
-    if (container_amount(*container.spec, "requests", "cpu") !=
-        container_amount(*find_container_spec(granted.json(), container.name()), "requests", "cpu"))
+    if (amount_in(container.spec.resources().requests(), "cpu") !=
+        amount_in(find_container_spec(granted, container.name()).resources().requests(), "cpu"))
       return ReasonMessage{
           "Infeasible", "Resize is infeasible for Guaranteed Pods alongside CPU Manager policy \"static\""};
   return std::nullopt;
@@ -49,11 +48,9 @@ void PodWorker::decide_resize() {
   const bool changed = !same_amounts(granted_, wanted);
   std::optional<ReasonMessage> refused;
   if (changed) {
-    const auto held = others ? others() : std::vector<api::Object>();
-    std::vector<const Json*> pods;
-    for (const auto& object : held) pods.push_back(&object.json());
     refused = refuse_cpu_resize();
-    if (!refused) refused = check_resize(spec(), pods, context_.allocatable);
+    if (!refused)
+      refused = check_resize(spec(), others ? others() : std::vector<api::Object>(), context_.allocatable);
     if (!refused && takes_more() && another_first && another_first())
       refused = ReasonMessage{"Deferred", "Another pod's resize takes precedence on this node"};
   }
@@ -70,23 +67,21 @@ void PodWorker::decide_resize() {
 }
 
 // What is in force in a running container: as this kubelet set it, or as an earlier one told the API.
-Json PodWorker::actual_resources(const ContainerStatus& status) const {
+Resources PodWorker::actual_resources(const ContainerStatus& status) const {
   if (const auto known = actual_.find(status.id); known != actual_.end()) return known->second;
-  for (std::string_view field : {"status.containerStatuses", "status.initContainerStatuses"}) {
-    const Json* old = find_named(api::list(spec(), field), status.name);
-    if (old == nullptr || api::str(*old, "containerID") != "mk://" + status.id) continue;
-    if (const Json* shown = api::find(*old, "resources")) return *shown;
-  }
+  if (const auto old = reported_status(spec().status(), status.name);
+      old.container_id() == "mk://" + status.id && old.resources())
+    return Resources(old.resources());
   const auto granted = granted_.find(status.name);
-  return granted == granted_.end() ? Json(JsonObject{}) : granted->second;
+  return granted == granted_.end() ? Resources() : granted->second;
 }
 
 // The same for the pod as a whole.
-Json PodWorker::actual_whole() const {
+Resources PodWorker::actual_whole() const {
   if (const auto known = actual_.find(kWholePod); known != actual_.end()) return known->second;
-  if (const Json* shown = api::find(spec(), "status.resources")) return *shown;
+  if (const auto shown = spec().status().resources()) return Resources(shown);
   const auto granted = granted_.find(kWholePod);
-  return granted == granted_.end() ? Json(JsonObject{}) : granted->second;
+  return granted == granted_.end() ? Resources() : granted->second;
 }
 
 bool PodWorker::whole_unresized() const {
@@ -101,8 +96,8 @@ std::vector<std::pair<ContainerStatus, std::string>> PodWorker::unresized() cons
   std::vector<std::pair<ContainerStatus, std::string>> out;
   if (!snapshot_ || !snapshot_->sandbox.ready) return out;
   const bool whole = whole_unresized();
-  const auto follows = [](const Json& resources) {
-    const auto& limits = api::object(resources, "limits");
+  const auto follows = [](const Resources& resources) {
+    const auto limits = resources.view().limits();
     return !limits.contains("cpu") || !limits.contains("memory");
   };
   for (const auto& [name, target] : granted_) {
@@ -115,8 +110,8 @@ std::vector<std::pair<ContainerStatus, std::string>> PodWorker::unresized() cons
 }
 
 // True when the container was stopped to start anew.
-rt::Task<bool> PodWorker::resize_one(const ContainerStatus& status, const Json& container, const Json& target,
-                                     bool restart) {
+rt::Task<bool> PodWorker::resize_one(const ContainerStatus& status, corev1::Container container,
+                                     const Resources& target, bool restart) {
   if (restart) {
     must_restart_.insert(status.id);
     stop_deadline_ = context_.clock.now() + grace_period(spec());
@@ -126,7 +121,7 @@ rt::Task<bool> PodWorker::resize_one(const ContainerStatus& status, const Json& 
   }
   const api::Object pod = granted_pod();
   auto done = co_await context_.runtime.containers->update_resources(
-      status.id, applied_container_resources(context_, pod.json(), container));
+      status.id, applied_container_resources(context_, pod, container));
   context_.cgroups_changed();
   if (done.ok())
     actual_[status.id] = target;
@@ -138,21 +133,21 @@ rt::Task<bool> PodWorker::resize_one(const ContainerStatus& status, const Json& 
 // With cgroup v2, the kernel enforces a limit below the usage by killing the container.
 rt::Task<std::string> PodWorker::check_memory_decrease(Allocation before) {
   const api::Object wanted = granted_pod();
-  const Json current = with_resources(spec(), before);
+  const api::Object current = with_resources(spec(), before);
   const auto lowers = [](std::int64_t from, std::int64_t to) { return to != 0 && (from == 0 || to < from); };
   std::map<std::string, std::int64_t> lowered;  // by container name, or kWholePod
   bool restarts = false;
   for (const auto& [name, target] : granted_) {
-    const Json* container = find_container_spec(wanted.json(), name);
-    if (container == nullptr) continue;
-    const auto limit = container_limit(wanted.json(), *container, "memory");
-    if (restarts_for(*container, before, granted_))
+    const auto container = find_container_spec(wanted, name);
+    if (!container) continue;
+    const auto limit = container_limit(wanted, container, "memory");
+    if (restarts_for(container, before, granted_))
       restarts = true;
-    else if (lowers(container_limit(current, *find_container_spec(current, name), "memory"), limit))
+    else if (lowers(container_limit(current, find_container_spec(current, name), "memory"), limit))
       lowered[name] = limit;
   }
   // A container that restarts gives its memory back before the pod's limit is lowered.
-  const auto pod_limit = pod_resources(wanted.json()).memory_limit;
+  const auto pod_limit = pod_resources(wanted).memory_limit;
   if (!restarts && lowers(pod_resources(current).memory_limit, pod_limit)) lowered[kWholePod] = pod_limit;
   if (lowered.empty()) co_return "";
   for (const PodUsage& pod : co_await context_.runtime.containers->usage()) {
@@ -187,18 +182,19 @@ rt::Task<bool> PodWorker::apply_resize() {
   const api::Object pod = granted_pod();
   const auto group = snapshot_->sandbox.id;
   auto& runtime = *context_.runtime.containers;
-  const LinuxResources target = applied_pod_resources(context_, pod.json());
-  const LinuxResources room = widest(applied_pod_resources(context_, with_resources(spec(), before)), target);
+  const LinuxResources target = applied_pod_resources(context_, pod);
+  const api::Object current = with_resources(spec(), before);
+  const LinuxResources room = widest(applied_pod_resources(context_, current), target);
   resize_error_ = co_await check_memory_decrease(before);
   if (resize_error_.empty())
     if (auto widened = co_await runtime.update_sandbox_resources(group, room); !widened.ok())
       resize_error_ = widened.error().message();
   bool stopped = false;
   for (const auto& [status, name] : todo) {
-    for (const auto& container : all_containers(pod.json()))
+    for (const auto& container : all_containers(pod))
       if (container.name() == name && resize_error_.empty())
-        stopped = co_await resize_one(status, *container.spec, after.at(name),
-                                      restarts_for(*container.spec, before, after)) ||
+        stopped = co_await resize_one(status, container.spec, after.at(name),
+                                      restarts_for(container.spec, before, after)) ||
                   stopped;
   }
   if (resize_error_.empty()) {
@@ -218,7 +214,7 @@ rt::Task<bool> PodWorker::apply_resize() {
   co_return stopped;
 }
 
-void PodWorker::add_resize(const Json& pod, StatusInputs& inputs) const {
+void PodWorker::add_resize(corev1::Pod pod, StatusInputs& inputs) const {
   inputs.granted = granted_;
   const auto todo = unresized();
   for (const auto& [status, name] : todo) inputs.actual[name] = actual_resources(status);

@@ -76,17 +76,17 @@ rt::Task<PodStage> PodWorker::stop_containers() {
 // All preStop hooks begin at once. Sidecars get their signals last, in the reverse of their order.
 rt::Task<> PodWorker::stop_all() {
   if (!snapshot_) co_return;
-  const api::Object pod = this->pod();  // the references below outlive changes of the pod
+  const api::Object pod = this->pod();  // the views below outlive changes of the pod
   const auto containers = snapshot_->containers;
   std::vector<rt::Task<>> first;
   for (const auto& status : containers) {
     if (ended(status)) continue;
     const std::string message = "Stopping container " + status.name;
-    first.push_back(is_sidecar(pod.json(), status.name) ? announce_stop(status.id, status.name, message)
-                                                        : stop_one(status.id, status.name, message));
+    first.push_back(is_sidecar(pod, status.name) ? announce_stop(status.id, status.name, message)
+                                                 : stop_one(status.id, status.name, message));
   }
   co_await rt::all(std::move(first));
-  const auto init = init_containers(pod.json());
+  const auto init = init_containers(pod);
   for (auto it = init.rbegin(); it != init.rend(); ++it)
     for (const auto& status : containers)
       if (it->kind == ContainerKind::kSidecar && status.name == it->name() && !ended(status))
@@ -100,7 +100,7 @@ rt::Task<> PodWorker::until_stop_deadline() {
   }
 }
 
-rt::Task<> PodWorker::run_hook(ActionTarget target, const Json& hook, ActionResult& out) {
+rt::Task<> PodWorker::run_hook(ActionTarget target, corev1::LifecycleHandler hook, ActionResult& out) {
   // The hook's own limit is its caller's: the grace period, or until the pod must stop.
   out = co_await run_lifecycle_hook({context_.loop, context_.clock, *context_.runtime.containers},
                                     std::move(target), hook);
@@ -108,16 +108,15 @@ rt::Task<> PodWorker::run_hook(ActionTarget target, const Json& hook, ActionResu
 
 rt::Task<> PodWorker::run_pre_stop(std::string id, std::string name) {
   const api::Object pod = this->pod();
-  for (const auto& container : all_containers(pod.json())) {
-    const Json* hook = container.name() == name ? api::find(*container.spec, "lifecycle.preStop") : nullptr;
-    if (hook == nullptr || context_.clock.now() >= stop_deadline_) continue;
+  for (const auto& container : all_containers(pod)) {
+    const auto hook = container.spec.lifecycle().pre_stop();
+    if (container.name() != name || !hook || context_.clock.now() >= stop_deadline_) continue;
     const auto ips = pod_ips();
     ActionTarget target{id, ips.empty() ? "" : ips.front(), container.spec};
     ActionResult result;
-    const auto winner = co_await rt::race(run_hook(std::move(target), *hook, result), until_stop_deadline());
+    const auto winner = co_await rt::race(run_hook(std::move(target), hook, result), until_stop_deadline());
     if (winner == 0 && result.outcome != ActionOutcome::kSuccess)
-      context_.events.pod(pod.json(), "Warning", "FailedPreStopHook", "PreStopHook failed: " + result.output,
-                          name);
+      context_.events.pod(pod, "Warning", "FailedPreStopHook", "PreStopHook failed: " + result.output, name);
   }
 }
 
@@ -147,7 +146,7 @@ rt::Task<> PodWorker::signal_until_stopped(std::string id) {
   while (!stopped) {
     const auto deadline = stop_deadline_;
     const bool forced =
-        api::num(spec(), "metadata.deletionGracePeriodSeconds", 1) == 0 || removed_ || evicted_grace_;
+        spec().metadata().deletion_grace_period_seconds().value_or(1) == 0 || removed_ || evicted_grace_;
     const rt::Duration least =
         forced ? rt::Duration(std::chrono::milliseconds(100)) : rt::Duration(kGraceLeast);
     const auto grace = std::max(deadline - context_.clock.now(), least);

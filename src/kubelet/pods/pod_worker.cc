@@ -17,8 +17,8 @@ PodWorker::PodWorker(PodContext& context, api::Object pod)
       measures_(context.clock, context.options.metrics),
       tasks_(context.loop.executor()),
       volume_tasks_(context.loop.executor()),
-      writer_(context, pod, [this](const Json& current) { return make_status(current); }),
-      volumes_(context, pod.json(),
+      writer_(context, pod, [this](corev1::Pod current) { return make_status(current); }),
+      volumes_(context, pod,
                [this] {
                  volumes_dirty_ = true;
                  volumes_changed_.notify_all();
@@ -30,12 +30,12 @@ PodWorker::PodWorker(PodContext& context, api::Object pod)
                 wake();
               }),
       puller_(context),
-      granted_(granted_resources(pod.json())) {}
+      granted_(granted_resources(pod)) {}
 
 void PodWorker::update(api::Object pod) {
   const api::Object before = this->pod();
   if (!writer_.observe(std::move(pod))) return;
-  reset_backoffs(before.json());
+  reset_backoffs(before);
   volumes_dirty_ = true;  // labels and annotations may be in files
   volumes_changed_.notify_all();
   if (this->pod().deleting() && stop_deadline_ != rt::WallTime()) set_stop_deadline(grace_period(spec()));
@@ -43,11 +43,11 @@ void PodWorker::update(api::Object pod) {
 }
 
 // A new image or new resources may be the repair, so the container does not wait for earlier failures.
-void PodWorker::reset_backoffs(const Json& before) {
+void PodWorker::reset_backoffs(corev1::Pod before) {
   for (const auto& container : all_containers(spec())) {
-    const Json* old = find_container_spec(before, container.name());
-    if (old == nullptr || (api::str(*old, "image") == api::str(*container.spec, "image") &&
-                           api::object(*old, "resources") == api::object(*container.spec, "resources")))
+    const auto old = find_container_spec(before, container.name());
+    if (!old || (old.image() == container.spec.image() &&
+                 old.resources().as_value() == container.spec.resources().as_value()))
       continue;
     restarts_.forget(std::string(container.name()));
     retry_.erase(std::string(container.name()));
@@ -141,7 +141,7 @@ rt::Task<> PodWorker::sync() {
     const PodStage before = stage_;
     // A terminal phase may be from an earlier life of the kubelet.
     const bool interrupted = before > PodStage::kAdopting && before < PodStage::kStopping &&
-                             (must_stop() || terminal_phase(spec()));
+                             (must_stop() || api::has_ended(spec()));
     const PodStage next = interrupted ? PodStage::kStopping : co_await run_stage();
     if (next != before)
       enter(next);
@@ -186,16 +186,16 @@ void PodWorker::enter(PodStage next) {
 }
 
 std::optional<rt::WallTime> PodWorker::active_deadline() const {
-  if (failure_ || stopped() || api::find(spec(), "spec.activeDeadlineSeconds") == nullptr)
-    return std::nullopt;
-  const auto started = rt::parse_time(api::str(spec(), "status.startTime"));
+  const auto seconds = spec().spec().active_deadline_seconds();
+  if (failure_ || stopped() || !seconds) return std::nullopt;
+  const auto started = rt::parse_time(spec().status().start_time());
   if (!started) return std::nullopt;
-  return *started + bounded_seconds(api::num(spec(), "spec.activeDeadlineSeconds"));
+  return *started + bounded_seconds(*seconds);
 }
 
 void PodWorker::check_deadline() {
   const auto deadline = active_deadline();
-  if (!deadline || terminal_phase(spec())) return;
+  if (!deadline || api::has_ended(spec())) return;
   if (*deadline > context_.clock.now()) return wake_at(*deadline);
   reject("DeadlineExceeded", "Pod was active on the node longer than the specified deadline");
   context_.events.pod(spec(), "Normal", "DeadlineExceeded", failure_->message);
@@ -207,10 +207,10 @@ void PodWorker::complete(PodSnapshot& snapshot) {
     if (status.state != ContainerState::kRunning) continue;
     // A container is neither probed nor reported as running before its postStart hook has ended.
     if (status.id == in_post_start_) status.state = ContainerState::kCreated;
-    const Json* container = find_container_spec(spec(), status.name);
-    if (container == nullptr || status.annotations.contains(kImageNameAnnotation)) continue;
+    const auto container = find_container_spec(spec(), status.name);
+    if (!container || status.annotations.contains(kImageNameAnnotation)) continue;
     status.annotations[kImageNameAnnotation] =
-        adopted_images_.try_emplace(status.id, api::str(*container, "image")).first->second;
+        adopted_images_.try_emplace(status.id, container.image()).first->second;
   }
   for (const auto& failed : failed_starts_) snapshot.containers.push_back(failed);
 }
@@ -230,7 +230,7 @@ rt::Task<> PodWorker::refresh() {
   for (const auto& container : all_containers(spec())) {
     const auto* status = latest(*snapshot_, container.name());
     if (status == nullptr || images_.count(status->image_id) != 0) continue;
-    const auto image = context_.runtime.images->find(std::string(api::str(*container.spec, "image")));
+    const auto image = context_.runtime.images->find(std::string(container.spec.image()));
     if (image && image->id == status->image_id)
       images_[image->id] = {image->names.empty() ? std::string() : image->names.front(),
                             image->digests.empty() ? image->id : image->digests.front()};
@@ -253,9 +253,9 @@ rt::Task<> PodWorker::read_termination_messages(const PodSnapshot& snapshot) {
   for (const auto& container : all_containers(spec())) {
     for (const auto& status : snapshot.containers) {
       if (status.name != container.name() || !ended(status) || messages_.count(status.id) != 0) continue;
-      const bool from_log =
-          api::str(*container.spec, "terminationMessagePolicy") == "FallbackToLogsOnError" &&
-          status.exit_code != 0;
+      const bool from_log = container.spec.termination_message_policy() ==
+                                corev1::TerminationMessagePolicy::kFallbackToLogsOnError &&
+                            status.exit_code != 0;
       wanted.push_back({status.id, volumes_.paths().termination(status.name, status.attempt),
                         from_log ? status.log_path : ""});
     }
@@ -271,12 +271,12 @@ std::set<std::string> PodWorker::images_in_use() const {
     for (const auto& status : snapshot_->containers) out.insert(status.image_id);
   if (stopped()) return out;
   for (const auto& container : all_containers(spec()))
-    if (const auto image = context_.runtime.images->find(std::string(api::str(*container.spec, "image"))))
+    if (const auto image = context_.runtime.images->find(std::string(container.spec.image())))
       out.insert(image->id);
   return out;
 }
 
-Json PodWorker::make_status(const Json& pod) const {
+Owned<corev1::PodStatus> PodWorker::make_status(corev1::Pod pod) const {
   StatusInputs inputs;
   inputs.snapshot = snapshot_ ? &*snapshot_ : nullptr;
   inputs.waiting = waiting_;
@@ -287,8 +287,7 @@ Json PodWorker::make_status(const Json& pod) const {
   inputs.node_ips = context_.options.node_ips;
   inputs.pod_ips = last_ips_;
   if (last_ips_.empty())
-    for (const Json& known : api::list(pod, "status.podIPs"))
-      inputs.pod_ips.emplace_back(api::str(known, "ip"));
+    for (const auto known : pod.status().pod_ips()) inputs.pod_ips.emplace_back(known.ip());
   for (const auto& failed : failed_starts_) inputs.start_errors.insert(failed.id);
   inputs.failure = failure_;
   inputs.evicted = evicted_grace_.has_value();
@@ -296,12 +295,12 @@ Json PodWorker::make_status(const Json& pod) const {
   add_resize(pod, inputs);
   add_devices(inputs);
   inputs.now = context_.clock.now();
-  Json status = make_pod_status(pod, inputs);
-  if (!fault_.empty() && !failure_) {
-    api::set(status, "reason", kFaultReason);
-    api::set(status, "message", text(fault_));
-  }
-  return status;
+  auto status = make_pod_status(pod, inputs);
+  if (fault_.empty() || failure_) return status;
+  api::Draft faulty(status.view());
+  faulty.reason().set(kFaultReason);
+  faulty.message().set(fault_);
+  return faulty;
 }
 
 }  // namespace mk::kubelet

@@ -62,7 +62,9 @@ class PodWorker {
   bool has_volumes() const { return stage_ == PodStage::kRunning; }  // all are set up
   bool stopped() const { return stage_ > PodStage::kStopping; }      // its containers have ended
   bool unmounted() const { return stage_ >= PodStage::kEnded; }      // its volumes are removed too
-  Json current_status() const { return make_status(spec()); }        // which the API may not have yet
+  Owned<corev1::PodStatus> current_status() const {
+    return make_status(spec());
+  }  // which the API may not have yet
   bool terminating() const { return must_stop(); }
   const api::Object& pod() const { return writer_.pod(); }
   // Counts against the node's resources: it runs, or may still.
@@ -83,12 +85,12 @@ class PodWorker {
   std::function<std::vector<std::string>()> ended_pods;
 
  private:
-  const Json& spec() const { return writer_.pod().json(); }
+  corev1::Pod spec() const { return pod(); }  // until the next co_await, which may replace the pod
   bool must_stop() const { return removed_ || failure_ || pod().deleting(); }
   bool ending() const { return must_stop() || stage_ >= PodStage::kStopping; }
   std::vector<std::string> pod_ips() const;
   void wake_at(rt::WallTime when);
-  Json make_status(const Json& pod) const;
+  Owned<corev1::PodStatus> make_status(corev1::Pod pod) const;
 
   rt::Task<> wait_for_work();
   rt::Task<> sync();
@@ -99,7 +101,7 @@ class PodWorker {
   void complete(PodSnapshot& snapshot);
   rt::Task<> read_termination_messages(const PodSnapshot& snapshot);
   rt::Task<> link_logs(LogLinks wanted);
-  void reset_backoffs(const Json& before);
+  void reset_backoffs(corev1::Pod before);
   std::optional<rt::WallTime> active_deadline() const;
   void check_deadline();
 
@@ -136,13 +138,13 @@ class PodWorker {
   std::optional<ReasonMessage> refuse_cpu_resize() const;
   rt::Task<std::string> check_memory_decrease(Allocation before);  // the error, or ""
   rt::Task<bool> apply_resize();
-  rt::Task<bool> resize_one(const ContainerStatus& status, const Json& container, const Json& target,
-                            bool restart);
-  Json actual_resources(const ContainerStatus& status) const;
-  Json actual_whole() const;
+  rt::Task<bool> resize_one(const ContainerStatus& status, corev1::Container container,
+                            const Resources& target, bool restart);
+  Resources actual_resources(const ContainerStatus& status) const;
+  Resources actual_whole() const;
   bool whole_unresized() const;
   std::vector<std::pair<ContainerStatus, std::string>> unresized() const;
-  void add_resize(const Json& pod, StatusInputs& inputs) const;
+  void add_resize(corev1::Pod pod, StatusInputs& inputs) const;
 
   // pods/pod_stop.cc
   rt::Task<bool> interruptible(rt::Task<> work);  // false: the pod must stop; the work was cancelled
@@ -154,7 +156,7 @@ class PodWorker {
   rt::Task<> announce_stop(std::string id, std::string name, std::string message);
   rt::Task<> signal_until_stopped(std::string id);
   rt::Task<> run_pre_stop(std::string id, std::string name);
-  rt::Task<> run_hook(ActionTarget target, const Json& hook, ActionResult& out);
+  rt::Task<> run_hook(ActionTarget target, corev1::LifecycleHandler hook, ActionResult& out);
   rt::Task<> until_stop_deadline();
   rt::Task<PodStage> unmount_volumes();
   rt::Task<> remove_old_sandboxes();
@@ -180,7 +182,7 @@ class PodWorker {
   std::optional<ReasonMessage> failure_;
   std::optional<std::chrono::seconds> evicted_grace_;
   Allocation granted_;  // by container name
-  std::map<std::string, Json>
+  std::map<std::string, Resources>
       actual_;  // resources by container id (and the pod's), of those this kubelet set
   std::set<std::string> must_restart_;  // container ids
   std::optional<ReasonMessage> resize_pending_;

@@ -153,7 +153,7 @@ TEST_CASE("pods that come and go while the kubelet starts are not missed") {
   for (int i = 0; i < kPoolThreads; ++i) group.spawn("hold", hold(node.pool, until));
   const auto start = [](PodsOnNode& of) -> rt::Task<> {
     of.pods = std::make_unique<PodManager>(of.context);
-    co_await of.pods->start([&of]() -> const Json& { return of.node; });
+    co_await of.pods->start([&of]() -> const api::Object& { return of.node; });
   };
   group.spawn("start", start(node));
   while (node.loop.poll() > 0) continue;

@@ -10,31 +10,32 @@ namespace mk::kubelet {
 
 namespace {
 
-bool fits(const Json& pod, const std::vector<const Json*>& others, const std::set<std::size_t>& gone,
-          const NodeCapacity& node, const Json& node_object) {
-  std::vector<const Json*> left;
+bool fits(corev1::Pod pod, const std::vector<api::Object>& others, const std::set<std::size_t>& gone,
+          const NodeCapacity& node, corev1::Node node_object) {
+  std::vector<api::Object> left;
   for (std::size_t i = 0; i < others.size(); ++i)
     if (gone.count(i) == 0) left.push_back(others[i]);
   return !admit(pod, left, node, node_object);
 }
 
-int worth(const Json& pod) {
+int worth(corev1::Pod pod) {
   const auto qos = qos_class(pod);
   return qos == QosClass::kBestEffort ? 0 : qos == QosClass::kBurstable ? 1 : 2;
 }
 
 }  // namespace
 
-std::vector<std::size_t> victims_for(const Json& critical, const std::vector<const Json*>& others,
-                                     const NodeCapacity& node, const Json& node_object) {
+std::vector<std::size_t> victims_for(corev1::Pod critical, const std::vector<api::Object>& others,
+                                     const NodeCapacity& node, corev1::Node node_object) {
   const auto refused = admit(critical, others, node, node_object);
   if (!is_critical(critical) || !refused || !refused->reason.starts_with("OutOf")) return {};
   std::vector<std::size_t> order;
   for (std::size_t i = 0; i < others.size(); ++i)
-    if (!is_critical(*others[i])) order.push_back(i);
+    if (!is_critical(others[i])) order.push_back(i);
   std::stable_sort(order.begin(), order.end(), [&](std::size_t a, std::size_t b) {
-    return std::make_pair(worth(*others[a]), api::num(*others[a], "spec.priority")) <
-           std::make_pair(worth(*others[b]), api::num(*others[b], "spec.priority"));
+    const corev1::Pod left = others[a], right = others[b];
+    return std::pair(worth(left), left.spec().priority().value_or(0)) <
+           std::pair(worth(right), right.spec().priority().value_or(0));
   });
   std::set<std::size_t> gone;
   std::vector<std::size_t> taken;

@@ -6,73 +6,49 @@
 #include <tuple>
 
 #include "mk/base/saturating.h"
-#include "status/container_status.h"
 
 namespace mk::kubelet {
 
 namespace {
 
 constexpr std::string_view kResources[] = {"cpu", "memory"};
-constexpr std::string_view kParts[] = {"limits", "requests"};
 
-Json as_container(const Json& resources) {
-  return JsonObject{{"resources", resources}};
-}
-
-std::vector<ContainerRef> resizable(const Json& pod) {
+std::vector<ContainerRef> resizable(corev1::Pod pod) {
   auto out = all_containers(pod);
   std::erase_if(out, [](const ContainerRef& c) { return c.kind == ContainerKind::kEphemeral; });
   return out;
 }
 
-Json resources_of(const Json& container) {
-  JsonObject out;
-  for (const auto part : kParts)
-    if (const Json* amounts = api::find(container, "resources." + std::string(part))) out[part] = *amounts;
+Resources limits_and_requests(ResourceList limits, ResourceList requests) {
+  api::Draft<corev1::ResourceRequirements> out;
+  out.limits().set(limits);
+  out.requests().set(requests);
   return out;
-}
-
-const Json* status_of(const Json& pod, const ContainerRef& container) {
-  const bool regular = container.kind == ContainerKind::kRegular;
-  return find_named(api::list(pod, regular ? "status.containerStatuses" : "status.initContainerStatuses"),
-                    container.name());
 }
 
 // What a status shows as granted: its resources, but the requests that the node has set aside.
-Json granted_in(const Json& status) {
-  Json out = resources_of(status);
-  if (const Json* requests = api::find(status, "allocatedResources")) out.as_object()["requests"] = *requests;
-  return out;
+Resources granted_in(auto status) {
+  const auto allocated = status.allocated_resources();
+  return limits_and_requests(status.resources().limits(),
+                             allocated ? allocated : status.resources().requests());
 }
 
-void put_resources(Json& owner, const Json& resources) {
-  Json& own = owner.as_object()["resources"];
-  if (!own.is_object()) own = JsonObject{};
-  for (const auto part : kParts) {
-    if (const Json* amounts = api::find(resources, part))
-      own.as_object()[part] = *amounts;
-    else
-      own.as_object().erase(part);
-  }
+void put_resources(api::Editor<corev1::ResourceRequirements> out, const Resources& resources) {
+  out.create();
+  out.limits().set(resources.view().limits());
+  out.requests().set(resources.view().requests());
 }
 
-// A container with the resources that are in effect for the one of that name.
-Json with_pod_limits(const Allocation& resources, const std::string& name) {
-  const auto own = resources.find(name), whole = resources.find(kWholePod);
-  Json out = as_container(own == resources.end() ? Json(JsonObject{}) : own->second);
-  if (whole == resources.end()) return out;
-  for (const auto resource : kResources) {
-    const Json* limit = api::object(whole->second, "limits").if_contains(resource);
-    if (limit != nullptr && container_amount(out, "limits", resource) == 0)
-      api::set(out, "resources.limits." + std::string(resource), *limit);
-  }
-  return out;
-}
-
-bool amount_differs(const Json& a, const Json& b, std::string_view resource) {
-  for (const auto part : kParts)
-    if (container_amount(a, part, resource) != container_amount(b, part, resource)) return true;
-  return false;
+// The limit and the request that are in effect for the container of that name.
+std::pair<std::int64_t, std::int64_t> effective_amounts(const Allocation& resources, const std::string& name,
+                                                        std::string_view resource) {
+  const auto of = [&resources](const std::string& key) {
+    const auto found = resources.find(key);
+    return found == resources.end() ? corev1::ResourceRequirements() : found->second.view();
+  };
+  auto limit = amount_in(of(name).limits(), resource);
+  if (limit == 0) limit = amount_in(of(kWholePod).limits(), resource);
+  return {limit, amount_in(of(name).requests(), resource)};
 }
 
 std::int64_t capacity_of(const NodeCapacity& node, std::string_view resource) {
@@ -85,33 +61,36 @@ std::int64_t wider(std::int64_t a, std::int64_t b) {
 
 }  // namespace
 
-Allocation wanted_resources(const Json& pod) {
+Allocation wanted_resources(corev1::Pod pod) {
   Allocation out;
-  for (const auto& container : resizable(pod))
-    out[std::string(container.name())] = resources_of(*container.spec);
-  if (const Json* spec = api::find(pod, "spec"); spec != nullptr && api::find(*spec, "resources") != nullptr)
-    out[kWholePod] = resources_of(*spec);
+  for (const auto& container : resizable(pod)) {
+    const auto own = container.spec.resources();
+    out[std::string(container.name())] = limits_and_requests(own.limits(), own.requests());
+  }
+  if (const auto whole = pod.spec().resources())
+    out[kWholePod] = limits_and_requests(whole.limits(), whole.requests());
   return out;
 }
 
-Allocation granted_resources(const Json& pod) {
+Allocation granted_resources(corev1::Pod pod) {
   Allocation out = wanted_resources(pod);
   for (const auto& container : resizable(pod)) {
-    const Json* status = status_of(pod, container);
-    if (status == nullptr || api::str(*status, "containerID").empty()) continue;
-    if (api::find(*status, "resources") == nullptr) continue;  // of before mk told
-    out[std::string(container.name())] = granted_in(*status);
+    const auto status = reported_status(pod.status(), container.name());
+    if (status.container_id().empty()) continue;
+    if (!status.resources()) continue;  // of before mk told
+    out[std::string(container.name())] = granted_in(status);
   }
-  const Json* status = api::find(pod, "status");
-  if (out.count(kWholePod) != 0 && status != nullptr && api::find(*status, "resources") != nullptr)
-    out[kWholePod] = granted_in(*status);
+  const auto status = pod.status();
+  if (out.count(kWholePod) != 0 && status.resources()) out[kWholePod] = granted_in(status);
   return out;
 }
 
-bool same_amounts(const Json& a, const Json& b) {
-  const Json left = as_container(a), right = as_container(b);
-  return std::none_of(std::begin(kResources), std::end(kResources),
-                      [&](std::string_view resource) { return amount_differs(left, right, resource); });
+bool same_amounts(const Resources& a, const Resources& b) {
+  const auto left = a.view(), right = b.view();
+  return std::ranges::all_of(kResources, [&](std::string_view resource) {
+    return amount_in(left.limits(), resource) == amount_in(right.limits(), resource) &&
+           amount_in(left.requests(), resource) == amount_in(right.requests(), resource);
+  });
 }
 
 bool same_amounts(const Allocation& a, const Allocation& b) {
@@ -121,23 +100,20 @@ bool same_amounts(const Allocation& a, const Allocation& b) {
          });
 }
 
-Json with_resources(const Json& pod, const Allocation& resources) {
-  Json out = pod;
-  Json* spec = out.as_object().if_contains("spec");
-  if (const auto whole = resources.find(kWholePod); whole != resources.end() && spec != nullptr)
-    put_resources(*spec, whole->second);
-  for (const char* field : {"initContainers", "containers"}) {
-    Json* list = spec == nullptr ? nullptr : spec->as_object().if_contains(field);
-    if (list == nullptr || !list->is_array()) continue;
-    for (Json& container : list->as_array()) {
-      const auto found = resources.find(std::string(api::str(container, "name")));
-      if (found != resources.end()) put_resources(container, found->second);
-    }
+api::Object with_resources(corev1::Pod pod, const Allocation& resources) {
+  api::Draft out(pod);
+  if (const auto whole = resources.find(kWholePod); whole != resources.end())
+    put_resources(out.spec().resources(), whole->second);
+  for (const auto containers : {out.spec().init_containers(), out.spec().containers()}) {
+    containers.for_each([&resources](corev1::Container container, auto editor) {
+      const auto found = resources.find(std::string(container.name()));
+      if (found != resources.end()) put_resources(editor.resources(), found->second);
+    });
   }
-  return out;
+  return out.finish();
 }
 
-std::optional<ReasonMessage> check_resize(const Json& pod, const std::vector<const Json*>& others,
+std::optional<ReasonMessage> check_resize(corev1::Pod pod, const std::vector<api::Object>& others,
                                           const NodeCapacity& node) {
   for (const auto resource : kResources) {
     const auto wanted = pod_request(pod, resource), capacity = capacity_of(node, resource);
@@ -149,7 +125,7 @@ std::optional<ReasonMessage> check_resize(const Json& pod, const std::vector<con
   for (const auto resource : kResources) {
     const auto wanted = pod_request(pod, resource), capacity = capacity_of(node, resource);
     std::int64_t used = 0;
-    for (const Json* other : others) used = saturating_add(used, pod_request(*other, resource));
+    for (const auto& other : others) used = saturating_add(used, pod_request(other, resource));
     if (saturating_add(wanted, used) > capacity)
       return ReasonMessage{
           "Deferred",
@@ -159,24 +135,25 @@ std::optional<ReasonMessage> check_resize(const Json& pod, const std::vector<con
   return std::nullopt;
 }
 
-bool restarts_for(const Json& container, const Allocation& from, const Allocation& to) {
-  const std::string name(api::str(container, "name"));
-  const Json before = with_pod_limits(from, name), after = with_pod_limits(to, name);
-  for (const Json& policy : api::list(container, "resizePolicy"))
-    if (api::str(policy, "restartPolicy") == "RestartContainer" &&
-        amount_differs(before, after, api::str(policy, "resourceName")))
+bool restarts_for(corev1::Container container, const Allocation& from, const Allocation& to) {
+  const std::string name(container.name());
+  for (const auto policy : container.resize_policy()) {
+    const auto resource = policy.resource_name().text();
+    if (policy.restart_policy() == corev1::ResourceResizeRestartPolicy::kRestartContainer &&
+        effective_amounts(from, name, resource) != effective_amounts(to, name, resource))
       return true;
+  }
   return false;
 }
 
-bool resized_before(const Json& pod, const Json& other) {
-  const auto rank = [](const Json& waiting) {
-    std::string since = "~";  // behind every time: it has only begun to wait
-    for (const Json& condition : api::list(waiting, "status.conditions"))
-      if (api::str(condition, "type") == "PodResizePending")
-        since = api::str(condition, "lastTransitionTime");
-    return std::tuple(-api::num(waiting, "spec.priority"), qos_class(waiting) != QosClass::kGuaranteed,
-                      std::move(since));
+bool resized_before(corev1::Pod pod, corev1::Pod other) {
+  const auto rank = [](corev1::Pod waiting) {
+    const auto pending =
+        api::condition_of(waiting.status().conditions(), corev1::PodConditionType::kPodResizePending);
+    // "~" sorts behind every time: the pod has only begun to wait.
+    const std::string_view since = pending ? pending.last_transition_time() : "~";
+    return std::tuple(-waiting.spec().priority().value_or(0), qos_class(waiting) != QosClass::kGuaranteed,
+                      since);
   };
   return rank(pod) < rank(other);
 }

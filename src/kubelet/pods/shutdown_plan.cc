@@ -7,6 +7,7 @@
 #include "mk/kubelet/shutdown.h"
 #include "mk/rt/all.h"
 #include "probes/action.h"
+#include "view/owned.h"
 #include "view/snapshot.h"
 
 namespace mk::kubelet {
@@ -74,10 +75,12 @@ class PodShutdown {
 
   // A hook that fails does not change how its container stops.
   rt::Task<> run_pre_stop(const ContainerStatus& container) {
-    const Json record = api::parse_json(container.annotations.at(kPreStopAnnotation)).value_or(Json());
-    const Json* hook = api::find(record, "preStop");
-    ActionTarget target{container.id, std::string(api::str(record, "podIP")), &record};
-    if (hook != nullptr) (void)co_await run_lifecycle_hook(environment_, std::move(target), *hook);
+    // The record has one field each of a Lifecycle, a Container and a PodStatus.
+    const auto record = Owned<corev1::Container>::parse(container.annotations.at(kPreStopAnnotation));
+    const api::Value fields = record.view().as_value();
+    const auto hook = corev1::Lifecycle(fields).pre_stop();
+    ActionTarget target{container.id, std::string(corev1::PodStatus(fields).pod_ip()), record.view()};
+    if (hook) (void)co_await run_lifecycle_hook(environment_, std::move(target), hook);
   }
 
   rt::Task<> stop(const ContainerStatus& container) {
@@ -97,18 +100,20 @@ class PodShutdown {
 
 }  // namespace
 
-std::map<std::string, std::string> shutdown_annotations(const Json& pod, const Json& container,
+std::map<std::string, std::string> shutdown_annotations(corev1::Pod pod, corev1::Container container,
                                                         const std::string& pod_ip) {
   std::map<std::string, std::string> out;
-  out[kGraceAnnotation] = std::to_string(api::num(pod, "spec.terminationGracePeriodSeconds", 30));
-  out[kPriorityAnnotation] = std::to_string(api::num(pod, "spec.priority"));
+  out[kGraceAnnotation] = std::to_string(pod.spec().termination_grace_period_seconds().value_or(30));
+  out[kPriorityAnnotation] = std::to_string(pod.spec().priority().value_or(0));
   const auto init = init_containers(pod);
   for (std::size_t i = 0; i < init.size(); ++i)
-    if (init[i].kind == ContainerKind::kSidecar && init[i].name() == api::str(container, "name"))
+    if (init[i].kind == ContainerKind::kSidecar && init[i].name() == container.name())
       out[kSidecarAnnotation] = std::to_string(i + 1);
-  if (const Json* hook = api::find(container, "lifecycle.preStop"))
-    out[kPreStopAnnotation] = api::to_json(
-        JsonObject{{"preStop", *hook}, {"ports", api::list(container, "ports")}, {"podIP", pod_ip}});
+  if (const auto hook = container.lifecycle().pre_stop()) {
+    const Json ports = container.ports() ? container.ports().as_value().parse() : Json(JsonArray());
+    out[kPreStopAnnotation] =
+        api::to_json(JsonObject{{"preStop", hook.as_value().parse()}, {"ports", ports}, {"podIP", pod_ip}});
+  }
   return out;
 }
 

@@ -8,7 +8,7 @@
 namespace mk::kubelet {
 
 // The annotations of a container from which shut_down_pods() learns how to stop it.
-std::map<std::string, std::string> shutdown_annotations(const Json& pod, const Json& container,
+std::map<std::string, std::string> shutdown_annotations(corev1::Pod pod, corev1::Container container,
                                                         const std::string& pod_ip);
 
 }  // namespace mk::kubelet

@@ -44,15 +44,15 @@ std::string sysctl_name(std::string_view written) {
   return name;
 }
 
-std::optional<ReasonMessage> refuse_sysctls(const Json& pod, const std::vector<std::string>& unsafe) {
-  for (const Json& sysctl : api::list(pod, "spec.securityContext.sysctls")) {
-    const std::string name = sysctl_name(api::str(sysctl, "name"));
+std::optional<ReasonMessage> refuse_sysctls(corev1::Pod pod, const std::vector<std::string>& unsafe) {
+  for (const auto sysctl : pod.spec().security_context().sysctls()) {
+    const std::string name = sysctl_name(sysctl.name());
     std::string_view why;
     if (!allowed(name, unsafe))
       why = "not allowlisted";
     else if (name.starts_with("net.") && host_network(pod))
       why = "not allowed with host net enabled";
-    else if (!name.starts_with("net.") && api::flag(pod, "spec.hostIPC"))
+    else if (!name.starts_with("net.") && pod.spec().host_ipc())
       why = "not allowed with host ipc enabled";
     else
       continue;

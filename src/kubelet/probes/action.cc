@@ -17,24 +17,24 @@ using enum ActionOutcome;
 enum class Purpose { kProbe, kHook };
 
 // A probe's command may refer to those variables of the container that have a literal value.
-Result<std::vector<std::string>> command_of(const Json& exec, const Json& container, Purpose purpose) {
+Result<std::vector<std::string>> command_of(corev1::ExecAction exec, corev1::Container container,
+                                            Purpose purpose) {
   Variables variables;
-  for (const Json& variable : api::list(container, "env"))
-    variables[std::string(api::str(variable, "name"))] = api::str(variable, "value");
+  for (const auto variable : container.env()) variables[std::string(variable.name())] = variable.value();
   ByteBudget budget("the probe's command", 8);
   std::vector<std::string> out;
-  for (const Json& word : api::list(exec, "command")) {
-    out.push_back(text_of(&word));
+  for (const auto word : exec.command()) {
+    out.emplace_back(word);
     if (purpose == Purpose::kProbe) {
-      MK_ASSIGN(out.back(), expand(text_of(&word), variables, budget));
+      MK_ASSIGN(out.back(), expand(word, variables, budget));
     }
   }
   return out;
 }
 
-rt::Task<ActionResult> run_exec(ActionEnvironment context, ActionTarget target, const Json& exec,
+rt::Task<ActionResult> run_exec(ActionEnvironment context, ActionTarget target, corev1::ExecAction exec,
                                 rt::Duration timeout, Purpose purpose) {
-  auto argv = command_of(exec, *target.container, purpose);
+  auto argv = command_of(exec, target.container, purpose);
   if (!argv.ok()) co_return ActionResult{kError, argv.error().message()};
   auto result = co_await context.containers.exec_sync(target.container_id, std::move(*argv), timeout);
   if (!result.ok()) co_return ActionResult{kError, result.error().message()};
@@ -49,13 +49,18 @@ const std::string kUserAgent = "kube-probe/" + std::string(kMajorMinor);
 constexpr int kRedirectsMax = 10;
 constexpr std::size_t kBodyMax = 10 << 10;  // of a redirect, for the event
 
-net::Url first_url(const Json& get, const std::string& pod_ip, int port) {
+net::Url first_url(corev1::HTTPGetAction get, const std::string& pod_ip, int port) {
   net::Url out;
-  out.scheme = to_lower(api::str(get, "scheme", "HTTP"));
-  out.host = api::str(get, "host", pod_ip);
-  out.path = http_action_target(api::str(get, "path"));
+  out.scheme = to_lower(get.scheme().value_or(corev1::URIScheme::kHttp).text());
+  out.host = non_empty_or(get.host(), pod_ip);
+  out.path = http_action_target(get.path());
   out.port = port;
   return out;
+}
+
+ActionResult invalid_port(api::IntOrString port) {
+  const auto number = port.integer();
+  return {kError, "invalid port " + (number ? std::to_string(*number) : std::string(port.string()))};
 }
 
 std::string origin(const net::Url& url) {
@@ -75,7 +80,7 @@ struct HttpAnswer {
   std::string location, body;  // of redirects
 };
 
-rt::Task<Result<HttpAnswer>> ask_http(ActionEnvironment context, net::Url url, const Json& get,
+rt::Task<Result<HttpAnswer>> ask_http(ActionEnvironment context, net::Url url, corev1::HTTPGetAction get,
                                       rt::Duration timeout, Purpose purpose) {
   net::ClientOptions options;
   options.base_url = origin(url);
@@ -98,11 +103,10 @@ rt::Task<Result<HttpAnswer>> ask_http(ActionEnvironment context, net::Url url, c
   co_return out;
 }
 
-rt::Task<ActionResult> run_http(ActionEnvironment context, ActionTarget target, const Json& get,
+rt::Task<ActionResult> run_http(ActionEnvironment context, ActionTarget target, corev1::HTTPGetAction get,
                                 rt::Duration timeout, Purpose purpose) {
-  const int port = resolve_port(api::find(get, "port"), *target.container);
-  if (port == 0)
-    co_return ActionResult{kError, fmt::format("invalid port {}", text_of(api::find(get, "port")))};
+  const int port = resolve_port(get.port(), target.container);
+  if (port == 0) co_return invalid_port(get.port());
   net::Url url = first_url(get, target.pod_ip, port);
   for (int redirects = 0; redirects < kRedirectsMax; ++redirects) {
     const auto answer = co_await ask_http(context, url, get, timeout, purpose);
@@ -122,12 +126,11 @@ rt::Task<ActionResult> run_http(ActionEnvironment context, ActionTarget target, 
                                                url.path, kRedirectsMax)};
 }
 
-rt::Task<ActionResult> run_tcp(ActionEnvironment context, ActionTarget target, const Json& tcp,
+rt::Task<ActionResult> run_tcp(ActionEnvironment context, ActionTarget target, corev1::TCPSocketAction tcp,
                                rt::Duration timeout) {
-  const int port = resolve_port(api::find(tcp, "port"), *target.container);
-  if (port == 0)
-    co_return ActionResult{kError, fmt::format("invalid port {}", text_of(api::find(tcp, "port")))};
-  std::string host(api::str(tcp, "host", target.pod_ip));
+  const int port = resolve_port(tcp.port(), target.container);
+  if (port == 0) co_return invalid_port(tcp.port());
+  std::string host(non_empty_or(tcp.host(), target.pod_ip));
   auto stream = co_await net::connect_tcp(context.clock, std::move(host), port, timeout);
   if (!stream.ok()) co_return ActionResult{kFailure, stream.error().message()};
   (*stream)->close();
@@ -162,10 +165,10 @@ ActionResult health_result(const Result<net::GrpcAnswer>& answer, std::string_vi
   return {kFailure, fmt::format("service unhealthy (responded with \"{}\")", name)};
 }
 
-rt::Task<ActionResult> run_grpc(ActionEnvironment context, ActionTarget target, const Json& grpc,
+rt::Task<ActionResult> run_grpc(ActionEnvironment context, ActionTarget target, corev1::GRPCAction grpc,
                                 rt::Duration timeout) {
-  const auto port = static_cast<int>(api::num(grpc, "port"));
-  const auto service = api::str(grpc, "service");
+  const auto port = static_cast<int>(grpc.port());
+  const auto service = grpc.service();
   const std::string service_at = endpoint_text(target.pod_ip, port);
   auto stream = co_await net::connect_tcp(context.clock, target.pod_ip, port, timeout);
   if (!stream.ok())
@@ -176,25 +179,25 @@ rt::Task<ActionResult> run_grpc(ActionEnvironment context, ActionTarget target, 
   co_return health_result(answer, service);
 }
 
-rt::Task<> run_over_network(ActionEnvironment context, ActionTarget target, const Json& probe,
+rt::Task<> run_over_network(ActionEnvironment context, ActionTarget target, corev1::Probe probe,
                             rt::Duration timeout, ActionResult& out) {
-  if (const Json* http = api::find(probe, "httpGet"))
-    out = co_await run_http(context, target, *http, timeout, Purpose::kProbe);
-  else if (const Json* tcp = api::find(probe, "tcpSocket"))
-    out = co_await run_tcp(context, target, *tcp, timeout);
-  else if (const Json* grpc = api::find(probe, "grpc"))
-    out = co_await run_grpc(context, target, *grpc, timeout);
+  if (const auto http = probe.http_get())
+    out = co_await run_http(context, target, http, timeout, Purpose::kProbe);
+  else if (const auto tcp = probe.tcp_socket())
+    out = co_await run_tcp(context, target, tcp, timeout);
+  else if (const auto grpc = probe.grpc())
+    out = co_await run_grpc(context, target, grpc, timeout);
   else
     out = ActionResult{kError, "the probe has none of exec, httpGet, tcpSocket and grpc"};
 }
 
 }  // namespace
 
-rt::Task<ActionResult> run_probe(ActionEnvironment environment, ActionTarget target, const Json& probe,
+rt::Task<ActionResult> run_probe(ActionEnvironment environment, ActionTarget target, corev1::Probe probe,
                                  rt::Duration timeout) {
   // The runtime keeps the time of a command, which begins when its process has started.
-  if (const Json* exec = api::find(probe, "exec"))
-    co_return co_await run_exec(environment, std::move(target), *exec, timeout, Purpose::kProbe);
+  if (const auto exec = probe.exec())
+    co_return co_await run_exec(environment, std::move(target), exec, timeout, Purpose::kProbe);
   ActionResult result;
   const auto winner =
       co_await rt::race(run_over_network(environment, std::move(target), probe, timeout, result),
@@ -204,31 +207,30 @@ rt::Task<ActionResult> run_probe(ActionEnvironment environment, ActionTarget tar
 }
 
 rt::Task<ActionResult> run_lifecycle_hook(ActionEnvironment environment, ActionTarget target,
-                                          const Json& hook) {
+                                          corev1::LifecycleHandler hook) {
   const rt::Duration unlimited = bounded_seconds(INT32_MAX);
-  if (const Json* exec = api::find(hook, "exec"))
-    co_return co_await run_exec(environment, std::move(target), *exec, unlimited, Purpose::kHook);
-  if (const Json* http = api::find(hook, "httpGet"))
-    co_return co_await run_http(environment, std::move(target), *http, unlimited, Purpose::kHook);
-  if (const Json* tcp = api::find(hook, "tcpSocket"))
-    co_return co_await run_tcp(environment, std::move(target), *tcp, unlimited);
-  const Json* sleep = api::find(hook, "sleep");
-  if (sleep == nullptr) co_return ActionResult{kError, "the hook has none of exec, httpGet and sleep"};
-  co_await environment.clock.sleep_for(bounded_seconds(api::num(*sleep, "seconds")));
+  if (const auto exec = hook.exec())
+    co_return co_await run_exec(environment, std::move(target), exec, unlimited, Purpose::kHook);
+  if (const auto http = hook.http_get())
+    co_return co_await run_http(environment, std::move(target), http, unlimited, Purpose::kHook);
+  if (const auto tcp = hook.tcp_socket())
+    co_return co_await run_tcp(environment, std::move(target), tcp, unlimited);
+  const auto sleep = hook.sleep();
+  if (!sleep) co_return ActionResult{kError, "the hook has none of exec, httpGet and sleep"};
+  co_await environment.clock.sleep_for(bounded_seconds(sleep.seconds()));
   co_return ActionResult{kSuccess};
 }
 
-std::vector<std::pair<std::string, std::string>> http_action_headers(const Json& get,
+std::vector<std::pair<std::string, std::string>> http_action_headers(corev1::HTTPGetAction get,
                                                                      std::string_view user_agent) {
   std::vector<std::pair<std::string, std::string>> out;
   std::map<std::string, std::string> defaults{{"accept", "*/*"}, {"user-agent", std::string(user_agent)}};
-  for (const Json& header : api::list(get, "httpHeaders")) {
-    const std::string name = to_lower(api::str(header, "name"));
+  for (const auto header : get.http_headers()) {
+    const std::string name = to_lower(header.name());
     defaults.erase(name);
     // An empty value removes the headers that the kubelet would add, and leaves the usual Host.
-    if (api::str(header, "value").empty() && (name == "accept" || name == "user-agent" || name == "host"))
-      continue;
-    out.emplace_back(api::str(header, "name"), api::str(header, "value"));
+    if (header.value().empty() && (name == "accept" || name == "user-agent" || name == "host")) continue;
+    out.emplace_back(header.name(), header.value());
   }
   for (const auto& [name, value] : defaults)
     out.emplace_back(name == "accept" ? "Accept" : "User-Agent", value);
@@ -244,12 +246,12 @@ std::string http_action_target(std::string_view path) {
   return out;
 }
 
-int resolve_port(const Json* port, const Json& container) {
-  if (port == nullptr) return 0;
-  if (port->is_number()) return static_cast<int>(port->to_number<std::int64_t>());
-  const std::string name = text_of(port);
-  for (const Json& candidate : api::list(container, "ports"))
-    if (api::str(candidate, "name") == name) return static_cast<int>(api::num(candidate, "containerPort"));
+int resolve_port(api::IntOrString port, corev1::Container container) {
+  if (!port) return 0;
+  if (const auto number = port.integer()) return static_cast<int>(*number);
+  const auto name = port.string();
+  for (const auto candidate : container.ports())
+    if (candidate.name() == name) return static_cast<int>(candidate.container_port());
   const auto number = parse_int(name);
   return number && *number > 0 && *number < 65536 ? static_cast<int>(*number) : 0;
 }

@@ -29,24 +29,24 @@ struct ActionEnvironment {
 // Where an action is aimed at.
 struct ActionTarget {
   std::string container_id, pod_ip;
-  const Json* container = nullptr;  // for named ports and variables
+  corev1::Container container;  // for named ports and variables
 };
 
 // Runs the exec, httpGet, tcpSocket or grpc of a probe. HTTP is redirected within the same host only; to
 // elsewhere is a success too. HTTPS is not verified.
-rt::Task<ActionResult> run_probe(ActionEnvironment environment, ActionTarget target, const Json& probe,
+rt::Task<ActionResult> run_probe(ActionEnvironment environment, ActionTarget target, corev1::Probe probe,
                                  rt::Duration timeout);
 // Runs the exec, httpGet or sleep of a lifecycle hook; the caller limits its time. Any HTTP status is a
 // success.
 rt::Task<ActionResult> run_lifecycle_hook(ActionEnvironment environment, ActionTarget target,
-                                          const Json& hook);
+                                          corev1::LifecycleHandler hook);
 
 // The headers and the request target of an httpGet action, as Kubernetes' kubelet sends them.
-std::vector<std::pair<std::string, std::string>> http_action_headers(const Json& get,
+std::vector<std::pair<std::string, std::string>> http_action_headers(corev1::HTTPGetAction get,
                                                                      std::string_view user_agent);
 std::string http_action_target(std::string_view path);
 
 // A port number or the name of a container's port; 0: no such port.
-int resolve_port(const Json* port, const Json& container);
+int resolve_port(api::IntOrString port, corev1::Container container);
 
 }  // namespace mk::kubelet

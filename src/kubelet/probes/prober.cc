@@ -25,12 +25,12 @@ void Prober::update(const api::Object& pod, const PodSnapshot& snapshot, bool te
   std::set<std::string> running;
   std::string ip = snapshot.sandbox.ips.empty() ? "" : snapshot.sandbox.ips.front();
   const auto& node = context_.options.node_ips;
-  if (ip.empty()) ip = host_network(pod.json()) && !node.empty() ? node.front() : "127.0.0.1";
-  for (const auto& container : all_containers(pod.json())) {
+  if (ip.empty()) ip = host_network(pod) && !node.empty() ? node.front() : "127.0.0.1";
+  for (const auto& container : all_containers(pod)) {
     const auto* status = latest(snapshot, container.name());
     if (status == nullptr || status->state != ContainerState::kRunning) continue;
     running.insert(status->id);
-    if (known_.insert(status->id).second) begin(pod, *container.spec, *status, ip);
+    if (known_.insert(status->id).second) begin(pod, container.spec, *status, ip);
   }
   for (auto it = known_.begin(); it != known_.end();) {
     const std::string id = *it++;
@@ -38,27 +38,21 @@ void Prober::update(const api::Object& pod, const PodSnapshot& snapshot, bool te
   }
 }
 
-void Prober::begin(const api::Object& pod, const Json& container, const ContainerStatus& status,
+void Prober::begin(const api::Object& pod, corev1::Container container, const ContainerStatus& status,
                    const std::string& pod_ip) {
   // A container that an earlier kubelet saw started or ready stays so until a probe says otherwise.
-  bool was_started = false, was_ready = false;
-  for (std::string_view field : {"status.containerStatuses", "status.initContainerStatuses"}) {
-    for (const Json& seen : api::list(pod.json(), field)) {
-      if (api::str(seen, "containerID") != "mk://" + status.id) continue;
-      was_started = api::flag(seen, "started");
-      was_ready = api::flag(seen, "ready");
-    }
-  }
-  Probe base{ProbeType::kReadiness, pod, status.name, status.id, pod_ip, nullptr, &container,
-             status.started_at};
-  const Json* startup = api::find(container, "startupProbe");
-  const Json* readiness = api::find(container, "readinessProbe");
-  if (startup == nullptr || was_started) started_.insert(status.id);
-  if (readiness == nullptr || was_ready) ready_.insert(status.id);
+  const auto seen = reported_status(corev1::Pod(pod).status(), status.name);
+  const bool same = seen.container_id() == "mk://" + status.id;
+  const bool was_started = same && seen.started().is_true(), was_ready = same && seen.ready();
+  Probe base{ProbeType::kReadiness, pod, status.name, status.id, pod_ip, {}, container, status.started_at};
+  const auto startup = container.startup_probe();
+  const auto readiness = container.readiness_probe();
+  if (!startup || was_started) started_.insert(status.id);
+  if (!readiness || was_ready) ready_.insert(status.id);
   for (const auto& [type, spec] : {std::pair{ProbeType::kStartup, startup},
                                    {ProbeType::kReadiness, readiness},
-                                   {ProbeType::kLiveness, api::find(container, "livenessProbe")}}) {
-    if (spec == nullptr || (type == ProbeType::kStartup && was_started)) continue;
+                                   {ProbeType::kLiveness, container.liveness_probe()}}) {
+    if (!spec || (type == ProbeType::kStartup && was_started)) continue;
     base.type = type;
     base.spec = spec;
     spawn(base, was_started);
@@ -71,18 +65,19 @@ void Prober::spawn(Probe probe, bool adopted) {
 }
 
 rt::Task<> Prober::run(Probe probe, bool adopted) {
-  const auto seconds = [&](std::string_view field, std::int64_t fallback) {
-    return std::chrono::seconds(std::max<std::int64_t>(1, api::num(*probe.spec, field, fallback)));
+  const auto setting = [](std::int64_t value, std::int64_t fallback) {
+    return value == 0 ? fallback : std::max<std::int64_t>(1, value);
   };
-  const rt::Duration period = seconds("periodSeconds", 10), timeout = seconds("timeoutSeconds", 1);
-  const auto failures_max = std::max<std::int64_t>(1, api::num(*probe.spec, "failureThreshold", 3));
-  const auto successes_min = std::max<std::int64_t>(1, api::num(*probe.spec, "successThreshold", 1));
+  const rt::Duration period = std::chrono::seconds(setting(probe.spec.period_seconds(), 10)),
+                     timeout = std::chrono::seconds(setting(probe.spec.timeout_seconds(), 1));
+  const auto failures_max = setting(probe.spec.failure_threshold(), 3);
+  const auto successes_min = setting(probe.spec.success_threshold(), 1);
   // After a restart of the kubelet all probes of the node start together: spread them.
   if (adopted)
     co_await context_.clock.sleep_for(
         rt::Duration(context_.random.below(static_cast<std::uint64_t>(period.count()))));
   // A clock that was set back must not lengthen the delay.
-  const rt::Duration delay = std::chrono::seconds(api::num(*probe.spec, "initialDelaySeconds"));
+  const rt::Duration delay = std::chrono::seconds(probe.spec.initial_delay_seconds());
   if (const auto left = std::min(delay, probe.container_started + delay - context_.clock.now());
       left > rt::Duration::zero())
     co_await context_.clock.sleep_for(left);
@@ -120,14 +115,14 @@ rt::Task<ActionResult> Prober::ask(const Probe& probe, rt::Duration timeout) {
   ActionResult out{ActionOutcome::kError};
   for (int attempt = 0; attempt < kAttempts && out.outcome == ActionOutcome::kError; ++attempt) {
     ActionTarget target{probe.container_id, probe.pod_ip, probe.definition};
-    out = co_await run_probe(environment, std::move(target), *probe.spec, timeout);
+    out = co_await run_probe(environment, std::move(target), probe.spec, timeout);
   }
   co_return out;
 }
 
 void Prober::record(const Probe& probe, const ActionResult& result) {
   const auto warn = [&](const char* reason, std::string_view what, const std::string& detail) {
-    context_.events.pod(probe.pod.json(), "Warning", reason,
+    context_.events.pod(probe.pod, "Warning", reason,
                         fmt::format("{} probe {}: {}", name_of(probe.type), what, detail), probe.container);
   };
   Count& count = counts_[{probe.container, probe.type}];

@@ -40,14 +40,14 @@ class Prober {
  private:
   struct Probe {
     ProbeType type = ProbeType::kReadiness;
-    api::Object pod;  // keeps the definition alive
+    api::Object pod;  // keeps the views alive
     std::string container, container_id, pod_ip;
-    const Json* spec = nullptr;        // the probe
-    const Json* definition = nullptr;  // the container
+    corev1::Probe spec;
+    corev1::Container definition;
     rt::WallTime container_started;
   };
 
-  void begin(const api::Object& pod, const Json& container, const ContainerStatus& status,
+  void begin(const api::Object& pod, corev1::Container container, const ContainerStatus& status,
              const std::string& pod_ip);
   void spawn(Probe probe, bool adopted);
   rt::Task<> run(Probe probe, bool adopted);

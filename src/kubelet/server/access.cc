@@ -4,14 +4,15 @@
 
 #include <algorithm>
 
+#include "mk/api/editors/authenticationv1.h"
+#include "mk/api/editors/authorizationv1.h"
 #include "mk/api/node_removal.h"
 #include "mk/base/strings.h"
 
 namespace mk::kubelet {
 
-using api::Json;
-using api::JsonArray;
-using api::JsonObject;
+using api::authenticationv1::TokenReview;
+using api::authorizationv1::SubjectAccessReview;
 using namespace std::chrono_literals;
 
 namespace {
@@ -125,19 +126,19 @@ rt::Task<Result<Access::User>> Access::user_of_token(std::string token) {
     if (!known->second.value) co_return refused();
     co_return *known->second.value;
   }
-  Json review = JsonObject{{"apiVersion", "authentication.k8s.io/v1"}, {"kind", "TokenReview"}};
-  api::set(review, "spec.token", api::text(token));
-  auto answer =
-      co_await client_.create(kTokenReviews, "", api::Object(std::move(review)), client::WriteOptions());
+  api::Draft<TokenReview> review;
+  review.set_kind();
+  review.spec().token().set(token);
+  auto answer = co_await client_.create(kTokenReviews, "", review.finish(), client::WriteOptions());
   if (!answer.ok()) co_return refused();  // not remembered: the next one may be answered
   std::optional<User> user;
-  const Json& said = answer->json();
-  if (api::flag(said, "status.authenticated")) {
+  const TokenReview said = *answer;
+  if (said.status().authenticated()) {
     user.emplace();
-    user->name = api::str(said, "status.user.username");
-    user->uid = api::str(said, "status.user.uid");
-    user->groups = api::strings(said, "status.user.groups");
-    if (const auto* extra = api::find(said, "status.user.extra")) user->extra = *extra;
+    user->name = said.status().user().username();
+    user->uid = said.status().user().uid();
+    user->groups = api::to_strings(said.status().user().groups());
+    user->extra = Owned(said.status().user().extra());
     if (std::find(user->groups.begin(), user->groups.end(), "system:authenticated") == user->groups.end())
       user->groups.emplace_back("system:authenticated");
   }
@@ -148,53 +149,57 @@ rt::Task<Result<Access::User>> Access::user_of_token(std::string token) {
 }
 
 rt::Task<Result<bool>> Access::is_removed_node(pki::CertificateInfo certificate) {
-  JsonObject extra;
-  extra[api::kCertificateExpiryExtra] = api::texts({std::to_string(certificate.not_after)});
-  Json spec = JsonObject{{"user", certificate.common_name},
-                         {"groups", api::texts(certificate.organizations)},
-                         {"extra", std::move(extra)},
-                         {"nonResourceAttributes", JsonObject{{"verb", "get"}, {"path", "/healthz"}}}};
-  const std::string question = api::to_json(spec);
+  api::Draft<SubjectAccessReview> review;
+  review.set_kind();
+  const auto spec = review.spec();
+  spec.user().set(certificate.common_name);
+  set_texts(spec.groups(), certificate.organizations);
+  spec.extra()[api::kCertificateExpiryExtra].append().set(std::to_string(certificate.not_after));
+  spec.non_resource_attributes().verb().set("get");
+  spec.non_resource_attributes().path().set("/healthz");
+  const std::string question = review.json();
   if (const auto known = decisions_.find(question);
       known != decisions_.end() && known->second.until > clock_.mono())
     co_return known->second.value;
-  const auto answer = co_await review_access(std::move(spec));
+  const auto answer = co_await review_access(question);
   if (!answer.ok())
     co_return Error(Reason::kInternalError,
                     fmt::format("Authentication error (user={})", certificate.common_name));
-  const bool removed = api::str(answer->json(), "status.reason") == api::kNodeRemovedReason;
+  const bool removed = SubjectAccessReview(*answer).status().reason() == api::kNodeRemovedReason;
   keep_small(decisions_, clock_.mono());
   decisions_.insert_or_assign(question, Remembered<bool>{removed, clock_.mono() + kNodeCertificateTime});
   co_return removed;
 }
 
-rt::Task<Result<api::Object>> Access::review_access(Json spec) {
-  Json review = JsonObject{{"apiVersion", "authorization.k8s.io/v1"}, {"kind", "SubjectAccessReview"}};
-  api::set(review, "spec", std::move(spec));
-  co_return co_await client_.create(kAccessReviews, "", api::Object(std::move(review)),
+rt::Task<Result<api::Object>> Access::review_access(std::string review) {
+  co_return co_await client_.create(kAccessReviews, "", api::Object(SharedBytes(std::move(review))),
                                     client::WriteOptions());
 }
 
 rt::Task<Result<bool>> Access::may(User user, std::string verb, std::string subresource) {
-  Json spec = JsonObject{{"user", user.name},
-                         {"groups", api::texts(user.groups)},
-                         {"resourceAttributes", JsonObject{{"verb", verb},
-                                                           {"version", "v1"},
-                                                           {"resource", "nodes"},
-                                                           {"subresource", subresource},
-                                                           {"name", node_name_}}}};
-  if (!user.uid.empty()) api::set(spec, "uid", api::text(user.uid));
-  if (user.extra.is_object()) api::set(spec, "extra", user.extra);
-  const std::string question = api::to_json(spec);
+  api::Draft<SubjectAccessReview> review;
+  review.set_kind();
+  const auto spec = review.spec();
+  spec.user().set(user.name);
+  set_texts(spec.groups(), user.groups);
+  if (!user.uid.empty()) spec.uid().set(user.uid);
+  spec.extra().set(user.extra.view());
+  const auto attributes = spec.resource_attributes();
+  attributes.verb().set(verb);
+  attributes.version().set("v1");
+  attributes.resource().set("nodes");
+  attributes.subresource().set(subresource);
+  attributes.name().set(node_name_);
+  const std::string question = review.json();
   if (const auto known = decisions_.find(question);
       known != decisions_.end() && known->second.until > clock_.mono())
     co_return known->second.value;
-  auto answer = co_await review_access(std::move(spec));
+  auto answer = co_await review_access(question);
   if (!answer.ok())
     co_return Error(Reason::kInternalError,
                     fmt::format("Authorization error (user={}, verb={}, resource=nodes, subresource={})",
                                 user.name, verb, subresource));
-  const bool allowed = api::flag(answer->json(), "status.allowed");
+  const bool allowed = SubjectAccessReview(*answer).status().allowed();
   keep_small(decisions_, clock_.mono());
   decisions_.insert_or_assign(
       question,

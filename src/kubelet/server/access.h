@@ -6,10 +6,10 @@
 #include <string_view>
 #include <vector>
 
-#include "mk/api/json.h"
 #include "mk/client/client.h"
 #include "mk/pki/certificate.h"
 #include "mk/rt/clock.h"
+#include "view/owned.h"
 
 namespace mk::kubelet {
 
@@ -31,7 +31,7 @@ class Access {
   struct User {
     std::string name, uid;
     std::vector<std::string> groups;
-    api::Json extra;
+    Owned<api::Map<api::List<std::string_view>>> extra;
   };
   template <class T>
   struct Remembered {
@@ -41,7 +41,7 @@ class Access {
 
   rt::Task<Result<User>> user_of_token(std::string token);
   rt::Task<Result<bool>> is_removed_node(pki::CertificateInfo certificate);
-  rt::Task<Result<api::Object>> review_access(api::Json spec);
+  rt::Task<Result<api::Object>> review_access(std::string review);
   rt::Task<Result<bool>> may(User user, std::string verb, std::string subresource);
 
   client::Client& client_;

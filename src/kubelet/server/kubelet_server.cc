@@ -26,14 +26,15 @@ constexpr rt::Duration kHistoryWanted = std::chrono::hours(25);
 
 net::Response status_response(const Error& error) {
   const int code = http_code(error.reason());
-  JsonObject status{{"kind", "Status"},
-                    {"apiVersion", "v1"},
-                    {"metadata", JsonObject{}},
-                    {"status", "Failure"},
-                    {"message", text(error.message())},
-                    {"reason", text(to_string(error.reason()))},
-                    {"code", code}};
-  return net::Response(code, "application/json", api::to_json(status));
+  api::Draft<metav1::Status> status;
+  status.kind().set("Status");
+  status.api_version().set("v1");
+  status.metadata().create();
+  status.status().set("Failure");
+  status.message().set(error.message());
+  status.reason().set_text(to_string(error.reason()));
+  status.code().set(code);
+  return net::Response(code, "application/json", status.json());
 }
 
 Result<std::vector<std::string>> path_parts(std::string_view path) {
@@ -159,7 +160,7 @@ Result<const PodWorker*> KubeletServer::owner_of_container(const Parts& parts) c
   const PodWorker* worker = pods_.find(parts[1], parts[2]);
   if (worker == nullptr)
     return not_there(fmt::format("pod \"{}/{}\" not found on this node", parts[1], parts[2]));
-  if (find_container_spec(worker->pod().json(), parts.back()) == nullptr)
+  if (!find_container_spec(worker->pod(), parts.back()))
     return not_there(fmt::format("container {} not found in pod {}", parts.back(), parts[2]));
   return worker;
 }
@@ -168,8 +169,9 @@ Result<const PodWorker*> KubeletServer::owner_of_container(const Parts& parts) c
 Result<ContainerStatus> KubeletServer::logged_container(const Parts& parts, bool previous) const {
   MK_ASSIGN(const PodWorker* worker, owner_of_container(parts));
   const std::string& name = parts.back();
-  const Json pod = JsonObject{{"status", worker->current_status()}};
-  MK_ASSIGN(const std::uint32_t attempt, logged_attempt(*reported_status(pod, name), parts[2], previous));
+  const auto current = worker->current_status();
+  MK_ASSIGN(const std::uint32_t attempt,
+            logged_attempt(reported_status(current.view(), name), parts[2], previous));
   if (const auto& snapshot = worker->snapshot())
     for (const auto& status : snapshot->containers)
       if (status.name == name && status.attempt == attempt) return status;
@@ -240,11 +242,7 @@ Result<ContainerStatus> KubeletServer::running_container(const Parts& parts) con
 // Does the container's input end with the first client that attaches to it?
 bool KubeletServer::closes_input_once(const Parts& parts) const {
   const PodWorker* worker = pods_.find(parts[1], parts[2]);
-  if (worker == nullptr) return false;
-  const api::Object pod = worker->pod();
-  for (const auto& container : all_containers(pod.json()))
-    if (container.name() == parts.back()) return api::flag(*container.spec, "stdinOnce");
-  return false;
+  return worker != nullptr && find_container_spec(worker->pod(), parts.back()).stdin_once();
 }
 
 rt::Task<Result<void>> KubeletServer::serve_streams(std::shared_ptr<net::Exchange> exchange, Parts parts,
@@ -277,10 +275,12 @@ rt::Task<Result<void>> KubeletServer::serve_ports(std::shared_ptr<net::Exchange>
 }
 
 std::string KubeletServer::pods_json() const {
-  JsonArray items;
-  for (const PodWorker* worker : pods_.workers()) items.push_back(worker->pod().json());
-  return api::to_json(JsonObject{
-      {"kind", "PodList"}, {"apiVersion", "v1"}, {"metadata", JsonObject{}}, {"items", std::move(items)}});
+  api::Draft<corev1::PodList> list;
+  list.set_kind();
+  list.metadata().create();
+  list.items().clear();
+  for (const PodWorker* worker : pods_.workers()) list.items().append().set(worker->pod());
+  return list.json();
 }
 
 rt::Task<std::string> KubeletServer::stats_text(std::string which) {
@@ -347,7 +347,7 @@ std::string KubeletServer::volume_counts() const {
   constexpr Metric kVolumes{"volume_manager_total_volumes", "gauge", "Number of volumes in Volume Manager"};
   MetricSet out;
   for (const PodWorker* worker : pods_.workers()) {
-    for (const Json& volume : api::list(worker->pod().json(), "spec.volumes")) {
+    for (const auto volume : corev1::Pod(worker->pod()).spec().volumes()) {
       const std::string plugin = metric_label("plugin_name", volume_plugin(volume));
       out.add(kVolumes, plugin + ",state=\"desired_state_of_world\"");
       out.add(kVolumes, plugin + ",state=\"actual_state_of_world\"", worker->has_volumes() ? 1 : 0);

@@ -91,16 +91,17 @@ Message PodResourcesServer::allocatable() const {
 Message PodResourcesServer::of_pod(const api::Object& pod, bool alpha) const {
   Message out;
   out.text(1, pod.name()).text(2, pod.ns());
-  for (const auto& container : all_containers(pod.json())) {
+  for (const auto& container : all_containers(pod)) {
     const bool told =
         container.kind == ContainerKind::kRegular || (container.kind == ContainerKind::kSidecar && !alpha);
-    if (told) out.message(3, of_container(pod, *container.spec, alpha));
+    if (told) out.message(3, of_container(pod, container.spec, alpha));
   }
   return out;
 }
 
-Message PodResourcesServer::of_container(const api::Object& pod, const Json& container, bool alpha) const {
-  const std::string name(api::str(container, "name"));
+Message PodResourcesServer::of_container(const api::Object& pod, corev1::Container container,
+                                         bool alpha) const {
+  const std::string name(container.name());
   Message out;
   out.text(1, name);
   if (const Allotment* given = context_.devices->given(std::string(pod.uid()), name))

@@ -22,7 +22,7 @@ class PodResourcesServer {
   Message list(bool alpha) const;
   Message allocatable() const;
   Message of_pod(const api::Object& pod, bool alpha) const;
-  Message of_container(const api::Object& pod, const Json& container, bool alpha) const;
+  Message of_container(const api::Object& pod, corev1::Container container, bool alpha) const;
   void add_devices(Message& out, std::uint32_t field, const std::string& resource, const std::string& id,
                    bool alpha) const;
 

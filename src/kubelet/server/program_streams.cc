@@ -2,6 +2,7 @@
 
 #include "server/spdy_streams.h"
 #include "server/stream_session.h"
+#include "view/owned.h"
 
 namespace mk::kubelet {
 
@@ -21,6 +22,13 @@ rt::Task<Result<void>> serve_program(rt::Clock& clock, std::shared_ptr<net::Exch
   }
   co_await run_stream_session(std::move(*socket), std::move(*session), options, ends_with_input);
   co_return ok();
+}
+
+void resize_terminal(ExecSession& program, std::string_view message) {
+  const auto size = Owned<api::Map<std::int64_t>>::parse(message);
+  const auto columns = size.view()["Width"], rows = size.view()["Height"];
+  if (columns > 0 && columns < 65536 && rows > 0 && rows < 65536)
+    program.resize(static_cast<int>(columns), static_cast<int>(rows));
 }
 
 }  // namespace mk::kubelet

@@ -16,6 +16,9 @@ using ProgramOpener = std::function<rt::Task<Result<std::unique_ptr<ExecSession>
 rt::Task<Result<void>> serve_program(rt::Clock& clock, std::shared_ptr<net::Exchange> exchange,
                                      ExecOptions options, ProgramOpener open, bool ends_with_input = false);
 
+// Applies a client's message {"Width":80,"Height":24}. Other text is ignored.
+void resize_terminal(ExecSession& program, std::string_view message);
+
 // What a program may still say when the client has gone. Then its outputs are closed, as by `| head`: one
 // that talks without end must not run without end.
 inline constexpr std::size_t kUnheardMost = 1 << 20;

@@ -134,9 +134,10 @@ TEST_CASE("following a log over growth, rotation and the end of its container") 
 TEST_CASE("the final status of a stream") {
   CHECK(exit_status_json(0) == R"({"metadata":{},"status":"Success"})");
   CHECK(
-      exit_status_json(3) ==
-      R"({"metadata":{},"status":"Failure","reason":"NonZeroExitCode","message":"command terminated with non-zero exit code: exit status 3",)"
-      R"("details":{"causes":[{"reason":"ExitCode","message":"3"}]}})");
+      *api::parse_json(exit_status_json(3)) ==
+      *api::parse_json(
+          R"({"metadata":{},"status":"Failure","reason":"NonZeroExitCode","message":"command terminated with non-zero exit code: exit status 3",)"
+          R"("details":{"causes":[{"reason":"ExitCode","message":"3"}]}})"));
 }
 
 TEST_CASE("cancelling a task that races ends it quietly") {

@@ -102,9 +102,7 @@ class SpdyStreams {
   rt::Task<> end(Result<int> exit_code) {
     const StreamPtr error = stream("error");
     if (!error) co_return;
-    std::string words = exit_status_json(exit_code);
-    const bool fine = exit_code.ok() && *exit_code == 0;
-    if (!tells_status_) words = fine ? "" : std::string(api::str(*api::parse_json(words), "message"));
+    std::string words = tells_status_ ? exit_status_json(exit_code) : exit_message(exit_code);
     if (!words.empty()) (void)co_await error->write(std::move(words));
     co_await error->finish();
   }
@@ -134,12 +132,8 @@ class SpdyStreams {
       if (!data.ok() || data->empty()) break;
       text += *data;
       for (auto close = text.find('}'); close != std::string::npos; close = text.find('}')) {
-        const auto size = api::parse_json(text.substr(0, close + 1));
+        resize_terminal(*program_, text.substr(0, close + 1));
         text.erase(0, close + 1);
-        if (!size.ok()) continue;
-        const auto columns = api::num(*size, "Width"), rows = api::num(*size, "Height");
-        if (columns > 0 && columns < 65536 && rows > 0 && rows < 65536)
-          program_->resize(static_cast<int>(columns), static_cast<int>(rows));
       }
     }
     rt::Event never;

@@ -5,6 +5,7 @@
 #include "mk/base/strings.h"
 #include "mk/rt/event.h"
 #include "server/program_streams.h"
+#include "view/owned.h"
 #include "view/pod_view.h"
 
 namespace mk::kubelet {
@@ -34,10 +35,9 @@ bool tells_status(const net::WebSocket& socket) {
 
 // What the error channel carries at the end; nullopt: nothing.
 std::optional<std::string> last_words(const net::WebSocket& socket, const Result<int>& exit_code) {
-  const std::string status = exit_status_json(exit_code);
-  if (tells_status(socket)) return status;
+  if (tells_status(socket)) return exit_status_json(exit_code);
   if (exit_code.ok() && *exit_code == 0) return std::nullopt;
-  return std::string(api::str(*api::parse_json(status), "message"));
+  return exit_message(exit_code);
 }
 
 bool speaks_base64(const net::WebSocket& socket) {
@@ -131,7 +131,7 @@ class StreamSession {
       if (channel == kStdin) {
         co_await feed(std::move(data));
       } else if (channel == kResize) {
-        resize(data);
+        resize_terminal(*session_, data);
       } else if (channel == kClose && !data.empty() && data[0] == kStdin) {
         if (ends_with_input_) co_return true;
         session_->close_input();
@@ -143,14 +143,6 @@ class StreamSession {
     rt::AsyncFd* input = session_->input();
     if (input == nullptr || data.empty()) co_return;
     (void)co_await input->write_all(std::move(data));  // a program that closed its input still has output
-  }
-
-  void resize(const std::string& data) {
-    const auto size = api::parse_json(data);
-    if (!size.ok()) return;
-    const auto columns = api::num(*size, "Width"), rows = api::num(*size, "Height");
-    if (columns > 0 && columns < 65536 && rows > 0 && rows < 65536)
-      session_->resize(static_cast<int>(columns), static_cast<int>(rows));
   }
 
   std::unique_ptr<net::WebSocket> socket_;
@@ -168,28 +160,34 @@ std::vector<std::string> stream_protocols() {
           "channel.k8s.io",    "base64.channel.k8s.io", ""};
 }
 
+std::string exit_message(const Result<int>& exit_code) {
+  if (!exit_code.ok())
+    return "Internal error occurred: error executing command in container: " + exit_code.error().message();
+  return *exit_code == 0
+             ? ""
+             : fmt::format("command terminated with non-zero exit code: exit status {}", *exit_code);
+}
+
 std::string exit_status_json(const Result<int>& exit_code) {
-  JsonObject status{{"metadata", JsonObject{}}};
-  if (!exit_code.ok()) {
-    status["status"] = "Failure";
-    status["reason"] = "InternalError";
-    status["message"] =
-        text("Internal error occurred: error executing command in container: " + exit_code.error().message());
-    status["details"] =
-        JsonObject{{"causes", JsonArray{JsonObject{{"message", text(exit_code.error().message())}}}}};
-    status["code"] = 500;
-  } else if (*exit_code != 0) {
-    status["status"] = "Failure";
-    status["reason"] = "NonZeroExitCode";
-    status["message"] =
-        text(fmt::format("command terminated with non-zero exit code: exit status {}", *exit_code));
-    status["details"] = JsonObject{
-        {"causes",
-         JsonArray{JsonObject{{"reason", "ExitCode"}, {"message", text(std::to_string(*exit_code))}}}}};
-  } else {
-    status["status"] = "Success";
+  api::Draft<api::metav1::Status> status;
+  status.metadata().create();
+  if (exit_code.ok() && *exit_code == 0) {
+    status.status().set("Success");
+    return status.json();
   }
-  return api::to_json(status);
+  status.status().set("Failure");
+  status.message().set(exit_message(exit_code));
+  const auto cause = status.details().causes().append();
+  if (exit_code.ok()) {
+    status.reason().set_text("NonZeroExitCode");
+    cause.reason().set_text("ExitCode");
+    cause.message().set(std::to_string(*exit_code));
+  } else {
+    status.reason().set(api::metav1::StatusReason::kInternalError);
+    status.code().set(500);
+    cause.message().set(exit_code.error().message());
+  }
+  return status.json();
 }
 
 rt::Task<> run_stream_session(std::unique_ptr<net::WebSocket> socket, std::unique_ptr<ExecSession> session,

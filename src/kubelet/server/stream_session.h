@@ -18,6 +18,8 @@ std::vector<std::string> stream_protocols();
 
 // What the error channel carries at the end.
 std::string exit_status_json(const Result<int>& exit_code);
+// The message of that status, for protocols without one; "" after a success.
+std::string exit_message(const Result<int>& exit_code);
 
 // For a program that cannot be started: tells why on the error channel, and closes.
 rt::Task<> refuse_stream_session(std::unique_ptr<net::WebSocket> socket, Error error);

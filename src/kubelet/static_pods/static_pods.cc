@@ -22,7 +22,7 @@ bool readable(const std::string& path) {
 
 }  // namespace
 
-StaticPods::StaticPods(Context& context, PodManager& pods, std::function<const Json&()> node)
+StaticPods::StaticPods(Context& context, PodManager& pods, std::function<const api::Object&()> node)
     : context_(context),
       pods_(pods),
       node_(std::move(node)),
@@ -34,10 +34,8 @@ rt::Task<std::vector<api::Object>> StaticPods::load() {
     kLog.warn("cannot create the static pod directory", "error", made.error().message());
   co_await read();
   std::vector<api::Object> out;
-  for (const auto& [path, manifest] : manifests_) {
-    const api::Object pod{Json(manifest.pod)};
-    if (wanted(pod.key()) == &manifest.pod) out.push_back(pod);
-  }
+  for (const auto& [path, manifest] : manifests_)
+    if (wanted(manifest.pod.key()) == &manifest.pod) out.push_back(manifest.pod);
   co_return out;
 }
 
@@ -92,11 +90,9 @@ void StaticPods::take(const Files& files) {
 }
 
 // The first file wins where two describe pods of one name.
-const Json* StaticPods::wanted(const api::Key& key) const {
+const api::Object* StaticPods::wanted(const api::Key& key) const {
   for (const auto& [path, manifest] : manifests_)
-    if (api::str(manifest.pod, "metadata.name") == key.name &&
-        api::str(manifest.pod, "metadata.namespace") == key.ns)
-      return &manifest.pod;
+    if (manifest.pod.name() == key.name && manifest.pod.ns() == key.ns) return &manifest.pod;
   return nullptr;
 }
 
@@ -123,12 +119,12 @@ void StaticPods::sync_workers() {
   for (PodWorker* worker : pods_.static_workers()) {
     const api::Object pod = worker->pod();
     taken[pod.key()] = true;
-    const Json* now = wanted(pod.key());
-    if (now != nullptr && api::str(*now, "metadata.uid") == pod.uid()) continue;
-    if (!pod.deleting()) worker->update(api::Object(deleted_at(pod.json(), context_.clock.now())));
+    const api::Object* now = wanted(pod.key());
+    if (now != nullptr && now->uid() == pod.uid()) continue;
+    if (!pod.deleting()) worker->update(deleted_at(pod, context_.clock.now()));
   }
   for (const auto& [path, manifest] : manifests_) {
-    const api::Object pod{Json(manifest.pod)};
+    const api::Object& pod = manifest.pod;
     if (wanted(pod.key()) != &manifest.pod || !taken.emplace(pod.key(), true).second) continue;
     pods_.add_static(pod);
   }
@@ -153,7 +149,7 @@ rt::Task<Result<void>> StaticPods::sync_mirrors() {
   const auto mirrors = pods_.mirrors();
   for (const auto& mirror : mirrors) {
     const auto pod = running.find(mirror.key());
-    const bool right = pod != running.end() && shows(mirror.json(), pod->second.json());
+    const bool right = pod != running.end() && shows(mirror, pod->second);
     // An ending pod stays visible until it has ended.
     if (right && (!mirror.deleting() || pod->second.deleting())) {
       shown[mirror.key()] = true;
@@ -164,7 +160,7 @@ rt::Task<Result<void>> StaticPods::sync_mirrors() {
   client::WriteOptions options;
   for (const auto& [key, pod] : running) {
     if (pod.deleting() || shown.count(key) != 0) continue;
-    api::Object mirror(make_mirror(pod.json(), node_()));
+    api::Object mirror = make_mirror(pod, node_());
     auto made = co_await context_.client.create(api::resources::kPods, key.ns, std::move(mirror), options);
     // A mirror that the watch will show, or a pod of somebody else that takes the name until it is deleted.
     if (!made.ok() && !made.error().is(Reason::kAlreadyExists)) out = std::move(made).error();

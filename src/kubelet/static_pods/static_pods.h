@@ -18,7 +18,7 @@ namespace mk::kubelet {
 //  - A mirror that somebody deleted or that shows another manifest is made anew.
 class StaticPods {
  public:
-  StaticPods(Context& context, PodManager& pods, std::function<const Json&()> node);
+  StaticPods(Context& context, PodManager& pods, std::function<const api::Object&()> node);
 
   // What the folder holds now, for the start of the pod manager. Makes the folder if there is none.
   rt::Task<std::vector<api::Object>> load();
@@ -28,7 +28,7 @@ class StaticPods {
  private:
   struct Manifest {
     std::string content;
-    Json pod;
+    api::Object pod;
   };
   using Files = std::map<std::string, std::string>;  // path to content
 
@@ -39,11 +39,11 @@ class StaticPods {
   void sync_workers();
   rt::Task<Result<void>> sync_mirrors();
   rt::Task<Result<void>> remove_mirror(api::Object mirror);
-  const Json* wanted(const api::Key& key) const;  // nullptr: no manifest describes that pod
+  const api::Object* wanted(const api::Key& key) const;  // nullptr: no manifest describes that pod
 
   Context& context_;
   PodManager& pods_;
-  std::function<const Json&()> node_;
+  std::function<const api::Object&()> node_;
   FolderWatch folder_;
   std::map<std::string, Manifest> manifests_;  // by path
   rt::Event changed_;

@@ -9,6 +9,7 @@
 #include "images/testing.h"
 #include "static_pods/static_pods.h"
 #include "testing/pods_on_node.h"
+#include "testing/viewed.h"
 #include "view/static_pod.h"
 
 using namespace mk;
@@ -27,7 +28,8 @@ spec:
 )";
 
 Result<Json> parse(const std::string& manifest, const std::string& node = "N1") {
-  return make_static_pod(manifest, "/m/web.yaml", node, rt::WallTime());
+  MK_ASSIGN(const api::Object pod, make_static_pod(manifest, "/m/web.yaml", node, rt::WallTime()));
+  return pod.json();
 }
 
 // A node whose folder of static pods the test fills.
@@ -35,8 +37,9 @@ struct StaticNode : PodsOnNode {
   StaticNode() {
     images().add("img:v1");
     options.static_pods_dir = options.data_dir + "/pod-manifests";
-    node_json = *api::parse_json(R"({"metadata":{"name":"n1","uid":"node-uid"}})");
-    statics = std::make_unique<StaticPods>(context, *pods, [this]() -> const Json& { return node_json; });
+    node_json = api::Object(*api::parse_json(R"({"metadata":{"name":"n1","uid":"node-uid"}})"));
+    statics =
+        std::make_unique<StaticPods>(context, *pods, [this]() -> const api::Object& { return node_json; });
     pods->static_changed = [this] { statics->wake(); };
     auto begin = [this]() -> rt::Task<> {
       (void)co_await statics->load();
@@ -57,7 +60,7 @@ struct StaticNode : PodsOnNode {
   }
   std::string hash() { return std::string(get("web-n1").annotation(kConfigHash)); }
 
-  Json node_json;
+  api::Object node_json;
   std::unique_ptr<StaticPods> statics;
 };
 
@@ -130,8 +133,8 @@ TEST_CASE("a manifest becomes a complete pod whose uid says what it is made of")
   CHECK(api::str(api::list(pod, "spec.tolerations")[0], "effect") == "NoExecute");
   const auto uid = api::str(pod, "metadata.uid");
   CHECK(uid.size() == 32);
-  CHECK(is_static(pod));
-  CHECK(!is_mirror(pod));
+  CHECK(is_static(Viewed(pod)));
+  CHECK(!is_mirror(Viewed(pod)));
   CHECK(api::str(*parse(kWeb), "metadata.uid") == uid);
   CHECK(api::str(*parse(kWeb, "n2"), "metadata.uid") != uid);
   CHECK(api::str(*parse(std::string(kWeb) + "  hostNetwork: true\n"), "metadata.uid") != uid);
@@ -139,11 +142,12 @@ TEST_CASE("a manifest becomes a complete pod whose uid says what it is made of")
 
 TEST_CASE("a mirror shows its manifest, belongs to the node and has no uid of its own") {
   const Json pod = *parse(kWeb), other = *parse(std::string(kWeb) + "  hostNetwork: true\n");
-  const Json mirror = make_mirror(pod, *api::parse_json(R"({"metadata":{"name":"n1","uid":"u"}})"));
-  CHECK(is_mirror(mirror));
-  CHECK(!is_static(mirror));
-  CHECK(shows(mirror, pod));
-  CHECK(!shows(mirror, other));
+  const Json mirror =
+      make_mirror(Viewed(pod), Viewed(*api::parse_json(R"({"metadata":{"name":"n1","uid":"u"}})"))).json();
+  CHECK(is_mirror(Viewed(mirror)));
+  CHECK(!is_static(Viewed(mirror)));
+  CHECK(shows(Viewed(mirror), Viewed(pod)));
+  CHECK(!shows(Viewed(mirror), Viewed(other)));
   CHECK(api::str(mirror, "metadata.uid").empty());
   CHECK(api::find(mirror, "status") == nullptr);
   CHECK(api::str(api::list(mirror, "metadata.ownerReferences")[0], "uid") == "u");
@@ -269,8 +273,8 @@ TEST_CASE("a pod of the API is not static, whatever its annotations say") {
   api::set(manifest, "metadata.resourceVersion", "7");
   auto pod = parse(api::to_json(manifest));
   REQUIRE(pod.ok());
-  CHECK(is_static(*pod));
+  CHECK(is_static(Viewed(*pod)));
   api::set(*pod, "metadata.resourceVersion", "7");
-  CHECK_FALSE(is_static(*pod));
-  CHECK_FALSE(is_critical(*pod));
+  CHECK_FALSE(is_static(Viewed(*pod)));
+  CHECK_FALSE(is_critical(Viewed(*pod)));
 }

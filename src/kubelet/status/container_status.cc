@@ -2,7 +2,6 @@
 
 #include "status/container_status.h"
 
-#include "mk/api/conditions.h"
 #include "view/snapshot.h"
 
 namespace mk::kubelet {
@@ -11,54 +10,62 @@ namespace {
 
 constexpr std::string_view kIdScheme = "mk://";
 
-Json terminated_state(const ContainerStatus& status, const StatusInputs& in) {
-  JsonObject out;
+using StateEditor = api::Editor<corev1::ContainerState>;
+using StatusEditor = api::Editor<corev1::ContainerStatus>;
+
+constexpr int kLostExitCode = 137;
+
+void set_terminated(StateEditor state, const ContainerStatus& status, const StatusInputs& in) {
+  const auto out = state.terminated();
   const bool unknown = status.state == ContainerState::kUnknown;
-  out["exitCode"] = unknown && status.exit_code == 0 ? 137 : status.exit_code;
-  if (status.signal != 0) out["signal"] = status.signal;
+  out.exit_code().set(unknown && status.exit_code == 0 ? kLostExitCode : status.exit_code);
+  if (status.signal != 0) out.signal().set(status.signal);
   if (unknown)
-    out["reason"] = "ContainerStatusUnknown";
+    out.reason().set("ContainerStatusUnknown");
   else if (in.start_errors.count(status.id) != 0)
-    out["reason"] = "StartError";
+    out.reason().set("StartError");
   else if (status.oom_killed)
-    out["reason"] = "OOMKilled";
+    out.reason().set("OOMKilled");
   else
-    out["reason"] = status.exit_code == 0 ? "Completed" : "Error";
+    out.reason().set(status.exit_code == 0 ? "Completed" : "Error");
   if (const auto found = in.termination_messages.find(status.id);
       found != in.termination_messages.end() && !found->second.empty())
-    out["message"] = text(found->second);
-  out["startedAt"] = text(rt::format_time(status.started_at));
-  out["finishedAt"] = text(rt::format_time(status.finished_at));
-  out["containerID"] = text(std::string(kIdScheme) + status.id);
-  return JsonObject{{"terminated", std::move(out)}};
+    out.message().set(found->second);
+  out.started_at().set(rt::format_time(status.started_at));
+  out.finished_at().set(rt::format_time(status.finished_at));
+  out.container_id().set(std::string(kIdScheme) + status.id);
 }
 
-Json waiting_state(const ReasonMessage& why) {
-  JsonObject out{{"reason", text(why.reason)}};
-  if (!why.message.empty()) out["message"] = text(why.message);
-  return JsonObject{{"waiting", std::move(out)}};
+void set_waiting(StateEditor state, const ReasonMessage& why) {
+  state.waiting().reason().set(why.reason);
+  if (!why.message.empty()) state.waiting().message().set(why.message);
 }
 
-ReasonMessage default_waiting(const Json& pod) {
-  return {api::list(pod, "spec.initContainers").empty() ? "ContainerCreating" : "PodInitializing", ""};
+void set_lost(StateEditor state, std::string_view when) {
+  const auto out = state.terminated();
+  out.exit_code().set(kLostExitCode);
+  out.reason().set("ContainerStatusUnknown");
+  out.message().set("The container could not be located when the pod was " + std::string(when));
+  out.started_at().set_null();
+  out.finished_at().set_null();
+}
+
+ReasonMessage default_waiting(corev1::Pod pod) {
+  return {pod.spec().init_containers().empty() ? "ContainerCreating" : "PodInitializing", ""};
+}
+
+corev1::ContainerStateTerminated reported_end(corev1::ContainerStatus old) {
+  return old.state().terminated() ? old.state().terminated() : old.last_state().terminated();
 }
 
 // What the API last saw end, for containers that the runtime no longer knows.
-Json remembered_end(const Json* old) {
-  if (old == nullptr) return JsonObject{};
-  if (const Json* state = api::find(*old, "state.terminated")) return JsonObject{{"terminated", *state}};
-  if (const Json* last = api::find(*old, "lastState.terminated")) return JsonObject{{"terminated", *last}};
-  if (const Json* running = api::find(*old, "state.running")) {
-    JsonObject lost{{"exitCode", 137},
-                    {"reason", "ContainerStatusUnknown"},
-                    {"message", "The container could not be located when the pod was started again"},
-                    {"containerID", text(api::str(*old, "containerID"))}};
-    (void)running;
-    lost["startedAt"] = nullptr;
-    lost["finishedAt"] = nullptr;
-    return JsonObject{{"terminated", std::move(lost)}};
+void set_remembered_end(StateEditor state, corev1::ContainerStatus old) {
+  if (const auto end = reported_end(old)) {
+    state.terminated().set(end);
+  } else if (old.state().running()) {
+    set_lost(state, "started again");
+    state.terminated().container_id().set(old.container_id());
   }
-  return JsonObject{};
 }
 
 const ContainerStatus* before(const PodSnapshot& snapshot, const ContainerStatus& current) {
@@ -70,153 +77,122 @@ const ContainerStatus* before(const PodSnapshot& snapshot, const ContainerStatus
   return out;
 }
 
-bool initialized(const Json& pod) {
-  if (api::list(pod, "spec.initContainers").empty()) return true;
-  return api::condition_holds(pod, "Initialized");
+bool initialized(corev1::Pod pod) {
+  if (pod.spec().init_containers().empty()) return true;
+  return api::is_true(pod.status().conditions(), corev1::PodConditionType::kInitialized);
 }
 
-// Of a container that never ran and never will.
-Json missed_state() {
-  return JsonObject{
-      {"terminated", JsonObject{{"exitCode", 137},
-                                {"reason", "ContainerStatusUnknown"},
-                                {"message", "The container could not be located when the pod was terminated"},
-                                {"startedAt", nullptr},
-                                {"finishedAt", nullptr}}}};
-}
-
-void set_absent(JsonObject& out, const Json& pod, const ContainerRef& container, const Json* old,
+void set_absent(StatusEditor out, corev1::Pod pod, const ContainerRef& container, corev1::ContainerStatus old,
                 const StatusInputs& in) {
-  const auto waiting = in.waiting.find(std::string(container.name()));
-  const Json last = remembered_end(old);
-  out["imageID"] = "";
-  out["restartCount"] = old == nullptr ? 0 : api::num(*old, "restartCount");
+  const auto end = reported_end(old);
+  const bool lost = !end && old.state().running();
+  out.image_id().set("");
+  out.restart_count().set(old.restart_count());
+  out.ready().set(false);
+  out.started().set(false);
   // The API server refuses a status in which a container that does not restart has left its terminated state.
   const bool runs_once = container.kind == ContainerKind::kEphemeral ||
                          (container.kind == ContainerKind::kInit && initialized(pod) &&
-                          api::str(pod, "spec.restartPolicy", "Always") != "Always");
+                          pod.spec().restart_policy().value_or(corev1::RestartPolicy::kAlways) !=
+                              corev1::RestartPolicy::kAlways);
   const bool had_last_run =
-      old != nullptr && api::find(*old, "state.waiting") == nullptr &&
-      container.kind != ContainerKind::kInit &&
-      !restarts_after(pod, container, static_cast<int>(api::num(last, "terminated.exitCode")));
-  if ((in.stopped || had_last_run || (runs_once && old && api::find(*old, "state.terminated"))) &&
-      !last.get_object().empty()) {
-    out["state"] = last;
-    out["lastState"] = JsonObject{};
-    out["containerID"] = text(api::str(*old, "containerID"));
-    out["imageID"] = text(api::str(*old, "imageID"));
-  } else if (in.stopped && container.kind == ContainerKind::kRegular && initialized(pod)) {
-    out["state"] = missed_state();
-    out["lastState"] = last;
-  } else {
-    out["state"] = waiting_state(waiting != in.waiting.end() ? waiting->second : default_waiting(pod));
-    out["lastState"] = last;
+      old && !old.state().waiting() && container.kind != ContainerKind::kInit &&
+      !restarts_after(pod, container, lost ? kLostExitCode : static_cast<int>(end.exit_code()));
+  if ((in.stopped || had_last_run || (runs_once && old.state().terminated())) && (end || lost)) {
+    set_remembered_end(out.state(), old);
+    out.container_id().set(old.container_id());
+    out.image_id().set(old.image_id());
+    return;
   }
-  out["ready"] = false;
-  out["started"] = false;
+  set_remembered_end(out.last_state(), old);
+  const auto waiting = in.waiting.find(std::string(container.name()));
+  if (in.stopped && container.kind == ContainerKind::kRegular && initialized(pod))
+    set_lost(out.state(), "terminated");  // it never ran and never will
+  else
+    set_waiting(out.state(), waiting != in.waiting.end() ? waiting->second : default_waiting(pod));
 }
 
-void set_present(JsonObject& out, const ContainerRef& container, const ContainerStatus& status,
-                 const Json* old, const StatusInputs& in) {
+void set_states(StatusEditor out, const ContainerStatus& status, corev1::ContainerStatus old,
+                const StatusInputs& in) {
   const auto waiting = in.waiting.find(status.name);
-  const auto* previous = before(*in.snapshot, status);
-  const bool same = old != nullptr && api::str(*old, "containerID") == std::string(kIdScheme) + status.id;
-  Json last = previous != nullptr ? terminated_state(*previous, in)
-              : same              ? Json(api::object(*old, "lastState"))
-                                  : remembered_end(old);
-  const bool running = status.state == ContainerState::kRunning;
-  if (running) {
-    out["state"] =
-        JsonObject{{"running", JsonObject{{"startedAt", text(rt::format_time(status.started_at))}}}};
+  const ContainerStatus* previous = before(*in.snapshot, status);
+  if (status.state == ContainerState::kRunning) {
+    out.state().running().started_at().set(rt::format_time(status.started_at));
   } else if (waiting != in.waiting.end()) {
-    out["state"] = waiting_state(waiting->second);
-    if (ended(status)) last = terminated_state(status, in);
+    set_waiting(out.state(), waiting->second);
+    if (ended(status)) previous = &status;
   } else if (ended(status)) {
-    out["state"] = terminated_state(status, in);
+    set_terminated(out.state(), status, in);
   } else {
-    out["state"] = waiting_state({"ContainerCreating", ""});
+    set_waiting(out.state(), {"ContainerCreating", ""});
   }
-  out["lastState"] = std::move(last);
-  out["containerID"] = text(std::string(kIdScheme) + status.id);
-  out["restartCount"] = status.attempt;
+  if (previous != nullptr)
+    set_terminated(out.last_state(), *previous, in);
+  else if (old.container_id() == std::string(kIdScheme) + status.id)
+    out.last_state().set(old.last_state());
+  else
+    set_remembered_end(out.last_state(), old);
+}
+
+void set_present(StatusEditor out, const ContainerRef& container, const ContainerStatus& status,
+                 corev1::ContainerStatus old, const StatusInputs& in) {
+  set_states(out, status, old, in);
+  out.container_id().set(std::string(kIdScheme) + status.id);
+  out.restart_count().set(status.attempt);
   const auto fits_api = [](std::int64_t id) { return id <= INT32_MAX; };
   if (!status.groups.empty() && fits_api(status.uid) && fits_api(status.gid) &&
       std::all_of(status.groups.begin(), status.groups.end(), fits_api)) {
-    JsonArray groups;
-    for (const auto group : status.groups) groups.push_back(group);
-    JsonObject user{{"uid", status.uid}, {"gid", status.gid}, {"supplementalGroups", std::move(groups)}};
-    out["user"] = JsonObject{{"linux", std::move(user)}};
+    const auto user = out.user().linux_();
+    user.uid().set(status.uid);
+    user.gid().set(status.gid);
+    for (const auto group : status.groups) user.supplemental_groups().append().set(group);
   }
   if (const auto image = in.images.find(status.image_id); image != in.images.end()) {
-    out["imageID"] = text(image->second.id);
-    if (!image->second.name.empty()) out["image"] = text(image->second.name);
+    out.image_id().set(image->second.id);
+    if (!image->second.name.empty()) out.image().set(image->second.name);
   } else {
-    out["imageID"] = text(status.image_id);
+    out.image_id().set(status.image_id);
   }
-  const bool started = running && in.started.count(status.id) != 0;
-  out["started"] = started;
+  const bool started = status.state == ContainerState::kRunning && in.started.count(status.id) != 0;
+  out.started().set(started);
   if (container.kind == ContainerKind::kInit)
-    out["ready"] = ended(status) && status.exit_code == 0;
+    out.ready().set(ended(status) && status.exit_code == 0);
   else
-    out["ready"] = container.kind != ContainerKind::kEphemeral && started && in.ready.count(status.id) != 0;
+    out.ready().set(container.kind != ContainerKind::kEphemeral && started && in.ready.count(status.id) != 0);
 }
 
-const Json* resources_in(const Allocation& allocation, std::string_view name) {
-  const auto found = allocation.find(std::string(name));
-  return found == allocation.end() ? nullptr : &found->second;
-}
-
-void set_mounts(JsonObject& out, const Json& container) {
-  JsonArray mounts;
-  for (const Json& mount : api::list(container, "volumeMounts")) {
-    JsonObject shown{{"name", text(api::str(mount, "name"))},
-                     {"mountPath", text(api::str(mount, "mountPath"))}};
-    if (api::flag(mount, "readOnly")) {
-      shown["readOnly"] = true;
-      shown["recursiveReadOnly"] = wants_recursive_read_only(mount) ? "Enabled" : "Disabled";
-    }
-    mounts.push_back(std::move(shown));
+void set_mounts(StatusEditor out, corev1::Container container) {
+  using enum corev1::RecursiveReadOnlyMode;
+  for (const auto mount : container.volume_mounts()) {
+    const auto shown = out.volume_mounts().append();
+    shown.name().set(mount.name());
+    shown.mount_path().set(mount.mount_path());
+    if (!mount.read_only()) continue;
+    shown.read_only().set(true);
+    shown.recursive_read_only().set(wants_recursive_read_only(mount) ? kEnabled : kDisabled);
   }
-  if (!mounts.empty()) out["volumeMounts"] = std::move(mounts);
 }
 
 }  // namespace
 
-void set_resources(JsonObject& out, const Json& owner, const StatusInputs& in) {
-  static const Json kNone = JsonObject{};
-  const auto name = api::str(owner, "name");  // "" for the pod
-  const Json* granted = resources_in(in.granted, name);
-  if (granted == nullptr) granted = api::find(owner, "resources");
-  if (granted == nullptr || !granted->is_object()) granted = &kNone;
-  const Json* actual = resources_in(in.actual, name);
-  if (actual == nullptr) actual = granted;
-  JsonObject shown;
-  for (std::string_view which : {"limits", "requests"})
-    if (const Json* amounts = api::find(*actual, which)) shown[which] = *amounts;
-  if (const Json* requests = api::find(*granted, "requests")) out["allocatedResources"] = *requests;
-  out["resources"] = std::move(shown);
-}
-
-const Json* find_named(const JsonArray& items, std::string_view name) {
-  for (const Json& item : items)
-    if (api::str(item, "name") == name) return &item;
-  return nullptr;
-}
-
-Json make_container_status(const Json& pod, const ContainerRef& container, const Json* old,
-                           const StatusInputs& in) {
-  JsonObject out{{"name", text(container.name())}, {"image", text(api::str(*container.spec, "image"))}};
-  const auto* status = in.snapshot == nullptr ? nullptr : latest(*in.snapshot, container.name());
-  if (status == nullptr)
-    set_absent(out, pod, container, old, in);
-  else
+void set_container_status(StatusEditor out, corev1::Pod pod, const ContainerRef& container,
+                          const StatusInputs& in) {
+  const std::string name(container.name());
+  const auto old = reported_status(pod.status(), name);
+  out.name().set(name);
+  out.image().set(container.spec.image());
+  if (const auto* status = in.snapshot == nullptr ? nullptr : latest(*in.snapshot, name))
     set_present(out, container, *status, old, in);
-  if (container.kind != ContainerKind::kEphemeral) set_resources(out, *container.spec, in);
-  if (const auto devices = in.devices.find(std::string(container.name())); devices != in.devices.end())
-    out["allocatedResourcesStatus"] = devices->second;
-  set_mounts(out, *container.spec);
-  if (container.kind == ContainerKind::kEphemeral) out["started"] = nullptr, out.erase("started");
-  return out;
+  else
+    set_absent(out, pod, container, old, in);
+  out.last_state().create();
+  if (container.kind == ContainerKind::kEphemeral)
+    out.started().erase();
+  else
+    set_resources(out, name, container.spec.resources(), in);
+  if (const auto devices = in.devices.find(name); devices != in.devices.end())
+    for (const auto& each : devices->second) out.allocated_resources_status().append().set(each.view());
+  set_mounts(out, container.spec);
 }
 
 }  // namespace mk::kubelet

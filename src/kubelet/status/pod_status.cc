@@ -4,7 +4,6 @@
 
 #include <algorithm>
 
-#include "mk/api/conditions.h"
 #include "mk/api/restarts.h"
 #include "status/container_status.h"
 #include "view/resources.h"
@@ -13,25 +12,24 @@ namespace mk::kubelet {
 
 namespace {
 
-bool state_is(const Json& status, std::string_view state) {
-  return api::find(status, "state." + std::string(state)) != nullptr;
-}
+using corev1::PodConditionType;
+using corev1::PodPhase;
+using ContainerStatuses = std::vector<corev1::ContainerStatus>;
 
-bool ended_well(const Json& status) {
-  return state_is(status, "terminated") && api::num(status, "state.terminated.exitCode", 1) == 0;
+bool ended_well(corev1::ContainerStatus status) {
+  return status.state().terminated() && status.state().terminated().exit_code() == 0;
 }
 
 // Ours, and absent when they are not true.
-constexpr std::string_view kResizeConditions[] = {"PodResizePending", "PodResizeInProgress"};
-bool is_resize_condition(std::string_view type) {
-  return type == kResizeConditions[0] || type == kResizeConditions[1];
+bool is_resize_condition(api::Enum<PodConditionType> type) {
+  return type == PodConditionType::kPodResizePending || type == PodConditionType::kPodResizeInProgress;
 }
 
-// The pieces of one status on their way.
-struct Draft {
-  const Json& pod;
+// What the phase and the conditions follow from.
+struct StatusParts {
+  corev1::Pod pod;
   const StatusInputs& in;
-  JsonArray init, regular, ephemeral;
+  ContainerStatuses init, regular;  // the new ones, in the order of the spec
 
   // Has the init phase been passed? Also true for what ran before and came back.
   bool init_done(std::vector<std::string>* incomplete) const {
@@ -39,7 +37,7 @@ struct Draft {
     const auto specs = init_containers(pod);
     for (std::size_t i = 0; i < specs.size(); ++i) {
       const bool sidecar = specs[i].kind == ContainerKind::kSidecar;
-      if (sidecar ? api::flag(init[i], "started") : ended_well(init[i])) continue;
+      if (sidecar ? init[i].started().is_true() : ended_well(init[i])) continue;
       done = false;
       if (incomplete != nullptr) incomplete->emplace_back(specs[i].name());
     }
@@ -47,193 +45,189 @@ struct Draft {
   }
 
   bool any_regular_ran() const {
-    return std::any_of(regular.begin(), regular.end(), [](const Json& status) {
-      return !state_is(status, "waiting") || api::find(status, "lastState.terminated") != nullptr;
+    return std::any_of(regular.begin(), regular.end(), [](corev1::ContainerStatus status) {
+      return !status.state().waiting() || status.last_state().terminated();
     });
   }
 };
 
-bool init_failed(const Draft& draft) {
-  const auto specs = init_containers(draft.pod);
+bool init_failed(const StatusParts& parts) {
+  const auto specs = init_containers(parts.pod);
   for (std::size_t i = 0; i < specs.size(); ++i) {
-    if (specs[i].kind != ContainerKind::kInit || !state_is(draft.init[i], "terminated")) continue;
-    const auto code = static_cast<int>(api::num(draft.init[i], "state.terminated.exitCode"));
-    if (code != 0 && !restarts_after(draft.pod, specs[i], code)) return true;
+    if (specs[i].kind != ContainerKind::kInit || !parts.init[i].state().terminated()) continue;
+    const auto code = static_cast<int>(parts.init[i].state().terminated().exit_code());
+    if (code != 0 && !restarts_after(parts.pod, specs[i], code)) return true;
   }
   return false;
 }
 
 // A container has ended in a way for which its rules start all of them again, and has not begun again itself.
-bool starts_over(const Draft& draft) {
-  const auto is_cause = [](const ContainerRef& container, const Json& status) {
-    return state_is(status, "terminated") &&
-           api::restart_rule(*container.spec,
-                             static_cast<int>(api::num(status, "state.terminated.exitCode"))) ==
-               api::kRestartAllContainers;
+bool starts_over(const StatusParts& parts) {
+  const auto is_cause = [](const ContainerRef& container, corev1::ContainerStatus status) {
+    const auto end = status.state().terminated();
+    return end && api::restarts_all_after(container.spec, end.exit_code());
   };
-  const auto init = init_containers(draft.pod), regular = regular_containers(draft.pod);
+  const auto init = init_containers(parts.pod), regular = regular_containers(parts.pod);
   for (std::size_t i = 0; i < init.size(); ++i)
-    if (is_cause(init[i], draft.init[i])) return true;
+    if (is_cause(init[i], parts.init[i])) return true;
   for (std::size_t i = 0; i < regular.size(); ++i)
-    if (is_cause(regular[i], draft.regular[i])) return true;
+    if (is_cause(regular[i], parts.regular[i])) return true;
   return false;
 }
 
-std::string_view phase_of(const Draft& draft) {
-  if (draft.in.failure && draft.in.stopped) return "Failed";
-  if (init_failed(draft)) return "Failed";
+PodPhase phase_of(const StatusParts& parts) {
+  if (parts.in.failure && parts.in.stopped) return PodPhase::kFailed;
+  if (init_failed(parts)) return PodPhase::kFailed;
   std::size_t running = 0, waiting = 0, stopped = 0, succeeded = 0;
-  for (const Json& status : draft.regular) {
-    if (state_is(status, "running"))
+  for (const auto status : parts.regular) {
+    if (status.state().running())
       ++running;
-    else if (state_is(status, "terminated"))
+    else if (status.state().terminated())
       ++stopped, succeeded += ended_well(status);
-    else if (api::find(status, "lastState.terminated") != nullptr)
+    else if (status.last_state().terminated())
       ++stopped;
     else
       ++waiting;
   }
   // Whoever waits for the end of a pod (a Job that holds it by a finalizer) must see it, also when nothing
   // ran.
-  if (draft.in.stopped && running == 0) return stopped == succeeded && waiting == 0 ? "Succeeded" : "Failed";
-  if (!draft.any_regular_ran() && !draft.init_done(nullptr)) return "Pending";
-  if (waiting > 0) return "Pending";
-  if (running > 0) return "Running";
-  if (stopped == 0) return "Pending";
+  if (parts.in.stopped && running == 0)
+    return stopped == succeeded && waiting == 0 ? PodPhase::kSucceeded : PodPhase::kFailed;
+  if (!parts.any_regular_ran() && !parts.init_done(nullptr)) return PodPhase::kPending;
+  if (waiting > 0) return PodPhase::kPending;
+  if (running > 0) return PodPhase::kRunning;
+  if (stopped == 0) return PodPhase::kPending;
   // All have stopped. A terminal phase needs the sidecars to have stopped too.
-  for (const Json& status : draft.init)
-    if (state_is(status, "running")) return "Running";
-  if (starts_over(draft)) return "Running";
-  const auto specs = regular_containers(draft.pod);
+  for (const auto status : parts.init)
+    if (status.state().running()) return PodPhase::kRunning;
+  if (starts_over(parts)) return PodPhase::kRunning;
+  const auto specs = regular_containers(parts.pod);
   for (std::size_t i = 0; i < specs.size(); ++i) {
-    const auto code = static_cast<int>(api::num(draft.regular[i], "state.terminated.exitCode", 1));
-    if (!state_is(draft.regular[i], "terminated") || restarts_after(draft.pod, specs[i], code))
-      return "Running";
+    const auto end = parts.regular[i].state().terminated();
+    if (!end || restarts_after(parts.pod, specs[i], static_cast<int>(end.exit_code())))
+      return PodPhase::kRunning;
   }
-  return stopped == succeeded ? "Succeeded" : "Failed";
+  return stopped == succeeded ? PodPhase::kSucceeded : PodPhase::kFailed;
 }
 
 struct Condition {
-  std::string type;
+  PodConditionType type;
   bool status = true;
   std::string reason, message;
 };
 
-Condition initialized_condition(const Draft& draft, std::string_view phase) {
+Condition initialized_condition(const StatusParts& parts, PodPhase phase) {
   std::vector<std::string> incomplete;
-  const bool done = draft.init_done(&incomplete);
-  if (phase == "Succeeded") return {"Initialized", true, "PodCompleted", ""};
-  if (done || draft.any_regular_ran()) return {"Initialized", true, "", ""};
-  return {"Initialized", false, "ContainersNotInitialized",
+  const bool done = parts.init_done(&incomplete);
+  if (phase == PodPhase::kSucceeded) return {PodConditionType::kInitialized, true, "PodCompleted", ""};
+  if (done || parts.any_regular_ran()) return {PodConditionType::kInitialized, true, "", ""};
+  return {PodConditionType::kInitialized, false, "ContainersNotInitialized",
           "containers with incomplete status: " + join_names(incomplete)};
 }
 
-Condition containers_ready_condition(const Draft& draft, std::string_view phase) {
-  if (phase == "Succeeded") return {"ContainersReady", false, "PodCompleted", ""};
-  if (phase == "Failed") return {"ContainersReady", false, "PodFailed", ""};
+Condition containers_ready_condition(const StatusParts& parts, PodPhase phase) {
+  if (phase == PodPhase::kSucceeded) return {PodConditionType::kContainersReady, false, "PodCompleted", ""};
+  if (phase == PodPhase::kFailed) return {PodConditionType::kContainersReady, false, "PodFailed", ""};
   std::vector<std::string> unready;
-  const auto init = init_containers(draft.pod);
+  const auto init = init_containers(parts.pod);
   for (std::size_t i = 0; i < init.size(); ++i)
-    if (init[i].kind == ContainerKind::kSidecar && !api::flag(draft.init[i], "ready"))
+    if (init[i].kind == ContainerKind::kSidecar && !parts.init[i].ready())
       unready.emplace_back(init[i].name());
-  for (const Json& status : draft.regular)
-    if (!api::flag(status, "ready")) unready.emplace_back(api::str(status, "name"));
-  if (unready.empty()) return {"ContainersReady", true, "", ""};
-  return {"ContainersReady", false, "ContainersNotReady",
+  for (const auto status : parts.regular)
+    if (!status.ready()) unready.emplace_back(status.name());
+  if (unready.empty()) return {PodConditionType::kContainersReady, true, "", ""};
+  return {PodConditionType::kContainersReady, false, "ContainersNotReady",
           "containers with unready status: " + join_names(unready)};
 }
 
-Condition ready_condition(const Draft& draft, Condition ready) {
-  ready.type = "Ready";
+Condition ready_condition(const StatusParts& parts, Condition ready) {
+  ready.type = PodConditionType::kReady;
   if (!ready.status) return ready;
   std::string problems;
-  for (const Json& gate : api::list(draft.pod, "spec.readinessGates")) {
-    const auto type = api::str(gate, "conditionType");
-    const Json* condition = api::find_condition(draft.pod, type);
-    if (condition != nullptr && api::str(*condition, "status") == "True") continue;
+  for (const auto gate : parts.pod.spec().readiness_gates()) {
+    const auto type = gate.condition_type().text();
+    const auto condition = api::condition_of(parts.pod.status().conditions(), gate.condition_type());
+    if (condition.status() == corev1::ConditionStatus::kTrue) continue;
     if (!problems.empty()) problems += ", ";
-    if (condition == nullptr)
+    if (!condition)
       problems += fmt::format("corresponding condition of pod readiness gate \"{}\" does not exist.", type);
     else
       problems += fmt::format("the status of pod readiness gate \"{}\" is not \"True\", but {}", type,
-                              api::str(*condition, "status"));
+                              condition.status().text());
   }
   if (problems.empty()) return ready;
-  return {"Ready", false, "ReadinessGatesNotReady", problems};
+  return {PodConditionType::kReady, false, "ReadinessGatesNotReady", problems};
 }
 
-Json condition_json(const Json& pod, const Condition& condition, rt::WallTime now) {
-  const Json* old = api::find_condition(pod, condition.type);
-  const std::string_view status = condition.status ? "True" : "False";
-  JsonObject out{{"type", text(condition.type)}, {"status", text(status)}, {"lastProbeTime", nullptr}};
-  if (!condition.reason.empty()) out["reason"] = text(condition.reason);
-  if (!condition.message.empty()) out["message"] = text(condition.message);
-  const bool same =
-      old != nullptr && api::str(*old, "status") == status && !api::str(*old, "lastTransitionTime").empty();
-  out["lastTransitionTime"] = same ? text(api::str(*old, "lastTransitionTime")) : text(rt::format_time(now));
-  if (const auto generation = api::num(pod, "metadata.generation"); generation != 0)
-    out["observedGeneration"] = generation;
-  return out;
+void set_condition(api::Editor<corev1::PodCondition> out, corev1::Pod pod, const Condition& condition,
+                   rt::WallTime now) {
+  const auto old = api::condition_of(pod.status().conditions(), condition.type);
+  const auto status = condition.status ? corev1::ConditionStatus::kTrue : corev1::ConditionStatus::kFalse;
+  out.type().set(condition.type);
+  out.status().set(status);
+  out.last_probe_time().set_null();
+  if (!condition.reason.empty()) out.reason().set(condition.reason);
+  if (!condition.message.empty()) out.message().set(condition.message);
+  const bool same = old.status() == status && !old.last_transition_time().empty();
+  out.last_transition_time().set(same ? std::string(old.last_transition_time()) : rt::format_time(now));
+  if (const auto generation = pod.metadata().generation(); generation != 0)
+    out.observed_generation().set(generation);
 }
 
-JsonArray make_conditions(const Draft& draft, std::string_view phase) {
-  const Json& pod = draft.pod;
-  const auto& snapshot = draft.in.snapshot;
+void set_conditions(api::Editor<api::List<corev1::PodCondition>> out, const StatusParts& parts,
+                    PodPhase phase) {
+  const corev1::Pod pod = parts.pod;
+  const auto& snapshot = parts.in.snapshot;
   const bool sandbox = snapshot != nullptr && snapshot->sandbox.ready;
-  const Condition containers_ready = containers_ready_condition(draft, phase);
-  std::vector<Condition> own{{"PodReadyToStartContainers", sandbox, "", ""},
-                             initialized_condition(draft, phase),
-                             ready_condition(draft, containers_ready),
+  const Condition containers_ready = containers_ready_condition(parts, phase);
+  std::vector<Condition> own{{PodConditionType::kPodReadyToStartContainers, sandbox, "", ""},
+                             initialized_condition(parts, phase),
+                             ready_condition(parts, containers_ready),
                              containers_ready};
-  if (const auto& why = draft.in.resize_pending)
-    own.push_back({std::string(kResizeConditions[0]), true, why->reason, why->message});
-  if (const auto& why = draft.in.resize_running)
-    own.push_back({std::string(kResizeConditions[1]), true, why->reason, why->message});
-  if (draft.in.evicted && draft.in.failure)
-    own.push_back({"DisruptionTarget", true, "TerminationByKubelet", draft.in.failure->message});
-  own.push_back({"PodScheduled", true, "", ""});  // it is here
-  JsonArray out;
-  for (const auto& condition : own) out.push_back(condition_json(pod, condition, draft.in.now));
-  for (const Json& old : api::list(pod, "status.conditions")) {
-    const auto type = api::str(old, "type");
+  if (const auto& why = parts.in.resize_pending)
+    own.push_back({PodConditionType::kPodResizePending, true, why->reason, why->message});
+  if (const auto& why = parts.in.resize_running)
+    own.push_back({PodConditionType::kPodResizeInProgress, true, why->reason, why->message});
+  if (parts.in.evicted && parts.in.failure)
+    own.push_back(
+        {PodConditionType::kDisruptionTarget, true, "TerminationByKubelet", parts.in.failure->message});
+  own.push_back({PodConditionType::kPodScheduled, true, "", ""});  // it is here
+  out.erase();
+  for (const auto& condition : own) set_condition(out.append(), pod, condition, parts.in.now);
+  for (const auto old : pod.status().conditions()) {
+    const auto type = old.type();
     if (is_resize_condition(type)) continue;  // there while it is true only
-    if (std::none_of(own.begin(), own.end(), [&](const Condition& mine) { return mine.type == type; }))
-      out.push_back(old);
+    if (std::none_of(own.begin(), own.end(), [&](const Condition& mine) { return type == mine.type; }))
+      out.append().set(old);
+  }
+}
+
+// podIP and podIPs, or those of the host.
+void set_addresses(api::Editor<std::string_view> first, auto all, const std::vector<std::string>& addresses) {
+  if (addresses.empty()) return;
+  first.set(addresses.front());
+  all.erase();
+  for (const auto& address : addresses) all.append().ip().set(address);
+}
+
+const std::vector<std::string>& pod_addresses(corev1::Pod pod, const StatusInputs& in) {
+  if (host_network(pod) && !in.node_ips.empty()) return in.node_ips;
+  return in.snapshot != nullptr && !in.snapshot->sandbox.ips.empty() ? in.snapshot->sandbox.ips : in.pod_ips;
+}
+
+// The pod's status with new statuses of its containers.
+Owned<corev1::PodStatus> with_container_statuses(corev1::Pod pod, const StatusInputs& in) {
+  api::Draft out(pod.status());
+  const auto init = out.init_container_statuses(), regular = out.container_statuses(),
+             ephemeral = out.ephemeral_container_statuses();
+  for (const auto list : {init, regular, ephemeral}) list.erase();
+  for (const auto& container : all_containers(pod)) {
+    const auto list = container.kind == ContainerKind::kRegular     ? regular
+                      : container.kind == ContainerKind::kEphemeral ? ephemeral
+                                                                    : init;
+    set_container_status(list.append(), pod, container, in);
   }
   return out;
-}
-
-// "podIP" and "podIPs", or those of the host.
-void set_addresses(JsonObject& out, const std::string& field, const std::vector<std::string>& addresses) {
-  if (addresses.empty()) return;
-  out[field] = text(addresses.front());
-  JsonArray all;
-  for (const auto& address : addresses) all.push_back(JsonObject{{"ip", text(address)}});
-  out[field + "s"] = std::move(all);
-}
-
-void set_addresses(JsonObject& out, const Draft& draft) {
-  const auto& in = draft.in;
-  set_addresses(out, "hostIP", in.node_ips);
-  if (host_network(draft.pod) && !in.node_ips.empty())
-    set_addresses(out, "podIP", in.node_ips);
-  else if (in.snapshot != nullptr && !in.snapshot->sandbox.ips.empty())
-    set_addresses(out, "podIP", in.snapshot->sandbox.ips);
-  else
-    set_addresses(out, "podIP", in.pod_ips);
-}
-
-void fill_statuses(Draft& draft) {
-  for (const auto& container : all_containers(draft.pod)) {
-    const bool init = container.kind == ContainerKind::kInit || container.kind == ContainerKind::kSidecar;
-    const bool ephemeral = container.kind == ContainerKind::kEphemeral;
-    const std::string_view field = init        ? "status.initContainerStatuses"
-                                   : ephemeral ? "status.ephemeralContainerStatuses"
-                                               : "status.containerStatuses";
-    const Json* old = find_named(api::list(draft.pod, field), container.name());
-    auto& list = init ? draft.init : ephemeral ? draft.ephemeral : draft.regular;
-    list.push_back(make_container_status(draft.pod, container, old, draft.in));
-  }
 }
 
 }  // namespace
@@ -244,86 +238,75 @@ std::string join_names(const std::vector<std::string>& names) {
   return out + "]";
 }
 
-Json make_pod_status(const Json& pod, const StatusInputs& in) {
-  Draft draft{pod, in, {}, {}, {}};
-  fill_statuses(draft);
-  const auto phase = phase_of(draft);
-  JsonObject out = api::object(pod, "status");
-  out["phase"] = text(phase);
-  out["conditions"] = make_conditions(draft, phase);
-  out["qosClass"] = text(api::str(pod, "status.qosClass", to_string(qos_class(pod))));
-  if (api::find(pod, "spec.resources") != nullptr) set_resources(out, *api::find(pod, "spec"), in);
-  if (const auto generation = api::num(pod, "metadata.generation"); generation != 0)
-    out["observedGeneration"] = generation;
-  const auto started = api::str(pod, "status.startTime");
-  out["startTime"] = started.empty() ? text(rt::format_time(in.now)) : text(started);
-  for (auto [name, list] : {std::pair<const char*, JsonArray*>{"initContainerStatuses", &draft.init},
-                            {"containerStatuses", &draft.regular},
-                            {"ephemeralContainerStatuses", &draft.ephemeral}}) {
-    if (list->empty())
-      out.erase(name);
-    else
-      out[name] = std::move(*list);
-  }
+Owned<corev1::PodStatus> make_pod_status(corev1::Pod pod, const StatusInputs& in) {
+  const auto base = with_container_statuses(pod, in);
+  const auto init = base.view().init_container_statuses(), regular = base.view().container_statuses();
+  const StatusParts parts{pod, in, {init.begin(), init.end()}, {regular.begin(), regular.end()}};
+  const auto phase = phase_of(parts);
+  api::Draft out(base.view());
+  out.phase().set(phase);
+  set_conditions(out.conditions(), parts, phase);
+  if (pod.status().qos_class().empty()) out.qos_class().set_text(to_string(qos_class(pod)));
+  if (const auto whole = pod.spec().resources()) set_resources<corev1::PodStatus>(out, "", whole, in);
+  if (const auto generation = pod.metadata().generation(); generation != 0)
+    out.observed_generation().set(generation);
+  if (pod.status().start_time().empty()) out.start_time().set(rt::format_time(in.now));
   if (in.failure) {
-    out["reason"] = text(in.failure->reason);
-    if (!in.failure->message.empty()) out["message"] = text(in.failure->message);
+    out.reason().set(in.failure->reason);
+    if (!in.failure->message.empty()) out.message().set(in.failure->message);
   }
-  set_addresses(out, draft);
+  set_addresses(out.host_ip(), out.host_ips(), in.node_ips);
+  set_addresses(out.pod_ip(), out.pod_ips(), pod_addresses(pod, in));
   return out;
 }
 
 namespace {
 
+// A patch covers every field, also those of later releases, so it reads objects as maps.
+using Members = api::Map<api::Value>;
+
 // Lists that the API merges by a key: elements to change, and "$patch: delete" for those that went.
-JsonArray merge_list_patch(const JsonArray& current, const JsonArray& wanted, std::string_view key,
+JsonArray merge_list_patch(api::List<Members> current, api::List<Members> wanted, std::string_view key,
                            bool remove) {
   JsonArray out;
-  const auto find_in = [&](const JsonArray& list, const Json& item) -> const Json* {
-    for (const Json& other : list)
-      if (api::str(other, key) == api::str(item, key)) return &other;
-    return nullptr;
+  const auto find_in = [key](api::List<Members> list, Members item) {
+    return list.find_if([&](Members other) { return other[key] == item[key]; });
   };
-  for (const Json& item : wanted) {
-    const Json* old = find_in(current, item);
-    if (old != nullptr && *old == item) continue;
-    JsonObject change = item.get_object();
-    if (old != nullptr && old->is_object())
-      for (const auto& field : old->get_object())
-        if (!change.contains(field.key())) change[field.key()] = nullptr;
+  for (const Members item : wanted) {
+    const Members old = find_in(current, item);
+    if (old.as_value() == item.as_value()) continue;
+    Json change = item.as_value().parse();
+    for (const auto& field : old) change.get_object().emplace(field.first, nullptr);
     out.push_back(std::move(change));
   }
-  for (const Json& item : current)
-    if ((remove || is_resize_condition(api::str(item, key))) && find_in(wanted, item) == nullptr)
-      out.push_back(JsonObject{{"$patch", "delete"}, {key, text(api::str(item, key))}});
+  for (const Members item : current)
+    if ((remove || is_resize_condition(api::Enum<PodConditionType>(item[key]))) && !find_in(wanted, item))
+      out.push_back(JsonObject{{"$patch", "delete"}, {key, text(item[key].string())}});
   return out;
 }
 
 }  // namespace
 
-std::optional<Json> status_patch(const std::string& uid, const Json& current, const Json& wanted) {
+std::optional<Json> status_patch(const std::string& uid, corev1::PodStatus current,
+                                 corev1::PodStatus wanted) {
   JsonObject change;
-  static const JsonObject kNone;
-  const JsonObject& old = current.is_object() ? current.get_object() : kNone;
-  static const JsonArray kEmpty;
-  for (const auto& field : wanted.get_object()) {
-    const Json* before = old.if_contains(field.key());
-    if (before != nullptr && *before == field.value()) continue;
-    const std::string_view name(field.key().data(), field.key().size());
+  const Members old(current.as_value()), fresh(wanted.as_value());
+  for (const auto& [name, value] : fresh) {
+    if (old[name] == value) continue;
     const bool conditions = name == "conditions";
     if (conditions || name == "podIPs" || name == "hostIPs") {
-      const JsonArray& had = before != nullptr && before->is_array() ? before->get_array() : kEmpty;
-      auto list = merge_list_patch(had, field.value().get_array(), conditions ? "type" : "ip", !conditions);
+      const api::List<Members> items(value);
+      auto list =
+          merge_list_patch(api::List<Members>(old[name]), items, conditions ? "type" : "ip", !conditions);
       if (!list.empty()) change[name] = std::move(list);
       // The first address must be that of podIP or hostIP.
-      if (!conditions && field.value().get_array().size() > 1)
-        change["$setElementOrder/" + std::string(name)] = field.value();
+      if (!conditions && items.size() > 1) change["$setElementOrder/" + std::string(name)] = value.parse();
     } else {
-      change[name] = field.value();
+      change[name] = value.parse();
     }
   }
-  for (const auto& field : old)
-    if (wanted.get_object().if_contains(field.key()) == nullptr) change[field.key()] = nullptr;
+  for (const auto& [name, value] : old)
+    if (value && !fresh.contains(name)) change[name] = nullptr;
   if (change.empty()) return std::nullopt;
   return JsonObject{{"metadata", JsonObject{{"uid", text(uid)}}}, {"status", std::move(change)}};
 }

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "mk/kubelet/runtime.h"
+#include "view/owned.h"
 #include "view/pod_view.h"
 
 namespace mk::kubelet {
@@ -18,8 +19,8 @@ struct ImageNames {
   std::string name, id;  // as a container status shows them
 };
 
-// Resources by container name: {"limits": ..., "requests": ...}.
-using Allocation = std::map<std::string, Json>;
+using Resources = Owned<corev1::ResourceRequirements>;  // limits and requests
+using Allocation = std::map<std::string, Resources>;    // by container name
 
 // All that a pod's status is made of, besides its spec and the status that the API has.
 struct StatusInputs {
@@ -37,17 +38,18 @@ struct StatusInputs {
   // containers.
   Allocation granted, actual;
   std::optional<ReasonMessage> resize_pending, resize_running;
-  std::map<std::string, JsonArray> devices;  // by container name: allocatedResourcesStatus
-  bool stopped = false;                      // nothing of the pod runs any more nor will
+  std::map<std::string, std::vector<Owned<corev1::ResourceStatus>>>
+      devices;           // by container name: allocatedResourcesStatus
+  bool stopped = false;  // nothing of the pod runs any more nor will
   rt::WallTime now;
 };
 
 // The complete PodStatus. Pure. Conditions of other owners and fields the kubelet does not write are kept.
-Json make_pod_status(const Json& pod, const StatusInputs& inputs);
+Owned<corev1::PodStatus> make_pod_status(corev1::Pod pod, const StatusInputs& inputs);
 
 // The strategic merge patch that turns the status `current` (of the API) into `wanted`; nullopt: no
 // difference.
-std::optional<Json> status_patch(const std::string& uid, const Json& current, const Json& wanted);
+std::optional<Json> status_patch(const std::string& uid, corev1::PodStatus current, corev1::PodStatus wanted);
 
 std::string join_names(const std::vector<std::string>& names);  // "[a b]"
 

@@ -1,6 +1,7 @@
 #include <catch2/catch.hpp>
 
 #include "status/pod_status.h"
+#include "testing/viewed.h"
 
 using namespace mk;
 using namespace mk::kubelet;
@@ -40,7 +41,7 @@ TEST_CASE("conditions name the containers that are not ready") {
   snapshot.containers = {container("i", ContainerState::kRunning)};
   StatusInputs in;
   in.snapshot = &snapshot;
-  const Json status = make_pod_status(pod, in);
+  const Json status = tree_of(make_pod_status(Viewed(pod), in));
   CHECK(api::str(status, "phase") == "Pending");
   CHECK(condition(status, "Initialized") ==
         "False ContainersNotInitialized containers with incomplete status: [i j]");
@@ -60,7 +61,7 @@ TEST_CASE("readiness gates hold Ready back, and foreign conditions stay") {
   StatusInputs in;
   in.snapshot = &snapshot;
   in.ready = in.started = {"a-0"};
-  const Json status = make_pod_status(pod, in);
+  const Json status = tree_of(make_pod_status(Viewed(pod), in));
   CHECK(api::str(status, "phase") == "Running");
   CHECK(condition(status, "ContainersReady") == "True  ");
   CHECK(condition(status, "Ready") ==
@@ -77,7 +78,7 @@ TEST_CASE("phases") {
     StatusInputs in;
     in.snapshot = &snapshot;
     in.stopped = stopped;
-    return std::string(api::str(make_pod_status(pod, in), "phase"));
+    return std::string(api::str(tree_of(make_pod_status(Viewed(pod), in)), "phase"));
   };
   const auto kRunning = ContainerState::kRunning, kExited = ContainerState::kExited;
   CHECK(phase("Always", {container("a", kRunning)}) == "Pending");
@@ -101,9 +102,9 @@ TEST_CASE("a pod whose containers all start again has not ended") {
   StatusInputs in;
   in.snapshot = &snapshot;
   snapshot.containers = {container("i", kExited), container("s", kExited, 42), container("a", kExited, 137)};
-  CHECK(api::str(make_pod_status(pod, in), "phase") == "Running");
+  CHECK(api::str(tree_of(make_pod_status(Viewed(pod), in)), "phase") == "Running");
   snapshot.containers[1].exit_code = 1;
-  CHECK(api::str(make_pod_status(pod, in), "phase") == "Failed");
+  CHECK(api::str(tree_of(make_pod_status(Viewed(pod), in)), "phase") == "Failed");
 }
 
 TEST_CASE("the status patch holds the differences alone") {
@@ -111,19 +112,19 @@ TEST_CASE("the status patch holds the differences alone") {
       R"({"phase":"Pending","reason":"old","podIPs":[{"ip":"1"}],"conditions":[{"type":"Ready","status":"False","reason":"x"},{"type":"z","status":"True"}]})");
   const Json wanted = parse(
       R"({"phase":"Pending","podIPs":[{"ip":"2"}],"conditions":[{"type":"Ready","status":"True"},{"type":"z","status":"True"}]})");
-  const auto patch = status_patch("u", current, wanted);
+  const auto patch = status_patch("u", Viewed(current), Viewed(wanted));
   REQUIRE(patch);
   CHECK(
       *patch ==
       parse(
           R"({"metadata":{"uid":"u"},"status":{"reason":null,"podIPs":[{"ip":"2"},{"$patch":"delete","ip":"1"}],
     "conditions":[{"type":"Ready","status":"True","reason":null}]}})"));
-  CHECK(!status_patch("u", wanted, wanted));
+  CHECK(!status_patch("u", Viewed(wanted), Viewed(wanted)));
 }
 
 TEST_CASE("a status patch keeps the primary address first") {
   const Json wanted = parse(R"({"hostIPs":[{"ip":"10.0.0.1"},{"ip":"fd00::1"}]})");
-  const auto patch = status_patch("u", parse(R"({"hostIPs":[{"ip":"10.0.0.1"}]})"), wanted);
+  const auto patch = status_patch("u", Viewed(parse(R"({"hostIPs":[{"ip":"10.0.0.1"}]})")), Viewed(wanted));
   REQUIRE(patch);
   CHECK(api::list(*patch, "status.$setElementOrder/hostIPs") == api::list(wanted, "hostIPs"));
 }
@@ -140,7 +141,7 @@ TEST_CASE("a status keeps what the API server does not let it change") {
   snapshot.containers[0].groups = {0};
   StatusInputs in;
   in.snapshot = &snapshot;
-  const Json status = make_pod_status(pod, in);
+  const Json status = tree_of(make_pod_status(Viewed(pod), in));
   CHECK(api::str(status, "qosClass") == "Burstable");
   CHECK(api::find(api::list(status, "initContainerStatuses")[0], "state.terminated"));
   CHECK(api::find(api::list(status, "ephemeralContainerStatuses")[0], "state.terminated"));

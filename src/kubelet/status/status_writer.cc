@@ -14,7 +14,7 @@ namespace {
 constexpr Log kLog("kubelet");
 }
 
-StatusWriter::StatusWriter(Context& context, api::Object pod, std::function<Json(const Json&)> make)
+StatusWriter::StatusWriter(Context& context, api::Object pod, Make make)
     : context_(context),
       pod_(std::move(pod)),
       make_(std::move(make)),
@@ -53,16 +53,17 @@ void StatusWriter::pod_gone() {
 }
 
 rt::Task<Result<void>> StatusWriter::write_once() {
-  Json wanted = make_(pod_.json());
+  auto wanted = make_(pod_);
   if (!static_) co_return co_await write_to(pod_, std::move(wanted));
-  pod_ = pod_.with([&wanted](Json& pod) { pod.as_object()["status"] = wanted; });
+  api::Draft<corev1::Pod> changed(pod_);
+  changed.status().set(wanted.view());
+  pod_ = changed.finish();
   if (mirror_) co_return co_await write_to(mirror_, std::move(wanted));
   co_return ok();
 }
 
-rt::Task<Result<void>> StatusWriter::write_to(api::Object object, Json wanted) {
-  const Json* current = api::find(object.json(), "status");
-  auto patch = status_patch(std::string(object.uid()), current == nullptr ? Json(nullptr) : *current, wanted);
+rt::Task<Result<void>> StatusWriter::write_to(api::Object object, Owned<corev1::PodStatus> wanted) {
+  auto patch = status_patch(std::string(object.uid()), corev1::Pod(object).status(), wanted.view());
   if (!patch) co_return ok();
   client::WriteOptions options;
   auto written =
@@ -80,11 +81,11 @@ rt::Task<Result<void>> StatusWriter::write_to(api::Object object, Json wanted) {
 rt::Task<> StatusWriter::write_reason(std::string reason, std::string message) {
   const api::Object object = static_ ? mirror_ : pod_;
   if (!object || gone_) co_return;
-  Json status = api::object(object.json(), "status");
-  api::set(status, "reason", text(reason));
-  api::set(status, "message", text(message));
-  if (const auto written = co_await write_to(object, std::move(status)); !written.ok())
-    kLog.warn("cannot write pod status", "pod", pod_key(object.json()), "error", written.error().message());
+  api::Draft status(corev1::Pod(object).status());
+  status.reason().set(reason);
+  status.message().set(message);
+  if (const auto written = co_await write_to(object, status); !written.ok())
+    kLog.warn("cannot write pod status", "pod", pod_key(object), "error", written.error().message());
 }
 
 rt::Task<> StatusWriter::run() {
@@ -98,15 +99,15 @@ rt::Task<> StatusWriter::run() {
     }
     pending_ = false;
     busy_ = true;
-    auto result = co_await rt::contain("kubelet", "status of Pod " + pod_key(pod_.json()), write_once());
+    auto result = co_await rt::contain("kubelet", "status of Pod " + pod_key(pod_), write_once());
     busy_ = false;
     if (result.ok()) {
       pause = std::chrono::milliseconds(500);
     } else if (result.error().is(Reason::kNotFound) || result.error().is(Reason::kConflict)) {
       // Deleted, or replaced by another pod of the same name: the watch will say so.
-      kLog.debug("pod status not written", "pod", pod_key(pod_.json()), "error", result.error().message());
+      kLog.debug("pod status not written", "pod", pod_key(pod_), "error", result.error().message());
     } else {
-      kLog.warn("cannot write pod status, will retry", "pod", pod_key(pod_.json()), "error",
+      kLog.warn("cannot write pod status, will retry", "pod", pod_key(pod_), "error",
                 result.error().message());
       pending_ = true;
       co_await context_.clock.sleep_for(pause);

@@ -4,6 +4,7 @@
 
 #include "context/context.h"
 #include "mk/rt/event.h"
+#include "view/owned.h"
 
 namespace mk::kubelet {
 
@@ -11,8 +12,9 @@ namespace mk::kubelet {
 // become one write; what is equal is not written; failures are retried.
 class StatusWriter {
  public:
+  using Make = std::function<Owned<corev1::PodStatus>(corev1::Pod)>;
   // `make` gets the pod as the API has it and gives the status it should have.
-  StatusWriter(Context& context, api::Object pod, std::function<Json(const Json&)> make);
+  StatusWriter(Context& context, api::Object pod, Make make);
 
   // The pod as last seen, by the watch or by our own write, whichever is newer.
   const api::Object& pod() const { return pod_; }
@@ -33,11 +35,11 @@ class StatusWriter {
  private:
   bool take_if_newer(api::Object pod);
   rt::Task<Result<void>> write_once();
-  rt::Task<Result<void>> write_to(api::Object object, Json wanted);
+  rt::Task<Result<void>> write_to(api::Object object, Owned<corev1::PodStatus> wanted);
 
   Context& context_;
   api::Object pod_;
-  std::function<Json(const Json&)> make_;
+  Make make_;
   api::Object mirror_;
   std::int64_t watched_;  // the resource version that the watch delivered last
   bool pending_ = false, busy_ = false, gone_ = false, static_ = false;

@@ -17,6 +17,7 @@
 #include "mk/rt/group.h"
 #include "testing/fake_mounter.h"
 #include "testing/fake_runtime.h"
+#include "testing/viewed.h"
 #include "volumes/csi/csi_volumes.h"
 #include "volumes/csi/folders.h"
 #include "volumes/pod_volumes.h"
@@ -175,7 +176,7 @@ struct Node {
     const auto run = [&](CsiVolume wanted) -> rt::Task<> {
       last = co_await csi->set_up(pod, std::move(wanted), mounted);
     };
-    auto wanted = csi_volume(pod, volume, persistent);
+    auto wanted = csi_volume(pod, Viewed(volume), persistent);
     if (!wanted.ok()) return std::move(wanted).error();
     rt::run_until_done(loop, run(*wanted));
     if (!last.done()) return Error(Reason::kInternalError, last.message);

@@ -49,7 +49,7 @@ class PodsOnNode : public NodeParts {
     auto again = [this]() -> rt::Task<> {
       if (pods) co_await pods->stop();
       pods = std::make_unique<PodManager>(context);
-      co_await pods->start([this]() -> const Json& { return node; });
+      co_await pods->start([this]() -> const api::Object& { return node; });
     };
     rt::run_until_done(loop, again());
     settle();
@@ -114,7 +114,7 @@ class PodsOnNode : public NodeParts {
   FakeImages& images() { return static_cast<FakeImages&>(*runtime.images); }
   FakeNetwork& network() { return static_cast<FakeNetwork&>(*runtime.network); }
 
-  Json node = *api::parse_json(R"({"metadata":{"name":"n1","labels":{"kubernetes.io/os":"linux"}}})");
+  api::Object node{*api::parse_json(R"({"metadata":{"name":"n1","labels":{"kubernetes.io/os":"linux"}}})")};
   rt::Group group{loop.executor()};
   std::unique_ptr<PodManager> pods;
 

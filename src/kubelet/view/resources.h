@@ -29,23 +29,25 @@ struct DeviceCount {
 
 enum class QosClass { kGuaranteed, kBurstable, kBestEffort };
 std::string_view to_string(QosClass qos);
-QosClass qos_class(const Json& pod);
+QosClass qos_class(corev1::Pod pod);
 
-// One amount of one container ("requests" or "limits"): thousandths for cpu, units otherwise; 0 where unset.
-std::int64_t container_amount(const Json& container, std::string_view which, std::string_view resource);
+using ResourceList = api::Map<std::optional<api::Quantity>>;
+
+// One amount of some requests or limits: thousandths for cpu, units otherwise; 0 where unset.
+std::int64_t amount_in(ResourceList amounts, std::string_view resource);
 // What a container may use: its own limit, or the pod's where it has none; 0: no limit.
-std::int64_t container_limit(const Json& pod, const Json& container, std::string_view resource);
+std::int64_t container_limit(corev1::Pod pod, corev1::Container container, std::string_view resource);
 // What a pod takes of a node: the sum of its containers, or the peak of its init phase, plus overhead.
-std::int64_t pod_request(const Json& pod, std::string_view resource);
+std::int64_t pod_request(corev1::Pod pod, std::string_view resource);
 
 // "kubepods/burstable/pod<uid>", below the node's root cgroup.
-std::string pod_cgroup(const Json& pod);
-LinuxResources container_resources(const Json& pod, const Json& container);
+std::string pod_cgroup(corev1::Pod pod);
+LinuxResources container_resources(corev1::Pod pod, corev1::Container container);
 // Of the pod's cgroup: a limit only where every container has one.
-LinuxResources pod_resources(const Json& pod);
+LinuxResources pod_resources(corev1::Pod pod);
 std::int64_t cpu_shares(std::int64_t cpu_milli);
 // The bytes that LimitedSwap grants a container: its share of the node's memory, in swap.
-std::int64_t swap_share(const Json& pod, const Json& container, const NodeCapacity& node);
-int oom_score_adj(const Json& pod, const Json& container, const NodeCapacity& node);
+std::int64_t swap_share(corev1::Pod pod, corev1::Container container, const NodeCapacity& node);
+int oom_score_adj(corev1::Pod pod, corev1::Container container, const NodeCapacity& node);
 
 }  // namespace mk::kubelet

@@ -5,6 +5,7 @@
 
 #include "context/pod_token.h"
 #include "env/downward.h"
+#include "env/environment.h"
 #include "files/mounter.h"
 #include "mk/api/resource.h"
 #include "mk/base/files.h"
@@ -23,13 +24,24 @@ namespace {
 constexpr auto kLongestTokenUse = std::chrono::hours(24);
 
 struct FileSource {
-  const char* field;
   std::string_view plugin;
+  std::optional<std::int64_t> default_mode;
 };
-constexpr FileSource kFileSources[] = {{"configMap", "kubernetes.io~configmap"},
-                                       {"secret", "kubernetes.io~secret"},
-                                       {"downwardAPI", "kubernetes.io~downward-api"},
-                                       {"projected", "kubernetes.io~projected"}};
+
+FileSource file_source(corev1::Volume volume) {
+  if (const auto source = volume.config_map()) return {"kubernetes.io~configmap", source.default_mode()};
+  if (const auto source = volume.secret()) return {"kubernetes.io~secret", source.default_mode()};
+  if (const auto source = volume.downward_api()) return {"kubernetes.io~downward-api", source.default_mode()};
+  return {"kubernetes.io~projected", volume.projected().default_mode()};
+}
+
+std::string_view secret_of(corev1::SecretVolumeSource source) {
+  return source.secret_name();
+}
+
+std::string_view secret_of(corev1::SecretProjection source) {
+  return source.name();
+}
 
 std::string timestamp(rt::WallTime now) {
   std::string out = rt::format_time(now);
@@ -39,60 +51,54 @@ std::string timestamp(rt::WallTime now) {
   return out;
 }
 
-SetUp add_object(PodSite& site, Payload& payload, const Json& pod, std::string_view kind,
-                 std::string_view name, const Json& source, unsigned mode) {
+SetUp add_object(PodSite& site, Payload& payload, corev1::Pod pod, std::string_view kind,
+                 std::string_view name, auto source, unsigned mode) {
   const bool secret = kind == "secret";
   const auto& resource = secret ? api::resources::kSecrets : api::resources::kConfigMaps;
-  const api::Key key(std::string(api::str(pod, "metadata.namespace")), std::string(name));
+  const api::Key key(std::string(pod.metadata().ns()), std::string(name));
   auto& lease = site.leases[fmt::format("{}/{}", kind, name)];
   if (lease == nullptr) lease = site.context.objects.watch(resource, key, site.changed);
   if (!lease->known())
     return SetUp(SetUp::kAwaitsWatch, fmt::format("{} \"{}\" has not been read yet", kind, name));
   const api::Object object = lease->object();
   if (!object) {
-    if (api::flag(source, "optional")) return ok();
+    if (source.optional().is_true()) return ok();
     return Error(Reason::kNotFound, fmt::format("{} \"{}\" not found", kind, name));
   }
-  // Objects of typed lists and watches may come without their kind.
-  const api::Object typed =
-      object.kind().empty()
-          ? object.with([&](Json& json) { json.as_object()["kind"] = secret ? "Secret" : "ConfigMap"; })
-          : object;
-  return add_object_files(payload, source, typed, mode, site.files);
+  return add_object_files(payload, source.items(), source.optional().is_true(), with_kind(object, secret),
+                          mode, site.files);
 }
 
 rt::Task<Result<void>> add_token(PodSite& site, Volume& volume, Payload& payload, api::Object pod,
-                                 const Json& source, unsigned mode) {
+                                 corev1::ServiceAccountTokenProjection source, unsigned mode) {
   Context& context = site.context;
-  const std::string path(api::str(source, "path"));
+  const std::string path(source.path());
   auto token = volume.tokens.find(path);
   if (token == volume.tokens.end() || token->second.due(context.clock.now())) {
-    const auto seconds = api::num(source, "expirationSeconds", 3600);
-    MK_CO_ASSIGN(const PodToken fresh, co_await request_pod_token(
-                                           context, pod, std::string(api::str(source, "audience")), seconds));
+    const auto seconds = source.expiration_seconds().value_or(3600);
+    MK_CO_ASSIGN(const PodToken fresh,
+                 co_await request_pod_token(context, pod, std::string(source.audience()), seconds));
     const auto now = context.clock.now();
     const auto expires = rt::parse_time(fresh.expires).value_or(now + std::chrono::seconds(seconds));
     const rt::Duration life = std::min<rt::Duration>((expires - now) * 4 / 5, kLongestTokenUse);
     token = volume.tokens.insert_or_assign(path, VolumeToken{fresh.value, now + life}).first;
   }
-  payload[path] = credential_file(pod.json(), token->second.value, mode);
+  payload[path] = credential_file(pod, token->second.value, mode);
   if (is_saved_pod(pod)) volume.tokens.erase(token);  // the pod gets a new token when a server confirms it
   co_return ok();
 }
 
 // `entry`: the volume itself, or one source of a projected volume. Validation allows one type in each.
-SetUp add_files(PodSite& site, Payload& payload, const VolumeSource& from, const Json& entry, unsigned mode) {
-  const Json& pod = from.pod.json();
-  if (const Json* source = api::find(entry, "configMap"))
-    return add_object(site, payload, pod, "configmap", api::str(*source, "name"), *source, mode);
-  if (const Json* source = api::find(entry, "secret")) {
-    const auto name = api::str(*source, "secretName", api::str(*source, "name"));
-    return add_object(site, payload, pod, "secret", name, *source, mode);
-  }
-  if (const Json* source = api::find(entry, "downwardAPI")) {
+SetUp add_files(PodSite& site, Payload& payload, const VolumeSource& from, auto entry, unsigned mode) {
+  const corev1::Pod pod = from.pod;
+  if (const auto source = entry.config_map())
+    return add_object(site, payload, pod, "configmap", source.name(), source, mode);
+  if (const auto source = entry.secret())
+    return add_object(site, payload, pod, "secret", secret_of(source), source, mode);
+  if (const auto source = entry.downward_api()) {
     const Context& context = site.context;
-    const DownwardInputs downward{&pod, context.allocatable, context.options.node_ips, from.pod_ips};
-    MK_TRY(add_downward_files(payload, *source, downward, mode, site.files));
+    const DownwardInputs downward{pod, context.allocatable, context.options.node_ips, from.pod_ips};
+    MK_TRY(add_downward_files(payload, source.items(), downward, mode, site.files));
   }
   return ok();
 }
@@ -101,15 +107,15 @@ rt::Task<SetUp> collect_files(PodSite& site, Volume& volume, Payload& payload, V
                               unsigned mode) {
   SetUp added = add_files(site, payload, source, source.spec, mode);
   std::size_t index = 0;
-  for (const Json& entry : api::list(source.spec, "projected.sources")) {
+  for (const auto entry : source.spec.projected().sources()) {
     if (!added.done()) break;
-    if (const Json* bundle = api::find(entry, "clusterTrustBundle"))
-      added = add_trust_bundle(site, payload, source.pod.json(), *bundle, mode);
-    else if (const Json* certificate = api::find(entry, "podCertificate"))
-      added = co_await add_pod_certificate(site, volume.certificates[index], payload, source.pod,
-                                           *certificate, mode);
-    else if (const Json* token = api::find(entry, "serviceAccountToken"))
-      added = co_await add_token(site, volume, payload, source.pod, *token, mode);
+    if (const auto bundle = entry.cluster_trust_bundle())
+      added = add_trust_bundle(site, payload, source.pod, bundle, mode);
+    else if (const auto certificate = entry.pod_certificate())
+      added = co_await add_pod_certificate(site, volume.certificates[index], payload, source.pod, certificate,
+                                           mode);
+    else if (const auto token = entry.service_account_token())
+      added = co_await add_token(site, volume, payload, source.pod, token, mode);
     else
       added = add_files(site, payload, source, entry, mode);
     ++index;
@@ -125,13 +131,11 @@ bool VolumeToken::due(rt::WallTime now) const {
 }
 
 rt::Task<SetUp> sync_api_files(PodSite& site, Volume& volume, VolumeSource source) {
-  const Json& spec = source.spec;
-  const auto* type =
-      std::find_if(std::begin(kFileSources), std::end(kFileSources),
-                   [&](const FileSource& each) { return api::find(spec, each.field) != nullptr; });
-  const auto mode = static_cast<unsigned>(api::num(*api::find(spec, type->field), "defaultMode", 0644));
-  const std::string dir = site.paths.volume(type->plugin, api::str(spec, "name"));
-  const bool memory = api::find(spec, "configMap") == nullptr;  // may hold secrets: never to disk
+  const corev1::Volume spec = source.spec;
+  const FileSource type = file_source(spec);
+  const auto mode = static_cast<unsigned>(type.default_mode.value_or(0644));
+  const std::string dir = site.paths.volume(type.plugin, spec.name());
+  const bool memory = !spec.config_map();  // may hold secrets: never to disk
   // A tmpfs that has outlived a restart of mk is at least as new as the saved state, which may lack Secrets.
   if (memory && is_saved_pod(source.pod) && file_exists(dir + "/..data")) {
     volume.path = dir;
@@ -146,9 +150,8 @@ rt::Task<SetUp> sync_api_files(PodSite& site, Volume& volume, VolumeSource sourc
   volume.file_bytes = site.files.used() - others;
   if (!collected.done()) co_return collected;
   if (volume.written == payload) co_return ok();
-  auto work = [dir, memory, payload,
-               mount_points = mount_points_in(source.pod.json(), api::str(spec, "name")),
-               gid = fs_group(source.pod.json()), now = timestamp(site.context.clock.now()),
+  auto work = [dir, memory, payload, mount_points = mount_points_in(source.pod, spec.name()),
+               gid = fs_group(source.pod), now = timestamp(site.context.clock.now()),
                &mounter = site.context.mounter]() -> Result<void> {
     MK_TRY(make_dirs(dir, 0750));
     if (memory) MK_TRY(mounter.tmpfs(dir, 0, 0777));

@@ -16,23 +16,20 @@ rt::Task<SetUp> sync_claim(PodSite& site, Volume& volume, VolumeSource source) {
   client::Client& client = site.context.client;
   const api::Key key(std::string(pod.ns()), claim_of_volume(pod.name(), source.spec));
   MK_CO_ASSIGN(source.claim, co_await client.get(kClaims, key));
-  const Json& claim = source.claim.json();
-  const auto finalizers = api::strings(claim, "metadata.finalizers");
+  const corev1::PersistentVolumeClaim claim = source.claim;
   if (source.claim.deleting() && volume.path.empty() &&
-      std::find(finalizers.begin(), finalizers.end(), "kubernetes.io/pvc-protection") == finalizers.end())
+      !claim.metadata().finalizers().contains("kubernetes.io/pvc-protection"))
     co_return Error(Reason::kConflict,
                     fmt::format("persistentvolumeclaim \"{}\" is being deleted", key.name));
-  const Json* owner = api::controller_of(source.claim.json());
-  if (api::find(source.spec, "ephemeral") != nullptr &&
-      (owner == nullptr || api::str(*owner, "uid") != pod.uid()))
+  if (source.spec.ephemeral() && api::controller_of(claim.metadata()).uid() != pod.uid())
     co_return Error(Reason::kConflict, fmt::format("PVC {} was not created for pod {} (pod is not owner)",
                                                    key.str(), pod.key().str()));
-  const std::string bound(api::str(claim, "spec.volumeName"));
-  if (bound.empty() || api::str(claim, "status.phase") != "Bound")
+  const std::string bound(claim.spec().volume_name());
+  if (bound.empty() || claim.status().phase() != corev1::PersistentVolumeClaimPhase::kBound)
     co_return SetUp(SetUp::kPending, fmt::format("persistentvolumeclaim \"{}\" is not bound", key.name));
   const api::Key volume_key("", bound);
   MK_CO_ASSIGN(source.persistent, co_await client.get(kVolumes, volume_key));
-  if (api::str(source.persistent.json(), "spec.claimRef.uid") != source.claim.uid())
+  if (corev1::PersistentVolume(source.persistent).spec().claim_ref().uid() != source.claim.uid())
     co_return Error(Reason::kConflict,
                     fmt::format("persistent volume \"{}\" is not bound to the claim {}; check its claimRef",
                                 bound, key.str()));
@@ -40,7 +37,7 @@ rt::Task<SetUp> sync_claim(PodSite& site, Volume& volume, VolumeSource source) {
   volume.group = parse_int(source.persistent.annotation("pv.beta.kubernetes.io/gid"));
   if (volume.group && (*volume.group < 0 || *volume.group > INT32_MAX)) volume.group.reset();
   volume.counted = true;
-  volume.read_only = api::flag(source.spec, "persistentVolumeClaim.readOnly");
+  volume.read_only = source.spec.persistent_volume_claim().read_only();
   MK_CO_ASSIGN(const VolumeType* type, type_of_persistent(source.persistent));
   co_return co_await type->sync(site, volume, std::move(source));
 }

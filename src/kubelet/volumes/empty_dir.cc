@@ -16,19 +16,18 @@ namespace {
 
 constexpr std::string_view kHugePages = "HugePages";
 
-std::int64_t size_limit(const Json& pod, const Json& source) {
+std::int64_t size_limit(corev1::Pod pod, corev1::EmptyDirVolumeSource source) {
   std::int64_t limit = pod_resources(pod).memory_limit;
-  if (const Json* given = api::find(source, "sizeLimit"))
-    if (const auto quantity = api::Quantity::parse(text_of(given)); quantity.ok() && quantity->value() > 0)
-      limit = limit == 0 ? quantity->value() : std::min(limit, quantity->value());
+  if (const auto quantity = source.size_limit(); quantity && quantity->value() > 0)
+    limit = limit == 0 ? quantity->value() : std::min(limit, quantity->value());
   return limit;
 }
 
 // The size that `medium` names, or the only one that the pod's containers ask for.
-Result<std::string> page_of(const Json& pod, std::string_view medium) {
+Result<std::string> page_of(corev1::Pod pod, std::string_view medium) {
   std::set<std::string> asked;
   for (const auto& container : all_containers(pod))
-    for (const auto& [size, limit] : container_resources(pod, *container.spec).huge_pages)
+    for (const auto& [size, limit] : container_resources(pod, container.spec).huge_pages)
       if (limit > 0) asked.insert(size);
   if (asked.empty())
     return Error(Reason::kInvalid,
@@ -48,9 +47,9 @@ Result<std::string> page_of(const Json& pod, std::string_view medium) {
 
 }  // namespace
 
-Result<EmptyDir> plan_empty_dir(const Json& pod, const Json& source) {
+Result<EmptyDir> plan_empty_dir(corev1::Pod pod, corev1::EmptyDirVolumeSource source) {
   EmptyDir out;
-  const auto medium = api::str(source, "medium");
+  const auto medium = source.medium().text();
   if (medium == kHugePages || medium.starts_with("HugePages-")) {
     MK_ASSIGN(out.page, page_of(pod, medium));
   } else if (medium == "Memory") {
@@ -74,11 +73,11 @@ Result<void> make_empty_dir(Mounter& mounter, const EmptyDir& plan, const std::s
 }
 
 rt::Task<SetUp> sync_empty_dir(PodSite& site, Volume& volume, VolumeSource source) {
-  const Json& pod = source.pod.json();
-  MK_CO_ASSIGN(EmptyDir plan, plan_empty_dir(pod, *api::find(source.spec, "emptyDir")));
+  const corev1::Pod pod = source.pod;
+  MK_CO_ASSIGN(EmptyDir plan, plan_empty_dir(pod, source.spec.empty_dir()));
   if (const auto most = site.context.allocatable.memory; plan.memory && most > 0)
     plan.size = plan.size == 0 ? most : std::min(plan.size, most);
-  const std::string dir = site.paths.volume("kubernetes.io~empty-dir", api::str(source.spec, "name"));
+  const std::string dir = site.paths.volume("kubernetes.io~empty-dir", source.spec.name());
   auto work = [dir, plan, root = site.paths.root, gid = fs_group(pod), &mounter = site.context.mounter] {
     // After a restart of the kubelet the directory keeps the mode that the pod has given it.
     const bool on_disk = !plan.memory && plan.page.empty();

@@ -16,7 +16,7 @@ struct EmptyDir {
 };
 
 // `source`: the volume's emptyDir. kInvalid: a medium that does not exist, or pages nobody asks for.
-Result<EmptyDir> plan_empty_dir(const Json& pod, const Json& source);
+Result<EmptyDir> plan_empty_dir(corev1::Pod pod, corev1::EmptyDirVolumeSource source);
 // Blocking. Fine when it is there already.
 Result<void> make_empty_dir(Mounter& mounter, const EmptyDir& plan, const std::string& path,
                             std::optional<std::int64_t> gid);

@@ -48,21 +48,20 @@ void set_option(std::vector<std::string>& options, const std::string& name, cons
   options.push_back(value.empty() ? name : name + ":" + value);
 }
 
-void apply_dns_config(Resolver& out, const Json& pod) {
-  for (const Json& server : api::list(pod, "spec.dnsConfig.nameservers"))
-    add_unique(out.servers, text_of(&server));
-  for (const Json& search : api::list(pod, "spec.dnsConfig.searches"))
-    add_unique(out.searches, text_of(&search));
-  for (const Json& option : api::list(pod, "spec.dnsConfig.options"))
-    set_option(out.options, std::string(api::str(option, "name")), std::string(api::str(option, "value")));
+void apply_dns_config(Resolver& out, corev1::Pod pod) {
+  for (const auto server : pod.spec().dns_config().nameservers())
+    add_unique(out.servers, std::string(server));
+  for (const auto search : pod.spec().dns_config().searches()) add_unique(out.searches, std::string(search));
+  for (const auto option : pod.spec().dns_config().options())
+    set_option(out.options, std::string(option.name()), std::string(option.value()));
 }
 
 }  // namespace
 
-std::string pod_hostname(const Json& pod, const KubeletOptions& options) {
-  if (const auto forced = api::str(pod, "spec.hostnameOverride"); !forced.empty()) return std::string(forced);
+std::string pod_hostname(corev1::Pod pod, const KubeletOptions& options) {
+  if (const auto forced = pod.spec().hostname_override(); !forced.empty()) return std::string(forced);
   if (host_network(pod)) return options.hostname.empty() ? options.node_name : options.hostname;
-  std::string name(api::str(pod, "spec.hostname", api::str(pod, "metadata.name")));
+  std::string name(non_empty_or(pod.spec().hostname(), pod.metadata().name()));
   if (name.size() > kHostnameMax) {
     name.resize(kHostnameMax);
     while (!name.empty() && (name.back() == '-' || name.back() == '.')) name.pop_back();
@@ -70,7 +69,7 @@ std::string pod_hostname(const Json& pod, const KubeletOptions& options) {
   return name;
 }
 
-std::string make_hosts(const Json& pod, const KubeletOptions& options, const std::vector<std::string>& ips,
+std::string make_hosts(corev1::Pod pod, const KubeletOptions& options, const std::vector<std::string>& ips,
                        const std::string& node_hosts) {
   std::string out;
   if (host_network(pod)) {
@@ -86,38 +85,39 @@ std::string make_hosts(const Json& pod, const KubeletOptions& options, const std
         "fe00::2\tip6-allrouters\n";
     const std::string name = pod_hostname(pod, options);
     // A name that overrides all others has no domain.
-    const bool whole = !api::str(pod, "spec.hostnameOverride").empty();
-    const auto subdomain = whole ? std::string_view() : api::str(pod, "spec.subdomain");
+    const bool whole = !pod.spec().hostname_override().empty();
+    const auto subdomain = whole ? std::string_view() : pod.spec().subdomain();
     for (const auto& ip : ips) {
       if (subdomain.empty())
         out += fmt::format("{}\t{}\n", ip, name);
       else
-        out += fmt::format("{}\t{}.{}.{}.svc.{}\t{}\n", ip, name, subdomain,
-                           api::str(pod, "metadata.namespace"), options.cluster_domain, name);
+        out += fmt::format("{}\t{}.{}.{}.svc.{}\t{}\n", ip, name, subdomain, pod.metadata().ns(),
+                           options.cluster_domain, name);
     }
   }
-  const auto& aliases = api::list(pod, "spec.hostAliases");
+  const auto aliases = pod.spec().host_aliases();
   if (!aliases.empty()) out += "\n# Entries added by HostAliases.\n";
-  for (const Json& alias : aliases) {
-    out += api::str(alias, "ip");
-    for (const Json& name : api::list(alias, "hostnames")) out += "\t" + text_of(&name);
+  for (const auto alias : aliases) {
+    out += alias.ip();
+    for (const auto name : alias.hostnames()) out += "\t" + std::string(name);
     out += "\n";
   }
   return out;
 }
 
-std::string make_resolv_conf(const Json& pod, const KubeletOptions& options,
+std::string make_resolv_conf(corev1::Pod pod, const KubeletOptions& options,
                              const std::string& node_resolv_conf) {
-  auto policy = api::str(pod, "spec.dnsPolicy", "ClusterFirst");
-  if (policy == "ClusterFirst" && host_network(pod)) policy = "Default";
+  using enum corev1::DNSPolicy;
+  auto policy = pod.spec().dns_policy().value_or(kClusterFirst);
+  if (policy == kClusterFirst && host_network(pod)) policy = kDefault;
   const bool cluster =
-      (policy == "ClusterFirst" || policy == "ClusterFirstWithHostNet") && !options.cluster_dns.empty();
+      (policy == kClusterFirst || policy == kClusterFirstWithHostNet) && !options.cluster_dns.empty();
   Resolver out;
-  if (policy != "None") out = parse_resolver(node_resolv_conf);
+  if (policy != kNone) out = parse_resolver(node_resolv_conf);
   if (cluster) {
     const std::string domain = options.cluster_domain;
-    std::vector<std::string> searches{fmt::format("{}.svc.{}", api::str(pod, "metadata.namespace"), domain),
-                                      "svc." + domain, domain};
+    std::vector<std::string> searches{fmt::format("{}.svc.{}", pod.metadata().ns(), domain), "svc." + domain,
+                                      domain};
     for (auto& search : out.searches) add_unique(searches, std::move(search));
     out.searches = std::move(searches);
     out.servers = options.cluster_dns;

@@ -145,16 +145,16 @@ Result<void> grow_file_system(const std::string& device, const std::string& targ
   return grown.exit_code == 0 ? ok() : tool_error("cannot grow the file system on " + device, grown);
 }
 
-Result<void> mount_nfs(const api::Json& nfs, std::vector<std::string> options, const std::string& target) {
+Result<void> mount_nfs(const NfsExport& nfs, std::vector<std::string> options, const std::string& target) {
   if (is_mounted_at(target)) return ok();
   if (::access("/sbin/mount.nfs", X_OK) != 0)
     return Error(Reason::kNotFound,
                  "the node cannot mount NFS: install the package nfs-common (or nfs-utils)");
-  std::string server(api::str(nfs, "server"));
+  std::string server = nfs.server;
   if (server.find(':') != std::string::npos && server.front() != '[') server = "[" + server + "]";
   options.insert(options.begin(), "retry=0");  // what the volume's own options say comes later and wins
-  if (api::flag(nfs, "readOnly")) options.emplace_back("ro");
-  return run_mount("nfs", options, fmt::format("{}:{}", server, api::str(nfs, "path")), target, kServerLimit);
+  if (nfs.read_only) options.emplace_back("ro");
+  return run_mount("nfs", options, fmt::format("{}:{}", server, nfs.path), target, kServerLimit);
 }
 
 }  // namespace mk::kubelet

@@ -3,7 +3,6 @@
 #include <string>
 #include <vector>
 
-#include "mk/api/json.h"
 #include "mk/base/result.h"
 
 // File systems that the node mounts for a pod with the programs of util-linux. All blocking, and fine when
@@ -26,7 +25,10 @@ Result<void> bind_with_options(const std::string& directory, std::vector<std::st
 // Grows the file system of `device`, which is mounted at `target`, to the size of the device.
 Result<void> grow_file_system(const std::string& device, const std::string& target);
 
-// `nfs` is the API's NFSVolumeSource.
-Result<void> mount_nfs(const api::Json& nfs, std::vector<std::string> options, const std::string& target);
+struct NfsExport {
+  std::string server, path;
+  bool read_only = false;
+};
+Result<void> mount_nfs(const NfsExport& nfs, std::vector<std::string> options, const std::string& target);
 
 }  // namespace mk::kubelet

@@ -37,8 +37,7 @@ Result<void> prepare_host_path(const std::string& path, const std::string& type)
 }
 
 rt::Task<SetUp> sync_host_path(PodSite& site, Volume& volume, VolumeSource source) {
-  const std::string path(api::str(source.spec, "hostPath.path")),
-      type(api::str(source.spec, "hostPath.type"));
+  const std::string path(source.spec.host_path().path()), type(source.spec.host_path().type().text());
   auto work = [path, type] { return prepare_host_path(path, type); };
   MK_CO_TRY(co_await site.context.pool.run(std::move(work)));
   volume.path = path;

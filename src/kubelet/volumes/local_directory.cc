@@ -13,6 +13,7 @@
 #include "mk/base/log.h"
 #include "mk/base/real_path.h"
 #include "mk/base/strings.h"
+#include "view/pod_view.h"
 
 namespace mk::kubelet {
 
@@ -34,14 +35,19 @@ bool below_folder(const std::string& folder, const std::string& path) {
   return !folder.empty() && path.starts_with(folder + "/") && is_plain_name(path.substr(folder.size() + 1));
 }
 
+std::string_view path_on_node(const api::Object& volume) {
+  const auto spec = corev1::PersistentVolume(volume).spec();
+  return non_empty_or(spec.host_path().path(), spec.local().path());
+}
+
 LocalDirectory::LocalDirectory(const KubeletOptions& options, const api::Object& volume)
     : records_(options.data_dir + "/local-path/"),
       volume_(volume.name()),
       node_folder_(options.local_path_folder),
       base_(volume.annotation(api::volume::kLocalPathFolder)),
-      path_(api::str(volume.json(), "spec.hostPath.path", api::str(volume.json(), "spec.local.path"))),
+      path_(path_on_node(volume)),
       name_(path_.substr(path_.rfind('/') + 1)),
-      host_path_(api::find(volume.json(), "spec.hostPath") != nullptr) {}
+      host_path_(static_cast<bool>(corev1::PersistentVolume(volume).spec().host_path())) {}
 
 // A record is the state's letter and the path.
 LocalDirectory::State LocalDirectory::state() const {

@@ -38,4 +38,7 @@ class LocalDirectory {
 // Is `path` a directory right below `folder`? Pure.
 bool below_folder(const std::string& folder, const std::string& path);
 
+// The path of a hostPath or local PersistentVolume.
+std::string_view path_on_node(const api::Object& volume MK_INSIDE);
+
 }  // namespace mk::kubelet

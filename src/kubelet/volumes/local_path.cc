@@ -6,6 +6,7 @@
 
 #include "mk/api/volume_matching.h"
 #include "mk/base/log.h"
+#include "view/owned.h"
 #include "volumes/local_directory.h"
 
 namespace mk::kubelet {
@@ -24,10 +25,7 @@ client::ListOptions of_node(const std::string& node) {
 }
 
 bool has_finalizer(const api::Object& volume, std::string_view wanted) {
-  const auto& names = api::list(volume.json(), "metadata.finalizers");
-  return std::any_of(names.begin(), names.end(), [wanted](const Json& name) {
-    return name.is_string() && std::string_view(name.get_string()) == wanted;
-  });
+  return corev1::PersistentVolume(volume).metadata().finalizers().contains(wanted);
 }
 
 // Nobody uses it: the volume is on its way out, and what holds it while a claim has it is gone.
@@ -73,22 +71,22 @@ rt::Task<> LocalPaths::run() {
 }
 
 rt::Task<Result<void>> LocalPaths::remove(api::Object volume) {
-  const bool data_too = api::str(volume.json(), "spec.persistentVolumeReclaimPolicy") == "Delete";
+  const bool data_too = corev1::PersistentVolume(volume).spec().persistent_volume_reclaim_policy() ==
+                        corev1::PersistentVolumeReclaimPolicy::kDelete;
   auto work = [directory = LocalDirectory(context_.options, volume), data_too]() -> Result<void> {
     if (data_too) MK_TRY(directory.remove());
     return directory.forget();
   };
   MK_CO_TRY(co_await context_.pool.run(std::move(work)));
-  JsonArray others;
-  for (const Json& name : api::list(volume.json(), "metadata.finalizers"))
-    if (!name.is_string() || std::string_view(name.get_string()) != kLocalPathFinalizer)
-      others.push_back(name);
-  JsonObject metadata{{"finalizers", std::move(others)},
-                      {"resourceVersion", text(volume.resource_version())},
-                      {"uid", text(volume.uid())}};
-  JsonObject change{{"metadata", std::move(metadata)}};
+  api::Draft<corev1::PersistentVolume> change;
+  const auto others = change.metadata().finalizers();
+  others.clear();
+  for (const auto name : corev1::PersistentVolume(volume).metadata().finalizers())
+    if (name != kLocalPathFinalizer) others.append().set(name);
+  change.metadata().resource_version().set(volume.resource_version());
+  change.metadata().uid().set(volume.uid());
   auto done = co_await context_.client.patch(kVolumes, volume.key(), "", client::PatchType::kMerge,
-                                             Json(std::move(change)), client::WriteOptions());
+                                             change.patch(), client::WriteOptions());
   if (!done.ok() && !done.error().is(Reason::kNotFound)) co_return std::move(done).error();
   co_return ok();
 }

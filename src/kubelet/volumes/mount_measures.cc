@@ -20,10 +20,10 @@ void measure_mount(MetricSet& metrics, std::string_view plugin, rt::Duration too
   metrics.observe(kStorage, labels, std::chrono::duration<double>(took).count());
 }
 
-std::string volume_plugin(const api::Json& volume) {
+std::string volume_plugin(corev1::Volume volume) {
   std::string_view source;
-  for (const auto& field : volume.as_object())
-    if (field.key() != "name") source = field.key();
+  for (const auto& [field, value] : api::Map<api::Value>(volume.as_value()))
+    if (field != "name") source = field;
   if (source == "persistentVolumeClaim") return "kubernetes.io/persistent-claim";
   if (source == "emptyDir") return "kubernetes.io/empty-dir";
   if (source == "hostPath") return "kubernetes.io/host-path";

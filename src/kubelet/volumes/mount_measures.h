@@ -3,9 +3,9 @@
 #include <string>
 #include <string_view>
 
-#include "mk/api/json.h"
 #include "mk/base/metrics.h"
 #include "mk/rt/clock.h"
+#include "view/pod_view.h"
 
 namespace mk::kubelet {
 
@@ -14,6 +14,6 @@ namespace mk::kubelet {
 void measure_mount(MetricSet& metrics, std::string_view plugin, rt::Duration took, bool done);
 
 // "kubernetes.io/configmap" of a volume in a pod's spec.
-std::string volume_plugin(const api::Json& volume);
+std::string volume_plugin(corev1::Volume volume);
 
 }  // namespace mk::kubelet

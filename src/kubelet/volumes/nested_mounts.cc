@@ -14,40 +14,39 @@ namespace mk::kubelet {
 namespace {
 
 // The normalized mountPath, with a slash at both ends.
-std::string mount_prefix(const api::Json& mount) {
-  const std::string path = "/./" + std::string(api::str(mount, "mountPath")) + "/";
+std::string mount_prefix(corev1::VolumeMount mount) {
+  const std::string path = "/./" + std::string(mount.mount_path()) + "/";
   return std::filesystem::path(path).lexically_normal().string();
 }
 
 }  // namespace
 
-std::vector<NestedMount> nested_mounts(const api::Json& container) {
-  const auto& mounts = api::list(container, "volumeMounts");
+std::vector<NestedMount> nested_mounts(corev1::Container container) {
+  const std::vector<corev1::VolumeMount> mounts(container.volume_mounts().begin(),
+                                                container.volume_mounts().end());
   std::vector<std::string> prefixes;
-  for (const api::Json& mount : mounts) prefixes.push_back(mount_prefix(mount));
+  for (const auto mount : mounts) prefixes.push_back(mount_prefix(mount));
   std::vector<NestedMount> out;
   for (std::size_t index = 0; index < mounts.size(); ++index) {
     const std::string& inner = prefixes[index];
-    const api::Json* outer = nullptr;
+    corev1::VolumeMount outer;
     std::size_t length = 0;
     for (std::size_t other = 0; other < mounts.size(); ++other) {
       const std::string& prefix = prefixes[other];
       if (prefix.size() <= length || prefix == inner || !inner.starts_with(prefix)) continue;
-      outer = &mounts[other];
+      outer = mounts[other];
       length = prefix.size();
     }
-    if (outer == nullptr || !api::str(*outer, "subPath").empty() || !api::str(*outer, "subPathExpr").empty())
-      continue;
-    out.push_back(
-        {index, std::string(api::str(*outer, "name")), inner.substr(length, inner.size() - length - 1)});
+    if (!outer || !outer.sub_path().empty() || !outer.sub_path_expr().empty()) continue;
+    out.push_back({index, std::string(outer.name()), inner.substr(length, inner.size() - length - 1)});
   }
   return out;
 }
 
-std::set<std::string> mount_points_in(const api::Json& pod, std::string_view volume) {
+std::set<std::string> mount_points_in(corev1::Pod pod, std::string_view volume) {
   std::set<std::string> out;
   for (const auto& container : all_containers(pod))
-    for (auto& nested : nested_mounts(*container.spec))
+    for (auto& nested : nested_mounts(container.spec))
       if (nested.outer_volume == volume) out.insert(std::move(nested.path));
   return out;
 }

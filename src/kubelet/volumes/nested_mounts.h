@@ -5,8 +5,8 @@
 #include <string_view>
 #include <vector>
 
-#include "mk/api/json.h"
 #include "mk/base/result.h"
+#include "view/pod_view.h"
 
 // Mounts below other mounts. The OCI runtime cannot create a mount point in a read-only volume, so the
 // kubelet creates those in the volumes whose files it writes.
@@ -18,9 +18,9 @@ struct NestedMount {
   std::string path;          // relative to that volume
 };
 // Mounts below a subPath are left out: they would not survive an update of the volume. Pure.
-std::vector<NestedMount> nested_mounts(const api::Json& container);
+std::vector<NestedMount> nested_mounts(corev1::Container container);
 // The mount points that any container of the pod needs in a volume, relative to the volume. Pure.
-std::set<std::string> mount_points_in(const api::Json& pod, std::string_view volume);
+std::set<std::string> mount_points_in(corev1::Pod pod, std::string_view volume);
 
 // Creates `path` in the volume as a directory or an empty file, whichever `source` is. Blocking.
 Result<void> make_mount_point(const std::string& volume_root, const std::string& path,

@@ -5,15 +5,16 @@
 namespace mk::kubelet {
 
 rt::Task<SetUp> sync_nfs(PodSite& site, Volume& volume, VolumeSource source) {
-  Json nfs =
-      source.persistent ? *api::find(source.persistent.json(), "spec.nfs") : *api::find(source.spec, "nfs");
-  if (api::flag(source.spec, "persistentVolumeClaim.readOnly")) nfs.as_object()["readOnly"] = true;
+  const auto spec =
+      source.persistent ? corev1::PersistentVolume(source.persistent).spec().nfs() : source.spec.nfs();
+  const NfsExport nfs{std::string(spec.server()), std::string(spec.path()),
+                      spec.read_only() || source.spec.persistent_volume_claim().read_only()};
   const std::string dir = co_await mount_directory(site, "kubernetes.io~nfs", source);
   auto work = [nfs, options = mount_options(source.persistent), dir] { return mount_nfs(nfs, options, dir); };
   MK_CO_TRY(co_await mount_pool(site.context).run(std::move(work)));
   volume.path = dir;
   volume.remote = true;
-  volume.read_only = api::flag(nfs, "readOnly");
+  volume.read_only = nfs.read_only;
   co_return ok();
 }
 

@@ -59,7 +59,7 @@ bool has_running_user(const std::string& pods, std::string_view persistent) {
 
 // Files do not change their group under a running pod, be it this one after a restart of the kubelet or
 // another. Returns the volume's group if that is not the pod's for this reason.
-Result<std::optional<std::int64_t>> own_local_volume(const PodPaths& paths, const Json& pod,
+Result<std::optional<std::int64_t>> own_local_volume(const PodPaths& paths, corev1::Pod pod,
                                                      std::string_view persistent, const std::string& path) {
   std::optional<std::int64_t> other_group;
   const auto gid = fs_group(pod);
@@ -75,7 +75,7 @@ Result<std::optional<std::int64_t>> own_local_volume(const PodPaths& paths, cons
 // Each pod has a mount of its own, which goes with its folder; to the kernel they are one file system.
 rt::Task<Result<void>> mount_local(PodSite& site, Volume& volume, VolumeSource source, std::string path) {
   const std::string dir = co_await mount_directory(site, kLocalPlugin, source);
-  const FileSystem wanted{std::string(api::str(source.persistent.json(), "spec.local.fsType")),
+  const FileSystem wanted{std::string(corev1::PersistentVolume(source.persistent).spec().local().fs_type()),
                           mount_options(source.persistent), volume.read_only};
   auto mount = [path, wanted, dir, &mounter = site.context.mounter]() -> Result<std::string> {
     if (is_block_device(path)) {
@@ -89,13 +89,13 @@ rt::Task<Result<void>> mount_local(PodSite& site, Volume& volume, VolumeSource s
   };
   MK_CO_ASSIGN(const std::string mounted, co_await mount_pool(site.context).run(std::move(mount)));
   if (!volume.read_only) {
-    auto own = [paths = site.paths, pod = source.pod.json(), name = volume.persistent, mounted] {
+    auto own = [paths = site.paths, pod = source.pod, name = volume.persistent, mounted] {
       return own_local_volume(paths, pod, name, mounted);
     };
     MK_CO_ASSIGN(const auto other_group, co_await mount_pool(site.context).run(std::move(own)));
     if (other_group)
       site.context.events.pod(
-          source.pod.json(), "Warning", "AlreadyMountedVolume",
+          source.pod, "Warning", "AlreadyMountedVolume",
           fmt::format(
               "Volume {} keeps the group {} instead of the pod's fsGroup, because another pod is using it",
               volume.persistent, *other_group));
@@ -106,9 +106,9 @@ rt::Task<Result<void>> mount_local(PodSite& site, Volume& volume, VolumeSource s
 
 rt::Task<Result<void>> set_up_node_storage(PodSite& site, Volume& volume, VolumeSource source,
                                            std::string path) {
-  const Json& persistent = source.persistent.json();
-  if (api::str(persistent, "spec.volumeMode") == "Block") {
-    auto attach = [path, name = std::string(api::str(source.spec, "name")),
+  const corev1::PersistentVolume persistent = source.persistent;
+  if (persistent.spec().volume_mode() == corev1::PersistentVolumeMode::kBlock) {
+    auto attach = [path, name = std::string(source.spec.name()),
                    root = site.paths.root]() -> Result<std::string> {
       if (is_block_device(path)) return path;
       MK_TRY(prepare_host_path(path, "File"));
@@ -124,9 +124,8 @@ rt::Task<Result<void>> set_up_node_storage(PodSite& site, Volume& volume, Volume
     };
     MK_CO_TRY(co_await site.context.pool.run(std::move(make)));
   }
-  if (api::find(persistent, "spec.local") != nullptr)
-    co_return co_await mount_local(site, volume, std::move(source), path);
-  auto check = [path, type = std::string(api::str(persistent, "spec.hostPath.type"))] {
+  if (persistent.spec().local()) co_return co_await mount_local(site, volume, std::move(source), path);
+  auto check = [path, type = std::string(persistent.spec().host_path().type().text())] {
     return prepare_host_path(path, type);
   };
   MK_CO_TRY(co_await site.context.pool.run(std::move(check)));
@@ -147,12 +146,11 @@ rt::Task<PluginReply> grow_local(VolumeContext& context, const Volume& volume, s
 }  // namespace
 
 rt::Task<SetUp> sync_node_storage(PodSite& site, Volume& volume, VolumeSource source) {
-  const Json& persistent = source.persistent.json();
-  const std::string path(api::str(persistent, "spec.hostPath.path", api::str(persistent, "spec.local.path")));
+  const corev1::PersistentVolume persistent = source.persistent;
+  const std::string path(path_on_node(source.persistent));
   if (volume.path.empty()) MK_CO_TRY(co_await set_up_node_storage(site, volume, source, path));
   // Claims of local-path grow without the node.
-  if (api::find(persistent, "spec.local") == nullptr || !source.persistent.label(kLocalPathNode).empty())
-    co_return ok();
+  if (!persistent.spec().local() || !source.persistent.label(kLocalPathNode).empty()) co_return ok();
   volume.look_again = site.context.clock.now() + kLookAgain;
   Grow grow = [&site, &volume, path](std::int64_t) { return grow_local(site.context, volume, path); };
   co_return co_await grow_with_claim(site.context, volume, std::move(source), std::move(grow));

@@ -28,9 +28,8 @@ bool is_owned(const struct stat& info, std::int64_t gid) {
 
 }  // namespace
 
-std::optional<std::int64_t> fs_group(const Json& pod) {
-  if (api::find(pod, "spec.securityContext.fsGroup") == nullptr) return std::nullopt;
-  return api::num(pod, "spec.securityContext.fsGroup");
+std::optional<std::int64_t> fs_group(corev1::Pod pod) {
+  return pod.spec().security_context().fs_group();
 }
 
 Result<void> own_by_group(const std::string& path, std::int64_t gid) {
@@ -66,10 +65,11 @@ Result<void> own_tree_by_group(const std::string& path, std::int64_t gid) {
   return ok();
 }
 
-Result<void> apply_fs_group(const std::string& path, const Json& pod) {
+Result<void> apply_fs_group(const std::string& path, corev1::Pod pod) {
   const auto gid = fs_group(pod);
   struct stat info;
-  const bool lazily = api::str(pod, "spec.securityContext.fsGroupChangePolicy") == "OnRootMismatch";
+  const bool lazily = pod.spec().security_context().fs_group_change_policy() ==
+                      corev1::PodFSGroupChangePolicy::kOnRootMismatch;
   if (!gid || (lazily && ::stat(path.c_str(), &info) == 0 && is_owned(info, *gid))) return ok();
   return own_tree_by_group(path, *gid);
 }

@@ -8,7 +8,7 @@
 namespace mk::kubelet {
 
 // The pod's spec.securityContext.fsGroup.
-std::optional<std::int64_t> fs_group(const Json& pod);
+std::optional<std::int64_t> fs_group(corev1::Pod pod);
 
 // Gives a directory to a group and lets what is made in it belong to the group, too. Blocking.
 Result<void> own_by_group(const std::string& path, std::int64_t gid);
@@ -18,6 +18,6 @@ Result<void> own_by_group(const std::string& path, std::int64_t gid);
 Result<void> own_tree_by_group(const std::string& path, std::int64_t gid);
 
 // Applies the pod's fsGroup, if it has one, according to its fsGroupChangePolicy. Blocking.
-Result<void> apply_fs_group(const std::string& path, const Json& pod);
+Result<void> apply_fs_group(const std::string& path, corev1::Pod pod);
 
 }  // namespace mk::kubelet

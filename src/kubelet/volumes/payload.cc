@@ -8,8 +8,8 @@ namespace mk::kubelet {
 
 namespace {
 
-unsigned mode_of(const Json& item, unsigned fallback) {
-  return static_cast<unsigned>(api::num(item, "mode", fallback));
+unsigned mode_of(auto item, unsigned fallback) {
+  return static_cast<unsigned>(item.mode().value_or(fallback));
 }
 
 Result<void> put(Payload& out, std::string path, std::string content, unsigned mode, ByteBudget& budget) {
@@ -23,38 +23,35 @@ Result<void> put(Payload& out, std::string path, std::string content, unsigned m
 
 }  // namespace
 
-Result<void> add_object_files(Payload& out, const Json& source, const api::Object& object,
-                              unsigned default_mode, ByteBudget& budget) {
-  const auto& items = api::list(source, "items");
+Result<void> add_object_files(Payload& out, api::List<corev1::KeyToPath> items, bool optional,
+                              const api::Object& object, unsigned default_mode, ByteBudget& budget) {
   if (items.empty()) {
     for (const auto& [key, value] : object_data(object)) MK_TRY(put(out, key, value, default_mode, budget));
     return ok();
   }
-  for (const Json& item : items) {
-    auto value = object_value(object, api::str(item, "key"));
+  for (const auto item : items) {
+    auto value = object_value(object, item.key());
     if (!value) {
-      if (api::flag(source, "optional")) continue;
+      if (optional) continue;
       return Error(Reason::kNotFound,
                    fmt::format("references non-existent {} key: {}",
-                               object.kind() == "Secret" ? "secret" : "config", api::str(item, "key")));
+                               object.kind() == "Secret" ? "secret" : "config", item.key()));
     }
-    MK_TRY(put(out, std::string(api::str(item, "path")), std::move(*value), mode_of(item, default_mode),
-               budget));
+    MK_TRY(put(out, std::string(item.path()), std::move(*value), mode_of(item, default_mode), budget));
   }
   return ok();
 }
 
-Result<void> add_downward_files(Payload& out, const Json& source, const DownwardInputs& in,
-                                unsigned default_mode, ByteBudget& budget) {
-  for (const Json& item : api::list(source, "items")) {
+Result<void> add_downward_files(Payload& out, api::List<corev1::DownwardAPIVolumeFile> items,
+                                const DownwardInputs& in, unsigned default_mode, ByteBudget& budget) {
+  for (const auto item : items) {
     Result<std::string> value = std::string();
-    if (const Json* field = api::find(item, "fieldRef"))
-      value = field_value(in, api::str(*field, "fieldPath"));
-    else if (const Json* resource = api::find(item, "resourceFieldRef"))
-      value = resource_value(in, *resource, "");
+    if (const auto field = item.field_ref())
+      value = field_value(in, field.field_path());
+    else if (const auto resource = item.resource_field_ref())
+      value = resource_value(in, resource, "");
     if (!value.ok()) return std::move(value).error();
-    MK_TRY(put(out, std::string(api::str(item, "path")), std::move(*value), mode_of(item, default_mode),
-               budget));
+    MK_TRY(put(out, std::string(item.path()), std::move(*value), mode_of(item, default_mode), budget));
   }
   return ok();
 }

@@ -27,33 +27,31 @@ namespace mk::kubelet {
 namespace {
 
 // Others are left out, as upstream does: a pod does not wait for a Secret that none of its containers sees.
-bool is_used(const Json& pod, std::string_view volume) {
-  const auto names_it = [volume](const Json& mount) { return api::str(mount, "name") == volume; };
+bool is_used(corev1::Pod pod, std::string_view volume) {
+  const auto names_it = [volume](auto use) { return use.name() == volume; };
   for (const auto& container : all_containers(pod))
-    for (std::string_view field : {"volumeMounts", "volumeDevices"}) {
-      const auto& mounts = api::list(*container.spec, field);
-      if (std::any_of(mounts.begin(), mounts.end(), names_it)) return true;
-    }
+    if (container.spec.volume_mounts().find_if(names_it) || container.spec.volume_devices().find_if(names_it))
+      return true;
   return false;
 }
 
 }  // namespace
 
-PodVolumes::PodVolumes(VolumeContext& context, const Json& pod, std::function<void()> changed)
+PodVolumes::PodVolumes(VolumeContext& context, corev1::Pod pod, std::function<void()> changed)
     : site_{context, PodPaths(context.options, pod), std::move(changed)} {}
 
 rt::Task<SetUp> PodVolumes::sync(api::Object pod, std::vector<std::string> pod_ips) {
   VolumeContext& context = site_.context;
-  if (site_.first_user == 0 && !api::flag(pod.json(), "spec.hostUsers", true)) {
+  if (site_.first_user == 0 && !corev1::Pod(pod).spec().host_users().value_or(true)) {
     auto take = [pods = context.options.data_dir + "/pods", uid = paths().uid] {
       return take_user_ids(pods, uid);
     };
     MK_CO_ASSIGN(site_.first_user, co_await context.pool.run(std::move(take)));
   }
   SetUp worst = ok();
-  for (const Json& spec : api::list(pod.json(), "spec.volumes")) {
-    const std::string name(api::str(spec, "name"));
-    if (!is_used(pod.json(), name)) continue;
+  for (const auto spec : corev1::Pod(pod).spec().volumes()) {
+    const std::string name(spec.name());
+    if (!is_used(pod, name)) continue;
     Volume& volume = volumes_[name];
     const bool was_there = !volume.path.empty();
     const rt::MonoTime start = context.clock.mono();
@@ -134,15 +132,14 @@ rt::Task<Result<std::string>> PodVolumes::bind_sub_path(std::string root, std::s
 }
 
 rt::Task<Result<void>> PodVolumes::write_etc(api::Object pod, std::vector<std::string> pod_ips) {
-  auto work = [pod_json = pod.json(), options = site_.context.options, pod_ips,
-               etc = paths().etc]() -> Result<void> {
+  auto work = [pod, options = site_.context.options, pod_ips, etc = paths().etc]() -> Result<void> {
     MK_TRY(make_dirs(etc));
     const auto node_hosts = read_file("/etc/hosts");
     const std::string node_resolv = read_node_resolver(options.resolv_conf, options.cluster_dns);
-    MK_TRY(write_plain_file(etc + "/hosts", make_hosts(pod_json, options, pod_ips, node_hosts.value_or("")),
-                            0644));
-    MK_TRY(write_plain_file(etc + "/hostname", pod_hostname(pod_json, options) + "\n", 0644));
-    return write_plain_file(etc + "/resolv.conf", make_resolv_conf(pod_json, options, node_resolv), 0644);
+    MK_TRY(
+        write_plain_file(etc + "/hosts", make_hosts(pod, options, pod_ips, node_hosts.value_or("")), 0644));
+    MK_TRY(write_plain_file(etc + "/hostname", pod_hostname(pod, options) + "\n", 0644));
+    return write_plain_file(etc + "/resolv.conf", make_resolv_conf(pod, options, node_resolv), 0644);
   };
   co_return co_await site_.context.pool.run(std::move(work));
 }
@@ -152,15 +149,13 @@ rt::Task<Result<std::vector<Mount>>> PodVolumes::container_mounts(api::Object po
                                                                   Variables variables) {
   MK_CO_TRY(co_await write_etc(pod, std::move(pod_ips)));
   std::vector<Mount> out;
-  const Json* spec = nullptr;
-  for (const auto& candidate : all_containers(pod.json()))
-    if (candidate.name() == container) spec = candidate.spec;
-  MK_ASSERT(spec != nullptr);
+  const auto spec = find_container_spec(pod, container);
+  MK_ASSERT(spec);
   ByteBudget sub_paths("the container's subPathExpr values", 1);
   int index = -1;
-  for (const Json& mount : api::list(*spec, "volumeMounts")) {
+  for (const auto mount : spec.volume_mounts()) {
     ++index;
-    const std::string name(api::str(mount, "name"));
+    const std::string name(mount.name());
     const Volume* volume = mounted(name);
     if (volume == nullptr)
       co_return Error(Reason::kInvalid, fmt::format("volume \"{}\" is not set up", name));
@@ -168,8 +163,8 @@ rt::Task<Result<std::vector<Mount>>> PodVolumes::container_mounts(api::Object po
       co_return Error(Reason::kInvalid,
                       fmt::format("volume {} has volumeMode Block, but is specified in volumeMounts", name));
     std::string source = volume->path;
-    std::string sub_path(api::str(mount, "subPath"));
-    if (const auto expression = api::str(mount, "subPathExpr"); !expression.empty()) {
+    std::string sub_path(mount.sub_path());
+    if (const auto expression = mount.sub_path_expr(); !expression.empty()) {
       MK_CO_ASSIGN(sub_path, expand(expression, variables, sub_paths));
       if (sub_path.find("$(") != std::string::npos)
         co_return Error(Reason::kInvalid, fmt::format("missing value for subPathExpr \"{}\"", expression));
@@ -180,20 +175,20 @@ rt::Task<Result<std::vector<Mount>>> PodVolumes::container_mounts(api::Object po
                         fmt::format("volume \"{}\": subPath \"{}\" {}", name, sub_path, wrong));
       const std::string target =
           fmt::format("{}/volume-subpaths/{}/{}/{}", paths().root, name, container, index);
-      const bool bidirectional = api::str(mount, "mountPropagation") == "Bidirectional";
+      const bool bidirectional = mount.mount_propagation() == corev1::MountPropagationMode::kBidirectional;
       MK_CO_ASSIGN(source, co_await bind_sub_path(source, sub_path, target, bidirectional));
     }
-    MK_CO_TRY(check_mount_point(api::str(mount, "mountPath"), source));
+    MK_CO_TRY(check_mount_point(mount.mount_path(), source));
     // What the node writes, from an image or from the API, is not the container's to change.
     const bool is_image = !volume->image.empty(), node_writes = is_image || volume->written;
-    const bool read_only = api::flag(mount, "readOnly") || volume->read_only || node_writes;
-    out.emplace_back(source, std::string(api::str(mount, "mountPath")), read_only);
+    const bool read_only = mount.read_only() || volume->read_only || node_writes;
+    out.emplace_back(source, std::string(mount.mount_path()), read_only);
     out.back().recursive_read_only = read_only && wants_recursive_read_only(mount);
-    out.back().propagation = std::string(api::str(mount, "mountPropagation"));
+    out.back().propagation = std::string(mount.mount_propagation().text());
     if (out.back().propagation == "None") out.back().propagation.clear();
     out.back().has_pod_ids = is_image;
   }
-  for (const auto& nested : nested_mounts(*spec)) {
+  for (const auto& nested : nested_mounts(spec)) {
     const Volume* outer = mounted(nested.outer_volume);
     if (outer == nullptr || !outer->written) continue;
     auto make = [root = outer->path, path = nested.path, source = out[nested.index].host_path] {
@@ -207,7 +202,7 @@ rt::Task<Result<std::vector<Mount>>> PodVolumes::container_mounts(api::Object po
         std::any_of(out.begin(), out.end(), [&](const Mount& mount) { return mount.container_path == path; });
     if (!own)
       out.emplace_back(paths().etc + "/" + file, path,
-                       api::flag(*spec, "securityContext.readOnlyRootFilesystem"));
+                       spec.security_context().read_only_root_filesystem().is_true());
   }
   co_return out;
 }
@@ -217,18 +212,17 @@ std::string PodVolumes::place(const std::string& volume) const {
   return found == nullptr ? "" : found->path;
 }
 
-Result<std::vector<Device>> PodVolumes::container_devices(const Json& container) const {
+Result<std::vector<Device>> PodVolumes::container_devices(corev1::Container container) const {
   std::vector<Device> out;
-  for (const Json& device : api::list(container, "volumeDevices")) {
-    const std::string name(api::str(device, "name"));
+  for (const auto device : container.volume_devices()) {
+    const std::string name(device.name());
     const Volume* volume = mounted(name);
     if (volume == nullptr) return Error(Reason::kInvalid, fmt::format("volume \"{}\" is not set up", name));
     if (!volume->device)
       return Error(
           Reason::kInvalid,
           fmt::format("volume {} has volumeMode Filesystem, but is specified in volumeDevices", name));
-    out.push_back(
-        {volume->path, std::string(api::str(device, "devicePath")), volume->read_only ? "r" : "rwm"});
+    out.push_back({volume->path, std::string(device.device_path()), volume->read_only ? "r" : "rwm"});
   }
   return out;
 }
@@ -236,13 +230,13 @@ Result<std::vector<Device>> PodVolumes::container_devices(const Json& container)
 rt::Task<std::vector<VolumeReport>> PodVolumes::usage(api::Object pod) const {
   VolumeContext& context = site_.context;
   std::vector<VolumeReport> out;
-  for (const Json& spec : api::list(pod.json(), "spec.volumes")) {
-    const std::string name(api::str(spec, "name"));
+  for (const auto spec : corev1::Pod(pod).spec().volumes()) {
+    const std::string name(spec.name());
     const Volume* volume = mounted(name);
     if (volume == nullptr || !volume->counted || volume->device || volume->remote) continue;
     const bool claimed = !volume->persistent.empty();
     VolumeReport report{name, claimed ? api::volume::claim_of_volume(pod.name(), spec) : "", {}};
-    const bool own = claimed || !api::str(spec, "emptyDir.medium").empty();
+    const bool own = claimed || !spec.empty_dir().medium().text().empty();
     auto look = [path = volume->path, own] { return volume_use(path, own); };
     std::optional<VolumeUse> told;
     if (claimed && context.csi != nullptr)

@@ -18,7 +18,7 @@ namespace mk::kubelet {
 class PodVolumes {
  public:
   // `changed` runs when a ConfigMap or Secret of the pod was delivered: sync() again.
-  PodVolumes(VolumeContext& context, const Json& pod, std::function<void()> changed);
+  PodVolumes(VolumeContext& context, corev1::Pod pod, std::function<void()> changed);
 
   // The result names the volume that is not set up, and the cause.
   rt::Task<SetUp> sync(api::Object pod, std::vector<std::string> pod_ips);
@@ -37,7 +37,7 @@ class PodVolumes {
   // Where a volume is on the node; "" when it is not set up.
   std::string place(const std::string& volume) const;
   // The container's volumeDevices.
-  Result<std::vector<Device>> container_devices(const Json& container) const;
+  Result<std::vector<Device>> container_devices(corev1::Container container) const;
   // Takes as long as there are many files.
   rt::Task<std::vector<VolumeReport>> usage(api::Object pod) const;
   // Unmounts and removes everything of the pod but its logs.

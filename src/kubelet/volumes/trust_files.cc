@@ -4,10 +4,12 @@
 
 #include <set>
 
+#include "mk/api/editors/certificatesv1.h"
 #include "mk/api/resource.h"
 #include "mk/api/selector.h"
 #include "mk/base/strings.h"
 #include "mk/pki/public_key.h"
+#include "view/owned.h"
 #include "volumes/ownership.h"
 
 namespace mk::kubelet {
@@ -21,14 +23,12 @@ const api::Gvr kTrustBundles{"certificates.k8s.io", "v1", "clustertrustbundles"}
 constexpr auto kAskAgain = std::chrono::minutes(10);
 
 // The one user that every container runs as: only then may a token belong to it alone.
-std::optional<std::int64_t> common_user(const Json& pod) {
+std::optional<std::int64_t> common_user(corev1::Pod pod) {
   std::optional<std::int64_t> user;
   for (const auto& container : all_containers(pod)) {
-    const Json* own = api::find(*container.spec, "securityContext.runAsUser");
-    const Json* value = own != nullptr ? own : api::find(pod, "spec.securityContext.runAsUser");
-    if (value == nullptr || !value->is_number()) return std::nullopt;
-    const auto uid = value->to_number<std::int64_t>();
-    if (user && *user != uid) return std::nullopt;
+    const auto own = container.spec.security_context().run_as_user();
+    const auto uid = own ? own : pod.spec().security_context().run_as_user();
+    if (!uid || (user && user != uid)) return std::nullopt;
     user = uid;
   }
   return user;
@@ -38,7 +38,7 @@ std::optional<std::int64_t> common_user(const Json& pod) {
 std::string anchors(const std::vector<api::Object>& bundles) {
   std::set<std::string> found;
   for (const auto& bundle : bundles) {
-    for (auto& block : pki::pem_blocks(api::str(bundle.json(), "spec.trustBundle")))
+    for (auto& block : pki::pem_blocks(api::certificatesv1::ClusterTrustBundle(bundle).spec().trust_bundle()))
       found.insert(std::move(block.content));
   }
   std::string out;
@@ -53,52 +53,51 @@ const ObjectWatcher::Lease& watch_bundles(PodSite& site) {
   return *lease;
 }
 
-Result<std::vector<api::Object>> select_bundles(std::vector<api::Object> out, const Json& source) {
-  if (const auto name = api::str(source, "name"); !name.empty()) {
+Result<std::vector<api::Object>> select_bundles(std::vector<api::Object> out,
+                                                corev1::ClusterTrustBundleProjection source) {
+  if (const auto name = source.name(); !name.empty()) {
     std::erase_if(out, [&](const api::Object& bundle) { return bundle.name() != name; });
     return out;
   }
-  MK_ASSIGN(const auto labels, api::LabelSelector::from_json(api::find(source, "labelSelector")));
+  MK_ASSIGN(const auto labels, api::LabelSelector::from_view(source.label_selector()));
   std::erase_if(out, [&](const api::Object& bundle) {
-    return api::str(bundle.json(), "spec.signerName") != api::str(source, "signerName") ||
+    return api::certificatesv1::ClusterTrustBundle(bundle).spec().signer_name() != source.signer_name() ||
            !labels.matches(bundle);
   });
   return out;
 }
 
-rt::Task<Result<void>> ask(PodSite& site, PodCertificate& certificate, api::Object pod, const Json& source) {
+rt::Task<Result<void>> ask(PodSite& site, PodCertificate& certificate, api::Object pod,
+                           corev1::PodCertificateProjection source) {
   Context& context = site.context;
-  const std::string account_name(api::str(pod.json(), "spec.serviceAccountName", "default"));
+  const std::string account_name(service_account_of(pod));
   const std::string ns(pod.ns()), node_name = context.options.node_name;
   MK_CO_ASSIGN(const api::Object account,
                co_await context.client.get(api::resources::kServiceAccounts, api::Key(ns, account_name)));
   MK_CO_ASSIGN(const api::Object node,
                co_await context.client.get(api::resources::kNodes, api::Key("", node_name)));
-  auto make = [type = std::string(api::str(source, "keyType"))] { return pki::make_key_of_type(type); };
+  auto make = [type = std::string(source.key_type())] { return pki::make_key_of_type(type); };
   MK_CO_ASSIGN(certificate.next_key_pem,
                co_await context.pool.run(std::move(make)));  // an RSA key takes long
   MK_CO_ASSIGN(const std::string proof, pki::make_bare_request(certificate.next_key_pem));
-  JsonObject spec{{"signerName", text(api::str(source, "signerName"))},
-                  {"podName", text(pod.name())},
-                  {"podUID", text(pod.uid())},
-                  {"serviceAccountName", text(account_name)},
-                  {"serviceAccountUID", text(account.uid())},
-                  {"nodeName", text(node_name)},
-                  {"nodeUID", text(node.uid())},
-                  {"stubPKCS10Request", text(base64_encode(proof))}};
-  if (const Json* seconds = api::find(source, "maxExpirationSeconds"))
-    spec["maxExpirationSeconds"] = *seconds;
-  if (const Json* words = api::find(source, "userAnnotations")) spec["unverifiedUserAnnotations"] = *words;
-  JsonObject owner{
-      {"apiVersion", "v1"}, {"kind", "Pod"}, {"name", text(pod.name())}, {"uid", text(pod.uid())}};
-  JsonObject metadata{
-      {"namespace", text(ns)}, {"generateName", "req-"}, {"ownerReferences", JsonArray{owner}}};
-  api::Object request(Json(JsonObject{{"apiVersion", "certificates.k8s.io/v1"},
-                                      {"kind", "PodCertificateRequest"},
-                                      {"metadata", std::move(metadata)},
-                                      {"spec", std::move(spec)}}));
+  api::Draft<api::certificatesv1::PodCertificateRequest> request;
+  request.set_kind();
+  request.metadata().ns().set(ns);
+  request.metadata().generate_name().set("req-");
+  set_owner(request.metadata().owner_references().append(), "Pod", pod.name(), pod.uid());
+  const auto spec = request.spec();
+  spec.signer_name().set(source.signer_name());
+  spec.pod_name().set(pod.name());
+  spec.pod_uid().set(pod.uid());
+  spec.service_account_name().set(account_name);
+  spec.service_account_uid().set(account.uid());
+  spec.node_name().set(node_name);
+  spec.node_uid().set(node.uid());
+  spec.stub_pkcs10_request().set(base64_encode(proof));
+  if (const auto seconds = source.max_expiration_seconds()) spec.max_expiration_seconds().set(*seconds);
+  spec.unverified_user_annotations().set(source.user_annotations());
   MK_CO_ASSIGN(const api::Object made,
-               co_await context.client.create(kCertificateRequests, ns, std::move(request), {}));
+               co_await context.client.create(kCertificateRequests, ns, request.finish(), {}));
   certificate.asked = context.clock.now();
   // A node may watch requests of its own pods alone.
   certificate.answer = context.objects.watch_selected(
@@ -114,28 +113,26 @@ Result<void> read_answer(PodCertificate& certificate, rt::WallTime now) {
     if (now - certificate.asked >= kAskAgain) certificate.answer.reset();
     return ok();
   }
-  const Json& request = found.front().json();
-  for (const auto& condition : api::list(request, "status.conditions")) {
+  const api::certificatesv1::PodCertificateRequest request = found.front();
+  for (const auto condition : request.status().conditions()) {
     certificate.answer.reset();
-    if (api::str(condition, "type") == "Issued") {
-      certificate.chain = api::str(request, "status.certificateChain");
+    if (condition.type() == "Issued") {
+      certificate.chain = request.status().certificate_chain();
       certificate.key_pem = std::move(certificate.next_key_pem);
-      certificate.refresh =
-          rt::parse_time(api::str(request, "status.beginRefreshAt")).value_or(now + kAskAgain);
+      certificate.refresh = rt::parse_time(request.status().begin_refresh_at()).value_or(now + kAskAgain);
       return ok();
     }
     certificate.refresh = now + kAskAgain;
     return Error(Reason::kForbidden,
                  fmt::format("PodCertificateRequest \"{}\" was {}: {}: {}", found.front().name(),
-                             to_lower(api::str(condition, "type")), api::str(condition, "reason"),
-                             api::str(condition, "message")));
+                             to_lower(condition.type()), condition.reason(), condition.message()));
   }
   return ok();
 }
 
 }  // namespace
 
-PayloadFile credential_file(const Json& pod, std::string content, unsigned mode) {
+PayloadFile credential_file(corev1::Pod pod, std::string content, unsigned mode) {
   PayloadFile file;
   file.content = std::move(content);
   file.uid = common_user(pod);
@@ -143,12 +140,13 @@ PayloadFile credential_file(const Json& pod, std::string content, unsigned mode)
   return file;
 }
 
-SetUp add_trust_bundle(PodSite& site, Payload& payload, const Json& pod, const Json& source, unsigned mode) {
+SetUp add_trust_bundle(PodSite& site, Payload& payload, corev1::Pod pod,
+                       corev1::ClusterTrustBundleProjection source, unsigned mode) {
   const ObjectWatcher::Lease& watch = watch_bundles(site);
   if (!watch.known()) return SetUp(SetUp::kAwaitsWatch, "ClusterTrustBundles have not been read yet");
   MK_ASSIGN(const auto bundles, select_bundles(watch.objects(), source));
-  if (bundles.empty() && !api::flag(source, "optional")) {
-    const auto name = api::str(source, "name");
+  if (bundles.empty() && !source.optional().is_true()) {
+    const auto name = source.name();
     if (!name.empty())
       return Error(Reason::kNotFound, fmt::format("clustertrustbundle \"{}\" not found", name));
     return Error(Reason::kNotFound,
@@ -156,12 +154,12 @@ SetUp add_trust_bundle(PodSite& site, Payload& payload, const Json& pod, const J
   }
   const std::string content = anchors(bundles);
   MK_TRY(site.files.take(content.size()));
-  payload[std::string(api::str(source, "path"))] = credential_file(pod, content, mode);
+  payload[std::string(source.path())] = credential_file(pod, content, mode);
   return ok();
 }
 
 rt::Task<SetUp> add_pod_certificate(PodSite& site, PodCertificate& certificate, Payload& payload,
-                                    api::Object pod, const Json& source, unsigned mode) {
+                                    api::Object pod, corev1::PodCertificateProjection source, unsigned mode) {
   const auto now = site.context.clock.now();
   if (certificate.answer != nullptr && certificate.answer->known()) {
     auto answered = read_answer(certificate, now);
@@ -173,13 +171,12 @@ rt::Task<SetUp> add_pod_certificate(PodSite& site, PodCertificate& certificate, 
   }
   if (certificate.chain.empty())
     co_return SetUp(SetUp::kPending, "the pod's certificate has not been issued yet");
-  const auto add = [&](std::string_view field, const std::string& content) {
-    if (const auto path = api::str(source, field); !path.empty())
-      payload[std::string(path)] = credential_file(pod.json(), content, mode);
+  const auto add = [&](std::string_view path, const std::string& content) {
+    if (!path.empty()) payload[std::string(path)] = credential_file(pod, content, mode);
   };
-  add("credentialBundlePath", certificate.key_pem + certificate.chain);
-  add("keyPath", certificate.key_pem);
-  add("certificateChainPath", certificate.chain);
+  add(source.credential_bundle_path(), certificate.key_pem + certificate.chain);
+  add(source.key_path(), certificate.key_pem);
+  add(source.certificate_chain_path(), certificate.chain);
   co_return ok();
 }
 

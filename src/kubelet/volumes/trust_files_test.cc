@@ -7,6 +7,7 @@
 #include "mk/pki/certificate.h"
 #include "mk/pki/public_key.h"
 #include "testing/node_parts.h"
+#include "testing/viewed.h"
 
 using namespace mk;
 using namespace mk::kubelet;
@@ -35,7 +36,7 @@ struct Site {
   std::string bundle(const std::string& source) {
     Payload payload;
     for (int i = 0; i < 2; ++i) {  // the first look starts the watch
-      const auto added = add_trust_bundle(site, payload, pod.json(), yaml(source), 0644);
+      const auto added = add_trust_bundle(site, payload, pod, Viewed(yaml(source)), 0644);
       settle();
       if (i == 1 && !added.done()) return added.message;
     }
@@ -44,8 +45,8 @@ struct Site {
 
   SetUp certify(Payload& payload) {
     SetUp out = ok();
-    const Json source =
-        yaml("{signerName: a.b/c, keyType: ECDSAP256, keyPath: key.pem, certificateChainPath: chain.pem}");
+    const Viewed source(
+        yaml("{signerName: a.b/c, keyType: ECDSAP256, keyPath: key.pem, certificateChainPath: chain.pem}"));
     const auto look = [&]() -> rt::Task<> {
       out = co_await add_pod_certificate(site, certificate, payload, pod, source, 0644);
     };
@@ -68,7 +69,7 @@ struct Site {
   NodeParts node;
   const api::Object pod{
       yaml("{metadata: {name: p, namespace: ns, uid: u}, spec: {containers: [{name: c}]}}")};
-  PodSite site{node.context, PodPaths(node.options, pod.json()), [] {}};
+  PodSite site{node.context, PodPaths(node.options, pod), [] {}};
   PodCertificate certificate;
 };
 

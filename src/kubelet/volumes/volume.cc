@@ -10,35 +10,31 @@ namespace mk::kubelet {
 
 namespace {
 
-constexpr VolumeType kTypes[] = {{"configMap", sync_api_files, true},
-                                 {"secret", sync_api_files, true},
-                                 {"downwardAPI", sync_api_files, true},
-                                 {"projected", sync_api_files, true},
-                                 {"emptyDir", sync_empty_dir},
-                                 {"csi", sync_csi},
-                                 {"image", sync_image},
-                                 {"hostPath", sync_host_path},
-                                 {"nfs", sync_nfs},
-                                 {"persistentVolumeClaim", sync_claim},
-                                 {"ephemeral", sync_claim}};
-
-constexpr VolumeType kPersistentTypes[] = {
-    {"csi", sync_csi}, {"nfs", sync_nfs}, {"hostPath", sync_node_storage}, {"local", sync_node_storage}};
+constexpr VolumeType kApiFilesType{sync_api_files, true}, kEmptyDirType{sync_empty_dir}, kCsiType{sync_csi},
+    kImageType{sync_image}, kHostPathType{sync_host_path}, kNfsType{sync_nfs}, kClaimType{sync_claim},
+    kNodeStorageType{sync_node_storage};
 
 }  // namespace
 
-Result<const VolumeType*> type_of_volume(const Json& volume) {
-  for (const VolumeType& type : kTypes)
-    if (api::find(volume, type.field) != nullptr) return &type;
+Result<const VolumeType*> type_of_volume(corev1::Volume volume) {
+  if (volume.config_map() || volume.secret() || volume.downward_api() || volume.projected())
+    return &kApiFilesType;
+  if (volume.empty_dir()) return &kEmptyDirType;
+  if (volume.csi()) return &kCsiType;
+  if (volume.image()) return &kImageType;
+  if (volume.host_path()) return &kHostPathType;
+  if (volume.nfs()) return &kNfsType;
+  if (volume.persistent_volume_claim() || volume.ephemeral()) return &kClaimType;
   return Error(Reason::kInvalid,
                "this volume type is not supported by mk; use emptyDir, hostPath, configMap, secret, "
                "downwardAPI, projected, image, nfs, csi or a claim");
 }
 
 Result<const VolumeType*> type_of_persistent(const api::Object& persistent) {
-  const JsonObject& spec = api::object(persistent.json(), "spec");
-  for (const VolumeType& type : kPersistentTypes)
-    if (spec.contains(type.field)) return &type;
+  const auto spec = corev1::PersistentVolume(persistent).spec();
+  if (spec.csi()) return &kCsiType;
+  if (spec.nfs()) return &kNfsType;
+  if (spec.host_path() || spec.local()) return &kNodeStorageType;
   return Error(
       Reason::kInvalid,
       fmt::format("persistent volume \"{}\" is neither hostPath, local, nfs nor csi: mk mounts no others",
@@ -46,25 +42,21 @@ Result<const VolumeType*> type_of_persistent(const api::Object& persistent) {
 }
 
 std::vector<std::string> mount_options(const api::Object& persistent) {
-  std::vector<std::string> out;
-  if (!persistent) return out;
-  for (const Json& option : api::list(persistent.json(), "spec.mountOptions"))
-    if (option.is_string()) out.emplace_back(std::string_view(option.get_string()));
-  return out;
+  return api::to_strings(corev1::PersistentVolume(persistent).spec().mount_options());
 }
 
 rt::Task<std::string> mount_directory(PodSite& site, const char* plugin, VolumeSource source) {
-  const auto name = api::str(source.spec, "name");
+  const auto name = source.spec.name();
   std::string own = site.paths.volume(plugin, name);
   // Earlier releases mounted every volume under its name in the pod.
   auto look = [own] { return is_mounted_at(own); };
   const bool adopted = co_await site.context.pool.run(std::move(look));
   if (!source.persistent || adopted) co_return own;
   bool earlier = true;
-  for (const Json& other : api::list(source.pod.json(), "spec.volumes")) {
-    earlier = earlier && api::str(other, "name") != name;
+  for (const auto other : corev1::Pod(source.pod).spec().volumes()) {
+    earlier = earlier && other.name() != name;
     // The name is taken by another volume, or by an earlier use of the claim, perhaps with other options.
-    if (api::str(other, "name") == source.persistent.name() ||
+    if (other.name() == source.persistent.name() ||
         (earlier && api::volume::claim_of_volume(source.pod.name(), other) == source.claim.name()))
       co_return own;
   }
@@ -79,12 +71,11 @@ rt::BlockingPool& mount_pool(VolumeContext& context) {
   return context.mounts != nullptr ? *context.mounts : context.pool;
 }
 
-PodPaths::PodPaths(const KubeletOptions& options, const Json& pod)
-    : uid(api::str(pod, "metadata.uid")),
+PodPaths::PodPaths(const KubeletOptions& options, corev1::Pod pod)
+    : uid(pod.metadata().uid()),
       root(options.data_dir + "/pods/" + uid),
       etc(root + "/etc"),
-      logs(fmt::format("{}/{}_{}_{}", options.log_dir, api::str(pod, "metadata.namespace"),
-                       api::str(pod, "metadata.name"), uid)) {}
+      logs(fmt::format("{}/{}_{}_{}", options.log_dir, pod.metadata().ns(), pod.metadata().name(), uid)) {}
 
 std::string PodPaths::volume(std::string_view plugin, std::string_view name) const {
   return fmt::format("{}/volumes/{}/{}", root, plugin, name);

@@ -19,7 +19,7 @@ namespace mk::kubelet {
 
 // Where a pod's files lie on the node.
 struct PodPaths {
-  PodPaths(const KubeletOptions& options, const Json& pod);
+  PodPaths(const KubeletOptions& options, corev1::Pod pod);
   std::string uid, root, etc, logs;  // <data>/pods/<uid>, root/etc, <log_dir>/<ns>_<name>_<uid>
   std::string volume(std::string_view plugin, std::string_view name) const;
   std::string container(std::string_view name) const;
@@ -75,20 +75,19 @@ struct Volume {
 // What a volume is made from.
 struct VolumeSource {
   api::Object pod;
-  const Json& spec;  // the volume in the pod's spec
+  corev1::Volume spec;  // in `pod`
   std::vector<std::string> pod_ips;
   api::Object persistent = {}, claim = {};  // what stands behind it; empty for a volume of the pod's own
 };
 
 // A type of volume. sync() is level-triggered: it sets up what is missing and rewrites what changed since.
 struct VolumeType {
-  const char* field;  // that names it in a pod's volume, or in the spec of a PersistentVolume
   rt::Task<SetUp> (*sync)(PodSite& site, Volume& volume, VolumeSource source);
   bool changes = false;  // what is in it follows the API: sync() has something to do once it is there, too
 };
 
 // kInvalid: mk mounts no such volumes.
-Result<const VolumeType*> type_of_volume(const Json& volume);
+Result<const VolumeType*> type_of_volume(corev1::Volume volume);
 Result<const VolumeType*> type_of_persistent(const api::Object& persistent);
 
 // The types, one file each.

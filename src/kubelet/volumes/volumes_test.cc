@@ -8,6 +8,7 @@
 #include "mk/base/temp_dir.h"
 #include "mk/base/unique_fd.h"
 #include "testing/node_parts.h"
+#include "testing/viewed.h"
 #include "volumes/atomic_writer.h"
 #include "volumes/empty_dir.h"
 #include "volumes/etc_files.h"
@@ -75,9 +76,9 @@ TEST_CASE("a nested mount needs a mount point in the nearest volume around it") 
       {name: a, mountPath: /init}, {name: b, mountPath: /init/x}]}], containers: [{volumeMounts: [
       {name: b, mountPath: /etc/app//conf.d/}, {name: a, mountPath: /etc/app/}, {name: c, mountPath: /etc/app/conf.d/x/y},
       {name: c, mountPath: /etc/application}, {name: c, mountPath: /sub, subPath: s}, {name: b, mountPath: /sub/z}]}]})");
-  CHECK(mount_points_in(pod, "a") == std::set<std::string>{"conf.d", "x"});
-  CHECK(mount_points_in(pod, "b") == std::set<std::string>{"x/y"});
-  CHECK(mount_points_in(pod, "c").empty());
+  CHECK(mount_points_in(Viewed(pod), "a") == std::set<std::string>{"conf.d", "x"});
+  CHECK(mount_points_in(Viewed(pod), "b") == std::set<std::string>{"x/y"});
+  CHECK(mount_points_in(Viewed(pod), "c").empty());
 }
 
 TEST_CASE("an update keeps mount points and the files beside them") {
@@ -149,28 +150,28 @@ TEST_CASE("hosts and resolv.conf") {
   const Json pod = parse(
       R"({"metadata":{"name":"web","namespace":"ns"},"spec":{"hostAliases":[{"ip":"1.2.3.4","hostnames":["a","b"]}],
     "dnsConfig":{"options":[{"name":"ndots","value":"2"}]}}})");
-  const auto hosts = make_hosts(pod, options, {"10.42.0.7"}, "");
+  const auto hosts = make_hosts(Viewed(pod), options, {"10.42.0.7"}, "");
   CHECK(hosts.find("# Kubernetes-managed hosts file.\n") == 0);
   CHECK(hosts.find("10.42.0.7\tweb\n") != std::string::npos);
   CHECK(hosts.find("\n1.2.3.4\ta\tb\n") != std::string::npos);
-  CHECK(make_resolv_conf(pod, options, "nameserver 9.9.9.9\nsearch corp\n") ==
+  CHECK(make_resolv_conf(Viewed(pod), options, "nameserver 9.9.9.9\nsearch corp\n") ==
         "search ns.svc.cluster.local svc.cluster.local cluster.local corp\nnameserver 10.43.0.10\noptions "
         "ndots:2\n");
   const Json named = parse(
       R"({"metadata":{"name":"web","namespace":"ns"},"spec":{"subdomain":"s","hostnameOverride":"anna"}})");
-  CHECK(make_hosts(named, options, {"10.42.0.7"}, "").find("10.42.0.7\tanna\n") != std::string::npos);
+  CHECK(make_hosts(Viewed(named), options, {"10.42.0.7"}, "").find("10.42.0.7\tanna\n") != std::string::npos);
   const Json plain = parse(R"({"metadata":{"name":"web","namespace":"ns"},"spec":{"dnsPolicy":"Default"}})");
-  CHECK(make_resolv_conf(plain, options, "nameserver 9.9.9.9\n") == "nameserver 9.9.9.9\n");
+  CHECK(make_resolv_conf(Viewed(plain), options, "nameserver 9.9.9.9\n") == "nameserver 9.9.9.9\n");
   const Json none =
       parse(R"({"spec":{"dnsPolicy":"None","dnsConfig":{"nameservers":["1.1.1.1"],"searches":["x"]}}})");
-  CHECK(make_resolv_conf(none, options, "nameserver 9.9.9.9\n") == "search x\nnameserver 1.1.1.1\n");
+  CHECK(make_resolv_conf(Viewed(none), options, "nameserver 9.9.9.9\n") == "search x\nnameserver 1.1.1.1\n");
 }
 
 TEST_CASE("an emptyDir lies on the huge pages that the pod's containers ask for") {
   const auto plan = [](const char* medium, const std::string& limits) {
     const Json pod = *api::parse_json(R"({"spec": {"containers": [{"name": "c", "resources": {"limits": {)" +
                                       limits + "}}}]}}");
-    return plan_empty_dir(pod, JsonObject{{"medium", medium}});
+    return plan_empty_dir(Viewed(pod), Viewed(JsonObject{{"medium", medium}}));
   };
   CHECK(plan("", "")->page.empty());
   CHECK(plan("Memory", R"("memory": "1Mi")")->size == 1 << 20);
@@ -188,7 +189,7 @@ TEST_CASE("a volume of a type that mk cannot mount is refused") {
     const api::Object pod(parse(R"({"metadata":{"name":"p","namespace":"ns","uid":"u"},"spec":{"containers":[
       {"name":"c","volumeMounts":[{"name":"v","mountPath":"/v"}]}],"volumes":[{"name":"v",)" +
                                 source + "}]}}"));
-    PodVolumes volumes(node.context, pod.json(), [] {});
+    PodVolumes volumes(node.context, pod, [] {});
     std::string out;
     const auto sync = [&]() -> rt::Task<> {
       const auto synced = co_await volumes.sync(pod, {});
@@ -209,7 +210,7 @@ TEST_CASE("a claim on storage that mk cannot mount is refused") {
   };
   CHECK(of(R"({"rbd":{}})").error().message() ==
         "persistent volume \"pv\" is neither hostPath, local, nfs nor csi: mk mounts no others");
-  CHECK(std::string((*of(R"({"local":{"path":"/d"}})"))->field) == "local");
+  CHECK((*of(R"({"local":{"path":"/d"}})"))->sync == &sync_node_storage);
 }
 
 TEST_CASE("a write that was interrupted before the visible names is completed") {
@@ -231,13 +232,13 @@ TEST_CASE("an emptyDir keeps its mode over a restart of the kubelet, and memory 
       parse(R"({"metadata":{"uid":"u"},"spec":{"containers":[{"volumeMounts":[{"name":"disk"},
     {"name":"memory"}]}],"volumes":[{"name":"disk","emptyDir":{}},{"name":"memory","emptyDir":{"medium":"Memory"}}]}})"));
   const auto start = [&]() -> rt::Task<> {
-    PodVolumes volumes(node.context, pod.json(), [] {});
+    PodVolumes volumes(node.context, pod, [] {});
     const SetUp synced = co_await volumes.sync(pod, {});
     CHECK(synced.done());
   };
   rt::run_until_done(node.loop, start());
   CHECK(node.mounter.tmpfs_mounts.at(0).ends_with(" size=1048576"));
-  const PodPaths paths(node.options, pod.json());
+  const PodPaths paths(node.options, pod);
   const std::string disk = paths.volume("kubernetes.io~empty-dir", "disk");
   REQUIRE((make_dirs(paths.etc).ok() && write_file(paths.etc + "/hosts", "").ok() &&
            ::chmod(disk.c_str(), 0700) == 0));

@@ -78,7 +78,7 @@ rt::Task<> CsiVolumes::remove(PluginInfo info) {
   }
   drivers_.erase(info.name);
   drivers_changed_.notify_all();
-  auto done = co_await write_csi_node(info.name, std::nullopt);
+  auto done = co_await write_csi_node(info.name, {});
   if (done.ok()) done = co_await label_node(info.name, "", Texts());
   if (!done.ok())
     kDriverLog.warn("cannot update the CSINode", "driver", info.name, "error", done.error().message());
@@ -93,13 +93,15 @@ rt::Task<Result<void>> CsiVolumes::publish_node_info(std::string driver, std::st
   if (id.empty()) co_return Error(Reason::kInvalid, "the driver has no id for this node");
   const auto segments = Fields::parse(node->text(3));
   const auto topology = segments ? segments->map(1) : std::map<std::string, std::string>();
-  JsonArray keys;
-  for (const auto& [key, value] : topology) keys.push_back(text(key));
-  JsonObject entry{{"name", text(driver)}, {"nodeID", text(id)}, {"topologyKeys", std::move(keys)}};
+  api::Draft<storagev1::CSINodeDriver> entry;
+  entry.name().set(driver);
+  entry.node_id().set(id);
+  entry.topology_keys().clear();
+  for (const auto& [key, value] : topology) entry.topology_keys().append().set(key);
   if (node->number(2) > 0)
-    entry["allocatable"] = JsonObject{{"count", std::min<std::int64_t>(node->number(2), INT32_MAX)}};
+    entry.allocatable().count().set(std::min<std::int64_t>(node->number(2), INT32_MAX));
   MK_CO_TRY(co_await label_node(driver, id, topology));
-  co_return co_await write_csi_node(driver, Json(std::move(entry)));
+  co_return co_await write_csi_node(driver, entry);
 }
 
 rt::Task<> CsiVolumes::refresh_node_info(std::string driver) {
@@ -109,7 +111,7 @@ rt::Task<> CsiVolumes::refresh_node_info(std::string driver) {
   if (!done.ok())
     kDriverLog.warn("cannot refresh a driver's attach limit", "driver", driver, "error",
                     done.error().message());
-  if (drivers_.count(driver) == 0) (void)co_await write_csi_node(driver, std::nullopt);  // it left meanwhile
+  if (drivers_.count(driver) == 0) (void)co_await write_csi_node(driver, {});  // it left meanwhile
 }
 
 // Repeats NodeGetInfo as often as the CSIDriver's nodeAllocatableUpdatePeriodSeconds asks.
@@ -119,7 +121,8 @@ rt::Task<> CsiVolumes::follow_attach_limit(std::string driver) {
   rt::MonoTime last = context_.clock.mono();
   while (drivers_.count(driver) != 0) {
     const api::Object about = watch->object();
-    const auto seconds = about ? api::num(about.json(), "spec.nodeAllocatableUpdatePeriodSeconds") : 0;
+    const auto seconds =
+        storagev1::CSIDriver(about).spec().node_allocatable_update_period_seconds().value_or(0);
     const rt::Duration left =
         std::chrono::seconds(std::min<std::int64_t>(seconds, INT32_MAX)) - (context_.clock.mono() - last);
     if (seconds <= 0) {

@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include "testing/csi_node.h"
+#include "testing/viewed.h"
 #include "volumes/claim_growth.h"
 
 using namespace mk;
@@ -175,7 +176,7 @@ TEST_CASE("a pod gets only a volume that is bound to its claim, and the group th
   api::set(user, "spec.volumes", api::JsonArray{kUse});
   api::set(user, "spec.containers",
            api::parse_yaml("[{name: c, volumeMounts: [{name: v, mountPath: /v}]}]").value());
-  PodVolumes volumes(node.context, user, [] {});
+  PodVolumes volumes(node.context, Viewed(user), [] {});
   const auto sync = [&]() -> rt::Task<> { node.last = co_await volumes.sync(api::Object(user), {}); };
   rt::run_until_done(node.loop, sync());
   CHECK(node.last.message.find("is not bound to the claim") != std::string::npos);
@@ -192,9 +193,10 @@ TEST_CASE("every node grows its mount of a shared volume, unless that mount is r
   Volume volume;
   volume.size = 1 << 30;
   volume.read_only = read_only;
+  const Viewed use(kUse);
   const VolumeSource source{
       pod("u1"),
-      kUse,
+      use,
       {},
       object("{spec: {capacity: {storage: 2Gi}}}"),
       object("{spec: {accessModes: [" + mode + "]}, status: {capacity: {storage: 2Gi}}}")};

@@ -14,48 +14,45 @@ constexpr const char* kNodeId = "csi.volume.kubernetes.io/nodeid";
 rt::Task<Result<void>> CsiVolumes::start(rt::Group& group) {
   group_ = &group;
   unstage_unused();
-  co_return co_await write_csi_node("", std::nullopt);
+  co_return co_await write_csi_node("", {});
 }
 
 // Puts the driver's entry into the CSINode, or takes it out; "" only makes the object.
-rt::Task<Result<void>> CsiVolumes::write_csi_node(std::string driver, std::optional<Json> entry) {
+rt::Task<Result<void>> CsiVolumes::write_csi_node(std::string driver, Owned<storagev1::CSINodeDriver> owned) {
+  const auto entry = owned.view();
   const std::string node_name = context_.options.node_name;
   const api::Key key("", node_name);
   client::WriteOptions options;
   while (true) {
     auto present = co_await context_.client.get(kCsiNodes, key);
     if (!present.ok() && !present.error().is(Reason::kNotFound)) co_return std::move(present).error();
-    Json json = JsonObject{{"apiVersion", "storage.k8s.io/v1"}, {"kind", "CSINode"}};
-    if (present.ok()) json = present->json();
-    JsonArray drivers;
+    const auto old = present.ok() ? storagev1::CSINode(*present) : storagev1::CSINode();
+    api::Draft draft(old);
+    draft.set_kind();
+    const auto drivers = draft.spec().drivers();
+    drivers.clear();
     // An entry's node ID and topology keys are immutable, so an entry with other ones is removed first.
     bool outdated = false;
-    for (const Json& other : api::list(json, "spec.drivers")) {
-      if (api::str(other, "name") != driver) {
-        drivers.push_back(other);
+    for (const auto other : old.spec().drivers()) {
+      if (other.name() != driver) {
+        drivers.append().set(other);
       } else if (entry) {
-        outdated = api::str(other, "nodeID") != api::str(*entry, "nodeID") ||
-                   api::list(other, "topologyKeys") != api::list(*entry, "topologyKeys");
+        outdated = other.node_id() != entry.node_id() || other.topology_keys() != entry.topology_keys();
       }
     }
-    if (entry && !outdated) drivers.push_back(*entry);
-    if (present.ok() && drivers == api::list(json, "spec.drivers")) co_return ok();
-    api::set(json, "spec.drivers", std::move(drivers));
+    if (entry && !outdated) drivers.append().set(entry);
     if (present.ok()) {
-      api::Object changed(std::move(json));
+      const api::Object changed = draft.finish();
+      if (storagev1::CSINode(changed).spec().drivers() == old.spec().drivers()) co_return ok();
       auto done = co_await context_.client.update(kCsiNodes, changed, "", options);
       if (done.ok() && !outdated) co_return ok();
       if (!done.ok() && !done.error().is(Reason::kConflict)) co_return std::move(done).error();
       continue;
     }
     MK_CO_ASSIGN(const api::Object node, co_await context_.client.get(api::resources::kNodes, key));
-    JsonArray owners;
-    owners.push_back(JsonObject{
-        {"apiVersion", "v1"}, {"kind", "Node"}, {"name", text(node_name)}, {"uid", text(node.uid())}});
-    api::set(json, "metadata.name", text(node_name));
-    api::set(json, "metadata.ownerReferences", std::move(owners));
-    api::Object made(std::move(json));
-    auto done = co_await context_.client.create(kCsiNodes, "", made, options);
+    draft.metadata().name().set(node_name);
+    set_owner(draft.metadata().owner_references().append(), "Node", node_name, node.uid());
+    auto done = co_await context_.client.create(kCsiNodes, "", draft.finish(), options);
     if (done.ok()) co_return ok();
     if (!done.error().is(Reason::kAlreadyExists)) co_return std::move(done).error();
   }
@@ -69,21 +66,22 @@ rt::Task<Result<void>> CsiVolumes::label_node(std::string driver, std::string id
   if (!ids.is_object()) ids = JsonObject();
   ids.as_object()[driver] = id;
   if (id.empty()) ids.as_object().erase(driver);
-  JsonObject labels, annotations;
+  api::Draft<corev1::Node> change;
+  const auto labels = change.metadata().labels();
+  labels.create();
   for (const auto& [name, value] : topology) {
     if (const auto present = node.label(name); !present.empty() && present != value)
       co_return Error(Reason::kConflict,
                       fmt::format("detected topology value collision: the driver reports {}={}, "
                                   "but the node's label is {}; correct or remove the label",
                                   name, value, present));
-    labels[name] = value;
+    labels[name].set(value);
   }
-  annotations[kNodeId] = ids.as_object().empty() ? Json() : text(api::to_json(ids));
-  JsonObject metadata{{"labels", std::move(labels)}, {"annotations", std::move(annotations)}};
-  JsonObject change{{"metadata", std::move(metadata)}};
+  const auto annotation = change.metadata().annotations()[kNodeId];
+  ids.as_object().empty() ? annotation.set_null() : annotation.set(api::to_json(ids));
   client::WriteOptions options;
   auto done = co_await context_.client.patch(api::resources::kNodes, key, "", client::PatchType::kMerge,
-                                             Json(std::move(change)), options);
+                                             change.patch(), options);
   if (!done.ok()) co_return std::move(done).error();
   co_return ok();
 }

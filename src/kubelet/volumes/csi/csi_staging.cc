@@ -20,12 +20,10 @@ constexpr rt::Duration kFirstUnstageRetry = std::chrono::milliseconds(500),
 
 // The controller removes a volume from volumesAttached and then reads volumesInUse before it detaches. So it
 // does not detach a volume that one version of the Node has in both lists.
-bool is_safe_to_mount(const Json& node, const std::string& volume) {
-  const auto& attached = api::list(node, "status.volumesAttached");
-  const auto& in_use = api::list(node, "status.volumesInUse");
-  const auto names_it = [&](const Json& entry) { return api::str(entry, "name") == volume; };
-  return std::any_of(attached.begin(), attached.end(), names_it) &&
-         std::find(in_use.begin(), in_use.end(), text(volume)) != in_use.end();
+bool is_safe_to_mount(corev1::Node node, const std::string& volume) {
+  const auto names_it = [&](corev1::AttachedVolume entry) { return entry.name() == volume; };
+  return node.status().volumes_attached().find_if(names_it) &&
+         node.status().volumes_in_use().contains(volume);
 }
 
 }  // namespace
@@ -63,22 +61,21 @@ rt::Task<SetUp> CsiVolumes::check_attached(Request& request) {
   if (!found.ok()) co_return SetUp(SetUp::kPending, waiting);
   if (found->deleting())
     co_return SetUp(SetUp::kPending, fmt::format("volume attachment {} is being deleted", name));
-  const Json& attachment = found->json();
-  if (!api::flag(attachment, "status.attached")) {
-    const Json* error = api::find(attachment, "status.attachError");
-    if (error == nullptr) co_return SetUp(SetUp::kPending, waiting);
-    const bool over_limit = api::num(*error, "errorCode") == static_cast<int>(RpcCode::kResourceExhausted) &&
-                            api::num(request.about, "spec.nodeAllocatableUpdatePeriodSeconds") > 0;
+  const storagev1::VolumeAttachment attachment = *found;
+  if (!attachment.status().attached()) {
+    const auto error = attachment.status().attach_error();
+    if (!error) co_return SetUp(SetUp::kPending, waiting);
+    const bool over_limit = error.error_code().value_or(0) == static_cast<int>(RpcCode::kResourceExhausted) &&
+                            request.about().node_allocatable_update_period_seconds().value_or(0) > 0;
     if (over_limit) co_await refresh_node_info(volume.driver);
     co_return SetUp(over_limit ? SetUp::kOverAttachLimit : SetUp::kFailed,
-                    fmt::format("{}: {}", waiting, api::str(*error, "message")));
+                    fmt::format("{}: {}", waiting, error.message()));
   }
   MK_CO_ASSIGN(const api::Object node, co_await context_.client.get(api::resources::kNodes, node_key));
-  if (!is_safe_to_mount(node.json(), client::unique_volume_name(volume.driver, volume.handle)))
+  if (!is_safe_to_mount(node, client::unique_volume_name(volume.driver, volume.handle)))
     co_return SetUp(SetUp::kPending, "the node's status does not list the volume as attached and in use yet");
-  for (const auto& item : api::object(attachment, "status.attachmentMetadata"))
-    if (item.value().is_string())
-      request.publish_context[std::string(item.key())] = std::string(item.value().get_string());
+  for (const auto& [key, value] : attachment.status().attachment_metadata())
+    request.publish_context[std::string(key)] = value;
   co_return ok();
 }
 

@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include "testing/csi_node.h"
+#include "testing/viewed.h"
 #include "volumes/ownership.h"
 
 using namespace mk;
@@ -178,7 +179,8 @@ TEST_CASE("a volume is taken back only when the driver has answered a call whose
   };
   rt::Group tasks(node.loop.executor());
   node.driver->slow = method;
-  tasks.spawn("updates", mount_and_grow(*node.csi, csi_volume(pod("u1"), kUse, object(kVolume)).value()));
+  tasks.spawn("updates",
+              mount_and_grow(*node.csi, csi_volume(pod("u1"), Viewed(kUse), object(kVolume)).value()));
   node.until([&] { return node.driver->count(method) == 1; });
   rt::run_until_done(node.loop, tasks.stop());
 
@@ -234,7 +236,7 @@ TEST_CASE("a claim tells how its volume grows on the node") {
            api::parse_yaml("[{name: c, volumeMounts: [{name: v, mountPath: /v}]}]").value());
   const api::Object user(used);
   const auto sync = [&] {
-    PodVolumes volumes(node.context, user.json(), [] {});
+    PodVolumes volumes(node.context, user, [] {});
     const auto run = [](PodVolumes& of, api::Object its) -> rt::Task<> {
       CHECK((co_await of.sync(std::move(its), {})).done());
     };

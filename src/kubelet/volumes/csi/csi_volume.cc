@@ -10,17 +10,15 @@ namespace mk::kubelet {
 
 namespace {
 
-std::map<std::string, std::string> texts(const JsonObject& object) {
-  std::map<std::string, std::string> out;
-  for (const auto& item : object)
-    if (item.value().is_string()) out[std::string(item.key())] = std::string(item.value().get_string());
-  return out;
+// The fields that the sources of inline and of persistent volumes share.
+void read_source(CsiVolume& out, auto source) {
+  out.driver = source.driver();
+  out.fs_type = source.fs_type();
+  for (const auto& [key, value] : source.volume_attributes()) out.attributes[std::string(key)] = value;
 }
 
-std::string secret_name(const Json& source, std::string_view field, std::string_view ns) {
-  const Json* ref = api::find(source, field);
-  if (ref == nullptr) return "";
-  return fmt::format("{}/{}", api::str(*ref, "namespace", ns), api::str(*ref, "name"));
+std::string secret_name(corev1::SecretReference ref, std::string_view ns) {
+  return ref ? fmt::format("{}/{}", non_empty_or(ref.ns(), ns), ref.name()) : "";
 }
 
 // csi.v1.VolumeCapability.AccessMode
@@ -33,38 +31,35 @@ std::int64_t access_mode(const std::string& mode, bool single_node_multi_writer)
 
 }  // namespace
 
-Result<CsiVolume> csi_volume(const api::Object& pod, const Json& volume, const api::Object& persistent) {
+Result<CsiVolume> csi_volume(const api::Object& pod, corev1::Volume volume, const api::Object& persistent) {
   CsiVolume out;
-  const Json& object = persistent ? persistent.json() : volume;
-  const Json* source = api::find(object, persistent ? "spec.csi" : "csi");
-  if (source == nullptr) return Error(Reason::kInvalid, "this is not a CSI volume");
-  out.driver = api::str(*source, "driver");
-  out.fs_type = api::str(*source, "fsType");
-  out.read_only = api::flag(*source, "readOnly");
-  out.attributes = texts(api::object(*source, "volumeAttributes"));
-  out.publish_secret = secret_name(*source, "nodePublishSecretRef", pod.ns());
+  const auto spec = corev1::PersistentVolume(persistent).spec();
+  if (persistent ? !spec.csi() : !volume.csi()) return Error(Reason::kInvalid, "this is not a CSI volume");
   if (!persistent) {
-    out.name = api::str(volume, "name");
+    read_source(out, volume.csi());
+    out.read_only = volume.csi().read_only().is_true();
+    if (const auto ref = volume.csi().node_publish_secret_ref())
+      out.publish_secret = fmt::format("{}/{}", pod.ns(), ref.name());
+    out.name = volume.name();
     out.inline_volume = true;
     // One for each pod and volume, and the same whenever it is asked for.
     out.handle = "csi-" + pki::sha256_hex(fmt::format("{}/{}", pod.uid(), out.name));
     return out;
   }
-  out.block = api::str(object, "spec.volumeMode") == "Block";
+  const auto source = spec.csi();
+  read_source(out, source);
+  out.block = spec.volume_mode() == corev1::PersistentVolumeMode::kBlock;
   out.name = persistent.name();
-  out.handle = api::str(*source, "volumeHandle");
-  out.stage_secret = secret_name(*source, "nodeStageSecretRef", pod.ns());
-  out.expand_secret = secret_name(*source, "nodeExpandSecretRef", pod.ns());
-  out.read_only |= api::flag(volume, "persistentVolumeClaim.readOnly");
-  const auto& modes = api::list(object, "spec.accessModes");
-  if (!modes.empty() && modes.front().is_string()) out.access_mode = std::string(modes.front().get_string());
-  const auto has = [&modes](const char* mode) {
-    return std::find(modes.begin(), modes.end(), mode) != modes.end();
-  };
-  out.single_pod = has("ReadWriteOncePod");
-  out.single_node = out.single_pod || has("ReadWriteOnce");
-  for (const Json& option : api::list(object, "spec.mountOptions"))
-    if (option.is_string()) out.mount_options.emplace_back(std::string_view(option.get_string()));
+  out.handle = source.volume_handle();
+  out.publish_secret = secret_name(source.node_publish_secret_ref(), pod.ns());
+  out.stage_secret = secret_name(source.node_stage_secret_ref(), pod.ns());
+  out.expand_secret = secret_name(source.node_expand_secret_ref(), pod.ns());
+  out.read_only = source.read_only() || volume.persistent_volume_claim().read_only();
+  const auto modes = spec.access_modes();
+  if (!modes.front().empty()) out.access_mode = modes.front().text();
+  out.single_pod = modes.contains(corev1::PersistentVolumeAccessMode::kReadWriteOncePod);
+  out.single_node = out.single_pod || modes.contains(corev1::PersistentVolumeAccessMode::kReadWriteOnce);
+  out.mount_options = api::to_strings(spec.mount_options());
   return out;
 }
 

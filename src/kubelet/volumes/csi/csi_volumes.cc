@@ -18,10 +18,10 @@ constexpr auto kLimit = std::chrono::minutes(2);
 constexpr char kTokens[] = "csi.storage.k8s.io/serviceAccount.tokens";
 
 // Does the driver leave it to the kubelet to give the volume to the pod's group?
-bool owns_by_group(const Json& driver, const CsiVolume& volume) {
-  const auto policy = api::str(driver, "spec.fsGroupPolicy", "ReadWriteOnceWithFSType");
-  if (policy == "None" || volume.read_only) return false;
-  return policy == "File" || (!volume.fs_type.empty() && volume.single_node);
+bool owns_by_group(storagev1::CSIDriverSpec driver, const CsiVolume& volume) {
+  const auto policy = driver.fs_group_policy();
+  if (policy == storagev1::FSGroupPolicy::kNone || volume.read_only) return false;
+  return policy == storagev1::FSGroupPolicy::kFile || (!volume.fs_type.empty() && volume.single_node);
 }
 
 void add_pod_info(std::map<std::string, std::string>& attributes, const api::Object& pod,
@@ -29,18 +29,18 @@ void add_pod_info(std::map<std::string, std::string>& attributes, const api::Obj
   attributes["csi.storage.k8s.io/pod.name"] = pod.name();
   attributes["csi.storage.k8s.io/pod.namespace"] = pod.ns();
   attributes["csi.storage.k8s.io/pod.uid"] = pod.uid();
-  attributes["csi.storage.k8s.io/serviceAccount.name"] = api::str(pod.json(), "spec.serviceAccountName");
+  attributes["csi.storage.k8s.io/serviceAccount.name"] = corev1::Pod(pod).spec().service_account_name();
   attributes["csi.storage.k8s.io/ephemeral"] = inline_volume ? "true" : "false";
 }
 
-Result<void> check_mode(const Json& driver, const CsiVolume& volume) {
-  const char* wanted = volume.inline_volume ? "Ephemeral" : "Persistent";
-  auto modes = api::strings(driver, "spec.volumeLifecycleModes");
-  if (modes.empty()) modes.emplace_back("Persistent");
-  if (std::find(modes.begin(), modes.end(), wanted) != modes.end()) return ok();
+Result<void> check_mode(storagev1::CSIDriverSpec driver, const CsiVolume& volume) {
+  using enum storagev1::VolumeLifecycleMode;
+  const auto wanted = volume.inline_volume ? kEphemeral : kPersistent;
+  const auto modes = driver.volume_lifecycle_modes();
+  if (modes.empty() ? wanted == kPersistent : modes.contains(wanted)) return ok();
   return Error(Reason::kInvalid,
-               fmt::format("volume mode \"{}\" not supported by driver {} (only supports [\"{}\"])", wanted,
-                           volume.driver, modes.front()));
+               fmt::format("volume mode \"{}\" not supported by driver {} (only supports [\"{}\"])",
+                           name_of(wanted), volume.driver, modes.front().value_or(kPersistent).text()));
 }
 
 }  // namespace
@@ -115,13 +115,13 @@ rt::Task<Result<CsiVolumes::Texts>> CsiVolumes::secret(std::string name) {
 
 // The tokens of the pod's service account that the driver asks for, by audience, in JSON; "" when it wants
 // none.
-rt::Task<Result<std::string>> CsiVolumes::tokens(api::Object pod, const Json& driver) {
+rt::Task<Result<std::string>> CsiVolumes::tokens(api::Object pod, storagev1::CSIDriverSpec driver) {
   JsonObject out;
-  for (const Json& wanted : api::list(driver, "spec.tokenRequests")) {
-    const std::string audience(api::str(wanted, "audience"));
+  for (const auto wanted : driver.token_requests()) {
+    const std::string audience(wanted.audience());
     MK_CO_ASSIGN(
         const PodToken token,
-        co_await request_pod_token(context_, pod, audience, api::num(wanted, "expirationSeconds", 3600)));
+        co_await request_pod_token(context_, pod, audience, wanted.expiration_seconds().value_or(3600)));
     out[audience] = JsonObject{{"token", text(token.value)}, {"expirationTimestamp", text(token.expires)}};
   }
   co_return out.empty() ? std::string() : api::to_json(out);
@@ -145,10 +145,10 @@ rt::Task<Result<void>> CsiVolumes::publish(Held lock, api::Object pod, const Req
   Mount& mount = publications_.at(folder);
   MK_CO_ASSIGN(auto secrets, co_await secret(volume.publish_secret));
   Texts attributes = volume.attributes;
-  if (api::flag(request.about, "spec.podInfoOnMount")) add_pod_info(attributes, pod, volume.inline_volume);
-  MK_CO_ASSIGN(const std::string pod_tokens, co_await tokens(pod, request.about));
+  if (request.about().pod_info_on_mount().is_true()) add_pod_info(attributes, pod, volume.inline_volume);
+  MK_CO_ASSIGN(const std::string pod_tokens, co_await tokens(pod, request.about()));
   if (!pod_tokens.empty())
-    (api::flag(request.about, "spec.serviceAccountTokenInSecrets") ? secrets : attributes)[kTokens] =
+    (request.about().service_account_token_in_secrets().is_true() ? secrets : attributes)[kTokens] =
         pod_tokens;
   Message message;
   message.text(1, volume.handle).map(2, request.publish_context);
@@ -167,10 +167,10 @@ rt::Task<SetUp> CsiVolumes::set_up(api::Object pod, CsiVolume volume, Mounted& m
   if (!driver.ok()) co_return SetUp(SetUp::kPending, driver.error().message());
   auto described = co_await context_.client.get(kCsiDrivers, api::Key("", volume.driver));
   if (!described.ok() && !described.error().is(Reason::kNotFound)) co_return described.error();
-  Request request{volume, *driver, described.ok() ? described->json() : Json(JsonObject())};
-  MK_CO_TRY(check_mode(request.about, volume));
+  Request request{volume, *driver, described.ok() ? *described : api::Object()};
+  MK_CO_TRY(check_mode(request.about(), volume));
   const CsiNote note{volume.driver, volume.handle, driver->stages && !volume.inline_volume,
-                     !volume.inline_volume && api::flag(request.about, "spec.attachRequired", true)};
+                     !volume.inline_volume && request.about().attach_required().value_or(true)};
   const std::string folder = publish_folder(context_.options.data_dir, pod.uid(), volume.name);
   const auto lock = co_await take_lock(note.volume());
   Mount& mount = publications_[folder];
@@ -179,7 +179,7 @@ rt::Task<SetUp> CsiVolumes::set_up(api::Object pod, CsiVolume volume, Mounted& m
         Reason::kConflict,
         "an inline volume and a PersistentVolume of the pod have this name; rename the inline volume");
   if (std::exchange(mount.note, note) != note) use_changed_();
-  mounted = {folder + "/mount", api::flag(request.about, "spec.requiresRepublish")};
+  mounted = {folder + "/mount", request.about().requires_republish().is_true()};
   if (mount.progress == Progress::kReady && !mounted.republish)
     co_return ok();  // the pod names its claim twice
   if (note.attached) {
@@ -187,12 +187,12 @@ rt::Task<SetUp> CsiVolumes::set_up(api::Object pod, CsiVolume volume, Mounted& m
     if (!attached.done()) co_return attached;
   }
   if (volume.single_pod) MK_CO_TRY(check_alone(folder));
-  const auto gid = volume.block ? std::nullopt : fs_group(pod.json());
+  const auto gid = volume.block ? std::nullopt : fs_group(pod);
   if (gid && driver->mount_group) request.mount_group = std::to_string(*gid);
   if (note.staged) MK_CO_TRY(co_await stage(lock, request, note));
   MK_CO_TRY(co_await publish(lock, pod, request, folder));
-  if (gid && !driver->mount_group && owns_by_group(request.about, volume)) {
-    auto own = [path = mounted.path, json = pod.json()] { return apply_fs_group(path, json); };
+  if (gid && !driver->mount_group && owns_by_group(request.about(), volume)) {
+    auto own = [path = mounted.path, pod] { return apply_fs_group(path, pod); };
     MK_CO_TRY(co_await (context_.mounts != nullptr ? *context_.mounts : context_.pool).run(std::move(own)));
   }
   mount.progress = Progress::kReady;

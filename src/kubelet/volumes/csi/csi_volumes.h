@@ -9,15 +9,19 @@
 #include <vector>
 
 #include "context/context.h"
+#include "mk/api/editors/storagev1.h"
 #include "mk/rt/event.h"
 #include "mk/rt/group.h"
 #include "plugins/call.h"
 #include "plugins/registry.h"
 #include "stats/volume_use.h"
+#include "view/owned.h"
 #include "volumes/csi/folders.h"
 #include "volumes/set_up.h"
 
 namespace mk::kubelet {
+
+namespace storagev1 = api::storagev1;
 
 // A volume as a CSI driver is asked for it; made from a PersistentVolume or from a pod's inline volume.
 struct CsiVolume {
@@ -32,7 +36,7 @@ struct CsiVolume {
   std::string stage_secret, publish_secret, expand_secret;  // "namespace/name"; "" none
 };
 // kInvalid: it is none. Pure.
-Result<CsiVolume> csi_volume(const api::Object& pod, const Json& volume, const api::Object& persistent);
+Result<CsiVolume> csi_volume(const api::Object& pod, corev1::Volume volume, const api::Object& persistent);
 
 // csi.v1.VolumeCapability. Pure.
 Message volume_capability(const CsiVolume& volume, bool single_node_multi_writer, const std::string& group);
@@ -96,9 +100,11 @@ class CsiVolumes {
   struct Request {
     CsiVolume volume;
     Driver driver;
-    Json about;  // the CSIDriver; {} without one
+    api::Object description;  // the CSIDriver, if there is one
     Texts publish_context = {};
     std::string mount_group = {};
+
+    storagev1::CSIDriverSpec about() const { return storagev1::CSIDriver(description).spec(); }
   };
   // One volume, one mount or unmount at a time.
   struct Lock {
@@ -120,7 +126,7 @@ class CsiVolumes {
   rt::Task<> refresh_node_info(std::string driver);
   rt::Task<> follow_attach_limit(std::string driver);
   // csi_node.cc
-  rt::Task<Result<void>> write_csi_node(std::string driver, std::optional<Json> entry);
+  rt::Task<Result<void>> write_csi_node(std::string driver, Owned<storagev1::CSINodeDriver> entry);
   rt::Task<Result<void>> label_node(std::string driver, std::string id, Texts topology);
   // csi_staging.cc
   rt::Task<SetUp> check_attached(Request& request);
@@ -131,7 +137,7 @@ class CsiVolumes {
   rt::Task<Result<void>> unstage(std::string folder, CsiNote note);
   // csi_volumes.cc
   rt::Task<Result<Texts>> secret(std::string name);
-  rt::Task<Result<std::string>> tokens(api::Object pod, const Json& driver);
+  rt::Task<Result<std::string>> tokens(api::Object pod, storagev1::CSIDriverSpec driver);
   Result<void> check_alone(const std::string& folder) const;
   rt::Task<Result<void>> publish(Held lock, api::Object pod, const Request& request, std::string folder);
   rt::Task<Result<void>> unpublish(std::string folder, std::string volume);
