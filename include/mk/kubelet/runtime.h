@@ -208,6 +208,11 @@ struct ExecOptions {
   bool stdin = false, stdout = true, stderr = true, tty = false;
 };
 
+// The OCI runtime could not begin a container's process, as with a program that its image lacks. That counts
+// as a run of the container, unlike other failures of its creation.
+Error start_error(std::string message);
+bool is_start_error(const Error& error);
+
 class ContainerRuntime {
  public:
   virtual ~ContainerRuntime() = default;
@@ -227,7 +232,7 @@ class ContainerRuntime {
   virtual rt::Task<Result<void>> stop_sandbox(std::string sandbox_id) = 0;
   virtual rt::Task<Result<void>> remove_sandbox(std::string sandbox_id) = 0;
 
-  // kBadRequest: the OCI runtime could not begin its process, as with a program that its image lacks.
+  // May fail with a start_error().
   virtual rt::Task<Result<std::string>> create_container(std::string sandbox_id, ContainerConfig config) = 0;
   virtual rt::Task<Result<void>> start_container(std::string id) = 0;
   // Stop signal, then SIGKILL after the grace; returns when it has exited.

@@ -37,10 +37,12 @@ std::chrono::seconds grace_after(corev1::Pod pod, std::string_view container, st
 
 rt::Task<PodStage> PodWorker::run_containers() {
   while (!must_stop()) {
-    if (co_await sync_resize()) co_await refresh();
+    if (co_await sync_resize() == Effect::kChanged) co_await refresh();
     if (must_stop()) break;
     ActionInputs inputs;
-    inputs.must_restart = must_restart_;
+    for (const auto& [name, container] : containers_)
+      for (const auto& [id, run] : container.runs)
+        if (run.must_restart) inputs.must_restart.insert(id);
     inputs.snapshot = snapshot_ ? &*snapshot_ : nullptr;
     inputs.started = prober_.started();
     for (const auto& [id, why] : prober_.unhealthy()) inputs.unhealthy.insert(id);
@@ -51,24 +53,25 @@ rt::Task<PodStage> PodWorker::run_containers() {
       const auto message =
           fmt::format("back-off {} restarting failed container={} pod={}",
                       seconds_text(restarts_.delay(backoff.name)), backoff.name, full_name(spec()));
-      if (waiting_.count(backoff.name) == 0 || waiting_[backoff.name].reason != "CrashLoopBackOff")
+      auto& waiting = containers_[backoff.name].waiting;
+      if (!waiting || waiting->reason != "CrashLoopBackOff")
         context_.events.pod(
             spec(), "Warning", "BackOff",
             fmt::format("Back-off restarting failed container {} in pod {}", backoff.name, full_name(spec())),
             backoff.name);
-      waiting_[backoff.name] = {"CrashLoopBackOff", message};
+      waiting = {"CrashLoopBackOff", message};
       wake_at(backoff.until);
     }
     if (actions.finished) co_return PodStage::kStopping;
-    if (actions.nothing() || !co_await perform(std::move(actions))) break;
+    if (actions.nothing() || co_await perform(std::move(actions)) == Effect::kNone) break;
     co_await refresh();
     writer_.request();
   }
   co_return PodStage::kRunning;
 }
 
-rt::Task<bool> PodWorker::perform(PodActions actions) {
-  bool progress = false;
+rt::Task<PodWorker::Effect> PodWorker::perform(PodActions actions) {
+  Effect effect = actions.kills.empty() ? Effect::kNone : Effect::kChanged;
   for (const auto& kill : actions.kills) {
     const auto why = prober_.unhealthy().find(kill.id);
     const bool failed = why != prober_.unhealthy().end();
@@ -79,35 +82,32 @@ rt::Task<bool> PodWorker::perform(PodActions actions) {
       // Kubernetes polls its runtime once a second, so a quick replacement never shows as a pod that is not
       // ready. Clients rely on that right after they have changed an image.
       writer_.delay_writes(std::chrono::seconds(1));
-      must_restart_.insert(kill.id);
-      waiting_[kill.name] = {"ContainerCreating", ""};  // the exit must not look like the end of the pod
+      TrackedContainer& container = containers_[kill.name];
+      container.runs[kill.id].must_restart = true;
+      container.waiting = {"ContainerCreating", ""};  // the exit must not look like the end of the pod
     }
     stop_deadline_ =
         context_.clock.now() + (failed ? grace_after(spec(), kill.name, why->second) : grace_period(spec()));
     co_await stop_one(kill.id, kill.name, message);
     stop_deadline_ = {};
-    progress = true;
   }
-  if (actions.create_sandbox) progress = co_await create_sandbox() || progress;
+  if (actions.create_sandbox && co_await create_sandbox() == Effect::kChanged) effect = Effect::kChanged;
   for (auto& action : actions.starts) {
-    if (must_stop()) co_return progress;
-    progress = co_await start(std::move(action)) || progress;
+    if (must_stop()) break;
+    if (co_await start(std::move(action)) == Effect::kChanged) effect = Effect::kChanged;
   }
-  co_return progress;
+  co_return effect;
 }
 
-rt::Task<bool> PodWorker::create_sandbox() {
+rt::Task<PodWorker::Effect> PodWorker::create_sandbox() {
   const auto now = context_.clock.now();
-  if (const auto retry = retry_.find(""); retry != retry_.end() && retry->second > now) {
-    wake_at(retry->second);
-    co_return false;
-  }
+  if (must_wait_until(sandbox_retry_)) co_return Effect::kNone;
   if (!host_network(spec()) && !context_.runtime.network->ready()) {
     context_.events.pod(
         spec(), "Warning", "NetworkNotReady",
         "network is not ready: container runtime network not ready: " + context_.runtime.network->missing());
     wake_at(now + kSandboxRetry);
-    co_return false;
+    co_return Effect::kNone;
   }
   if (snapshot_) {
     context_.events.pod(spec(), "Normal", "SandboxChanged",
@@ -115,7 +115,7 @@ rt::Task<bool> PodWorker::create_sandbox() {
     (void)co_await context_.runtime.containers->stop_sandbox(snapshot_->sandbox.id);
     co_await remove_old_sandboxes();  // the last one stays for its exit codes and logs
   }
-  if (!co_await prepare_claims()) co_return false;
+  if (co_await prepare_claims() != Outcome::kDone) co_return Effect::kNone;
   const api::Object granted = granted_pod();
   SandboxConfig config = make_sandbox_config(granted, context_.options);
   config.first_user = volumes_.first_user();
@@ -135,16 +135,15 @@ rt::Task<bool> PodWorker::create_sandbox() {
   }
   measures_.sandbox(spec(), made.ok());
   if (made.ok()) {
-    if (const auto whole = granted_.find(kWholePod); whole != granted_.end())
-      actual_[kWholePod] = whole->second;
-    retry_.erase("");
-    co_return true;
+    if (const auto whole = granted_.find(kWholePod); whole != granted_.end()) pod_resources_ = whole->second;
+    sandbox_retry_ = {};
+    co_return Effect::kChanged;
   }
   context_.events.pod(spec(), "Warning", "FailedCreatePodSandBox",
                       "Failed to create pod sandbox: " + made.error().message());
-  retry_[""] = now + kSandboxRetry;
-  wake_at(retry_[""]);
-  co_return false;
+  sandbox_retry_ = now + kSandboxRetry;
+  wake_at(sandbox_retry_);
+  co_return Effect::kNone;
 }
 
 rt::Task<Result<SandboxStatus>> PodWorker::admit_to_network(SandboxStatus sandbox) {
@@ -157,26 +156,24 @@ rt::Task<Result<SandboxStatus>> PodWorker::admit_to_network(SandboxStatus sandbo
 
 void PodWorker::wait_because(const std::string& name, std::string reason, std::string message,
                              rt::WallTime retry) {
-  waiting_[name] = {std::move(reason), std::move(message)};
-  retry_[name] = retry;
+  containers_[name].waiting = {std::move(reason), std::move(message)};
+  containers_[name].retry = retry;
   wake_at(retry);
   writer_.request();
 }
 
-rt::Task<bool> PodWorker::start(StartAction action) {
+rt::Task<PodWorker::Effect> PodWorker::start(StartAction action) {
   const auto now = context_.clock.now();
-  if (const auto retry = retry_.find(action.name); retry != retry_.end() && retry->second > now) {
-    auto& why = waiting_[action.name];
-    if (why.reason == "ErrImagePull") {
+  if (TrackedContainer& container = containers_[action.name]; must_wait_until(container.retry)) {
+    if (auto& why = container.waiting; why && why->reason == "ErrImagePull") {
       const auto image = find_container_spec(spec(), action.name).image();
       context_.events.pod(spec(), "Normal", "BackOff", fmt::format("Back-off pulling image \"{}\"", image),
                           action.name);
       why = {"ImagePullBackOff",
-             fmt::format("Back-off pulling image \"{}\": ErrImagePull: {}", image, why.message)};
+             fmt::format("Back-off pulling image \"{}\": ErrImagePull: {}", image, why->message)};
       writer_.request();
     }
-    wake_at(retry->second);
-    co_return false;
+    co_return Effect::kNone;
   }
   std::optional<ImageAnswer> answer;
   auto get_image = [](ImagePuller& puller, api::Object pod, std::string name,
@@ -185,27 +182,30 @@ rt::Task<bool> PodWorker::start(StartAction action) {
   };
   const auto wanted_image = [&] { return find_container_spec(spec(), action.name).image(); };
   const std::string requested(wanted_image());
-  if (!co_await interruptible(get_image(puller_, pod(), action.name, answer))) co_return false;
-  if (wanted_image() != requested) co_return true;  // the spec has changed during the pull
+  if (co_await interruptible(get_image(puller_, pod(), action.name, answer)) != Outcome::kDone)
+    co_return Effect::kNone;
+  if (wanted_image() != requested) co_return Effect::kChanged;  // the spec has changed during the pull
   if (const auto* wait = std::get_if<ImageWait>(&*answer)) {
     wait_because(action.name, wait->why.reason, wait->why.message, wait->retry);
     if (wait->why.reason == "ErrImagePull")
       wake_at(now + std::chrono::seconds(1));  // then it is ImagePullBackOff
-    co_return false;
+    co_return Effect::kNone;
   }
   co_return co_await create_and_start(std::move(action), std::get<ImageInfo>(std::move(*answer)));
 }
 
-rt::Task<bool> PodWorker::create_and_start(StartAction action, ImageInfo image) {
+rt::Task<PodWorker::Effect> PodWorker::create_and_start(StartAction action, ImageInfo image) {
   const std::string name = action.name;
   auto& runtime = *context_.runtime.containers;
-  if (!snapshot_) co_return false;
+  if (!snapshot_) co_return Effect::kNone;
   images_[image.id] = {image.names.empty() ? std::string() : image.names.front(),
                        image.digests.empty() ? image.id : image.digests.front()};
   if (const auto* old = latest(*snapshot_, name); old != nullptr && ended(*old))
     restarts_.next(name, context_.clock.now());
   std::string id = action.existing_id;
-  if (start_sent_.count(id) != 0) co_return false;  // the runtime will tell when it runs
+  TrackedContainer& container = containers_[name];
+  if (!id.empty() && container.runs[id].start_sent)
+    co_return Effect::kNone;  // the runtime will tell when it runs
   if (id.empty()) {
     auto config = co_await make_container_config(context_, volumes_, granted_pod(), name, action.attempt,
                                                  std::move(image), pod_ips());
@@ -214,24 +214,25 @@ rt::Task<bool> PodWorker::create_and_start(StartAction action, ImageInfo image) 
                    context_.clock.now() + kContainerRetry);
       measures_.container(spec(), name, "CreateContainerConfigError");
       context_.events.pod(spec(), "Warning", "Failed", "Error: " + config.error().message(), name);
-      co_return false;
+      co_return Effect::kNone;
     }
     const corev1::EphemeralContainer debugger(find_container_spec(spec(), name).as_value());
     config->pid_target = co_await pid_target(std::string(debugger.target_container_name()));
     auto created = co_await runtime.create_container(snapshot_->sandbox.id, std::move(*config));
-    if (!created.ok() && created.error().is(Reason::kBadRequest)) {
+    if (!created.ok() && is_start_error(created.error())) {
       record_failed_start(name, action.attempt, created.error().message());
-      co_return true;
+      co_return Effect::kChanged;
     }
     if (!created.ok()) {
       wait_because(name, "CreateContainerError", created.error().message(),
                    context_.clock.now() + kContainerRetry);
       measures_.container(spec(), name, "CreateContainerError");
       context_.events.pod(spec(), "Warning", "Failed", "Error: " + created.error().message(), name);
-      co_return false;
+      co_return Effect::kNone;
     }
     id = *created;
-    if (const auto granted = granted_.find(name); granted != granted_.end()) actual_[id] = granted->second;
+    if (const auto granted = granted_.find(name); granted != granted_.end())
+      container.runs[id].resources = granted->second;
     context_.events.pod(spec(), "Normal", "Created", "Container created", name);
   }
   Result<void> started = ok();
@@ -241,17 +242,17 @@ rt::Task<bool> PodWorker::create_and_start(StartAction action, ImageInfo image) 
   if (!started.ok()) {
     (void)co_await runtime.remove_container(id);
     record_failed_start(name, action.attempt, started.error().message());
-    co_return true;
+    co_return Effect::kChanged;
   }
-  start_sent_.insert(id);
+  container.runs[id].start_sent = true;
   measures_.container(spec(), name);
-  waiting_.erase(name);
-  retry_.erase(name);
+  container.waiting.reset();
+  container.retry = {};
   context_.events.pod(spec(), "Normal", "Started", "Container started", name);
   co_await run_post_start(name, id);
   context_.cgroups_changed();
   co_await remove_old_containers(name);
-  co_return true;
+  co_return Effect::kChanged;
 }
 
 // The running container of that name, which may have started a moment ago.
@@ -267,7 +268,6 @@ rt::Task<std::string> PodWorker::pid_target(std::string name) {
 void PodWorker::record_failed_start(const std::string& name, std::uint32_t attempt, std::string message) {
   context_.events.pod(spec(), "Warning", "Failed", "Error: " + message, name);
   measures_.container(spec(), name, "RunContainerError");
-  std::erase_if(failed_starts_, [&](const ContainerStatus& old) { return old.name == name; });
   ContainerStatus status;
   status.id = fmt::format("{}-{}-{}", volumes_.paths().uid, name, attempt);
   status.sandbox_id = snapshot_->sandbox.id;
@@ -277,9 +277,10 @@ void PodWorker::record_failed_start(const std::string& name, std::uint32_t attem
   status.state = ContainerState::kExited;
   status.exit_code = 128;
   status.created_at = status.started_at = status.finished_at = context_.clock.now();
-  messages_[status.id] = std::move(message);
-  waiting_.erase(name);
-  failed_starts_.push_back(std::move(status));
+  TrackedContainer& container = containers_[name];
+  container.runs[status.id].termination_message = std::move(message);
+  container.waiting.reset();
+  container.failed_start = std::move(status);
 }
 
 // A failed hook kills its container; the restart policy then decides.
@@ -290,15 +291,17 @@ rt::Task<> PodWorker::run_post_start(std::string name, std::string id) {
   if (!hook) co_return;
   ActionTarget target{id, pod_ips().empty() ? "" : pod_ips().front(), container};
   ActionResult result;
-  in_post_start_ = id;
-  const bool completed = co_await interruptible(run_hook(std::move(target), hook, result));
-  if (!completed || result.outcome == ActionOutcome::kSuccess) co_return in_post_start_.clear();
-  context_.events.pod(spec(), "Warning", "FailedPostStartHook", "PostStartHook failed: " + result.output,
-                      name);
-  stop_deadline_ = context_.clock.now() + grace_period(spec());
-  co_await stop_one(id, name, "FailedPostStartHook");
-  stop_deadline_ = {};
-  in_post_start_.clear();
+  ContainerRun& run = containers_[name].runs[id];
+  run.in_post_start = true;
+  const Outcome outcome = co_await interruptible(run_hook(std::move(target), hook, result));
+  if (outcome == Outcome::kDone && result.outcome != ActionOutcome::kSuccess) {
+    context_.events.pod(spec(), "Warning", "FailedPostStartHook", "PostStartHook failed: " + result.output,
+                        name);
+    stop_deadline_ = context_.clock.now() + grace_period(spec());
+    co_await stop_one(id, name, "FailedPostStartHook");
+    stop_deadline_ = {};
+  }
+  run.in_post_start = false;
 }
 
 // Of what has ended only the last is kept: for lastState and for the log of the previous container.
@@ -310,7 +313,8 @@ rt::Task<> PodWorker::remove_old_containers(std::string name) {
   const auto keep_from = newest->attempt - 1;
   for (const auto& status : pod->containers) {
     if (status.name != name || status.attempt >= keep_from || !ended(status)) continue;
-    (void)co_await context_.runtime.containers->remove_container(status.id);
+    const auto removed = co_await context_.runtime.containers->remove_container(status.id);
+    if (removed.ok()) containers_[name].runs.erase(status.id);
     auto work = [log = status.log_path, note = volumes_.paths().termination(name, status.attempt)] {
       remove_container_files(log, note);
     };

@@ -22,14 +22,14 @@ rt::Task<PodStage> PodWorker::allocate() {
     if (context_.devices != nullptr) context_.devices->release(uid);
     if (context_.cpus != nullptr) context_.cpus->release(uid);
   }
-  if (!assign_cpus()) co_return PodStage::kStopping;
+  if (assign_cpus() == Outcome::kRejected) co_return PodStage::kStopping;
   context_.cgroups_changed();
   if (context_.devices == nullptr) co_return PodStage::kMounting;
   Result<void> allocated = ok();
   auto ask_plugins = [](DevicePlugins& devices, api::Object pod, Result<void>& out) -> rt::Task<> {
     out = co_await devices.allocate(std::move(pod));
   };
-  if (!co_await interruptible(ask_plugins(*context_.devices, pod(), allocated)))
+  if (co_await interruptible(ask_plugins(*context_.devices, pod(), allocated)) == Outcome::kInterrupted)
     co_return PodStage::kStopping;
   if (allocated.ok()) co_return PodStage::kMounting;
   const std::string message = fmt::format("Pod was rejected: Allocate failed due to {}, which is unexpected",
@@ -39,14 +39,14 @@ rt::Task<PodStage> PodWorker::allocate() {
   co_return PodStage::kStopping;
 }
 
-bool PodWorker::assign_cpus() {
+PodWorker::Outcome PodWorker::assign_cpus() {
   const api::Object granted = granted_pod();
   const auto refusal = context_.cpus == nullptr ? std::nullopt : context_.cpus->assign(granted);
-  if (!refusal) return true;
+  if (!refusal) return Outcome::kDone;
   // A pod that ran before the policy changed keeps running on the shared CPUs.
   context_.events.pod(spec(), "Warning", refusal->reason, refusal->message);
   if (!snapshot_) reject(refusal->reason, "Pod was rejected: " + refusal->message);
-  return snapshot_.has_value();
+  return snapshot_ ? Outcome::kDone : Outcome::kRejected;
 }
 
 void PodWorker::release_resources() {
@@ -55,19 +55,20 @@ void PodWorker::release_resources() {
 }
 
 // A driver that fails is asked again: what it lacks may come.
-rt::Task<bool> PodWorker::prepare_claims() {
-  if (context_.claims == nullptr) co_return true;
+rt::Task<PodWorker::Outcome> PodWorker::prepare_claims() {
+  if (context_.claims == nullptr) co_return Outcome::kDone;
   Result<void> prepared = ok();
   auto prepare = [](DynamicResources& claims, api::Object pod, Result<void>& out) -> rt::Task<> {
     out = co_await claims.prepare(std::move(pod));
   };
-  if (!co_await interruptible(prepare(*context_.claims, pod(), prepared))) co_return false;
-  if (prepared.ok()) co_return true;
+  if (co_await interruptible(prepare(*context_.claims, pod(), prepared)) == Outcome::kInterrupted)
+    co_return Outcome::kInterrupted;
+  if (prepared.ok()) co_return Outcome::kDone;
   context_.events.pod(spec(), "Warning", "FailedPrepareDynamicResources",
                       "Failed to prepare dynamic resources: " + prepared.error().message());
-  retry_[""] = context_.clock.now() + kClaimsRetry;
-  wake_at(retry_[""]);
-  co_return false;
+  sandbox_retry_ = context_.clock.now() + kClaimsRetry;
+  wake_at(sandbox_retry_);
+  co_return Outcome::kRetryLater;
 }
 
 void PodWorker::add_devices(StatusInputs& inputs) const {
@@ -82,15 +83,15 @@ void PodWorker::add_devices(StatusInputs& inputs) const {
 }
 
 // Before anybody hears that the pod has ended: others may get its devices then.
-rt::Task<bool> PodWorker::take_back_claims() {
-  if (context_.claims == nullptr) co_return true;
+rt::Task<PodWorker::Outcome> PodWorker::take_back_claims() {
+  if (context_.claims == nullptr) co_return Outcome::kDone;
   const auto done = co_await context_.claims->unprepare(volumes_.paths().uid);
   if (done.ok() || removed_)
-    co_return true;  // nobody waits for a pod that the API has not: DynamicResources goes on
+    co_return Outcome::kDone;  // nobody waits for a pod that the API has not: DynamicResources goes on
   kLog.warn("cannot release a pod's resources, will retry", "pod", pod_key(spec()), "error",
             done.error().message());
   wake_at(context_.clock.now() + kClaimsRetry);
-  co_return false;
+  co_return Outcome::kRetryLater;
 }
 
 }  // namespace mk::kubelet

@@ -15,7 +15,7 @@ constexpr auto kMountRetry = std::chrono::seconds(10);
 }  // namespace
 
 rt::Task<PodStage> PodWorker::mount_volumes() {
-  if (!co_await pull_volume_images()) co_return PodStage::kMounting;
+  if (co_await pull_volume_images() != Outcome::kDone) co_return PodStage::kMounting;
   auto result = co_await volumes_.sync(pod(), pod_ips());
   if (result.done()) co_return PodStage::kRunning;
   // The watch wakes the worker when it delivers.
@@ -36,32 +36,29 @@ rt::Task<PodStage> PodWorker::mount_volumes() {
   co_return PodStage::kMounting;
 }
 
-rt::Task<bool> PodWorker::pull_volume_images() {
+rt::Task<PodWorker::Outcome> PodWorker::pull_volume_images() {
   const api::Object pod = this->pod();
   for (const auto volume : corev1::Pod(pod).spec().volumes()) {
     const auto source = volume.image();
     const std::string name(volume.name());
     if (!source || volumes_.has_image(name)) continue;
-    const auto key = "volume " + name;
-    if (const auto retry = retry_.find(key); retry != retry_.end() && retry->second > context_.clock.now()) {
-      wake_at(retry->second);
-      co_return false;
-    }
+    if (must_wait_until(image_volume_retries_[name])) co_return Outcome::kRetryLater;
     std::optional<ImageAnswer> answer;
     auto get_image = [](ImagePuller& puller, api::Object of, corev1::ImageVolumeSource wanted,
                         std::optional<ImageAnswer>& out) -> rt::Task<> {
       out.emplace(co_await puller.ensure_image(std::move(of), std::string(wanted.reference()),
                                                pull_policy(wanted.pull_policy()), ""));
     };
-    if (!co_await interruptible(get_image(puller_, pod, source, answer))) co_return false;
+    if (co_await interruptible(get_image(puller_, pod, source, answer)) == Outcome::kInterrupted)
+      co_return Outcome::kInterrupted;
     if (const auto* wait = std::get_if<ImageWait>(&*answer)) {
-      retry_[key] = wait->retry;
+      image_volume_retries_[name] = wait->retry;
       wake_at(wait->retry);
-      co_return false;
+      co_return Outcome::kRetryLater;
     }
     volumes_.set_image(name, std::get<ImageInfo>(*answer).id);
   }
-  co_return true;
+  co_return Outcome::kDone;
 }
 
 // After the first set-up the volumes have a task of their own, so that new contents reach the containers

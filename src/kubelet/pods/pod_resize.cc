@@ -12,7 +12,6 @@ namespace mk::kubelet {
 namespace {
 constexpr Log kLog("kubelet");
 constexpr auto kRetry = std::chrono::seconds(10);
-constexpr const char* kResizeKey = "pod resize";  // in retry_; no container can have this name
 }  // namespace
 
 api::Object PodWorker::granted_pod() const {
@@ -20,7 +19,7 @@ api::Object PodWorker::granted_pod() const {
   return with_resources(spec(), granted_);
 }
 
-rt::Task<bool> PodWorker::sync_resize() {
+rt::Task<PodWorker::Effect> PodWorker::sync_resize() {
   decide_resize();
   co_return co_await apply_resize();
 }
@@ -60,7 +59,7 @@ void PodWorker::decide_resize() {
   if (changed && !refused) context_.events.pod(spec(), "Normal", "ResizeStarted", "Pod resize started");
   if (!refused) granted_ = std::move(wanted);
   if (changed && !refused) {
-    retry_.erase(kResizeKey);
+    resize_retry_ = {};
     context_.cgroups_changed();
   }
   resize_pending_ = std::move(refused);
@@ -68,7 +67,10 @@ void PodWorker::decide_resize() {
 
 // What is in force in a running container: as this kubelet set it, or as an earlier one told the API.
 Resources PodWorker::actual_resources(const ContainerStatus& status) const {
-  if (const auto known = actual_.find(status.id); known != actual_.end()) return known->second;
+  if (const auto container = containers_.find(status.name); container != containers_.end()) {
+    const auto run = container->second.runs.find(status.id);
+    if (run != container->second.runs.end() && run->second.resources) return *run->second.resources;
+  }
   if (const auto old = reported_status(spec().status(), status.name);
       old.container_id() == "mk://" + status.id && old.resources())
     return Resources(old.resources());
@@ -78,7 +80,7 @@ Resources PodWorker::actual_resources(const ContainerStatus& status) const {
 
 // The same for the pod as a whole.
 Resources PodWorker::actual_whole() const {
-  if (const auto known = actual_.find(kWholePod); known != actual_.end()) return known->second;
+  if (pod_resources_) return *pod_resources_;
   if (const auto shown = spec().status().resources()) return Resources(shown);
   const auto granted = granted_.find(kWholePod);
   return granted == granted_.end() ? Resources() : granted->second;
@@ -109,25 +111,24 @@ std::vector<std::pair<ContainerStatus, std::string>> PodWorker::unresized() cons
   return out;
 }
 
-// True when the container was stopped to start anew.
-rt::Task<bool> PodWorker::resize_one(const ContainerStatus& status, corev1::Container container,
-                                     const Resources& target, bool restart) {
+rt::Task<PodWorker::Effect> PodWorker::resize_one(const ContainerStatus& status, corev1::Container container,
+                                                  const Resources& target, bool restart) {
   if (restart) {
-    must_restart_.insert(status.id);
+    run_of(status).must_restart = true;
     stop_deadline_ = context_.clock.now() + grace_period(spec());
     co_await stop_one(status.id, status.name, "Container " + status.name + " resize requires restart");
     stop_deadline_ = {};
-    co_return true;
+    co_return Effect::kChanged;
   }
   const api::Object pod = granted_pod();
   auto done = co_await context_.runtime.containers->update_resources(
       status.id, applied_container_resources(context_, pod, container));
   context_.cgroups_changed();
   if (done.ok())
-    actual_[status.id] = target;
+    run_of(status).resources = target;
   else
     resize_error_ = done.error().message();
-  co_return false;
+  co_return Effect::kNone;
 }
 
 // With cgroup v2, the kernel enforces a limit below the usage by killing the container.
@@ -166,15 +167,10 @@ rt::Task<std::string> PodWorker::check_memory_decrease(Allocation before) {
 }
 
 // The pod's group is first made wide enough for before and after, and narrowed when its containers are there.
-rt::Task<bool> PodWorker::apply_resize() {
+rt::Task<PodWorker::Effect> PodWorker::apply_resize() {
   const auto todo = unresized();
   const bool whole = whole_unresized();
-  if (todo.empty() && !whole) co_return false;
-  if (const auto retry = retry_.find(kResizeKey);
-      retry != retry_.end() && retry->second > context_.clock.now()) {
-    wake_at(retry->second);
-    co_return false;
-  }
+  if ((todo.empty() && !whole) || must_wait_until(resize_retry_)) co_return Effect::kNone;
   Allocation before = granted_;
   for (const auto& [status, name] : todo) before[name] = actual_resources(status);
   if (whole) before[kWholePod] = actual_whole();
@@ -189,29 +185,29 @@ rt::Task<bool> PodWorker::apply_resize() {
   if (resize_error_.empty())
     if (auto widened = co_await runtime.update_sandbox_resources(group, room); !widened.ok())
       resize_error_ = widened.error().message();
-  bool stopped = false;
+  Effect effect = Effect::kNone;
   for (const auto& [status, name] : todo) {
-    for (const auto& container : all_containers(pod))
-      if (container.name() == name && resize_error_.empty())
-        stopped = co_await resize_one(status, container.spec, after.at(name),
-                                      restarts_for(container.spec, before, after)) ||
-                  stopped;
+    const auto container = find_container_spec(pod, name);
+    if (!container || !resize_error_.empty()) continue;
+    const bool restart = restarts_for(container, before, after);
+    if (co_await resize_one(status, container, after.at(name), restart) == Effect::kChanged)
+      effect = Effect::kChanged;
   }
   if (resize_error_.empty()) {
     auto narrowed = co_await runtime.update_sandbox_resources(group, target);
     if (!narrowed.ok()) resize_error_ = narrowed.error().message();
-    if (narrowed.ok() && whole) actual_[kWholePod] = after.at(kWholePod);
+    if (narrowed.ok() && whole) pod_resources_ = after.at(kWholePod);
   }
   if (resize_error_.empty()) {
     context_.events.pod(spec(), "Normal", "ResizeCompleted", "Pod resize completed");
   } else {
     kLog.warn("cannot resize a pod, will retry", "pod", pod_key(spec()), "error", resize_error_);
     context_.events.pod(spec(), "Warning", "ResizeError", resize_error_);
-    retry_[kResizeKey] = context_.clock.now() + kRetry;
-    wake_at(retry_[kResizeKey]);
+    resize_retry_ = context_.clock.now() + kRetry;
+    wake_at(resize_retry_);
   }
   writer_.request();
-  co_return stopped;
+  co_return effect;
 }
 
 void PodWorker::add_resize(corev1::Pod pod, StatusInputs& inputs) const {

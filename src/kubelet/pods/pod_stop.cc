@@ -21,9 +21,10 @@ constexpr auto kGraceLeast = std::chrono::seconds(2);  // left for the signal wh
 constexpr auto kKillRetry = std::chrono::seconds(10);
 }  // namespace
 
-rt::Task<bool> PodWorker::interruptible(rt::Task<> work) {
-  if (must_stop()) co_return false;
-  co_return co_await rt::race(std::move(work), until_must_stop()) == 0;
+rt::Task<PodWorker::Outcome> PodWorker::interruptible(rt::Task<> work) {
+  if (must_stop()) co_return Outcome::kInterrupted;
+  const auto winner = co_await rt::race(std::move(work), until_must_stop());
+  co_return winner == 0 ? Outcome::kDone : Outcome::kInterrupted;
 }
 
 // Keeps the status current while the worker waits for something slow.
@@ -68,8 +69,8 @@ rt::Task<PodStage> PodWorker::stop_containers() {
     wake_at(context_.clock.now() + kKillRetry);
     co_return PodStage::kStopping;
   }
-  if (!co_await take_back_claims()) co_return PodStage::kStopping;
-  waiting_.clear();
+  if (co_await take_back_claims() != Outcome::kDone) co_return PodStage::kStopping;
+  for (auto& [name, container] : containers_) container.waiting.reset();
   co_return PodStage::kUnmounting;
 }
 

@@ -50,7 +50,7 @@ void PodWorker::reset_backoffs(corev1::Pod before) {
                  old.resources().as_value() == container.spec.resources().as_value()))
       continue;
     restarts_.forget(std::string(container.name()));
-    retry_.erase(std::string(container.name()));
+    containers_[std::string(container.name())].retry = {};
   }
 }
 
@@ -83,6 +83,12 @@ void PodWorker::wake() {
 
 void PodWorker::wake_at(rt::WallTime when) {
   if (!wake_at_ || when < *wake_at_) wake_at_ = when;
+}
+
+bool PodWorker::must_wait_until(rt::WallTime retry) {
+  if (retry <= context_.clock.now()) return false;
+  wake_at(retry);
+  return true;
 }
 
 std::vector<std::string> PodWorker::pod_ips() const {
@@ -205,14 +211,16 @@ void PodWorker::check_deadline() {
 void PodWorker::complete(PodSnapshot& snapshot) {
   for (ContainerStatus& status : snapshot.containers) {
     if (status.state != ContainerState::kRunning) continue;
+    ContainerRun& run = run_of(status);
     // A container is neither probed nor reported as running before its postStart hook has ended.
-    if (status.id == in_post_start_) status.state = ContainerState::kCreated;
+    if (run.in_post_start) status.state = ContainerState::kCreated;
     const auto container = find_container_spec(spec(), status.name);
     if (!container || status.annotations.contains(kImageNameAnnotation)) continue;
-    status.annotations[kImageNameAnnotation] =
-        adopted_images_.try_emplace(status.id, container.image()).first->second;
+    if (!run.adopted_image) run.adopted_image = container.image();
+    status.annotations[kImageNameAnnotation] = *run.adopted_image;
   }
-  for (const auto& failed : failed_starts_) snapshot.containers.push_back(failed);
+  for (const auto& [name, container] : containers_)
+    if (container.failed_start) snapshot.containers.push_back(*container.failed_start);
 }
 
 rt::Task<> PodWorker::refresh() {
@@ -252,7 +260,7 @@ rt::Task<> PodWorker::read_termination_messages(const PodSnapshot& snapshot) {
   std::vector<TerminationSource> wanted;
   for (const auto& container : all_containers(spec())) {
     for (const auto& status : snapshot.containers) {
-      if (status.name != container.name() || !ended(status) || messages_.count(status.id) != 0) continue;
+      if (status.name != container.name() || !ended(status) || run_of(status).termination_message) continue;
       const bool from_log = container.spec.termination_message_policy() ==
                                 corev1::TerminationMessagePolicy::kFallbackToLogsOnError &&
                             status.exit_code != 0;
@@ -262,7 +270,10 @@ rt::Task<> PodWorker::read_termination_messages(const PodSnapshot& snapshot) {
   }
   if (wanted.empty()) co_return;
   auto work = [wanted] { return read_messages(wanted); };
-  for (auto& [id, message] : co_await context_.pool.run(std::move(work))) messages_[id] = std::move(message);
+  for (auto& [id, message] : co_await context_.pool.run(std::move(work)))
+    for (auto& [name, container] : containers_)
+      if (const auto run = container.runs.find(id); run != container.runs.end())
+        run->second.termination_message = message;
 }
 
 std::set<std::string> PodWorker::images_in_use() const {
@@ -279,16 +290,19 @@ std::set<std::string> PodWorker::images_in_use() const {
 Owned<corev1::PodStatus> PodWorker::make_status(corev1::Pod pod) const {
   StatusInputs inputs;
   inputs.snapshot = snapshot_ ? &*snapshot_ : nullptr;
-  inputs.waiting = waiting_;
+  for (const auto& [name, container] : containers_) {
+    if (container.waiting) inputs.waiting[name] = *container.waiting;
+    if (container.failed_start) inputs.start_errors.insert(container.failed_start->id);
+    for (const auto& [id, run] : container.runs)
+      if (run.termination_message) inputs.termination_messages[id] = *run.termination_message;
+  }
   inputs.ready = prober_.ready();
   inputs.started = prober_.started();
-  inputs.termination_messages = messages_;
   inputs.images = images_;
   inputs.node_ips = context_.options.node_ips;
   inputs.pod_ips = last_ips_;
   if (last_ips_.empty())
     for (const auto known : pod.status().pod_ips()) inputs.pod_ips.emplace_back(known.ip());
-  for (const auto& failed : failed_starts_) inputs.start_errors.insert(failed.id);
   inputs.failure = failure_;
   inputs.evicted = evicted_grace_.has_value();
   inputs.stopped = stopped();

@@ -12,6 +12,7 @@
 #include "pods/log_links.h"
 #include "pods/pod_context.h"
 #include "pods/pod_measures.h"
+#include "pods/tracked_container.h"
 #include "probes/action.h"
 #include "probes/prober.h"
 #include "status/pod_status.h"
@@ -85,11 +86,26 @@ class PodWorker {
   std::function<std::vector<std::string>()> ended_pods;
 
  private:
+  // What an action did to the pod's sandbox and containers.
+  enum class Effect {
+    kNone,     // a timer or an event wakes the worker when it can go on
+    kChanged,  // the snapshot is outdated, so the worker reads it and plans again
+  };
+  // How a step ended that the next one depends on.
+  enum class Outcome {
+    kDone,
+    kRetryLater,   // the step has set the timer
+    kInterrupted,  // the pod must stop, and the work was cancelled
+    kRejected,     // the pod has failed
+  };
+
   corev1::Pod spec() const { return pod(); }  // until the next co_await, which may replace the pod
   bool must_stop() const { return removed_ || failure_ || pod().deleting(); }
   bool ending() const { return must_stop() || stage_ >= PodStage::kStopping; }
   std::vector<std::string> pod_ips() const;
   void wake_at(rt::WallTime when);
+  bool must_wait_until(rt::WallTime retry);  // if so, the worker wakes then
+  ContainerRun& run_of(const ContainerStatus& status) { return containers_[status.name].runs[status.id]; }
   Owned<corev1::PodStatus> make_status(corev1::Pod pod) const;
 
   rt::Task<> wait_for_work();
@@ -107,16 +123,16 @@ class PodWorker {
 
   // pods/pod_mounts.cc
   rt::Task<PodStage> mount_volumes();
-  rt::Task<bool> pull_volume_images();  // false: some are not here yet
+  rt::Task<Outcome> pull_volume_images();
   rt::Task<> run_volume_updates();
 
   // pods/pod_containers.cc
   rt::Task<PodStage> run_containers();
-  rt::Task<bool> perform(PodActions actions);  // true: something changed
-  rt::Task<bool> create_sandbox();
+  rt::Task<Effect> perform(PodActions actions);
+  rt::Task<Effect> create_sandbox();
   rt::Task<Result<SandboxStatus>> admit_to_network(SandboxStatus sandbox);
-  rt::Task<bool> start(StartAction action);
-  rt::Task<bool> create_and_start(StartAction action, ImageInfo image);
+  rt::Task<Effect> start(StartAction action);
+  rt::Task<Effect> create_and_start(StartAction action, ImageInfo image);
   rt::Task<std::string> pid_target(std::string name);
   void record_failed_start(const std::string& name, std::uint32_t attempt, std::string message);
   rt::Task<> run_post_start(std::string name, std::string id);
@@ -125,21 +141,21 @@ class PodWorker {
 
   // pods/pod_devices.cc
   rt::Task<PodStage> allocate();
-  bool assign_cpus();  // false: the pod was rejected
+  Outcome assign_cpus();
   void release_resources();
-  rt::Task<bool> prepare_claims();
-  rt::Task<bool> take_back_claims();  // false: again later
+  rt::Task<Outcome> prepare_claims();
+  rt::Task<Outcome> take_back_claims();
   void add_devices(StatusInputs& inputs) const;
 
   // pods/pod_resize.cc
-  rt::Task<bool> sync_resize();  // true: a container was stopped to start anew
+  rt::Task<Effect> sync_resize();  // kChanged: a container was stopped to start anew
   void decide_resize();
   bool takes_more() const;
   std::optional<ReasonMessage> refuse_cpu_resize() const;
   rt::Task<std::string> check_memory_decrease(Allocation before);  // the error, or ""
-  rt::Task<bool> apply_resize();
-  rt::Task<bool> resize_one(const ContainerStatus& status, corev1::Container container,
-                            const Resources& target, bool restart);
+  rt::Task<Effect> apply_resize();
+  rt::Task<Effect> resize_one(const ContainerStatus& status, corev1::Container container,
+                              const Resources& target, bool restart);
   Resources actual_resources(const ContainerStatus& status) const;
   Resources actual_whole() const;
   bool whole_unresized() const;
@@ -147,7 +163,7 @@ class PodWorker {
   void add_resize(corev1::Pod pod, StatusInputs& inputs) const;
 
   // pods/pod_stop.cc
-  rt::Task<bool> interruptible(rt::Task<> work);  // false: the pod must stop; the work was cancelled
+  rt::Task<Outcome> interruptible(rt::Task<> work);
   rt::Task<> until_must_stop();
   void begin_grace_period();
   rt::Task<PodStage> stop_containers();
@@ -172,19 +188,14 @@ class PodWorker {
   ImagePuller puller_;
   Backoff restarts_;
   std::optional<PodSnapshot> snapshot_;
-  std::map<std::string, ReasonMessage> waiting_;  // container name to why it does not run
-  std::map<std::string, rt::WallTime>
-      retry_;  // container name (or "" for the sandbox) to when it may be tried again
-  std::map<std::string, std::string> messages_;  // container id to termination message
-  std::map<std::string, ImageNames> images_;
-  std::set<std::string> start_sent_;            // container ids that were started, seen running or not
-  std::vector<ContainerStatus> failed_starts_;  // by container: the newest attempt that never ran
+  std::map<std::string, TrackedContainer> containers_;        // by name; an entry stays as long as the worker
+  std::map<std::string, ImageNames> images_;                  // by image id
+  rt::WallTime sandbox_retry_, resize_retry_;                 // neither is tried again before then
+  std::map<std::string, rt::WallTime> image_volume_retries_;  // by volume
   std::optional<ReasonMessage> failure_;
   std::optional<std::chrono::seconds> evicted_grace_;
-  Allocation granted_;  // by container name
-  std::map<std::string, Resources>
-      actual_;  // resources by container id (and the pod's), of those this kubelet set
-  std::set<std::string> must_restart_;  // container ids
+  Allocation granted_;                      // by container name
+  std::optional<Resources> pod_resources_;  // of the pod as a whole, as this kubelet set them
   std::optional<ReasonMessage> resize_pending_;
   std::string resize_error_;
   std::string fault_;  // the internal error of the last sync, or ""
@@ -195,9 +206,6 @@ class PodWorker {
   rt::Event changed_, volumes_changed_, deadline_changed_;
   std::optional<rt::WallTime> wake_at_;
   rt::WallTime stop_deadline_, deleted_at_;
-  std::string in_post_start_;  // id of the container whose postStart hook runs
-  // By id, for containers of releases that did not record the image's name: what the spec had at adoption.
-  std::map<std::string, std::string> adopted_images_;
   PodStage stage_ = PodStage::kAdopting;
   bool removed_ = false, discard_ = false;     // requests: see removed() and discard_containers()
   bool dirty_ = true, volumes_dirty_ = false;  // wake-ups that their tasks have not seen yet

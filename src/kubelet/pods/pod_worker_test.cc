@@ -403,6 +403,16 @@ TEST_CASE("a program that does not exist ends its container with 128") {
   CHECK(node.phase("always") == "Running");
 }
 
+TEST_CASE("another failure to create a container does not count as its run") {
+  PodsOnNode node;
+  node.containers().create_error = Error(Reason::kBadRequest, "malformed seccomp profile");
+  node.create("never", R"({"restartPolicy":"Never","containers":[{"name":"a","image":"img"}]})");
+  CHECK(api::str(node.status_of("never"), "state.waiting.reason") == "CreateContainerError");
+  node.containers().create_error.reset();
+  node.advance(11s);
+  CHECK(node.phase("never") == "Running");
+}
+
 TEST_CASE("a lost sandbox is replaced, and its containers start again") {
   PodsOnNode node;
   node.create("web", R"({"containers":[{"name":"a","image":"img"}]})");

@@ -252,7 +252,7 @@ rt::Task<Result<std::string>> RuncRuntime::create_container(std::string sandbox_
     if (!answer.ok()) {
       const bool asked = !answer.error().is(Reason::kServiceUnavailable);
       const std::string said = asked ? last_message(folder + "/runc.log") : "";
-      result = said.empty() ? answer.error() : Error(Reason::kBadRequest, said);
+      result = said.empty() ? answer.error() : start_error(said);
     } else if (!answer->results.empty()) {
       container->pid = static_cast<int>(parse_int(answer->results[0]).value_or(0));
     }

@@ -47,7 +47,7 @@ TEST_CASE("containers run, end with their codes, and are logged", "[root]") {
   REQUIRE_FALSE(id.ok());
   INFO(id.error().message());
   CHECK(id.error().message().find("/nope") != std::string::npos);
-  CHECK(id.error().is(Reason::kBadRequest));
+  CHECK(is_start_error(id.error()));
   CHECK(run(node.loop, node.runtime->pod(pod.pod_uid))->containers.size() == 2);
 }
 

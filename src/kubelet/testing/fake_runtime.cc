@@ -93,7 +93,8 @@ rt::Task<Result<void>> FakeRuntime::remove_sandbox(std::string sandbox_id) {
 }
 
 rt::Task<Result<std::string>> FakeRuntime::create_container(std::string sandbox_id, ContainerConfig config) {
-  if (cannot_create.count(config.name) != 0) co_return Error(Reason::kBadRequest, "no such program");
+  if (cannot_create.count(config.name) != 0) co_return start_error("no such program");
+  if (create_error) co_return *create_error;
   for (auto& [uid, pod] : pods_) {
     if (pod.sandbox.id != sandbox_id) continue;
     ContainerStatus status;

@@ -23,6 +23,7 @@ class FakeRuntime : public ContainerRuntime {
   void notify(const std::string& pod_uid);
   std::map<std::string, int> exits_at_once;  // container name to exit code
   std::set<std::string> cannot_create;       // container names whose program does not exist
+  std::optional<Error> create_error;         // of every other container
   std::set<std::string> cannot_start;        // the same, seen later
   std::set<std::string> ignores_signal;      // container names that only SIGKILL ends
   std::function<ExecResult(const std::string& id, const std::vector<std::string>& argv)> exec_answer;
