@@ -9,6 +9,7 @@
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/net/grpc.h"
+#include "mk/rt/backoff.h"
 #include "plugins/call.h"
 
 namespace mk::kubelet {
@@ -176,14 +177,13 @@ rt::Task<> DraDrivers::wipe(std::string driver) {
   client::ListOptions which;
   which.field_selector = "spec.nodeName=" + context_.options.node_name;
   if (!driver.empty()) which.field_selector += ",spec.driver=" + driver;
-  rt::Duration pause = kReconnect;
+  rt::Backoff backoff(kReconnect, kWipeRetryMax);
   while (true) {
     const client::DeleteOptions how;
     const auto done = co_await context_.client.remove_collection(api::dra::kSlices, "", which, how);
     if (done.ok() || done.error().is(Reason::kNotFound)) co_return;
     kLog.warn("cannot delete ResourceSlices, will retry", "driver", driver, "error", done.error().message());
-    co_await context_.clock.sleep_for(pause);
-    pause = std::min<rt::Duration>(pause * 2, kWipeRetryMax);
+    co_await context_.clock.sleep_for(backoff.next());
   }
 }
 

@@ -10,6 +10,7 @@
 #include "mk/api/nodes.h"
 #include "mk/api/resource.h"
 #include "mk/base/log.h"
+#include "mk/rt/backoff.h"
 #include "node/node_object.h"
 #include "status/pod_status.h"
 
@@ -77,15 +78,14 @@ rt::Task<Result<void>> NodeAgent::register_node() {
   facts_ = co_await context_.pool.run(std::move(read));
   context_.allocatable = facts_.allocatable;
   MK_CO_ASSIGN(const api::Object wanted, make_node(context_.options, facts_));
-  rt::Duration pause = std::chrono::milliseconds(200);
+  rt::Backoff backoff(std::chrono::milliseconds(200), std::chrono::seconds(7));
   while (true) {
     auto result = co_await register_once(wanted);
     if (result.ok()) break;
     if (result.error().is(Reason::kInvalid) || result.error().is(Reason::kBadRequest)) co_return result;
     kLog.warn("cannot register the node, will retry", "node", context_.options.node_name, "error",
               result.error().message());
-    co_await context_.clock.sleep_for(pause);
-    pause = std::min<rt::Duration>(2 * pause, std::chrono::seconds(7));
+    co_await context_.clock.sleep_for(backoff.next());
   }
   context_.events.node("Normal", "Starting", "Starting kubelet.");
   co_return ok();

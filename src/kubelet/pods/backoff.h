@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 
+#include "mk/rt/backoff.h"
 #include "mk/rt/clock.h"
 
 namespace mk::kubelet {
@@ -15,31 +16,30 @@ class Backoff {
   // Until when `key` must wait after a failure at `since`; nullopt: it may go now.
   std::optional<rt::WallTime> wait_until(const std::string& key, rt::WallTime since, rt::WallTime now) const {
     const auto found = entries_.find(key);
-    if (found == entries_.end() || since - found->second.updated > 2 * kMost) return std::nullopt;
-    const auto until = since + found->second.delay;
+    if (found == entries_.end() || since - found->second.updated > kQuiet) return std::nullopt;
+    const auto until = since + kDelays.after(found->second.failures);
     if (until <= now) return std::nullopt;
     return until;
   }
 
   // An attempt follows: the next one waits longer.
   void next(const std::string& key, rt::WallTime now) {
-    auto [entry, fresh] = entries_.try_emplace(key);
-    const bool expired = !fresh && now - entry->second.updated > 2 * kMost;
-    entry->second.delay = fresh || expired ? kFirst : std::min(kMost, 2 * entry->second.delay);
-    entry->second.updated = now;
+    Entry& entry = entries_[key];
+    entry.failures = now - entry.updated > kQuiet ? 1 : entry.failures + 1;
+    entry.updated = now;
   }
 
   rt::Duration delay(const std::string& key) const {
     const auto found = entries_.find(key);
-    return found == entries_.end() ? rt::Duration(0) : found->second.delay;
+    return found == entries_.end() ? rt::Duration(0) : kDelays.after(found->second.failures);
   }
   void forget(const std::string& key) { entries_.erase(key); }
 
  private:
-  static constexpr rt::Duration kFirst = std::chrono::seconds(10);
-  static constexpr rt::Duration kMost = std::chrono::minutes(5);
+  static constexpr rt::Backoff kDelays{std::chrono::seconds(10), std::chrono::minutes(5)};
+  static constexpr rt::Duration kQuiet = std::chrono::minutes(10);
   struct Entry {
-    rt::Duration delay{0};
+    int failures = 0;
     rt::WallTime updated;
   };
   std::map<std::string, Entry> entries_;

@@ -2,6 +2,7 @@
 
 #include "context/events.h"
 #include "mk/base/log.h"
+#include "mk/rt/backoff.h"
 #include "mk/rt/contain.h"
 #include "pods/pod_worker.h"
 
@@ -10,8 +11,8 @@ namespace mk::kubelet {
 
 namespace {
 constexpr Log kLog("kubelet");
-constexpr auto kFirstMountRetry = std::chrono::milliseconds(500);  // doubles up to kMountRetry
 constexpr auto kMountRetry = std::chrono::seconds(10);
+constexpr rt::Backoff kMountBackoff(std::chrono::milliseconds(500), kMountRetry);
 }  // namespace
 
 rt::Task<PodStage> PodWorker::mount_volumes() {
@@ -24,8 +25,7 @@ rt::Task<PodStage> PodWorker::mount_volumes() {
     reject("VolumeAttachmentLimitExceeded", result.message);
     co_return PodStage::kMounting;
   }
-  const rt::Duration pause =
-      std::min<rt::Duration>(kFirstMountRetry * (1 << std::min(mount_failures_++, 10)), kMountRetry);
+  const rt::Duration pause = kMountBackoff.after(++mount_failures_);
   // What others are still busy with (attaching, starting a driver) is worth a word only when it lasts.
   const bool early = result.state == SetUp::kPending && pause < kMountRetry;
   if (!early && mount_problem_ != result.message) {

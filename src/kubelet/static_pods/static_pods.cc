@@ -5,6 +5,7 @@
 #include "mk/api/resource.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
+#include "mk/rt/backoff.h"
 #include "view/static_pod.h"
 
 namespace mk::kubelet {
@@ -97,7 +98,7 @@ const api::Object* StaticPods::wanted(const api::Key& key) const {
 }
 
 rt::Task<> StaticPods::run() {
-  rt::Duration pause = kRetry;
+  rt::Backoff backoff(kRetry, kRetryMax);
   while (true) {
     dirty_ = false;
     sync_workers();
@@ -105,11 +106,10 @@ rt::Task<> StaticPods::run() {
     if (!result.ok()) {
       kLog.warn("cannot create the mirror pod of a static pod, will retry", "error",
                 result.error().message());
-      co_await rt::race(changed_.wait(), context_.clock.sleep_for(pause));
-      pause = std::min<rt::Duration>(2 * pause, kRetryMax);
+      co_await rt::race(changed_.wait(), context_.clock.sleep_for(backoff.next()));
       continue;
     }
-    pause = kRetry;
+    backoff.reset();
     while (!dirty_) co_await changed_.wait();
   }
 }

@@ -5,6 +5,7 @@
 #include "mk/api/resource.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/rt/backoff.h"
 #include "mk/rt/contain.h"
 #include "status/pod_status.h"
 
@@ -89,8 +90,7 @@ rt::Task<> StatusWriter::write_reason(std::string reason, std::string message) {
 }
 
 rt::Task<> StatusWriter::run() {
-  rt::Duration pause = std::chrono::milliseconds(500);
-  const rt::Duration most = std::chrono::seconds(30);
+  rt::Backoff backoff(std::chrono::milliseconds(500), std::chrono::seconds(30));
   while (true) {
     while (!pending_ || gone_) co_await changed_.wait();
     if (context_.clock.mono() < not_before_) {
@@ -102,7 +102,7 @@ rt::Task<> StatusWriter::run() {
     auto result = co_await rt::contain("kubelet", "status of Pod " + pod_key(pod_), write_once());
     busy_ = false;
     if (result.ok()) {
-      pause = std::chrono::milliseconds(500);
+      backoff.reset();
     } else if (result.error().is(Reason::kNotFound) || result.error().is(Reason::kConflict)) {
       // Deleted, or replaced by another pod of the same name: the watch will say so.
       kLog.debug("pod status not written", "pod", pod_key(pod_), "error", result.error().message());
@@ -110,8 +110,7 @@ rt::Task<> StatusWriter::run() {
       kLog.warn("cannot write pod status, will retry", "pod", pod_key(pod_), "error",
                 result.error().message());
       pending_ = true;
-      co_await context_.clock.sleep_for(pause);
-      pause = std::min(most, 2 * pause);
+      co_await context_.clock.sleep_for(backoff.next());
     }
     changed_.notify_all();
   }

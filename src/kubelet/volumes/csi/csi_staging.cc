@@ -7,6 +7,7 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/client/attachment.h"
+#include "mk/rt/backoff.h"
 #include "volumes/csi/csi_volumes.h"
 
 // What the node does once for all pods of a volume: reporting its use, awaiting its attachment, staging it.
@@ -15,8 +16,7 @@ namespace {
 
 constexpr Log kStagingLog("kubelet");
 const api::Gvr kAttachments{"storage.k8s.io", "v1", "volumeattachments"};
-constexpr rt::Duration kFirstUnstageRetry = std::chrono::milliseconds(500),
-                       kLastUnstageRetry = std::chrono::minutes(2);
+constexpr int kQuietUnstageFailures = 4;  // a driver may be about to register
 
 // The controller removes a volume from volumesAttached and then reads volumesInUse before it detaches. So it
 // does not detach a volume that one version of the Node has in both lists.
@@ -117,17 +117,17 @@ void CsiVolumes::unstage_unused() {
 
 rt::Task<> CsiVolumes::unstage_until_done(std::string folder) {
   const CsiNote note = stagings_.at(folder).note;
-  for (rt::Duration pause = kFirstUnstageRetry; stagings_.count(folder) != 0 && !has_pods(note.volume());) {
+  rt::Backoff backoff(std::chrono::milliseconds(500), std::chrono::minutes(2));
+  while (stagings_.count(folder) != 0 && !has_pods(note.volume())) {
     const auto done = co_await unstage(folder, note);
     if (done.ok()) continue;
     kStagingLog.warn("cannot unstage a volume, will retry", "volume", note.volume(), "error",
                      done.error().message());
-    if (pause > 8 * kFirstUnstageRetry)  // not for a driver that is about to register
+    if (backoff.failures() >= kQuietUnstageFailures)
       context_.events.node("Warning", "FailedUnstageVolume",
                            fmt::format("Volume {} stays in use until its driver unstages it: {}",
                                        note.volume(), done.error().message()));
-    co_await rt::race(drivers_changed_.wait(), context_.clock.sleep_for(pause));
-    pause = std::min(2 * pause, kLastUnstageRetry);
+    co_await rt::race(drivers_changed_.wait(), context_.clock.sleep_for(backoff.next()));
   }
   unstaging_.erase(folder);
 }
