@@ -98,12 +98,17 @@ std::string event_namespace(const api::Json& involved) {
 }  // namespace
 
 struct EventRecorder::State {
-  State(Client& client_, rt::Clock& clock_, std::string component_, std::string host_)
-      : client(client_), clock(clock_), component(std::move(component_)), host(std::move(host_)) {}
+  State(Client& client_, rt::Clock& clock_, std::string component_, std::string host_, Limits limits_)
+      : client(client_),
+        clock(clock_),
+        component(std::move(component_)),
+        host(std::move(host_)),
+        limits(limits_) {}
 
   Client& client;
   rt::Clock& clock;
   std::string component, host;
+  const Limits limits;
   rt::Channel<Occurrence> queue;
   Recent<Written> written;
   Recent<Bucket> buckets;
@@ -185,8 +190,8 @@ rt::Task<> EventRecorder::State::write(std::shared_ptr<State> state, Occurrence 
 }
 
 EventRecorder::EventRecorder(Client& client, rt::Clock& clock, rt::Group& group, std::string component,
-                             std::string host)
-    : state_(std::make_shared<State>(client, clock, std::move(component), std::move(host))) {
+                             std::string host, Limits limits)
+    : state_(std::make_shared<State>(client, clock, std::move(component), std::move(host), limits)) {
   group.spawn("event recorder", run(state_));
 }
 
@@ -236,8 +241,10 @@ void EventRecorder::warning(const api::Object& about, std::string reason, std::s
 }
 
 void EventRecorder::record(api::Json involved, std::string type, std::string reason, std::string message) {
-  if (state_->queue.size() >= kQueueMax || !state_->allowed(object_key(involved))) return;
-  message = utf8_head(to_valid_utf8(message), kMessageMax);
+  const bool limited = state_->limits == Limits::kStandard;
+  if (state_->queue.size() >= kQueueMax || (limited && !state_->allowed(object_key(involved)))) return;
+  message = to_valid_utf8(message);
+  if (limited) message.resize(utf8_head(message, kMessageMax).size());
   Occurrence event;
   event.involved = std::move(involved);
   event.type = std::move(type);

@@ -200,6 +200,21 @@ TEST_CASE("an idle event recorder frees what it knows of old events, but keeps i
   rt::run_until_done(loop, group.stop());
 }
 
+TEST_CASE("a recorder without limits writes every event whole") {
+  rt::Loop loop;
+  rt::ManualClock clock;
+  rt::Group group(loop.executor());
+  client::FakeClient fake(clock);
+  client::EventRecorder recorder(fake, clock, group, "tester", "", client::EventRecorder::Limits::kNone);
+  const auto about = fake.put(api::resources::kPods, pod("p"));
+  for (std::size_t i = 0; i < 50; ++i) recorder.normal(about, "Noise", std::string(2000 + i, 'x'));
+  loop.poll();
+  const auto events = fake.all(api::resources::kEvents);
+  REQUIRE(events.size() == 50);
+  CHECK(api::str(events[0].json(), "message").size() >= 2000);
+  rt::run_until_done(loop, group.stop());
+}
+
 TEST_CASE("a backlog of events is written completely, and repeated events still count up") {
   rt::Loop loop;
   rt::ManualClock clock;

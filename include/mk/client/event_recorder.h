@@ -14,8 +14,14 @@ namespace mk::client {
 // minutes). The same event within ten minutes counts up the one that is there.
 class EventRecorder {
  public:
+  enum class Limits {
+    kStandard,  // the rate above, and messages of 1 KiB
+    kNone,      // only a full queue drops events
+  };
+
   // `component` and `host` make the source: ("kubelet", "node-1"), ("deployment-controller", "").
-  EventRecorder(Client& client, rt::Clock& clock, rt::Group& group, std::string component, std::string host);
+  EventRecorder(Client& client, rt::Clock& clock, rt::Group& group, std::string component, std::string host,
+                Limits limits = Limits::kStandard);
   ~EventRecorder();
 
   void normal(const api::Object& about, std::string reason, std::string message);
