@@ -1,49 +1,24 @@
-#include <cstring>
-
+#include "mk/api/protobuf_wire.h"
 #include "openapi/document.h"
 
 // The wire form of gnostic's openapi.v2.Document, made from the JSON document. Field numbers are its own.
 namespace mk::api {
 namespace {
 
-class Message {
+class Message : public protobuf::WireWriter {
  public:
-  void bytes(int field, std::string_view value) {
-    varint(static_cast<std::uint64_t>(field) << 3 | 2);
-    varint(value.size());
-    out_ += value;
-  }
-  void text(int field, std::string_view value) {
+  void text(std::uint32_t field, std::string_view value) {
     if (!value.empty()) bytes(field, value);  // proto3: the zero value is not written
   }
-  void truth(int field, bool value) {
+  void truth(std::uint32_t field, bool value) {
     if (value) number(field, 1);
   }
-  void number(int field, std::int64_t value) {
-    varint(static_cast<std::uint64_t>(field) << 3);
-    varint(static_cast<std::uint64_t>(value));
-  }
-  void real(int field, double value) {
-    varint(static_cast<std::uint64_t>(field) << 3 | 1);
-    std::uint64_t bits;
-    std::memcpy(&bits, &value, sizeof bits);
-    for (int i = 0; i < 8; ++i) out_ += static_cast<char>(bits >> (8 * i));
-  }
-  void message(int field, const Message& value) { bytes(field, value.out_); }
-  void strings(int field, const JsonArray& values) {
+  void message(std::uint32_t field, const Message& value) { bytes(field, value.written()); }
+  void strings(std::uint32_t field, const JsonArray& values) {
     for (const auto& value : values) {
       if (const auto* string = value.if_string()) bytes(field, *string);
     }
   }
-  std::string take() { return std::move(out_); }
-
- private:
-  void varint(std::uint64_t value) {
-    for (; value >= 0x80; value >>= 7) out_ += static_cast<char>(value | 0x80);
-    out_ += static_cast<char>(value);
-  }
-
-  std::string out_;
 };
 
 Message named(std::string_view name, const Message& value) {
@@ -60,7 +35,7 @@ Message any(const Json& value) {
   return out;
 }
 
-void vendor_extensions(Message& out, int field, const JsonObject& fields) {
+void vendor_extensions(Message& out, std::uint32_t field, const JsonObject& fields) {
   for (const auto& entry : fields) {
     if (std::string_view(entry.key()).starts_with("x-"))
       out.message(field, named(entry.key(), any(entry.value())));
@@ -198,7 +173,7 @@ Message operation(const Json& node) {
 Message path_item(const Json& node) {
   struct Method {
     std::string_view name;
-    int field;
+    std::uint32_t field;
   };
   static constexpr Method kMethods[] = {{"get", 2}, {"put", 3}, {"post", 4}, {"delete", 5}, {"patch", 8}};
   Message out;

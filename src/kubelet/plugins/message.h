@@ -7,6 +7,8 @@
 #include <string_view>
 #include <vector>
 
+#include "mk/api/protobuf_wire.h"
+
 // Protobuf messages of the node's interfaces (CSI, device plugins, CRI): field numbers instead of generated
 // classes, as each interface has a handful of messages.
 namespace mk::kubelet {
@@ -19,11 +21,10 @@ class Message {
   Message& flag(std::uint32_t field, bool value) { return number(field, value ? 1 : 0); }
   Message& message(std::uint32_t field, const Message& value);  // also an empty one
   Message& map(std::uint32_t field, const std::map<std::string, std::string>& values);
-  const std::string& bytes() const { return bytes_; }
+  const std::string& bytes() const { return out_.written(); }
 
  private:
-  void put(std::uint64_t varint);
-  std::string bytes_;
+  api::protobuf::WireWriter out_;
 };
 
 // A message that was received; views into its bytes, which must outlive it.
@@ -41,12 +42,7 @@ class Fields {
   std::map<std::string, std::string> map(std::uint32_t field) const;
 
  private:
-  struct Field {
-    std::uint32_t number;
-    std::uint64_t value;
-    std::string_view bytes;
-  };
-  std::vector<Field> fields_;
+  std::vector<api::protobuf::WireField> fields_;
 };
 
 }  // namespace mk::kubelet

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include "env/environment.h"
+#include "mk/api/protobuf_wire.h"
 #include "mk/base/ip.h"
 #include "mk/base/strings.h"
 #include "mk/base/version.h"
@@ -139,11 +140,9 @@ rt::Task<ActionResult> run_tcp(ActionEnvironment context, ActionTarget target, c
 
 // grpc.health.v1: a request is {1: service name}, an answer {1: status}, of which 1 is SERVING.
 std::string health_request(std::string_view service) {
-  if (service.empty()) return {};
-  std::string out = "\x0a";
-  for (auto size = service.size(); size != 0 || out.size() == 1; size >>= 7)
-    out.push_back(static_cast<char>((size & 0x7f) | (size > 0x7f ? 0x80 : 0)));
-  return out.append(service);
+  api::protobuf::WireWriter out;
+  if (!service.empty()) out.bytes(1, service);
+  return out.take();
 }
 
 std::string_view health_name(const std::string& answer) {

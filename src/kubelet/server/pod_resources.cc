@@ -12,12 +12,9 @@ namespace {
 
 // A packed repeated field of varints.
 std::string packed_cpus(const CpuSet& cpus) {
-  std::string out;
-  for (int cpu : cpus) {
-    for (; cpu > 0x7f; cpu >>= 7) out.push_back(static_cast<char>((cpu & 0x7f) | 0x80));
-    out.push_back(static_cast<char>(cpu));
-  }
-  return out;
+  api::protobuf::WireWriter out;
+  for (const int cpu : cpus) out.varint(static_cast<std::uint64_t>(cpu));
+  return out.take();
 }
 
 Message claim_message(const ClaimState& claim) {
