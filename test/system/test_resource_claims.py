@@ -183,6 +183,7 @@ class ResourceClaims(unittest.TestCase):
         self.remove("next")
 
     def test_devices_of_a_driver_that_is_gone_are_offered_no_more(self):
+        eventually(lambda: any(line.startswith("registered: 1") for line in self.told()), 20, "the driver's registration")
         self.driver.kill()
         self.cluster.clock.hurry(lambda: not self.slices(), 60, "the end of its ResourceSlices")
         type(self).driver = self.start_driver()
