@@ -142,6 +142,26 @@ Error invalid(const WriteContext& context, const Json& object, std::vector<Cause
   return api::invalid_object(context.resource->gvk(), api::str(object, "metadata.name"), std::move(causes));
 }
 
+// Releases what a strategy has allocated for an object, unless the object was stored.
+class AllocationGuard {
+ public:
+  AllocationGuard(Strategy& strategy, const Json& object)
+      : strategy_(strategy.allocates() ? &strategy : nullptr) {
+    if (strategy_ != nullptr) uid_ = api::str(object, "metadata.uid");
+  }
+  AllocationGuard(const AllocationGuard&) = delete;
+  AllocationGuard& operator=(const AllocationGuard&) = delete;
+  ~AllocationGuard() {
+    if (strategy_ != nullptr) strategy_->release(uid_);
+  }
+
+  void keep() { strategy_ = nullptr; }
+
+ private:
+  Strategy* strategy_;
+  std::string uid_;
+};
+
 }  // namespace
 
 Registry::Registry(Cacher& cacher, StrategySet& strategies, AdmissionChain& admission, rt::Clock& clock,
@@ -235,42 +255,34 @@ rt::Task<Result<Written>> Registry::store_new(WriteContext& context, Json object
     co_return Written{{}, false, true};
   }
   MK_CO_TRY(strategy.allocate(context, object, nullptr));
+  AllocationGuard allocation(strategy, object);
   std::vector<Cause> causes;
   api::validate_metadata(*context.resource, object, causes);
   strategy.validate(context, object, causes);
   if (const auto* custom = custom_of(*context.resource))
     co_await check_custom_rules(*custom, object, nullptr, evaluators_, causes);
-  if (!causes.empty()) {
-    strategy.release(object);
-    co_return invalid(context, object, std::move(causes));
-  }
+  if (!causes.empty()) co_return invalid(context, object, std::move(causes));
   add_warnings(strategy, context, object, nullptr);
-  if (auto admitted = co_await admission_.validate(context, &object, nullptr);
-      !admitted.ok() || context.dry_run) {
-    strategy.release(object);
-    if (!admitted.ok()) co_return std::move(admitted).error();
+  MK_CO_TRY(co_await admission_.validate(context, &object, nullptr));
+  if (context.dry_run) {
     MK_CO_TRY(quotas_.check(context, nullptr, &object));
     co_return Written{Object(std::move(object)), true};
   }
-  const auto bytes = co_await stored_bytes(context, object);
-  if (const auto fits = bytes.ok() ? check_growth(cacher_, context, object, bytes->size()) : bytes.error();
-      !fits.ok()) {
-    strategy.release(object);
-    co_return fits.error();
-  }
+  MK_CO_ASSIGN(const SharedBytes bytes, co_await stored_bytes(context, object));
+  MK_CO_TRY(check_growth(cacher_, context, object, bytes.size()));
   store::Operation operation(store::Operation::Kind::kPut,
-                             Cacher::store_key(context.resource->gvr, key_of(context)), *bytes, replaced);
+                             Cacher::store_key(context.resource->gvr, key_of(context)), bytes, replaced);
   ObjectChange change(std::move(operation), strategy.companions(context, &object, nullptr), nullptr, &object);
   auto revision = co_await commit(context, std::move(change));
   if (!revision.ok()) {
-    strategy.release(object);
     if (!revision.error().is(Reason::kConflict)) co_return std::move(revision).error();
     co_return Written{{}, false, true};
   }
+  allocation.keep();
   Object stored = cacher_.get(context.resource->gvr, key_of(context));
   // Somebody may have changed or removed it since; then the answer is what we wrote.
   if (!stored || revision_of(stored) != *revision)
-    stored = as_written(cacher_, context, object, *bytes, *revision);
+    stored = as_written(cacher_, context, object, bytes, *revision);
   co_return Written{std::move(stored), true};
 }
 
@@ -401,17 +413,16 @@ rt::Task<Result<Written>> Registry::store_changed(WriteContext& context, Object 
   Strategy& strategy = strategies_.of(*context.resource);
   MK_CO_TRY(co_await prepare_changed(context, type_of(*context.resource), current, object, track));
   MK_CO_TRY(strategy.allocate(context, object, &current.json()));
-  auto checked = co_await check_changed(context, current, object);
-  if (!checked.ok() || context.dry_run || unchanged(context, object, current)) {
-    strategy.release(object);  // nothing will be written: what was allocated for it is free again
-    MK_CO_TRY(std::move(checked));
-    if (!context.dry_run) co_return Written{current, false};
+  AllocationGuard allocation(strategy, object);
+  MK_CO_TRY(co_await check_changed(context, current, object));
+  if (context.dry_run) {
     MK_CO_TRY(quotas_.check(context, &current.json(), &object));
     api::set(object, "metadata.resourceVersion", api::text(current.resource_version()));
     co_return Written{Object(std::move(object)), false};
   }
-  auto written = co_await write_back(context, current, object);
-  if (!written.ok() || written->raced) strategy.release(object);
+  if (unchanged(context, object, current)) co_return Written{current, false};
+  MK_CO_ASSIGN(Written written, co_await write_back(context, current, object));
+  if (!written.raced) allocation.keep();
   co_return written;
 }
 
@@ -434,7 +445,7 @@ rt::Task<Result<Written>> Registry::write_back(WriteContext& context, const Obje
     if (revision.error().is(Reason::kConflict)) co_return Written{{}, false, true};
     co_return std::move(revision).error();
   }
-  if (goes) strategies_.of(*context.resource).release(object);
+  if (goes) strategies_.of(*context.resource).release(before.uid());
   Object stored = goes ? Object() : cacher_.get(gvr, key_of(context));
   if (!stored || revision_of(stored) != *revision)
     stored = as_written(cacher_, context, object, bytes, *revision);

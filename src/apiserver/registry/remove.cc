@@ -128,7 +128,7 @@ rt::Task<Result<Deleted>> Registry::remove_once(WriteContext& context, const Obj
     if (revision.error().is(Reason::kConflict)) co_return Deleted{{}, false, true};
     co_return std::move(revision).error();
   }
-  strategy.release(before.json());
+  strategy.release(before.uid());
   co_return Deleted{at_revision(before, *revision), true};
 }
 

@@ -95,9 +95,7 @@ class ServiceStrategy : public Strategy {
 
   bool allocates() const override { return true; }
 
-  void release(const Json& service) override {
-    allocator_.drop(std::string(api::str(service, "metadata.uid")));
-  }
+  void release(std::string_view uid) override { allocator_.drop(std::string(uid)); }
 
   std::vector<store::Operation> companions(const WriteContext& context, const Json* service,
                                            const Json* old) const override {

@@ -69,7 +69,7 @@ class Strategy {
   virtual Result<void> allocate(const WriteContext& context, api::Json& object, const api::Json* old) {
     return ok();
   }
-  virtual void release(const api::Json& object) {}
+  virtual void release(std::string_view uid) {}
   virtual bool allocates() const { return false; }
 
   // Writes of other objects that belong in the transaction of this one (a Service's IPAddresses). `object` is

@@ -72,7 +72,7 @@ Result<Json> TestCluster::create(Json object, bool with_admission) {
   std::vector<Cause> causes;
   kind.validate(request, object, causes);
   if (!causes.empty()) {
-    kind.release(object);
+    kind.release(api::str(object, "metadata.uid"));
     return api::invalid_object(info.gvk(), request.name, std::move(causes));
   }
   kind.warn(object, request.warnings);
