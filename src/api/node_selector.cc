@@ -93,20 +93,6 @@ std::vector<NodeTerm> parse_node_terms(corev1::NodeSelector selector) {
   return terms;
 }
 
-std::vector<NodeTerm> parse_node_terms(const Json& selector) {
-  const Object object(selector);
-  return parse_node_terms(view_of<corev1::NodeSelector>(object));
-}
-
-bool tolerates(const Json& toleration, const Json& taint) {
-  const auto effect = str(toleration, "effect");
-  if (!effect.empty() && effect != str(taint, "effect")) return false;
-  const auto key = str(toleration, "key");
-  if (!key.empty() && key != str(taint, "key")) return false;
-  if (str(toleration, "operator") == "Exists") return true;
-  return !key.empty() && str(toleration, "value") == str(taint, "value");
-}
-
 bool tolerates(corev1::Toleration toleration, corev1::Taint taint) {
   if (!toleration.effect().empty() && toleration.effect() != taint.effect()) return false;
   if (!toleration.key().empty() && toleration.key() != taint.key()) return false;

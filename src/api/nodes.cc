@@ -17,15 +17,6 @@ std::vector<std::string> node_addresses(const Object& node, std::string_view typ
   return out;
 }
 
-std::vector<IpRange> pod_ranges(const Json& node) {
-  auto texts = strings(node, "spec.podCIDRs");
-  if (texts.empty()) texts.emplace_back(str(node, "spec.podCIDR"));
-  std::vector<IpRange> out;
-  for (const auto& text : texts)
-    if (const auto range = IpRange::parse(text)) out.push_back(*range);
-  return out;
-}
-
 std::vector<IpRange> pod_ranges(corev1::Node node) {
   auto texts = to_strings(node.spec().pod_cidrs());
   if (texts.empty()) texts.emplace_back(node.spec().pod_cidr());

@@ -136,13 +136,6 @@ void set_claim_reference(Editor<corev1::ObjectReference> reference, const Object
   reference.resource_version().set(claim.resource_version());
 }
 
-std::string claim_of_volume(std::string_view pod, const Json& volume) {
-  if (const auto name = str(volume, "persistentVolumeClaim.claimName"); !name.empty())
-    return std::string(name);
-  if (find(volume, "ephemeral") == nullptr) return "";
-  return std::string(pod) + "-" + std::string(str(volume, "name"));
-}
-
 std::string claim_of_volume(std::string_view pod, corev1::Volume volume) {
   if (const auto name = volume.persistent_volume_claim().claim_name(); !name.empty())
     return std::string(name);

@@ -9,6 +9,7 @@
 #include "mk/api/endpoints.h"
 #include "mk/api/nodes.h"
 #include "mk/api/resource.h"
+#include "mk/api/views/corev1.h"
 #include "mk/base/files.h"
 #include "mk/base/heap.h"
 #include "mk/base/log.h"
@@ -307,7 +308,7 @@ rt::Task<Result<api::Object>> AgentRole::see_node(instance::Membership& membersh
   // The cluster has got a second range since this machine joined. That of Services is there as soon as a
   // server answers, the Node's own may come later.
   const std::size_t families = membership.cluster.cluster_cidr.size();
-  bool grown = api::pod_ranges(known->json()).size() > families;
+  bool grown = api::pod_ranges(api::corev1::Node(*known)).size() > families;
   if (!grown && applicant_.addresses.size() > families) grown = co_await service_families() > families;
   if (grown) {
     auto renewed =

@@ -24,14 +24,12 @@ struct NodeTerm {
 NodeTerm parse_node_term(corev1::NodeSelectorTerm term);
 // The terms of a v1.NodeSelector; one of them is enough.
 std::vector<NodeTerm> parse_node_terms(corev1::NodeSelector selector);
-std::vector<NodeTerm> parse_node_terms(const Json& selector);
 bool any_term_matches(const std::vector<NodeTerm>& terms, const JsonObject& labels, const std::string& name);
 
 // Expressions of node selectors, which know Gt and Lt too. `value` is null where the key is missing.
 bool requirement_matches(const LabelSelector::Requirement& requirement, const std::string* value);
 
 // Does a v1.Toleration tolerate a v1.Taint (whatever its tolerationSeconds)?
-bool tolerates(const Json& toleration, const Json& taint);
 bool tolerates(corev1::Toleration toleration, corev1::Taint taint);
 
 }  // namespace mk::api

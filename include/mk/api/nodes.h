@@ -18,7 +18,6 @@ std::string_view node_address(const Json& node, std::string_view type);
 std::vector<std::string> node_addresses(const Object& node, std::string_view type);  // all of them
 
 // Where a Node's pods have their addresses: a range of each of the cluster's families.
-std::vector<IpRange> pod_ranges(const Json& node);
 std::vector<IpRange> pod_ranges(corev1::Node node);
 
 }  // namespace mk::api

@@ -55,7 +55,6 @@ bool fully_bound(const Object& claim);
 // Writes the claimRef that reserves a volume for the claim.
 void set_claim_reference(Editor<corev1::ObjectReference> reference, const Object& claim);
 // The name of the claim that a pod's volume uses, also of one made for an ephemeral volume; "" if none.
-std::string claim_of_volume(std::string_view pod, const Json& volume);
 std::string claim_of_volume(std::string_view pod, corev1::Volume volume);
 
 }  // namespace mk::api::volume

@@ -157,7 +157,7 @@ void SavedObjects::erase_unreferenced() {
     if (!pod) continue;
     add_references(pod.part("spec"), pod.ns(), used);
     used.insert({reference("", pod.uid()), reference("", pod.text_at("spec.runtimeClassName"))});
-    for (const api::Json& source : api::list(pod.json(), "spec.volumes")) {
+    for (const auto source : api::corev1::Pod(pod).spec().volumes()) {
       const api::Key claim(std::string(pod.ns()), api::volume::claim_of_volume(pod.name(), source));
       used.insert(reference(claim.ns, claim.name));
       if (const api::Object volume = volume_of(claim)) used.insert(reference("", volume.name()));

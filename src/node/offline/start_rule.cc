@@ -11,13 +11,16 @@
 namespace mk::node::offline {
 namespace {
 
+namespace corev1 = api::corev1;
+
 // As in the taint eviction controller, the first matching toleration decides.
 bool is_never_evicted(const api::Object& pod, const api::Object& node) {
   if (node.label(api::kReplacePodsAfter) == api::kNeverReplace) return true;
   const auto tolerates_forever = [&pod](const char* key) {
-    const api::Json taint = api::JsonObject{{"key", key}, {"effect", "NoExecute"}};
-    for (const api::Json& toleration : api::list(pod.json(), "spec.tolerations"))
-      if (api::tolerates(toleration, taint)) return api::find(toleration, "tolerationSeconds") == nullptr;
+    const api::Object taint(api::Json(api::JsonObject{{"key", key}, {"effect", "NoExecute"}}));
+    for (const auto toleration : corev1::Pod(pod).spec().tolerations())
+      if (api::tolerates(toleration, api::view_of<corev1::Taint>(taint)))
+        return !toleration.toleration_seconds();
     return false;
   };
   return tolerates_forever("node.kubernetes.io/unreachable") &&
@@ -25,42 +28,44 @@ bool is_never_evicted(const api::Object& pod, const api::Object& node) {
 }
 
 bool is_pinned_to_one_node(const api::Object& volume) {
-  const auto& terms = api::list(volume.json(), "spec.nodeAffinity.required.nodeSelectorTerms");
+  const auto terms = corev1::PersistentVolume(volume).spec().node_affinity().required().node_selector_terms();
   if (terms.size() != 1) return false;
-  for (const auto& [list, key] :
-       {std::pair("matchExpressions", "kubernetes.io/hostname"), std::pair("matchFields", "metadata.name")})
-    for (const api::Json& each : api::list(terms.front(), list))
-      if (api::str(each, "key") == key && api::str(each, "operator") == "In" &&
-          api::list(each, "values").size() == 1)
-        return true;
-  return false;
+  const auto term = *terms.begin();
+  const auto names_one = [](auto requirements, std::string_view key) {
+    return std::ranges::any_of(requirements, [key](auto each) {
+      return each.key() == key && each.op() == corev1::NodeSelectorOperator::kIn && each.values().size() == 1;
+    });
+  };
+  return names_one(term.match_expressions(), "kubernetes.io/hostname") ||
+         names_one(term.match_fields(), "metadata.name");
 }
 
 bool is_shared(const api::Object& volume) {
-  const auto modes = api::strings(volume.json(), "spec.accessModes");
-  return std::none_of(modes.begin(), modes.end(),
-                      [](const auto& mode) { return mode.starts_with("ReadWriteOnce"); });
+  return std::ranges::none_of(corev1::PersistentVolume(volume).spec().access_modes(),
+                              [](auto mode) { return mode.text().starts_with("ReadWriteOnce"); });
 }
 
 }  // namespace
 
 bool is_stateful(const api::Object& pod) {
   return api::controller_of(api::metadata_of(pod)).kind() == "StatefulSet" ||
-         std::ranges::any_of(api::corev1::Pod(pod).spec().volumes(), [](auto volume) {
+         std::ranges::any_of(corev1::Pod(pod).spec().volumes(), [](auto volume) {
            return volume.persistent_volume_claim() || volume.ephemeral();
          });
 }
 
 std::string reason_to_wait(const api::Object& pod, const api::Object& node, const VolumeOfClaim& volume_of) {
-  if (pod.text_at("spec.restartPolicy") == "Never") return "it may already have run, and must run only once";
+  const auto spec = corev1::Pod(pod).spec();
+  if (spec.restart_policy() == corev1::RestartPolicy::kNever)
+    return "it may already have run, and must run only once";
   if (is_never_evicted(pod, node)) return "";
   bool pinned = false;
-  for (const api::Json& source : api::list(pod.json(), "spec.volumes")) {
+  for (const auto source : spec.volumes()) {
     const std::string claim = api::volume::claim_of_volume(pod.name(), source);
     if (claim.empty()) continue;
     const api::Object volume = volume_of(claim);
     if (volume && is_pinned_to_one_node(volume))
-      pinned |= api::find(source, "ephemeral") == nullptr;  // a replacement gets a new ephemeral volume
+      pinned |= !source.ephemeral();  // a replacement gets a new ephemeral volume
     else if (!volume || !is_shared(volume))
       return "another node may use the volume of its claim " + claim;
   }
