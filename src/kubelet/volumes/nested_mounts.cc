@@ -25,6 +25,7 @@ std::vector<NestedMount> nested_mounts(corev1::Container container) {
   const std::vector<corev1::VolumeMount> mounts(container.volume_mounts().begin(),
                                                 container.volume_mounts().end());
   std::vector<std::string> prefixes;
+  prefixes.reserve(mounts.size());
   for (const auto mount : mounts) prefixes.push_back(mount_prefix(mount));
   std::vector<NestedMount> out;
   for (std::size_t index = 0; index < mounts.size(); ++index) {
