@@ -80,10 +80,10 @@ class Parts(unittest.TestCase):
             if not re.search(r"_(test|fuzz)\.cc$|/migration/", path):
                 with open(path, encoding="utf-8") as opened:
                     text = opened.read()
-                read |= set(re.findall(r'\bannotation\("([^"]+)"\)', text))
+                read |= set(re.findall(r'\b(?:find_)?annotation\("([^"]+)"\)', text))
                 if "nginx" in os.path.basename(path):
                     read |= {"nginx.ingress.kubernetes.io/" + name
                              for name in re.findall(r'\b(?:take|flag|number|list)\("([^"]+)"', text)}
         self.assertGreater(len(read), 50)
-        # The exception would let a volume leave the laboratory's directory.
-        self.assertEqual(read - known, {"allowUnsafePathPattern"}, "add them to generated/annotations.yaml")
+        self.assertEqual(read - known, set(), "add them to generated/annotations.yaml")
+        self.assertNotIn("allowUnsafePathPattern", known)  # it would let a volume leave the laboratory's directory
