@@ -115,7 +115,8 @@ rt::Task<> AcmeIssuer::run() {
       kLog.warn("cannot obtain a certificate", "host", host, "error", outcome.error().message());
       recorder_.warning(about, "CertificateFailed",
                         "No certificate for " + host + ": " + outcome.error().message() +
-                            ". The next attempt is in " + std::to_string(length.count()) + " minutes");
+                            ". The next attempt is in " + std::to_string(length / std::chrono::minutes(1)) +
+                            " minutes");
     }
   }
 }
