@@ -181,8 +181,7 @@ rt::Task<Result<void>> Registration::write_own_slice(IpFamily family, bool serve
   const auto content = [](api::discoveryv1::EndpointSlice slice) {
     return std::tuple(slice.endpoints(), slice.metadata().annotations(), slice.metadata().owner_references());
   };
-  const api::Object stored = *present;
-  if (content(stored) != content(wanted))
+  if (content(*present) != content(wanted))
     co_return unless_raced(co_await client_.update(resource, std::move(wanted), "", client::WriteOptions()));
   co_return ok();
 }

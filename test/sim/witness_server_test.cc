@@ -34,7 +34,8 @@ rt::Duration time_writes(World& world, Server& server) {
       std::vector<store::Operation> operations;
       operations.emplace_back(store::Operation::Kind::kPut, key, object_of(key, 0, 10),
                               store::Operation::kAny);
-      CHECK((co_await by->store().commit(std::move(operations), store::Durability::kDurable)).ok());
+      const auto committed = co_await by->store().commit(std::move(operations), store::Durability::kDurable);
+      CHECK(committed.ok());
       CHECK((co_await by->store().linearize()).ok());
     }
     *finished = true;
@@ -66,7 +67,8 @@ TEST_CASE("a witness: when either server loses power, the other one leads within
       world.pass(2s);
     }
     world.settle();
-    CHECK(world.violations() == std::vector<std::string>());
+    CAPTURE(world.violations());
+    CHECK(world.violations().empty());
   }
 }
 
@@ -89,7 +91,8 @@ TEST_CASE("a witness: it leads only until a server that was away has caught up")
     REQUIRE(becomes(world, 5s, [&] { return second.leads(); }));
     world.run(20);
     world.settle();
-    CHECK(world.violations() == std::vector<std::string>());
+    CAPTURE(world.violations());
+    CHECK(world.violations().empty());
   }
 }
 
@@ -126,6 +129,7 @@ TEST_CASE("a witness: storms lose nothing") {
     World world(seed, {.servers = 3, .witness = true});
     world.run(300);
     world.settle();
-    CHECK(world.violations() == std::vector<std::string>());
+    CAPTURE(world.violations());
+    CHECK(world.violations().empty());
   }
 }

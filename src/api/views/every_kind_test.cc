@@ -30,7 +30,8 @@ void transcribe(T value, E editor, const Json* tree) {
   } else if constexpr (std::same_as<T, IntOrString>) {
     if (const auto number = value.integer()) editor.set(*number);
     if (!value.string().empty()) editor.set(value.string());
-  } else if constexpr (std::same_as<T, Value>) {
+  } else if constexpr (std::same_as<T,
+                                    Value>) {  // NOLINT(bugprone-branch-clone): it has no comparison with T()
     editor.set(value);
   } else if constexpr (requires { value.text(); }) {
     if (!value.empty()) editor.set(value);

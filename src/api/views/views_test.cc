@@ -80,7 +80,7 @@ TEST_CASE("views: damaged text gives tokens that stay within their document") {
     std::string damaged = to_json(any_value(random, 4));
     damaged[random.below(static_cast<std::uint32_t>(damaged.size()))] = "\"\\{}[],: u"[random.below(10)];
     damaged.resize(damaged.size() -
-                   random.below(2) * random.below(static_cast<std::uint32_t>(damaged.size())));
+                   std::size_t{random.below(2)} * random.below(static_cast<std::uint32_t>(damaged.size())));
     const Document document{SharedBytes(std::string(damaged))};
     const Token* end = &document.root() + document.root().span;
     for (const Token* each = &document.root(); each != end; ++each)
