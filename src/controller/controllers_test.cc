@@ -163,6 +163,28 @@ TEST_CASE("a ReplicaSet whose pods are refused says so and recovers") {
   CHECK(condition(world.server.find(kReplicaSets, api::Key("default", "web")), "ReplicaFailure") == "absent");
 }
 
+TEST_CASE("a ReplicaSet stops creating pods at the first refusal by a terminating namespace") {
+  World world;
+  int attempts = 0;
+  world.server.intercept = [&](const client::FakeClient::Action& action) -> Result<void> {
+    if (action.verb != "create" || action.resource != kPods) return ok();
+    ++attempts;
+    Error error(Reason::kForbidden, "the namespace is being terminated");
+    error.causes.emplace_back("metadata.namespace", "NamespaceTerminating", "");
+    return error;
+  };
+  world.put(kReplicaSets, kReplicaSet);
+  const api::Key key("default", "web");
+  api::Json large = world.server.find(kReplicaSets, key).json();
+  api::set(large, "spec.replicas", 65535);
+  attempts = 0;
+  world.server.put(kReplicaSets, large);
+  world.settle(60s);
+  CHECK(attempts >= 1);
+  CHECK(attempts <= 3);  // one for each reconciliation
+  CHECK(condition(world.server.find(kReplicaSets, key), "ReplicaFailure") == "absent");
+}
+
 TEST_CASE("a Deployment rolls out, rolls over and keeps within its bounds") {
   World world;
   world.put(kDeployments, kDeployment);

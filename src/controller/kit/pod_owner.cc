@@ -87,7 +87,7 @@ rt::Task<Problem> PodOwnerController::create_pods(api::Object owner, int count,
     std::vector<rt::Task<>> tasks;
     for (int i = 0; i < batch; ++i) tasks.push_back(create_pod(owner, make(next++), attempt));
     co_await rt::all(std::move(tasks));
-    if (!attempt->problem.reason.empty()) {
+    if (attempt->refused) {
       for (int i = batch; i < left; ++i) expectations().creation_observed(key);  // never tried
       break;
     }
@@ -107,6 +107,7 @@ rt::Task<> PodOwnerController::create_pod(api::Object owner, api::Object pod,
     co_return;
   }
   expectations().creation_observed(queue_text(owner.key()));  // it will not come
+  attempt->refused = true;
   if (namespace_terminating(made.error())) co_return;
   event(owner, "Warning", "FailedCreate", told(true, owner, name, &made.error()));
   attempt->problem.reason = "FailedCreate";

@@ -65,6 +65,7 @@ class PodOwnerController : public Controller {
   struct Attempt {
     Problem problem;
     int made = 0;
+    bool refused = false;  // also by a terminating namespace, which is no problem to report
   };
   Keys keys_of_pod(const api::Object& before, const api::Object& after);
   rt::Task<> create_pod(api::Object owner, api::Object pod, std::shared_ptr<Attempt> attempt);
