@@ -137,7 +137,7 @@ rt::Task<> WorkQueue::run_timers(std::shared_ptr<State> state) {
       co_await state->timers_changed.wait();
     } else {
       const auto first = state->delayed.begin()->first;
-      co_await rt::race(state->clock.sleep_until(first), state->timers_changed.wait());
+      co_await state->clock.wait_until(state->timers_changed, first);
     }
   }
 }

@@ -4,6 +4,8 @@
 #include <boost/asio/this_coro.hpp>
 #include <boost/asio/use_awaitable.hpp>
 
+#include "mk/rt/event.h"
+
 namespace mk::rt {
 
 namespace asio = boost::asio;
@@ -20,9 +22,15 @@ class RealClock : public Clock {
     asio::steady_timer timer(executor, when);
     co_await timer.async_wait(asio::use_awaitable);
   }
+
+  Task<> wait_until(Event& event, MonoTime deadline) override { return event.wait_steady(deadline); }
 };
 
 }  // namespace
+
+Task<> Clock::wait_until(Event& event, MonoTime deadline) {
+  co_await race(event.wait(), sleep_until(deadline));
+}
 
 std::unique_ptr<Clock> make_real_clock() {
   return std::make_unique<RealClock>();

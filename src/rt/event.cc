@@ -14,9 +14,9 @@ namespace asio = boost::asio;
 
 namespace {
 
-// A timer that never expires: cancelling it wakes the waiter.
+// Cancelling the timer wakes the waiter.
 struct Waiter {
-  explicit Waiter(const Executor& executor) : timer(executor, asio::steady_timer::time_point::max()) {}
+  Waiter(const Executor& executor, MonoTime deadline) : timer(executor, deadline) {}
   asio::steady_timer timer;
   bool notified = false;
 
@@ -39,18 +39,22 @@ Event::Event(Event&&) noexcept = default;
 Event& Event::operator=(Event&&) noexcept = default;
 
 Task<> Event::wait() {
-  return wait_on(state_);
+  return wait_on(state_, MonoTime::max());
 }
 
-Task<> Event::wait_on(std::shared_ptr<State> state) {
+Task<> Event::wait_steady(MonoTime deadline) {
+  return wait_on(state_, deadline);
+}
+
+Task<> Event::wait_on(std::shared_ptr<State> state, MonoTime deadline) {
   auto executor = co_await asio::this_coro::executor;
-  auto waiter = std::make_shared<Waiter>(executor);
+  auto waiter = std::make_shared<Waiter>(executor, deadline);
   state->waiters.push_back(waiter);
-  boost::system::error_code ignored;  // always "aborted": the flag says by whom
-  co_await waiter->timer.async_wait(asio::redirect_error(asio::use_awaitable, ignored));
+  boost::system::error_code aborted;  // the flag says by whom
+  co_await waiter->timer.async_wait(asio::redirect_error(asio::use_awaitable, aborted));
   if (waiter->notified) co_return;
   std::erase(state->waiters, waiter);
-  throw_cancelled();
+  if (aborted) throw_cancelled();
 }
 
 void Event::notify_all() {

@@ -145,6 +145,31 @@ TEST_CASE("cancelling a race cancels both sides and is an ordinary cancellation"
   CHECK(group.size() == 0);
 }
 
+TEST_CASE("a timed wait ends with its event, its deadline or a cancellation") {
+  rt::Loop loop;
+  const auto real = rt::make_real_clock();
+  rt::ManualClock manual;
+  rt::Clock& clock = GENERATE(true, false) ? *real : manual;
+  rt::Event event;
+  rt::Group group(loop.executor());
+  int ended = 0;
+  auto wait = [&](rt::Duration limit) -> rt::Task<> {
+    co_await clock.wait_until(event, clock.mono() + limit);
+    ++ended;
+  };
+  rt::run_until_done(loop, wait(0s));
+  CHECK(ended == 1);
+
+  group.spawn("notified", wait(1h));
+  group.spawn("cancelled", wait(1h));
+  loop.poll();
+  event.notify_one();  // the expired waiter must not take it
+  loop.poll();
+  CHECK(ended == 2);
+  rt::run_until_done(loop, group.stop());
+  CHECK(ended == 2);
+}
+
 TEST_CASE("all tasks run side by side, and end before a failure of one is told") {
   rt::Loop loop;
   rt::ManualClock clock;

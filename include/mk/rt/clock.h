@@ -9,6 +9,8 @@
 
 namespace mk::rt {
 
+class Event;
+
 // Time as a door: real in production, virtual in simulation. Nothing else in the program reads a clock.
 class Clock {
  public:
@@ -16,6 +18,9 @@ class Clock {
   virtual WallTime now() const = 0;   // for people and the API; may jump
   virtual MonoTime mono() const = 0;  // for intervals; never goes back
   virtual Task<> sleep_until(MonoTime when) = 0;
+  // Waits for `event`, until `deadline` at the latest. On the real clock it is cheaper than race(), which
+  // ends its loser with an exception.
+  virtual Task<> wait_until(Event& event, MonoTime deadline);
 
   Task<> sleep_for(Duration duration) { return sleep_until(mono() + duration); }
 };

@@ -16,12 +16,15 @@ class Event {
   Event& operator=(Event&&) noexcept;
 
   Task<> wait();
+  // As wait(), until `deadline` of the steady clock at the latest. Code that has a Clock calls its
+  // wait_until().
+  Task<> wait_steady(MonoTime deadline);
   void notify_all();
   void notify_one();
 
  private:
   struct State;
-  static Task<> wait_on(std::shared_ptr<State> state);
+  static Task<> wait_on(std::shared_ptr<State> state, MonoTime deadline);
   std::shared_ptr<State> state_;
 };
 

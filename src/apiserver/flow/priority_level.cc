@@ -185,7 +185,7 @@ rt::Task<Result<Seats>> PriorityLevel::wait(std::uint64_t flow, int seats, rt::D
   Place place(self, queue, waiter);
   const auto began = clock_.mono();
   dispatch();
-  if (!waiter->started) co_await rt::race(waiter->ready.wait(), clock_.sleep_for(patience));
+  if (!waiter->started) co_await clock_.wait_until(waiter->ready, clock_.mono() + patience);
   counts_.waited += seconds(clock_.mono() - began);
   if (!waiter->started) {
     ++counts_.timed_out;

@@ -92,7 +92,7 @@ rt::Task<> Forwarder::wait_for_answer(std::shared_ptr<Request> request) {
 
 // A notification between the check and the wait is impossible, one from before is seen by the caller's loop.
 rt::Task<> Forwarder::wait(std::shared_ptr<Request> request, rt::Duration at_most) {
-  co_await rt::race(request->news.wait(), doors_.clock.sleep_for(at_most));
+  co_await doors_.clock.wait_until(request->news, doors_.clock.mono() + at_most);
 }
 
 void Forwarder::resolve(const std::vector<Origin>& origins) {

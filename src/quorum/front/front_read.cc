@@ -56,7 +56,7 @@ rt::Task<Result<void>> Front::wait_delivered(Index index) {
   while (delivered_ < index) {
     if (doors_.clock.mono() >= deadline)
       co_return Error(Reason::kServiceUnavailable, "this server has not caught up with the leader");
-    co_await rt::race(news_.wait(), doors_.clock.sleep_until(deadline));
+    co_await doors_.clock.wait_until(news_, deadline);
   }
   co_return ok();
 }

@@ -56,7 +56,7 @@ rt::Task<Front::MaybeRevision> Front::commit_here(const std::vector<Operation>& 
   const auto ticket = verdict.ticket;
   const rt::MonoTime deadline = doors_.clock.mono() + kQuorumWaitMax;
   while (ticket->end == Pipeline::End::kOpen && doors_.clock.mono() < deadline)
-    co_await rt::race(ticket->ended.wait(), doors_.clock.sleep_until(deadline));
+    co_await doors_.clock.wait_until(ticket->ended, deadline);
   switch (ticket->end) {
     case Pipeline::End::kOpen:
       co_return MaybeRevision(

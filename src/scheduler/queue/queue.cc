@@ -136,7 +136,7 @@ void SchedulingQueue::happened(const ClusterEvent& event) {
 rt::Task<> SchedulingQueue::wait_due(rt::Duration most) {
   rt::MonoTime due = clock_.mono() + most;
   if (!due_.empty()) due = std::min(due, due_.begin()->first.first);
-  co_await rt::race(clock_.sleep_until(due), backoff_grew_.wait());
+  co_await clock_.wait_until(backoff_grew_, due);
 }
 
 void SchedulingQueue::tick() {
