@@ -6,6 +6,7 @@
 #include <cmath>
 
 #include "mk/base/utf8.h"
+#include "same_key.h"
 
 namespace mk::api {
 namespace {
@@ -171,6 +172,12 @@ void append_json_string(std::string& out, std::string_view text) {
 const Json* member(const Json& object, std::string_view key) {
   const auto* fields = object.if_object();
   if (!fields) return nullptr;
+  constexpr std::size_t kScannedMax = 24;
+  if (fields->size() <= kScannedMax) {
+    for (const auto& field : *fields)
+      if (same_key(field.key(), key)) return field.value().is_null() ? nullptr : &field.value();
+    return nullptr;
+  }
   const auto* value = fields->if_contains(key);
   return value && !value->is_null() ? value : nullptr;
 }

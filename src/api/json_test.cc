@@ -21,6 +21,22 @@ Json yaml(std::string_view text) {
 }
 }  // namespace
 
+TEST_CASE("keys that differ in any one character are different members") {
+  for (std::size_t size = 1; size <= 40; ++size) {
+    const std::string key(size, 'a');
+    const Json object = JsonObject{{key, "found"}};
+    const Object indexed{SharedBytes(to_json(object))};
+    CHECK(str(object, key) == "found");
+    CHECK(indexed.text_at(key) == "found");
+    for (std::size_t at = 0; at < size; ++at) {
+      std::string other = key;
+      other[at] = 'b';
+      CHECK(member(object, other) == nullptr);
+      CHECK(indexed.text_at(other).empty());
+    }
+  }
+}
+
 TEST_CASE("leaf readers never throw and fall back") {
   const Json pod =
       json(R"({"metadata":{"name":"a","labels":{"x.y/z":"1"}},"spec":{"n":3,"b":true,"nil":null,"l":[1]}})");

@@ -24,6 +24,7 @@ struct Object::Cell {
   mutable std::mutex mutex;
   mutable std::atomic<bool> has_bytes = false;
   bool stays_closed = false;
+  mutable bool was_parsed = false;
   mutable std::uint32_t saved = 0;  // its part of saved_by_all_cells
   mutable SharedBytes bytes;        // before has_bytes: closed, or empty
   Open open = nullptr;
@@ -147,13 +148,16 @@ const Json& Object::json() const {
   std::unique_lock lock(cell_->mutex);
   parsed_ = cell_->parsed.lock();
   if (parsed_) return *parsed_;
+  // Most versions are parsed once, by the write that replaces them. Freeing their tree later would cost
+  // more, because it has left the processor's cache by then.
+  const bool read_repeatedly = std::exchange(cell_->was_parsed, true);
   lock.unlock();
   static thread_local Recent recent(kRecentTreeText);
   auto json = parse_json(text());
   MK_ASSERT(json.ok());  // the constructor's contract
   ++work_of_thread.parsed;
   parsed_ = std::make_shared<Json>(std::move(json).value());
-  recent.keep(parsed_, text().size());
+  if (read_repeatedly) recent.keep(parsed_, text().size());
   lock.lock();
   cell_->parsed = parsed_;
   return *parsed_;
@@ -215,19 +219,19 @@ std::string_view Object::kind() const {
 }
 
 std::string_view Object::name() const {
-  return text_at("metadata.name");
+  return metadata_text("name");
 }
 
 std::string_view Object::ns() const {
-  return text_at("metadata.namespace");
+  return metadata_text("namespace");
 }
 
 std::string_view Object::uid() const {
-  return text_at("metadata.uid");
+  return metadata_text("uid");
 }
 
 std::string_view Object::resource_version() const {
-  return text_at("metadata.resourceVersion");
+  return metadata_text("resourceVersion");
 }
 
 std::int64_t Object::generation() const {
@@ -236,7 +240,13 @@ std::int64_t Object::generation() const {
 }
 
 bool Object::deleting() const {
-  return !text_at("metadata.deletionTimestamp").empty();
+  return !metadata_text("deletionTimestamp").empty();
+}
+
+std::string_view Object::metadata_text(std::string_view key) const {
+  if (!reads_tree()) return Map<Map<std::string_view>>(Value(index()))["metadata"][key];
+  const Json* metadata = member(json(), "metadata");
+  return metadata == nullptr ? std::string_view() : str(*metadata, key);
 }
 
 std::string_view Object::text_at(std::string_view path) const {
@@ -255,7 +265,7 @@ Packed::Packed(const Object& object) : cell_(object.cell_) {
 
 std::optional<std::string_view> Object::entry(std::string_view map, std::string_view key) const {
   if (!reads_tree()) {
-    const Value value = Map<Map<Value>>(value_at(*this, "metadata"))[map][key];
+    const Value value = Map<Map<Map<Value>>>(Value(index()))["metadata"][map][key];
     return value.is(Token::Kind::kString) ? std::optional(value.string()) : std::nullopt;
   }
   const Json* metadata = member(json(), "metadata");

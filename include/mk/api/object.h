@@ -95,6 +95,7 @@ class Object {
   struct Cell;
   explicit Object(std::shared_ptr<const Cell> cell);
   std::optional<std::string_view> entry(std::string_view map, std::string_view key) const MK_INSIDE;
+  std::string_view metadata_text(std::string_view key) const MK_INSIDE;
   std::string_view text() const;
   bool reads_tree() const { return parsed_ && !indexed_; }
 

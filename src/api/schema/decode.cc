@@ -235,7 +235,11 @@ class Decoder {
                    fmt::format("parsing time {} as \"2006-01-02T15:04:05Z07:00\": cannot parse field \"{}\"",
                                to_json(value), frame.path(true)));
     }
-    value = type.name.ends_with(".MicroTime") ? micro_time_text(*time) : time_text(*time);
+    if (type.name.ends_with(".MicroTime")) {
+      value = micro_time_text(*time);
+    } else if ((*text)[10] != 'T' || (*text)[19] != 'Z') {  // otherwise it is in that form already
+      value = time_text(*time);
+    }
     return ok();
   }
 

@@ -5,6 +5,7 @@
 #include <deque>
 
 #include "mk/api/schema.h"
+#include "same_key.h"
 #include "schema/embedded.h"
 
 namespace mk::api {
@@ -212,6 +213,12 @@ void Loaded::index_kinds(const Type& type, const Json& node) {
 }  // namespace
 
 const Type::Field* Type::field(std::string_view field_name) const {
+  constexpr std::size_t kScannedMax = 64;  // every built-in type
+  if (fields.size() <= kScannedMax) {
+    for (const Field& each : fields)
+      if (same_key(each.name, field_name)) return &each;
+    return nullptr;
+  }
   const auto found =
       std::lower_bound(fields.begin(), fields.end(), field_name,
                        [](const Field& field, std::string_view wanted) { return field.name < wanted; });

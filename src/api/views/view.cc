@@ -5,6 +5,7 @@
 #include <cmath>
 
 #include "mk/base/assert.h"
+#include "same_key.h"
 
 namespace mk::api {
 namespace {
@@ -89,7 +90,7 @@ bool Value::operator==(const Value& other) const {
 
 Value Container::find_member(std::string_view key) const {
   for (const Token *each = first(), *end = past_last(); each != end; each += each->span)
-    if (each->key() == key) return Value(each);
+    if (same_key(each->key(), key)) return Value(each);
   return {};
 }
 
