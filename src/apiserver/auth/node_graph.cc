@@ -17,9 +17,6 @@ class References {
   void add(std::string_view kind, std::string_view name) {
     if (!name.empty()) keys.insert(fmt::format("{}/{}/{}", kind, ns_, name));
   }
-  void add(std::string_view kind, const api::Json& at, std::string_view path) {
-    add(kind, api::str(at, path));
-  }
 
   std::set<std::string> keys;
 
@@ -27,61 +24,56 @@ class References {
   std::string_view ns_;
 };
 
-void add_container(References& out, const api::Json& container) {
-  for (const auto& source : api::list(container, "envFrom")) {
-    out.add("configmap", source, "configMapRef.name");
-    out.add("secret", source, "secretRef.name");
+// `container` is a Container or an EphemeralContainer.
+void add_container(References& out, auto container) {
+  for (const auto source : container.env_from()) {
+    out.add("configmap", source.config_map_ref().name());
+    out.add("secret", source.secret_ref().name());
   }
-  for (const auto& variable : api::list(container, "env")) {
-    out.add("configmap", variable, "valueFrom.configMapKeyRef.name");
-    out.add("secret", variable, "valueFrom.secretKeyRef.name");
-  }
-}
-
-void add_volume(References& out, std::string_view pod, const api::Json& volume) {
-  // Every other volume type names its secret in one of these two ways.
-  for (const std::string_view type :
-       {"azureFile", "flexVolume", "cephfs", "rbd", "scaleIO", "iscsi", "storageos"}) {
-    if (const api::Json* source = api::member(volume, type)) {
-      out.add("secret", *source, "secretRef.name");
-      out.add("secret", *source, "secretName");
-    }
-  }
-  out.add("secret", volume, "secret.secretName");
-  out.add("secret", volume, "csi.nodePublishSecretRef.name");
-  out.add("configmap", volume, "configMap.name");
-  out.add("persistentvolumeclaim", volume, "persistentVolumeClaim.claimName");
-  if (api::member(volume, "ephemeral") != nullptr)
-    out.add("persistentvolumeclaim", fmt::format("{}-{}", pod, api::str(volume, "name")));
-  for (const auto& source : api::list(volume, "projected.sources")) {
-    out.add("secret", source, "secret.name");
-    out.add("configmap", source, "configMap.name");
+  for (const auto variable : container.env()) {
+    out.add("configmap", variable.value_from().config_map_key_ref().name());
+    out.add("secret", variable.value_from().secret_key_ref().name());
   }
 }
 
-void add_resource_claims(References& out, const api::Json& pod) {
-  for (const auto& claim : api::list(pod, "spec.resourceClaims"))
-    out.add("resourceclaim", claim, "resourceClaimName");
-  for (const auto& status : api::list(pod, "status.resourceClaimStatuses"))
-    out.add("resourceclaim", status, "resourceClaimName");
-  out.add("resourceclaim", pod, "status.extendedResourceClaimStatus.resourceClaimName");
+void add_volume(References& out, std::string_view pod, api::corev1::Volume volume) {
+  for (const std::string_view name :
+       {volume.secret().secret_name(), volume.csi().node_publish_secret_ref().name(),
+        volume.azure_file().secret_name(), volume.flex_volume().secret_ref().name(),
+        volume.cephfs().secret_ref().name(), volume.rbd().secret_ref().name(),
+        volume.scale_io().secret_ref().name(), volume.iscsi().secret_ref().name(),
+        volume.storageos().secret_ref().name()})
+    out.add("secret", name);
+  out.add("configmap", volume.config_map().name());
+  out.add("persistentvolumeclaim", volume.persistent_volume_claim().claim_name());
+  if (volume.ephemeral()) out.add("persistentvolumeclaim", fmt::format("{}-{}", pod, volume.name()));
+  for (const auto source : volume.projected().sources()) {
+    out.add("secret", source.secret().name());
+    out.add("configmap", source.config_map().name());
+  }
 }
 
-std::set<std::string> references(const api::Object& pod) {
-  References out(pod.ns());
-  out.add("pod", pod.name());
-  const api::Json& json = pod.json();
+void add_resource_claims(References& out, api::corev1::Pod pod) {
+  for (const auto claim : pod.spec().resource_claims()) out.add("resourceclaim", claim.resource_claim_name());
+  for (const auto status : pod.status().resource_claim_statuses())
+    out.add("resourceclaim", status.resource_claim_name());
+  out.add("resourceclaim", pod.status().extended_resource_claim_status().resource_claim_name());
+}
+
+std::set<std::string> references(api::corev1::Pod pod) {
+  References out(pod.metadata().ns());
+  out.add("pod", pod.metadata().name());
   // A mirror pod is made by the node itself: what it claims to need proves nothing. Admission takes a pod
   // with an empty annotation for a mirror pod too.
-  if (api::object(json, "metadata.annotations").contains(kMirrorAnnotation)) return out.keys;
-  out.add("serviceaccount", json, "spec.serviceAccountName");
-  for (const auto& secret : api::list(json, "spec.imagePullSecrets")) out.add("secret", secret, "name");
-  for (const std::string_view containers :
-       {"spec.containers", "spec.initContainers", "spec.ephemeralContainers"}) {
-    for (const auto& container : api::list(json, containers)) add_container(out, container);
-  }
-  for (const auto& volume : api::list(json, "spec.volumes")) add_volume(out, pod.name(), volume);
-  add_resource_claims(out, json);
+  if (pod.metadata().annotations().contains(kMirrorAnnotation)) return out.keys;
+  const auto spec = pod.spec();
+  out.add("serviceaccount", spec.service_account_name());
+  for (const auto secret : spec.image_pull_secrets()) out.add("secret", secret.name());
+  for (const auto container : spec.containers()) add_container(out, container);
+  for (const auto container : spec.init_containers()) add_container(out, container);
+  for (const auto container : spec.ephemeral_containers()) add_container(out, container);
+  for (const auto volume : spec.volumes()) add_volume(out, pod.metadata().name(), volume);
+  add_resource_claims(out, pod);
   return std::move(out.keys);
 }
 
@@ -118,7 +110,7 @@ void NodeGraph::change_pod(const api::Object& before, const api::Object& after) 
 }
 
 void NodeGraph::count_pod(const api::Object& pod, int change) {
-  const std::string node(pod.text_at("spec.nodeName"));
+  const std::string node(api::corev1::Pod(pod).spec().node_name());
   if (node.empty()) return;
   Counts& counts = nodes_[node];
   for (const auto& key : references(pod)) {
