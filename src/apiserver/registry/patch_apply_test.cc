@@ -185,6 +185,7 @@ TEST_CASE("the binding subresource gives a pod its node, once") {
   REQUIRE(bound.ok());
   CHECK(api::str(*bound, "status") == "Success");
   CHECK(api::str(api.get(pod).json(), "spec.nodeName") == "n7");
+  CHECK(api.get(pod).part("metadata.managedFields") == pod.part("metadata.managedFields"));
   auto again = api.context(pod.json());
   CHECK(api.run(bind_pod(api.registry(), again, binding)).error().is(Reason::kConflict));
 }

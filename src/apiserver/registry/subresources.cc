@@ -19,7 +19,9 @@ rt::Task<Result<Json>> bind_pod(Registry& registry, WriteContext& context, Json 
     return changed;
   };
   context.subresource = "binding";
-  MK_CO_ASSIGN(Written written, co_await registry.modify(context, std::move(change)));
+  // As in Kubernetes, no field manager owns what a binding sets.
+  MK_CO_ASSIGN(Written written,
+               co_await registry.modify(context, std::move(change), Registry::Owners::kSetByChange));
   co_return success_status("", "pods", context.name, written.object.uid());
 }
 
