@@ -23,8 +23,13 @@ void Strategy::prepare_for_create(const WriteContext& context, Json& object) con
 void Strategy::prepare_for_update(const WriteContext& context, Json& object, const Json& old) const {
   if (context.subresource == "status") {
     Json kept = api::JsonObject(old.as_object().size() + 1);
-    for (const auto& [key, value] : old.as_object())
-      kept.as_object().emplace(key, key == "metadata" || key == "status" ? Json() : value);
+    for (const auto& [key, value] : old.as_object()) {
+      Json& place = kept.as_object()[key];
+      if (key == "metadata" || key == "status") continue;
+      // A patch starts from a copy of `old`, and comparing is cheaper than copying again.
+      Json* copy = context.patches ? object.as_object().if_contains(key) : nullptr;
+      place = copy != nullptr && *copy == value ? std::move(*copy) : Json(value);
+    }
     for (const char* key : {"status", "metadata"}) {
       if (api::member(object, key) != nullptr) {
         kept.as_object()[key] = std::move(object.at(key));
