@@ -554,7 +554,8 @@ void Cacher::feed(std::span<const store::Change> changes) {
     } else {
       continue;  // of what nobody here has seen
     }
-    if (change.key.starts_with("pods/")) compressor_.prepare(event, cache.objects_);
+    if (change.key.starts_with("pods/")) pod_compressor_.prepare(event, cache.objects_);
+    if (change.key.starts_with("events/")) event_compressor_.prepare(event, cache.objects_);
     cache.apply(std::move(event));
   }
 }

@@ -12,8 +12,8 @@
 
 #include "budget/memory_budget.h"
 #include "cacher/cache_watcher.h"
+#include "cacher/object_compressor.h"
 #include "cacher/object_table.h"
-#include "cacher/pod_compressor.h"
 #include "cacher/watchers.h"
 #include "mk/api/resource.h"
 #include "mk/rt/channel.h"
@@ -176,7 +176,7 @@ class Cacher {
   MemoryBudget budget_;
   const std::shared_ptr<WatchMemory> watch_memory_ = std::make_shared<WatchMemory>();
   std::unordered_map<std::string, std::unique_ptr<ResourceCache>> resources_;
-  PodCompressor compressor_;
+  ObjectCompressor pod_compressor_, event_compressor_;
   store::Revision loaded_ = 0;
   store::Revision dropped_ = 0;  // the last change of any cache that was freed
   bool loading_ = false;

@@ -1,4 +1,4 @@
-#include "cacher/pod_compressor.h"
+#include "cacher/object_compressor.h"
 
 #include <fmt/format.h>
 
@@ -24,7 +24,7 @@ TEST_CASE("a large cluster compresses unchanged pods, and readers see no differe
     store.change("pods/a/" + name, encode_stored(pod.value()), false);
   };
   write("early", "Running", 50'000);
-  for (std::size_t i = 0; i < PodCompressor::kPodsMin; ++i) write(std::to_string(i), "Running");
+  for (std::size_t i = 0; i < ObjectCompressor::kObjectsMin; ++i) write(std::to_string(i), "Running");
   CHECK(saved() == 0);
 
   write("deleted", "Running", 50'000);
@@ -35,7 +35,7 @@ TEST_CASE("a large cluster compresses unchanged pods, and readers see no differe
   const api::Object reader = pods.get(key);
   const std::string_view phase = reader.text_at("status.phase");
   const api::Packed in_informer(reader);
-  for (std::size_t i = 0; i < PodCompressor::kDelay; ++i) write("busy", "Running");
+  for (std::size_t i = 0; i < ObjectCompressor::kDelay; ++i) write("busy", "Running");
 
   CHECK(phase == "Failed");
   CHECK(in_informer.open().bytes().view() == reader.bytes().view());
