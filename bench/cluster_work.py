@@ -22,6 +22,7 @@ REPLICAS = 30  # of a Deployment, and pods of a node
 DEPLOYMENTS_PER_NAMESPACE = 100
 UPDATED_MAX = 50  # Deployments
 PHASE_SECONDS_MAX = 1800
+CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
 CONTAINER = {"name": "c", "image": "i", "ports": [{"containerPort": 80}],
              "resources": {"requests": {"cpu": "100m", "memory": "50Mi"}}}
 
@@ -162,19 +163,30 @@ async def first_requests(plane: ControlPlane) -> float:
     return slowest * 1e3
 
 
+async def cpu_of_request(plane: ControlPlane, words: list[str], connections: int = 16) -> float:
+    """In microseconds."""
+    await settle(plane)
+    cpu = plane.cpu_seconds()
+    command = ["wrk", "-t1", f"-c{connections}", "-d4s", "-T10s", "-s", load.SCRIPT, f"https://127.0.0.1:{PORT}/", "--", *words]
+    done = json.loads(subprocess.check_output(command, env=dict(os.environ, BENCH_TOKEN=plane.token)).splitlines()[-1])
+    if done["refused"] or done["broken"]:
+        raise RuntimeError(f"not every request succeeded: {done}")
+    return (plane.cpu_seconds() - cpu) / int(done["requests"]) * 1e6
+
+
 async def requests(plane: ControlPlane, listed: int) -> Figures:
     """wrk with 16 connections on ConfigMaps of 0.7 KB."""
     plane.start(scheduler=False)
-    path = "/api/v1/namespaces/default/configmaps"
     out = {"slowest of the first requests, ms": await first_requests(plane)}
-    await for_each(plane.token, listed, lambda api, number: api.request("POST", path, load.configmap(f"map-{number}")))
-    for name, words in (("GET", load.read(path + "/map-0")), ("LIST", load.read(path)),
-                        ("durable CREATE", load.Write("POST", path, load.configmap("NAME")).words)):
-        await settle(plane)
-        cpu = plane.cpu_seconds()
-        command = ["wrk", "-t1", "-c16", "-d4s", "-T10s", "-s", load.SCRIPT, f"https://127.0.0.1:{PORT}/", "--", *words]
-        done = json.loads(subprocess.check_output(command, env=dict(os.environ, BENCH_TOKEN=plane.token)).splitlines()[-1])
-        if done["refused"] or done["broken"]:
-            raise RuntimeError(f"{name}: not every request succeeded: {done}")
-        out[f"{name}: CPU, us"] = (plane.cpu_seconds() - cpu) / done["requests"] * 1e6
+    await for_each(plane.token, listed, lambda api, number: api.request("POST", CONFIG_MAPS, load.configmap(f"map-{number}")))
+    for name, words in (("GET", load.read(CONFIG_MAPS + "/map-0")), ("LIST", load.read(CONFIG_MAPS)),
+                        ("durable CREATE", load.Write("POST", CONFIG_MAPS, load.configmap("NAME")).words)):
+        out[f"{name}: CPU, us"] = await cpu_of_request(plane, words)
     return out
+
+
+async def replicated(plane: ControlPlane, connections: int) -> Figures:
+    """The same creations on the first of three servers."""
+    plane.start(scheduler=False, servers=3)
+    words = load.Write("POST", CONFIG_MAPS, load.configmap("NAME")).words
+    return {"durable CREATE: CPU, us": await cpu_of_request(plane, words, connections)}

@@ -24,9 +24,11 @@ class ControlPlane:
         self.folder, self.mk, self.token = folder, mk, ""
         self._running: list[subprocess.Popen[bytes]] = []
         self._cpu_of_stopped = 0.0
+        self._servers = range(1)
 
-    def start(self, scheduler: bool) -> None:
-        """Afterwards `token` is that of a service account with all rights."""
+    def start(self, scheduler: bool, servers: int = 1) -> None:
+        """Afterwards `token` is that of a service account with all rights. Clients use the first server."""
+        self._servers = range(servers)
         self._start_programs(scheduler)
         eventually(lambda: self._kubectl("get serviceaccount default"), 120, "the default service account")
         self._kubectl("create clusterrolebinding bench --clusterrole=cluster-admin --serviceaccount=default:default")
@@ -66,9 +68,18 @@ class Mk(ControlPlane):
     name = "mk"
 
     def _start_programs(self, scheduler: bool) -> None:
-        self._run(self.mk, f"server --config /nonexistent --data-dir {self.folder}/data --disable-agent "
-                           f"--write-kubeconfig {self.folder}/kubeconfig --cluster-cidr {POD_RANGE}"
-                           + ("" if scheduler else " --disable-scheduler"))
+        for number in self._servers:
+            suffix = str(number or "")
+            joining = f" --join https://127.0.0.1:{PORT} --token-file data/server/server-token" if number else ""
+            self._run(self.mk, f"server --config /nonexistent --data-dir {self.folder}/data{suffix} --disable-agent "
+                               f"--write-kubeconfig {self.folder}/kubeconfig{suffix} --cluster-cidr {POD_RANGE} "
+                               f"--node-name s{number} --https-listen-port {PORT + number} --peer-port {2380 + number}"
+                               + joining + ("" if scheduler else " --disable-scheduler"))
+            eventually(lambda count=number + 1: self._voters() == count, 120, "servers that vote")
+
+    def _voters(self) -> int:
+        servers = json.loads(self._kubectl("get --raw /mk/v1/servers"))["items"]
+        return sum(each["role"] in ("leader", "voter") for each in servers)
 
     def start_scheduler(self) -> None:
         """The scheduler is part of the server, so the whole server starts again."""
@@ -89,13 +100,20 @@ class Kubernetes(ControlPlane):
             "users": [{"name": "bench", "user": {"token": admin}}],
             "contexts": [{"name": "bench", "context": {"cluster": "bench", "user": "bench"}}]}))
         subprocess.run(["openssl", "genrsa", "-out", "accounts.key", "2048"], cwd=self.folder, capture_output=True, check=True)
-        self._run(programs.need("etcd"), "--data-dir etcd --quota-backend-bytes 8000000000")
-        self._run(programs.need("kube-apiserver"),
-                  "--etcd-servers http://127.0.0.1:2379 --bind-address 127.0.0.1 --advertise-address 127.0.0.1 "
-                  "--endpoint-reconciler-type none --cert-dir certificates --authorization-mode Node,RBAC "
-                  "--service-account-issuer https://kubernetes --service-account-key-file accounts.key "
-                  "--service-account-signing-key-file accounts.key --service-cluster-ip-range 10.43.0.0/16 "
-                  "--token-auth-file tokens.csv --profiling=false")
+        members = ",".join(f"s{number}=http://127.0.0.1:{2380 + number}" for number in self._servers)
+        for number in self._servers:
+            client, peer = f"http://127.0.0.1:{2370 + number}", f"http://127.0.0.1:{2380 + number}"
+            self._run(programs.need("etcd"),
+                      f"--name s{number} --data-dir etcd{number} --quota-backend-bytes 8000000000 --initial-cluster {members} "
+                      f"--listen-client-urls {client} --advertise-client-urls {client} "
+                      f"--listen-peer-urls {peer} --initial-advertise-peer-urls {peer}")
+            self._run(programs.need("kube-apiserver"),
+                      f"--etcd-servers {client} --secure-port {PORT + number} --cert-dir certificates{number} "
+                      "--bind-address 127.0.0.1 --advertise-address 127.0.0.1 "
+                      "--endpoint-reconciler-type none --authorization-mode Node,RBAC "
+                      "--service-account-issuer https://kubernetes --service-account-key-file accounts.key "
+                      "--service-account-signing-key-file accounts.key --service-cluster-ip-range 10.43.0.0/16 "
+                      "--token-auth-file tokens.csv --profiling=false")
         eventually(lambda: self._kubectl("get --raw /readyz"), 120, "kube-apiserver")
         self._run(programs.need("kube-controller-manager"),
                   f"{self.CLIENT} --service-account-private-key-file accounts.key --allocate-node-cidrs "

@@ -57,8 +57,9 @@ async def operator(plane: ControlPlane, objects: int) -> Figures:
 
     async def count_events(kind: int) -> None:
         nonlocal events
-        async for _ in Connection(plane.token).watch(collection(kind) + "?watch=1"):
+        async for _ in Connection(plane.token).watch(collection(kind) + "?watch=1&resourceVersion=0"):
             events += 1
+        raise RuntimeError(f"{plane.name} ended the watch of {collection(kind)}")
 
     async def write(name: str, manager: str, value: str, changes: int) -> Figures:
         expected = events + changes * WATCHERS

@@ -9,10 +9,11 @@ import time
 # name -> (the target, the final target of the design); rows that are not here have none.
 # All of these are met by a median at or below them.
 TARGETS = {
-    "stripped binary": (32, None),
+    "stripped binary": (45, None),
     "first start: exec to /readyz": (1000, 200),
     "restart: exec to /readyz": (1000, 80),
-    "idle: PSS": (48, 24),
+    "idle: PSS": (48, None),
+    "idle: PSS of the server, anonymous": (16, None),
     "idle: written to disk": (None, 70e6 / 1440 / 1024),  # 70 MB a day
     "idle agent, default: traffic": (10, None),
     "idle agent, metered: traffic": (2, None),

@@ -4,6 +4,7 @@
   sudo bench/versus.py cluster 300 3000 9000 --mk-alone 30000 --plot cost.svg     sizes in pods
   sudo bench/versus.py scheduling 600 2000 6000                                   sizes in pods
   sudo bench/versus.py requests 50 500 5000                                       sizes in listed objects
+  sudo bench/versus.py replicated 16                                              sizes in connections
   sudo bench/versus.py operator 1000                                              sizes in custom resources
 """
 
@@ -11,6 +12,7 @@ import argparse
 import asyncio
 import importlib
 import os
+import shutil
 import statistics
 import subprocess
 import sys
@@ -29,7 +31,7 @@ planes: Any = importlib.import_module("control_planes")
 
 def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("work", choices=("cluster", "scheduling", "requests", "operator"))
+    parser.add_argument("work", choices=("cluster", "scheduling", "requests", "replicated", "operator"))
     parser.add_argument("sizes", type=int, nargs="*", metavar="SIZE")
     parser.add_argument("--mk-alone", type=int, nargs="+", default=[], metavar="SIZE", help="further sizes, without Kubernetes")
     parser.add_argument("--binary", default=os.path.join(run.ROOT, "build", "release", "mk"))
@@ -85,6 +87,8 @@ def main() -> int:
         return 0
     if os.geteuid() != 0 or not os.access(arguments.binary, os.X_OK):
         raise SystemExit(f"the benchmark needs root, and mk at {arguments.binary} (--binary names another)")
+    if arguments.work in ("requests", "replicated") and shutil.which("wrk") is None:
+        raise SystemExit("wrk is missing; as root: apt-get install wrk")
     planes.programs.install()
     return int(run.run_outside(arguments, __file__))
 
