@@ -5,8 +5,8 @@
 #include <boost/json/parser.hpp>
 #include <cmath>
 
+#include "mk/api/same_key.h"
 #include "mk/base/utf8.h"
-#include "same_key.h"
 
 namespace mk::api {
 namespace {

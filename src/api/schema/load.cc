@@ -4,8 +4,8 @@
 #include <boost/json/serialize.hpp>
 #include <deque>
 
+#include "mk/api/same_key.h"
 #include "mk/api/schema.h"
-#include "same_key.h"
 #include "schema/embedded.h"
 
 namespace mk::api {

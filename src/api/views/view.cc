@@ -4,8 +4,8 @@
 #include <charconv>
 #include <cmath>
 
+#include "mk/api/same_key.h"
 #include "mk/base/assert.h"
-#include "same_key.h"
 
 namespace mk::api {
 namespace {
