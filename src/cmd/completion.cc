@@ -42,9 +42,10 @@ int completion(std::vector<std::string> arguments) {
   const std::string shell = arguments.empty() ? "" : arguments[0];
   const bool installs = arguments.size() == 2 && arguments[1] == "-i";
   if ((shell != "bash" && shell != "zsh") || (arguments.size() != 1 && !installs)) {
+    const bool wants_help = !arguments.empty() && (arguments.back() == "--help" || arguments.back() == "-h");
     std::fputs("usage: mk completion bash|zsh [-i]    prints the shell completion script; -i installs it\n",
-               stderr);
-    return 2;
+               wants_help ? stdout : stderr);
+    return wants_help ? 0 : 2;
   }
   if (installs) return install_completion(shell);
   std::string flags;

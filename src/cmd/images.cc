@@ -156,7 +156,7 @@ int images(std::vector<std::string> arguments) {
   flags.flags().text("name", name, "name for an image that has none, or a further name");
   ImageRemovalRequest removal;
   flags.flags().boolean("all", removal.includes_imported,
-                        "prune imported images too, which no registry may have");
+                        "with prune: also remove imported images, which may be in no registry");
   const bool is_json = take_json_flag(arguments);
   const auto read = flags.read(std::move(arguments));
   const auto& words = flags.positional();

@@ -96,6 +96,8 @@ struct Without {
 constexpr const char* kNoVpn =
     "set up the VPN, and give the node's address in it as `--node-ip`; without one, WireGuard encrypts "
     "traffic between nodes";
+constexpr const char* kOnlyHelmImage =
+    "mk chooses only the image of HelmChart Jobs; set `spec.jobImage`, or a mirror in `registries.yaml`";
 constexpr Without kWithout[] = {
     {"v", kText, "`--debug` writes more to the log", "0"},
     {"vmodule", kText, "`--debug` writes more to the log"},
@@ -137,8 +139,8 @@ constexpr Without kWithout[] = {
     {"supervisor-metrics", kSwitch, "the API's `/metrics` includes these metrics"},
     {"enable-pprof", kSwitch, "mk has no such feature"},
     {"secrets-encryption-provider", kText, "Secrets are encrypted with AES-256-GCM", "aescbc"},
-    {"system-default-registry", kText, "mk pulls no images of its own"},
-    {"airgap-extra-registry", kText, "mk pulls no images of its own"},
+    {"system-default-registry", kText, kOnlyHelmImage},
+    {"airgap-extra-registry", kText, kOnlyHelmImage},
     {"pause-image", kText, "pods need no pause image"},
     {"with-node-id", kSwitch, "choose a name with `--node-name`"},
     {"selinux", kSwitch, "pods run without SELinux labels"},
@@ -209,10 +211,16 @@ std::string k3s_flags_table(const FlagSet& flags) {
   for (const auto& without : kWithout)
     out += row(without.name,
                std::string(is_refused_flag(without.name) ? "refused: " : "no effect: ") + without.advice);
-  std::string variables;
-  for (const auto& [variable, name] : kVariables)
-    variables += (variables.empty() ? "`" : ", `") + std::string(variable) + "`";
-  return out + "| " + variables + " | as in k3s, where mk's own variable is not set |\n";
+  std::string applied, idle, refused;
+  for (const auto& [variable, name] : kVariables) {
+    std::string& list = is_refused_flag(name)                 ? refused
+                        : flags.look_up(name)->advice.empty() ? applied
+                                                              : idle;
+    list += (list.empty() ? "`" : ", `") + std::string(variable) + "`";
+  }
+  out += "| " + applied + " | as in k3s, where mk's own variable is not set |\n";
+  out += "| " + idle + " | no effect, like their flags |\n";
+  return out + "| " + refused + " | refused, like their flags |\n";
 }
 
 }  // namespace mk::cmd

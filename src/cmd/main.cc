@@ -22,21 +22,23 @@ struct Verb {
   const char* name;
   const char* help;
   int (*run)(std::vector<std::string> arguments);
+  const char* subcommands = nullptr;
 };
 
 constexpr Verb kVerbs[] = {
     {"server", "run a server: the control plane of a cluster, and a node", server},
     {"agent", "run a node that joins a cluster", agent},
-    {"kubectl", "Kubernetes' command line client", kubectl},
+    {"kubectl", "run Kubernetes' command line client", kubectl},
     {"console", "show the cluster in a browser", console},
-    {"images", "import, list, remove, prune: images of this node", images},
-    {"token", "create, list, delete, rotate: join tokens", token},
-    {"node", "remove: remove a node and revoke its certificates", nodes},
-    {"members", "list, lead, remove: the servers of a cluster", members},
-    {"snapshot", "save, list, restore, prune, delete: copies of the cluster's state", snapshot},
-    {"secrets-encrypt", "status, enable, disable, rotate-keys: encryption of Secrets on disk",
-     secrets_encrypt},
-    {"certificate", "check, rotate, rotate-ca, retire-ca: certificates and CAs", certificate},
+    {"images", "manage the images of this node", images, "import, list, remove, prune"},
+    {"token", "manage join tokens", token, "create, generate, list, delete, rotate"},
+    {"node", "remove a node and revoke its certificates", nodes, "remove"},
+    {"members", "manage the servers of the cluster", members, "list, lead, remove"},
+    {"snapshot", "back up and restore the cluster's state", snapshot, "save, list, restore, delete, prune"},
+    {"secrets-encrypt", "manage the encryption of Secrets on disk", secrets_encrypt,
+     "status, enable, disable, rotate-keys"},
+    {"certificate", "manage certificates, CAs and service account keys", certificate,
+     "check, rotate, rotate-ca, retire-ca, rotate-service-account-key, retire-service-account-keys"},
     {"migrate", "migrate the k3s cluster on this machine to mk, or roll back", migrate},
     {"check", "check whether this machine meets mk's requirements", check},
     {"doctor", "diagnose cluster problems and suggest commands", doctor},
@@ -44,7 +46,7 @@ constexpr Verb kVerbs[] = {
     {"cleanup", "with mk stopped: kill this node's pods and release their resources", cleanup},
     {"stop-pods", "with mk stopped: terminate this node's pods gracefully", stop_pods},
     {"crictl", "inspect this node's containers with crictl", crictl},
-    {"completion", "bash, zsh: print a shell completion script", completion},
+    {"completion", "print a shell completion script", completion, "bash, zsh"},
     {"version", "print the version and the commit it was built from", version},
 };
 
@@ -63,7 +65,10 @@ std::vector<std::string> own_words(std::vector<std::string> words) {
 
 int usage(std::FILE* where) {
   std::fputs("mk: a Kubernetes cluster in one executable\n\n", where);
-  for (const Verb& verb : kVerbs) std::fprintf(where, "  mk %-15s %s\n", verb.name, verb.help);
+  for (const Verb& verb : kVerbs) {
+    std::fprintf(where, "  mk %-15s %s\n", verb.name, verb.help);
+    if (verb.subcommands != nullptr) std::fprintf(where, "%21s(%s)\n", "", verb.subcommands);
+  }
   std::fputs("\n`mk COMMAND --help` explains a command and its flags.\n", where);
   return where == stdout ? 0 : 2;
 }

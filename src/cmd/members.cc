@@ -13,12 +13,13 @@ namespace mk::cmd {
 namespace {
 
 constexpr const char* kServers = "/mk/v1/servers";
-const Usage kUsage{"members",
-                   "usage: mk members [list]       lists the servers of the cluster; -o json for scripts\n"
-                   "       mk members lead ID      makes this server the leader\n"
-                   "       mk members remove ID    removes this server permanently; it may join again with "
-                   "an empty data directory\n",
-                   {"kubeconfig", "data-dir", "config"}};
+const Usage kUsage{
+    "members",
+    "usage: mk members [list]       lists the servers of the cluster; -o json for scripts\n"
+    "       mk members lead ID      makes the server with that ID the leader\n"
+    "       mk members remove ID    removes the server with that ID from the cluster\n\n"
+    "`mk members` shows the IDs. A removed server can join again with an empty data directory.\n",
+    {"kubeconfig", "data-dir", "config"}};
 
 std::optional<Question> question_of(const std::vector<std::string>& words) {
   if (words.empty() || words == std::vector<std::string>{"list"}) return Question{"GET", kServers};

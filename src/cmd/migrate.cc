@@ -23,8 +23,7 @@ const Usage kUsage{
     "       mk migrate --verify                  compares the running cluster with what k3s had\n"
     "       mk migrate --undo                    returns the machine to k3s, with its former state\n"
     "\n"
-    "k3s must be stopped. Its files stay as they are. Begin with the server, then take the other nodes, one "
-    "by one.\n",
+    "k3s must be stopped. Its files stay as they are. Migrate a server first, then the other nodes.\n",
     {"from", "dry-run", "list-keys", "accept-losses", "keep-traefik", "acme-file", "first-server", "join",
      "verify", "verify-timeout", "undo", "no-start", "k3s-root", "k3s-data-dir", "k3s-snapshot", "data-dir",
      "token-file", "config"}};

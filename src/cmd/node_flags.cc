@@ -79,7 +79,7 @@ void NodeFlags::add_common_flags() {
             "join token: for agents the one that `mk token create` prints, for servers the content of "
             "server/server-token in another server's data-dir. The first server may choose it here (default: "
             "random)")
-      .text("token-file", token_file_, "file that holds the join token");
+      .text("token-file", token_file_, "file that holds the token");
   flags_.group("Node")
       .text("node-name", o.node_name, "name of this node, unique in its cluster (default: the host's name)")
       .list("node-ip", o.node_ip,
@@ -109,7 +109,7 @@ void NodeFlags::add_common_flags() {
       .boolean("disable-network-policy", o.disable_network_policy, "enforce no NetworkPolicies on this node")
       .text("private-registry", o.private_registry, "file with mirrors and credentials of image registries")
       .boolean("disable-default-registry-endpoint", o.disable_default_registry_endpoint,
-               "pull only from the mirrors of a registry that has an entry in that file")
+               "pull only from the mirrors of a registry that has an entry in private-registry")
       .boolean("protect-kernel-defaults", protect_kernel_defaults_,
                "do not start the node unless the kernel has the settings that Kubernetes requires")
       .text("flannel-backend", o.flannel_backend,

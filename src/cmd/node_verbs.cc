@@ -36,7 +36,7 @@ const Usage kCheck{
     "disk,\n"
     "clock and host name. Suggests commands that fix problems. Exit code 1: a requirement is missing.\n",
     {"data-dir", "https-listen-port", "kubelet-port", "disable-agent", "witness", "join", "node-name",
-     "root-cgroup", "prefer-bundled-bin", "config"}};
+     "flannel-backend", "root-cgroup", "prefer-bundled-bin", "config"}};
 const Usage kCleanup{
     "cleanup",
     "usage: mk cleanup [flags]\n\n"

@@ -21,9 +21,9 @@ const Usage kUsage{
     "       mk snapshot delete NAME...          deletes snapshots\n"
     "       mk snapshot prune [--name KIND]     deletes all but the newest --snapshot-retention of this "
     "node\n\n"
-    "A machine that was not in the cluster needs its server token to restore: --token, or better MK_TOKEN. "
-    "The flags\n"
-    "of `mk server` for S3 apply here too.\n",
+    "A restore on a new machine needs the server token from the time of the snapshot, in --token-file or\n"
+    "MK_TOKEN. It is in the file server/token of a server's data directory; an agent token does not work.\n"
+    "The S3 flags of `mk server` apply here too.\n",
     {"name", "data-dir", "snapshot-dir", "snapshot-retention", "s3", "token-file", "kubeconfig", "config"}};
 
 constexpr int kSaveSeconds = 6 * 3600;
