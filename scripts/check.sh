@@ -30,6 +30,7 @@ check_format || failed+=(format)
 echo "==> tidy"
 /usr/bin/python3 scripts/tidy.py || failed+=(tidy)
 /usr/bin/python3 scripts/field_paths.py || failed+=("field paths")
+/usr/bin/python3 scripts/reference.py --check || failed+=(reference)
 scripts/console.sh --check || failed+=("console's pages")
 /usr/bin/python3 -m pyflakes test bench scripts || failed+=(python)
 scripts/build.sh dev mk unit_tests || { echo "check: the build fails (floors are checked while configuring)" >&2; exit 1; }

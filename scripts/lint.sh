@@ -47,5 +47,6 @@ check mypy "${#typed[@]}" mypy --strict --cache-dir build/mypy "${typed[@]}"
 check shellcheck "${#shell[@]}" shellcheck --severity warning "${shell[@]}"
 /usr/bin/python3 scripts/tidy.py || failed=1
 /usr/bin/python3 scripts/field_paths.py || failed=1
+/usr/bin/python3 scripts/reference.py --check || failed=1
 scripts/console.sh --check || failed=1
 exit "$failed"

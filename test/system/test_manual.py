@@ -1,4 +1,4 @@
-"""Runs the ```sh blocks of the tutorial and of the air-gapped installation.
+"""Runs the ```sh blocks of the tutorial and of the air-gapped installation, and checks the command reference.
 
 The laboratory has no service manager and no Docker Hub, so the tests start mk themselves and import their own busybox.
 """
@@ -8,6 +8,8 @@ import os
 import pathlib
 import re
 import shutil
+import subprocess
+import sys
 import unittest
 
 from lab import fixture
@@ -22,6 +24,13 @@ BUSYBOX = "docker.io/library/busybox:1.37"
 
 def blocks(page):
     return re.findall(r"^```sh\n(.*?)^```$", (ROOT / "docs" / page).read_text(encoding="utf-8"), re.M | re.S)
+
+
+class CommandReference(unittest.TestCase):
+    def test_the_page_has_the_current_help(self):
+        command = [sys.executable, ROOT / "scripts" / "command_reference.py", "--check", "--mk", fixture.lab.mk]
+        result = subprocess.run(command, capture_output=True, text=True)
+        self.assertEqual(result.returncode, 0, result.stderr)
 
 
 class Manual(unittest.TestCase):
