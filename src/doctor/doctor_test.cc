@@ -164,6 +164,32 @@ TEST_CASE("An Ingress whose Service or port does not exist is reported", "[docto
             .starts_with("ingress shop/site: the Service web has no port 8080"));
 }
 
+TEST_CASE("An annotation that closes its hosts is reported unless it is ignored", "[doctor]") {
+  const auto with_annotations = [](const std::string& annotations, const std::string& class_name = "mk") {
+    return only("services: []\ningresses: [{metadata: {name: site, namespace: shop, annotations: {" +
+                annotations + "}}, spec: {ingressClassName: " + class_name + "}}]");
+  };
+  const std::string key = "nginx.ingress.kubernetes.io/server-snippet";
+  CHECK(with_annotations(key + ": deny all") ==
+        "ingress shop/site: mk cannot enforce the annotation " + key +
+            ", so all Ingresses of its hosts answer 403 -> mk kubectl describe -n shop ingress/site");
+  CHECK(with_annotations(key + ": deny all, mk.io/ignore-annotations: 'a/b, " + key + "'") == "0 findings");
+  CHECK(with_annotations(key + ": ''") == "0 findings");
+  CHECK(with_annotations(key + ": deny all", "nginx") == "0 findings");
+}
+
+TEST_CASE("External addresses on a port of WireGuard are reported", "[doctor]") {
+  const auto with_spec = [](const std::string& addresses, const std::string& port) {
+    return only("slices: []\nservices: [{metadata: {name: vpn, namespace: shop}, spec: {externalIPs: [" +
+                addresses + "], ports: [{" + port + "}]}}]");
+  };
+  CHECK(with_spec("192.0.2.1", "port: 51820, protocol: UDP")
+            .starts_with("service shop/vpn: its externalIPs do not answer on UDP port 51820"));
+  CHECK(with_spec("192.0.2.1", "port: 51820, protocol: TCP") == "0 findings");
+  CHECK(with_spec("192.0.2.1", "port: 51822, protocol: UDP") == "0 findings");
+  CHECK(with_spec("", "port: 51820, protocol: UDP") == "0 findings");
+}
+
 TEST_CASE("An autoscaler that has been without its metric for a while is reported", "[doctor]") {
   const auto with_condition = [](const std::string& reason, const std::string& since) {
     return only(

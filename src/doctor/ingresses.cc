@@ -67,6 +67,20 @@ bool covers_hosts(const std::set<std::string>& names, const Json& tls) {
   });
 }
 
+// The gateway cannot enforce these annotations of ingress-nginx, which apply to all Ingresses of a host.
+void report_closed_hosts(const Json& ingress, Findings& out) {
+  const auto ignored = split(entry(ingress, "metadata.annotations", "mk.io/ignore-annotations"), ',');
+  for (const char* name : {"server-snippet", "auth-tls-match-cn", "ssl-ciphers"}) {
+    const std::string key = std::string("nginx.ingress.kubernetes.io/") + name;
+    const std::string value = to_lower(trim(entry(ingress, "metadata.annotations", key)));
+    if (value.empty() || value == "false" || value == "off" || value == "none") continue;
+    if (std::ranges::any_of(ignored, [&key](std::string_view each) { return trim(each) == key; })) continue;
+    out.push_back({about("ingress", ingress),
+                   "mk cannot enforce the annotation " + key + ", so all Ingresses of its hosts answer 403",
+                   "mk kubectl describe " + argument_of(ingress, "ingress"), "ProtectionNotEnforced"});
+  }
+}
+
 }  // namespace
 
 Findings examine_routes(const Cluster& cluster) {
@@ -110,6 +124,7 @@ Findings examine_ingresses(const Cluster& cluster) {
           problems.insert(backend_problem(services, ns, *backend));
       }
     if (api::str(ingress, "spec.ingressClassName") == "mk") {  // other controllers have other rules
+      report_closed_hosts(ingress, out);
       for (const Json& tls : api::list(ingress, "spec.tls"))
         if (const std::string name(api::str(tls, "secretName"));
             !name.empty() && cluster.lists.contains("certificates") &&

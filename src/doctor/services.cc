@@ -1,5 +1,7 @@
+#include <algorithm>
 #include <set>
 
+#include "mk/api/overlay_ports.h"
 #include "rules.h"
 
 namespace mk::doctor {
@@ -30,6 +32,20 @@ std::string selector_text(const Json& service) {
   return out;
 }
 
+void report_reserved_ports(const Json& service, Findings& out) {
+  if (api::list(service, "spec.externalIPs").empty()) return;
+  for (const Json& port : api::list(service, "spec.ports")) {
+    const auto number = api::num(port, "port");
+    if (api::str(port, "protocol") != "UDP" || std::ranges::count(api::kWireGuardPorts, number) == 0)
+      continue;
+    out.push_back({about("service", service),
+                   "its externalIPs do not answer on UDP port " + std::to_string(number) +
+                       ", which is reserved for WireGuard between nodes",
+                   "mk kubectl edit " + argument_of(service, "service") + "    # choose another port",
+                   "FrontendReserved"});
+  }
+}
+
 }  // namespace
 
 Findings examine_services(const Cluster& cluster) {
@@ -37,6 +53,7 @@ Findings examine_services(const Cluster& cluster) {
   if (!cluster.lists.contains("slices")) return out;
   const auto with_pods = answered(cluster);
   for (const Json& service : items(cluster, "services")) {
+    report_reserved_ports(service, out);
     const std::int64_t age = seconds_since(cluster, service, "metadata.creationTimestamp");
     if (age <= kPatience) continue;
     const std::string selector = selector_text(service);
