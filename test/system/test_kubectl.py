@@ -184,7 +184,7 @@ class RealKubectl(Commands, OnSharedCluster):
 
     def test_explain_and_api_resources(self):
         out = self.tool("explain", "deployment.spec").stdout
-        self.assertIn("How many pods.", out)
+        self.assertIn("The desired number of pods.", out)
         self.assertNotIn("<no description>", out)
         out = self.tool("api-resources").stdout
         for word in ("deployments", "customresourcedefinitions", "storageclasses"):

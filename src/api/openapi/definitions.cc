@@ -9,7 +9,6 @@ Definitions::Definitions(const OpenApiExtra& extra) {
   MK_ASSERT(parsed.ok() && parsed->is_object());
   builtin_ = std::move(parsed).value();
   describe_types(builtin_);
-  describe_metadata(builtin_);
   for (const auto& definition : builtin_.get_object()) add(definition.key(), definition.value());
   for (const auto& [name, definition] : extra.definitions) add(name, definition);
 }

@@ -24,18 +24,15 @@ class Definitions {
   std::map<Gvk, std::string_view> kinds_;
 };
 
-// What the objects' metadata is for, in words: the only prose that clients ask of every custom resource
-// (kubectl explain). Written into the definition of ObjectMeta.
-void describe_metadata(Json& definitions);
-
-// The same for the types that people ask for most.
-void describe_types(Json& definitions);
+// Writes the texts of kubectl explain into the built-in definitions. Returns the types and fields that have a
+// text but no definition.
+std::vector<std::string_view> describe_types(Json& definitions);
+std::vector<std::string_view> all_words();
 std::string_view pod_words();
+std::string_view volume_words();
 std::string_view workload_words();
+std::string_view network_words();
 std::string_view cluster_words();
-std::string_view detail_words();
-// Writes `words` into the definitions; the names that these do not have.
-std::vector<std::string_view> undescribed(std::string_view words, Json& definitions);
 
 // One definition in a dialect's own words.
 Json render_definition(const Json& node, Dialect dialect);

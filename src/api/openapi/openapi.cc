@@ -74,8 +74,7 @@ std::uint64_t openapi_hash(std::string_view path, const OpenApiExtra& extra) {
   // Documents are not built for their hash: what they are built from is hashed instead.
   static const auto builtin_hash = [] {
     std::uint64_t hash = embedded_hash();
-    for (const auto words : {pod_words(), workload_words(), cluster_words(), detail_words()})
-      hash = hash64(words, hash);
+    for (const auto words : all_words()) hash = hash64(words, hash);
     return hash;
   }();
   auto hash = builtin_hash;

@@ -2,6 +2,7 @@
 
 #include <catch2/catch.hpp>
 
+#include <algorithm>
 #include <set>
 
 #include "mk/api/schema.h"
@@ -193,16 +194,47 @@ TEST_CASE("openapi v2 as protobuf") {
 
 TEST_CASE("built-in kinds are described, in words about fields that there are") {
   Json definitions = json(embedded_schema());
-  for (const auto words : {pod_words(), workload_words(), cluster_words(), detail_words()})
-    CHECK(undescribed(words, definitions) == std::vector<std::string_view>());
+  CHECK(describe_types(definitions) == std::vector<std::string_view>());
   const Json apps = json(openapi_v3("apis/apps/v1", {}).value());
   const auto& schemas = object(apps, "components.schemas");
   const auto of = [&](std::string_view type, const std::string& path) {
     return str(schemas.at("io.k8s.api." + std::string(type)), path + "description");
   };
-  CHECK(of("apps.v1.DeploymentSpec", "properties.replicas.") == "How many pods. Default: 1.");
-  CHECK(of("apps.v1.Deployment", "").starts_with("Keeps a number of equal pods running"));
-  CHECK(of("apps.v1.Deployment", "properties.spec.") == "What is wanted.");
+  CHECK(of("apps.v1.DeploymentSpec", "properties.replicas.") == "The desired number of pods. Default: 1.");
+  CHECK(of("apps.v1.Deployment", "").starts_with("A Deployment keeps a number of identical pods running"));
+  CHECK(of("apps.v1.Deployment", "properties.spec.") == "The desired state of the object.");
+}
+
+TEST_CASE("every enabled field of the common kinds has a text") {
+  Json definitions = json(embedded_schema());
+  describe_types(definitions);
+  const Json switched_off = json(embedded_switched_off());
+  std::vector<std::string> pending, missing;
+  for (const char* kind :
+       {"core.v1.Pod", "core.v1.Service", "core.v1.ConfigMap", "core.v1.Secret", "core.v1.PersistentVolume",
+        "core.v1.PersistentVolumeClaim", "apps.v1.Deployment", "apps.v1.StatefulSet", "apps.v1.DaemonSet",
+        "batch.v1.CronJob", "batch.v1.Job", "autoscaling.v2.HorizontalPodAutoscaler", "networking.v1.Ingress",
+        "networking.v1.NetworkPolicy", "storage.v1.StorageClass", "rbac.v1.ClusterRole",
+        "rbac.v1.RoleBinding"})
+    pending.push_back(std::string("io.k8s.api.") + kind);
+  std::set<std::string> seen;
+  while (!pending.empty()) {
+    const std::string name = pending.back();
+    pending.pop_back();
+    if (!seen.insert(name).second) continue;
+    const Json* dropped = member(switched_off, name);
+    for (const auto& [field, schema] : object(definitions.at(name), "properties")) {
+      if (dropped && std::ranges::count(dropped->as_array(), Json(field)) > 0) continue;
+      const auto said = str(schema, "description");
+      if (said.empty()) missing.push_back(name + "." + std::string(field));
+      // The parts of what mk does not implement need no texts.
+      if (said.starts_with("mk cannot") || field == "seLinuxOptions" || field == "windowsOptions") continue;
+      for (const char* path : {"$ref", "items.$ref", "additionalProperties.$ref"})
+        if (const auto type = str(schema, path); !type.empty()) pending.emplace_back(type);
+    }
+  }
+  CHECK(missing == std::vector<std::string>());
+  CHECK(seen.size() > 150);
 }
 
 TEST_CASE("openapi has the paths that generated clients call, under names of their own") {

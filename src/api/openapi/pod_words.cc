@@ -1,220 +1,359 @@
 #include "openapi/document.h"
 
-// Lines as words.cc reads them.
+// The texts of kubectl explain for pods; words.cc has the format.
 namespace mk::api {
 namespace {
 
-constexpr std::string_view kPodWords = R"(
-core.v1.Pod|A group of containers that run together on one node and share its network.
-core.v1.PodSpec|What a pod runs, and where. Most of it is fixed once the pod exists.
-activeDeadlineSeconds|Seconds after its start at which the pod is ended and counts as failed.
-affinity|Nodes and other pods that this pod wants to be near, or far from.
-automountServiceAccountToken|Whether containers find a token for the API in their file system.
-containers|The containers of the pod; at least one.
-dnsConfig|Name servers, search domains and options, in addition to those of dnsPolicy.
-dnsPolicy|Where names are looked up: ClusterFirst (default), ClusterFirstWithHostNet, Default (as the node does) or None.
-enableServiceLinks|Whether containers get variables with the addresses of the namespace's Services. Default: true.
-ephemeralContainers|Containers added to a running pod to look into it; see kubectl debug.
-hostAliases|More lines for the /etc/hosts of the containers.
-hostIPC|Use the node's IPC namespace.
-hostNetwork|Use the node's network: ports of the containers are ports of the node.
-hostPID|Use the node's process namespace.
-hostUsers|false: user ids in the pod, root's too, mean nothing on the node.
-hostname|Host name of the pod. Default: the pod's name.
-hostnameOverride|Host name that the containers see, whatever hostname and subdomain say.
-imagePullSecrets|Secrets of this namespace with credentials for image registries.
-initContainers|Containers that run one after the other before the others start. With restartPolicy Always they stay (sidecars).
-nodeName|The node that the pod runs on; set by the scheduler.
-nodeSelector|Labels that a node must have for this pod.
-os|The operating system that the containers are for.
-overhead|Resources that the runtime needs besides the containers; from the RuntimeClass.
-preemptionPolicy|Whether pods of lower priority may be removed for this one: PreemptLowerPriority or Never.
-priority|The higher, the earlier it is scheduled; from the PriorityClass.
-priorityClassName|The PriorityClass of the pod.
-readinessGates|Conditions, set by others, that must be true before the pod is ready.
-resourceClaims|Claims to devices that containers of the pod may use.
-resources|Resources of the pod as a whole, shared by its containers.
-restartPolicy|When containers that end are started again: Always (default), OnFailure or Never.
-runtimeClassName|The RuntimeClass whose runtime runs the pod.
-schedulerName|The scheduler that finds a node for the pod. Default: default-scheduler.
-schedulingGates|While there are any, the pod is not scheduled.
-securityContext|Users, groups and security settings that hold for all containers.
+constexpr std::string_view kPodWords = R"words(
+core.v1.Pod|A Pod is a group of containers that run on one node and share an IP address and volumes. Most pods are created by a Deployment, a Job or another workload.
+spec|The pod's containers, volumes and placement. After creation, little can change except images, tolerations and, by a resize, resources.
+core.v1.PodTemplate|A PodTemplate stores a description of pods for other controllers to use.
+template|The metadata and the specification of the pods.
+core.v1.PodTemplateSpec|
+metadata|The labels and annotations that each new pod gets.
+spec|The containers, volumes and placement of each new pod.
+core.v1.PodSpec|
+activeDeadlineSeconds|The kubelet stops the pod and marks it as failed this many seconds after its start. By default there is no deadline.
+affinity|Rules that attract the pod to certain nodes, or place it near or away from other pods.
+automountServiceAccountToken|Whether the containers get a token for the API in /var/run/secrets/kubernetes.io/serviceaccount. Default: the setting of the ServiceAccount, or else true.
+containers|The pod's main containers, which run at the same time. At least one is required, and none can be added or removed later.
+dnsConfig|Entries that are added to the resolv.conf that dnsPolicy produces. It is required with the policy None.
+dnsPolicy|Selects the pod's name servers. ClusterFirst (default) uses the cluster's DNS, unless the pod has hostNetwork. ClusterFirstWithHostNet uses it in that case too. Default uses the node's name servers, and None only those of dnsConfig.
+enableServiceLinks|Whether the containers get environment variables with the address of each Service in the namespace. Default: true.
+ephemeralContainers|Temporary containers that kubectl debug adds to a running pod. They are written through the subresource ephemeralcontainers, never restart, and cannot have ports, probes, hooks or resources.
+hostAliases|Additional entries for /etc/hosts in the containers.
+hostIPC|Whether the pod shares the node's IPC namespace. Default: false.
+hostNetwork|Whether the pod shares the node's network namespace, so that it has the node's addresses and ports. Default: false.
+hostPID|Whether the pod shares the node's PID namespace, so that it sees all processes of the node. Default: false.
+hostUsers|With false the pod gets a user namespace, in which root has no privileges on the node. This needs Linux 6.3. Default: true.
+hostname|The pod's host name. Default: the name of the pod.
+hostnameOverride|A host name of up to 64 characters that the containers see instead of hostname and subdomain. It does not change DNS records.
+imagePullSecrets|Secrets in the pod's namespace that hold credentials for image registries. Default: those of the ServiceAccount.
+initContainers|Containers that run in order before the main containers. Each must succeed before the next starts, except a sidecar (restartPolicy Always), which only has to start.
+nodeName|The node that runs the pod. The scheduler sets it; setting it yourself bypasses the scheduler.
+nodeSelector|Labels that a node must all have for the pod to run there.
+os|The operating system that the pod needs. A node with another one rejects the pod.
+overhead|Resources that the runtime uses for the pod in addition to its containers. Admission copies them from the RuntimeClass.
+preemptionPolicy|PreemptLowerPriority (default) lets the scheduler evict pods of lower priority to make room, and Never makes the pod wait. Admission copies it from the PriorityClass.
+priority|Pods with a higher number are scheduled earlier and evicted later. Admission copies it from the PriorityClass.
+priorityClassName|The PriorityClass that gives the pod its priority. Default: the class with globalDefault, or else priority 0.
+readinessGates|Further conditions in the pod's status that must be True before the pod is Ready. Other controllers set them.
+resourceClaims|The ResourceClaims that must be allocated before the pod starts. A container gets their devices by naming them in resources.claims.
+resources|Requests and limits of cpu, memory and huge pages for the pod as a whole, which its containers share.
+restartPolicy|When the kubelet restarts a container that has exited: Always (default), OnFailure or Never. Repeated restarts are delayed by 10 seconds, doubling up to 5 minutes.
+runtimeClassName|The RuntimeClass that selects the pod's OCI runtime. By default the node uses runc or crun.
+schedulerName|The scheduler that places the pod. Default: default-scheduler.
+schedulingGates|The scheduler ignores the pod until this list is empty. Gates can be removed after creation, but not added.
+securityContext|Users, groups and security profiles for all containers. A container's own securityContext takes precedence.
 serviceAccount|Deprecated: use serviceAccountName.
-serviceAccountName|The ServiceAccount that the pod acts as. Default: default.
-setHostnameAsFQDN|Whether the full domain name is the host name.
-shareProcessNamespace|Whether the containers see each other's processes.
-subdomain|With a headless Service of this name the pod has a name in DNS: hostname.subdomain.namespace.svc.
-terminationGracePeriodSeconds|Seconds between asking the containers to end and killing them. Default: 30.
-tolerations|Taints of nodes that do not keep this pod away.
-topologySpreadConstraints|How pods like this one are spread over zones, nodes or other places.
-volumes|Storage that containers can mount.
-core.v1.Container|One program of a pod, from one image.
-args|Arguments for the command. Default: those of the image. $(NAME) is replaced by the variable NAME.
-command|The program, without a shell. Default: the entry point of the image.
-env|Variables of the environment.
-envFrom|ConfigMaps and Secrets whose keys all become variables.
-image|The image to run, for example registry.example.com/shop:1.2.
-imagePullPolicy|Always, IfNotPresent or Never. Default: Always for the tag latest, else IfNotPresent.
-lifecycle|What to do right after the start and before the end.
-livenessProbe|A container that fails this is started anew.
-name|Name of the container, unique in the pod.
-ports|Ports that the container listens on. For information: others can be reached as well.
-readinessProbe|While this fails, Services send no traffic to the pod.
-resizePolicy|Whether a change of resources restarts the container.
-resources|CPU, memory and other things that the container asks for and may take at most.
-restartPolicy|Always makes an init container a sidecar that runs as long as the pod.
-restartPolicyRules|Exit codes for which another restart policy holds.
-securityContext|Users and privileges of this container; goes before that of the pod.
-startupProbe|Until this has succeeded once, the other probes wait.
-stdin|Keep the standard input open, for kubectl attach.
-stdinOnce|Close the standard input when the first client has gone.
-terminationMessagePath|File whose content becomes the message of the container's end.
-terminationMessagePolicy|File, or FallbackToLogsOnError: the end of the log where the file is empty.
-tty|Give the container a terminal.
-volumeDevices|Block devices from volumes of the pod.
-volumeMounts|Volumes of the pod, and where the container sees them.
-workingDir|Folder that the program starts in. Default: that of the image.
-core.v1.ContainerPort|A port that a container listens on.
-containerPort|The number of the port, 1 to 65535.
-hostIP|Address of the node that hostPort is bound to.
-hostPort|Port of the node that leads to this one. Only one pod of a node can have it.
-name|Name by which Services and probes can mean this port.
-protocol|TCP (default), UDP or SCTP.
-core.v1.EnvVar|One variable of a container's environment.
-name|Name of the variable.
-value|Its value. $(NAME) is replaced by an earlier variable, $$(NAME) stays $(NAME).
-valueFrom|Where the value comes from instead.
-core.v1.EnvVarSource|Where the value of a variable comes from; one of these.
-configMapKeyRef|A key of a ConfigMap.
-fieldRef|A field of the pod, such as metadata.name or status.podIP.
-fileKeyRef|A key of a file that another container has written into a volume.
-resourceFieldRef|A limit or request of a container.
-secretKeyRef|A key of a Secret.
-core.v1.ResourceRequirements|What a container asks for, and the most that it may take.
-claims|Names of the pod's resourceClaims that the container uses.
-limits|The most of each resource. Who takes more memory is killed, who takes more CPU is slowed down.
-requests|What a node must have free of each resource. Default: the limits.
-core.v1.VolumeMount|Where a container sees a volume.
-mountPath|Path in the container.
-mountPropagation|Whether mounts made later on the other side are seen: None, HostToContainer or Bidirectional.
-name|Name of the volume in the pod.
-readOnly|Whether the container may only read.
-recursiveReadOnly|Whether that holds for mounts below it, too: Disabled, IfPossible or Enabled.
-subPath|Folder or file in the volume to mount instead of its root.
-subPathExpr|The same with variables: $(NAME).
-core.v1.Probe|How the kubelet looks whether a container is well.
-exec|A command in the container; 0 is success.
-failureThreshold|Failures in a row that count as one. Default: 3.
-grpc|The health check of gRPC on a port.
-httpGet|A request over HTTP; 200 to 399 is success.
-initialDelaySeconds|Seconds to wait after the container's start.
-periodSeconds|Seconds from one look to the next. Default: 10.
-successThreshold|Successes in a row after a failure that count as one. Default: 1.
-tcpSocket|A port that must accept connections.
-terminationGracePeriodSeconds|Seconds that the container has to end when this probe fails, instead of the pod's.
-timeoutSeconds|Seconds after which a look has failed. Default: 1.
-core.v1.Lifecycle|What to do when a container starts or ends.
-postStart|Runs right after the start; if it fails, the container is killed.
-preStop|Runs before the container is asked to end; counts towards the grace period.
-stopSignal|The signal that asks the container to end. Default: that of the image, or SIGTERM.
-core.v1.SecurityContext|Users and privileges of a container.
-allowPrivilegeEscalation|Whether a process may get more rights than its parent, by setuid programs for example.
-appArmorProfile|The AppArmor profile.
-capabilities|Capabilities of Linux to add or to drop.
-privileged|Whether the container is as mighty as root on the node.
-procMount|How /proc is mounted: Default or Unmasked.
-readOnlyRootFilesystem|Whether the image's files can only be read.
-runAsGroup|The group id of the program.
-runAsNonRoot|Refuse to start as root.
-runAsUser|The user id of the program. Default: that of the image.
-seLinuxOptions|The SELinux label.
-seccompProfile|The system calls that are allowed.
-windowsOptions|Settings for Windows.
-core.v1.PodSecurityContext|Users and security settings for all containers of a pod.
-appArmorProfile|The AppArmor profile.
-fsGroup|Group that owns the files of volumes, and that all containers belong to.
-fsGroupChangePolicy|When owners of files are changed to fsGroup: Always or OnRootMismatch.
-runAsGroup|The group id of the programs.
-runAsNonRoot|Refuse to start as root.
-runAsUser|The user id of the programs.
-seLinuxChangePolicy|How volumes get their SELinux label: MountOption or Recursive.
-seLinuxOptions|The SELinux label.
-seccompProfile|The system calls that are allowed.
-supplementalGroups|More groups of the programs.
-supplementalGroupsPolicy|Whether groups of the image's /etc/group count as well: Merge or Strict.
-sysctls|Kernel settings of the pod's namespaces.
-windowsOptions|Settings for Windows.
-core.v1.Volume|Storage of a pod under a name, of one of these types. Without a type it is an emptyDir.
-configMap|Files from the keys of a ConfigMap.
-csi|Storage that a CSI driver makes for this pod.
-downwardAPI|Files with fields of the pod itself.
-emptyDir|An empty folder that goes with the pod.
-ephemeral|A PersistentVolumeClaim that is made for the pod and goes with it.
-hostPath|A file or folder of the node.
-image|The files of an image, to be read only.
-name|Name by which containers mount it.
-nfs|A folder of an NFS server.
-persistentVolumeClaim|The volume of a PersistentVolumeClaim.
-projected|Several sources in one folder.
-secret|Files from the keys of a Secret.
-core.v1.EmptyDirVolumeSource|An empty folder that goes with the pod.
-medium|Memory keeps the files in memory, where they count towards limits.
-sizeLimit|The most that it may hold; a pod that writes more is evicted.
-core.v1.HostPathVolumeSource|A file or folder of the node.
-path|Its path on the node.
-type|What must be there: Directory, File, Socket and others; ...OrCreate makes it. Default: anything.
-core.v1.ConfigMapVolumeSource|Files from the keys of a ConfigMap.
-defaultMode|File mode. Default: 0644.
-items|Keys and the paths of their files. Default: all keys, by their names.
-name|Name of the ConfigMap.
-optional|Whether the pod starts without it.
-core.v1.SecretVolumeSource|Files from the keys of a Secret.
-defaultMode|File mode. Default: 0644.
-items|Keys and the paths of their files. Default: all keys, by their names.
-optional|Whether the pod starts without it.
-secretName|Name of the Secret.
-core.v1.PersistentVolumeClaimVolumeSource|The volume of a claim.
-claimName|Name of the claim, in the pod's namespace.
-readOnly|Whether the pod may only read.
-core.v1.Toleration|A taint that does not keep a pod away from a node.
-effect|NoSchedule, PreferNoSchedule or NoExecute. Default: all of them.
-key|Key of the taint. Without a key and with Exists: every taint.
-operator|Equal (default): the value must be the same. Exists: any value.
-tolerationSeconds|How long the pod stays after a NoExecute taint came. Default: for ever.
-value|Value of the taint.
-core.v1.TopologySpreadConstraint|How pods are spread over places.
-labelSelector|The pods that are counted.
-matchLabelKeys|Labels whose values must be those of the new pod for a pod to be counted.
-maxSkew|How many more pods one place may have than another.
-minDomains|Places that there must be at least; missing ones count as empty.
-nodeAffinityPolicy|Whether nodes that the pod cannot run on are left out: Honor (default) or Ignore.
-nodeTaintsPolicy|Whether nodes whose taints the pod does not tolerate are left out: Honor or Ignore (default).
-topologyKey|Label of nodes whose values are the places, for example topology.kubernetes.io/zone.
-whenUnsatisfiable|DoNotSchedule makes the pod wait, ScheduleAnyway only prefers.
-core.v1.PodStatus|How a pod is; written by its node.
-conditions|PodScheduled, Initialized, ContainersReady, Ready and others.
-containerStatuses|How each container is.
-ephemeralContainerStatuses|How each ephemeral container is.
-hostIP|Address of the node.
-initContainerStatuses|How each init container is.
-message|Why the pod is in this state, for people.
-nominatedNodeName|Node on which room is being made for the pod.
-phase|Pending, Running, Succeeded, Failed or Unknown.
-podIP|Address of the pod.
-podIPs|All addresses of the pod.
-qosClass|Guaranteed, Burstable or BestEffort: who is evicted last, and first.
-reason|Why the pod is in this state, in one word.
-startTime|When the node took the pod.
-core.v1.ContainerStatus|How a container is.
-image|The image that runs.
-imageID|Its digest.
-lastState|How its previous run ended.
-name|Name of the container.
-ready|Whether it passes its readiness probe.
-restartCount|How often it was started again.
-started|Whether it has passed its startup probe.
-state|waiting, running or terminated, and why.
-)";
+serviceAccountName|The ServiceAccount whose identity and permissions the pod has in the API. Default: default.
+setHostnameAsFQDN|Whether the kernel's host name is the pod's full domain name instead of the short name. It needs subdomain. Default: false.
+shareProcessNamespace|Whether the containers share one PID namespace, so that they can see and signal each other's processes. It cannot be combined with hostPID. Default: false.
+subdomain|If a headless Service has this name, the pod gets the DNS name HOSTNAME.SUBDOMAIN.NAMESPACE.svc.
+terminationGracePeriodSeconds|The time that the containers have for their preStop hooks and for exiting after the stop signal, before they are killed. Default: 30.
+tolerations|The taints that the pod accepts. A node with another taint repels or evicts the pod, according to the taint's effect.
+topologySpreadConstraints|Rules that distribute matching pods evenly over zones, nodes or other domains. All of them apply together.
+volumes|The storage that containers can mount by name.
+core.v1.PodOS|
+name|The operating system: linux or windows. mk's nodes run only linux.
+core.v1.PodReadinessGate|
+conditionType|The type of a condition in status.conditions.
+core.v1.PodSchedulingGate|
+name|The name of the gate, unique in the pod.
+core.v1.PodResourceClaim|
+name|The name by which containers refer to the claim.
+resourceClaimName|An existing ResourceClaim in the pod's namespace. Set either this or resourceClaimTemplateName.
+resourceClaimTemplateName|A ResourceClaimTemplate from which a claim is created for this pod, and deleted with it.
+core.v1.PodDNSConfig|
+nameservers|Up to three IP addresses of name servers.
+options|Resolver options, which replace those of the same name.
+searches|Up to 32 domains that the resolver appends to short names.
+core.v1.PodDNSConfigOption|
+name|The name of the option, such as ndots.
+value|The value, if the option takes one.
+core.v1.HostAlias|
+hostnames|The names that resolve to the address.
+ip|An IPv4 or IPv6 address.
+core.v1.Container,core.v1.EphemeralContainer|
+args|The arguments of the command. Default: the image's CMD, unless command is set. $(NAME) is replaced by that variable of the container, and $$ by $.
+command|The program to run and its first arguments. No shell interprets them, but $(NAME) is expanded as in args. Default: the image's ENTRYPOINT.
+env|Environment variables. They take precedence over those of envFrom and of the image.
+envFrom|ConfigMaps and Secrets whose keys all become environment variables. For a repeated key, the last source wins.
+image|The image to run, by tag or by digest, for example registry.example.com/shop:1.2.
+imagePullPolicy|Always asks the registry at each start, IfNotPresent pulls only a missing image, and Never uses only stored images. Default: Always for the tag latest or no tag, otherwise IfNotPresent.
+lifecycle|Hooks that run after the container starts and before it is stopped.
+livenessProbe|A periodic check. When it fails, the kubelet kills the container, and the restart policy applies.
+name|The container's name, a DNS label that is unique in the pod.
+ports|Ports that the container listens on. Listing a port gives it a name or a hostPort; unlisted ports are reachable too.
+readinessProbe|A periodic check. While it fails, the pod is not Ready and Services send it no new connections.
+resizePolicy|Whether a change of cpu or memory restarts the container. By default it does not.
+resources|The CPU, memory and other resources that are reserved for the container, and the most that it may use.
+restartPolicy|Overrides the pod's restart policy for this container: Always, OnFailure or Never. Always makes an init container a sidecar, which runs beside the main containers and stops after them.
+restartPolicyRules|Up to 20 exceptions to restartPolicy, which must be set too. The first rule that matches the exit code applies.
+securityContext|The container's user, privileges and security profiles. These settings override those of the pod.
+startupProbe|A check for slow starts. The other probes wait until it has succeeded once; if it fails, the kubelet kills the container.
+stdin|Whether the standard input stays open for kubectl attach. Otherwise a read returns end of file. Default: false.
+stdinOnce|Whether the standard input is closed when the first attached client disconnects. Default: false.
+terminationMessagePath|A file whose content appears in the container's status after it exits. Default: /dev/termination-log.
+terminationMessagePolicy|File (default) takes the message only from terminationMessagePath. FallbackToLogsOnError uses the end of the log if the container failed and that file is empty.
+tty|Whether the container gets a terminal, usually together with stdin. Default: false.
+volumeDevices|Claims with volumeMode Block that appear as devices in the container.
+volumeMounts|The pod's volumes that are mounted in the container.
+workingDir|The directory in which the command starts. Default: the image's WORKDIR, or else /.
+core.v1.EphemeralContainer|
+lifecycle,livenessProbe,ports,readinessProbe,resizePolicy,resources,restartPolicy,restartPolicyRules,startupProbe|An ephemeral container cannot have this field.
+targetContainerName|The container whose processes this one can see. By default it has the PID namespace that the pod's settings give it.
+core.v1.ContainerPort|
+containerPort|The port at the pod's address, from 1 to 65535.
+hostIP|The node's address at which hostPort answers. Default: all addresses.
+hostPort|A port of the node that is forwarded to containerPort. Only one pod on a node can use it. With hostNetwork it must equal containerPort.
+name|A name of up to 15 characters by which Services and probes can refer to the port.
+protocol|The transport protocol: TCP (default), UDP or SCTP.
+core.v1.ContainerResizePolicy|
+resourceName|The resource: cpu or memory.
+restartPolicy|NotRequired (default) applies a new value to the running container, and RestartContainer restarts it.
+core.v1.ContainerRestartRule|
+action|Restart restarts this container, and RestartAllContainers restarts all containers of the pod.
+exitCodes|The exit codes to which the rule applies.
+core.v1.ContainerRestartRuleOnExitCodes|
+operator|In matches the listed codes, and NotIn all others.
+values|Up to 255 exit codes.
+core.v1.EnvVar|
+name|The variable's name, in printable ASCII characters other than =.
+value|The value. $(NAME) is replaced by a variable that is defined earlier, and $$ by $. Default: the empty string.
+valueFrom|Takes the value from exactly one other source when the container starts. It cannot be combined with value.
+core.v1.EnvVarSource|
+configMapKeyRef|Reads one value from a ConfigMap of the same namespace.
+fieldRef|A field of the pod: its name, namespace or uid, one label or annotation, spec.nodeName, spec.serviceAccountName, or an address such as status.podIP.
+fileKeyRef|A key of an environment file that an earlier container has written to an emptyDir volume.
+resourceFieldRef|A request or limit of a container.
+secretKeyRef|Reads one value from a Secret of the same namespace.
+core.v1.EnvFromSource|
+configMapRef|The ConfigMap to read. Set either this or secretRef.
+prefix|Text that is prepended to each key to form the variable's name.
+secretRef|The Secret to read.
+core.v1.ConfigMapEnvSource,core.v1.ConfigMapKeySelector,core.v1.SecretEnvSource,core.v1.SecretKeySelector|
+name|The name of the object in the pod's namespace.
+optional|Whether the container starts although the object or the key is missing. Default: false.
+core.v1.ConfigMapKeySelector,core.v1.SecretKeySelector|
+key|The key whose value the variable gets.
+core.v1.FileKeySelector|
+key|The name of the variable in the file.
+optional|Whether the container starts although the file or the key is missing. Default: false.
+path|The relative path of the file in the volume.
+volumeName|The volume that holds the file.
+core.v1.ObjectFieldSelector|
+apiVersion|The API version that fieldPath refers to. Default: v1.
+fieldPath|The path of the field, for example metadata.name or metadata.labels['app'].
+core.v1.ResourceFieldSelector|
+containerName|The container whose resources are read. A volume must name it; a variable defaults to its own container.
+divisor|The unit of the result, which is rounded up. For example, 1m gives millicores and 1Mi gives mebibytes. Default: 1.
+resource|The value to read, such as limits.memory or requests.cpu. A missing limit reads as the node's allocatable amount.
+core.v1.ResourceRequirements|
+claims|The entries of the pod's resourceClaims whose devices the container gets.
+limits|The maximum of each resource, such as cpu, memory or ephemeral-storage. The kernel throttles CPU use at the limit, and kills a container that needs more memory. By default there is no limit.
+requests|The amount of each resource that the scheduler reserves on the node. It cannot exceed the limit. Default: the limit, if there is one.
+core.v1.ResourceClaim|
+name|The name of an entry in the pod's resourceClaims.
+request|One request of that claim. By default the container gets the devices of all requests.
+core.v1.Probe|A probe has exactly one of exec, grpc, httpGet and tcpSocket.
+exec|Runs a command in the container. Exit code 0 is a success.
+failureThreshold|The number of consecutive failures after which the probe has failed. Default: 3.
+grpc|Calls the standard gRPC health service. The status SERVING is a success.
+httpGet|Sends an HTTP GET request. A status from 200 to 399 is a success.
+initialDelaySeconds|The time between the container's start and the first check. Default: 0.
+periodSeconds|The time between two checks. Default: 10.
+successThreshold|The number of consecutive successes that end a failure. Liveness and startup probes allow only 1. Default: 1.
+tcpSocket|Opens a TCP connection. An accepted connection is a success.
+terminationGracePeriodSeconds|The grace period of a container that is killed because of this probe. A readiness probe cannot have one. Default: that of the pod.
+timeoutSeconds|The time after which one check counts as a failure. Default: 1.
+core.v1.Lifecycle|
+postStart|Runs right after the container starts, which is not ready until the hook ends. If the hook fails, the kubelet kills the container.
+preStop|Runs before the container gets its stop signal. Its time counts towards the grace period.
+stopSignal|mk drops this field from new pods. A container gets its image's STOPSIGNAL, or else SIGTERM.
+core.v1.LifecycleHandler|A hook has exactly one of exec, httpGet and sleep.
+exec|Runs a command in the container.
+httpGet|Sends an HTTP GET request.
+sleep|Waits without running a program.
+tcpSocket|Deprecated: hooks do not support it.
+core.v1.ExecAction|
+command|The program and its arguments. No shell interprets them.
+core.v1.SleepAction|
+seconds|The time to wait, at most the pod's grace period.
+core.v1.TCPSocketAction,core.v1.HTTPGetAction|
+host|The host to connect to. Default: the pod's address.
+port|The number or the name of a port of the container.
+core.v1.HTTPGetAction|
+httpHeaders|Additional request headers. Set Host here to select a virtual host.
+path|The path of the request. Default: /.
+scheme|The protocol: HTTP (default) or HTTPS. The kubelet does not verify the certificate.
+core.v1.HTTPHeader|
+name|The name of the header.
+value|The value of the header.
+core.v1.GRPCAction|
+port|The number of the port, from 1 to 65535.
+service|The service name to send in the health check. By default it is empty, which asks about the whole server.
+core.v1.SecurityContext,core.v1.PodSecurityContext|
+appArmorProfile|The AppArmor profile. By default, unprivileged containers get mk-default where the node has AppArmor.
+runAsGroup|The primary group ID of the processes. Default: the group of the image's user.
+runAsNonRoot|Whether the kubelet refuses to start a container whose user is root or is not numeric. Default: false.
+runAsUser|The user ID of the processes. Default: the image's USER, or else root.
+seLinuxOptions|An SELinux label. mk does not apply it, and records the event SELinuxOptionsIgnored.
+seccompProfile|The filter for system calls. By default there is none, unless the kubelet has seccomp-default.
+windowsOptions|Settings for Windows containers. They have no effect on mk's nodes.
+core.v1.SecurityContext|
+allowPrivilegeEscalation|With false, a process cannot gain privileges through setuid programs or file capabilities. It cannot be false in a privileged container. Default: true.
+capabilities|Changes to the default set of Linux capabilities.
+privileged|Whether the container gets all capabilities and the node's devices, which amounts to root on the node. Default: false.
+procMount|With Default, sensitive paths of /proc are hidden or read-only. Unmasked shows them, and needs hostUsers: false.
+readOnlyRootFilesystem|Whether the container's root file system is read-only. Volumes can still be writable. Default: false.
+core.v1.PodSecurityContext|
+fsGroup|A group ID that all containers get, and that becomes the owner of the files in volumes that support it. By default no owner is changed.
+fsGroupChangePolicy|Always (default) changes the group of all files at each mount. OnRootMismatch skips that if the volume's top directory is already correct.
+seLinuxChangePolicy|How volumes would be labelled for SELinux: MountOption or Recursive. It has no effect in mk.
+supplementalGroups|Additional group IDs of the processes.
+supplementalGroupsPolicy|Merge (default) also adds the user's groups from the image's /etc/group. Strict uses only the groups that the pod names.
+sysctls|Kernel parameters of the pod's namespaces. The node rejects unsafe ones unless allowed-unsafe-sysctls lists them.
+core.v1.Sysctl|
+name|The parameter, for example net.ipv4.ip_unprivileged_port_start.
+value|The value to write.
+core.v1.SeccompProfile|
+localhostProfile|The profile's path, relative to the kubelet's seccomp directory. It is required for the type Localhost, and forbidden otherwise.
+type|RuntimeDefault allows the same system calls as containerd, Localhost uses a file on the node, and Unconfined applies no filter.
+core.v1.AppArmorProfile|
+localhostProfile|The name of a profile that is loaded on the node. It is required for the type Localhost, and forbidden otherwise.
+type|RuntimeDefault selects mk-default, Localhost selects a profile of the node, and Unconfined applies none.
+core.v1.Capabilities|
+add|Capabilities to grant, without the prefix CAP_, for example NET_ADMIN.
+drop|Capabilities to remove. ALL removes every one that add does not name.
+core.v1.Toleration|
+effect|The effect that the taint must have: NoSchedule, PreferNoSchedule or NoExecute. By default any effect matches.
+key|The key of the taint. An empty key with the operator Exists matches every taint.
+operator|Equal (default) also compares the value, and Exists matches any value.
+tolerationSeconds|How long the pod stays on a node after it gets a matching NoExecute taint. By default the pod stays indefinitely.
+value|The value that the taint must have. It must be empty with the operator Exists.
+core.v1.TopologySpreadConstraint|
+labelSelector|Selects the pods that are counted, in this pod's namespace.
+matchLabelKeys|Keys of this pod's labels. Only pods with the same values are counted; pod-template-hash, for example, spreads each revision separately.
+maxSkew|How many more matching pods a domain may have than the emptiest one. It must be at least 1.
+minDomains|While there are fewer domains than this, the emptiest one counts as having no pods. It needs DoNotSchedule. Default: 1.
+nodeAffinityPolicy|Honor (default) counts only nodes that match the pod's node affinity and nodeSelector. Ignore counts all nodes.
+nodeTaintsPolicy|Honor counts only nodes whose taints the pod tolerates. Ignore (default) counts all nodes.
+topologyKey|The node label whose values define the domains, for example topology.kubernetes.io/zone.
+whenUnsatisfiable|DoNotSchedule keeps the pod Pending if it would exceed maxSkew. ScheduleAnyway only prefers the emptier domains.
+core.v1.Affinity|The rules apply when the pod is scheduled; later changes of labels do not move it.
+nodeAffinity|Restricts or ranks the nodes by their labels.
+podAffinity|Places the pod in the same node, zone or other domain as certain pods.
+podAntiAffinity|Keeps the pod out of the nodes, zones or other domains that have certain pods.
+core.v1.NodeAffinity|
+preferredDuringSchedulingIgnoredDuringExecution|The scheduler prefers the nodes with the highest sum of the weights of matching terms, but may choose any node.
+requiredDuringSchedulingIgnoredDuringExecution|The pod stays Pending unless a node matches.
+core.v1.PodAffinity|
+preferredDuringSchedulingIgnoredDuringExecution|The scheduler prefers domains with matching pods, by the weights of the terms, but may choose any node.
+requiredDuringSchedulingIgnoredDuringExecution|The pod runs only in a domain with a pod that matches all terms. The first pod of a group that matches its own terms is exempt.
+core.v1.PodAntiAffinity|
+preferredDuringSchedulingIgnoredDuringExecution|The scheduler avoids domains with matching pods, by the weights of the terms, but may choose any node.
+requiredDuringSchedulingIgnoredDuringExecution|The pod is not placed in a domain with a pod that matches any of the terms.
+core.v1.PodAffinityTerm|
+labelSelector|Selects the other pods. Without it, no pod matches.
+matchLabelKeys|Keys of this pod's labels for which the other pods must have the same values.
+mismatchLabelKeys|Keys of this pod's labels for which the other pods must not have the same values.
+namespaceSelector|Selects namespaces in addition to those in namespaces. The empty selector {} selects all.
+namespaces|The namespaces of the other pods. Without this list and without namespaceSelector, it is this pod's namespace.
+topologyKey|The node label whose values define the domains. With kubernetes.io/hostname, each node is one domain.
+core.v1.WeightedPodAffinityTerm,core.v1.PreferredSchedulingTerm|
+weight|The importance of this term relative to the others, from 1 to 100.
+core.v1.WeightedPodAffinityTerm|
+podAffinityTerm|The other pods, and the kind of domain.
+core.v1.PreferredSchedulingTerm|
+preference|The nodes that get the weight.
+core.v1.NodeSelector|
+nodeSelectorTerms|A node must match at least one of these terms.
+core.v1.NodeSelectorTerm|A node matches a term if it meets all of the term's requirements. An empty term matches no node.
+matchExpressions|Requirements for the node's labels.
+matchFields|Requirements for the node's fields. Only metadata.name is supported.
+core.v1.NodeSelectorRequirement|
+key|The label or field to test.
+operator|The test: In, NotIn, Exists, DoesNotExist, or Gt and Lt, which compare integers.
+values|At least one value for In and NotIn, exactly one integer for Gt and Lt, and none for the other operators.
+core.v1.PodStatus|
+allocatedResources|The requests that the node has granted to the pod as a whole. mk sets it only if the pod has spec.resources.
+conditions|The pod's progress, as conditions such as PodScheduled, Initialized, ContainersReady and Ready.
+containerStatuses|The state of each main container.
+ephemeralContainerStatuses|The state of each ephemeral container.
+extendedResourceClaimStatus|The ResourceClaim that the scheduler created for extended resources which a DRA driver provides.
+hostIP|The primary address of the pod's node.
+hostIPs|The addresses of the pod's node, one for each IP family.
+initContainerStatuses|The state of each init container.
+message|An explanation of reason, for people.
+nominatedNodeName|The node on which the scheduler is evicting pods to make room. The pod may still be placed elsewhere.
+phase|Pending lasts until the containers have been started. Running means that at least one runs or will restart. Succeeded and Failed are final, and Unknown means that the state is not available.
+podIP|The pod's primary address, once it has one.
+podIPs|The pod's addresses, one for each IP family.
+qosClass|Guaranteed if all CPU and memory requests equal their limits, BestEffort if there are none, and otherwise Burstable. It affects which pods are killed first when memory runs out.
+reason|A short code for the cause of the phase, such as Evicted.
+resize|Deprecated: see the conditions PodResizePending and PodResizeInProgress.
+resourceClaimStatuses|The ResourceClaims that were created from the pod's templates.
+resources|The requests and limits that are in force for the pod as a whole. mk sets it only if the pod has spec.resources.
+startTime|When the kubelet accepted the pod, before it pulled any image.
+core.v1.HostIP,core.v1.PodIP|
+ip|An IPv4 or IPv6 address.
+core.v1.PodResourceClaimStatus|
+name|The name of the entry in spec.resourceClaims.
+resourceClaimName|The ResourceClaim that was created for it.
+core.v1.PodExtendedResourceClaimStatus|
+requestMappings|The claim's request for each extended resource of each container.
+resourceClaimName|The name of the ResourceClaim.
+core.v1.ContainerExtendedResourceRequest|
+containerName|The container that asks for the resource.
+requestName|The corresponding request in the ResourceClaim.
+resourceName|The name of the extended resource.
+core.v1.ContainerStatus|
+allocatedResources|The requests that the node has granted to the container.
+allocatedResourcesStatus|The health of the container's devices.
+containerID|The runtime's identifier of the current run.
+image|The image that the container runs. The name can differ from that in the specification.
+imageID|The digest that identifies the image.
+lastState|How the previous run ended, if the container has restarted.
+name|The container's name in the specification.
+ready|Whether the container runs and passes its readiness probe, if it has one.
+resources|The requests and limits that are in force, which lag behind the specification during a resize.
+restartCount|The number of times that the container has been restarted.
+started|This becomes true after the postStart hook has ended and the startup probe has succeeded.
+state|The current state.
+stopSignal|The signal that stops the container. mk does not report it.
+user|The identity of the container's first process.
+volumeMounts|The container's mounts as the node has made them.
+core.v1.ContainerState|At most one of the fields is set.
+running|The container is running.
+terminated|The container has exited.
+waiting|The container has not started yet, or waits for a restart.
+core.v1.ContainerStateRunning,core.v1.ContainerStateTerminated|
+startedAt|When this run started.
+core.v1.ContainerStateWaiting|
+message|An explanation of reason, for people.
+reason|A short code for the cause, such as ContainerCreating, ImagePullBackOff or CrashLoopBackOff.
+core.v1.ContainerStateTerminated|
+containerID|The runtime's identifier of this run.
+exitCode|The exit code. 0 is a success, and 128 plus a signal's number means that the signal ended the process.
+finishedAt|When the container exited.
+message|The container's termination message, or the error that prevented its start.
+reason|A short code for the cause, such as Completed, Error or OOMKilled.
+signal|The number of the signal that ended the container, if it is reported.
+core.v1.ContainerUser|
+linux|The user and the groups on Linux.
+core.v1.LinuxContainerUser|
+gid|The primary group ID.
+supplementalGroups|The additional group IDs.
+uid|The user ID.
+core.v1.ResourceStatus|
+name|The extended resource or the claim that provides the devices.
+resources|The health of each device.
+core.v1.ResourceHealth|
+health|The state that the plugin or driver reports: Healthy, Unhealthy or Unknown.
+message|The driver's explanation, for people.
+resourceID|The identifier of the device.
+)words";
 
 }  // namespace
 

@@ -1,8 +1,10 @@
 #include "mk/base/strings.h"
 #include "openapi/document.h"
 
-// Texts for kubectl explain. "TYPE|text" describes a type of Kubernetes' own API ("core.v1.Pod"), the lines
-// "field|text" after it its fields.
+// Applies the texts of kubectl explain. A line "core.v1.Pod|text" describes a type, and the lines
+// "field|text" after it describe its fields. Commas separate several types or fields with the same text, and
+// a later line overrides an earlier one. kubectl prints a type's text after that of the field which has the
+// type, so most types other than kinds have none.
 namespace mk::api {
 namespace {
 
@@ -10,64 +12,76 @@ struct FieldWords {
   std::string_view field, text;
 };
 
-// Of whatever has them.
+// For every type that has these fields.
 constexpr FieldWords kOfStatuses[] = {
-    {"conditions", "What is true of it, and since when."},
-    {"observedGeneration", "The metadata.generation that this status is about."},
+    {"conditions", "Aspects of the object's current state, each with a status, a reason and a time."},
+    {"observedGeneration", "The metadata.generation of the object when this was written."},
 };
 
-// Of every kind, whatever it is.
 constexpr FieldWords kOfKinds[] = {
-    {"apiVersion", "The group and version of the API that the object is written in."},
-    {"kind", "What the object is."},
-    {"metadata", "Name, labels and what else all objects have."},
-    {"spec", "What is wanted."},
-    {"status", "What is; written by Kubernetes."},
+    {"apiVersion", "The API group and version of the object's schema, for example v1 or apps/v1."},
+    {"kind", "The type of the object, for example Pod."},
+    {"metadata", "The object's name, namespace, labels and other data that all kinds have."},
+    {"spec", "The desired state of the object."},
+    {"status", "The state that the cluster last observed. Controllers write it, and manifests omit it."},
 };
 
-void describe(Json* type, std::string_view field, std::string_view words) {
-  Json* properties = type ? type->as_object().if_contains("properties") : nullptr;
+// Returns false if the type lacks the field.
+bool describe(Json& type, std::string_view field, std::string_view words) {
+  Json* properties = type.as_object().if_contains("properties");
   Json* property =
       properties && properties->is_object() ? properties->get_object().if_contains(field) : nullptr;
-  if (property && property->is_object()) property->get_object()["description"] = text(words);
+  if (!property || !property->is_object()) return false;
+  property->get_object()["description"] = text(words);
+  return true;
 }
 
 void describe_kinds(JsonObject& definitions) {
   for (auto& definition : definitions) {
-    for (const auto& [field, words] : kOfStatuses) describe(&definition.value(), field, words);
+    for (const auto& [field, words] : kOfStatuses) describe(definition.value(), field, words);
     if (list(definition.value(), "x-kubernetes-group-version-kind").size() != 1) continue;
-    for (const auto& [field, words] : kOfKinds) describe(&definition.value(), field, words);
+    for (const auto& [field, words] : kOfKinds) describe(definition.value(), field, words);
+  }
+}
+
+void apply_words(std::string_view words, JsonObject& definitions, std::vector<std::string_view>& unknown) {
+  std::vector<Json*> types;
+  for (const auto line : split(words, '\n')) {
+    const auto bar = line.find('|');
+    if (bar == std::string_view::npos) continue;
+    const auto names = line.substr(0, bar), said = line.substr(bar + 1);
+    if (names.find('.') == std::string_view::npos) {
+      for (const auto field : split(names, ','))
+        for (Json* type : types)
+          if (!describe(*type, field, said)) unknown.push_back(field);
+      continue;
+    }
+    types.clear();
+    for (const auto name : split(names, ',')) {
+      const char* package = name.starts_with("meta.") ? "io.k8s.apimachinery.pkg.apis." : "io.k8s.api.";
+      Json* type = definitions.if_contains(package + std::string(name));
+      if (!type) {
+        unknown.push_back(name);
+        continue;
+      }
+      if (!said.empty()) type->as_object()["description"] = text(said);
+      types.push_back(type);
+    }
   }
 }
 
 }  // namespace
 
-std::vector<std::string_view> undescribed(std::string_view words, Json& definitions) {
-  std::vector<std::string_view> unknown;
-  Json* type = nullptr;
-  for (const auto line : split(words, '\n')) {
-    const auto bar = line.find('|');
-    if (bar == std::string_view::npos) continue;
-    const auto name = line.substr(0, bar), said = line.substr(bar + 1);
-    if (name.find('.') == std::string_view::npos) {
-      if (!type || !find(*type, "properties") || !member(*find(*type, "properties"), name))
-        unknown.push_back(name);
-      describe(type, name, said);
-      continue;
-    }
-    const char* package = name.starts_with("meta.") ? "io.k8s.apimachinery.pkg.apis." : "io.k8s.api.";
-    type = definitions.as_object().if_contains(package + std::string(name));
-    if (type) type->as_object()["description"] = text(said);
-    if (!type) unknown.push_back(name);
-  }
-  return unknown;
+std::vector<std::string_view> all_words() {
+  return {pod_words(), volume_words(), workload_words(), network_words(), cluster_words()};
 }
 
-void describe_types(Json& definitions) {
-  if (!definitions.is_object()) return;
+std::vector<std::string_view> describe_types(Json& definitions) {
+  std::vector<std::string_view> unknown;
+  if (!definitions.is_object()) return unknown;
   describe_kinds(definitions.get_object());
-  for (const auto words : {pod_words(), workload_words(), cluster_words(), detail_words()})
-    undescribed(words, definitions);
+  for (const auto words : all_words()) apply_words(words, definitions.get_object(), unknown);
+  return unknown;
 }
 
 }  // namespace mk::api

@@ -25,27 +25,29 @@ const char* const kDefinition = R"(
           required: [spec]
           properties:
             spec:
+              description: The release to install, and the nodes that get it. Servers upgrade before agents.
               type: object
               required: [url, version]
               properties:
                 url:
-                  description: Where the files of the release are, as its install script has it.
+                  description: The URL at which the release's files are served. An http:// URL needs publicKey.
                   type: string
                   pattern: ^https?://.+$
                 version:
-                  description: The release, as `mk version` calls it. Nodes that run it are left alone.
+                  description: The version to install, as `mk version` prints it. Nodes that run it are skipped.
                   type: string
                   pattern: ^v[0-9].*$
                 publicKey:
-                  description: In PEM. The release's checksums must be signed with its private half.
+                  description: A public key in PEM that must verify the signature of the release's checksums. By
+                    default a node uses the key that its install script has saved, if any.
                   type: string
                 concurrency:
-                  description: How many nodes are upgraded at a time.
+                  description: The number of nodes that upgrade at the same time. The default is 1.
                   type: integer
                   minimum: 1
                   default: 1
                 nodeSelector:
-                  description: Which nodes. Without it all.
+                  description: Selects the nodes to upgrade by their labels. By default all are upgraded.
                   type: object
                   properties:
                     matchLabels: {type: object, additionalProperties: {type: string}}
