@@ -33,6 +33,7 @@ std::string_view volume_words();
 std::string_view workload_words();
 std::string_view network_words();
 std::string_view cluster_words();
+std::string_view extension_words();
 
 // One definition in a dialect's own words.
 Json render_definition(const Json& node, Dialect dialect);

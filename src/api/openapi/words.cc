@@ -44,6 +44,13 @@ void describe_kinds(JsonObject& definitions) {
   }
 }
 
+const char* package_of(std::string_view type) {
+  if (type.starts_with("meta.")) return "io.k8s.apimachinery.pkg.apis.";
+  if (type.starts_with("apiextensions.")) return "io.k8s.apiextensions-apiserver.pkg.apis.";
+  if (type.starts_with("apiregistration.")) return "io.k8s.kube-aggregator.pkg.apis.";
+  return "io.k8s.api.";
+}
+
 void apply_words(std::string_view words, JsonObject& definitions, std::vector<std::string_view>& unknown) {
   std::vector<Json*> types;
   for (const auto line : split(words, '\n')) {
@@ -58,8 +65,7 @@ void apply_words(std::string_view words, JsonObject& definitions, std::vector<st
     }
     types.clear();
     for (const auto name : split(names, ',')) {
-      const char* package = name.starts_with("meta.") ? "io.k8s.apimachinery.pkg.apis." : "io.k8s.api.";
-      Json* type = definitions.if_contains(package + std::string(name));
+      Json* type = definitions.if_contains(package_of(name) + std::string(name));
       if (!type) {
         unknown.push_back(name);
         continue;
@@ -73,7 +79,7 @@ void apply_words(std::string_view words, JsonObject& definitions, std::vector<st
 }  // namespace
 
 std::vector<std::string_view> all_words() {
-  return {pod_words(), volume_words(), workload_words(), network_words(), cluster_words()};
+  return {pod_words(), volume_words(), workload_words(), network_words(), cluster_words(), extension_words()};
 }
 
 std::vector<std::string_view> describe_types(Json& definitions) {
