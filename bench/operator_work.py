@@ -57,8 +57,10 @@ async def operator(plane: ControlPlane, objects: int) -> Figures:
 
     async def count_events(kind: int) -> None:
         nonlocal events
-        async for _ in Connection(plane.token).watch(collection(kind) + "?watch=1&resourceVersion=0"):
-            events += 1
+        while events == 0:  # kube-apiserver refuses watches until it has a cache of the kind
+            async for _ in Connection(plane.token).watch(collection(kind) + "?watch=1&resourceVersion=0"):
+                events += 1
+            await asyncio.sleep(0.1)
         raise RuntimeError(f"{plane.name} ended the watch of {collection(kind)}")
 
     async def write(name: str, manager: str, value: str, changes: int) -> Figures:
@@ -67,7 +69,7 @@ async def operator(plane: ControlPlane, objects: int) -> Figures:
         return await phase(plane, name, objects, work, lambda: events == expected, "object")
 
     async def write_all() -> Figures:
-        await asyncio.sleep(3)  # kube-apiserver delays the first creations of a new kind
+        await asyncio.sleep(5)  # kube-apiserver delays the first creations of a new kind
         out = await write("apply creates", "user", "first", objects)
         out |= await write("apply changes", "user", "second", objects)
         out |= await write("apply changes nothing", "user", "second", 0)
