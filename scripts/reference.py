@@ -42,6 +42,8 @@ MANAGED_KEYS = {
     "mk.io/node-password": ("Secret type", "binds a node name to its machine"),
     "mk.io/bridge-address": ("annotation of the gateway's EndpointSlices", "the gateway's address in the pod network"),
     "mk.io/proxy-protocol": ("annotation of the gateway's EndpointSlices", "the setting `proxy-protocol`, for relays"),
+    "mk.io/gateway-findings": ("annotation of the gateway's EndpointSlices", "the routes with problems, for `mk doctor`"),
+    "mk.io/namespace-isolation": ("annotation of the IngressClass `mk`", "the default of the setting `namespace-isolation`"),
     "mk.io/peer-ports": ("annotation of the EndpointSlice `kubernetes`", "the servers' peer ports"),
     "mk.io/pod-network": ("Node annotation; label of the EndpointSlice `kubernetes`", "the backend of the pod network"),
     "mk.io/pod-priority": ("runtime annotation", "the pod's priority, for the order of a shutdown"),

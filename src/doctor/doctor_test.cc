@@ -148,6 +148,17 @@ TEST_CASE("A failed pull is reported by its cause", "[doctor]") {
         "pod shop/a: cannot pull image web:1: no such tag -> mk kubectl describe pod -n shop a");
 }
 
+TEST_CASE("The findings of the ready gateways are reported once", "[doctor]") {
+  const auto slice = [](const std::string& ns, const std::string& ready, const std::string& name) {
+    return "- endpoints: [{conditions: {ready: " + ready + "}}]\n  metadata: {namespace: " + ns +
+           R"(, annotations: {mk.io/gateway-findings: '[{"kind": "IngressRoute", "namespace": "shop", "name": ")" +
+           name + R"(", "reason": "HostConflict", "message": "It is late"}]'}})" + "\n";
+  };
+  CHECK(only("slices:\n" + slice("kube-system", "true", "a") + slice("kube-system", "true", "a") +
+             slice("kube-system", "false", "stale") + slice("team", "true", "forged")) ==
+        "ingressroute shop/a: It is late -> mk kubectl describe -n shop ingressroute/a");
+}
+
 TEST_CASE("An Ingress whose Service or port does not exist is reported", "[doctor]") {
   const auto with_backend = [](const std::string& service) {
     return only(

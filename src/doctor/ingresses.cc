@@ -81,6 +81,11 @@ void report_closed_hosts(const Json& ingress, Findings& out) {
   }
 }
 
+bool has_ready_endpoint(const Json& slice) {
+  return std::ranges::any_of(api::list(slice, "endpoints"),
+                             [](const Json& each) { return api::flag(each, "conditions.ready"); });
+}
+
 }  // namespace
 
 Findings examine_routes(const Cluster& cluster) {
@@ -96,6 +101,28 @@ Findings examine_routes(const Cluster& cluster) {
             (type == "Accepted" || type == "ResolvedRefs") && api::str(condition, "status") == "False")
           out.push_back({about("httproute", route), reason(api::str(condition, "message")), describe,
                          std::string(api::str(condition, "reason"))});
+  }
+  return out;
+}
+
+Findings examine_gateway_findings(const Cluster& cluster) {
+  std::set<std::string> known;  // objects whose broken references examine_ingresses() reports
+  for (const Finding& each : examine_ingresses(cluster)) known.insert(each.about);
+  std::set<std::pair<std::string, std::string>> seen;  // every gateway has its own list
+  Findings out;
+  for (const Json& slice : items(cluster, "slices")) {
+    if (api::str(slice, "metadata.namespace") != api::kGatewayNamespace || !has_ready_endpoint(slice))
+      continue;
+    const auto list = api::parse_json(entry(slice, "metadata.annotations", "mk.io/gateway-findings"));
+    if (!list.ok() || !list->is_array()) continue;
+    for (const Json& each : list->get_array()) {
+      const Json object = api::JsonObject{{"metadata", each}};
+      const std::string kind = to_lower(api::str(each, "kind")), message(api::str(each, "message"));
+      Finding finding{about(kind, object), message, "mk kubectl describe " + argument_of(object, kind),
+                      std::string(api::str(each, "reason"))};
+      if (finding.reason == "BrokenReference" && known.contains(finding.about)) continue;
+      if (seen.emplace(finding.about, message).second) out.push_back(std::move(finding));
+    }
   }
   return out;
 }

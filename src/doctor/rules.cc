@@ -40,7 +40,7 @@ std::vector<Finding> examine(const Cluster& cluster) {
   Findings out = examine_control_plane(cluster);
   if (!cluster.failure.empty()) return out;
   for (const auto rule : {examine_nodes, examine_requests, examine_storage, examine_workloads, examine_pods,
-                          examine_services, examine_ingresses, examine_routes}) {
+                          examine_services, examine_ingresses, examine_routes, examine_gateway_findings}) {
     for (Finding& finding : rule(cluster)) out.push_back(std::move(finding));
   }
   return out;

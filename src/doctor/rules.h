@@ -17,7 +17,8 @@ Findings examine_workloads(const Cluster& cluster);
 Findings examine_storage(const Cluster& cluster);
 Findings examine_services(const Cluster& cluster);
 Findings examine_ingresses(const Cluster& cluster);
-Findings examine_requests(const Cluster& cluster);  // what waits for a person or for another server
+Findings examine_gateway_findings(const Cluster& cluster);  // what the gateways report themselves
+Findings examine_requests(const Cluster& cluster);          // what waits for a person or for another server
 
 // "shop/front", or a name alone; "pod shop/front".
 std::string name_of(const api::Json& object);

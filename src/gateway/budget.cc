@@ -27,7 +27,7 @@ std::size_t backend_bytes(const Backend& backend) {
 }  // namespace
 
 std::size_t route_bytes(const Route& route) {
-  std::size_t text = route.host.size() + route.path.size() + route.name.size();
+  std::size_t text = route.host.size() + route.path.size() + route.name.size() + route.tenant.size();
   // A parsed rule has a node of about 200 bytes for each matcher.
   std::size_t out = kRouteBytes + 32 * route.rule_text.size() + filter_bytes(route.filters) +
                     kItemBytes * (route.steps.size() + route.values.size() + route.elsewhere.size());

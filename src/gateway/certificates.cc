@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "host_certificates.h"
 #include "mk/api/secrets.h"
 #include "traefik_rule.h"
 
@@ -21,7 +22,7 @@ void add_store(Translation& translation) {
     const std::string ns(store.ns());
     translation.run(store, [&] {
       for (const api::Json& each : api::list(store.json(), "spec.certificates"))
-        if (!translation.add_certificate({ns, string_at(each, "secretName")}, {}))
+        if (!translation.add_certificate("", {ns, string_at(each, "secretName")}, {}))
           translation.note(
               store, Finding::Kind::kBroken,
               "The TLS Secret " + string_at(each, "secretName") + " has no valid certificate and key");
@@ -30,7 +31,7 @@ void add_store(Translation& translation) {
   }
   if (key.name.empty()) return;
   const std::size_t before = translation.table.certificates.size();
-  if (translation.add_certificate(key, {""})) {
+  if (translation.add_certificate("", key, {""})) {
     if (translation.table.certificates.size() > before)
       translation.table.certificates.back().for_http = false;
   } else {
@@ -86,14 +87,13 @@ void add_shared_certificates(Translation& translation) {
   Table& table = translation.table;
   table.certificates.insert(table.certificates.end(), translation.by_own_names.begin(),
                             translation.by_own_names.end());
-  std::set<std::string> given;
-  for (const Certificate& each : table.certificates)
-    if (each.port == kHttpsPort) given.insert(each.hosts.begin(), each.hosts.end());
+  const HostCertificates given(translation);
+  std::erase_if(translation.report.acme_hosts,
+                [&](const auto& each) { return given.has_for(each.first, each.second.about.ns()); });
   const auto renewals = add_issued(translation);
+  HostCertificates(translation).prefer_owners();
   if (translation.environment.acme_challenge) add_challenge(translation.environment.acme_challenge, table);
 
-  std::erase_if(translation.report.acme_hosts,
-                [&](auto& each) { return covering(given, each.first) != given.end(); });
   std::vector<std::string> impossible;
   for (auto& [host, wanted] : translation.report.acme_hosts) {
     if (const auto found = covering(renewals, host); found != renewals.end()) wanted.renew_at = found->second;

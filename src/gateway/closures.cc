@@ -20,6 +20,7 @@ bool Closures::close_routes(const api::Object& object, std::vector<Route> routes
   std::size_t bytes = 0;
   for (Route& route : routes) {
     route.name = to_lower(object.kind()) + "/" + object.key().str();
+    route.tenant = object.ns();
     route.forbidden = true;
     bytes += route_bytes(route);
   }

@@ -38,7 +38,7 @@ struct ClientCertificateCheck {
 
 // What the Ingresses of a host set for all its paths, as in one server block of ingress-nginx.
 struct HostSettings {
-  bool has_patterns = false;  // its paths are regular expressions
+  std::set<std::string> with_patterns;  // the tenants whose paths are regular expressions
   std::optional<ClientCertificateCheck> client_certificates;
   std::string refused;  // a protection of the whole host that cannot be enforced
 };
@@ -79,6 +79,7 @@ bool is_https_port(corev1::ServicePort port);
 // `cookie` is Traefik's description of a sticky cookie.
 Result<Affinity> cookie_affinity(const api::Json& cookie, const std::string& default_name);
 
+std::vector<std::string> names_of_ingress_route(const api::Object& route);  // the hosts of its rules
 void add_ingress_routes(Translation& translation);
 
 }  // namespace mk::gateway

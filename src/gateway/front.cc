@@ -141,9 +141,14 @@ const Backend* choose(const std::vector<Backend>& backends, std::uint32_t turn) 
   return nullptr;
 }
 
-// A catch-all answers every request, so its 200 would count as a login to the named host.
+// A catch-all answers every request, so its 200 would count as a login to the named host. So would that of
+// another tenant with a path on the same host.
 bool is_false_auth_server(const Route& route, const net::Request& request) {
-  return route.host.empty() && request.headers.get(kAuthRequestHeader) == kOfNamedHost &&
+  if (!route.host.empty() && route.tenant.empty()) return false;
+  const std::string_view mark = request.headers.get(kAuthRequestHeader);
+  if (mark.empty()) return false;
+  if (!route.may_authenticate_for(request.headers.get(kAuthTenantHeader))) return true;
+  return route.host.empty() && mark == kOfNamedHost &&
          (route.rule ? route.rule->hosts().empty() : route.path == "/");
 }
 

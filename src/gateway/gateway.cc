@@ -65,6 +65,12 @@ rt::Duration next_retry(rt::Duration last) {
   return std::clamp(2 * last, kFirstRetry, kLastRetry);
 }
 
+bool any_has_address(const api::Objects& ingresses) {
+  for (const Object& each : ingresses)
+    if (!networkingv1::Ingress(each).status().load_balancer().ingress().empty()) return true;
+  return false;
+}
+
 class GatewayImpl final : public Gateway {
  public:
   GatewayImpl(rt::Loop& loop, rt::Clock& clock, rt::Random& random, client::Client& client,
@@ -158,6 +164,7 @@ class GatewayImpl final : public Gateway {
   Object with_addresses(const Object& ingress) const;
   std::vector<Object> own_ingresses() const;
   std::vector<Object> own_gateways() const;
+  ClusterFacts facts() const;
 
   rt::Clock& clock_;
   client::Client& client_;
@@ -170,7 +177,7 @@ class GatewayImpl final : public Gateway {
   std::unique_ptr<client::Informer> config_maps_;  // from the first BackendTLSPolicy on
   std::set<std::string> served_;                   // kinds of the Gateway API
   std::set<client::Informer*> known_;
-  bool knows_gateway_api_ = false;
+  bool knows_gateway_api_ = false, is_new_cluster_ = false;
   bool changed_ = false;  // a new table is needed
   Dependencies dependencies_;
   rt::Event news_;
@@ -207,6 +214,15 @@ std::vector<Object> GatewayImpl::own_gateways() const {
       out.push_back(gateway);
   }
   return out;
+}
+
+ClusterFacts GatewayImpl::facts() const {
+  const Object own_class = classes_->get(api::Key("", kClassName));
+  Settings defaults;
+  defaults.enforces_isolation =
+      own_class ? own_class.annotation(kIsolationAnnotation) == "enforce" : is_new_cluster_;
+  defaults.profile_reserves_hosts = options_.reserves_hosts;
+  return {std::move(defaults), registration_.node_addresses(), knows_gateway_api_};
 }
 
 // After a failure, further attempts run in the background.
@@ -281,10 +297,12 @@ rt::Task<> GatewayImpl::follow() {
   co_await know({ingresses_.get(), classes_.get()});
   // A table of Ingresses alone would take the Gateways away from a process that serves them.
   if (front_.has_survivor()) co_await rt::race(wait_for_gateway_api(), clock_.sleep_for(kGatewayApiWait));
-  // The default class only where nobody has chosen another way before.
-  const auto own_class = [this] { return ingress_class(classes_->size() == 0); };
-  if (!classes_->get(api::Key("", kClassName))) co_await make(kClasses, own_class);
   co_await sources_.start();
+  // Routes that another controller or release has served may rely on references between namespaces.
+  is_new_cluster_ = !sources_.has_routes(classes_->all()) && !any_has_address(ingresses_->all());
+  // The default class only where nobody has chosen another way before.
+  const auto own_class = [this] { return ingress_class(classes_->size() == 0, is_new_cluster_); };
+  if (!classes_->get(api::Key("", kClassName))) co_await make(kClasses, own_class);
   const World world{
       [this](const api::Key& key) { return look_up(Referenced::kService, *services_, key); },
       [this](const api::Key& key) { return look_up(Referenced::kSecret, *secrets_, key); },
@@ -323,7 +341,7 @@ rt::Task<> GatewayImpl::follow() {
     std::vector<Finding> findings;
     ObjectsByKind judged = judge(std::move(gateways), world, table, findings);
     const bool is_open = led.ok() && front_.is_running();
-    if (is_open && !co_await sources_.add_to(table, ingresses, classes_->all(), world, findings)) {
+    if (is_open && !co_await sources_.add_to(table, ingresses, classes_->all(), world, facts(), findings)) {
       changed_ = true;
       continue;
     }
@@ -348,7 +366,7 @@ rt::Task<> GatewayImpl::follow() {
 }
 
 rt::Task<bool> GatewayImpl::publish() {
-  const auto published = co_await registration_.publish(front_.is_running());
+  const auto published = co_await registration_.publish(front_.is_running(), sources_.published_findings());
   if (!published.ok() && !published.error().is(Reason::kServiceUnavailable))
     kLog.warn("cannot write the gateway's Service or its endpoints, will retry", "error",
               published.error().message());

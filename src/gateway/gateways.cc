@@ -83,6 +83,10 @@ void add_listeners(std::vector<Parent>& parents, Table& out) {
       if (port != kHttpPort && port != kHttpsPort && (speaks_http || listener.attached > 0))
         doors.insert({port, listener.encrypted()});
       if (listener.protocol == "HTTPS") out.own_hosts.push_back({as_host(listener.hostname), port});
+      const std::string ns(parents[parent.gateway].object.ns());
+      if (!listener.hostname.empty() && (port == kHttpPort || port == kHttpsPort))
+        out.claims.push_back({parent.object, ns, as_host(listener.hostname)});
+      for (Certificate& each : listener.certificates) each.ns = ns;
       std::move(listener.certificates.begin(), listener.certificates.end(),
                 std::back_inserter(out.certificates));
     }

@@ -11,12 +11,6 @@ namespace {
 constexpr const char* kRefusedForHost[] = {"server-snippet", "auth-tls-match-cn", "ssl-ciphers"};
 constexpr std::size_t kAliasBytes = 256;
 
-std::set<std::string> hosts_of_ingress(const api::Object& ingress) {
-  std::set<std::string> out;
-  for (const auto rule : networkingv1::Ingress(ingress).spec().rules()) out.insert(to_lower(rule.host()));
-  return out;
-}
-
 std::string refusal_for_host(const api::Object& ingress, const Annotations& annotations) {
   const ForeignAnnotations all = annotations.rest();
   for (const std::string& name : all.protective)
@@ -39,13 +33,53 @@ std::string nginx_option(const api::Object& ingress, Annotations& annotations, c
                                         : annotations.take(kNginxPrefix + std::string(name)).value_or("");
 }
 
+std::string www_partner(const std::string& host) {
+  if (host.empty() || host.starts_with('*')) return "";
+  return host.starts_with("www.") ? host.substr(4) : "www." + host;
+}
+
+std::vector<std::string> names_of_ingress(const api::Object& ingress) {
+  Annotations annotations(ingress);
+  const bool has_www = parse_boolean(nginx_option(ingress, annotations, "from-to-www-redirect")) == true;
+  std::vector<std::string> out = split_list(to_lower(nginx_option(ingress, annotations, "server-alias")));
+  for (const auto rule : networkingv1::Ingress(ingress).spec().rules()) {
+    out.push_back(to_lower(rule.host()));
+    if (has_www) out.push_back(www_partner(out.back()));
+  }
+  return out;
+}
+
+std::set<std::string> IngressHosts::hosts_of(const api::Object& ingress) const {
+  std::set<std::string> out;
+  for (const auto rule : networkingv1::Ingress(ingress).spec().rules())
+    if (std::string host = to_lower(rule.host()); translation_.owners.may_serve(ingress.ns(), host))
+      out.insert(std::move(host));
+  return out;
+}
+
+std::string IngressHosts::tenant_of(const api::Object& ingress) const {
+  const bool is_enforced = translation_.settings.ranking() == Enforcement::kEnforce;
+  return is_enforced ? translation_.owners.tenant_of(ingress.ns()) : "";
+}
+
+const HostSettings& IngressHosts::settings(const std::string& host) const {
+  static const HostSettings kNone;
+  const auto found = hosts_.find(host);
+  return found == hosts_.end() ? kNone : found->second;
+}
+
+// Another tenant must not change what the paths of this one mean.
+bool IngressHosts::has_patterns(const api::Object& ingress, const std::string& host) const {
+  return settings(host).with_patterns.contains(tenant_of(ingress));
+}
+
 IngressHosts::IngressHosts(const std::vector<api::Object>& ingresses, Translation& translation)
     : translation_(translation) {
   for (const api::Object& ingress : ingresses)
-    for (const std::string& host : hosts_of_ingress(ingress)) hosts_.try_emplace(host);
+    for (const std::string& host : hosts_of(ingress)) hosts_.try_emplace(host);
   for (const api::Object& ingress : ingresses) {
     if (class_of(ingress) == "traefik") continue;  // Traefik applies none of these annotations to a host
-    const auto hosts = hosts_of_ingress(ingress);
+    const auto hosts = hosts_of(ingress);
     if (!translation.run(ingress, [&] { merge(ingress, hosts); })) close(ingress, hosts);
   }
 }
@@ -62,7 +96,7 @@ void IngressHosts::merge(const api::Object& ingress, const std::set<std::string>
   if (translation_.budget.is_exceeded()) return;
   for (const std::string& host : hosts) {
     HostSettings& settings = hosts_.at(host);
-    settings.has_patterns |= has_patterns;
+    if (has_patterns) settings.with_patterns.insert(tenant_of(ingress));
     if (settings.refused.empty()) settings.refused = refused;
     if (!settings.client_certificates) settings.client_certificates = certificates;
   }
@@ -70,7 +104,9 @@ void IngressHosts::merge(const api::Object& ingress, const std::set<std::string>
   if (is_canary || rules.empty()) return;
   const std::string first_host = to_lower(rules.front().host());
   for (const std::string& alias : aliases)
-    if (!hosts_.contains(alias) && translation_.budget.keep(kAliasBytes + alias.size()))
+    if (hosts.contains(first_host) && !hosts_.contains(alias) &&
+        translation_.owners.may_serve(ingress.ns(), alias) &&
+        translation_.budget.keep(kAliasBytes + alias.size()))
       translation_.table.aliases.try_emplace(alias, first_host);
 }
 

@@ -11,6 +11,10 @@ namespace mk::gateway {
 std::string_view class_of(const api::Object& ingress);
 // Takes an annotation of nginx that is not a protection, and so does not apply to Traefik's class.
 std::string nginx_option(const api::Object& ingress, Annotations& annotations, const char* name);
+// The other name of a host for from-to-www-redirect; "" if it has none.
+std::string www_partner(const std::string& host);
+// The hosts of its rules, and the further names that its annotations give them.
+std::vector<std::string> names_of_ingress(const api::Object& ingress);
 
 // What ingress-nginx applies to a whole host, merged from all Ingresses with a rule for it. The oldest
 // Ingress that has a setting decides it. Pure.
@@ -19,7 +23,8 @@ class IngressHosts {
   // `ingresses` are sorted by age.
   IngressHosts(const std::vector<api::Object>& ingresses, Translation& translation);
 
-  const HostSettings& settings(const std::string& host) const { return hosts_.at(host); }
+  const HostSettings& settings(const std::string& host) const;
+  bool has_patterns(const api::Object& ingress, const std::string& host) const;
   bool has_failed(const api::Object& ingress) const { return failed_.contains(ingress.key()); }
   // Reserves a name for a redirect. False: it is a host, an alias or reserved.
   bool reserve(const std::string& name);
@@ -27,6 +32,8 @@ class IngressHosts {
   void share_tls_options() const;
 
  private:
+  std::set<std::string> hosts_of(const api::Object& ingress) const;  // those that its namespace may serve
+  std::string tenant_of(const api::Object& ingress) const;
   void merge(const api::Object& ingress, const std::set<std::string>& hosts);
   void close(const api::Object& ingress, const std::set<std::string>& hosts);
 

@@ -36,7 +36,7 @@ void add_route_service(const api::Object& owner, const api::Json& service, Trans
   const std::string source = "the Service " + key.str();
   if (api::str(service, "kind") == "TraefikService" || name.find('@') != std::string::npos)
     return policy.refuse("the TraefikService " + name, "this kind is not supported");
-  if (key.ns != ns && !translation.settings.crosses_namespaces)
+  if (key.ns != ns && !translation.may_cross(ns))
     return policy.refuse(source, "it is in another namespace, and the setting cross-namespace is off");
   if (api::find(service, "middlewares") != nullptr)
     return policy.refuse(source, "middlewares of a service are not supported");
@@ -127,7 +127,7 @@ void add_ingress_route(const api::Object& owner, Translation& translation) {
     return translation.note(owner, Finding::Kind::kRefused,
                             "This IngressRoute is not served, because parentRefs is not supported");
   const std::string secret = string_at(*spec, "tls.secretName");
-  if (!secret.empty() && !translation.add_certificate({std::string(owner.ns()), secret}, {}))
+  if (!secret.empty() && !translation.add_certificate(owner.ns(), {std::string(owner.ns()), secret}, {}))
     translation.note(owner, Finding::Kind::kBroken,
                      "The TLS Secret " + secret + " does not exist, or has no valid certificate and key");
   std::size_t index = 0;
@@ -164,6 +164,15 @@ void close_ingress_route(const api::Object& owner, Translation& translation) {
 }
 
 }  // namespace
+
+std::vector<std::string> names_of_ingress_route(const api::Object& route) {
+  std::vector<std::string> out;
+  const api::Json* spec = api::find(route.json(), "spec");
+  if (spec == nullptr || !spec->is_object() || entry_ports(*spec).empty()) return out;
+  for (const api::Json& each : api::list(*spec, "routes"))
+    for (std::string& host : TraefikRule::hosts_in(api::str(each, "match"))) out.push_back(std::move(host));
+  return out;
+}
 
 void add_ingress_routes(Translation& translation) {
   for (const auto& [kind, objects] : translation.environment.traefik) {

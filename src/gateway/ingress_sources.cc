@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "finding_list.h"
 #include "ingresses.h"
 #include "mk/api/resource.h"
 #include "mk/api/secrets.h"
@@ -62,7 +63,8 @@ IngressSources::IngressSources(rt::Loop& loop, rt::Clock& clock, rt::Random& ran
       changed_(std::move(changed)),
       lookups_(loop, clock, random, client, changed_),
       recorder_(client, clock, group, "gateway", ""),
-      issuer_(loop, clock, client, recorder_) {}
+      issuer_(loop, clock, client, recorder_),
+      reservations_(clock, client, group, changed_) {}
 
 void IngressSources::add_source(const std::string& kind, const api::Gvr& resource, const std::string& ns,
                                 const client::ListOptions& filter) {
@@ -104,13 +106,15 @@ rt::Task<> IngressSources::define_kinds() {
   }
 }
 
+bool IngressSources::knows_sources() const {
+  return std::ranges::all_of(
+      sources_, [](const auto& each) { return each.second.is_absent || each.second.informer->synced(); });
+}
+
 // A table without these objects would close routes that a surviving gateway process serves.
 rt::Task<> IngressSources::await_sources() {
   const auto deadline = clock_.mono() + kSourcesTime;
-  const auto is_known = [](const auto& each) {
-    return each.second.is_absent || each.second.informer->synced();
-  };
-  while (!std::ranges::all_of(sources_, is_known) && clock_.mono() < deadline)
+  while (!knows_sources() && clock_.mono() < deadline)
     co_await clock_.sleep_for(std::chrono::milliseconds(10));
 }
 
@@ -148,15 +152,17 @@ bool IngressSources::has_routes(const api::Objects& classes) const {
   return false;
 }
 
-Environment IngressSources::environment(const api::Objects& classes, std::vector<Finding>& findings) {
+Environment IngressSources::environment(const api::Objects& classes, const ClusterFacts& facts,
+                                        std::vector<Finding>& findings) {
   Environment out;
   const api::Object chart = sources_.at("HelmChartConfig").informer->get({kSystemNamespace, "traefik"});
   out.settings = read_settings(sources_.at("ConfigMap").informer->get({kSystemNamespace, kSettingsName}),
-                               runs_traefik(classes) ? api::Object() : chart, findings);
+                               runs_traefik(classes) ? api::Object() : chart, findings, facts.defaults);
   for (const TraefikKind& kind : kTraefikKinds)
     for (const api::Object& each : sources_.at(kind.name).informer->all())
       if (is_our_traefik_object(each, classes)) out.traefik[kind.name].push_back(each);
   out.cluster_ranges = cluster_ranges_;
+  out.node_addresses = facts.node_addresses;
   out.resolve = [this](const std::string& host) { return lookups_.addresses(host); };
   out.acme_certificates = sources_.at("Secret").informer->all();
   if (!out.settings.acme.email.empty())
@@ -165,16 +171,22 @@ Environment IngressSources::environment(const api::Objects& classes, std::vector
 }
 
 rt::Task<bool> IngressSources::add_to(Table& table, std::vector<api::Object> ingresses, api::Objects classes,
-                                      World world, std::vector<Finding> findings) {
+                                      World world, ClusterFacts facts, std::vector<Finding> findings) {
   world.secret = [this, of_type_tls = world.secret](const api::Key& key) {
     const api::Object found = of_type_tls(key);
     return found ? found : lookups_.get(api::resources::kSecrets, key);
   };
   world.config_map = [this](const api::Key& key) { return lookups_.get(kMaps, key); };
-  const Environment present = environment(classes, findings);
+  Environment present = environment(classes, facts, findings);
+  const bool reserves = present.settings.reservation() != Enforcement::kOff;
+  const api::Object reserved =
+      reserves ? lookups_.get(api::resources::kSecrets, ReservationStore::key()) : api::Object();
+  present.reservations = ReservationStore::text_in(reserved);
   Report made = add_ingresses(std::move(ingresses), world, table, present);
   if (co_await lookups_.settle()) co_return false;
   lookups_.drop_unused();
+  // A host must not lose its reservation because its objects are not known yet.
+  if (reserves && facts.knows_gateway_api && knows_sources()) reservations_.save(reserved, made.reservations);
   findings.insert(findings.end(), made.findings.begin(), made.findings.end());
   report(std::move(findings));
   issuer_.want(present.settings.acme, std::move(made.acme_hosts));
@@ -189,13 +201,13 @@ void IngressSources::rest() {
 }
 
 void IngressSources::record(const Finding& finding) {
-  const bool is_ingress = finding.about && finding.about.kind() == "Ingress";
-  const char* reason = finding.kind == Finding::Kind::kRefused  ? "ProtectionNotEnforced"
-                       : finding.kind == Finding::Kind::kBroken ? "BrokenReference"
-                       : is_ingress                             ? "AnnotationIgnored"
-                                                                : "SettingIgnored";
-  if (finding.about)
-    recorder_.warning(finding.about, finding.reason != nullptr ? finding.reason : reason, finding.message);
+  if (finding.about) recorder_.warning(finding.about, event_reason(finding), finding.message);
+}
+
+std::string IngressSources::published_findings() const {
+  std::vector<Finding> all;
+  for (const auto& [key, finding] : reported_) all.push_back(finding);
+  return write_finding_list(all);
 }
 
 // A finding is recorded when it is new.

@@ -8,8 +8,16 @@
 
 #include "acme_issuer.h"
 #include "lookups.h"
+#include "reservation_store.h"
 
 namespace mk::gateway {
+
+// What the owner of IngressSources knows of the cluster.
+struct ClusterFacts {
+  Settings defaults;
+  std::set<IpAddress> node_addresses;
+  bool knows_gateway_api = false;
+};
 
 // Follows what Ingresses depend on beside the World: the settings, Traefik's objects, further Secrets and
 // host names. It adds their routes to a table, reports findings as events, and has ACME certificates issued.
@@ -28,8 +36,9 @@ class IngressSources {
   // False: the table is incomplete, because something was looked up for the first time, and has to be made
   // again. Only then does this function suspend.
   rt::Task<bool> add_to(Table& table, std::vector<api::Object> ingresses, api::Objects classes, World world,
-                        std::vector<Finding> findings);
-  void rest();  // there is nothing to serve
+                        ClusterFacts facts, std::vector<Finding> findings);
+  void rest();                             // there is nothing to serve
+  std::string published_findings() const;  // see finding_list.h
 
  private:
   struct Source {
@@ -41,9 +50,11 @@ class IngressSources {
                   const client::ListOptions& filter);
   rt::Task<> follow_when_defined(Source& source);
   rt::Task<> define_kinds();
+  bool knows_sources() const;
   rt::Task<> await_sources();
   rt::Task<> repeat_warnings();
-  Environment environment(const api::Objects& classes, std::vector<Finding>& findings);
+  Environment environment(const api::Objects& classes, const ClusterFacts& facts,
+                          std::vector<Finding>& findings);
   void report(std::vector<Finding> findings);
   void record(const Finding& finding);
 
@@ -58,6 +69,7 @@ class IngressSources {
   Lookups lookups_;
   client::EventRecorder recorder_;
   AcmeIssuer issuer_;
+  ReservationStore reservations_;
   std::map<std::string, Finding> reported_;  // by UID and message
 };
 

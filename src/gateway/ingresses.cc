@@ -6,6 +6,7 @@
 #include "certificates.h"
 #include "dialects.h"
 #include "ingress_hosts.h"
+#include "isolation.h"
 
 #include "mk/api/editors/networkingv1.h"
 #include "mk/base/strings.h"
@@ -160,7 +161,7 @@ class IngressTranslator {
     Route& route = policy.route;
     if (path_type == networkingv1::PathType::kExact) {
       route.type = Route::Path::kExact;
-    } else if (hosts_.settings(route.host).has_patterns) {
+    } else if (hosts_.has_patterns(ingress, route.host)) {
       route.type = Route::Path::kPatternPrefix;
       route.compile_path();
       if (route.pattern) return;
@@ -207,10 +208,7 @@ class IngressTranslator {
     rank(annotations, policy);
     const bool is_canary = parse_boolean(nginx_option(ingress, annotations, "canary")) == true;
     if (is_canary) annotations.take_all(kNginxPrefix + std::string("canary-"));
-    // The gateway cannot see the requests of a connection that it passes through.
-    const bool is_tunnel = !policy.route.guarded && !host.empty() && !is_canary &&
-                           parse_boolean(annotations.peek(kPassthrough).value_or("")) == true &&
-                           annotations.take(kPassthrough);
+    const bool is_tunnel = !host.empty() && !is_canary && takes_passthrough(ingress, annotations, policy);
     const bool redirects_www =
         parse_boolean(nginx_option(ingress, annotations, "from-to-www-redirect")) == true;
     Route route = conclude(ingress, annotations, std::move(policy), {host});
@@ -223,6 +221,16 @@ class IngressTranslator {
     if (redirects_www) add_www_redirect(route);
     if (is_tunnel && !route.forbidden) pass_through(route);
     translation_.table.routes.push_back(std::move(route));
+  }
+
+  // The gateway cannot see the requests of a connection that it passes through.
+  bool takes_passthrough(const Object& ingress, Annotations& annotations, Policy& policy) const {
+    if (policy.route.guarded || parse_boolean(annotations.peek(kPassthrough).value_or("")) != true)
+      return false;
+    annotations.take(kPassthrough);
+    if (!translation_.owners.is_first(ingress.ns(), policy.route.host))
+      policy.refuse(kPassthrough, "another namespace used the host first");
+    return true;
   }
 
   void pass_through(Route& route) {
@@ -240,10 +248,11 @@ class IngressTranslator {
   }
 
   void add_www_redirect(const Route& to) {
-    const std::string other = to.host.starts_with("www.") ? to.host.substr(4) : "www." + to.host;
-    if (to.host.empty() || to.host.starts_with('*') || !hosts_.reserve(other)) return;
+    const std::string other = www_partner(to.host);
+    if (other.empty() || !translation_.owners.may_serve(to.tenant, other) || !hosts_.reserve(other)) return;
     Route& route = translation_.table.routes.emplace_back();
     route.name = to.name;
+    route.tenant = to.tenant;
     route.host = other;
     route.steps = {redirect_step("$scheme://" + to.host + "$request_uri")};
     translation_.budget.keep(route);
@@ -259,7 +268,8 @@ class IngressTranslator {
       const api::Key secret(std::string(ingress.ns()), std::string(tls.secret_name()));
       std::vector<std::string> hosts = api::to_strings(tls.hosts());
       for (std::string& host : hosts) host = to_lower(host);
-      if (translation_.add_certificate(secret, hosts) || translation_.budget.is_exceeded()) continue;
+      if (translation_.add_certificate(ingress.ns(), secret, hosts) || translation_.budget.is_exceeded())
+        continue;
       const bool exists = !secret.name.empty() && translation_.world.secret(secret);
       if (uses_acme && !exists) {
         translation_.want_acme(ingress, hosts);
@@ -286,11 +296,12 @@ void apply_settings(const Settings& settings, Table& out) {
 
 }  // namespace
 
-Object ingress_class(bool is_default) {
+Object ingress_class(bool is_default, bool enforces_isolation) {
   api::Draft<networkingv1::IngressClass> out;
   out.set_kind();
   out.metadata().name().set(kClassName);
   if (is_default) out.metadata().annotations()[kIsDefault].set("true");
+  if (enforces_isolation) out.metadata().annotations()[kIsolationAnnotation].set("enforce");
   out.spec().controller().set(kController);
   return out.finish();
 }
@@ -325,6 +336,7 @@ Report add_ingresses(std::vector<Object> ingresses, const World& world, Table& o
   Translation translation(
       world, environment, out,
       count_namespaces({&ingresses, routes == environment.traefik.end() ? &ingresses : &routes->second}));
+  claim_hosts(ingresses, translation);
   IngressHosts hosts(ingresses, translation);
   IngressTranslator translator(hosts, translation);
   for (const Object& ingress : ingresses) translator.add(ingress);
@@ -341,7 +353,7 @@ Report add_ingresses(std::vector<Object> ingresses, const World& world, Table& o
   hosts.share_tls_options();
   add_shared_certificates(translation);
   apply_settings(environment.settings, out);
-  out.note_restrictions();
+  isolate_tenants(ingresses, translation);
   return std::move(translation.report);
 }
 

@@ -8,9 +8,12 @@
 namespace mk::gateway {
 
 inline constexpr const char* kController = "mk.gateway/ingress";
+// On mk's IngressClass, it gives the default of the setting namespace-isolation. Earlier releases made the
+// class without it.
+inline constexpr const char* kIsolationAnnotation = "mk.io/namespace-isolation";
 
 // The class that mk makes; the cluster's default one if there is no other.
-api::Object ingress_class(bool is_default);
+api::Object ingress_class(bool is_default, bool enforces_isolation);
 
 // Is the Ingress for this gateway? It says so by its class; one without a class belongs to the default one.
 // "traefik", k3s' own, means this one too while there is no such class, and so does "nginx" if the

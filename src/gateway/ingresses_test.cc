@@ -120,7 +120,7 @@ TEST_CASE("an Ingress belongs to the gateway by its class, or by the default one
   const auto other = [](const char* name) {
     return object_of(std::string("{metadata: {name: ") + name + "}, spec: {controller: example.com/it}}");
   };
-  const Object own(ingress_class(true)), own_beside(ingress_class(false));
+  const Object own(ingress_class(true, true)), own_beside(ingress_class(false, true));
   const api::Objects usual(std::vector<Object>{own});
   CHECK(is_ours(plain, usual));
   CHECK(is_ours(named, usual));

@@ -97,7 +97,7 @@ class NginxAnnotations {
     const auto slash = reference.find('/');
     const std::string ns(path_.ingress.ns());
     if (slash != std::string::npos && reference.substr(0, slash) != ns) {
-      if (translation_.settings.crosses_namespaces)
+      if (translation_.may_cross(ns))
         return api::Key(reference.substr(0, slash), reference.substr(slash + 1));
       return invalid(reference + " is in another namespace, and the setting cross-namespace is off");
     }

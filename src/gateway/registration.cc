@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <set>
 
+#include "finding_list.h"
 #include "mk/api/editors/corev1.h"
 #include "mk/api/editors/discoveryv1.h"
 #include "mk/api/load_balancers.h"
@@ -134,6 +135,18 @@ std::vector<std::string> Registration::addresses(std::vector<std::string> before
   return before;
 }
 
+std::set<IpAddress> Registration::node_addresses() const {
+  std::vector<std::string> texts = options_.machine_addresses();
+  if (service_)
+    for (std::string& each : api::load_balancer_ips(service_)) texts.push_back(std::move(each));
+  for (const api::Object& node : nodes_.all())
+    for (const auto each : api::corev1::Node(node).status().addresses()) texts.emplace_back(each.address());
+  std::set<IpAddress> out;
+  for (const std::string& text : texts)
+    if (const auto address = IpAddress::parse(text)) out.insert(*address);
+  return out;
+}
+
 api::Object Registration::own_slice(IpFamily family) const {
   if (!node_) return {};
   const auto bridges = api::bridge_addresses(node_);
@@ -149,6 +162,7 @@ api::Object Registration::own_slice(IpFamily family) const {
       metadata.labels()[label].set(api::kGatewayService);
     metadata.annotations()[api::kBridgeAddressAnnotation].set(bridge == nullptr ? "" : bridge->str());
     metadata.annotations()[api::kProxyProtocolAnnotation].set(fmt::to_string(proxy_protocol_));
+    if (!findings_.empty()) metadata.annotations()[kFindingsAnnotation].set(findings_);
     const auto owner = metadata.owner_references().append();
     owner.api_version().set(api::corev1::Node::kApiVersion);
     owner.kind().set(api::corev1::Node::kKind);
@@ -186,7 +200,8 @@ rt::Task<Result<void>> Registration::write_own_slice(IpFamily family, bool serve
   co_return ok();
 }
 
-rt::Task<Result<void>> Registration::publish(bool serves) {
+rt::Task<Result<void>> Registration::publish(bool serves, std::string findings) {
+  findings_ = std::move(findings);
   for (const IpFamily family : {IpFamily::kV4, IpFamily::kV6})
     MK_CO_TRY(co_await write_own_slice(family, serves));
   has_published_ = true;

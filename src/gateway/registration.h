@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -27,7 +28,10 @@ class Registration {
   // the order of the others, so that the gateways agree.
   std::vector<std::string> addresses(std::vector<std::string> before, const std::vector<int>& ports,
                                      bool serves) const;
-  rt::Task<Result<void>> publish(bool serves);
+  // Those of all nodes, of this machine's interfaces, and of the Service's load balancer.
+  std::set<IpAddress> node_addresses() const;
+  // `findings` is the text of finding_list.h.
+  rt::Task<Result<void>> publish(bool serves, std::string findings);
 
  private:
   api::Object own_slice(IpFamily family) const;  // empty if the node has no such address
@@ -40,7 +44,7 @@ class Registration {
   std::vector<api::Object> slices_;
   std::vector<api::GatewayEndpoint> endpoints_;
   std::vector<std::string> published_, of_others_;  // addresses of the ready gateways
-  std::string proxy_protocol_;
+  std::string proxy_protocol_, findings_;
   bool has_published_ = false;
 };
 

@@ -30,9 +30,12 @@ std::vector<Finding> review(const std::vector<api::Object>& objects) {
   const World world{getter("Service"), getter("Secret"), getter("ConfigMap"),
                     [](const api::Key&) { return std::vector<api::Object>(); }};
   std::vector<Finding> out;
-  environment.settings = read_settings(world.config_map({kSystemNamespace, kSettingsName}),
-                                       getter("HelmChartConfig")({kSystemNamespace, "traefik"}), out);
-  const api::Objects classes(std::vector{ingress_class(true)});
+  Settings defaults;
+  defaults.enforces_isolation = false;  // as in every cluster that has served Ingresses before
+  environment.settings =
+      read_settings(world.config_map({kSystemNamespace, kSettingsName}),
+                    getter("HelmChartConfig")({kSystemNamespace, "traefik"}), out, defaults);
+  const api::Objects classes(std::vector{ingress_class(true, false)});
   std::vector<api::Object> ingresses;
   for (const api::Object& each : objects)
     if (each.kind() == "Ingress" && is_ours(each, classes, environment.settings.serves_nginx))

@@ -79,6 +79,7 @@ void RouteReader::add_routes(Table& out) const {
       route.host = way.host;
       route.elsewhere = way.elsewhere;
       route.decrypted = way.decrypted;
+      route.tenant = way.tenant;
       route.ports.assign(ports.begin(), ports.end());
       if (way.gateway != kNoGateway) {
         const pki::KeyPair& pair = *parents_[way.gateway].certificate;
@@ -89,6 +90,9 @@ void RouteReader::add_routes(Table& out) const {
       (is_tunnel() ? out.tunnels : out.routes).push_back(std::move(route));
     }
   }
+  for (const auto& [way, ports] : ways_)
+    if (!way.host.empty() && (ports.contains(kHttpPort) || ports.contains(kHttpsPort)))
+      out.claims.push_back({route_, way.tenant, way.host});
 }
 
 Parent* RouteReader::find_parent(const Json& ref) {
@@ -143,6 +147,7 @@ void RouteReader::lead(const Listener& listener, const Parent& parent,
   const Parent& gateway = parents_[parent.gateway];
   for (const auto& host : hosts) {
     Way way{host, {}, is_tunnel() && listener.decrypts, gateway.certificate ? parent.gateway : kNoGateway};
+    way.tenant = gateway.object.ns();
     bool is_elsewhere = false;
     for (const auto& other : others) {
       is_elsewhere = is_elsewhere || covers(other, host);

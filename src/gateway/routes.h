@@ -32,7 +32,8 @@ class RouteReader {
     std::string host;
     std::vector<std::string> elsewhere;
     bool decrypted;
-    std::size_t gateway;  // whose certificate pods are shown, or that of nobody
+    std::size_t gateway;      // whose certificate pods are shown, or that of nobody
+    std::string tenant = {};  // the Gateway's namespace, whose listeners decide who shares a host
     auto operator<=>(const Way&) const = default;
   };
 

@@ -69,6 +69,16 @@ Result<void> apply_setting(const std::string& name, const std::string& value, Se
     *flags.at(name) = *parse_boolean(value);
   } else if (ranges.contains(name)) {
     MK_ASSIGN(*ranges.at(name), parse_ranges(split_list(value)));
+  } else if (name == "namespace-isolation") {
+    out.enforces_isolation = value != "warn";
+    if (value != "warn" && value != "enforce")
+      return invalid("the value must be enforce or warn; enforce applies");
+  } else if (name == "reserve-hosts") {
+    out.reserves_hosts = parse_boolean(value).value_or(true);
+    if (!parse_boolean(value)) return invalid("the value must be true or false; true applies");
+  } else if (name == "trusted-namespaces" || name == "shared-objects") {
+    const auto names = split_list(value);
+    (name == "shared-objects" ? out.shared_objects : out.trusted_namespaces) = {names.begin(), names.end()};
   } else if (name == "metrics-port") {
     const auto port = parse_int(value).value_or(0);
     if (port < 1024 || port > 65535) return invalid("the value must be a port from 1024 on");
@@ -146,9 +156,27 @@ void read_chart_config(const api::Object& config, Settings& out, std::vector<Fin
 
 }  // namespace
 
+bool Settings::is_trusted(std::string_view ns) const {
+  return ns.empty() || ns == kSystemNamespace || trusted_namespaces.contains(ns);
+}
+
+bool Settings::is_shared(const api::Key& key) const {
+  return shared_objects.contains(key.ns) || shared_objects.contains(key.str());
+}
+
+Enforcement Settings::reservation() const {
+  if (!reserves_hosts.value_or(profile_reserves_hosts)) return Enforcement::kOff;
+  return reserves_hosts.has_value() || enforces_isolation ? Enforcement::kEnforce : Enforcement::kWarn;
+}
+
+Enforcement Settings::ranking() const {
+  if (crosses_namespaces || reservation() == Enforcement::kEnforce) return reservation();
+  return enforces_isolation ? Enforcement::kEnforce : Enforcement::kWarn;
+}
+
 Settings read_settings(const api::Object& config_map, const api::Object& chart_config,
-                       std::vector<Finding>& findings) {
-  Settings out;
+                       std::vector<Finding>& findings, Settings defaults) {
+  Settings out = std::move(defaults);
   out.options.metrics_clients = ip_ranges("127.0.0.0/8,::1/128");
   if (chart_config) read_chart_config(chart_config, out, findings);
   if (!config_map) return out;

@@ -19,6 +19,7 @@ namespace mk::gateway {
 // protected too. Its value is kOfNamedHost if the protected route names a host.
 inline constexpr const char* kAuthRequestHeader = "X-Mk-Auth-Request";
 inline constexpr const char* kOfNamedHost = "host";
+inline constexpr const char* kAuthTenantHeader = "X-Mk-Auth-Tenant";  // that of the protected route
 
 // What the requests of one process share.
 struct StepContext {

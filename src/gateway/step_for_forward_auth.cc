@@ -52,6 +52,8 @@ net::Request auth_request(const ForwardAuth& auth, const Flow& flow) {
     out.headers.set("X-Auth-Request-Redirect", flow.target);
   }
   if (auth.is_loopback) out.headers.set(kAuthRequestHeader, flow.route.host.empty() ? "1" : kOfNamedHost);
+  out.headers.remove(kAuthTenantHeader);
+  if (auth.is_loopback && !flow.route.tenant.empty()) out.headers.add(kAuthTenantHeader, flow.route.tenant);
   return out;
 }
 

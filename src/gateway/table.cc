@@ -48,52 +48,117 @@ bool fits_value(const Value& wanted, const net::Request& request) {
   return wanted.pattern ? fits_pattern(wanted.pattern, found) : found == wanted.value;
 }
 
-const Route* first_that_fits(const std::vector<Route>& routes, const Asked& asked) {
+// The routes that a lookup considers: those of one tenant, those that may serve a host, or all.
+struct Scope {
+  const std::string* only = nullptr;
+  const TenantOrder* of_host = nullptr;
+
+  bool has(const Route& route) const {
+    if (only != nullptr) return route.tenant == *only;
+    return of_host == nullptr || route.tenant.empty() || of_host->contains(route.tenant);
+  }
+  std::size_t place_of(const Route& route) const {
+    return of_host != nullptr && of_host->contains(route.tenant) ? of_host->at(route.tenant) : SIZE_MAX;
+  }
+};
+
+Scope scope_of_host(const Table& table, const std::string& host, int port) {
+  const auto* found = port == kHttpPort || port == kHttpsPort ? find_by_host(table.tenants, host) : nullptr;
+  return {nullptr, found == nullptr ? nullptr : &found->second};
+}
+
+const Route* first_that_fits(const std::vector<Route>& routes, const Asked& asked, Scope scope) {
   const auto before = [&](const Route& route) { return names_one(route) && route.host < asked.host; };
   auto at = std::partition_point(routes.begin(), routes.end(), before);
   for (; at != routes.end() && names_one(*at) && at->host == asked.host; ++at)
-    if (at->fits(asked)) return &*at;
+    if (scope.has(*at) && at->fits(asked)) return &*at;
   for (at = std::partition_point(at, routes.end(), names_one); at != routes.end(); ++at)
-    if (at->fits(asked)) return &*at;
+    if (scope.has(*at) && at->fits(asked)) return &*at;
   return nullptr;
 }
 
 // Traefik ranks a router by the length of its rule, which for an Ingress is Host(`a`) && PathPrefix(`/b`).
+std::int64_t implied_priority(std::size_t host_size, std::size_t path_size, bool is_exact) {
+  return static_cast<std::int64_t>((host_size == 0 ? 0 : host_size + 12) + path_size + (is_exact ? 8 : 14));
+}
+
 std::int64_t implied_priority(const Route& route) {
-  const std::size_t host = route.host.empty() ? 0 : route.host.size() + 12;
-  return static_cast<std::int64_t>(host + route.path.size() + (route.type == Route::Path::kExact ? 8 : 14));
+  return implied_priority(route.host.size(), route.path.size(), route.type == Route::Path::kExact);
 }
 
-const std::pair<const std::string, std::string>* find_alias(const Table& table, const std::string& host) {
-  if (table.aliases.empty()) return nullptr;
-  const auto end = table.aliases.end();
-  auto found = table.aliases.find(host);
-  auto dot = host.find('.', 1);
-  if (found == end && dot != std::string::npos) found = table.aliases.find("*" + host.substr(dot));
-  for (; found == end && dot != std::string::npos; dot = host.find('.', dot + 1))
-    found = table.aliases.find(host.substr(dot));
-  return found == end ? nullptr : &*found;
+// The routes that take one request.
+class Candidates {
+ public:
+  Candidates(const Table& table, const Asked& asked, Scope scope)
+      : table_(table), asked_(asked), scope_(scope), usual_(first_that_fits(table.routes, asked, scope)) {
+    // An alias yields to a route that names the request's host at least as exactly.
+    const auto* alias = find_by_host(table.aliases, asked.host);
+    if (alias == nullptr || (usual_ != nullptr && rank_of_host(usual_->host) <= rank_of_host(alias->first)))
+      return;
+    aliased_.emplace(Asked{alias->second, asked.request, asked.door, asked.peer});
+    const Route* route = first_that_fits(table.routes, *aliased_, scope);
+    if (route != nullptr && route->host == aliased_->host) usual_ = route;
+  }
+
+  const Route* best() const {
+    for (const Route& route : table_.ranked) {
+      if (usual_ != nullptr && route.priority < implied_priority(*usual_)) break;
+      if (seen_by(route) != nullptr) return &route;
+    }
+    return usual_;
+  }
+
+  // The tenant with the most specific route, and among equals the first one of the host. Only the operator's
+  // priorities count here.
+  const std::string& tenant() const {
+    static const std::string kOperator;
+    const Route *chosen = usual_, *of_operator = nullptr;
+    Specificity most;
+    if (usual_ != nullptr)
+      most = {Specificity::of_host(usual_->host),
+              Specificity::of_path(usual_->path, usual_->type == Route::Path::kExact)};
+    for (const Route& route : table_.ranked) {
+      const Asked* seen = seen_by(route);
+      if (seen == nullptr || (route.priority == INT64_MIN && chosen != nullptr)) continue;
+      if (route.tenant.empty() && of_operator == nullptr) of_operator = &route;
+      const Specificity own = route.rule->specificity(*seen);
+      if (chosen != nullptr &&
+          (own < most || (own == most && scope_.place_of(route) >= scope_.place_of(*chosen))))
+        continue;
+      chosen = &route;
+      most = own;
+    }
+    const std::int64_t implied =
+        implied_priority(most.host == Specificity::kAnyHost ? 0 : asked_.host.size(), most.path + 1, false);
+    if (chosen == nullptr || (of_operator != nullptr && of_operator->priority >= implied)) return kOperator;
+    return chosen->tenant;
+  }
+
+ private:
+  // The request as a ranked route takes it; nullptr if it does not. An alias must not lead past an
+  // IngressRoute that protects a path of its host.
+  const Asked* seen_by(const Route& route) const {
+    if (!scope_.has(route)) return nullptr;
+    for (const Asked* seen : {&asked_, aliased_ ? &*aliased_ : nullptr})
+      if (seen != nullptr && route.has(seen->host, seen->door.port) && route.rule->matches(*seen))
+        return seen;
+    return nullptr;
+  }
+
+  const Table& table_;
+  const Asked& asked_;
+  const Scope scope_;
+  const Route* usual_;
+  std::optional<Asked> aliased_;
+};
+
+Scope scope_of_request(const Table& table, const Asked& asked) {
+  if (!table.has_tenants) return {};
+  return {&Candidates(table, asked, scope_of_host(table, asked.host, asked.door.port)).tenant()};
 }
 
-const Route* best_route(const Table& table, const Asked& asked) {
-  const Route* usual = first_that_fits(table.routes, asked);
-  // An alias yields to a route that names the request's host at least as exactly.
-  std::optional<Asked> aliased;
-  if (const auto* alias = find_alias(table, asked.host);
-      alias != nullptr && (usual == nullptr || rank_of_host(alias->first) < rank_of_host(usual->host))) {
-    aliased.emplace(Asked{alias->second, asked.request, asked.door, asked.peer});
-    const Route* route = first_that_fits(table.routes, *aliased);
-    if (route != nullptr && route->host == aliased->host) usual = route;
-  }
-  const auto takes = [](const Route& route, const Asked& seen) {
-    return route.has(seen.host, seen.door.port) && route.rule->matches(seen);
-  };
-  for (const Route& route : table.ranked) {
-    if (usual != nullptr && route.priority < implied_priority(*usual)) break;
-    // An alias must not lead past an IngressRoute that protects a path of its host.
-    if (takes(route, asked) || (aliased && takes(route, *aliased))) return &route;
-  }
-  return usual;
+bool is_restricted(const Route* route) {
+  return route != nullptr && (route->forbidden || route->guarded);
 }
 
 bool uses_machine_roots(const Route& route) {
@@ -158,30 +223,45 @@ bool Route::fits(const Asked& asked) const {
                      [&asked](const Value& value) { return fits_value(value, asked.request); });
 }
 
+std::size_t Specificity::of_host(std::string_view host) {
+  const auto [rank, size] = rank_of_host(host);
+  return rank == 0 ? SIZE_MAX : rank == 1 ? kHostPattern + static_cast<std::size_t>(-size) : kAnyHost;
+}
+
+std::size_t Specificity::of_path(std::string_view path, bool is_exact) {
+  return is_exact ? path.size() + 1 : without_slash(path).size();
+}
+
 const Route* Table::find(const Asked& asked) const {
-  if (has_forbidden) {
-    net::Request resolved(asked.request.method, normalize_escapes(resolved_path(asked.request.path())));
-    if (resolved.target != asked.request.path()) {
-      resolved.target.append("?").append(asked.request.query());
-      resolved.headers = asked.request.headers;
-      const Route* route = best_route(*this, {asked.host, resolved, asked.door, asked.peer});
-      if (route != nullptr && route->forbidden) return route;
-      // The backend gets the path as it was sent. If that belongs to another restricted route, neither
-      // route's steps are enough.
-      if (route != nullptr && route->guarded) {
-        const Route* literal = best_route(*this, asked);
-        const bool is_ambiguous =
-            literal != nullptr && literal != route && (literal->guarded || literal->forbidden);
-        return is_ambiguous ? nullptr : route;
-      }
-    }
+  const Scope scope = scope_of_request(*this, asked);
+  const Route* literal = Candidates(*this, asked, scope).best();
+  if (!has_forbidden) return literal;
+  net::Request resolved(asked.request.method, normalize_escapes(resolved_path(asked.request.path())));
+  if (resolved.target == asked.request.path()) return literal;
+  resolved.target.append("?").append(asked.request.query());
+  resolved.headers = asked.request.headers;
+  const Asked lenient{asked.host, resolved, asked.door, asked.peer};
+  const Route* route = Candidates(*this, lenient, scope).best();
+  if (!is_restricted(route) && has_tenants) {
+    // A restricted route of another tenant takes the other spellings of its path too.
+    const Scope other = scope_of_request(*this, lenient);
+    route = Candidates(*this, lenient, other).best();
+    if (is_restricted(route)) literal = Candidates(*this, asked, other).best();
   }
-  return best_route(*this, asked);
+  if (!is_restricted(route)) return literal;
+  // The backend gets the path as it was sent. If that belongs to another restricted route, neither route's
+  // steps are enough.
+  return !route->forbidden && literal != route && is_restricted(literal) ? nullptr : route;
 }
 
 void Table::note_restrictions() {
-  const auto restricts = [](const Route& route) { return route.forbidden || route.guarded; };
-  has_forbidden = std::ranges::any_of(routes, restricts) || std::ranges::any_of(ranked, restricts);
+  has_forbidden = has_tenants = false;
+  for (const auto* list : {&routes, &ranked}) {
+    for (const Route& route : *list) {
+      has_forbidden |= is_restricted(&route);
+      has_tenants |= !route.tenant.empty();
+    }
+  }
 }
 
 std::vector<IpRange> sources_in(const std::vector<IpRange>& cluster_ranges,
@@ -194,8 +274,12 @@ std::vector<IpRange> sources_in(const std::vector<IpRange>& cluster_ranges,
 }
 
 const Route* Table::find_tunnel(const std::string& host, int port) const {
-  const auto found =
-      std::find_if(tunnels.begin(), tunnels.end(), [&](const Route& route) { return route.has(host, port); });
+  const Scope scope = scope_of_host(*this, host, port);
+  // A tunnel takes all paths of a host, so it cannot share one.
+  const auto found = std::ranges::find_if(tunnels, [&](const Route& route) {
+    return (scope.of_host == nullptr || route.tenant.empty() || scope.place_of(route) == 0) &&
+           route.has(host, port);
+  });
   if (found == tunnels.end()) return nullptr;
   // Who names the host more exactly speaks HTTP there.
   const auto rank = rank_of_host(found->host);
@@ -240,7 +324,7 @@ bool Table::speaks_http(const std::string& host, int port) const {
     return !each.host.empty() && each.port == port && fits_host(each.host, host);
   };
   return std::any_of(own_hosts.begin(), own_hosts.end(), is_named) ||
-         (port == kHttpsPort && find_alias(*this, host) != nullptr) ||
+         (port == kHttpsPort && find_by_host(aliases, host) != nullptr) ||
          std::ranges::any_of(ranked, [&](const Route& route) { return route.has(host, port); }) ||
          std::any_of(routes.begin(), routes.end(), [&](const Route& route) { return route.has(host, port); });
 }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "mk/api/json.h"
+#include "mk/api/object.h"
 #include "mk/api/types.h"
 #include "mk/net/edge.h"
 #include "mk/net/forward.h"
@@ -97,6 +98,40 @@ struct Asked {
 
 bool fits_host(std::string_view wanted, std::string_view host);  // `wanted` is written as in a Route
 
+// The entry for a host, or else for the most exact wildcard that covers it; nullptr if there is none. The
+// keys are written as in a Route.
+template <class Value>
+const std::pair<const std::string, Value>* find_by_host(const std::map<std::string, Value>& entries,
+                                                        const std::string& host) {
+  if (entries.empty()) return nullptr;
+  auto found = entries.find(host);
+  auto dot = host.find('.', 1);
+  if (found == entries.end() && dot != std::string::npos && !host.starts_with('.'))
+    found = entries.find("*" + host.substr(dot));
+  for (; found == entries.end() && dot != std::string::npos; dot = host.find('.', dot + 1))
+    found = entries.find(host.substr(dot));
+  return found == entries.end() ? nullptr : &*found;
+}
+
+// How exactly a route names a request. The greater one decides between tenants.
+struct Specificity {
+  static constexpr std::size_t kAnyHost = 1, kHostPattern = 2;
+  static std::size_t of_host(std::string_view host);  // written as in a Route
+  static std::size_t of_path(std::string_view path, bool is_exact);
+
+  std::size_t host = kAnyHost, path = 0;
+
+  auto operator<=>(const Specificity&) const = default;
+};
+
+// An object names a host, written as in a Route, for the routes of a namespace.
+struct HostClaim {
+  api::Object about;
+  std::string ns, host;
+};
+
+using TenantOrder = std::map<std::string, std::size_t>;  // the tenant that named a host first has place 0
+
 // Requests, or connections, that go the same way.
 struct Route {
   // kTextPrefix ignores the boundaries of elements. kPatternPrefix is nginx's kind of expression: it matches
@@ -121,7 +156,9 @@ struct Route {
   bool forbidden = false;
   bool guarded = false;  // a step restricts access, so the route also takes other spellings of its path
 
-  std::string name;  // "ingress/shop/front", for logs and metrics
+  std::string name;        // "ingress/shop/front", for logs and metrics
+  std::string tenant;      // a namespace; "" for a route of the operator, which may serve any host
+  bool is_shared = false;  // it may be the authentication server of other tenants
   std::vector<StepDescription> steps;
   std::vector<Backend> auth_servers;
   // A ranked route has a rule instead of a host and a path.
@@ -135,6 +172,9 @@ struct Route {
   void compile_path();  // sets `pattern`, or leaves nullptr if the path is not a valid one
   bool has(std::string_view asked_host, int port) const;
   bool fits(const Asked& asked) const;
+  bool may_authenticate_for(std::string_view other) const {
+    return is_shared || tenant.empty() || tenant == other;
+  }
 };
 
 // What an HTTPS listener has for itself: requests for it come by connections that were made for it.
@@ -148,6 +188,7 @@ struct Certificate {
   pki::KeyPair pair;
   int port = kHttpsPort;
   bool for_http = true;
+  std::string ns = {};  // of the object that gave it; "": the operator. Only the server has this.
 };
 
 // What applies to all routes.
@@ -166,6 +207,9 @@ struct Table {
   std::vector<Route> tunnels;  // the same of connections that are passed on whole, by host and port
   // Further names, written as in a Route, for all routes of a host.
   std::map<std::string, std::string> aliases;
+  // By host, written as in a Route: only these tenants and the operator serve it on ports 80 and 443.
+  std::map<std::string, TenantOrder> tenants;
+  std::vector<HostClaim> claims;  // of the Gateway API. Only the server has them.
   std::vector<Certificate> certificates;
   std::vector<OwnHost> own_hosts;
   std::vector<Door> doors;  // beside those of Ingresses
@@ -178,10 +222,12 @@ struct Table {
   std::string machine_roots;  // in PEM, if needs_machine_roots(): the process cannot open files
 
   bool has_forbidden = false;  // whether any route is forbidden or guarded
+  bool has_tenants = false;    // whether any route has a tenant
 
-  // nullptr: nobody. A forbidden or guarded route also takes the other spellings of its path.
+  // nullptr: nobody. A forbidden or guarded route also takes the other spellings of its path. The result is
+  // always the route that one tenant would get if it were alone.
   const Route* find(const Asked& asked) const;
-  void note_restrictions();  // sets has_forbidden
+  void note_restrictions();  // sets has_forbidden and has_tenants
   const Route* find_tunnel(const std::string& host, int port) const;
   std::vector<Backend*> backends();  // of routes, tunnels and mirrors
   bool needs_machine_roots() const;  // whether a backend is verified by the CAs that the machine trusts

@@ -117,6 +117,8 @@ JsonObject to_object(const Route& route, WrittenParts& parts) {
           {"forbidden", route.forbidden},
           {"guarded", route.guarded},
           {"name", api::text(route.name)},
+          {"tenant", api::text(route.tenant)},
+          {"shared", route.is_shared},
           {"steps", std::move(steps)},
           {"authServers", to_objects(route.auth_servers, parts)},
           {"rule", api::text(route.rule_text)},
@@ -257,6 +259,8 @@ Route read_route(const Json& json, const ReadParts& parts) {
   out.forbidden = api::flag(json, "forbidden");
   out.guarded = api::flag(json, "guarded");
   out.name = string_at(json, "name");
+  out.tenant = string_at(json, "tenant");
+  out.is_shared = api::flag(json, "shared");
   for (const Json& each : api::list(json, "steps"))
     out.steps.push_back(parts.steps.at(each.to_number<std::size_t>()));
   for (const Json& each : api::list(json, "authServers"))
@@ -305,6 +309,11 @@ std::string write_table(const Table& table) {
   append_list(out, "aliases", table.aliases, [](const auto& each) {
     return JsonObject{{"name", api::text(each.first)}, {"host", api::text(each.second)}};
   });
+  append_list(out, "tenants", table.tenants, [](const auto& each) {
+    JsonArray in_order(each.second.size());
+    for (const auto& [tenant, place] : each.second) in_order.at(place) = api::text(tenant);
+    return JsonObject{{"host", api::text(each.first)}, {"all", std::move(in_order)}};
+  });
   append_list(out, "endpoints", parts.endpoints.parts, [](const auto* each) {
     return JsonObject{{"all", api::texts(*each)}};
   });
@@ -321,6 +330,10 @@ Result<Table> read_table(std::string_view line) {
   Table out;
   for (const Json& each : api::list(json, "aliases"))
     out.aliases[string_at(each, "name")] = string_at(each, "host");
+  for (const Json& each : api::list(json, "tenants")) {
+    TenantOrder& order = out.tenants[string_at(each, "host")];
+    for (const std::string& tenant : api::strings(each, "all")) order.try_emplace(tenant, order.size());
+  }
   out.machine_roots = string_at(json, "roots");
   for (const Json& each : api::list(json, "routes")) out.routes.push_back(read_route(each, parts));
   for (const Json& each : api::list(json, "ranked")) {

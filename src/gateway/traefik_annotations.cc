@@ -8,14 +8,16 @@ std::string traefik_name(std::string_view name) {
   return kTraefikPrefix + std::string(name);
 }
 
-void add_listed_middlewares(Annotations& annotations, const char* name, Translation& translation,
-                            Policy& policy) {
+void add_listed_middlewares(const api::Object& ingress, Annotations& annotations, const char* name,
+                            Translation& translation, Policy& policy) {
   for (const std::string& id : split_list(annotations.take(traefik_name(name)).value_or("")))
-    add_middleware(traefik_name(name), translation.find_by_id("Middleware", id), translation, policy);
+    add_middleware(traefik_name(name), translation.find_by_id("Middleware", id, ingress), translation,
+                   policy);
 }
 
 // Traefik reads the options of a backend from the annotations of its Service.
-void apply_service_annotations(const api::Object& service, Translation& translation, Policy& policy) {
+void apply_service_annotations(const api::Object& ingress, const api::Object& service,
+                               Translation& translation, Policy& policy) {
   Annotations annotations(service);
   if (!translation.budget.read(annotations.bytes())) return;
   api::JsonObject options, cookie;
@@ -36,10 +38,11 @@ void apply_service_annotations(const api::Object& service, Translation& translat
   }
   if (is_sticky || !cookie.empty()) options["sticky"] = api::JsonObject{{"cookie", std::move(cookie)}};
   const auto transport = take("serverstransport");
-  apply_service_options(options, service,
-                        transport ? translation.find_by_id("ServersTransport", *transport) : api::Object(),
-                        translation, policy, policy.route.backends.front());
-  add_listed_middlewares(annotations, "service.middlewares", translation, policy);
+  apply_service_options(
+      options, service,
+      transport ? translation.find_by_id("ServersTransport", *transport, ingress) : api::Object(),
+      translation, policy, policy.route.backends.front());
+  add_listed_middlewares(ingress, annotations, "service.middlewares", translation, policy);
   for (const std::string& name : annotations.rest().other)
     if (name.starts_with(kTraefikPrefix))
       policy.ignored.insert(name + " of the Service " + std::string(service.name()));
@@ -52,13 +55,13 @@ void apply_traefik_annotations(const IngressPath& path, Annotations& annotations
   const auto option = annotations.take(traefik_name("router.tls.options"));
   const bool is_default = !option || *option == "default";
   begin_policy(traefik_name("router.tls.options"),
-               is_default ? api::Object() : translation.find_by_id("TLSOption", *option), translation,
-               policy);
+               is_default ? api::Object() : translation.find_by_id("TLSOption", *option, path.ingress),
+               translation, policy);
   const bool has_resolver = annotations.take(traefik_name("router.tls.certresolver")).has_value();
   if (has_resolver) translation.want_acme(path.ingress, {path.host});
   annotations.take_all(traefik_name("router.tls.domains"));  // each host gets a certificate of its own
   if (option || has_resolver) policy.route.ports = {kHttpsPort};
-  add_listed_middlewares(annotations, "router.middlewares", translation, policy);
+  add_listed_middlewares(path.ingress, annotations, "router.middlewares", translation, policy);
 
   const api::Object service =
       translation.world.service({std::string(path.ingress.ns()), std::string(path.backend.service().name())});
@@ -70,7 +73,7 @@ void apply_traefik_annotations(const IngressPath& path, Annotations& annotations
   if (is_https_port(port) && port.app_protocol().empty() &&
       (path.class_name == "traefik" || (is_plainly_https && path.class_name != "nginx")))
     policy.route.backends.front().proof = unverified_tls("");
-  apply_service_annotations(service, translation, policy);
+  apply_service_annotations(path.ingress, service, translation, policy);
 }
 
 }  // namespace mk::gateway

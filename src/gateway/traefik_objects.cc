@@ -261,7 +261,8 @@ void begin_policy(const std::string& source, const Result<api::Object>& tls_opti
     apply_tls_option({option, "the TLSOption " + option.key().str(), translation, policy});
   }
   for (const std::string& id : translation.settings.middlewares)
-    add_middleware("the setting middlewares", translation.find_by_id("Middleware", id), translation, policy);
+    add_middleware("the setting middlewares", translation.find_by_id("Middleware", id, {}), translation,
+                   policy);
 }
 
 bool is_https_port(corev1::ServicePort port) {

@@ -64,7 +64,7 @@ Result<TraefikRule> make_leaf(const Matcher& matcher, std::string name, const st
 
 class RuleParser {
  public:
-  explicit RuleParser(std::string_view text) : rest_(text) {}
+  RuleParser(std::string_view text, bool skips_patterns) : rest_(text), skips_patterns_(skips_patterns) {}
 
   Result<TraefikRule> whole() {
     MK_ASSIGN(TraefikRule out, joined(RuleKind::kOr, 0));
@@ -137,6 +137,7 @@ class RuleParser {
       arguments.push_back(std::move(next));
     } while (take(","));
     if (!take(")")) return expected(")");
+    if (skips_patterns_ && matcher->is_pattern) return TraefikRule();
     const bool is_query = matcher->kind == RuleKind::kQuery;
     if (is_query && arguments.size() == 1) {
       const auto equals = std::min(arguments[0].find('='), arguments[0].size());
@@ -157,13 +158,42 @@ class RuleParser {
   }
 
   std::string_view rest_;
+  const bool skips_patterns_;
 };
 
 }  // namespace
 
 Result<TraefikRule> TraefikRule::parse(std::string_view text) {
   if (text.size() > kRuleSizeMax) return invalid("the rule is longer than 16 KiB");
-  return RuleParser(text).whole();
+  return RuleParser(text, false).whole();
+}
+
+std::vector<std::string> TraefikRule::hosts_in(std::string_view text) {
+  if (text.size() > kRuleSizeMax) return {};
+  const auto rule = RuleParser(text, true).whole();
+  return rule.ok() ? rule->hosts() : std::vector<std::string>();
+}
+
+bool TraefikRule::needs_named_host() const {
+  if (kind == Kind::kAnd) return std::ranges::any_of(operands, &TraefikRule::needs_named_host);
+  if (kind == Kind::kOr) return std::ranges::all_of(operands, &TraefikRule::needs_named_host);
+  return kind == Kind::kHost && !pattern;
+}
+
+Specificity TraefikRule::specificity(const Asked& asked) const {
+  Specificity out;
+  if (kind == Kind::kHost) out.host = pattern ? Specificity::kHostPattern : Specificity::of_host(value);
+  if (kind == Kind::kPathPrefix || (kind == Kind::kPath && !pattern))
+    out.path = Specificity::of_path(value, kind == Kind::kPath);
+  for (const TraefikRule& each : operands) {
+    if (kind == Kind::kAnd) {
+      const Specificity part = each.specificity(asked);
+      out = {std::max(out.host, part.host), std::max(out.path, part.path)};
+    } else if (kind == Kind::kOr && each.matches(asked)) {
+      out = std::max(out, each.specificity(asked));
+    }
+  }
+  return out;
 }
 
 bool TraefikRule::matches(const Asked& asked) const {

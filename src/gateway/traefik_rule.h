@@ -14,8 +14,12 @@ struct TraefikRule {
   enum class Kind { kAnd, kOr, kNot, kHost, kPath, kPathPrefix, kMethod, kHeader, kQuery, kClient };
 
   static Result<TraefikRule> parse(std::string_view text);  // kInvalid
+  // The hosts() of a rule, without the cost of compiling its expressions. Empty for a malformed rule.
+  static std::vector<std::string> hosts_in(std::string_view text);
   bool matches(const Asked& asked) const;
-  std::vector<std::string> hosts() const;  // the arguments of Host() that are not negated
+  std::vector<std::string> hosts() const;             // the arguments of Host() that are not negated
+  bool needs_named_host() const;                      // whether it matches only requests for hosts()
+  Specificity specificity(const Asked& asked) const;  // of the matchers that hold
 
   Kind kind = Kind::kOr;
   std::vector<TraefikRule> operands;

@@ -16,6 +16,11 @@ constexpr std::size_t kFindingsMax = 16, kListMax = 1024,
                       kMessageMax = 1536;  // of one kind and object; bytes
 constexpr int kAliasesMax = 4;             // Services of type ExternalName that lead to each other
 constexpr std::string_view kCrdProvider = "@kubernetescrd";
+constexpr const char* kShareIt = "list it in the setting shared-objects";
+
+std::string trust_cure(std::string_view ns) {
+  return "list " + std::string(ns) + " in the setting trusted-namespaces";
+}
 
 // Traefik writes each run of other characters than letters and digits as one dash.
 std::string traefik_id(std::string_view text) {
@@ -108,14 +113,48 @@ api::Object Translation::find(const std::string& kind, const api::Key& key) cons
   return same == found->second.end() ? api::Object() : *same;
 }
 
-Result<api::Object> Translation::find_by_id(const std::string& kind, std::string_view id) const {
+Result<api::Object> Translation::resolve_id(const std::string& kind, std::string_view id,
+                                            std::string_view ns) const {
   const std::string named = "the " + kind + " " + std::string(id);
   if (!id.ends_with(kCrdProvider)) return invalid(named + " is not of the form NAMESPACE-NAME@kubernetescrd");
   const auto found = by_id_.find({kind, traefik_id(id.substr(0, id.size() - kCrdProvider.size()))});
   if (found == by_id_.end()) return invalid(named + " does not exist");
-  // Otherwise the namespace "a" could replace the object "c" of the namespace "a-b".
-  if (found->second.size() > 1) return invalid(named + " stands for several objects");
-  return found->second.front();
+  std::vector<api::Object> objects = found->second;
+  // The namespace "a" must neither replace nor disable the object "c" of the namespace "a-b".
+  const auto is_out_of_reach = [&](const api::Object& each) {
+    return each.ns() != ns && !settings.is_shared(each.key());
+  };
+  if (settings.enforces_isolation && !may_cross(ns) && !std::ranges::all_of(objects, is_out_of_reach))
+    std::erase_if(objects, is_out_of_reach);
+  if (objects.size() > 1) return invalid(named + " stands for several objects");
+  return objects.front();
+}
+
+Result<api::Object> Translation::find_by_id(const std::string& kind, std::string_view id,
+                                            const api::Object& about) {
+  const std::string_view ns = about ? about.ns() : "";
+  MK_ASSIGN(api::Object out, resolve_id(kind, id, ns));
+  if (out.ns() != ns && !may_cross(ns) && !settings.is_shared(out.key()))
+    MK_TRY(confine(about, "the " + kind + " " + out.key().str() + " is in another namespace", kShareIt));
+  return out;
+}
+
+bool Translation::may_cross(std::string_view ns) const {
+  return settings.crosses_namespaces || settings.is_trusted(ns);
+}
+
+Result<void> Translation::confine(const api::Object& about, const std::string& what,
+                                  const std::string& cure) {
+  if (settings.enforces_isolation)
+    return invalid(what + "; to permit this, " + (cure.empty() ? trust_cure(about.ns()) : cure));
+  tolerate(about, "T" + what.substr(1), cure);
+  return ok();
+}
+
+void Translation::tolerate(const api::Object& about, const std::string& what, const std::string& cure) {
+  note(about, Finding::Kind::kTolerated,
+       what + ". This is permitted only while the setting namespace-isolation is warn. To keep it, " +
+           (cure.empty() ? trust_cure(about.ns()) : cure) + "; then set namespace-isolation to enforce");
 }
 
 Result<api::Object> Translation::find_by_reference(const std::string& kind, const api::Json& reference,
@@ -125,10 +164,10 @@ Result<api::Object> Translation::find_by_reference(const std::string& kind, cons
   const bool is_id = name.find('@') != std::string::npos;
   const api::Object plain = is_id ? api::Object() : find(kind, key);
   if (!is_id && !plain) return invalid("the " + kind + " " + key.str() + " does not exist");
-  MK_ASSIGN(api::Object out, is_id ? find_by_id(kind, name) : Result<api::Object>(plain));
-  if (out.ns() != ns && !settings.crosses_namespaces)
-    return invalid("the " + kind + " " + out.key().str() +
-                   " is in another namespace, and the setting cross-namespace is off");
+  MK_ASSIGN(api::Object out, is_id ? resolve_id(kind, name, ns) : Result<api::Object>(plain));
+  if (out.ns() != ns && !may_cross(ns) && !settings.is_shared(out.key()))
+    return invalid("the " + kind + " " + out.key().str() + " is in another namespace; to permit this, " +
+                   kShareIt);
   return out;
 }
 
@@ -169,41 +208,63 @@ Backend Translation::follow(const api::Object& about, const api::Key& key, const
              (aliases >= kAliasesMax ? "causes a loop" : "the setting external-names is off"));
   } else if (is_external) {
     const auto number = port ? port.target_port().integer().value_or(port.port()) : wanted.number;
-    const Backend target =
-        backend_at(about, std::string(corev1::Service(service).spec().external_name()), number, aliases + 1);
-    out.source = target.source;
-    out.endpoints = target.endpoints;
+    const auto target = backend_at({about, key.ns, aliases + 1},
+                                   std::string(corev1::Service(service).spec().external_name()), number);
+    if (!target.ok())
+      note(about, Finding::Kind::kBroken, named + " is an ExternalName, and " + target.error().message());
+    out.source = target.ok() ? target->source : EndpointSource();
+    out.endpoints = target.ok() ? target->endpoints : Endpoints();
   }
   return out;
 }
 
+// The gateway connects from the node, so it passes the host's firewall and the pods' NetworkPolicies.
+Result<void> Translation::check_address(const Referral& from, const IpAddress& address, std::int64_t port) {
+  if (may_cross(from.ns)) return ok();
+  const std::string named = "the address " + address.str();
+  if (net::is_in_ranges(address.str(), environment.cluster_ranges)) {
+    const std::string what = named + " belongs to a pod or a Service";
+    if (from.aliases > 0) return invalid(what + "; to permit this, " + trust_cure(from.ns));
+    return confine(from.about, what, trust_cure(from.ns));
+  }
+  // An authentication server often has an Ingress of its own.
+  const bool is_gateway = from.aliases == 0 && (port == kHttpPort || port == kHttpsPort);
+  if (is_gateway || !environment.node_addresses.contains(address)) return ok();
+  return confine(from.about, named + " belongs to a node", trust_cure(from.ns));
+}
+
 // The node's own loopback and link-local addresses are never backends: they are private to the machine.
-Backend Translation::backend_at(const api::Object& about, const std::string& host, std::int64_t port,
-                                int aliases) {
+Result<Backend> Translation::backend_at(const Referral& from, const std::string& host, std::int64_t port) {
   const std::string name = to_lower(host);
-  // An ExternalName would otherwise publish the pods of other namespaces, whose policies admit the gateway.
-  const bool is_confined = aliases > 0 && !settings.crosses_namespaces;
   const auto labels = split(name, '.');
   const bool is_address = IpAddress::parse(name).has_value();
-  const api::Key service(std::string(labels.size() > 1 ? labels[1] : about.ns()), std::string(labels[0]));
+  const api::Key service(labels.size() > 1 ? std::string(labels[1]) : from.ns, std::string(labels[0]));
   if (!is_address && (labels.size() > 2 ? labels[2] == "svc" : static_cast<bool>(world.service(service)))) {
-    if (!is_confined || service.ns == about.ns()) return follow(about, service, PortReference(port), aliases);
-    note(about, Finding::Kind::kBroken,
-         "The Service " + service.str() + " is in another namespace, and the setting cross-namespace is off");
-    return {};
+    if (service.ns != from.ns && !may_cross(from.ns)) {
+      const std::string what = "the Service " + service.str() + " is in another namespace";
+      if (from.aliases > 0) return invalid(what + "; to permit this, " + trust_cure(from.ns));
+      if (!settings.is_shared(service)) MK_TRY(confine(from.about, what, kShareIt));
+    }
+    return follow(from.about, service, PortReference(port), from.aliases);
   }
   Backend out;
   if (!is_address && (!environment.resolve || !budget.watch("host " + name))) return out;
   std::vector<std::string> endpoints;
-  for (const std::string& each : is_address ? std::vector{name} : environment.resolve(name))
-    if (const auto address = IpAddress::parse(each);
-        address && address->names_one_machine() && !address->str().starts_with("::ffff:") &&
-        !(is_confined && net::is_in_ranges(each, environment.cluster_ranges)))
+  Result<void> permitted = ok();
+  for (const std::string& each : is_address ? std::vector{name} : environment.resolve(name)) {
+    const auto address = IpAddress::parse(each);
+    if (!address || !address->names_one_machine() || address->str().starts_with("::ffff:")) continue;
+    if (auto checked = check_address(from, *address, port); checked.ok()) {
       endpoints.push_back(endpoint_text(each, port));
+    } else {
+      permitted = std::move(checked);
+    }
+  }
   out.endpoints = std::move(endpoints);
-  if (out.endpoints.empty())
-    note(about, Finding::Kind::kBroken,
-         "The host " + name + " has no address, or only a loopback, link-local or cluster-internal one");
+  if (!out.endpoints.empty()) return out;
+  MK_TRY(permitted);
+  note(from.about, Finding::Kind::kBroken,
+       "The host " + name + " has no address, or only a loopback or link-local one");
   return out;
 }
 
@@ -227,7 +288,9 @@ void Translation::add_forward_auth(const api::Object& about, const std::string& 
     const auto parsed = net::parse_url(scheme + "://" + authority + "/");
     if (!parsed.ok() || authority.find_first_of("$@") != std::string::npos)
       return policy.refuse(source, "the URL's host is malformed, or has a variable or a password");
-    server = backend_at(about, parsed->host, parsed->port, 0);
+    auto found = backend_at({about, std::string(about.ns()), 0}, parsed->host, parsed->port);
+    if (!found.ok()) return policy.refuse(source, found.error().message());
+    server = std::move(*found);
     net::ServerProof expected = proof ? *proof : net::ServerProof();
     expected.host = parsed->host;
     server.proof =
@@ -243,10 +306,12 @@ void Translation::add_forward_auth(const api::Object& about, const std::string& 
   policy.guard(source, std::move(step));
 }
 
-bool Translation::add_certificate(const api::Key& secret, const std::vector<std::string>& hosts) {
+bool Translation::add_certificate(std::string_view ns, const api::Key& secret,
+                                  const std::vector<std::string>& hosts) {
   if (certified_.contains({secret, hosts})) return true;
   auto found = secret.name.empty() ? std::nullopt : find_certificate(secret, world);
   if (!found) return false;
+  found->ns = ns;
   if (!hosts.empty()) {
     const bool names_more = std::ranges::any_of(
         found->hosts, [&](const std::string& own) { return std::ranges::count(hosts, own) == 0; });
@@ -264,7 +329,7 @@ bool Translation::add_certificate(const api::Key& secret, const std::vector<std:
 
 void Translation::want_acme(const api::Object& about, const std::vector<std::string>& hosts) {
   for (const std::string& host : hosts)
-    if (!host.empty() && budget.keep(kListMax + host.size()))
+    if (!host.empty() && owners.may_serve(about.ns(), host) && budget.keep(kListMax + host.size()))
       report.acme_hosts.try_emplace(host, AcmeHost{about});
 }
 
@@ -295,21 +360,24 @@ Route Translation::conclude(const api::Object& about, Policy policy, const std::
   const net::TlsPolicy& wanted = policy.tls.policy;
   if (policy.tls.asks_for_certificate || wanted.requires_tls13 || !wanted.tls12_ciphers.empty()) {
     for (const std::string& host : hosts.empty() ? std::vector<std::string>{""} : hosts) {
+      if (!owners.may_serve(about.ns(), host)) continue;
       net::HostTls& all = table.edge.hosts[host];  // the routes of a host share its handshakes
       all.asks_for_certificate |= policy.tls.asks_for_certificate;
       all.policy.requires_tls13 |= wanted.requires_tls13;
       if (all.policy.tls12_ciphers.empty()) all.policy.tls12_ciphers = wanted.tls12_ciphers;
     }
   }
+  policy.route.tenant = about.ns();
   budget.keep(policy.route);
   return std::move(policy.route);
 }
 
-void Translation::note(const api::Object& about, Finding::Kind kind, std::string message) {
+void Translation::note(const api::Object& about, Finding::Kind kind, std::string message,
+                       const char* reason) {
   message = to_valid_utf8(utf8_head(message, kMessageMax));
   auto& noted = noted_[{std::string(about.kind()) + " " + about.key().str(), kind}];
   if (noted.size() < kFindingsMax && noted.insert(message).second)
-    report.findings.push_back({about, kind, std::move(message)});
+    report.findings.push_back({about, kind, std::move(message), reason});
 }
 
 }  // namespace mk::gateway

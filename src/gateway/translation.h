@@ -8,6 +8,7 @@
 
 #include "budget.h"
 #include "closures.h"
+#include "host_owners.h"
 #include "mk/gateway/review.h"
 #include "settings.h"
 #include "text.h"
@@ -25,6 +26,8 @@ struct Environment {
   std::map<std::string, std::vector<api::Object>> traefik;  // Traefik's objects by kind
   std::function<std::vector<std::string>(const std::string& host)> resolve;
   std::vector<IpRange> cluster_ranges;         // of pods and Services
+  std::set<IpAddress> node_addresses;          // with the other addresses at which a node answers
+  std::string reservations;                    // see HostOwners::decide()
   std::vector<api::Object> acme_certificates;  // Secrets
   api::Object acme_challenge;                  // a Secret, while a challenge is open
 };
@@ -37,6 +40,7 @@ struct AcmeHost {
 struct Report {
   std::vector<Finding> findings;
   std::map<std::string, AcmeHost> acme_hosts;
+  std::string reservations;
 };
 
 // The steps of one table. Each distinct one is checked, stored and charged once.
@@ -86,11 +90,13 @@ class Translation {
   bool run(const api::Object& object, const std::function<void()>& translate);
 
   api::Object find(const std::string& kind, const api::Key& key) const;
-  // By Traefik's name for an object, "NAMESPACE-NAME@kubernetescrd".
-  Result<api::Object> find_by_id(const std::string& kind, std::string_view id) const;
+  // By Traefik's name for an object, "NAMESPACE-NAME@kubernetescrd", in an annotation for `about`. An empty
+  // `about` stands for the settings.
+  Result<api::Object> find_by_id(const std::string& kind, std::string_view id, const api::Object& about);
   // By a {name, namespace} in an object of the namespace `ns`.
   Result<api::Object> find_by_reference(const std::string& kind, const api::Json& reference,
                                         const std::string& ns) const;
+  bool may_cross(std::string_view ns) const;                // whether its objects may refer to anything
   api::Object find_default(const std::string& kind) const;  // the oldest object with the name "default"
   Result<api::Object> secret(const api::Key& key) const;
 
@@ -102,12 +108,16 @@ class Translation {
                         api::Json step, std::shared_ptr<const net::ServerProof> proof, Policy& policy);
 
   // Adds the certificate in a Secret for `hosts`, or for its own names. False: the Secret has none.
-  bool add_certificate(const api::Key& secret, const std::vector<std::string>& hosts);
+  // `ns` is that of the object that gives it, or "" for the operator.
+  bool add_certificate(std::string_view ns, const api::Key& secret, const std::vector<std::string>& hosts);
   void want_acme(const api::Object& about, const std::vector<std::string>& hosts);
 
   // Records the policy's findings and TLS options, and returns its route.
   Route conclude(const api::Object& about, Policy policy, const std::vector<std::string>& hosts);
-  void note(const api::Object& about, Finding::Kind kind, std::string message);
+  void note(const api::Object& about, Finding::Kind kind, std::string message, const char* reason = nullptr);
+  // Reports what only the setting namespace-isolation=warn permits. Without a `cure`, the namespace needs
+  // trust.
+  void tolerate(const api::Object& about, const std::string& what, const std::string& cure);
 
   Budget budget;
   StepPool steps{budget};
@@ -117,10 +127,23 @@ class Translation {
   const Settings& settings;
   Table& table;
   Report report;
+  HostOwners owners{settings};
   std::vector<Certificate> by_own_names;  // they serve the hosts that no route gives a certificate
 
  private:
-  Backend backend_at(const api::Object& about, const std::string& host, std::int64_t port, int aliases);
+  // A name or an address that an object of the namespace `ns` gives as a server.
+  struct Referral {
+    const api::Object& about;
+    std::string ns;
+    int aliases;  // the ExternalNames that have led here; 0 for the URL of an authentication server
+  };
+
+  Result<api::Object> resolve_id(const std::string& kind, std::string_view id, std::string_view ns) const;
+  // Refuses what earlier releases permitted, unless the isolation of namespaces only warns. `what` begins
+  // with "the".
+  Result<void> confine(const api::Object& about, const std::string& what, const std::string& cure);
+  Result<void> check_address(const Referral& from, const IpAddress& address, std::int64_t port);
+  Result<Backend> backend_at(const Referral& from, const std::string& host, std::int64_t port);
   Backend follow(const api::Object& about, const api::Key& service, const PortReference& port, int aliases);
 
   std::map<std::pair<std::string, std::string>, std::vector<api::Object>> by_id_;  // by kind and id

@@ -11,6 +11,7 @@
 #include "mk/instance/own_addresses.h"
 #include "mk/kubelet/measured_runtime.h"
 #include "mk/kubelet/resolv_conf.h"
+#include "mk/netlink/devices.h"
 #include "mk/rt/process.h"
 
 namespace mk::node {
@@ -90,6 +91,13 @@ gateway::GatewayOptions gateway_options(const WorkerOptions& worker) {
   out.bind_address = instance::every_address(worker.cluster.cluster_cidr);
   out.cluster_ranges = worker.cluster.cluster_cidr;
   for (const IpRange& range : worker.cluster.service_cidr) out.cluster_ranges.push_back(range);
+  out.reserves_hosts = worker.options.cis();
+  out.machine_addresses = [virtual_ip = worker.options.virtual_ip] {
+    std::vector<std::string> all{virtual_ip};
+    for (const netlink::Device& device : netlink::network_devices())
+      for (const netlink::DeviceAddress& each : device.addresses) all.push_back(each.range.address.str());
+    return all;
+  };
   return out;
 }
 

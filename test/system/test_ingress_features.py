@@ -115,7 +115,7 @@ class Routes(WithCertificates):
         self.answers("http://to-local.example/", 503)
         self.sees_event("to-local", "BrokenReference", "loopback")
         for name in ("to-pod", "to-service"):
-            self.sees_event(name, "BrokenReference", "loopback")
+            self.sees_event(name, "BrokenReference", "belongs to a pod or a Service")
             self.answers(f"http://{name}.example/", 503)
 
     def test_any_upgrade_passes(self):

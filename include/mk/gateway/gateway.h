@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -18,6 +19,9 @@ struct GatewayOptions {
   bool has_bridge = true;                // false with CNI plugins
   std::string bind_address = "0.0.0.0";  // of its ports
   std::vector<IpRange> cluster_ranges;   // of pods and Services
+  bool reserves_hosts = false;           // the default of the setting reserve-hosts
+  // The addresses at which this machine answers, or may do so after a failover.
+  std::function<std::vector<std::string>()> machine_addresses = [] { return std::vector<std::string>(); };
 };
 
 // Leads requests from outside to Services, as Ingresses say. They are answered by a process of its own, which

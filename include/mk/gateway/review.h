@@ -11,9 +11,10 @@ namespace mk::gateway {
 
 struct Finding {
   enum class Kind {
-    kRefused,  // a protection cannot be enforced, or the object is not served at all
-    kIgnored,  // the object is served without a feature
-    kBroken,   // it refers to something that does not exist
+    kRefused,    // a protection cannot be enforced, or the object is not served at all
+    kIgnored,    // the object is served without a feature
+    kBroken,     // it refers to something that does not exist
+    kTolerated,  // it is served only because the isolation of namespaces is not enforced
   };
   api::Object about;
   Kind kind;

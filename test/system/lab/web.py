@@ -180,12 +180,12 @@ class OnOwnGateway(unittest.TestCase):
         return made
 
     @classmethod
-    def service(cls, name, backends, annotations=None, port=80, port_name="web", **spec):
-        cls.api.create("/api/v1/namespaces/default/services", {
+    def service(cls, name, backends, annotations=None, port=80, port_name="web", namespace="default", **spec):
+        cls.api.create(f"/api/v1/namespaces/{namespace}/services", {
             "metadata": {"name": name, "annotations": annotations or {}},
             "spec": {"ports": [{"name": port_name, "port": port}], **spec}})
         for each in backends:
-            cls.api.create("/apis/discovery.k8s.io/v1/namespaces/default/endpointslices", {
+            cls.api.create(f"/apis/discovery.k8s.io/v1/namespaces/{namespace}/endpointslices", {
                 "metadata": {"name": f"{name}-{each.name}", "labels": {"kubernetes.io/service-name": name}},
                 "addressType": "IPv4", "ports": [{"name": port_name, "port": each.port}],
                 "endpoints": [{"addresses": [each.address], "conditions": {"ready": True, "serving": True}}]})
@@ -209,11 +209,12 @@ class OnOwnGateway(unittest.TestCase):
             "apiVersion": "traefik.io/v1alpha1", "kind": kind, "metadata": {"name": name}, "spec": spec})
 
     @classmethod
-    def ingress(cls, name, annotations=None, host=None, path="/", path_type="Prefix", service="one", port=80, **spec):
+    def ingress(cls, name, annotations=None, host=None, path="/", path_type="Prefix", service="one", port=80,
+                namespace="default", **spec):
         """Its host is NAME.example by default."""
         backend = {"service": {"name": service, "port": {"number": port}}}
         rule = {"host": host or name + ".example", "http": {"paths": [{"path": path, "pathType": path_type, "backend": backend}]}}
-        cls.api.create("/apis/networking.k8s.io/v1/namespaces/default/ingresses", {
+        cls.api.create(f"/apis/networking.k8s.io/v1/namespaces/{namespace}/ingresses", {
             "metadata": {"name": name, "annotations": annotations or {}}, "spec": {"rules": [rule], **spec}})
 
     def ask(self, url, **options):
