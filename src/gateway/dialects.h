@@ -39,8 +39,12 @@ struct ClientCertificateCheck {
 // What the Ingresses of a host set for all its paths, as in one server block of ingress-nginx.
 struct HostSettings {
   std::set<std::string> with_patterns;  // the tenants whose paths are regular expressions
-  std::optional<ClientCertificateCheck> client_certificates;
-  std::string refused;  // a protection of the whole host that cannot be enforced
+  std::optional<ClientCertificateCheck> client_certificates;             // of the oldest Ingress
+  std::map<std::string, ClientCertificateCheck> client_certificates_of;  // the oldest of each tenant
+  std::map<std::string, api::Object, std::less<>>
+      upstream_tls;                     // by namespace: the Ingress with proxy-ssl-secret
+  std::set<std::string> with_app_root;  // tenants
+  std::string refused;                  // a protection of the whole host that cannot be enforced
 };
 
 // One path of an Ingress.
@@ -50,7 +54,10 @@ struct IngressPath {
   std::string host, path;
   networkingv1::IngressBackend backend;
   const HostSettings& host_settings;
+  std::string tenant = {};
 };
+
+std::string app_root_location(const std::string& root);  // with nginx's variables
 
 // nullopt: the Ingress asks for no client certificates.
 std::optional<ClientCertificateCheck> read_client_certificates(const api::Object& ingress,
@@ -64,6 +71,8 @@ void apply_traefik_annotations(const IngressPath& path, Annotations& annotations
                                Policy& policy);
 
 // `source` names the reference in messages.
+Result<api::Object> find_middleware(const std::string& source, const api::Json& reference,
+                                    const std::string& ns, const Translation& translation, Policy& policy);
 void add_middleware(const std::string& source, const Result<api::Object>& middleware,
                     Translation& translation, Policy& policy);
 // Adds the TLSOption, which may be empty, and then the middlewares of the settings. Call this before adding

@@ -72,6 +72,15 @@ TEST_CASE("a middleware that cannot be enforced closes its route and names the c
       {R"({headers: {customResponseHeaders: {X-A: "a\r\nSet-Cookie: b"}}})", "malformed"},
       {"{chain: {middlewares: [{name: m}, {name: m}, {name: m}]}}", "loop"},
       {"{chain: {middlewares: [{name: other, namespace: bank}]}}", "another namespace"},
+      {"{ipAllowList: {sourceRange: [10.0.0.0/8], ipStrategy: {dept: 1}}}",
+       "dept is not supported in ipStrategy"},
+      {"{ipAllowList: {sourceRange: [10.0.0.0/8], ipStrategy: {depth: '1'}}}", "depth has the wrong type"},
+      {"{forwardAuth: {address: 'https://a.shop.svc/', tls: {ca: x}}}", "ca is not supported in tls"},
+      {"{rateLimit: {averge: 1}}", "averge"},
+      {"{inFlightReq: {amount: 1, sourceCriterion: {ipStrategy: {excluded: []}}}}", "excluded"},
+      {"{headers: {frameDeny: true, basicAuth: {secret: a}}}", "basicAuth is not supported in headers"},
+      {"{contentType: {forwardAuth: {address: x}}}", "forwardAuth is misplaced"},
+      {"{chain: {middlewares: [{name: m, namespce: bank}]}}", "namespce"},
       {"{compress: {}, basicAuth: {secret: a}}", "exactly one field"}};
   for (const auto& [spec, cause] : cases) {
     const Site site(
@@ -80,6 +89,26 @@ TEST_CASE("a middleware that cannot be enforced closes its route and names the c
     CHECK(site.route("/") == "403");
     CHECK(site.says(cause));
   }
+}
+
+TEST_CASE("an unknown or misplaced field of an IngressRoute or a TLSOption closes the route") {
+  const auto route = [](const std::string& of_spec, const std::string& of_service,
+                        const std::string& option) {
+    const std::string routes =
+        "routes: [{match: 'Host(`h`)', services: [{name: web, port: 80, " + of_service + "}]}]";
+    return Site({traefik("IngressRoute", "r", "{" + routes + ", " + of_spec + "}"),
+                 traefik("TLSOption", "o", option)})
+        .route("/", {kHttpsPort, true});
+  };
+  const std::string tls = "tls: {options: {name: o}}";
+  CHECK(route(tls, "strategy: wrr", "{sniStrict: true}") == "ingressroute/shop/r/0");
+  for (const char* spec :
+       {"middlewares: [{name: m}]", "tls: {option: {name: o}}", "tls: {options: {name: o, ns: x}}",
+        "options: {name: o}", "entryPoints: [websecure, 1]"})
+    CHECK(route(spec, "weight: 1", "{}") == "403");
+  CHECK(route(tls, "middlewares: [{name: m}]", "{}") == "403");
+  for (const char* option : {"{clientauth: {secretNames: [ca]}}", "{clientAuthType: RequireAnyClientCert}"})
+    CHECK(route(tls, "weight: 1", option) == "403");
 }
 
 TEST_CASE("a middleware that protects nothing is left out with a finding") {

@@ -91,6 +91,8 @@ void IngressHosts::merge(const api::Object& ingress, const std::set<std::string>
                             !nginx_option(ingress, annotations, "rewrite-target").empty();
   const std::string refused = is_canary ? "" : refusal_for_host(ingress, annotations);
   const auto aliases = split_list(to_lower(nginx_option(ingress, annotations, "server-alias")));
+  const bool has_upstream_tls = !is_canary && !nginx_option(ingress, annotations, "proxy-ssl-secret").empty();
+  const std::string app_root = is_canary ? "" : nginx_option(ingress, annotations, "app-root");
   Policy unused(translation_.steps);
   const auto certificates = read_client_certificates(ingress, annotations, translation_, unused);
   if (translation_.budget.is_exceeded()) return;
@@ -99,6 +101,10 @@ void IngressHosts::merge(const api::Object& ingress, const std::set<std::string>
     if (has_patterns) settings.with_patterns.insert(tenant_of(ingress));
     if (settings.refused.empty()) settings.refused = refused;
     if (!settings.client_certificates) settings.client_certificates = certificates;
+    if (certificates) settings.client_certificates_of.try_emplace(tenant_of(ingress), *certificates);
+    if (has_upstream_tls) settings.upstream_tls.try_emplace(std::string(ingress.ns()), ingress);
+    if (!app_root.empty() && settings.with_app_root.insert(tenant_of(ingress)).second)
+      add_app_root(ingress, host, app_root);
   }
   const auto rules = networkingv1::Ingress(ingress).spec().rules();
   if (is_canary || rules.empty()) return;
@@ -108,6 +114,19 @@ void IngressHosts::merge(const api::Object& ingress, const std::set<std::string>
         translation_.owners.may_serve(ingress.ns(), alias) &&
         translation_.budget.keep(kAliasBytes + alias.size()))
       translation_.table.aliases.try_emplace(alias, first_host);
+}
+
+// nginx redirects "/" before it chooses a location, so the host needs no route for that path.
+void IngressHosts::add_app_root(const api::Object& ingress, const std::string& host,
+                                const std::string& root) {
+  Policy policy(translation_.steps);
+  if (!policy.add({{"type", "redirect"}, {"location", api::text(app_root_location(root))}, {"status", 302}})
+           .ok())
+    return;  // its paths report this
+  policy.route.name = "ingress/" + ingress.key().str();
+  policy.route.host = host;
+  policy.route.type = Route::Path::kExact;
+  translation_.table.routes.push_back(translation_.conclude(ingress, std::move(policy), {}));
 }
 
 // The other Ingresses of a host must not be served without a protection that this one may ask for.

@@ -24,6 +24,7 @@ class IngressHosts {
   IngressHosts(const std::vector<api::Object>& ingresses, Translation& translation);
 
   const HostSettings& settings(const std::string& host) const;
+  std::string tenant_of(const api::Object& ingress) const;  // "" unless tenants are enforced
   bool has_patterns(const api::Object& ingress, const std::string& host) const;
   bool has_failed(const api::Object& ingress) const { return failed_.contains(ingress.key()); }
   // Reserves a name for a redirect. False: it is a host, an alias or reserved.
@@ -33,8 +34,8 @@ class IngressHosts {
 
  private:
   std::set<std::string> hosts_of(const api::Object& ingress) const;  // those that its namespace may serve
-  std::string tenant_of(const api::Object& ingress) const;
   void merge(const api::Object& ingress, const std::set<std::string>& hosts);
+  void add_app_root(const api::Object& ingress, const std::string& host, const std::string& root);
   void close(const api::Object& ingress, const std::set<std::string>& hosts);
 
   Translation& translation_;

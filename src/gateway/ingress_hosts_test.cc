@@ -106,6 +106,87 @@ TEST_CASE("the host that chose the route is the one that auth-url is asked about
   CHECK(status(line, "lost.example", "/app") == 404);
 }
 
+TEST_CASE("a restricted path keeps its requests when another Ingress makes it an expression") {
+  const auto [path, target] = GENERATE(table<std::string, std::string>({{"/büro", "/b%C3%BCro/%FF"},
+                                                                        {"/büro", "/B%C3%9CRO"},
+                                                                        {"/c+d", "/c+d/x"},
+                                                                        {"/my files", "/my%20files"}}));
+  Tenants site;
+  site.ingress("a/root", "h", {"/"});
+  site.ingress("a/old", "h", {"/größe/(.*)"}, {{"rewrite-target", "/$1"}});
+  site.ingress("a/admin", "h", {path}, {{"allowlist-source-range", "192.0.2.1"}});
+  Line line;
+  serve(site, line);
+  CHECK(status(line, "h", target) == 403);
+  CHECK_THAT(line.ask(Line::request("/gr%C3%B6%C3%9Fe/%C3%A4%2F", "h")).body,
+             Catch::StartsWith("GET /%C3%A4%2F\n"));
+}
+
+TEST_CASE("app-root redirects the root of its host, whichever Ingress has that path") {
+  Tenants site;
+  site.ingress("a/root", "h", {"/"});
+  site.ingress("a/app", "h", {"/app"}, {{"app-root", "/app"}});
+  site.ingress("a/newer", "h", {"/newer"}, {{"app-root", "/newer"}});
+  Line line;
+  serve(site, line);
+  CHECK(line.ask(Line::request("/", "h")).headers.get("Location") == "http://h/app");
+  CHECK(status(line, "h", "/other") == 200);
+}
+
+TEST_CASE("proxy-ssl-secret applies to the Ingresses of its host in its namespace") {
+  Tenants site;
+  site.secret("a/ca", "ca.crt", ca_pem());
+  site.ingress("a/first", "h", {"/"},
+               {{"backend-protocol", "HTTPS"}, {"proxy-ssl-secret", "a/ca"}, {"proxy-ssl-verify", "on"}});
+  site.ingress("a/second", "h", {"/second"}, {{"backend-protocol", "HTTPS"}, {"proxy-ssl-name", "second"}});
+  site.ingress("b/third", "h", {"/third"}, {{"backend-protocol", "HTTPS"}});
+  site.translate();
+  const net::ServerProof& second = *site.find("h", "/second")->backends.at(0).proof;
+  CHECK((!second.anybody && !second.ca_pem.empty() && second.host == "second"));
+  CHECK(site.find("h", "/third")->backends.at(0).proof->ca_pem.empty());
+}
+
+TEST_CASE("ssl-passthrough does not lead past a protection of the same Service") {
+  Tenants site;
+  site.ingress("a/tunnel", "h", {"/"}, {{"ssl-passthrough", "true"}});
+  site.ingress("b/other", "h", {"/other"}, {{"allowlist-source-range", "192.0.2.1"}});
+  site.translate();
+  CHECK(site.table.find_tunnel("h", kHttpsPort) != nullptr);
+  site.ingress("a/admin", "h", {"/admin"}, {{"allowlist-source-range", "192.0.2.1"}});
+  site.translate();
+  CHECK(site.table.find_tunnel("h", kHttpsPort) == nullptr);
+  CHECK(site.route("h") == "403");
+  CHECK_THAT(site.said("a/tunnel"), Contains("would lead past"));
+}
+
+TEST_CASE("the pod gets no password, and an ACME challenge needs neither a password nor HTTPS") {
+  Tenants site;
+  site.secret("a/users", "auth", kAdaLine);
+  Tenants::Texts strict = kPassword;
+  strict["force-ssl-redirect"] = "true";
+  site.ingress("a/plain", "plain", {"/"}, kPassword);
+  site.ingress("a/strict", "h", {"/", "/.well-known/acme-challenge/token", "/.well-known/acme-challenge/|/x"},
+               strict);
+  Line line;
+  serve(site, line);
+  CHECK(site.findings.empty());
+  CHECK(status(line, "h", "/.well-known/acme-challenge/token") == 200);
+  for (const char* target : {"/.well-known/acme-challenge/other", "/.well-known/acme-challenge/|/x"})
+    CHECK(status(line, "h", target) == 308);
+  auto request = Line::request("/", "plain");
+  request.headers.set("Authorization", "Basic " + base64_encode("ada:winter"));
+  CHECK_THAT(line.ask(std::move(request)).body, Catch::StartsWith("GET /") && !Contains("Authorization"));
+}
+
+TEST_CASE("a session's cookie has the path of its Ingress") {
+  const auto [path, wanted] = GENERATE(table<std::string, std::string>(
+      {{"/", "/"}, {"/shop/", "/shop"}, {"/shop/v[12]", "/shop"}, {"/app(/|$)", "/"}}));
+  Tenants site;
+  site.ingress("a/shop", "h", {path}, {{"affinity", "cookie"}});
+  site.translate();
+  CHECK(site.table.routes.at(0).backends.at(0).affinity.attributes == "; Path=" + wanted + "; HttpOnly");
+}
+
 TEST_CASE("user names that are not UTF-8 stay distinct") {
   Tenants site;
   site.secret("a/users", "auth", "ren\xe9" + kAdaLine.substr(3));

@@ -2,6 +2,7 @@
 
 #include "dialects.h"
 #include "mk/base/strings.h"
+#include "traefik_fields.h"
 #include "traefik_rule.h"
 
 namespace mk::gateway {
@@ -9,11 +10,14 @@ namespace {
 
 constexpr std::int64_t kWeightMax = 1'000'000;
 constexpr std::size_t kServiceBytes = 512;  // while its route is built
-constexpr std::string_view kServiceFields[] = {
-    "kind",   "name",   "namespace",      "port",     "scheme",
-    "weight", "sticky", "passHostHeader", "nativeLB", "serversTransport"};
-constexpr std::string_view kRouteFields[] = {"kind",     "match",  "priority",     "middlewares",
-                                             "services", "syntax", "observability"};
+constexpr FieldList kSpecFields{"spec", "l:entryPoints a:routes o:tls s:ingressClassName", true};
+constexpr FieldList kTlsFields{"tls", "s:secretName o:options s:certResolver a:domains o:store", true};
+constexpr FieldList kOptionFields{"tls.options", "s:name s:namespace", true};
+constexpr FieldList kRouteFields{
+    "a route", "s:kind s:match d:priority a:middlewares a:services s:syntax o:observability", true};
+constexpr FieldList kServiceFields{"a service",
+                                   "s:kind s:name s:namespace d:port s:scheme n:weight o:sticky "
+                                   "b:passHostHeader b:nativeLB s:serversTransport"};
 
 // In k3s, "web" is port 80 and "websecure" is port 443 with TLS.
 std::vector<int> entry_ports(const api::Json& spec) {
@@ -38,8 +42,7 @@ void add_route_service(const api::Object& owner, const api::Json& service, Trans
     return policy.refuse("the TraefikService " + name, "this kind is not supported");
   if (key.ns != ns && !translation.may_cross(ns))
     return policy.refuse(source, "it is in another namespace, and the setting cross-namespace is off");
-  if (api::find(service, "middlewares") != nullptr)
-    return policy.refuse(source, "middlewares of a service are not supported");
+  known_fields(source, service, kServiceFields, policy);
   PortReference port(parse_int(api::str(service, "port")).value_or(api::num(service, "port")));
   if (port.number == 0) port.name = api::str(service, "port");
   Backend& backend = policy.route.backends.emplace_back(translation.backend(owner, key, port));
@@ -53,9 +56,6 @@ void add_route_service(const api::Object& owner, const api::Json& service, Trans
                                           : translation.find_by_reference(
                                                 "ServersTransport", {{"name", api::text(transport)}}, ns),
                         translation, policy, backend);
-  for (const auto& each : service.as_object())
-    if (std::ranges::count(kServiceFields, std::string_view(each.key())) == 0)
-      policy.ignored.insert("the field " + std::string(each.key()) + " of " + source);
 }
 
 // A route with middlewares whose rule cannot be read closes the hosts that it names. Otherwise a wider route
@@ -71,6 +71,17 @@ Result<TraefikRule> closing_rule(std::string& text) {
 std::int64_t priority_of(const api::Json& route) {
   const std::int64_t given = api::num(route, "priority");
   return given != 0 ? given : static_cast<std::int64_t>(api::str(route, "match").size());
+}
+
+// The routes are left out of the check of the spec, which would copy them once for each route.
+void check_fields(const api::Json& spec, const api::Json& route, Policy& policy) {
+  api::JsonObject rest;
+  for (const auto& each : spec.as_object())
+    if (each.key() != "routes") rest[each.key()] = each.value();
+  const api::Json known = known_fields("the IngressRoute", rest, kSpecFields, policy);
+  const api::Json tls = known_fields("the IngressRoute", api::object(known, "tls"), kTlsFields, policy);
+  known_fields("the IngressRoute", api::object(tls, "options"), kOptionFields, policy);
+  known_fields("the route", route, kRouteFields, policy);
 }
 
 void add_ranked_route(const api::Object& owner, const api::Json& written, std::size_t index,
@@ -99,12 +110,10 @@ void add_ranked_route(const api::Object& owner, const api::Json& written, std::s
   begin_policy("tls.options",
                is_default ? api::Object() : translation.find_by_reference("TLSOption", *option, ns),
                translation, policy);
-  for (const auto& each : written.as_object())
-    if (std::ranges::count(kRouteFields, std::string_view(each.key())) == 0 ||
-        (each.key() == "middlewares" && !each.value().is_array() && !each.value().is_null()))
-      policy.refuse("the field " + std::string(each.key()), "it is unknown or malformed");
+  check_fields(spec, written, policy);
   for (const api::Json& each : api::list(written, "middlewares"))
-    add_middleware("the route", translation.find_by_reference("Middleware", each, ns), translation, policy);
+    add_middleware("the route", find_middleware("the route", each, ns, translation, policy), translation,
+                   policy);
   for (const api::Json& each : api::list(written, "services"))
     if (each.is_object() && translation.budget.keep(kServiceBytes))
       add_route_service(owner, each, translation, policy);
@@ -130,9 +139,11 @@ void add_ingress_route(const api::Object& owner, Translation& translation) {
   if (!secret.empty() && !translation.add_certificate(owner.ns(), {std::string(owner.ns()), secret}, {}))
     translation.note(owner, Finding::Kind::kBroken,
                      "The TLS Secret " + secret + " does not exist, or has no valid certificate and key");
-  std::size_t index = 0;
+  std::size_t index = 0, read_per_route = 0;
+  for (const auto& each : spec->as_object())
+    if (each.key() != "routes") read_per_route += each.key().size() + api::to_json(each.value()).size();
   for (const api::Json& each : api::list(*spec, "routes"))
-    if (each.is_object() && !translation.budget.is_exceeded())
+    if (each.is_object() && translation.budget.read(read_per_route))
       add_ranked_route(owner, each, index++, translation);
 }
 

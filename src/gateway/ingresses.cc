@@ -109,6 +109,37 @@ class IngressTranslator {
       close_ingress(ingress, translation_.closures);
   }
 
+  // A tunnel takes all paths of its host, so it must not lead to a Service that another route restricts.
+  void close_tunnels_past_restrictions() {
+    Table& table = translation_.table;
+    std::set<std::pair<std::string, api::Key>> restricted;
+    for (const auto* list : {&table.routes, &table.ranked}) {
+      for (const Route& route : *list) {
+        if (!route.guarded && !route.forbidden) continue;
+        for (const std::string& host : route.rule ? route.rule->hosts() : std::vector{route.host})
+          if (passed_hosts_.contains(host))
+            for (const Backend& backend : route.backends) restricted.emplace(host, backend.source.first);
+      }
+    }
+    std::set<std::pair<std::string, std::string>> closed;  // names and hosts
+    std::erase_if(table.tunnels, [&](const Route& tunnel) {
+      if (!passed_through_.contains(tunnel.name) ||
+          !restricted.contains({tunnel.host, tunnel.backends.front().source.first}))
+        return false;
+      translation_.note(passed_through_.at(tunnel.name), Finding::Kind::kRefused,
+                        "This Ingress is not served (403), because ssl-passthrough would lead past another "
+                        "route of the host " +
+                            tunnel.host + " that restricts access to the same Service");
+      closed.emplace(tunnel.name, tunnel.host);
+      return true;
+    });
+    for (Route& route : table.routes) {
+      if (!closed.contains({route.name, route.host})) continue;
+      route.forbidden = true;
+      route.ports = {kHttpPort, kHttpsPort};
+    }
+  }
+
   std::vector<Route> defaults;
   std::vector<Canary> canaries;
 
@@ -202,8 +233,9 @@ class IngressTranslator {
     const auto backend = path.backend();
     if (!backend) return;
     const std::string written = path.path().empty() ? "/" : std::string(path.path());
-    Policy policy =
-        policy_for({ingress, class_of(ingress), host, written, backend, hosts_.settings(host)}, annotations);
+    Policy policy = policy_for({ingress, class_of(ingress), host, written, backend, hosts_.settings(host),
+                                hosts_.tenant_of(ingress)},
+                               annotations);
     choose_path_type(ingress, path.path_type(), policy);
     rank(annotations, policy);
     const bool is_canary = parse_boolean(nginx_option(ingress, annotations, "canary")) == true;
@@ -219,7 +251,7 @@ class IngressTranslator {
     if (is_canary) return canaries.push_back({ingress, std::move(route)});
     if (route.rule) return translation_.table.ranked.push_back(std::move(route));
     if (redirects_www) add_www_redirect(route);
-    if (is_tunnel && !route.forbidden) pass_through(route);
+    if (is_tunnel && !route.forbidden) pass_through(ingress, route);
     translation_.table.routes.push_back(std::move(route));
   }
 
@@ -233,7 +265,9 @@ class IngressTranslator {
     return true;
   }
 
-  void pass_through(Route& route) {
+  void pass_through(const Object& ingress, Route& route) {
+    passed_through_.try_emplace(route.name, ingress);
+    passed_hosts_.insert(route.host);
     Route& tunnel = translation_.table.tunnels.emplace_back(route);
     tunnel.ports = {kHttpsPort};
     tunnel.steps.clear();
@@ -284,6 +318,8 @@ class IngressTranslator {
   static constexpr const char* kPassthrough = "nginx.ingress.kubernetes.io/ssl-passthrough";
   Translation& translation_;
   IngressHosts& hosts_;
+  std::map<std::string, Object> passed_through_;  // by the name of their routes
+  std::set<std::string> passed_hosts_;
 };
 
 // A port that a Gateway has stays with it.
@@ -342,6 +378,7 @@ Report add_ingresses(std::vector<Object> ingresses, const World& world, Table& o
   for (const Object& ingress : ingresses) translator.add(ingress);
   add_canaries(translator.canaries, translation);
   add_ingress_routes(translation);
+  translator.close_tunnels_past_restrictions();
   forbid_duplicates(out.routes);
   sort_routes(out.routes);
   sort_routes(out.tunnels);

@@ -4,6 +4,7 @@
 #include "mk/api/secrets.h"
 #include "mk/base/strings.h"
 #include "mk/base/utf8.h"
+#include "normalize.h"
 #include "step.h"
 
 namespace mk::gateway {
@@ -41,8 +42,7 @@ class NginxAnnotations {
     addresses();
     limits(applies_all);
     if (applies_all) response_headers();
-    basic_auth();
-    external_auth();
+    authentication();
     if (!applies_all) return;
     rewrite();
     upstream(policy_.route.backends.front());
@@ -70,6 +70,24 @@ class NginxAnnotations {
     const std::string ingress = path_.ingress.key().str();
     return ClientCertificateCheck{policy_.steps.get("auth-tls-secret " + ingress, make), is_required,
                                   full("auth-tls-secret") + " of the Ingress " + ingress};
+  }
+
+  std::shared_ptr<const net::ServerProof> own_upstream_tls() {
+    net::ServerProof out;
+    out.anybody = !flag("proxy-ssl-verify", false);
+    out.host = take("proxy-ssl-name").value_or("");
+    take("proxy-ssl-server-name");  // the name is always sent
+    if (const auto reference = take("proxy-ssl-secret")) {
+      const auto found = secret(*reference);
+      if (!found.ok()) policy_.refuse(full("proxy-ssl-secret"), found.error().message());
+      const api::Object content = found.ok() ? *found : api::Object();
+      out.ca_pem = api::secret_value(content, "ca.crt");
+      out.own_certificate_pem = api::secret_value(content, "tls.crt");
+      out.own_key_pem = api::secret_value(content, "tls.key");
+    }
+    if (!out.anybody && out.ca_pem.empty() && out.host.empty())
+      policy_.refuse(full("proxy-ssl-verify"), "it needs proxy-ssl-secret or proxy-ssl-name");
+    return std::make_shared<const net::ServerProof>(std::move(out));
   }
 
  private:
@@ -117,9 +135,16 @@ class NginxAnnotations {
     return false;
   }
 
+  // cert-manager can add such a path to an Ingress that asks for HTTPS or a login.
+  bool is_acme_challenge() const {
+    return path_.path.starts_with(kChallengePath) &&
+           path_.path.find_first_of("|()[]{}*?+^$\\%") == std::string::npos;
+  }
+
   void redirect_to_https() {
     const bool is_forced = flag("force-ssl-redirect", false);
-    if ((flag("ssl-redirect", path_.class_name == "nginx") && has_tls()) || is_forced)
+    const bool is_wanted = (flag("ssl-redirect", path_.class_name == "nginx") && has_tls()) || is_forced;
+    if (is_wanted && !is_acme_challenge())
       policy_.wish(full("ssl-redirect"), {{"type", "redirectScheme"}, {"scheme", "https"}, {"status", 308}});
   }
 
@@ -134,9 +159,7 @@ class NginxAnnotations {
       const std::int64_t given = number(name, usual);
       return given >= 300 && given <= 308 ? given : usual;
     };
-    if (const auto root = take("app-root"))
-      add("app-root", "$scheme://$http_host" + std::string(root->starts_with('/') ? "" : "/") + *root, 302,
-          "/");
+    if (const auto root = take("app-root")) add("app-root", app_root_location(*root), 302, "/");
     const auto temporal = code("temporal-redirect-code", 302),
                permanent = code("permanent-redirect-code", 301);
     if (const auto url = take("temporal-redirect")) add("temporal-redirect", *url, temporal, "");
@@ -146,7 +169,10 @@ class NginxAnnotations {
   // An Ingress keeps its own check. That of its host applies too, unless the own one is at least as strict.
   void client_certificate() {
     const auto own = own_client_certificates();
-    const auto& of_host = path_.host_settings.client_certificates;
+    // The CA of another tenant must not replace the one that this tenant has chosen for the host.
+    const auto& by_tenant = path_.host_settings.client_certificates_of;
+    const auto of_host = by_tenant.contains(path_.tenant) ? std::optional(by_tenant.at(path_.tenant))
+                                                          : path_.host_settings.client_certificates;
     const auto apply = [this](const ClientCertificateCheck& check, const std::string& source) {
       policy_.tls.asks_for_certificate = true;
       policy_.guard_shared(source, check.step);
@@ -222,6 +248,27 @@ class NginxAnnotations {
                                             "Cache-Control,Content-Type,Range,Authorization")},
          {"accessControlExposeHeaders", list("cors-expose-headers", "")},
          {"accessControlMaxAge", number("cors-max-age", 1728000)}});
+  }
+
+  void authentication() {
+    if (is_acme_challenge()) {
+      Policy exempt(policy_.steps);  // the annotations are only taken
+      NginxAnnotations unused(path_, annotations_, translation_, exempt);
+      unused.basic_auth();
+      unused.external_auth();
+      return;
+    }
+    const bool has_password = annotations_.peek(full("auth-type")) == "basic";
+    const auto from_server =
+        split_list(to_lower(annotations_.peek(full("auth-response-headers")).value_or("")));
+    const bool is_replaced =
+        annotations_.peek(full("auth-url")) && std::ranges::count(from_server, "authorization") > 0;
+    basic_auth();
+    external_auth();
+    // The authentication server sees the password, and the backend does not.
+    if (has_password && !is_replaced)
+      policy_.guard(full("auth-type"),
+                    {{"type", "headers"}, {"customRequestHeaders", api::JsonObject{{"Authorization", ""}}}});
   }
 
   void basic_auth() {
@@ -302,22 +349,28 @@ class NginxAnnotations {
       policy_.wish(full("proxy-next-upstream-tries"), {{"type", "retry"}, {"attempts", attempts}});
   }
 
+  // In nginx, a location without proxy-ssl-secret inherits that of its server block.
   std::shared_ptr<const net::ServerProof> upstream_tls() {
-    net::ServerProof out;
-    out.anybody = !flag("proxy-ssl-verify", false);
-    out.host = take("proxy-ssl-name").value_or("");
-    take("proxy-ssl-server-name");  // the name is always sent
-    if (const auto reference = take("proxy-ssl-secret")) {
-      const auto found = secret(*reference);
-      if (!found.ok()) policy_.refuse(full("proxy-ssl-secret"), found.error().message());
-      const api::Object content = found.ok() ? *found : api::Object();
-      out.ca_pem = api::secret_value(content, "ca.crt");
-      out.own_certificate_pem = api::secret_value(content, "tls.crt");
-      out.own_key_pem = api::secret_value(content, "tls.key");
-    }
-    if (!out.anybody && out.ca_pem.empty() && out.host.empty())
-      policy_.refuse(full("proxy-ssl-verify"), "it needs proxy-ssl-secret or proxy-ssl-name");
+    const auto& sources = path_.host_settings.upstream_tls;
+    const auto source = sources.find(path_.ingress.ns());
+    const bool has_own = annotations_.peek(full("proxy-ssl-secret")).has_value();
+    if (has_own || source == sources.end()) return own_upstream_tls();
+    if (!translation_.budget.read(source->second.bytes().size())) return nullptr;
+    Annotations inherited(source->second);
+    net::ServerProof out = *NginxAnnotations(path_, inherited, translation_, policy_).own_upstream_tls();
+    if (flag("proxy-ssl-verify", false)) out.anybody = false;
+    out.host = take("proxy-ssl-name").value_or(out.host);
+    take("proxy-ssl-server-name");
     return std::make_shared<const net::ServerProof>(std::move(out));
+  }
+
+  // Two applications of one host must not share a cookie. A browser knows no expressions.
+  std::string cookie_path() const {
+    std::string out = path_.path;
+    if (const auto end = out.find_first_of("|()[]{}*?+^$\\;"); end != std::string::npos)
+      out.resize(out.rfind('/', end) + 1);
+    if (out.ends_with('/')) out.pop_back();
+    return out.empty() ? "/" : normalize_escapes(out);
   }
 
   void session(Backend& backend) {
@@ -331,7 +384,7 @@ class NginxAnnotations {
     take("affinity-mode");  // a session always stays while its pod is ready
     const auto affinity =
         cookie_affinity({{"name", api::text(take("session-cookie-name").value_or(""))},
-                         {"path", api::text(take("session-cookie-path").value_or("/"))},
+                         {"path", api::text(take("session-cookie-path").value_or(cookie_path()))},
                          {"domain", api::text(take("session-cookie-domain").value_or(""))},
                          {"sameSite", api::text(take("session-cookie-samesite").value_or(""))},
                          {"maxAge", number("session-cookie-max-age", number("session-cookie-expires", 0))},
@@ -349,6 +402,10 @@ class NginxAnnotations {
 };
 
 }  // namespace
+
+std::string app_root_location(const std::string& root) {
+  return "$scheme://$http_host" + std::string(root.starts_with('/') ? "" : "/") + root;
+}
 
 std::optional<ClientCertificateCheck> read_client_certificates(const api::Object& ingress,
                                                                Annotations& annotations,

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "mk/base/strings.h"
+#include "mk/base/utf8.h"
 
 namespace mk::gateway {
 namespace {
@@ -87,6 +88,19 @@ std::string normalize_escapes(std::string_view path) {
     }
   }
   return out;
+}
+
+std::optional<std::string> decode_letters(std::string_view path) {
+  if (path.find('%') == std::string_view::npos) return std::nullopt;
+  std::string out;
+  for (std::size_t at = 0; at < path.size(); ++at) {
+    const auto escaped = escape_at(path, at);
+    const bool is_letter = escaped && static_cast<unsigned char>(*escaped) >= 0x80;
+    out += is_letter ? *escaped : path[at];
+    if (is_letter) at += 2;
+  }
+  // An expression would not match beyond a byte that is not UTF-8.
+  return out.size() == path.size() ? std::nullopt : std::optional(to_valid_utf8(out));
 }
 
 Result<std::string> normalize_path(std::string_view path) {

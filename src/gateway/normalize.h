@@ -14,6 +14,10 @@ namespace mk::gateway {
 // every byte that a path may not contain, including a "%" that begins no escape.
 std::string normalize_escapes(std::string_view path);
 
+// A normalized path as the expressions of nginx and Traefik see its letters: "/b%C3%BCro" is "/büro". Escapes
+// of ASCII stay. nullopt: the path has no other escapes.
+std::optional<std::string> decode_letters(std::string_view path);
+
 // Also removes dot segments and empty segments. The result ends with a slash if `path` does.
 // kBadRequest: the path is not absolute, has a fragment, a control character or a broken escape, or has a
 // ".." that only some backends would resolve, as in "..%2F", "..%5C" and "..;".

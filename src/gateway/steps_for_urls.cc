@@ -64,7 +64,7 @@ Result<Step> make_redirect_regex(const api::Json& description) {
   const bool is_permanent = api::flag(description, "permanent");
   return Step{[=](Flow& flow) -> Verdict {
     const std::string url = (flow.is_encrypted ? "https://" : "http://") +
-                            std::string(flow.request.headers.get("Host")) + flow.request.target;
+                            to_lower(flow.request.headers.get("Host")) + flow.request.target;
     auto location = replace_matches(*pattern, url, replacement);
     if (!location || *location == url) return std::nullopt;
     return redirect_response(redirect_status(is_permanent, flow), std::move(*location));
@@ -122,6 +122,8 @@ Result<Step> make_rewrite(const api::Json& description) {
   const bool is_url = replacement.starts_with("http://") || replacement.starts_with("https://");
   return Step{[=](Flow& flow) -> Verdict {
     auto target = replace_matches(*pattern, flow.request.path(), replacement);
+    if (const auto decoded = target ? std::nullopt : decode_letters(flow.request.path()))
+      target = replace_matches(*pattern, *decoded, replacement);
     if (!target) return std::nullopt;
     const std::string query(flow.request.query());
     if (target->ends_with('?')) {  // it drops the request's query

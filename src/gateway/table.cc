@@ -33,8 +33,12 @@ bool names_one(const Route& route) {
 
 bool fits_path(const Route& route, std::string_view path) {
   if (route.type == Route::Path::kExact) return path == route.path;
-  if (route.type == Route::Path::kPattern || route.type == Route::Path::kPatternPrefix)
-    return fits_pattern(route.pattern, path);
+  if (route.type == Route::Path::kPattern) return fits_pattern(route.pattern, path);
+  if (route.type == Route::Path::kPatternPrefix) {
+    if (fits_pattern(route.pattern, path)) return true;
+    const auto decoded = decode_letters(path);
+    return decoded && fits_pattern(route.pattern, *decoded);
+  }
   const std::string_view above = without_slash(route.path);
   if (route.forbidden) return to_lower(path.substr(0, above.size())) == to_lower(above);
   if (route.type == Route::Path::kTextPrefix && path.starts_with(route.path)) return true;
@@ -207,7 +211,10 @@ bool fits_host(std::string_view wanted, std::string_view host) {
 
 void Route::compile_path() {
   if (type == Path::kPattern) pattern = make_pattern(path);
-  if (type == Path::kPatternPrefix && make_pattern(path)) pattern = make_pattern("(?i)(?:" + path + ").*");
+  if (type != Path::kPatternPrefix || !make_pattern(path)) return;
+  // Another Ingress may have made an expression of a restricted path such as /c++, so it matches as text too.
+  const std::string as_text = guarded || forbidden ? "|" + re2::RE2::QuoteMeta(normalize_escapes(path)) : "";
+  pattern = make_pattern("(?i)(?:" + path + as_text + ").*");
 }
 
 bool Route::has(std::string_view asked_host, int port) const {

@@ -240,7 +240,6 @@ Route read_route(const Json& json, const ReadParts& parts) {
   out.host = string_at(json, "host");
   out.path = string_at(json, "path");
   out.type = static_cast<Route::Path>(api::num(json, "type"));
-  out.compile_path();
   out.method = string_at(json, "method");
   for (const Json& each : api::list(json, "values")) {
     Value value{api::flag(each, "query"), string_at(each, "name"), string_at(each, "value"), nullptr};
@@ -258,6 +257,7 @@ Route read_route(const Json& json, const ReadParts& parts) {
   out.decrypted = api::flag(json, "decrypted");
   out.forbidden = api::flag(json, "forbidden");
   out.guarded = api::flag(json, "guarded");
+  out.compile_path();
   out.name = string_at(json, "name");
   out.tenant = string_at(json, "tenant");
   out.is_shared = api::flag(json, "shared");

@@ -43,6 +43,10 @@ void apply_service_annotations(const api::Object& ingress, const api::Object& se
       transport ? translation.find_by_id("ServersTransport", *transport, ingress) : api::Object(),
       translation, policy, policy.route.backends.front());
   add_listed_middlewares(ingress, annotations, "service.middlewares", translation, policy);
+  for (const char* name : {"router.middlewares", "router.tls.options"})
+    if (annotations.peek(traefik_name(name)))
+      policy.refuse(traefik_name(name) + " of the Service " + std::string(service.name()),
+                    "it belongs on the Ingress");
   for (const std::string& name : annotations.rest().other)
     if (name.starts_with(kTraefikPrefix))
       policy.ignored.insert(name + " of the Service " + std::string(service.name()));

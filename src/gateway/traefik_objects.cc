@@ -6,20 +6,16 @@
 #include "mk/base/strings.h"
 #include "mk/base/utf8.h"
 #include "mk/pki/web_clients.h"
+#include "step.h"
+#include "traefik_fields.h"
 
 namespace mk::gateway {
 namespace {
 
 constexpr int kChainDepthMax = 8, kChainedMax = 256;
 
-// The fields that the gateway applies. A letter tells the type: s string, n number, b boolean, l list of
-// strings, a any list, o object, d number or string.
-struct MiddlewareType {
-  std::string_view name, fields;
-  bool protects = false;
-};
 constexpr std::string_view kAddressFields = "l:sourceRange o:ipStrategy n:rejectStatusCode";
-constexpr MiddlewareType kMiddlewareTypes[] = {
+constexpr FieldList kMiddlewareTypes[] = {
     {"addPrefix", "s:prefix"},
     {"basicAuth", "s:secret s:realm b:removeHeader s:headerField", true},
     {"buffering", "n:maxRequestBodyBytes n:memRequestBodyBytes n:memResponseBodyBytes"},
@@ -41,11 +37,11 @@ constexpr MiddlewareType kMiddlewareTypes[] = {
      "s:customFrameOptionsValue b:contentTypeNosniff b:browserXssFilter s:customBrowserXSSValue "
      "s:contentSecurityPolicy s:contentSecurityPolicyReportOnly s:referrerPolicy s:permissionsPolicy "
      "b:isDevelopment"},
-    {"inFlightReq", "n:amount o:sourceCriterion"},
+    {"inFlightReq", "n:amount o:sourceCriterion", true},
     {"ipAllowList", kAddressFields, true},
     {"ipWhiteList", kAddressFields, true},
     {"passTLSClientCert", "b:pem"},
-    {"rateLimit", "n:average d:period n:burst o:sourceCriterion"},
+    {"rateLimit", "n:average d:period n:burst o:sourceCriterion", true, "redis"},
     {"redirectRegex", "s:regex s:replacement b:permanent"},
     {"redirectScheme", "s:scheme d:port b:permanent"},
     {"replacePath", "s:path"},
@@ -55,39 +51,7 @@ constexpr MiddlewareType kMiddlewareTypes[] = {
     {"stripPrefixRegex", "l:regex"}};
 constexpr std::string_view kHarmlessMiddlewares[] = {"circuitBreaker", "contentType", "errors", "grpcWeb"};
 
-bool has_type(const api::Json& value, char letter) {
-  if (letter == 'l') return value.is_array() && std::ranges::all_of(value.get_array(), &api::Json::is_string);
-  return (letter == 's' && value.is_string()) || (letter == 'n' && value.is_int64()) ||
-         (letter == 'b' && value.is_bool()) || (letter == 'a' && value.is_array()) ||
-         (letter == 'o' && value.is_object()) || (letter == 'd' && (value.is_string() || value.is_int64()));
-}
-
-// Returns the known fields. The API does not check these objects, so a misspelt field is reported here.
-api::Json known_fields(const std::string& source, const api::Json& object, const MiddlewareType& type,
-                       Policy& policy) {
-  api::JsonObject out;
-  if (!object.is_object()) {
-    if (!object.is_null()) policy.refuse(source, std::string(type.name) + " is not an object");
-    return out;
-  }
-  const auto fields = split(type.fields, ' ');
-  for (const auto& each : object.get_object()) {
-    if (each.value().is_null() || each.value() == false) continue;
-    const std::string name(each.key());
-    const auto field =
-        std::ranges::find_if(fields, [&name](std::string_view known) { return known.substr(2) == name; });
-    if (field != fields.end() && has_type(each.value(), field->front())) {
-      out[name] = each.value();
-    } else if (field != fields.end()) {
-      policy.refuse(source, "the field " + name + " has the wrong type");
-    } else if (type.protects) {
-      policy.refuse(source, "the field " + name + " is not supported");
-    } else {
-      policy.ignored.insert("the field " + name + " of " + source);
-    }
-  }
-  return out;
-}
+constexpr FieldList kMiddlewareReference{"a reference", "s:name s:namespace", true};
 
 std::string ca_in(const api::Object& secret) {
   const std::string first = api::secret_value(secret, "tls.ca");
@@ -155,15 +119,17 @@ void add_chained(const std::string& from, const Result<api::Object>& found, Tran
   const api::JsonObject& spec = api::object(found->json(), "spec");
   if (spec.size() != 1) return policy.refuse(source, "its spec must have exactly one field");
   const std::string name(spec.begin()->key());
-  const auto* type = std::ranges::find(kMiddlewareTypes, name, &MiddlewareType::name);
-  if (std::ranges::count(kHarmlessMiddlewares, name) > 0)
+  const auto* type = std::ranges::find(kMiddlewareTypes, name, &FieldList::name);
+  if (std::ranges::count(kHarmlessMiddlewares, name) > 0) {
+    refuse_misplaced_protections(source, spec.begin()->value(), policy);
     return policy.ignore(source, name + " is not supported");
+  }
   if (type == std::end(kMiddlewareTypes)) return policy.refuse(source, name + " is not supported");
   api::Json step = known_fields(source, spec.begin()->value(), *type, policy);
   api::set(step, "type", api::text(name));
   if (name == "chain") {
     for (const api::Json& each : api::list(step, "middlewares"))
-      add_chained(from, translation.find_by_reference("Middleware", each, std::string(found->ns())),
+      add_chained(from, find_middleware(source, each, std::string(found->ns()), translation, policy),
                   translation, policy, depth + 1, count);
   } else if (name == "forwardAuth") {
     translation.add_forward_auth(*found, source, string_at(step, "address"), step, middleware.auth_tls(step),
@@ -172,7 +138,7 @@ void add_chained(const std::string& from, const Result<api::Object>& found, Tran
     if (api::flag(step, "pem")) policy.wish(source, {{"type", "clientCertificate"}, {"headers", "traefik"}});
   } else if (name == "basicAuth") {
     middleware.basic_auth(std::move(step));
-  } else if (type->protects) {
+  } else if (type->protects && !is_limit_step(step)) {
     policy.guard(source, std::move(step));
   } else if (const auto added = policy.add(std::move(step)); !added.ok()) {
     policy.refuse(source, added.error().message());  // Traefik does not serve such a router either
@@ -182,8 +148,11 @@ void add_chained(const std::string& from, const Result<api::Object>& found, Tran
 void apply_tls_option(const TraefikObject& option) {
   Policy& policy = option.policy;
   if (!option.translation.budget.read(option.object.bytes().size())) return;
-  const api::Json spec = known_fields(option.source, option.object.part("spec"),
-                                      {"spec", "s:minVersion l:cipherSuites o:clientAuth"}, policy);
+  const api::Json spec = known_fields(
+      option.source, option.object.part("spec"),
+      {"spec", "s:minVersion l:cipherSuites o:clientAuth", true,
+       "sniStrict curvePreferences maxVersion alpnProtocols preferServerCipherSuites disableSessionTickets"},
+      policy);
   Result<void> read = policy.tls.policy.read_min_version(api::str(spec, "minVersion"));
   if (read.ok()) read = policy.tls.policy.read_cipher_suites(join(api::strings(spec, "cipherSuites"), ","));
   if (!read.ok()) policy.refuse(option.source, read.error().message());
@@ -210,7 +179,8 @@ void apply_transport(const TraefikObject& transport, Backend& backend) {
       known_fields(transport.source, transport.object.part("spec"),
                    {"spec",
                     "s:serverName b:insecureSkipVerify l:rootCAsSecrets a:rootCAs l:certificatesSecrets "
-                    "o:forwardingTimeouts s:peerCertURI b:disableHTTP2"},
+                    "o:forwardingTimeouts s:peerCertURI b:disableHTTP2",
+                    true, "maxIdleConnsPerHost spiffe minVersion maxVersion cipherSuites"},
                    transport.policy);
   const api::Json timeouts =
       known_fields(transport.source, api::object(spec, "forwardingTimeouts"),
@@ -246,6 +216,12 @@ void apply_transport(const TraefikObject& transport, Backend& backend) {
 }
 
 }  // namespace
+
+Result<api::Object> find_middleware(const std::string& source, const api::Json& reference,
+                                    const std::string& ns, const Translation& translation, Policy& policy) {
+  return translation.find_by_reference("Middleware",
+                                       known_fields(source, reference, kMiddlewareReference, policy), ns);
+}
 
 void add_middleware(const std::string& source, const Result<api::Object>& middleware,
                     Translation& translation, Policy& policy) {

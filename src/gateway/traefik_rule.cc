@@ -212,8 +212,10 @@ bool TraefikRule::matches(const Asked& asked) const {
       const std::string_view host = without_final_dot(asked.host);
       return fits(host) || (!pattern && value.starts_with("*.") && fits_host(value, host));
     }
-    case Kind::kPath:
-      return fits(asked.request.path());
+    case Kind::kPath: {
+      const auto decoded = pattern ? decode_letters(asked.request.path()) : std::nullopt;
+      return fits(asked.request.path()) || (decoded && fits(*decoded));
+    }
     case Kind::kPathPrefix:
       return asked.request.path().starts_with(value);
     case Kind::kMethod:

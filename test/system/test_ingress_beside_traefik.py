@@ -183,6 +183,8 @@ class BesideTraefik(OnOwnGateway):
             url = ("http://{}" + target if target.startswith("/") else target).format(name + ".example")
             with self.subTest(url=url, options=options):
                 ours, theirs = self.both(url, **options)
+                if name == "n-password" and theirs.seen:
+                    del theirs.seen["headers"]["authorization"]  # ingress-nginx's template removes it, and Traefik does not
                 self.assertEqual(self.outcome(ours), self.outcome(theirs))
 
     def test_middlewares(self):
