@@ -42,9 +42,11 @@ struct HostSettings {
   std::optional<ClientCertificateCheck> client_certificates;             // of the oldest Ingress
   std::map<std::string, ClientCertificateCheck> client_certificates_of;  // the oldest of each tenant
   std::map<std::string, api::Object, std::less<>>
-      upstream_tls;                     // by namespace: the Ingress with proxy-ssl-secret
-  std::set<std::string> with_app_root;  // tenants
-  std::string refused;                  // a protection of the whole host that cannot be enforced
+      upstream_tls;                                    // by namespace: the Ingress with proxy-ssl-secret
+  std::map<std::string, api::Object> server_snippets;  // by the namespace and a digest of the text
+  std::size_t paths = 0;                               // of all its Ingresses, except canaries
+  std::set<std::string> with_app_root;                 // tenants
+  std::string refused;  // a protection of the whole host that cannot be enforced
 };
 
 // One path of an Ingress.

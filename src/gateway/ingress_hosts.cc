@@ -8,8 +8,8 @@ namespace mk::gateway {
 namespace {
 
 // The protections of a server block that the gateway cannot enforce.
-constexpr const char* kRefusedForHost[] = {"server-snippet", "auth-tls-match-cn", "ssl-ciphers"};
-constexpr std::size_t kAliasBytes = 256;
+constexpr const char* kRefusedForHost[] = {"auth-tls-match-cn", "ssl-ciphers"};
+constexpr std::size_t kAliasBytes = 256, kSnippetsMax = 16;
 
 std::string refusal_for_host(const api::Object& ingress, const Annotations& annotations) {
   const ForeignAnnotations all = annotations.rest();
@@ -75,8 +75,13 @@ bool IngressHosts::has_patterns(const api::Object& ingress, const std::string& h
 
 IngressHosts::IngressHosts(const std::vector<api::Object>& ingresses, Translation& translation)
     : translation_(translation) {
-  for (const api::Object& ingress : ingresses)
-    for (const std::string& host : hosts_of(ingress)) hosts_.try_emplace(host);
+  for (const api::Object& ingress : ingresses) {
+    Annotations annotations(ingress);
+    const bool is_canary = parse_boolean(nginx_option(ingress, annotations, "canary")) == true;
+    for (const auto rule : networkingv1::Ingress(ingress).spec().rules())
+      if (const std::string host = to_lower(rule.host()); translation.owners.may_serve(ingress.ns(), host))
+        hosts_[host].paths += is_canary ? 0 : rule.http().paths().size();
+  }
   for (const api::Object& ingress : ingresses) {
     if (class_of(ingress) == "traefik") continue;  // Traefik applies none of these annotations to a host
     const auto hosts = hosts_of(ingress);
@@ -93,6 +98,8 @@ void IngressHosts::merge(const api::Object& ingress, const std::set<std::string>
   const auto aliases = split_list(to_lower(nginx_option(ingress, annotations, "server-alias")));
   const bool has_upstream_tls = !is_canary && !nginx_option(ingress, annotations, "proxy-ssl-secret").empty();
   const std::string app_root = is_canary ? "" : nginx_option(ingress, annotations, "app-root");
+  const std::string snippet = is_canary ? "" : nginx_option(ingress, annotations, "server-snippet");
+  const std::string snippet_key = std::string(ingress.ns()) + " " + pki::sha256(snippet);
   Policy unused(translation_.steps);
   const auto certificates = read_client_certificates(ingress, annotations, translation_, unused);
   if (translation_.budget.is_exceeded()) return;
@@ -102,6 +109,11 @@ void IngressHosts::merge(const api::Object& ingress, const std::set<std::string>
     if (settings.refused.empty()) settings.refused = refused;
     if (!settings.client_certificates) settings.client_certificates = certificates;
     if (certificates) settings.client_certificates_of.try_emplace(tenant_of(ingress), *certificates);
+    if (!snippet.empty() && settings.server_snippets.size() < kSnippetsMax) {
+      settings.server_snippets.try_emplace(snippet_key, ingress);
+    } else if (!snippet.empty() && !settings.server_snippets.contains(snippet_key)) {
+      settings.refused = "more than 16 different server snippets for one host";
+    }
     if (has_upstream_tls) settings.upstream_tls.try_emplace(std::string(ingress.ns()), ingress);
     if (!app_root.empty() && settings.with_app_root.insert(tenant_of(ingress)).second)
       add_app_root(ingress, host, app_root);
@@ -136,7 +148,7 @@ void IngressHosts::close(const api::Object& ingress, const std::set<std::string>
   const auto has = [&](const char* name) {
     return annotations.peek(kNginxPrefix + std::string(name)).has_value();
   };
-  if (!has("auth-tls-secret") && std::ranges::none_of(kRefusedForHost, has)) return;
+  if (!has("auth-tls-secret") && !has("server-snippet") && std::ranges::none_of(kRefusedForHost, has)) return;
   for (const std::string& host : hosts)
     hosts_.at(host).refused = "the annotations of the Ingress " + ingress.key().str() + " for the whole host";
 }

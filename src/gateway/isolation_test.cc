@@ -76,7 +76,7 @@ TEST_CASE("a reserved host serves only the namespace that used it first") {
   site.ingress("a/shop", "shop.example", {"/"});
   site.ingress("a/wild", "*.wild.example", {"/"});
   site.ingress("kube-system/fallback", "*.example", {"/"});
-  site.ingress("b/path", "shop.example", {"/login"}, {{"server-snippet", "x"}});
+  site.ingress("b/path", "shop.example", {"/login"}, {{"server-snippet", "deny all;"}, {"ssl-ciphers", "x"}});
   site.ingress("b/below", "x.wild.example", {"/"});
   site.ingress("b/own", "own.example", {"/"}, {{"server-alias", "y.wild.example"}});
   site.translate();

@@ -4,6 +4,7 @@
 #include "mk/api/secrets.h"
 #include "mk/base/strings.h"
 #include "mk/base/utf8.h"
+#include "nginx_snippets.h"
 #include "normalize.h"
 #include "step.h"
 
@@ -38,11 +39,14 @@ class NginxAnnotations {
     const bool applies_all = path_.class_name != "traefik";
     if (applies_all) redirect_to_https();
     client_certificate();
+    PathSnippets snippets(path_, annotations_, translation_, policy_);
+    snippets.add_before_authentication();
     if (applies_all) redirects();
     addresses();
     limits(applies_all);
     if (applies_all) response_headers();
     authentication();
+    snippets.add_after_authentication();
     if (!applies_all) return;
     rewrite();
     upstream(policy_.route.backends.front());
@@ -291,6 +295,8 @@ class NginxAnnotations {
 
   void external_auth() {
     const auto url = take("auth-url");
+    const std::string snippet = take("auth-snippet").value_or("");
+    if (!url && !snippet.empty()) policy_.ignore(full("auth-snippet"), "it has no effect without auth-url");
     if (!url) return;
     std::string sign_in = take("auth-signin").value_or("");
     const std::string parameter = take("auth-signin-redirect-param").value_or("rd") + "=";
@@ -298,9 +304,11 @@ class NginxAnnotations {
         sign_in.find("&" + parameter) == std::string::npos)
       sign_in += (sign_in.find('?') == std::string::npos ? "?" : "&") + parameter +
                  "$scheme://$http_host$escaped_request_uri";
-    translation_.add_forward_auth(path_.ingress, full("auth-url"), *url,
+    translation_.add_forward_auth(path_.ingress,
+                                  full("auth-url") + (snippet.empty() ? "" : " with auth-snippet"), *url,
                                   {{"type", "forwardAuth"},
                                    {"nginx", true},
+                                   {"snippet", api::text(snippet)},
                                    {"method", api::text(take("auth-method").value_or("GET"))},
                                    {"authSigninURL", api::text(sign_in)},
                                    {"authResponseHeaders", list("auth-response-headers", "")}},

@@ -103,6 +103,27 @@ std::optional<std::string> decode_letters(std::string_view path) {
   return out.size() == path.size() ? std::nullopt : std::optional(to_valid_utf8(out));
 }
 
+std::string resolved_path(std::string_view path) {
+  std::string decoded;
+  for (std::size_t at = 0; at < path.size(); ++at) {
+    const auto escaped = path[at] == '%' ? url_decode(path.substr(at, 3), false) : std::nullopt;
+    const char c = escaped ? escaped->front() : path[at];
+    decoded += c == '\\' ? '/' : c;
+    if (escaped) at += 2;
+  }
+  std::string out;
+  for (std::string_view segment : split(decoded, '/')) {
+    segment = segment.substr(0, segment.find(';'));
+    if (segment == "..") {
+      out.resize(out.empty() ? 0 : out.rfind('/'));
+    } else if (!segment.empty() && segment != ".") {
+      out.append("/").append(segment);
+    }
+  }
+  if (out.empty() || decoded.ends_with('/')) out += '/';
+  return out;
+}
+
 Result<std::string> normalize_path(std::string_view path) {
   if (!path.starts_with('/')) return bad_path("does not begin with a slash");
   for (std::size_t at = 0; at < path.size(); ++at) {

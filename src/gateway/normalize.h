@@ -23,6 +23,9 @@ std::optional<std::string> decode_letters(std::string_view path);
 // ".." that only some backends would resolve, as in "..%2F", "..%5C" and "..;".
 Result<std::string> normalize_path(std::string_view path);
 
+// The path as a lenient backend reads it: decoded, without dot segments, empty segments and ";parameters".
+std::string resolved_path(std::string_view path);
+
 // The request with a normalized path and without its body; nullopt if the request needs no change. The host
 // of an absolute target ("http://shop.example/a") replaces the Host header, and a host loses its final dot.
 // The query is never changed.

@@ -8,6 +8,7 @@ namespace mk::gateway {
 namespace {
 
 constexpr std::int64_t kAttemptsMax = 10;
+constexpr std::size_t kExpandedMax = 256 << 10;  // further variables of one text are empty
 
 Result<Step> make_body_limit(const api::Json& description) {
   return Step{[limit = api::num(description, "maxRequestBodyBytes")](Flow& flow) -> Verdict {
@@ -59,6 +60,8 @@ constexpr StepType kStepTypes[] = {{"addPrefix", make_add_prefix},
                                    {"respond", make_fixed_response},
                                    {"retry", make_retry},
                                    {"rewrite", make_rewrite},
+                                   {"snippet", make_snippet},
+                                   {"snippetRequestHeaders", make_snippet_request_headers},
                                    {"stripPrefix", make_strip_prefix},
                                    {"stripPrefixRegex", make_strip_prefix}};
 
@@ -124,7 +127,7 @@ Result<std::string> expand_variables(std::string_view text, const Flow* flow) {
     if (variable == std::end(kVariables) || (braces == 1 && !text.substr(end).starts_with('}')))
       return invalid("the variable $" + std::string(name) + " is not supported");
     text.remove_prefix(end + braces);
-    if (flow != nullptr) out += variable->value(*flow);
+    if (flow != nullptr && out.size() < kExpandedMax) out += variable->value(*flow);
   }
   return out.append(text);
 }

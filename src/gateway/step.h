@@ -72,6 +72,7 @@ bool is_limit_step(const api::Json& description);
 
 net::Response plain_response(int status, std::string text);
 net::Response redirect_response(int status, std::string location);
+Verdict set_path(Flow& flow, std::string path);  // keeps the query; 400 for a path with a dot segment
 // Replaces nginx's variables, such as $host and $request_uri. Without a flow it only checks their names.
 Result<std::string> expand_variables(std::string_view text, const Flow* flow);
 
@@ -89,6 +90,8 @@ Result<Step> make_address_list(const api::Json& description);
 Result<Step> make_basic_auth(const api::Json& description);  // "users" is in base64: it may be any bytes
 Result<Step> make_forward_auth(const api::Json& description);
 Result<Step> make_client_certificate(const api::Json& description);
+Result<Step> make_snippet(const api::Json& description);
+Result<Step> make_snippet_request_headers(const api::Json& description);
 Result<Step> make_rate_limit(const api::Json& description);
 Result<Step> make_in_flight_limit(const api::Json& description);
 

@@ -4,6 +4,7 @@
 #include "changes.h"
 #include "forwarded_headers.h"
 #include "mk/base/strings.h"
+#include "snippet.h"
 #include "step.h"
 
 namespace mk::gateway {
@@ -18,6 +19,7 @@ struct ForwardAuth {
   std::vector<std::string> request_headers, response_headers, cookies;
   std::shared_ptr<const re2::RE2> response_pattern;
   bool is_nginx = false, is_loopback = false, trusts_forwarded = false, keeps_location = false;
+  std::vector<SnippetHeader> snippet_headers;
   std::size_t turn = 0;
 };
 
@@ -51,6 +53,8 @@ net::Request auth_request(const ForwardAuth& auth, const Flow& flow) {
     out.headers.add("X-Original-Method", flow.request.method);
     out.headers.set("X-Auth-Request-Redirect", flow.target);
   }
+  set_snippet_headers(auth.snippet_headers, flow, out.headers);
+  if (auth.is_loopback) out.headers.set("Host", flow.authority);  // no other host may answer
   if (auth.is_loopback) out.headers.set(kAuthRequestHeader, flow.route.host.empty() ? "1" : kOfNamedHost);
   out.headers.remove(kAuthTenantHeader);
   if (auth.is_loopback && !flow.route.tenant.empty()) out.headers.add(kAuthTenantHeader, flow.route.tenant);
@@ -153,6 +157,9 @@ Result<Step> make_forward_auth(const api::Json& description) {
     auth->request_headers.push_back(to_lower(each));
   for (const std::string& each : api::strings(description, "authResponseHeaders"))
     auth->response_headers.push_back(capitalized(trim(each)));
+  MK_ASSIGN(Snippet snippet,
+            Snippet::parse(api::str(description, "snippet"), Snippet::Context::kAuthRequest, false));
+  auth->snippet_headers = std::move(snippet.block.request_headers);
   auth->cookies = api::strings(description, "addAuthCookiesToResponse");
   if (const std::string pattern = string_at(description, "authResponseHeadersRegex"); !pattern.empty()) {
     MK_ASSIGN(auth->response_pattern, compile_pattern(pattern));

@@ -14,6 +14,14 @@ int redirect_status(bool is_permanent, const Flow& flow) {
   return is_permanent ? 308 : 307;
 }
 
+Result<std::string> url_text(const api::Json& description, std::string_view field) {
+  std::string out(trim(api::str(description, field)));
+  if (!is_header_value(out)) return invalid(std::string(field) + " has a control character");
+  return out;
+}
+
+}  // namespace
+
 // A change must not create a dot segment, as stripping "/app" from "/app../admin" would.
 Verdict set_path(Flow& flow, std::string path) {
   path = normalize_escapes(path.starts_with('/') ? path : "/" + path);
@@ -23,14 +31,6 @@ Verdict set_path(Flow& flow, std::string path) {
   flow.request.target.replace(0, flow.request.path().size(), path);
   return std::nullopt;
 }
-
-Result<std::string> url_text(const api::Json& description, std::string_view field) {
-  std::string out(trim(api::str(description, field)));
-  if (!is_header_value(out)) return invalid(std::string(field) + " has a control character");
-  return out;
-}
-
-}  // namespace
 
 Result<Step> make_redirect(const api::Json& description) {
   const std::string location = string_at(description, "location"), path = string_at(description, "onlyPath");

@@ -177,28 +177,6 @@ bool uses_machine_roots(const Route& route) {
                      [&](const Backend& each) { return uses(each) || mirror_uses(each.mirrors); });
 }
 
-// The path as a lenient backend reads it: decoded, without dot segments, empty segments and ";parameters".
-std::string resolved_path(std::string_view path) {
-  std::string decoded;
-  for (std::size_t at = 0; at < path.size(); ++at) {
-    const auto escaped = path[at] == '%' ? url_decode(path.substr(at, 3), false) : std::nullopt;
-    const char c = escaped ? escaped->front() : path[at];
-    decoded += c == '\\' ? '/' : c;
-    if (escaped) at += 2;
-  }
-  std::string out;
-  for (std::string_view segment : split(decoded, '/')) {
-    segment = segment.substr(0, segment.find(';'));
-    if (segment == "..") {
-      out.resize(out.empty() ? 0 : out.rfind('/'));
-    } else if (!segment.empty() && segment != ".") {
-      out.append("/").append(segment);
-    }
-  }
-  if (out.empty() || decoded.ends_with('/')) out += '/';
-  return out;
-}
-
 }  // namespace
 
 bool fits_host(std::string_view wanted, std::string_view host) {

@@ -54,10 +54,11 @@ def distinct(probe, count=12):
     return lambda test, host: {probe(test, host) for _ in range(count)}
 
 
-def asked_method(test, host):
+def last_asked(test, host):
+    """The request that the authentication server got."""
     test.two.asked.clear()
     test.ask(f"http://{host}/")
-    return [each["method"] for each in test.two.asked]
+    return test.two.asked[-1]
 
 
 def beside_a_waiting_request(test, host):
@@ -120,7 +121,7 @@ NGINX_EFFECTS = {
     "auth-url": Effect(LOGIN["auth-url"], status(), 401),
     "auth-signin": Effect(MOVED, header("location"), MOVED + "?rd=http://HOST%2F", LOGIN),
     "auth-signin-redirect-param": Effect("to", header("location"), MOVED + "?to=http://HOST%2F", {**LOGIN, "auth-signin": MOVED}),
-    "auth-method": Effect("POST", asked_method, ["POST"], LOGIN),
+    "auth-method": Effect("POST", then(last_asked, lambda got: got["method"]), "POST", LOGIN),
     "auth-response-headers": Effect("X-User", seen("x-user", **LOGGED_IN), "ada", LOGIN),
     "auth-tls-secret": Effect("ca", status("https://HOST/"), 400),
     "auth-tls-verify-client": Effect("optional", seen("ssl-client-verify", "https://HOST/"), "NONE", MUTUAL),
@@ -159,6 +160,10 @@ NGINX_EFFECTS = {
     "canary-by-header-pattern": Effect("^y", seen("backend", headers={"X-Beta": "yes"}), "two", BETA),
     "canary-by-cookie": Effect("beta", seen("backend", headers={"Cookie": "beta=always"}), "two", CANARY),
     "ssl-passthrough": Effect("true", seen("backend", "https://HOST/"), "secure", {}, SECURE),
+    "server-snippet": Effect("location = /a { return 301 /b; }", header("location", "http://HOST/a"), "/b"),
+    "configuration-snippet": Effect("more_set_headers 'X-Site: $host';", header("x-site"), "HOST"),
+    "auth-snippet": Effect("proxy_set_header X-Site $http_host;", then(last_asked, lambda got: got["headers"].get("x-site")),
+                           "HOST", LOGIN),
 }
 
 # The value is the Middleware's.
