@@ -85,6 +85,10 @@ void begin_policy(const std::string& source, const Result<api::Object>& tls_opti
 void apply_service_options(const api::Json& options, const api::Object& service,
                            const Result<api::Object>& transport, Translation& translation, Policy& policy,
                            Backend& backend);
+// Adds the backend for a service of an IngressRoute or of a Middleware. `may_be_shared`: the setting
+// shared-objects can permit a Service of another namespace.
+void add_route_service(const api::Object& owner, const api::Json& service, bool may_be_shared,
+                       Translation& translation, Policy& policy);
 // Traefik speaks TLS to such a port of a Service.
 bool is_https_port(corev1::ServicePort port);
 // `cookie` is Traefik's description of a sticky cookie.

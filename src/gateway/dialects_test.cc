@@ -112,9 +112,9 @@ TEST_CASE("an unknown or misplaced field of an IngressRoute or a TLSOption close
 }
 
 TEST_CASE("a middleware that protects nothing is left out with a finding") {
-  const Site site({kUsesM, traefik("Middleware", "m", "{errors: {status: ['500']}}")});
+  const Site site({kUsesM, traefik("Middleware", "m", "{circuitBreaker: {expression: x}}")});
   CHECK(site.route("/") == "ingress/shop/i");
-  CHECK(site.says("errors is not supported"));
+  CHECK(site.says("circuitBreaker is not supported"));
 }
 
 TEST_CASE("a namespace cannot stand in for the middleware of another one") {

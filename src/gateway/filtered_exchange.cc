@@ -67,6 +67,20 @@ rt::Task<Result<std::string>> FilteredExchange::read_body() {
   co_return data;
 }
 
+bool FilteredExchange::has_error_page(int status) const {
+  return status_ == 0 && std::ranges::any_of(flow_.error_pages,
+                                             [status](const ErrorPages& each) { return each.takes(status); });
+}
+
+// The innermost Middleware takes the response, and those before it may take its page.
+rt::Task<Result<void>> FilteredExchange::respond_with_error_page(int status) {
+  while (!flow_.error_pages.back().takes(status)) flow_.error_pages.pop_back();
+  const ErrorPages pages = std::move(flow_.error_pages.back());
+  flow_.error_pages.pop_back();
+  flow_.response_changes.resize(pages.outer_changes);
+  co_return co_await respond(co_await pages.fetch(status));
+}
+
 void FilteredExchange::begin_response(int status, net::Headers& headers) {
   if (status_ == 0) status_ = status;
   for (auto change = flow_.response_changes.rbegin(); change != flow_.response_changes.rend(); ++change)
@@ -96,6 +110,7 @@ rt::Task<Result<void>> FilteredExchange::respond(net::Response response) {
 
 rt::Task<Result<void>> FilteredExchange::respond(int status, net::Headers headers,
                                                  std::vector<SharedBytes> body) {
+  if (has_error_page(status)) return respond_with_error_page(status);
   begin_response(status, headers);
   std::size_t size = 0;
   for (const SharedBytes& each : body) size += each.size();
@@ -110,6 +125,10 @@ rt::Task<Result<void>> FilteredExchange::respond(int status, net::Headers header
 }
 
 rt::Task<Result<std::unique_ptr<net::BodyWriter>>> FilteredExchange::start(int status, net::Headers headers) {
+  if (has_error_page(status)) {
+    MK_CO_TRY(co_await respond_with_error_page(status));
+    co_return Error(Reason::kGone, "an error page has replaced the response");
+  }
   begin_response(status, headers);
   const bool is_compressed = compresses(headers, parse_int(headers.get("Content-Length")));
   MK_CO_ASSIGN(std::unique_ptr<net::BodyWriter> writer, co_await inner_->start(status, std::move(headers)));

@@ -40,6 +40,8 @@ class FilteredExchange final : public net::Exchange {
   void on_client_gone(std::function<void()> told) override { inner_->on_client_gone(std::move(told)); }
 
  private:
+  bool has_error_page(int status) const;
+  rt::Task<Result<void>> respond_with_error_page(int status);
   void begin_response(int status, net::Headers& headers);
   // Decides, and changes the headers accordingly.
   bool compresses(net::Headers& headers, std::optional<std::int64_t> size) const;

@@ -31,33 +31,6 @@ std::vector<int> entry_ports(const api::Json& spec) {
   return out;
 }
 
-void add_route_service(const api::Object& owner, const api::Json& service, Translation& translation,
-                       Policy& policy) {
-  const std::string ns(owner.ns()), name = string_at(service, "name"),
-                                    given = string_at(service, "namespace");
-  if (name == "noop@internal") return;  // a middleware answers
-  const api::Key key(given.empty() ? ns : given, name);
-  const std::string source = "the Service " + key.str();
-  if (api::str(service, "kind") == "TraefikService" || name.find('@') != std::string::npos)
-    return policy.refuse("the TraefikService " + name, "this kind is not supported");
-  if (key.ns != ns && !translation.may_cross(ns))
-    return policy.refuse(source, "it is in another namespace, and the setting cross-namespace is off");
-  known_fields(source, service, kServiceFields, policy);
-  PortReference port(parse_int(api::str(service, "port")).value_or(api::num(service, "port")));
-  if (port.number == 0) port.name = api::str(service, "port");
-  Backend& backend = policy.route.backends.emplace_back(translation.backend(owner, key, port));
-  backend.weight = std::clamp<std::int64_t>(api::num(service, "weight", 1), 0, kWeightMax);
-  const api::Object found = translation.world.service(key);
-  if (!found) return;
-  if (is_https_port(find_port(found, port)) || port.number == kHttpsPort) backend.proof = unverified_tls("");
-  const std::string transport = string_at(service, "serversTransport");
-  apply_service_options(service, found,
-                        transport.empty() ? api::Object()
-                                          : translation.find_by_reference(
-                                                "ServersTransport", {{"name", api::text(transport)}}, ns),
-                        translation, policy, backend);
-}
-
 // A route with middlewares whose rule cannot be read closes the hosts that it names. Otherwise a wider route
 // might serve what it protects.
 Result<TraefikRule> closing_rule(std::string& text) {
@@ -116,7 +89,7 @@ void add_ranked_route(const api::Object& owner, const api::Json& written, std::s
                    policy);
   for (const api::Json& each : api::list(written, "services"))
     if (each.is_object() && translation.budget.keep(kServiceBytes))
-      add_route_service(owner, each, translation, policy);
+      add_route_service(owner, each, false, translation, policy);
   if (!api::str(spec, "tls.certResolver").empty() ||
       (api::find(spec, "tls") != nullptr && api::str(spec, "tls.secretName").empty() &&
        translation.settings.acme.is_automatic()))
@@ -175,6 +148,34 @@ void close_ingress_route(const api::Object& owner, Translation& translation) {
 }
 
 }  // namespace
+
+void add_route_service(const api::Object& owner, const api::Json& service, bool may_be_shared,
+                       Translation& translation, Policy& policy) {
+  const std::string ns(owner.ns()), name = string_at(service, "name"),
+                                    given = string_at(service, "namespace");
+  if (name == "noop@internal") return;  // a middleware answers
+  const api::Key key(given.empty() ? ns : given, name);
+  const std::string source = "the Service " + key.str();
+  if (api::str(service, "kind") == "TraefikService" || name.find('@') != std::string::npos)
+    return policy.refuse("the TraefikService " + name, "this kind is not supported");
+  if (key.ns != ns && !translation.may_cross(ns) && !(may_be_shared && translation.settings.is_shared(key)))
+    return policy.refuse(source, std::string("it is in another namespace; see the setting ") +
+                                     (may_be_shared ? "shared-objects" : "trusted-namespaces"));
+  known_fields(source, service, kServiceFields, policy);
+  PortReference port(parse_int(api::str(service, "port")).value_or(api::num(service, "port")));
+  if (port.number == 0) port.name = api::str(service, "port");
+  Backend& backend = policy.route.backends.emplace_back(translation.backend(owner, key, port));
+  backend.weight = std::clamp<std::int64_t>(api::num(service, "weight", 1), 0, kWeightMax);
+  const api::Object found = translation.world.service(key);
+  if (!found) return;
+  if (is_https_port(find_port(found, port)) || port.number == kHttpsPort) backend.proof = unverified_tls("");
+  const std::string transport = string_at(service, "serversTransport");
+  apply_service_options(service, found,
+                        transport.empty() ? api::Object()
+                                          : translation.find_by_reference(
+                                                "ServersTransport", {{"name", api::text(transport)}}, ns),
+                        translation, policy, backend);
+}
 
 std::vector<std::string> names_of_ingress_route(const api::Object& route) {
   std::vector<std::string> out;

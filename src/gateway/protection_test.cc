@@ -163,7 +163,7 @@ class Scenario {
       if (!chance(4)) plan_ingress(prefix, host, path);
     for (const std::string& path : kSecretPaths)
       if (!chance(4)) plan_protection(ns, path);
-    if (chance(2)) plan_ingress(prefix, host, "/alias", {{"server-alias", "www." + host}});
+    if (chance(2)) plan_ingress(prefix, host, pick({"/", "/alias"}), {{"server-alias", "www." + host}});
     if (chance(3)) plan_ingress(prefix, host, "/old", {{"rewrite-target", "/pub"}});
     if (chance(3)) plan_ingress(ns + "/any-", "", "/");
     if (chance(6)) {

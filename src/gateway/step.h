@@ -34,6 +34,13 @@ struct Compression {
   std::vector<std::string> included, excluded;  // media types, in lower case
 };
 
+// Replaces the responses of later steps and of the backend.
+struct ErrorPages {
+  std::function<bool(int status)> takes;
+  std::function<rt::Task<net::Response>(int status)> fetch;
+  std::size_t outer_changes;  // the first of Flow::response_changes, which apply to the page too
+};
+
 // One request on its way through the steps.
 struct Flow {
   StepContext& context;
@@ -50,6 +57,7 @@ struct Flow {
   std::vector<std::string> forwarded_for = {};  // from a trusted proxy; without `peer`
 
   std::vector<std::function<void(net::Headers&)>> response_changes = {};  // they run from last to first
+  std::vector<ErrorPages> error_pages = {};
   const Compression* compression = nullptr;
   std::int64_t body_max = 0;  // 0: no limit
   rt::Duration response_timeout{0};
@@ -90,6 +98,7 @@ Result<Step> make_address_list(const api::Json& description);
 Result<Step> make_basic_auth(const api::Json& description);  // "users" is in base64: it may be any bytes
 Result<Step> make_forward_auth(const api::Json& description);
 Result<Step> make_client_certificate(const api::Json& description);
+Result<Step> make_error_pages(const api::Json& description);
 Result<Step> make_snippet(const api::Json& description);
 Result<Step> make_snippet_request_headers(const api::Json& description);
 Result<Step> make_rate_limit(const api::Json& description);

@@ -3,15 +3,17 @@
 
 #include "changes.h"
 #include "forwarded_headers.h"
+#include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "snippet.h"
 #include "step.h"
+#include "subrequest.h"
 
 namespace mk::gateway {
 namespace {
 
-constexpr auto kAuthTime = std::chrono::seconds(30);
-constexpr std::size_t kAuthBodyMax = 1 << 20, kAuthAttempts = 3;
+constexpr Log kLog("gateway");
+constexpr auto kAuthLogPause = std::chrono::minutes(1);
 
 struct ForwardAuth {
   std::size_t server = 0;                                  // in Route::auth_servers
@@ -21,6 +23,7 @@ struct ForwardAuth {
   bool is_nginx = false, is_loopback = false, trusts_forwarded = false, keeps_location = false;
   std::vector<SnippetHeader> snippet_headers;
   std::size_t turn = 0;
+  rt::MonoTime next_log = {};
 };
 
 net::Request auth_request(const ForwardAuth& auth, const Flow& flow) {
@@ -59,28 +62,6 @@ net::Request auth_request(const ForwardAuth& auth, const Flow& flow) {
   out.headers.remove(kAuthTenantHeader);
   if (auth.is_loopback && !flow.route.tenant.empty()) out.headers.add(kAuthTenantHeader, flow.route.tenant);
   return out;
-}
-
-rt::Task<Result<net::Response>> ask_auth_server(ForwardAuth& auth, Flow& flow) {
-  const Backend& servers = flow.route.auth_servers.at(auth.server);
-  for (std::size_t attempt = 0; attempt < kAuthAttempts && !servers.endpoints.empty(); ++attempt) {
-    net::Server server{servers.endpoints[auth.turn++ % servers.endpoints.size()], net::Protocol::kHttp1,
-                       servers.proof};
-    const auto opened =
-        co_await flow.context.forwarder.open(std::move(server), auth_request(auth, flow), false);
-    if (!opened.ok()) continue;
-    net::Call& call = **opened;
-    if (!(co_await call.answered()).ok()) continue;
-    net::Response out = std::move(call.answer());
-    while (!call.is_whole()) {
-      MK_CO_ASSIGN(const std::string more, co_await call.read_some());
-      if (more.empty()) break;
-      out.body += more;
-      if (out.body.size() > kAuthBodyMax) co_return invalid("the response is too large");
-    }
-    co_return out;
-  }
-  co_return Error(Reason::kServiceUnavailable, "no server answered");
 }
 
 net::Response denial(const ForwardAuth& auth, const Flow& flow, net::Response response) {
@@ -124,11 +105,18 @@ void take_identity(const ForwardAuth& auth, Flow& flow, const net::Headers& gran
 rt::Task<Verdict> authorize_request(std::shared_ptr<ForwardAuth> auth, Flow& flow) {
   if (flow.request.headers.has(kAuthRequestHeader))
     co_return plain_response(500, "the route of the authentication server requires authentication itself");
-  auto asked = co_await rt::with_timeout(flow.context.clock, kAuthTime, ask_auth_server(*auth, flow));
-  if (!asked || !asked->ok() || (*asked)->status < 200)
+  auto asked = co_await send_subrequest(flow.context, flow.route.auth_servers.at(auth->server), auth->turn++,
+                                        auth_request(*auth, flow));
+  if (!asked.ok()) {
+    if (const rt::MonoTime now = flow.context.clock.mono(); now >= auth->next_log) {
+      auth->next_log = now + kAuthLogPause;
+      kLog.warn("cannot ask an authentication server", "route", flow.route.name, "server", auth->authority,
+                "error", asked.error().message());
+    }
     co_return plain_response(500, "the authentication server did not answer");
-  if ((*asked)->status >= 300) co_return denial(*auth, flow, std::move(**asked));
-  take_identity(*auth, flow, (*asked)->headers);
+  }
+  if (asked->status >= 300) co_return denial(*auth, flow, std::move(*asked));
+  take_identity(*auth, flow, asked->headers);
   co_return std::nullopt;
 }
 

@@ -160,7 +160,7 @@ struct Route {
   std::string tenant;      // a namespace; "" for a route of the operator, which may serve any host
   bool is_shared = false;  // it may be the authentication server of other tenants
   std::vector<StepDescription> steps;
-  std::vector<Backend> auth_servers;
+  std::vector<Backend> auth_servers;  // and the servers of error pages
   // A ranked route has a rule instead of a host and a path.
   std::string rule_text;
   std::shared_ptr<const TraefikRule> rule;

@@ -21,6 +21,7 @@ constexpr FieldList kMiddlewareTypes[] = {
     {"buffering", "n:maxRequestBodyBytes n:memRequestBodyBytes n:memResponseBodyBytes"},
     {"chain", "a:middlewares", true},
     {"compress", "l:excludedContentTypes l:includedContentTypes n:minResponseBodyBytes l:encodings"},
+    {"errors", "a:status o:statusRewrites o:service s:query"},
     {"forwardAuth",
      "s:address b:trustForwardHeader l:authResponseHeaders s:authResponseHeadersRegex l:authRequestHeaders "
      "o:tls "
@@ -49,7 +50,7 @@ constexpr FieldList kMiddlewareTypes[] = {
     {"retry", "n:attempts"},
     {"stripPrefix", "l:prefixes b:forceSlash"},
     {"stripPrefixRegex", "l:regex"}};
-constexpr std::string_view kHarmlessMiddlewares[] = {"circuitBreaker", "contentType", "errors", "grpcWeb"};
+constexpr std::string_view kHarmlessMiddlewares[] = {"circuitBreaker", "contentType", "grpcWeb"};
 
 constexpr FieldList kMiddlewareReference{"a reference", "s:name s:namespace", true};
 
@@ -90,6 +91,19 @@ struct TraefikObject {
                           api::set(step, "users", api::text(base64_encode(file)));
                           return step;
                         }));
+  }
+
+  // A route works without its error pages, so nothing here refuses it.
+  void error_pages(api::Json step) const {
+    Policy of_service(policy.steps);
+    const api::Json service = api::object(step, "service");
+    add_route_service(object, service, true, translation, of_service);
+    policy.ignored.merge(of_service.ignored);
+    if (!of_service.refused.empty()) return policy.ignore(source, *of_service.refused.begin());
+    if (of_service.route.backends.empty()) return policy.ignore(source, "it names no Service");
+    api::set(step, "server", policy.route.auth_servers.size());
+    policy.route.auth_servers.push_back(std::move(of_service.route.backends.front()));
+    policy.wish(source, std::move(step));
   }
 
   std::shared_ptr<const net::ServerProof> auth_tls(const api::Json& fields) const {
@@ -134,6 +148,8 @@ void add_chained(const std::string& from, const Result<api::Object>& found, Tran
   } else if (name == "forwardAuth") {
     translation.add_forward_auth(*found, source, string_at(step, "address"), step, middleware.auth_tls(step),
                                  policy);
+  } else if (name == "errors") {
+    middleware.error_pages(std::move(step));
   } else if (name == "passTLSClientCert") {
     if (api::flag(step, "pem")) policy.wish(source, {{"type", "clientCertificate"}, {"headers", "traefik"}});
   } else if (name == "basicAuth") {

@@ -291,6 +291,7 @@ void Translation::add_forward_auth(const api::Object& about, const std::string& 
     auto found = backend_at({about, std::string(about.ns()), 0}, parsed->host, parsed->port);
     if (!found.ok()) return policy.refuse(source, found.error().message());
     server = std::move(*found);
+    server.protocol = net::Protocol::kHttp1;
     net::ServerProof expected = proof ? *proof : net::ServerProof();
     expected.host = parsed->host;
     server.proof =

@@ -63,6 +63,12 @@ def middleware_cases(own, auth_server):
         "depth": ({"ipAllowList": {"sourceRange": ["192.0.2.0/24"], "ipStrategy": {"depth": 1}}},
                   [("/", {"headers": {"X-Forwarded-For": "192.0.2.1"}})]),
         "body": ({"buffering": {"maxRequestBodyBytes": 10}}, [("/", {**POST, "body": b"x" * size}) for size in (10, 11)]),
+        "pages": ({"errors": {"status": ["200", "401-403"], "statusRewrites": {"401": 302}, "service": {"name": "two", "port": 80},
+                              "query": "/page/{status}/{originalStatus}"}}, gets("/a", "/verify")),
+        "signin": ({"chain": {"middlewares": [{"name": "headers"}, {"name": "pages"}, {"name": "cors"}, {"name": "forward"}]}},
+                   SESSIONS[:2]),
+        "back": ({"errors": {"status": ["401"], "service": {"name": "two", "port": 80}, "query": "/in?rd={url}"}},
+                 gets("/verify?a=b")),
         "chain": ({"chain": {"middlewares": [{"name": "headers"}, {"name": "strip"}, {"name": "add"}]}}, gets("/app/x")),
     }
 
@@ -185,6 +191,8 @@ class BesideTraefik(OnOwnGateway):
                 ours, theirs = self.both(url, **options)
                 if name == "n-password" and theirs.seen:
                     del theirs.seen["headers"]["authorization"]  # ingress-nginx's template removes it, and Traefik does not
+                if name in ("pages", "signin", "back") and ours.seen:
+                    del ours.seen["headers"]["x-forwarded-for"]  # Traefik does not send it to the server of an error page
                 self.assertEqual(self.outcome(ours), self.outcome(theirs))
 
     def test_middlewares(self):

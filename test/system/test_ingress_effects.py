@@ -187,6 +187,8 @@ MIDDLEWARE_EFFECTS = {
     "compress": Effect({}, header("content-encoding", "http://HOST/page", headers={"Accept-Encoding": "gzip"}), "gzip"),
     "buffering": Effect({"maxRequestBodyBytes": 1}, status(method="POST", body=b"xx"), 413),
     "retry": Effect({"attempts": 1}, distinct(status()), {200, 502}, {}, {"service": "half"}),
+    "errors": Effect({"status": ["200"], "service": {"name": "two", "port": 80}, "query": "/{status}.html"},
+                     seen("target", "http://HOST/stream"), "/200.html", {}, {"service": "stream"}),
     "chain": Effect({"middlewares": [{"name": "addprefix"}]}, seen("target"), "/in/"),
 }
 
@@ -207,6 +209,7 @@ class Effects(OnOwnGateway):
         cls.secret("map", {"ada": ADA.strip().split(":")[1]})
         cls.api.create("/api/v1/namespaces/default/configmaps", {"metadata": {"name": "headers"}, "data": {"X-Site": "shop"}})
         cls.make_certificates()
+        cls.backend("stream").release.set()
         unreachable = socket.socket()  # its port stays taken, and refuses connections
         cls.addClassCleanup(unreachable.close)
         unreachable.bind((cls.two.address, 0))
