@@ -57,6 +57,8 @@ rt::Task<Result<net::Response>> AcmeClient::send(std::string method, std::string
   request.body = std::move(body);
   MK_CO_ASSIGN(net::Response response, co_await client->request(std::move(request)));
   nonce_ = response.headers.get("Replay-Nonce");
+  retry_after_ = std::chrono::seconds(
+      response.status >= 400 ? parse_int(response.headers.get("Retry-After")).value_or(0) : 0);
   co_return response;
 }
 

@@ -20,6 +20,8 @@ class AcmeClient {
 
   // The caller limits the time, because the server decides how long an order stays pending.
   rt::Task<Result<pki::KeyPair>> order(std::string host, Publish publish);
+  // The Retry-After of the response that failed the order, if it gave seconds.
+  std::chrono::seconds retry_after() const { return retry_after_; }
 
  private:
   rt::Task<Result<net::Response>> send(std::string method, std::string url, std::string body);
@@ -34,6 +36,7 @@ class AcmeClient {
   const std::string key_;
   api::Json directory_;
   std::string nonce_, account_url_;
+  std::chrono::seconds retry_after_{0};
 };
 
 }  // namespace mk::gateway

@@ -9,18 +9,19 @@
 #include "mk/base/strings.h"
 #include "mk/pki/acme.h"
 #include "mk/pki/jwt.h"
-#include "mk/rt/backoff.h"
 
 namespace mk::gateway {
 namespace {
 
 constexpr Log kLog("gateway");
 constexpr const char* kAccountSecret = "mk-acme-account";
+constexpr const char* kPausesSecret = "mk-acme-pauses";  // only the holder of the lock writes it
 constexpr auto kOrderTime = std::chrono::minutes(3), kLockLife = std::chrono::minutes(4);
 constexpr auto kSpreadTime = std::chrono::seconds(2);  // for the gateways of all servers to learn of a change
 constexpr auto kLockedPause = std::chrono::seconds(10);
-// Let's Encrypt allows five failed validations of a host in an hour.
-constexpr rt::Backoff kOrderPauses(std::chrono::minutes(5), std::chrono::minutes(320));
+// After a success, in case the new certificate is due at once, and after a failure of the API. A longer pause
+// is checked this often, so that deleting its Secret ends it.
+constexpr rt::Duration kUsualPause = std::chrono::minutes(5);
 
 api::Object secret_with(const std::string& name, const std::map<std::string, std::string>& data) {
   api::Draft<api::corev1::Secret> secret;
@@ -64,7 +65,7 @@ std::string AcmeIssuer::next_host(rt::Duration& wait) const {
   for (const auto& [host, wanted] : hosts_) {
     rt::Duration left = std::chrono::seconds(std::clamp<std::int64_t>(wanted.renew_at - now, 0, 86400));
     if (const auto pause = pauses_.find(host); pause != pauses_.end())
-      left = std::max<rt::Duration>(left, pause->second.until - clock_.mono());
+      left = std::max<rt::Duration>(left, pause->second - clock_.mono());
     if (wanted.renew_at == 0)
       left = std::max(left, limit_.wait(std::string(wanted.about.ns()), clock_.mono()));
     if (left <= rt::Duration(0)) return host;
@@ -98,30 +99,29 @@ rt::Task<> AcmeIssuer::run() {
     const api::Object about = hosts_.at(host).about;
     const bool is_new = hosts_.at(host).renew_at == 0;
     const AcmeSettings used = settings_;
-    const auto outcome = co_await issue(host);
+    const auto issued = co_await issue(host);
     if (used != settings_) continue;
-    Pause& pause = pauses_[host];
-    if (outcome.ok() && *outcome == Outcome::kOtherServerOrders) {
-      pause.until = clock_.mono() + kLockedPause;
-      continue;
-    }
+    const Outcome outcome =
+        issued.ok() ? *issued : Outcome{Outcome::Kind::kFailed, kUsualPause, issued.error().message()};
+    pauses_[host] = clock_.mono() + std::min(outcome.pause, kUsualPause);
+    if (outcome.kind == Outcome::Kind::kPostponed) continue;
     if (is_new) count_order(about);
-    // A success pauses too, in case the new certificate is due at once.
-    const auto length = kOrderPauses.after(++pause.failures);
-    pause.until = clock_.mono() + length;
-    if (outcome.ok()) {
+    if (outcome.kind == Outcome::Kind::kIssued) {
       recorder_.normal(about, "CertificateIssued", "The ACME server has issued a certificate for " + host);
     } else {
-      kLog.warn("cannot obtain a certificate", "host", host, "error", outcome.error().message());
+      kLog.warn("cannot obtain a certificate", "host", host, "error", outcome.error);
       recorder_.warning(about, "CertificateFailed",
-                        "No certificate for " + host + ": " + outcome.error().message() +
-                            ". The next attempt is in " + std::to_string(length / std::chrono::minutes(1)) +
-                            " minutes");
+                        "No certificate for " + host + ": " + outcome.error + ". The next attempt is in " +
+                            std::to_string(outcome.pause / std::chrono::minutes(1)) + " minutes");
     }
   }
 }
 
 rt::Task<Result<AcmeIssuer::Outcome>> AcmeIssuer::issue(std::string host) {
+  // A paused host must not keep the lock from the others.
+  MK_CO_ASSIGN(const OrderPauses pauses, co_await read_pauses());
+  if (const auto left = pauses.left(host, rt::unix_seconds(clock_.now())); left.count() > 0)
+    co_return Outcome{Outcome::Kind::kPostponed, left};
   const auto lock = co_await client_.create(api::resources::kSecrets, kSystemNamespace,
                                             secret_with(kChallengeSecret, {}), client::WriteOptions());
   if (!lock.ok() && lock.error().is(Reason::kAlreadyExists)) {
@@ -130,18 +130,45 @@ rt::Task<Result<AcmeIssuer::Outcome>> AcmeIssuer::issue(std::string host) {
     const auto since =
         held.ok() ? rt::parse_time(api::metadata_of(*held).creation_timestamp()) : std::nullopt;
     if (since && std::chrono::abs(clock_.now() - *since) > kLockLife) co_await unlock(*held);
-    co_return Outcome::kOtherServerOrders;
+    co_return Outcome{Outcome::Kind::kPostponed, kLockedPause};
   }
   MK_CO_TRY(lock);
-  // The previous holder of the lock may have obtained this certificate.
-  co_await clock_.sleep_for(kSpreadTime);
-  const bool is_due = hosts_.contains(host) && hosts_.at(host).renew_at <= rt::unix_seconds(clock_.now());
-  std::optional<Result<void>> ordered = ok();
-  if (is_due) ordered = co_await rt::with_timeout(clock_, kOrderTime, order(host, *lock));
+  auto outcome = co_await issue_locked(host, *lock);
   co_await unlock(*lock);
-  if (!ordered) co_return Error(Reason::kTimeout, "the order took longer than 3 minutes");
-  MK_CO_TRY(*ordered);
-  co_return is_due ? Outcome::kIssued : Outcome::kOtherServerOrders;
+  co_return outcome;
+}
+
+rt::Task<Result<AcmeIssuer::Outcome>> AcmeIssuer::issue_locked(std::string host, api::Object lock) {
+  // The previous holder of the lock may have obtained this certificate, or failed to.
+  co_await clock_.sleep_for(kSpreadTime);
+  MK_CO_ASSIGN(OrderPauses pauses, co_await read_pauses());
+  const std::int64_t began = rt::unix_seconds(clock_.now());
+  if (!hosts_.contains(host) || hosts_.at(host).renew_at > began || pauses.left(host, began).count() > 0)
+    co_return Outcome{Outcome::Kind::kPostponed, kLockedPause};
+  const std::string before = pauses.text(began);
+  std::chrono::seconds retry_after{0};
+  const auto ordered =
+      co_await rt::with_timeout(clock_, kOrderTime, order(host, std::move(lock), retry_after));
+  const std::int64_t now = rt::unix_seconds(clock_.now());
+  Outcome out{Outcome::Kind::kIssued, kUsualPause};
+  if (ordered && ordered->ok()) {
+    pauses.succeed(host);
+  } else {
+    out = {Outcome::Kind::kFailed, pauses.fail(host, now, retry_after),
+           ordered ? ordered->error().message() : "the order took longer than 3 minutes"};
+  }
+  if (pauses.text(now) == before) co_return out;
+  api::Object secret = secret_with(kPausesSecret, {{"pauses", pauses.text(now)}});
+  if (const auto stored = co_await store(std::move(secret)); !stored.ok())
+    kLog.warn("cannot store the pauses of ACME orders", "error", stored.error().message());
+  co_return out;
+}
+
+rt::Task<Result<OrderPauses>> AcmeIssuer::read_pauses() {
+  const auto found =
+      co_await client_.get(api::resources::kSecrets, api::Key(kSystemNamespace, kPausesSecret));
+  if (!found.ok() && !found.error().is(Reason::kNotFound)) co_return found.error();
+  co_return OrderPauses(found.ok() ? api::secret_value(*found, "pauses") : "", settings_);
 }
 
 rt::Task<> AcmeIssuer::unlock(api::Object lock) {
@@ -188,15 +215,21 @@ rt::Task<Result<void>> AcmeIssuer::publish(std::string host, api::Object lock, s
   co_return ok();
 }
 
-rt::Task<Result<void>> AcmeIssuer::order(std::string host, api::Object lock) {
+rt::Task<Result<void>> AcmeIssuer::order(std::string host, api::Object lock,
+                                         std::chrono::seconds& retry_after) {
   MK_CO_ASSIGN(std::string key, co_await account_key());
   const std::string server = settings_.server;
   AcmeClient acme(loop_, clock_, settings_, std::move(key));
   AcmeClient::Publish tell = [this, host, lock](std::string token, std::string authorization) {
     return publish(host, lock, std::move(token), std::move(authorization));
   };
-  MK_CO_ASSIGN(const pki::KeyPair pair, co_await acme.order(host, std::move(tell)));
-  const api::Object secret = certificate_secret(host, pair, server);
+  const auto pair = co_await acme.order(host, std::move(tell));
+  retry_after = acme.retry_after();
+  MK_CO_TRY(pair);
+  co_return co_await store(certificate_secret(host, *pair, server));
+}
+
+rt::Task<Result<void>> AcmeIssuer::store(api::Object secret) {
   auto stored =
       co_await client_.create(api::resources::kSecrets, kSystemNamespace, secret, client::WriteOptions());
   if (!stored.ok() && stored.error().is(Reason::kAlreadyExists))

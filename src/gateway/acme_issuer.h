@@ -7,6 +7,7 @@
 #include "mk/rt/event.h"
 #include "mk/rt/loop.h"
 #include "order_limit.h"
+#include "order_pauses.h"
 #include "translation.h"
 
 namespace mk::gateway {
@@ -28,17 +29,21 @@ class AcmeIssuer {
   rt::Task<> run();
 
  private:
-  struct Pause {
-    rt::MonoTime until;
-    int failures = 0;
+  struct Outcome {
+    enum class Kind { kIssued, kFailed, kPostponed };
+    Kind kind;
+    rt::Duration pause;  // until this server looks at the host again
+    std::string error = {};
   };
-  enum class Outcome { kIssued, kOtherServerOrders };
 
   std::string next_host(rt::Duration& wait) const;
   void count_order(const api::Object& about);
   rt::Task<> news();
   rt::Task<Result<Outcome>> issue(std::string host);
-  rt::Task<Result<void>> order(std::string host, api::Object lock);
+  rt::Task<Result<Outcome>> issue_locked(std::string host, api::Object lock);
+  rt::Task<Result<void>> order(std::string host, api::Object lock, std::chrono::seconds& retry_after);
+  rt::Task<Result<OrderPauses>> read_pauses();
+  rt::Task<Result<void>> store(api::Object secret);
   rt::Task<Result<void>> publish(std::string host, api::Object lock, std::string token,
                                  std::string authorization);
   rt::Task<Result<std::string>> account_key();
@@ -50,8 +55,8 @@ class AcmeIssuer {
   client::EventRecorder& recorder_;
   AcmeSettings settings_;
   std::map<std::string, AcmeHost> hosts_;
-  std::map<std::string, Pause> pauses_;
-  OrderLimit limit_;  // renewals are exempt
+  std::map<std::string, rt::MonoTime> pauses_;  // their ends; OrderPauses has those of all servers
+  OrderLimit limit_;                            // renewals are exempt
   std::string served_challenge_;
   bool changed_ = false;
   rt::Event wake_;

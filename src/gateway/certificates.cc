@@ -60,6 +60,7 @@ std::map<std::string, std::int64_t> add_issued(Translation& translation) {
   return renewals;
 }
 
+// The ACME server follows redirects, such as that of a CDN to HTTPS, so port 443 answers too.
 void add_challenge(const api::Object& secret, Table& table) {
   const std::string host = api::secret_value(secret, "host");
   if (auto certificate = certificate_in(secret)) {
@@ -74,7 +75,6 @@ void add_challenge(const api::Object& secret, Table& table) {
   if (host.empty() || !rule.ok()) return;
   route.rule = std::make_shared<const TraefikRule>(std::move(*rule));
   route.priority = INT64_MAX;
-  route.ports = {kHttpPort};
   route.steps.push_back(std::make_shared<const api::Json>(
       api::JsonObject{{"type", "respond"}, {"body", api::text(api::secret_value(secret, "authorization"))}}));
   table.ranked.insert(table.ranked.begin(), std::move(route));
