@@ -62,8 +62,10 @@ std::string HostOwners::reservations() const {
   std::size_t total = 0;
   for (const HostClaim* claim : granted_) {
     std::string line = reservation_line(*claim);
+    std::size_t& of_namespace = used[claim->ns];
+    of_namespace += line.size();
     if (line.find('\n') != std::string::npos || total + line.size() > kStoredBytesMax ||
-        (used[claim->ns] += line.size()) > kStoredBytesOfNamespace)
+        of_namespace > kStoredBytesOfNamespace)
       continue;
     total += line.size() + 1;
     lines.push_back(std::move(line));

@@ -206,6 +206,7 @@ void IngressSources::record(const Finding& finding) {
 
 std::string IngressSources::published_findings() const {
   std::vector<Finding> all;
+  all.reserve(reported_.size());
   for (const auto& [key, finding] : reported_) all.push_back(finding);
   return write_finding_list(all);
 }

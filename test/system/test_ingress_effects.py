@@ -11,10 +11,11 @@ import ssl
 from lab.gateway import certificate_secret
 from lab.manual import DOCS
 from lab.wait import eventually
-from lab.web import NGINX, TRAEFIK, Backend, OnOwnGateway, basic, insecure_tls
+from lab.web import NGINX, TRAEFIK, OnOwnGateway, basic, insecure_tls
 
 ADA = "ada:{SHA}HvQa9Bdf4WS/FKJg/fImIYlhwQY=\n"  # the password is "winter"
 PREFLIGHT = {"method": "OPTIONS", "headers": {"Origin": "https://a.example", "Access-Control-Request-Method": "PUT"}}
+OF_TRAEFIK = "Traefik's annotations and objects"
 LOGGED_IN = {"headers": {"Cookie": "session=good"}}
 
 # `beside` are further annotations, and `ingress` further arguments of OnOwnGateway.ingress(). In texts, HOST stands for
@@ -81,6 +82,13 @@ def of_a_slow_backend(test, host):
         concurrent.futures.wait([waiting], 2 if "-without" in host else None)
         test.one.release.set()
         return waiting.result().status
+
+
+def wants_acme(test, host):
+    """ACME is off, so an event tells that the gateway would order a certificate."""
+    if "-without" not in host:
+        test.sees_event(host.removesuffix(".example"), "AnnotationIgnored", "no certificate for " + host)
+    return any(host in each["message"] for each in test.api.get("/api/v1/namespaces/default/events")["items"])
 
 
 CORS, COOKIE, CANARY = {"enable-cors": "true"}, {"affinity": "cookie"}, {"canary": "true"}
@@ -192,13 +200,38 @@ MIDDLEWARE_EFFECTS = {
     "chain": Effect({"middlewares": [{"name": "addprefix"}]}, seen("target"), "/in/"),
 }
 
+ROUTER_EFFECTS = {
+    "entrypoints": Effect("websecure", status(), 404),
+    "middlewares": Effect("default-addprefix@kubernetescrd", seen("target"), "/in/"),
+    "tls": Effect("true", status(), 404),
+    "tls.options": Effect("default-mutual@kubernetescrd", status("https://HOST/"), 400),
+    "tls.certresolver": Effect("letsencrypt", wants_acme, True),
+    "priority": Effect("1000", seen("backend"), "two"),
+    "pathmatcher": Effect("Path", status("http://HOST/a"), 404),
+}
+
+# These are annotations of a Service, whose backend is the one that `ingress` names.
+SERVICE_EFFECTS = {
+    "serversscheme": Effect("https", seen("backend"), "secure", {}, SECURE),
+    "serverstransport": Effect("default-strict@kubernetescrd", status(), 502, {"serversscheme": "https"}, SECURE),
+    "passhostheader": Effect("false", seen("host"), "service-passhostheader.default.svc"),
+    "sticky.cookie*": Effect("true", cookie_has("Path=/"), True),
+    "middlewares": Effect("default-addprefix@kubernetescrd", seen("target"), "/in/"),
+}
+
+
+def route_names(name):
+    """Of the route with the feature, and of that without it."""
+    plain = name.lower().replace(".", "-").rstrip("*")
+    return plain, plain + "-without"
+
 
 def supported_in_manual(heading, first_cell=""):
     """The names in the column "supported" of the first table below a heading."""
     table = re.search(r"^(\|.*\n)+", (DOCS / "ingress.md").read_text(encoding="utf-8").split(f"## {heading}\n")[1], re.M)
     head, _, *rows = ([cell.strip() for cell in line.split("|")[1:-1]] for line in table[0].splitlines())
     cells = [row[head.index("supported")] for row in rows if row[0].startswith(first_cell)]
-    return {name for cell in cells for name in re.findall(r"`([\w*-]+)[^`]*`", cell)}
+    return {name for cell in cells for name in re.findall(r"`([\w.*-]+)[^`]*`", cell)}
 
 
 class Effects(OnOwnGateway):
@@ -222,6 +255,7 @@ class Effects(OnOwnGateway):
             cls.traefik_object("Middleware", name.lower(), {name: cls.filled(effect.value, "")})
             cls.pair_of_routes(name, effect, {TRAEFIK + "router.middlewares": f"default-{name.lower()}@kubernetescrd"},
                                effect.beside)
+        cls.add_routes_for_traefik()
         cls.ingress("last", {TRAEFIK + "router.middlewares": "default-last@kubernetescrd"})
         cls.traefik_object("Middleware", "last", {"compress": {}})
 
@@ -246,9 +280,20 @@ class Effects(OnOwnGateway):
             chain.write(text("middle.pem"))
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(path("inner.pem"), path("inner.key"))
-        secure = Backend("secure", cls.own, tls=context)
-        cls.addClassCleanup(secure.end)
-        cls.service("secure", [secure])
+        cls.secure = cls.backend("secure", context)
+
+    @classmethod
+    def add_routes_for_traefik(cls):
+        cls.traefik_object("TLSOption", "mutual", {"clientAuth": {"secretNames": ["ca"]}})
+        cls.traefik_object("ServersTransport", "strict", {"serverName": "other.example", "rootCAsSecrets": ["inner"]})
+        for name, effect in ROUTER_EFFECTS.items():
+            cls.pair_of_routes("router-" + name, effect, {TRAEFIK + "router." + name: effect.value}, {})
+        for name, effect in SERVICE_EFFECTS.items():
+            backends = [cls.secure if effect.ingress else cls.one]
+            for route, annotations in zip(route_names("service-" + name), ({name.rstrip("*"): effect.value}, {})):
+                written = {TRAEFIK + "service." + key: value for key, value in {**effect.beside, **annotations}.items()}
+                cls.service(route, backends, written)
+                cls.ingress(route, service=route)
 
     @classmethod
     def filled(cls, value, host):
@@ -260,9 +305,9 @@ class Effects(OnOwnGateway):
 
     @classmethod
     def pair_of_routes(cls, name, effect, subject, beside):
-        for route, annotations in ((name.lower(), {**beside, **subject}), (name.lower() + "-without", beside)):
+        for route, annotations in zip(route_names(name), ({**beside, **subject}, beside)):
             host, more = route + ".example", effect.ingress
-            if name.startswith("canary"):
+            if name.startswith(("canary", "router-priority")):
                 cls.ingress("a-" + route, host=host)
                 more = {"service": "two"}
             cls.ingress(route, cls.filled(annotations, host), **more)
@@ -272,11 +317,11 @@ class Effects(OnOwnGateway):
         context.load_cert_chain(*(os.path.join(self.host.folder, name + part) for part in (".pem", ".key")))
         return context
 
-    def check(self, effects):
+    def check(self, effects, prefix=""):
         self.answers("http://last.example/")
         for name, effect in effects.items():
             with self.subTest(name):
-                host, other = name.lower() + ".example", name.lower() + "-without.example"
+                host, other = (each + ".example" for each in route_names(prefix + name))
                 self.assertEqual(effect.probe(self, host), self.filled(effect.expected, host))
                 self.assertNotEqual(effect.probe(self, other), self.filled(effect.expected, other))
 
@@ -285,5 +330,11 @@ class Effects(OnOwnGateway):
         self.check(NGINX_EFFECTS)
 
     def test_middlewares(self):
-        self.assertEqual(set(MIDDLEWARE_EFFECTS), supported_in_manual("Traefik's annotations and objects", "Middleware"))
+        self.assertEqual(set(MIDDLEWARE_EFFECTS), {name.split(".")[0] for name in supported_in_manual(OF_TRAEFIK, "Middleware")})
         self.check(MIDDLEWARE_EFFECTS)
+
+    def test_annotations_of_traefik(self):
+        self.assertEqual(set(ROUTER_EFFECTS), supported_in_manual(OF_TRAEFIK, "Ingress ("))
+        self.check(ROUTER_EFFECTS, "router-")
+        self.assertEqual(set(SERVICE_EFFECTS), supported_in_manual(OF_TRAEFIK, "Service ("))
+        self.check(SERVICE_EFFECTS, "service-")
