@@ -180,13 +180,13 @@ TEST_CASE("An annotation that closes its hosts is reported unless it is ignored"
     return only("services: []\ningresses: [{metadata: {name: site, namespace: shop, annotations: {" +
                 annotations + "}}, spec: {ingressClassName: " + class_name + "}}]");
   };
-  const std::string key = "nginx.ingress.kubernetes.io/server-snippet";
-  CHECK(with_annotations(key + ": deny all") ==
+  const std::string key = "nginx.ingress.kubernetes.io/ssl-ciphers";
+  CHECK(with_annotations(key + ": HIGH") ==
         "ingress shop/site: mk cannot enforce the annotation " + key +
             ", so all Ingresses of its hosts answer 403 -> mk kubectl describe -n shop ingress/site");
-  CHECK(with_annotations(key + ": deny all, mk.io/ignore-annotations: 'a/b, " + key + "'") == "0 findings");
+  CHECK(with_annotations(key + ": HIGH, mk.io/ignore-annotations: 'a/b, " + key + "'") == "0 findings");
   CHECK(with_annotations(key + ": ''") == "0 findings");
-  CHECK(with_annotations(key + ": deny all", "nginx") == "0 findings");
+  CHECK(with_annotations(key + ": HIGH", "nginx") == "0 findings");
 }
 
 TEST_CASE("External addresses on a port of WireGuard are reported", "[doctor]") {

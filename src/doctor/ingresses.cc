@@ -70,7 +70,7 @@ bool covers_hosts(const std::set<std::string>& names, const Json& tls) {
 // The gateway cannot enforce these annotations of ingress-nginx, which apply to all Ingresses of a host.
 void report_closed_hosts(const Json& ingress, Findings& out) {
   const auto ignored = split(entry(ingress, "metadata.annotations", "mk.io/ignore-annotations"), ',');
-  for (const char* name : {"server-snippet", "auth-tls-match-cn", "ssl-ciphers"}) {
+  for (const char* name : {"auth-tls-match-cn", "ssl-ciphers"}) {
     const std::string key = std::string("nginx.ingress.kubernetes.io/") + name;
     const std::string value = to_lower(trim(entry(ingress, "metadata.annotations", key)));
     if (value.empty() || value == "false" || value == "off" || value == "none") continue;

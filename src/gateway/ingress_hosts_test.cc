@@ -122,6 +122,23 @@ TEST_CASE("a restricted path keeps its requests when another Ingress makes it an
              Catch::StartsWith("GET /%C3%A4%2F\n"));
 }
 
+TEST_CASE("the manual's examples of a path that is open, protected or not served") {
+  const auto routes = [](const Tenants::Texts& annotations) {
+    Tenants site;
+    site.secret("a/users", "auth", kAdaLine);
+    site.ingress("a/root", "h", {"/"});
+    site.ingress("a/admin", "h", {"/admin"}, annotations);
+    site.translate();
+    std::vector<std::string> out;
+    for (const char* target : {"/admin/x", "/admin%2Fx", "/admin;x", "/admin.php", "/Admin", "/shop"})
+      out.push_back(replace_all(site.route("h", target), "ingress/a/", ""));
+    return join(out, " ");
+  };
+  CHECK(routes({}) == "admin root root root root root");
+  CHECK(routes(kPassword) == "admin admin admin root root root");
+  CHECK(routes({{"auth-type", "digest"}}) == "403 403 403 403 403 root");
+}
+
 TEST_CASE("app-root redirects the root of its host, whichever Ingress has that path") {
   Tenants site;
   site.ingress("a/root", "h", {"/"});
