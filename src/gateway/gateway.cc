@@ -6,12 +6,11 @@
 #include <map>
 #include <set>
 
-#include "definitions.h"
-#include "dependencies.h"
-#include "front_process.h"
-#include "gateways.h"
+#include "cluster/dependencies.h"
+#include "gateway_api/definitions.h"
+#include "gateway_api/gateways.h"
+#include "ingress/ingresses.h"
 #include "ingress_sources.h"
-#include "ingresses.h"
 #include "mk/api/any_object.h"
 #include "mk/api/editors/networkingv1.h"
 #include "mk/api/endpoints.h"
@@ -23,6 +22,7 @@
 #include "mk/rt/event.h"
 #include "mk/rt/group.h"
 #include "registration.h"
+#include "serving/front_process.h"
 
 namespace mk::gateway {
 

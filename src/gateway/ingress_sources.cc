@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "finding_list.h"
-#include "ingresses.h"
+#include "cluster/finding_list.h"
+#include "ingress/ingresses.h"
 #include "mk/api/resource.h"
 #include "mk/api/secrets.h"
 #include "mk/base/log.h"

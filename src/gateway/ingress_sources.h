@@ -6,7 +6,7 @@
 #include <set>
 #include <vector>
 
-#include "acme_issuer.h"
+#include "acme/acme_issuer.h"
 #include "lookups.h"
 #include "reservation_store.h"
 

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <set>
 
-#include "finding_list.h"
+#include "cluster/finding_list.h"
 #include "mk/api/editors/corev1.h"
 #include "mk/api/editors/discoveryv1.h"
 #include "mk/api/load_balancers.h"

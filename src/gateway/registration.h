@@ -7,7 +7,7 @@
 
 #include "mk/client/informer.h"
 #include "mk/gateway/gateway.h"
-#include "table.h"
+#include "table/table.h"
 
 namespace mk::gateway {
 

@@ -1,13 +1,13 @@
 #include <algorithm>
 
-#include "front_process.h"
 #include "mk/api/resource.h"
 #include "mk/base/log.h"
 #include "mk/gateway/gateway.h"
 #include "mk/rt/backoff.h"
 #include "mk/rt/event.h"
 #include "mk/rt/group.h"
-#include "table.h"
+#include "serving/front_process.h"
+#include "table/table.h"
 
 namespace mk::gateway {
 namespace {

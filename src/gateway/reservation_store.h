@@ -3,10 +3,10 @@
 #include <functional>
 #include <string>
 
+#include "cluster/settings.h"
 #include "mk/client/client.h"
 #include "mk/rt/clock.h"
 #include "mk/rt/group.h"
-#include "settings.h"
 
 namespace mk::gateway {
 

@@ -1,0 +1,147 @@
+#include "acme/acme_client.h"
+
+#include <algorithm>
+
+#include "mk/base/strings.h"
+#include "mk/pki/acme.h"
+#include "mk/pki/public_key.h"
+#include "table/text.h"
+
+namespace mk::gateway {
+namespace {
+
+constexpr int kNonceAttempts = 10;
+constexpr auto kPollTime = std::chrono::seconds(1);
+
+api::Json json_in(const net::Response& response) {
+  auto parsed = api::parse_json(response.body, 32);
+  return parsed.ok() ? std::move(*parsed) : api::Json();
+}
+
+std::string problem_in(const api::Json& object) {
+  for (const api::Json& challenge : api::list(object, "challenges"))
+    if (const auto detail = api::str(challenge, "error.detail"); !detail.empty()) return std::string(detail);
+  return std::string(api::str(object, "error.detail", api::str(object, "detail", "it gave no reason")));
+}
+
+std::string order_payload(const std::string& host) {
+  const api::JsonObject identifier{{"type", "dns"}, {"value", api::text(host)}};
+  return api::to_json(api::JsonObject{{"identifiers", api::JsonArray{api::Json(identifier)}}});
+}
+
+std::string account_payload(const std::string& email) {
+  return api::to_json(
+      api::JsonObject{{"termsOfServiceAgreed", true}, {"contact", api::texts({"mailto:" + email})}});
+}
+
+Result<std::string> request_payload(const std::string& host, const std::string& key) {
+  pki::CertificateRequest request;
+  request.dns_names = {host};
+  MK_ASSIGN(const std::string pem, pki::make_csr(key, request));
+  return R"({"csr":")" + base64url_encode(pki::pem_blocks(pem).at(0).content) + R"("})";
+}
+
+}  // namespace
+
+rt::Task<Result<net::Response>> AcmeClient::send(std::string method, std::string url, std::string body) {
+  MK_CO_ASSIGN(const net::Url parsed, net::parse_url(url));
+  if (parsed.scheme != "https") co_return invalid("the ACME server's URL " + url + " is not HTTPS");
+  net::ClientOptions options;
+  options.base_url = url.substr(0, url.find('/', 8));
+  options.ca_pem = settings_.ca_pem;
+  options.body_max = 1 << 20;
+  MK_CO_ASSIGN(const auto client, net::make_http_client(loop_, clock_, std::move(options)));
+  net::Request request(std::move(method), parsed.path);
+  request.headers.set("User-Agent", "mk");
+  if (!body.empty()) request.headers.set("Content-Type", "application/jose+json");
+  request.body = std::move(body);
+  MK_CO_ASSIGN(net::Response response, co_await client->request(std::move(request)));
+  nonce_ = response.headers.get("Replay-Nonce");
+  retry_after_ = std::chrono::seconds(
+      response.status >= 400 ? parse_int(response.headers.get("Retry-After")).value_or(0) : 0);
+  co_return response;
+}
+
+std::string AcmeClient::signed_request(const std::string& url, const std::string& payload) {
+  api::JsonObject header{{"alg", "ES256"}, {"nonce", api::text(nonce_)}, {"url", api::text(url)}};
+  if (account_url_.empty()) {
+    header["jwk"] = api::parse_json(pki::public_jwk(key_)).value();
+  } else {
+    header["kid"] = api::text(account_url_);
+  }
+  const std::string first = base64url_encode(api::to_json(header)), second = base64url_encode(payload);
+  return R"({"protected":")" + first + R"(","payload":")" + second + R"(","signature":")" +
+         pki::sign_es256(key_, first + "." + second) + R"("})";
+}
+
+// An empty payload reads the resource.
+rt::Task<Result<net::Response>> AcmeClient::post(std::string url, std::string payload) {
+  for (int attempt = 1;; ++attempt) {
+    if (nonce_.empty()) MK_CO_TRY(co_await send("HEAD", string_at(directory_, "newNonce"), ""));
+    MK_CO_ASSIGN(net::Response response, co_await send("POST", url, signed_request(url, payload)));
+    if (response.status / 100 == 2) co_return response;
+    const api::Json problem = json_in(response);
+    if (attempt == kNonceAttempts || !api::str(problem, "type").ends_with(":badNonce"))
+      co_return invalid("the ACME server answered " + std::to_string(response.status) + ": " +
+                        problem_in(problem));
+  }
+}
+
+rt::Task<Result<api::Json>> AcmeClient::await_status(std::string url, std::string wanted) {
+  for (;;) {
+    MK_CO_ASSIGN(const net::Response response, co_await post(url, ""));
+    api::Json object = json_in(response);
+    const std::string_view status = api::str(object, "status");
+    if (status == wanted) co_return object;
+    if (status != "pending" && status != "processing" && status != "ready")
+      co_return invalid("the ACME server refused: " + problem_in(object));
+    const auto asked =
+        std::clamp<std::int64_t>(parse_int(response.headers.get("Retry-After")).value_or(1), 1, 30);
+    co_await clock_.sleep_for(asked * kPollTime);
+  }
+}
+
+rt::Task<Result<void>> AcmeClient::authorize(std::string url, const Publish& publish) {
+  MK_CO_ASSIGN(const net::Response response, co_await post(url, ""));
+  const api::Json authorization = json_in(response);
+  if (api::str(authorization, "status") == "valid") co_return ok();
+  for (const api::Json& challenge : api::list(authorization, "challenges")) {
+    if (api::str(challenge, "type") != settings_.challenge) continue;
+    const std::string token = string_at(challenge, "token");
+    if (!is_token(token) || token.find_first_of("`%#") != std::string::npos)
+      co_return invalid("the challenge's token is malformed");
+    MK_CO_TRY(co_await publish(token, token + "." + base64url_encode(pki::sha256(pki::public_jwk(key_)))));
+    MK_CO_TRY(co_await post(string_at(challenge, "url"), "{}"));
+    MK_CO_TRY(co_await await_status(url, "valid"));
+    co_return ok();
+  }
+  co_return invalid("the ACME server does not offer the challenge " + settings_.challenge);
+}
+
+rt::Task<Result<pki::KeyPair>> AcmeClient::order(std::string host, Publish publish) {
+  MK_CO_ASSIGN(net::Response response, co_await send("GET", settings_.server, ""));
+  directory_ = json_in(response);
+  if (api::str(directory_, "newOrder").empty())
+    co_return invalid(settings_.server + " is not an ACME directory");
+  // The server returns the existing account of a key that it knows.
+  MK_CO_ASSIGN(response,
+               co_await post(string_at(directory_, "newAccount"), account_payload(settings_.email)));
+  account_url_ = response.headers.get("Location");
+  MK_CO_ASSIGN(response, co_await post(string_at(directory_, "newOrder"), order_payload(host)));
+  const std::string order_url(response.headers.get("Location"));
+  api::Json state = json_in(response);
+  for (const std::string& each : api::strings(state, "authorizations"))
+    MK_CO_TRY(co_await authorize(each, publish));
+  MK_CO_ASSIGN(state, co_await await_status(order_url, "ready"));
+  pki::KeyPair out("", pki::make_private_key());
+  MK_CO_ASSIGN(std::string payload, request_payload(host, out.key_pem));
+  MK_CO_TRY(co_await post(string_at(state, "finalize"), std::move(payload)));
+  MK_CO_ASSIGN(state, co_await await_status(order_url, "valid"));
+  MK_CO_ASSIGN(response, co_await post(string_at(state, "certificate"), ""));
+  out.certificate_pem = std::move(response.body);
+  if (!pki::key_matches(out))
+    co_return invalid("the ACME server returned no certificate for the requested key");
+  co_return out;
+}
+
+}  // namespace mk::gateway

@@ -1,0 +1,42 @@
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "cluster/settings.h"
+#include "mk/net/client.h"
+
+namespace mk::gateway {
+
+// Orders certificates from an ACME server (RFC 8555) for one account.
+class AcmeClient {
+ public:
+  // Ends when every gateway answers the challenge.
+  using Publish = std::function<rt::Task<Result<void>>(std::string token, std::string key_authorization)>;
+
+  // `account_key` must pass pki::is_signing_key().
+  AcmeClient(rt::Loop& loop, rt::Clock& clock, AcmeSettings settings, std::string account_key)
+      : loop_(loop), clock_(clock), settings_(std::move(settings)), key_(std::move(account_key)) {}
+
+  // The caller limits the time, because the server decides how long an order stays pending.
+  rt::Task<Result<pki::KeyPair>> order(std::string host, Publish publish);
+  // The Retry-After of the response that failed the order, if it gave seconds.
+  std::chrono::seconds retry_after() const { return retry_after_; }
+
+ private:
+  rt::Task<Result<net::Response>> send(std::string method, std::string url, std::string body);
+  rt::Task<Result<net::Response>> post(std::string url, std::string payload);
+  rt::Task<Result<api::Json>> await_status(std::string url, std::string wanted);
+  rt::Task<Result<void>> authorize(std::string url, const Publish& publish);
+  std::string signed_request(const std::string& url, const std::string& payload);
+
+  rt::Loop& loop_;
+  rt::Clock& clock_;
+  const AcmeSettings settings_;
+  const std::string key_;
+  api::Json directory_;
+  std::string nonce_, account_url_;
+  std::chrono::seconds retry_after_{0};
+};
+
+}  // namespace mk::gateway

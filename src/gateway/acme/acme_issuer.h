@@ -1,0 +1,65 @@
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "acme/order_limit.h"
+#include "acme/order_pauses.h"
+#include "ingress/translation.h"
+#include "mk/client/event_recorder.h"
+#include "mk/rt/event.h"
+#include "mk/rt/loop.h"
+
+namespace mk::gateway {
+
+inline constexpr const char* kAcmeCertificates =
+    "mk.io/acme=certificate";  // a selector of Secrets in kube-system
+// This Secret tells every gateway the open challenge. It is also the lock that lets one server order at a
+// time.
+inline constexpr const char* kChallengeSecret = "mk-acme-challenge";
+
+// Obtains and renews a certificate for each wanted host, and stores it in a Secret.
+class AcmeIssuer {
+ public:
+  AcmeIssuer(rt::Loop& loop, rt::Clock& clock, client::Client& client, client::EventRecorder& recorder)
+      : loop_(loop), clock_(clock), client_(client), recorder_(recorder) {}
+
+  void want(const AcmeSettings& settings, std::map<std::string, AcmeHost> hosts);
+  void serves_challenge(std::string host) { served_challenge_ = std::move(host); }  // of the present table
+  rt::Task<> run();
+
+ private:
+  struct Outcome {
+    enum class Kind { kIssued, kFailed, kPostponed };
+    Kind kind;
+    rt::Duration pause;  // until this server looks at the host again
+    std::string error = {};
+  };
+
+  std::string next_host(rt::Duration& wait) const;
+  void count_order(const api::Object& about);
+  rt::Task<> news();
+  rt::Task<Result<Outcome>> issue(std::string host);
+  rt::Task<Result<Outcome>> issue_locked(std::string host, api::Object lock);
+  rt::Task<Result<void>> order(std::string host, api::Object lock, std::chrono::seconds& retry_after);
+  rt::Task<Result<OrderPauses>> read_pauses();
+  rt::Task<Result<void>> store(api::Object secret);
+  rt::Task<Result<void>> publish(std::string host, api::Object lock, std::string token,
+                                 std::string authorization);
+  rt::Task<Result<std::string>> account_key();
+  rt::Task<> unlock(api::Object lock);
+
+  rt::Loop& loop_;
+  rt::Clock& clock_;
+  client::Client& client_;
+  client::EventRecorder& recorder_;
+  AcmeSettings settings_;
+  std::map<std::string, AcmeHost> hosts_;
+  std::map<std::string, rt::MonoTime> pauses_;  // their ends; OrderPauses has those of all servers
+  OrderLimit limit_;                            // renewals are exempt
+  std::string served_challenge_;
+  bool changed_ = false;
+  rt::Event wake_;
+};
+
+}  // namespace mk::gateway

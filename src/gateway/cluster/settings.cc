@@ -1,0 +1,193 @@
+#include "cluster/settings.h"
+
+#include <map>
+
+#include "mk/api/views/corev1.h"
+#include "mk/base/strings.h"
+#include "mk/net/client.h"
+#include "table/text.h"
+
+namespace mk::gateway {
+namespace {
+
+using ChartValues = std::multimap<std::string, std::string>;  // by dotted path, in lower case
+
+// Traefik's arguments and the chart's values become the same paths.
+void flatten_values(const std::string& path, const api::Json& value, ChartValues& out) {
+  if (const auto* fields = value.if_object()) {
+    if (fields->empty() && path.ends_with("challenge")) out.emplace(path, "true");
+    for (const auto& each : *fields) {
+      const std::string name = path.empty() && each.key() == "ports" ? "entrypoints" : to_lower(each.key());
+      flatten_values(path.empty() ? name : path + "." + name, each.value(), out);
+    }
+  } else if (const auto* items = value.if_array()) {
+    for (const api::Json& each : *items) flatten_values(path, each, out);
+  } else if (value.is_string() && path.ends_with("arguments") && value.get_string().starts_with("--")) {
+    const std::string_view argument = std::string_view(value.get_string()).substr(2);
+    const auto equals = argument.find('=');
+    out.emplace(to_lower(argument.substr(0, equals)),
+                equals == std::string_view::npos ? "true" : argument.substr(equals + 1));
+  } else if (!value.is_null()) {
+    out.emplace(path, value.is_string() ? std::string(value.get_string()) : api::to_json(value));
+  }
+}
+
+// The first row whose expression matches a whole path gives the setting; `value` replaces the chart's.
+struct ChartValue {
+  const char *path, *setting, *value = nullptr;
+};
+constexpr ChartValue kChartValues[] = {
+    {R"(entrypoints\.web(secure)?\.forwardedheaders\.trustedips)", "trusted-proxies"},
+    {R"(entrypoints\.web(secure)?\.forwardedheaders\.insecure)", "trusted-proxies", "0.0.0.0/0,::/0"},
+    {R"(entrypoints\.web(secure)?\.proxyprotocol\.trustedips)", "proxy-protocol"},
+    {R"(entrypoints\.web(secure)?\.proxyprotocol\.insecure)", "proxy-protocol", "0.0.0.0/0,::/0"},
+    {R"(entrypoints\.web\.(redirectto|(http\.)?redirections\.entrypoint)(\..*)?)", "redirect-to-https",
+     "true"},
+    {R"(entrypoints\.web(secure)?\.(http\.)?middlewares)", "middlewares"},
+    {R"(logs\.access\.enabled|accesslog(\.enabled)?)", "access-log"},
+    {R"(providers\.kubernetescrd\.allowcrossnamespace)", "cross-namespace"},
+    {R"(providers\.kubernetes(crd|ingress)\.allowexternalnameservices)", "external-names"},
+    {R"(tlsstore\.default\.defaultcertificate\.secretname)", "default-certificate"},
+    {R"(cert(ificates)?resolvers\.[^.]+\.(acme\.)?email)", "acme-email"},
+    {R"(cert(ificates)?resolvers\.[^.]+\.(acme\.)?caserver)", "acme-server"},
+    {R"(cert(ificates)?resolvers\.[^.]+\.(acme\.)?tlschallenge)", "acme-challenge", "tls-alpn-01"},
+    {R"(cert(ificates)?resolvers\.[^.]+\.(acme\.)?(storage|httpchallenge.*))", ""},
+    {R"(entrypoints\.websecure\.(http\.)?tls\.certresolver)", ""}};
+
+Result<void> apply_setting(const std::string& name, const std::string& value, Settings& out) {
+  const std::map<std::string_view, bool*> flags{{"redirect-to-https", &out.options.redirects_to_https},
+                                                {"access-log", &out.options.logs_requests},
+                                                {"nginx-class", &out.serves_nginx},
+                                                {"external-names", &out.follows_external_names},
+                                                {"cross-namespace", &out.crosses_namespaces}};
+  const std::map<std::string_view, std::vector<IpRange>*> ranges{
+      {"trusted-proxies", &out.options.trusted_proxies},
+      {"proxy-protocol", &out.proxy_protocol},
+      {"metrics-clients", &out.options.metrics_clients}};
+  if (flags.contains(name)) {
+    if (!parse_boolean(value)) return invalid("the value must be true or false");
+    *flags.at(name) = *parse_boolean(value);
+  } else if (ranges.contains(name)) {
+    MK_ASSIGN(*ranges.at(name), parse_ranges(split_list(value)));
+  } else if (name == "namespace-isolation") {
+    out.enforces_isolation = value != "warn";
+    if (value != "warn" && value != "enforce")
+      return invalid("the value must be enforce or warn; enforce applies");
+  } else if (name == "reserve-hosts") {
+    out.reserves_hosts = parse_boolean(value).value_or(true);
+    if (!parse_boolean(value)) return invalid("the value must be true or false; true applies");
+  } else if (name == "trusted-namespaces" || name == "shared-objects") {
+    const auto names = split_list(value);
+    (name == "shared-objects" ? out.shared_objects : out.trusted_namespaces) = {names.begin(), names.end()};
+  } else if (name == "metrics-port") {
+    const auto port = parse_int(value).value_or(0);
+    if (port < 1024 || port > 65535) return invalid("the value must be a port from 1024 on");
+    out.options.metrics_port = static_cast<int>(port);
+  } else if (name == "default-certificate") {
+    const auto slash = value.find('/');
+    out.default_certificate = {slash == std::string::npos ? kSystemNamespace : value.substr(0, slash),
+                               value.substr(slash + 1)};
+  } else if (name == "middlewares") {
+    out.middlewares = split_list(value);
+  } else if (name == "acme-email") {
+    if (!value.empty() && value.find('@') == std::string::npos)
+      return invalid("the value must be an e-mail address");
+    out.acme.email = value;
+    out.acme.needs_resolver = false;
+  } else if (name == "acme-server") {
+    out.acme.server = value;  // also a wrong one, so that no request goes to the default server
+    if (!value.starts_with("https://") || !net::parse_url(value).ok())
+      return invalid("the value must be an https URL");
+  } else if (name == "acme-ca") {
+    out.acme.ca_pem = value;
+  } else if (name == "acme-challenge") {
+    if (value != "http-01" && value != "tls-alpn-01")
+      return invalid("the value must be http-01 or tls-alpn-01");
+    out.acme.challenge = value;
+  } else {
+    return invalid("there is no such setting");
+  }
+  return ok();
+}
+
+void read_chart_config(const api::Object& config, Settings& out, std::vector<Finding>& findings) {
+  const auto parsed = api::parse_yaml_documents(config.text_at("spec.valuesContent"));
+  if (!parsed.ok()) {
+    findings.push_back({config, Finding::Kind::kRefused,
+                        "mk's gateway cannot read valuesContent: " + parsed.error().message()});
+    return;
+  }
+  ChartValues values;
+  for (const api::Json& each : *parsed) flatten_values("", each, values);
+  std::map<std::string, std::string> settings;
+  std::map<Finding::Kind, std::vector<std::string>> unused;
+  std::vector<std::shared_ptr<const re2::RE2>> patterns;
+  for (const ChartValue& row : kChartValues)
+    patterns.push_back(make_pattern("^(?:" + std::string(row.path) + ")$"));
+  const auto protects =
+      make_pattern(R"(tlsoptions|tls\.options|sourceranges|middlewares|plugins|dnschallenge|eab\.)");
+  bool has_dns_challenge = false, resolves_all = false;
+  for (const auto& [path, value] : values) {
+    has_dns_challenge |= path.find(".dnschallenge") != std::string::npos;
+    resolves_all |= path.ends_with("tls.certresolver");
+    const auto found =
+        std::ranges::find_if(patterns, [&](const auto& each) { return matches_part(*each, path); });
+    if (found == patterns.end()) {
+      auto& list = unused[matches_part(*protects, path) ? Finding::Kind::kRefused : Finding::Kind::kIgnored];
+      if (list.empty() || list.back() != path) list.push_back(path);
+      continue;
+    }
+    const ChartValue& row = kChartValues[found - patterns.begin()];
+    if (*row.setting == '\0' || (row.value != nullptr && value == "false")) continue;
+    std::string& setting = settings[row.setting];
+    const bool is_list = path.ends_with("ips") || path.ends_with("insecure") || path.ends_with("middlewares");
+    setting = (is_list && !setting.empty() ? setting + "," : "") + (row.value == nullptr ? value : row.value);
+  }
+  if (has_dns_challenge) settings.erase("acme-email");
+  for (const auto& [name, value] : settings)
+    if (const auto applied = apply_setting(name, value, out); !applied.ok())
+      findings.push_back({config, Finding::Kind::kIgnored,
+                          "mk's gateway ignores the value for " + name + ": " + applied.error().message()});
+  out.acme.needs_resolver = !resolves_all;
+  for (const auto& [kind, paths] : unused)
+    findings.push_back(
+        {config, kind, "mk's gateway does not apply these values of Traefik's chart: " + join(paths, ", ")});
+}
+
+}  // namespace
+
+bool Settings::is_trusted(std::string_view ns) const {
+  return ns.empty() || ns == kSystemNamespace || trusted_namespaces.contains(ns);
+}
+
+bool Settings::is_shared(const api::Key& key) const {
+  return shared_objects.contains(key.ns) || shared_objects.contains(key.str());
+}
+
+Enforcement Settings::reservation() const {
+  if (!reserves_hosts.value_or(profile_reserves_hosts)) return Enforcement::kOff;
+  return reserves_hosts.has_value() || enforces_isolation ? Enforcement::kEnforce : Enforcement::kWarn;
+}
+
+Enforcement Settings::ranking() const {
+  if (crosses_namespaces || reservation() == Enforcement::kEnforce) return reservation();
+  return enforces_isolation ? Enforcement::kEnforce : Enforcement::kWarn;
+}
+
+Settings read_settings(const api::Object& config_map, const api::Object& chart_config,
+                       std::vector<Finding>& findings, Settings defaults) {
+  Settings out = std::move(defaults);
+  out.options.metrics_clients = ip_ranges("127.0.0.0/8,::1/128");
+  if (chart_config) read_chart_config(chart_config, out, findings);
+  if (!config_map) return out;
+  for (const auto& [key, value] : api::corev1::ConfigMap(config_map).data()) {
+    const std::string name(key);
+    const auto applied = apply_setting(name, std::string(trim(value)), out);
+    if (!applied.ok())
+      findings.push_back({config_map, Finding::Kind::kIgnored,
+                          "mk's gateway cannot use the setting " + name + ": " + applied.error().message()});
+  }
+  return out;
+}
+
+}  // namespace mk::gateway

@@ -1,0 +1,52 @@
+#pragma once
+
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "mk/gateway/review.h"
+#include "table/table.h"
+
+namespace mk::gateway {
+
+inline constexpr const char* kSystemNamespace = "kube-system";
+inline constexpr const char* kSettingsName = "mk-gateway";  // a ConfigMap in that namespace
+
+struct AcmeSettings {
+  std::string email;  // "": ACME is off
+  std::string server = "https://acme-v02.api.letsencrypt.org/directory";
+  std::string ca_pem;  // "": the machine's CAs
+  std::string challenge = "http-01";
+  bool needs_resolver = false;  // only routes that name a certificate resolver get a certificate
+
+  bool is_automatic() const { return !email.empty() && !needs_resolver; }
+  bool operator==(const AcmeSettings&) const = default;
+};
+
+enum class Enforcement { kOff, kWarn, kEnforce };
+
+struct Settings {
+  Options options;
+  std::vector<IpRange> proxy_protocol;
+  api::Key default_certificate;
+  std::vector<std::string> middlewares;  // for every Ingress and IngressRoute
+  bool serves_nginx = false, follows_external_names = true, crosses_namespaces = false;
+  AcmeSettings acme;
+  bool enforces_isolation = true;  // false: what earlier releases permitted between namespaces is reported
+  std::optional<bool> reserves_hosts;
+  bool profile_reserves_hosts = false;
+  std::set<std::string, std::less<>> trusted_namespaces, shared_objects;
+
+  bool is_trusted(std::string_view ns) const;  // "" stands for the operator
+  bool is_shared(const api::Key& key) const;
+  Enforcement reservation() const;  // of a host for its first namespace
+  Enforcement ranking() const;      // of the routes and certificates of different namespaces
+};
+
+// Reads k3s' HelmChartConfig for Traefik, and then the ConfigMap, whose keys take precedence. Either object
+// may be empty.
+Settings read_settings(const api::Object& config_map, const api::Object& chart_config,
+                       std::vector<Finding>& findings, Settings defaults = {});
+
+}  // namespace mk::gateway

@@ -1,0 +1,113 @@
+#include "ingress/certificates.h"
+
+#include <algorithm>
+
+#include "ingress/host_certificates.h"
+#include "mk/api/secrets.h"
+#include "table/traefik_rule.h"
+
+namespace mk::gateway {
+namespace {
+
+// Finds the entry of a host, or else that of its wildcard.
+template <class Names>
+auto covering(const Names& names, const std::string& host) {
+  const auto exact = names.find(host);
+  return exact != names.end() ? exact : names.find("*" + host.substr(std::min(host.find('.'), host.size())));
+}
+
+void add_store(Translation& translation) {
+  api::Key key = translation.settings.default_certificate;
+  if (const api::Object store = translation.find_default("TLSStore")) {
+    const std::string ns(store.ns());
+    translation.run(store, [&] {
+      for (const api::Json& each : api::list(store.json(), "spec.certificates"))
+        if (!translation.add_certificate("", {ns, string_at(each, "secretName")}, {}))
+          translation.note(
+              store, Finding::Kind::kBroken,
+              "The TLS Secret " + string_at(each, "secretName") + " has no valid certificate and key");
+    });
+    if (key.name.empty()) key = {ns, string_at(store.json(), "spec.defaultCertificate.secretName")};
+  }
+  if (key.name.empty()) return;
+  const std::size_t before = translation.table.certificates.size();
+  if (translation.add_certificate("", key, {""})) {
+    if (translation.table.certificates.size() > before)
+      translation.table.certificates.back().for_http = false;
+  } else {
+    translation.note({}, Finding::Kind::kBroken,
+                     "The default certificate's Secret " + key.str() + " has no valid certificate and key");
+  }
+}
+
+// The newest certificate of a name comes first. Returns when each name is due for renewal.
+std::map<std::string, std::int64_t> add_issued(Translation& translation) {
+  std::multimap<std::int64_t, Certificate, std::greater<>> by_end;
+  std::map<std::string, std::int64_t> renewals;
+  for (const api::Object& secret : translation.environment.acme_certificates) {
+    auto found = certificate_in(secret);
+    if (!found) continue;
+    const auto info = pki::parse_certificate(found->pair.certificate_pem).value();
+    const std::string_view issuer = secret.annotation(kAcmeServerAnnotation);
+    const bool is_outdated = !issuer.empty() && issuer != translation.settings.acme.server;
+    for (const std::string& name : found->hosts)
+      renewals[name] =
+          std::max(renewals[name], is_outdated ? 0 : info.not_after - (info.not_after - info.not_before) / 3);
+    found->for_http = false;
+    by_end.emplace(info.not_after, std::move(*found));
+  }
+  for (auto& [end, certificate] : by_end) translation.table.certificates.push_back(std::move(certificate));
+  return renewals;
+}
+
+// The ACME server follows redirects, such as that of a CDN to HTTPS, so port 443 answers too.
+void add_challenge(const api::Object& secret, Table& table) {
+  const std::string host = api::secret_value(secret, "host");
+  if (auto certificate = certificate_in(secret)) {
+    table.edge.acme_certificates[host] = std::move(certificate->pair);
+    return;
+  }
+  Route route;
+  route.name = "acme";
+  route.rule_text = "Host(`" + host + "`) && Path(`" + std::string(kChallengePath) +
+                    api::secret_value(secret, "token") + "`)";
+  auto rule = TraefikRule::parse(route.rule_text);
+  if (host.empty() || !rule.ok()) return;
+  route.rule = std::make_shared<const TraefikRule>(std::move(*rule));
+  route.priority = INT64_MAX;
+  route.steps.push_back(std::make_shared<const api::Json>(
+      api::JsonObject{{"type", "respond"}, {"body", api::text(api::secret_value(secret, "authorization"))}}));
+  table.ranked.insert(table.ranked.begin(), std::move(route));
+}
+
+}  // namespace
+
+void add_shared_certificates(Translation& translation) {
+  add_store(translation);
+  Table& table = translation.table;
+  table.certificates.insert(table.certificates.end(), translation.by_own_names.begin(),
+                            translation.by_own_names.end());
+  const HostCertificates given(translation);
+  std::erase_if(translation.report.acme_hosts,
+                [&](const auto& each) { return given.has_for(each.first, each.second.about.ns()); });
+  const auto renewals = add_issued(translation);
+  HostCertificates(translation).prefer_owners();
+  if (translation.environment.acme_challenge) add_challenge(translation.environment.acme_challenge, table);
+
+  std::vector<std::string> impossible;
+  for (auto& [host, wanted] : translation.report.acme_hosts) {
+    if (const auto found = covering(renewals, host); found != renewals.end()) wanted.renew_at = found->second;
+    std::string why;
+    if (host.starts_with('*') || host.find('.') == std::string::npos || IpAddress::parse(host))
+      why = "ACME without DNS challenges needs a full host name";
+    if (translation.settings.acme.email.empty())
+      why = "the ConfigMap kube-system/mk-gateway has no acme-email";
+    if (why.empty()) continue;
+    translation.note(wanted.about, Finding::Kind::kIgnored,
+                     "mk's gateway requests no certificate for " + host + ", because " + why);
+    impossible.push_back(host);
+  }
+  for (const std::string& host : impossible) translation.report.acme_hosts.erase(host);
+}
+
+}  // namespace mk::gateway

@@ -1,0 +1,49 @@
+#include "mk/gateway/review.h"
+
+#include <algorithm>
+
+#include "ingress/ingresses.h"
+
+namespace mk::gateway {
+
+bool is_reviewed(std::string_view qualified_resource) {
+  static constexpr std::string_view kResources[] = {"ingresses.networking.k8s.io", "services", "secrets",
+                                                    "configmaps", "helmchartconfigs.helm.cattle.io"};
+  return qualified_resource.ends_with(".traefik.io") ||
+         std::ranges::count(kResources, qualified_resource) > 0;
+}
+
+std::vector<Finding> review(const std::vector<api::Object>& objects) {
+  std::map<std::pair<std::string, api::Key>, api::Object> by_key;
+  Environment environment;
+  for (const api::Object& each : objects) {
+    by_key[{std::string(each.kind()), each.key()}] = each;
+    if (each.api_version().starts_with(std::string(kTraefikGroup) + "/") && is_our_traefik_object(each, {}))
+      environment.traefik[std::string(each.kind())].push_back(each);
+  }
+  const auto getter = [&by_key](const char* kind) {
+    return [&by_key, kind](const api::Key& key) {
+      const auto found = by_key.find({kind, key});
+      return found == by_key.end() ? api::Object() : found->second;
+    };
+  };
+  const World world{getter("Service"), getter("Secret"), getter("ConfigMap"),
+                    [](const api::Key&) { return std::vector<api::Object>(); }};
+  std::vector<Finding> out;
+  Settings defaults;
+  defaults.enforces_isolation = false;  // as in every cluster that has served Ingresses before
+  environment.settings =
+      read_settings(world.config_map({kSystemNamespace, kSettingsName}),
+                    getter("HelmChartConfig")({kSystemNamespace, "traefik"}), out, defaults);
+  const api::Objects classes(std::vector{ingress_class(true, false)});
+  std::vector<api::Object> ingresses;
+  for (const api::Object& each : objects)
+    if (each.kind() == "Ingress" && is_ours(each, classes, environment.settings.serves_nginx))
+      ingresses.push_back(each);
+  Table table;
+  for (Finding& each : add_ingresses(std::move(ingresses), world, table, environment).findings)
+    if (each.about) out.push_back(std::move(each));
+  return out;
+}
+
+}  // namespace mk::gateway

@@ -1,0 +1,384 @@
+#include "ingress/translation.h"
+
+#include <algorithm>
+
+#include "mk/base/strings.h"
+#include "mk/base/utf8.h"
+#include "mk/gateway/annotations.h"
+#include "mk/net/client.h"
+#include "steps/step.h"
+
+namespace mk::gateway {
+namespace {
+
+constexpr std::size_t kStepsMax = 64;
+constexpr std::size_t kFindingsMax = 16, kListMax = 1024,
+                      kMessageMax = 1536;  // of one kind and object; bytes
+constexpr int kAliasesMax = 4;             // Services of type ExternalName that lead to each other
+constexpr std::string_view kCrdProvider = "@kubernetescrd";
+constexpr const char* kShareIt = "list it in the setting shared-objects";
+
+std::string trust_cure(std::string_view ns) {
+  return "list " + std::string(ns) + " in the setting trusted-namespaces";
+}
+
+// Traefik writes each run of other characters than letters and digits as one dash.
+std::string traefik_id(std::string_view text) {
+  std::string out;
+  for (const char c : text) {
+    const bool is_kept = (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9');
+    if (is_kept || !out.ends_with('-')) out += is_kept ? c : '-';
+  }
+  return out;
+}
+
+}  // namespace
+
+std::shared_ptr<const net::ServerProof> unverified_tls(const std::string& server_name) {
+  return std::make_shared<const net::ServerProof>(net::ServerProof{true, "", server_name, {}, "", ""});
+}
+
+Result<StepDescription> StepPool::get(api::Json step) {
+  constexpr std::size_t kParsedFactor = 4;
+  const std::string text = api::to_json(step);
+  if (!budget_.read(text.size())) return invalid("the object is too large");
+  const std::string digest = pki::sha256(text);
+  if (const auto known = by_digest_.find(digest); known != by_digest_.end()) return known->second;
+  if (!budget_.keep(kParsedFactor * text.size())) return invalid("the object is too large");
+  const auto compiled = compile_step(step);
+  Result<StepDescription> out = std::make_shared<const api::Json>(std::move(step));
+  if (!compiled.ok()) out = compiled.error();
+  if (!budget_.is_exceeded()) by_digest_.emplace(digest, out);
+  return out;
+}
+
+Result<StepDescription> StepPool::get(const std::string& name,
+                                      const std::function<Result<api::Json>()>& make) {
+  if (const auto known = by_name_.find(name); known != by_name_.end()) return known->second;
+  auto made = make();
+  Result<StepDescription> out = made.ok() ? get(std::move(*made)) : made.error();
+  if (budget_.keep(name.size())) by_name_.emplace(name, out);
+  return out;
+}
+
+Result<void> Policy::add_shared(const Result<StepDescription>& step) {
+  if (route.steps.size() >= kStepsMax) return invalid("a route can have at most 64 middlewares");
+  if (!step.ok()) return step.error();
+  route.steps.push_back(*step);
+  return ok();
+}
+
+void Policy::guard(const std::string& source, api::Json step) {
+  guard_shared(source, steps.get(std::move(step)));
+}
+
+void Policy::guard_shared(const std::string& source, const Result<StepDescription>& step) {
+  route.guarded = true;
+  if (const auto added = add_shared(step); !added.ok()) refuse(source, added.error().message());
+}
+
+void Policy::wish(const std::string& source, api::Json step) {
+  if (const auto added = add(std::move(step)); !added.ok()) ignore(source, added.error().message());
+}
+
+Translation::Translation(const World& world_, const Environment& environment_, Table& table_,
+                         std::size_t namespaces)
+    : budget(world_, namespaces),
+      closures(table_, namespaces),
+      world(budget.world()),
+      environment(environment_),
+      settings(environment_.settings),
+      table(table_) {
+  for (const auto& [kind, objects] : environment.traefik)
+    for (const api::Object& each : objects) by_id_[{kind, traefik_id(each.key().str())}].push_back(each);
+}
+
+bool Translation::run(const api::Object& object, const std::function<void()>& translate) {
+  const std::size_t routes = table.routes.size(), ranked = table.ranked.size(),
+                    tunnels = table.tunnels.size(), findings = report.findings.size();
+  auto failure = budget.run(object, translate);
+  if (!failure) return true;
+  table.routes.resize(routes);
+  table.ranked.resize(ranked);
+  table.tunnels.resize(tunnels);
+  report.findings.resize(findings);  // they may be consequences of the failure
+  report.findings.push_back(std::move(*failure));
+  return false;
+}
+
+api::Object Translation::find(const std::string& kind, const api::Key& key) const {
+  const auto found = by_id_.find({kind, traefik_id(key.str())});
+  if (found == by_id_.end()) return {};
+  const auto same = std::ranges::find(found->second, key, &api::Object::key);
+  return same == found->second.end() ? api::Object() : *same;
+}
+
+Result<api::Object> Translation::resolve_id(const std::string& kind, std::string_view id,
+                                            std::string_view ns) const {
+  const std::string named = "the " + kind + " " + std::string(id);
+  if (!id.ends_with(kCrdProvider)) return invalid(named + " is not of the form NAMESPACE-NAME@kubernetescrd");
+  const auto found = by_id_.find({kind, traefik_id(id.substr(0, id.size() - kCrdProvider.size()))});
+  if (found == by_id_.end()) return invalid(named + " does not exist");
+  std::vector<api::Object> objects = found->second;
+  // The namespace "a" must neither replace nor disable the object "c" of the namespace "a-b".
+  const auto is_out_of_reach = [&](const api::Object& each) {
+    return each.ns() != ns && !settings.is_shared(each.key());
+  };
+  if (settings.enforces_isolation && !may_cross(ns) && !std::ranges::all_of(objects, is_out_of_reach))
+    std::erase_if(objects, is_out_of_reach);
+  if (objects.size() > 1) return invalid(named + " stands for several objects");
+  return objects.front();
+}
+
+Result<api::Object> Translation::find_by_id(const std::string& kind, std::string_view id,
+                                            const api::Object& about) {
+  const std::string_view ns = about ? about.ns() : "";
+  MK_ASSIGN(api::Object out, resolve_id(kind, id, ns));
+  if (out.ns() != ns && !may_cross(ns) && !settings.is_shared(out.key()))
+    MK_TRY(confine(about, "the " + kind + " " + out.key().str() + " is in another namespace", kShareIt));
+  return out;
+}
+
+bool Translation::may_cross(std::string_view ns) const {
+  return settings.crosses_namespaces || settings.is_trusted(ns);
+}
+
+Result<void> Translation::confine(const api::Object& about, const std::string& what,
+                                  const std::string& cure) {
+  if (settings.enforces_isolation)
+    return invalid(what + "; to permit this, " + (cure.empty() ? trust_cure(about.ns()) : cure));
+  tolerate(about, "T" + what.substr(1), cure);
+  return ok();
+}
+
+void Translation::tolerate(const api::Object& about, const std::string& what, const std::string& cure) {
+  note(about, Finding::Kind::kTolerated,
+       what + ". This is permitted only while the setting namespace-isolation is warn. To keep it, " +
+           (cure.empty() ? trust_cure(about.ns()) : cure) + "; then set namespace-isolation to enforce");
+}
+
+Result<api::Object> Translation::find_by_reference(const std::string& kind, const api::Json& reference,
+                                                   const std::string& ns) const {
+  const std::string name = string_at(reference, "name"), given = string_at(reference, "namespace");
+  const api::Key key(given.empty() ? ns : given, name);
+  const bool is_id = name.find('@') != std::string::npos;
+  const api::Object plain = is_id ? api::Object() : find(kind, key);
+  if (!is_id && !plain) return invalid("the " + kind + " " + key.str() + " does not exist");
+  MK_ASSIGN(api::Object out, is_id ? resolve_id(kind, name, ns) : Result<api::Object>(plain));
+  if (out.ns() != ns && !may_cross(ns) && !settings.is_shared(out.key()))
+    return invalid("the " + kind + " " + out.key().str() + " is in another namespace; to permit this, " +
+                   kShareIt);
+  return out;
+}
+
+api::Object Translation::find_default(const std::string& kind) const {
+  api::Object out;
+  if (const auto all = environment.traefik.find(kind); all != environment.traefik.end())
+    for (const api::Object& each : all->second)
+      if (each.name() == "default" && (!out || is_older(each, out))) out = each;
+  return out;
+}
+
+Result<api::Object> Translation::secret(const api::Key& key) const {
+  if (key.name.empty()) return invalid("no Secret is named");
+  if (api::Object found = world.secret(key)) return found;
+  return invalid("the Secret " + key.str() + " does not exist");
+}
+
+Backend Translation::backend(const api::Object& about, const api::Key& service, const PortReference& port) {
+  Backend out = follow(about, service, port, 0);
+  out.broken = false;  // such a route answers 503
+  return out;
+}
+
+Backend Translation::follow(const api::Object& about, const api::Key& key, const PortReference& wanted,
+                            int aliases) {
+  const api::Object service = world.service(key);
+  const auto port = find_port(service, wanted);
+  const bool is_external = corev1::Service(service).spec().type() == corev1::ServiceType::kExternalName;
+  const std::string named = "The Service " + (key.ns == about.ns() ? key.name : key.str());
+  Backend out = find_backend(key, wanted, world);
+  if (!service) {
+    note(about, Finding::Kind::kBroken, named + " does not exist");
+  } else if (!port && !(is_external && wanted.number > 0)) {
+    note(about, Finding::Kind::kBroken, named + " has no port " + wanted.str());
+  } else if (is_external && (!settings.follows_external_names || aliases >= kAliasesMax)) {
+    note(about, Finding::Kind::kBroken,
+         named + " is an ExternalName, and " +
+             (aliases >= kAliasesMax ? "causes a loop" : "the setting external-names is off"));
+  } else if (is_external) {
+    const auto number = port ? port.target_port().integer().value_or(port.port()) : wanted.number;
+    const auto target = backend_at({about, key.ns, aliases + 1},
+                                   std::string(corev1::Service(service).spec().external_name()), number);
+    if (!target.ok())
+      note(about, Finding::Kind::kBroken, named + " is an ExternalName, and " + target.error().message());
+    out.source = target.ok() ? target->source : EndpointSource();
+    out.endpoints = target.ok() ? target->endpoints : Endpoints();
+  }
+  return out;
+}
+
+// The gateway connects from the node, so it passes the host's firewall and the pods' NetworkPolicies.
+Result<void> Translation::check_address(const Referral& from, const IpAddress& address, std::int64_t port) {
+  if (may_cross(from.ns)) return ok();
+  const std::string named = "the address " + address.str();
+  if (net::is_in_ranges(address.str(), environment.cluster_ranges)) {
+    const std::string what = named + " belongs to a pod or a Service";
+    if (from.aliases > 0) return invalid(what + "; to permit this, " + trust_cure(from.ns));
+    return confine(from.about, what, trust_cure(from.ns));
+  }
+  // An authentication server often has an Ingress of its own.
+  const bool is_gateway = from.aliases == 0 && (port == kHttpPort || port == kHttpsPort);
+  if (is_gateway || !environment.node_addresses.contains(address)) return ok();
+  return confine(from.about, named + " belongs to a node", trust_cure(from.ns));
+}
+
+// The node's own loopback and link-local addresses are never backends: they are private to the machine.
+Result<Backend> Translation::backend_at(const Referral& from, const std::string& host, std::int64_t port) {
+  const std::string name = to_lower(host);
+  const auto labels = split(name, '.');
+  const bool is_address = IpAddress::parse(name).has_value();
+  const api::Key service(labels.size() > 1 ? std::string(labels[1]) : from.ns, std::string(labels[0]));
+  if (!is_address && (labels.size() > 2 ? labels[2] == "svc" : static_cast<bool>(world.service(service)))) {
+    if (service.ns != from.ns && !may_cross(from.ns)) {
+      const std::string what = "the Service " + service.str() + " is in another namespace";
+      if (from.aliases > 0) return invalid(what + "; to permit this, " + trust_cure(from.ns));
+      if (!settings.is_shared(service)) MK_TRY(confine(from.about, what, kShareIt));
+    }
+    return follow(from.about, service, PortReference(port), from.aliases);
+  }
+  Backend out;
+  if (!is_address && (!environment.resolve || !budget.watch("host " + name))) return out;
+  std::vector<std::string> endpoints;
+  Result<void> permitted = ok();
+  for (const std::string& each : is_address ? std::vector{name} : environment.resolve(name)) {
+    const auto address = IpAddress::parse(each);
+    if (!address || !address->names_one_machine() || address->str().starts_with("::ffff:")) continue;
+    if (auto checked = check_address(from, *address, port); checked.ok()) {
+      endpoints.push_back(endpoint_text(each, port));
+    } else {
+      permitted = std::move(checked);
+    }
+  }
+  out.endpoints = std::move(endpoints);
+  if (!out.endpoints.empty()) return out;
+  MK_TRY(permitted);
+  note(from.about, Finding::Kind::kBroken,
+       "The host " + name + " has no address, or only a loopback or link-local one");
+  return out;
+}
+
+void Translation::add_forward_auth(const api::Object& about, const std::string& source,
+                                   const std::string& url, api::Json step,
+                                   std::shared_ptr<const net::ServerProof> proof, Policy& policy) {
+  const auto begin = url.find("://");
+  const std::string scheme = url.substr(0, begin);
+  if (begin == std::string::npos || (scheme != "http" && scheme != "https"))
+    return policy.refuse(source, "the address is not an http or https URL");
+  const auto end = std::min(url.find_first_of("/?", begin + 3), url.size());
+  const std::string authority = url.substr(begin + 3, end - begin - 3), rest = url.substr(end);
+  const bool is_loopback = api::flag(step, "nginx") && (authority == "$host" || authority == "$http_host" ||
+                                                        authority == "$best_http_host");
+  Backend server;
+  if (is_loopback) {  // the server has a route of its own on the request's host
+    server.endpoints = {endpoint_text("127.0.0.1", scheme == "https" ? kHttpsPort : kHttpPort)};
+    if (scheme == "https")
+      server.proof = unverified_tls(policy.route.host.starts_with('*') ? "" : policy.route.host);
+  } else {
+    const auto parsed = net::parse_url(scheme + "://" + authority + "/");
+    if (!parsed.ok() || authority.find_first_of("$@") != std::string::npos)
+      return policy.refuse(source, "the URL's host is malformed, or has a variable or a password");
+    auto found = backend_at({about, std::string(about.ns()), 0}, parsed->host, parsed->port);
+    if (!found.ok()) return policy.refuse(source, found.error().message());
+    server = std::move(*found);
+    server.protocol = net::Protocol::kHttp1;
+    net::ServerProof expected = proof ? *proof : net::ServerProof();
+    expected.host = parsed->host;
+    server.proof =
+        scheme == "https" ? std::make_shared<const net::ServerProof>(std::move(expected)) : nullptr;
+  }
+  api::JsonObject& fields = step.as_object();
+  fields["server"] = policy.route.auth_servers.size();
+  fields["scheme"] = api::text(scheme);
+  fields["authority"] = api::text(authority);
+  fields["target"] = api::text(rest.starts_with('/') ? rest : "/" + rest);
+  fields["loopback"] = is_loopback;
+  policy.route.auth_servers.push_back(std::move(server));
+  policy.guard(source, std::move(step));
+}
+
+bool Translation::add_certificate(std::string_view ns, const api::Key& secret,
+                                  const std::vector<std::string>& hosts) {
+  if (certified_.contains({secret, hosts})) return true;
+  auto found = secret.name.empty() ? std::nullopt : find_certificate(secret, world);
+  if (!found) return false;
+  found->ns = ns;
+  if (!hosts.empty()) {
+    const bool names_more = std::ranges::any_of(
+        found->hosts, [&](const std::string& own) { return std::ranges::count(hosts, own) == 0; });
+    if (names_more && !certificates_.contains(secret) && budget.keep(*found)) {
+      certificates_.insert(secret);
+      by_own_names.emplace_back(*found).for_http = false;
+    }
+    found->hosts = hosts;
+  }
+  if (!budget.keep(*found)) return false;
+  certified_.emplace(secret, hosts);
+  table.certificates.push_back(std::move(*found));
+  return true;
+}
+
+void Translation::want_acme(const api::Object& about, const std::vector<std::string>& hosts) {
+  for (const std::string& host : hosts)
+    if (!host.empty() && owners.may_serve(about.ns(), host) && budget.keep(kListMax + host.size()))
+      report.acme_hosts.try_emplace(host, AcmeHost{about});
+}
+
+Route Translation::conclude(const api::Object& about, Policy policy, const std::vector<std::string>& hosts) {
+  const auto listed = [](const std::set<std::string>& items) {
+    const std::string all = join({items.begin(), items.end()}, ", ");
+    return all.size() <= kListMax ? all : std::string(utf8_head(all, kListMax)) + "...";
+  };
+  const bool is_ingress = about.kind() != "IngressRoute";
+  if (!policy.refused.empty()) {
+    policy.route.forbidden = true;
+    policy.route.steps.clear();
+    policy.route.auth_servers.clear();
+    note(about, Finding::Kind::kRefused,
+         std::string(is_ingress ? "This Ingress" : "A route") +
+             " is not served (403), because mk's gateway cannot enforce " + listed(policy.refused) +
+             (is_ingress ? ". Correct it, use another Ingress controller, or serve the Ingress without this "
+                           "protection: list each name in the annotation " +
+                               std::string(kIgnoreAnnotations) + ", separated by commas"
+                         : ""));
+  } else if (!policy.ignored.empty()) {
+    note(about, Finding::Kind::kIgnored,
+         "mk's gateway ignores " + listed(policy.ignored) +
+             (is_ingress ? ". To end the warning about an annotation, list its name in the annotation " +
+                               std::string(kIgnoreAnnotations)
+                         : ""));
+  }
+  const net::TlsPolicy& wanted = policy.tls.policy;
+  if (policy.tls.asks_for_certificate || wanted.requires_tls13 || !wanted.tls12_ciphers.empty()) {
+    for (const std::string& host : hosts.empty() ? std::vector<std::string>{""} : hosts) {
+      if (!owners.may_serve(about.ns(), host)) continue;
+      net::HostTls& all = table.edge.hosts[host];  // the routes of a host share its handshakes
+      all.asks_for_certificate |= policy.tls.asks_for_certificate;
+      all.policy.requires_tls13 |= wanted.requires_tls13;
+      if (all.policy.tls12_ciphers.empty()) all.policy.tls12_ciphers = wanted.tls12_ciphers;
+    }
+  }
+  policy.route.tenant = about.ns();
+  budget.keep(policy.route);
+  return std::move(policy.route);
+}
+
+void Translation::note(const api::Object& about, Finding::Kind kind, std::string message,
+                       const char* reason) {
+  message = to_valid_utf8(utf8_head(message, kMessageMax));
+  auto& noted = noted_[{std::string(about.kind()) + " " + about.key().str(), kind}];
+  if (noted.size() < kFindingsMax && noted.insert(message).second)
+    report.findings.push_back({about, kind, std::move(message), reason});
+}
+
+}  // namespace mk::gateway

@@ -1,0 +1,158 @@
+// Forward authentication: another server decides about each request.
+#include <algorithm>
+
+#include "mk/base/log.h"
+#include "mk/base/strings.h"
+#include "steps/forwarded_headers.h"
+#include "steps/snippet.h"
+#include "steps/step.h"
+#include "steps/subrequest.h"
+#include "table/changes.h"
+
+namespace mk::gateway {
+namespace {
+
+constexpr Log kLog("gateway");
+constexpr auto kAuthLogPause = std::chrono::minutes(1);
+
+struct ForwardAuth {
+  std::size_t server = 0;                                  // in Route::auth_servers
+  std::string scheme, authority, target, method, sign_in;  // `method` is "" for that of the request
+  std::vector<std::string> request_headers, response_headers, cookies;
+  std::shared_ptr<const re2::RE2> response_pattern;
+  bool is_nginx = false, is_loopback = false, trusts_forwarded = false, keeps_location = false;
+  std::vector<SnippetHeader> snippet_headers;
+  std::size_t turn = 0;
+  rt::MonoTime next_log = {};
+};
+
+net::Request auth_request(const ForwardAuth& auth, const Flow& flow) {
+  const auto expanded = [&](const std::string& text) {
+    return auth.is_nginx ? expand_variables(text, &flow).value() : text;
+  };
+  net::Request out(auth.method.empty() ? flow.request.method : auth.method, expanded(auth.target));
+  for (const auto& [name, value] : flow.request.headers.all()) {
+    const std::string lower = to_lower(name);
+    const bool is_listed = auth.request_headers.empty() || lower.starts_with("x-forwarded-") ||
+                           std::ranges::count(auth.request_headers, lower) > 0;
+    if (is_listed && !is_framing(name) && lower != "expect") out.headers.add(name, value);
+  }
+  out.headers.set("Host", expanded(auth.authority));
+  out.headers.set("X-Forwarded-Method", flow.request.method);
+  out.headers.set("X-Forwarded-Uri", auth.is_nginx ? flow.target : flow.request.target);
+  // Rules by host in the authentication server must see the spelling that chose the route.
+  if (const std::string host = to_lower(out.headers.get("X-Forwarded-Host")); host == flow.authority)
+    out.headers.set("X-Forwarded-Host", host);
+  if (!auth.trusts_forwarded) {
+    out.headers.set("X-Forwarded-For", flow.peer);
+    out.headers.set("X-Forwarded-Host", to_lower(flow.request.headers.get("Host")));
+    out.headers.set("X-Forwarded-Proto", flow.is_encrypted ? "https" : "http");
+  }
+  // Some servers prefer these to the X-Forwarded headers, so a client must not choose them.
+  for (const char* name : {"X-Original-Url", "X-Original-Uri", "X-Original-Method"})
+    remove_header_spellings(out.headers, name);
+  if (auth.is_nginx) {
+    out.headers.add("X-Original-Url", expanded("$scheme://$http_host$request_uri"));
+    out.headers.add("X-Original-Method", flow.request.method);
+    out.headers.set("X-Auth-Request-Redirect", flow.target);
+  }
+  set_snippet_headers(auth.snippet_headers, flow, out.headers);
+  if (auth.is_loopback) out.headers.set("Host", flow.authority);  // no other host may answer
+  if (auth.is_loopback) out.headers.set(kAuthRequestHeader, flow.route.host.empty() ? "1" : kOfNamedHost);
+  out.headers.remove(kAuthTenantHeader);
+  if (auth.is_loopback && !flow.route.tenant.empty()) out.headers.add(kAuthTenantHeader, flow.route.tenant);
+  return out;
+}
+
+net::Response denial(const ForwardAuth& auth, const Flow& flow, net::Response response) {
+  if (response.status == 401 && !auth.sign_in.empty())
+    return redirect_response(302,
+                             auth.is_nginx ? expand_variables(auth.sign_in, &flow).value() : auth.sign_in);
+  leave_out_own(response.headers);
+  response.headers.remove("Content-Length");
+  const std::string location(response.headers.get("Location"));
+  if (!auth.keeps_location && location.starts_with('/') && !location.starts_with("//"))
+    response.headers.set("Location", auth.scheme + "://" + auth.authority + location);
+  return response;
+}
+
+// Go's spelling, such as "X-Auth-User", for which Traefik's users write their expressions.
+std::string capitalized(std::string_view name) {
+  std::string out = replace_all(to_lower(name), "_", "-");
+  for (std::size_t at = 0; at < out.size(); ++at)
+    if ((at == 0 || out[at - 1] == '-') && out[at] >= 'a' && out[at] <= 'z') out[at] -= 'a' - 'A';
+  return out;
+}
+
+void take_identity(const ForwardAuth& auth, Flow& flow, const net::Headers& granted) {
+  const auto is_chosen = [&auth](const std::string& name) {
+    const std::string spelled = capitalized(name);
+    return !is_framing(name) && (std::ranges::count(auth.response_headers, spelled) > 0 ||
+                                 (auth.response_pattern && matches_part(*auth.response_pattern, spelled)));
+  };
+  net::Headers headers;
+  for (const auto& [name, value] : flow.request.headers.all())
+    if (!is_chosen(name)) headers.add(name, value);
+  for (const auto& [name, value] : granted.all())
+    if (is_chosen(name)) headers.add(name, value);
+  flow.request.headers = std::move(headers);
+  for (const std::string_view cookie : header_values(granted, "Set-Cookie"))
+    if (auth.is_nginx || std::ranges::count(auth.cookies, cookie.substr(0, cookie.find('='))) > 0)
+      flow.response_changes.emplace_back(
+          [line = std::string(cookie)](net::Headers& out) { out.add("Set-Cookie", line); });
+}
+
+rt::Task<Verdict> authorize_request(std::shared_ptr<ForwardAuth> auth, Flow& flow) {
+  if (flow.request.headers.has(kAuthRequestHeader))
+    co_return plain_response(500, "the route of the authentication server requires authentication itself");
+  auto asked = co_await send_subrequest(flow.context, flow.route.auth_servers.at(auth->server), auth->turn++,
+                                        auth_request(*auth, flow));
+  if (!asked.ok()) {
+    if (const rt::MonoTime now = flow.context.clock.mono(); now >= auth->next_log) {
+      auth->next_log = now + kAuthLogPause;
+      kLog.warn("cannot ask an authentication server", "route", flow.route.name, "server", auth->authority,
+                "error", asked.error().message());
+    }
+    co_return plain_response(500, "the authentication server did not answer");
+  }
+  if (asked->status >= 300) co_return denial(*auth, flow, std::move(*asked));
+  take_identity(*auth, flow, asked->headers);
+  co_return std::nullopt;
+}
+
+}  // namespace
+
+Result<Step> make_forward_auth(const api::Json& description) {
+  auto auth = std::make_shared<ForwardAuth>();
+  auth->server = static_cast<std::size_t>(api::num(description, "server"));
+  auth->scheme = string_at(description, "scheme");
+  auth->authority = string_at(description, "authority");
+  auth->target = string_at(description, "target");
+  auth->method =
+      api::flag(description, "preserveRequestMethod") ? "" : api::str(description, "method", "GET");
+  auth->sign_in = string_at(description, "authSigninURL");
+  auth->is_nginx = api::flag(description, "nginx");
+  auth->is_loopback = api::flag(description, "loopback");
+  auth->trusts_forwarded = auth->is_nginx || api::flag(description, "trustForwardHeader");
+  auth->keeps_location = auth->is_nginx || api::flag(description, "preserveLocationHeader");
+  for (const std::string* text : {&auth->authority, &auth->target, &auth->sign_in}) {
+    if (!is_header_value(*text) || text->find(' ') != std::string::npos)
+      return invalid("a URL has white space");
+    if (auth->is_nginx) MK_TRY(expand_variables(*text, nullptr));
+  }
+  if (!auth->method.empty() && !is_token(auth->method)) return invalid("the method is malformed");
+  for (const std::string& each : api::strings(description, "authRequestHeaders"))
+    auth->request_headers.push_back(to_lower(each));
+  for (const std::string& each : api::strings(description, "authResponseHeaders"))
+    auth->response_headers.push_back(capitalized(trim(each)));
+  MK_ASSIGN(Snippet snippet,
+            Snippet::parse(api::str(description, "snippet"), Snippet::Context::kAuthRequest, false));
+  auth->snippet_headers = std::move(snippet.block.request_headers);
+  auth->cookies = api::strings(description, "addAuthCookiesToResponse");
+  if (const std::string pattern = string_at(description, "authResponseHeadersRegex"); !pattern.empty()) {
+    MK_ASSIGN(auth->response_pattern, compile_pattern(pattern));
+  }
+  return Step{nullptr, [auth](Flow& flow) { return authorize_request(auth, flow); }};
+}
+
+}  // namespace mk::gateway
