@@ -36,8 +36,13 @@ class Devices(unittest.TestCase):
     def setUp(self):
         self.space = self.cluster.namespace()
         self.core = f"/api/v1/namespaces/{self.space}"
-        self.addCleanup(lambda: self.cluster.api.request("DELETE", self.core))
+        self.addCleanup(self.remove_pods)
         self.until_units("3", "3")
+
+    def remove_pods(self):
+        """A terminating pod would keep its units from the next test."""
+        self.cluster.api.request("DELETE", self.core)
+        eventually(lambda: not self.cluster.api.get(self.core + "/pods")["items"], 60, "the pods gone")
 
     def until_units(self, capacity, allocatable, seconds=20):
         def condition():
