@@ -26,6 +26,7 @@ Ingress:
     auth-secret-type: [auth-map, auth-file]
     auth-signin: url
     auth-signin-redirect-param: text
+    auth-snippet: ["proxy_set_header X-A $host;", "return 200;"]
     auth-tls-pass-certificate-to-upstream: flag
     auth-tls-secret: name
     auth-tls-verify-client: ["on", "off", optional, optional_no_ca]
@@ -40,6 +41,7 @@ Ingress:
     canary-by-header-value: text
     canary-weight: number
     canary-weight-total: number
+    configuration-snippet: ["add_header X-A $uri;", "rewrite ^/(.*) /$1$1 break;", "deny all"]
     cors-allow-credentials: flag
     cors-allow-headers: words
     cors-allow-methods: words
@@ -68,6 +70,7 @@ Ingress:
     rewrite-target: template
     satisfy: [all, any]
     server-alias: hosts
+    server-snippet: ["location ~* ^/a { return 301 $scheme://$host/; }", "location = /a { deny all; }", "} server {"]
     session-cookie-domain: text
     session-cookie-expires: number
     session-cookie-max-age: number
