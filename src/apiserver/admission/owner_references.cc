@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 
 #include "admission/plugins.h"
 
@@ -19,12 +20,12 @@ std::vector<const Json*> newly_held(const Json& object, const Json* old) {
   std::vector<const Json*> out;
   static const api::JsonArray kNone;
   const api::JsonArray& before = old == nullptr ? kNone : api::list(*old, kOwners);
-  for (const Json& owner : api::list(object, kOwners)) {
-    const bool held = std::any_of(before.begin(), before.end(), [&owner](const Json& known) {
-      return api::str(known, "uid") == api::str(owner, "uid") && api::flag(known, "blockOwnerDeletion");
-    });
-    if (api::flag(owner, "blockOwnerDeletion") && !held) out.push_back(&owner);
-  }
+  std::set<std::string_view> held;
+  for (const Json& owner : before)
+    if (api::flag(owner, "blockOwnerDeletion")) held.insert(api::str(owner, "uid"));
+  for (const Json& owner : api::list(object, kOwners))
+    if (api::flag(owner, "blockOwnerDeletion") && !held.contains(api::str(owner, "uid")))
+      out.push_back(&owner);
   return out;
 }
 

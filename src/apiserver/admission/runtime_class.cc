@@ -2,7 +2,10 @@
 
 #include <algorithm>
 
+#include <set>
+
 #include "admission/plugins.h"
+#include "mk/api/sort_keys.h"
 #include "strategies/fields.h"
 
 namespace mk::apiserver {
@@ -65,12 +68,14 @@ class RuntimeClass : public AdmissionPlugin {
       }
       selector[entry.key()] = entry.value();
     }
-    for (const auto& toleration : api::list(runtime_class, "scheduling.tolerations")) {
-      default_to(pod, "spec.tolerations", api::JsonArray());
-      auto& tolerations = *edit_list(pod, "spec.tolerations");
-      if (std::find(tolerations.begin(), tolerations.end(), toleration) == tolerations.end())
-        tolerations.push_back(toleration);
-    }
+    const auto& added = api::list(runtime_class, "scheduling.tolerations");
+    if (added.empty()) return ok();
+    default_to(pod, "spec.tolerations", api::JsonArray());
+    auto& tolerations = *edit_list(pod, "spec.tolerations");
+    std::set<std::string> present;
+    for (const auto& toleration : tolerations) present.insert(api::to_json(api::sort_keys(toleration)));
+    for (const auto& toleration : added)
+      if (present.insert(api::to_json(api::sort_keys(toleration))).second) tolerations.push_back(toleration);
     return ok();
   }
 

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 
 #include "mk/base/strings.h"
 #include "strategies/fields.h"
@@ -39,12 +40,11 @@ void validate_stored_versions(const Json& definition, std::vector<Cause>& causes
   if (stored.empty())
     causes.push_back(api::invalid("status.storedVersions", "[]", "must have at least one stored version"));
   const auto& versions = api::list(definition, "spec.versions");
+  std::set<std::string_view> known;
+  for (const Json& version : versions) known.insert(api::str(version, "name"));
   for (std::size_t i = 0; i < stored.size(); ++i) {
-    const bool known = std::any_of(versions.begin(), versions.end(), [&](const Json& version) {
-      return api::str(version, "name") == text_of(stored[i]);
-    });
-    if (known) continue;
     const auto name = text_of(stored[i]);
+    if (known.contains(name)) continue;
     causes.push_back(api::invalid(
         fmt::format("status.storedVersions[{}]", i), api::to_json(stored[i]),
         fmt::format("missing from spec.versions; {} was previously a storage version, and must remain in "

@@ -188,20 +188,33 @@ void validate_deprecation(const Json& version, const std::string& path, Causes& 
   if (!wrong.empty()) causes.push_back(api::invalid(path + ".deprecationWarning", as_json(text), wrong));
 }
 
-// Kubernetes reports a field that is equal in all versions once, directly below "spec". Returns the path that
-// errors in `field` of a version begin with, or nothing if they were reported with the first version.
-std::optional<std::string> reported_at(const api::JsonArray& versions, std::size_t index,
-                                       std::string_view field) {
-  const auto value_in = [field](const Json& version) { return api::find(version, field); };
-  const bool shared = std::all_of(versions.begin(), versions.end(), [&](const Json& version) {
-    const Json *own = value_in(version), *first = value_in(versions[0]);
-    return own == first || (own != nullptr && first != nullptr && *own == *first);
-  });
-  if (!shared) return fmt::format("spec.versions[{}]", index);
-  return index == 0 ? std::optional<std::string>("spec") : std::nullopt;
-}
+// Kubernetes reports a field that is equal in all versions once, directly below "spec".
+class SharedFields {
+ public:
+  explicit SharedFields(const api::JsonArray& versions) {
+    for (const std::string_view field :
+         {"schema", "selectableFields", "additionalPrinterColumns", "subresources"}) {
+      const bool shared = std::ranges::all_of(versions, [&](const Json& version) {
+        const Json *own = api::find(version, field), *first = api::find(versions[0], field);
+        return own == first || (own != nullptr && first != nullptr && *own == *first);
+      });
+      if (shared) names_.insert(field);
+    }
+  }
 
-void validate_version(const api::JsonArray& versions, std::size_t index, Causes& causes) {
+  // The path that errors in `field` of a version begin with, or nothing if they were reported with the first
+  // version.
+  std::optional<std::string> reported_at(std::size_t index, std::string_view field) const {
+    if (!names_.contains(field)) return fmt::format("spec.versions[{}]", index);
+    return index == 0 ? std::optional<std::string>("spec") : std::nullopt;
+  }
+
+ private:
+  std::set<std::string_view> names_;
+};
+
+void validate_version(const api::JsonArray& versions, std::size_t index, const SharedFields& shared,
+                      Causes& causes) {
   const Json& version = versions[index];
   const std::string path = fmt::format("spec.versions[{}]", index);
   const auto name = api::str(version, "name");
@@ -213,7 +226,7 @@ void validate_version(const api::JsonArray& versions, std::size_t index, Causes&
   if (schema == nullptr) {
     causes.push_back(api::required(path + ".schema.openAPIV3Schema", "schemas are required"));
   } else {
-    if (const auto at = reported_at(versions, index, "schema")) {
+    if (const auto at = shared.reported_at(index, "schema")) {
       const auto serves_status = [](const Json& each) {
         return api::find(each, "subresources.status") != nullptr;
       };
@@ -222,22 +235,22 @@ void validate_version(const api::JsonArray& versions, std::size_t index, Causes&
       validate_schema(*schema, (*at == path ? path + ".schema" : "spec.validation") + ".openAPIV3Schema",
                       has_status, causes);
     }
-    if (const auto at = reported_at(versions, index, "selectableFields"))
+    if (const auto at = shared.reported_at(index, "selectableFields"))
       validate_selectable(version, *schema, *at, causes);
   }
-  if (const auto at = reported_at(versions, index, "additionalPrinterColumns"))
+  if (const auto at = shared.reported_at(index, "additionalPrinterColumns"))
     validate_columns(version, *at, causes);
-  if (const auto at = reported_at(versions, index, "subresources"))
-    validate_subresources(version, *at, causes);
+  if (const auto at = shared.reported_at(index, "subresources")) validate_subresources(version, *at, causes);
 }
 
 void validate_versions(const api::JsonArray& versions, Causes& causes) {
   int stored = 0;
   std::set<std::string_view> names;
+  const SharedFields shared(versions);
   for (std::size_t i = 0; i < versions.size(); ++i) {
     names.insert(api::str(versions[i], "name"));
     stored += api::flag(versions[i], "storage");
-    validate_version(versions, i, causes);
+    validate_version(versions, i, shared, causes);
   }
   if (names.size() != versions.size())
     causes.push_back(

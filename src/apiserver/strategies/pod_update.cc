@@ -3,7 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
+#include <set>
 
+#include "mk/api/sort_keys.h"
 #include "strategies/containers.h"
 #include "strategies/pod_annotations.h"
 #include "strategies/resources.h"
@@ -46,13 +49,13 @@ bool validate_deadline(const Json& spec, const Json& old, const Path& path, Repo
 
 // Tolerations may be added, and their seconds changed.
 void validate_toleration_additions(const Json& spec, const Json& old, const Path& path, Report& report) {
-  const auto& now = api::list(spec, "tolerations");
+  const auto identity = [](const Json& toleration) {
+    return api::to_json(api::sort_keys(without(toleration, {"tolerationSeconds"})));
+  };
+  std::set<std::string> now;
+  for (const auto& toleration : api::list(spec, "tolerations")) now.insert(identity(toleration));
   for (const auto& before : api::list(old, "tolerations")) {
-    const auto wanted = without(before, {"tolerationSeconds"});
-    const bool kept = std::any_of(now.begin(), now.end(), [&](const Json& toleration) {
-      return without(toleration, {"tolerationSeconds"}) == wanted;
-    });
-    if (!kept) {
+    if (!now.contains(identity(before))) {
       return report.forbidden(path.child("tolerations"),
                               "existing toleration can not be modified except its tolerationSeconds");
     }
@@ -60,12 +63,11 @@ void validate_toleration_additions(const Json& spec, const Json& old, const Path
 }
 
 void validate_gate_removal(const Json& spec, const Json& old, const Path& path, Report& report) {
-  const auto& before = api::list(old, "schedulingGates");
+  std::set<std::string_view> before;
+  for (const auto& gate : api::list(old, "schedulingGates")) before.insert(api::str(gate, "name"));
   for (const auto& [gate, at] : Items(spec, "schedulingGates", path)) {
     const auto name = api::str(gate, "name");
-    const bool known =
-        std::any_of(before.begin(), before.end(), [&](const Json& g) { return api::str(g, "name") == name; });
-    if (!known) {
+    if (!before.contains(name)) {
       report.forbidden(at.child("name"),
                        fmt::format("only deletion is allowed, but found new scheduling gate '{}'", name));
     }
@@ -194,14 +196,15 @@ void validate_ephemeral_containers_update(const Json& pod, const Json& old, Repo
   if (find_annotation(old, kMirrorPodKey))
     return report.forbidden(Path(kNoField), "static pods do not support ephemeral containers");
   const Path path("spec.ephemeralContainers");
-  const auto& containers = api::list(pod, "spec.ephemeralContainers");
+  std::map<std::string_view, const Json*> containers;
+  for (const auto& each : api::list(pod, "spec.ephemeralContainers"))
+    containers.emplace(api::str(each, "name"), &each);
   for (const auto& before : api::list(old, "spec.ephemeralContainers")) {
     const auto name = api::str(before, "name");
-    const auto now = std::find_if(containers.begin(), containers.end(),
-                                  [&](const Json& c) { return api::str(c, "name") == name; });
+    const auto now = containers.find(name);
     if (now == containers.end()) {
       report.forbidden(path, fmt::format("existing ephemeral containers \"{}\" may not be removed\n", name));
-    } else if (*now != before) {
+    } else if (*now->second != before) {
       report.forbidden(path, fmt::format("existing ephemeral containers \"{}\" may not be changed\n", name));
     }
   }
