@@ -1,6 +1,7 @@
 #include <fmt/format.h>
 
 #include <limits>
+#include <map>
 
 #include "strategies/claims.h"
 #include "strategies/label_selectors.h"
@@ -112,13 +113,16 @@ void validate_csi_node(const Json& object, Report& report) {
 
 // A driver's node ID and topology keys stay as they are for as long as it is registered.
 void validate_csi_node_update(const Json& object, const Json& old, Report& report) {
+  std::map<std::string_view, const Json*> registered;
+  for (const auto& driver : api::list(old, "spec.drivers"))
+    registered.emplace(api::str(driver, "name"), &driver);
   for (const auto& driver : api::list(object, "spec.drivers")) {
-    for (const auto& before : api::list(old, "spec.drivers")) {
-      if (same(driver, before, "name") &&
-          (!same(driver, before, "nodeID") ||
-           api::list(driver, "topologyKeys") != api::list(before, "topologyKeys")))
-        report.invalid(Path("spec.drivers"), driver, "field is immutable");
-    }
+    const auto found = registered.find(api::str(driver, "name"));
+    if (found == registered.end()) continue;
+    const Json& before = *found->second;
+    if (!same(driver, before, "nodeID") ||
+        api::list(driver, "topologyKeys") != api::list(before, "topologyKeys"))
+      report.invalid(Path("spec.drivers"), driver, "field is immutable");
   }
 }
 

@@ -1,5 +1,6 @@
 // Validation that compared each element with all others would take minutes on these lists.
 #include "testing/test_api.h"
+#include "testing/test_cluster.h"
 
 using namespace mk;
 using namespace mk::apiserver::testing;
@@ -37,6 +38,26 @@ TEST_CASE("an update of a pod is checked against thousands of tolerations and ga
   CHECK(accepts([](Json& spec) { spec.at("schedulingGates").as_array().pop_back(); }));
   CHECK_FALSE(accepts([](Json& spec) { spec.at("schedulingGates").at(kLongList - 1).at("name") = "new"; }));
   CHECK_FALSE(accepts([](Json& spec) { spec.at("tolerations").at(kLongList - 1).at("key") = "new"; }));
+}
+
+TEST_CASE("thousands of containers may restart in one status update, if their policy allows it") {
+  const bool restarts = GENERATE(true, false);
+  Json before = TestApi::yaml("{apiVersion: v1, kind: Pod, metadata: {name: p, namespace: default}}");
+  api::set(before, "spec.restartPolicy", restarts ? "Always" : "Never");
+  api::set(before, "spec.containers", numbered_copies("{image: i}", "name"));
+  Json after = before;
+  api::set(before, "status.containerStatuses",
+           numbered_copies("{state: {terminated: {exitCode: 1}}}", "name"));
+  api::set(after, "status.containerStatuses", numbered_copies("{state: {running: {}}}", "name"));
+  CHECK(TestCluster().update(after, before, "status").ok() == restarts);
+}
+
+TEST_CASE("an update of a CSINode is checked against thousands of drivers") {
+  Json before = TestApi::yaml("{apiVersion: storage.k8s.io/v1, kind: CSINode, metadata: {name: a}}");
+  api::set(before, "spec.drivers", numbered_copies("{nodeID: a}", "name"));
+  Json after = before;
+  after.at("spec").at("drivers").at(kLongList - 1).at("nodeID") = "b";
+  CHECK(TestCluster::problems(TestCluster().update(after, before)).size() == 1);
 }
 
 TEST_CASE("a definition with thousands of versions is checked") {

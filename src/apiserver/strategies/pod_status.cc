@@ -1,6 +1,8 @@
 #include "strategies/pod_status.h"
 
 #include <algorithm>
+#include <map>
+#include <optional>
 #include <tuple>
 
 #include "mk/api/restarts.h"
@@ -14,20 +16,46 @@ using api::Json;
 
 namespace {
 
-// Rarely needed, so the copy of the pod that the views need costs little.
-bool may_start_again(const Json& pod, bool init, std::string_view name, std::int64_t exit_code) {
-  const api::Object object(pod);
-  const auto view = api::view_of<api::corev1::Pod>(object);
-  const auto containers = init ? view.spec().init_containers() : view.spec().containers();
-  const auto container = containers.find_if([name](auto each) { return each.name() == name; });
-  return api::may_restart_all(view) || (container && api::restarts_after(view, container, exit_code));
-}
+// Which containers of a pod may run again. It copies the pod for its views, so it is made only when needed.
+class RestartableContainers {
+ public:
+  RestartableContainers(const Json& pod, bool init)
+      : object_(pod),
+        pod_(api::view_of<api::corev1::Pod>(object_)),
+        restarts_all_(api::may_restart_all(pod_)) {
+    for (const auto each : init ? pod_.spec().init_containers() : pod_.spec().containers())
+      containers_.emplace(each.name(), each);
+  }
 
-const Json* element_named(const Json& object, std::string_view list, std::string_view name) {
-  for (const auto& element : api::list(object, list))
-    if (api::str(element, "name") == name) return &element;
-  return nullptr;
-}
+  bool contains(std::string_view name, std::int64_t exit_code) const {
+    const auto found = containers_.find(name);
+    return restarts_all_ ||
+           (found != containers_.end() && api::restarts_after(pod_, found->second, exit_code));
+  }
+
+ private:
+  const api::Object object_;
+  const api::corev1::Pod pod_;
+  const bool restarts_all_;
+  std::map<std::string_view, api::corev1::Container> containers_;
+};
+
+// The first element of each name in a list.
+class ElementsByName {
+ public:
+  ElementsByName(const Json& object, std::string_view list) {
+    for (const auto& element : api::list(object, list))
+      elements_.emplace(api::str(element, "name"), &element);
+  }
+
+  const Json* find(std::string_view name) const {
+    const auto found = elements_.find(name);
+    return found == elements_.end() ? nullptr : found->second;
+  }
+
+ private:
+  std::map<std::string_view, const Json*> elements_;
+};
 
 void check_observed_generation(const Json& object, const Path& path, Report& report) {
   if (const auto generation = api::num(object, "observedGeneration"); generation < 0)
@@ -37,13 +65,15 @@ void check_observed_generation(const Json& object, const Path& path, Report& rep
 // A container that has ended for good does not run again.
 void validate_state_transitions(const Json& pod, const Json& old, std::string_view statuses,
                                 std::string_view containers, const Path& path, Report& report) {
-  const bool restartable = containers != "spec.ephemeralContainers";
+  const ElementsByName current(value_at(pod, "status"), statuses);
+  std::optional<RestartableContainers> restartable;
   for (const auto& [before, at] : Items(value_at(old, "status"), statuses, path)) {
     const Json* ended = api::find(before, "state.terminated");
-    const Json* now = element_named(value_at(pod, "status"), statuses, api::str(before, "name"));
+    const Json* now = current.find(api::str(before, "name"));
     if (ended == nullptr || now == nullptr || api::find(*now, "state.terminated")) continue;
-    if (restartable && may_start_again(old, containers == "spec.initContainers", api::str(before, "name"),
-                                       api::num(*ended, "exitCode")))
+    if (!restartable && containers != "spec.ephemeralContainers")
+      restartable.emplace(old, containers == "spec.initContainers");
+    if (restartable && restartable->contains(api::str(before, "name"), api::num(*ended, "exitCode")))
       continue;
     report.forbidden(at.child("state"), "may not be transitioned to non-terminated state");
   }
@@ -95,10 +125,11 @@ void validate_resource_health(const Json& status, const Json* container, const P
 void validate_container_statuses(const Json& pod, const Json& old, std::string_view statuses,
                                  std::string_view containers, const Path& path, Report& report) {
   validate_state_transitions(pod, old, statuses, containers, path, report);
+  const ElementsByName specified(pod, containers);
   for (const auto& [status, at] : Items(value_at(pod, "status"), statuses, path)) {
     validate_container_user(status, api::str(pod, "spec.os.name"), at, report);
     if (containers != "spec.ephemeralContainers") {
-      validate_resource_health(status, element_named(pod, containers, api::str(status, "name")), at, report);
+      validate_resource_health(status, specified.find(api::str(status, "name")), at, report);
     } else if (!api::list(status, "allocatedResourcesStatus").empty()) {
       report.forbidden(at.child("allocatedResourcesStatus"), "must not be specified in container status");
     }
@@ -107,9 +138,10 @@ void validate_container_statuses(const Json& pod, const Json& old, std::string_v
 
 void validate_claim_statuses(const Json& pod, const Path& path, Report& report) {
   std::set<std::string_view> names;
+  const ElementsByName claims(pod, "spec.resourceClaims");
   for (const auto& [status, at] : Items(value_at(pod, "status"), "resourceClaimStatuses", path)) {
     const auto name = api::str(status, "name");
-    if (!element_named(pod, "spec.resourceClaims", name))
+    if (!claims.find(name))
       report.invalid(at.child("name"), name, "must match the name of an entry in `spec.resourceClaims`");
     if (!names.insert(name).second) report.duplicate(at.child("name"), name);
     check_text(status, "resourceClaimName", api::check_dns1123_subdomain, When::kPresent, at, report);
@@ -120,11 +152,12 @@ void validate_extended_claim_status(const Json& pod, const Json& status, const P
   if (api::list(status, "requestMappings").empty())
     report.required(path.child("requestMappings"), "at least one request mapping is required");
   std::set<std::tuple<std::string_view, std::string_view, std::string_view>> seen;
+  const ElementsByName containers(pod, "spec.containers"), init_containers(pod, "spec.initContainers");
   for (const auto& [mapping, at] : Items(status, "requestMappings", path)) {
     const auto name = api::str(mapping, "containerName"), resource = api::str(mapping, "resourceName"),
                request = api::str(mapping, "requestName");
-    const Json* container = element_named(pod, "spec.containers", name);
-    if (container == nullptr) container = element_named(pod, "spec.initContainers", name);
+    const Json* container = containers.find(name);
+    if (container == nullptr) container = init_containers.find(name);
     if (container == nullptr) {
       report.invalid(at.child("containerName"), name,
                      "must match the name of an entry in spec.initContainers.name or spec.containers.name");
