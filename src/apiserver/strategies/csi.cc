@@ -1,9 +1,9 @@
 #include <fmt/format.h>
 
 #include <limits>
-#include <map>
 
 #include "strategies/claims.h"
+#include "strategies/elements_by_name.h"
 #include "strategies/label_selectors.h"
 #include "strategies/names.h"
 #include "strategies/resources.h"
@@ -113,15 +113,12 @@ void validate_csi_node(const Json& object, Report& report) {
 
 // A driver's node ID and topology keys stay as they are for as long as it is registered.
 void validate_csi_node_update(const Json& object, const Json& old, Report& report) {
-  std::map<std::string_view, const Json*> registered;
-  for (const auto& driver : api::list(old, "spec.drivers"))
-    registered.emplace(api::str(driver, "name"), &driver);
+  const ElementsByName registered(old, "spec.drivers");
   for (const auto& driver : api::list(object, "spec.drivers")) {
-    const auto found = registered.find(api::str(driver, "name"));
-    if (found == registered.end()) continue;
-    const Json& before = *found->second;
-    if (!same(driver, before, "nodeID") ||
-        api::list(driver, "topologyKeys") != api::list(before, "topologyKeys"))
+    const Json* before = registered.find(api::str(driver, "name"));
+    if (before == nullptr) continue;
+    if (!same(driver, *before, "nodeID") ||
+        api::list(driver, "topologyKeys") != api::list(*before, "topologyKeys"))
       report.invalid(Path("spec.drivers"), driver, "field is immutable");
   }
 }

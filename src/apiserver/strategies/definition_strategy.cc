@@ -4,9 +4,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <set>
 
 #include "mk/base/strings.h"
+#include "strategies/elements_by_name.h"
 #include "strategies/fields.h"
 #include "strategies/metadata.h"
 
@@ -39,12 +39,10 @@ void validate_stored_versions(const Json& definition, std::vector<Cause>& causes
   const auto& stored = api::list(definition, "status.storedVersions");
   if (stored.empty())
     causes.push_back(api::invalid("status.storedVersions", "[]", "must have at least one stored version"));
-  const auto& versions = api::list(definition, "spec.versions");
-  std::set<std::string_view> known;
-  for (const Json& version : versions) known.insert(api::str(version, "name"));
+  const ElementsByName known(definition, "spec.versions");
   for (std::size_t i = 0; i < stored.size(); ++i) {
     const auto name = text_of(stored[i]);
-    if (known.contains(name)) continue;
+    if (known.find(name) != nullptr) continue;
     causes.push_back(api::invalid(
         fmt::format("status.storedVersions[{}]", i), api::to_json(stored[i]),
         fmt::format("missing from spec.versions; {} was previously a storage version, and must remain in "

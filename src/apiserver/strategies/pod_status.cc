@@ -6,6 +6,7 @@
 #include <tuple>
 
 #include "mk/api/restarts.h"
+#include "strategies/elements_by_name.h"
 #include "strategies/ip_fields.h"
 #include "strategies/names.h"
 #include "strategies/pod_annotations.h"
@@ -38,23 +39,6 @@ class RestartableContainers {
   const api::corev1::Pod pod_;
   const bool restarts_all_;
   std::map<std::string_view, api::corev1::Container> containers_;
-};
-
-// The first element of each name in a list.
-class ElementsByName {
- public:
-  ElementsByName(const Json& object, std::string_view list) {
-    for (const auto& element : api::list(object, list))
-      elements_.emplace(api::str(element, "name"), &element);
-  }
-
-  const Json* find(std::string_view name) const {
-    const auto found = elements_.find(name);
-    return found == elements_.end() ? nullptr : found->second;
-  }
-
- private:
-  std::map<std::string_view, const Json*> elements_;
 };
 
 void check_observed_generation(const Json& object, const Path& path, Report& report) {

@@ -3,11 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <map>
 #include <set>
 
 #include "mk/api/sort_keys.h"
 #include "strategies/containers.h"
+#include "strategies/elements_by_name.h"
 #include "strategies/pod_annotations.h"
 #include "strategies/resources.h"
 #include "strategies/scheduling.h"
@@ -63,11 +63,10 @@ void validate_toleration_additions(const Json& spec, const Json& old, const Path
 }
 
 void validate_gate_removal(const Json& spec, const Json& old, const Path& path, Report& report) {
-  std::set<std::string_view> before;
-  for (const auto& gate : api::list(old, "schedulingGates")) before.insert(api::str(gate, "name"));
+  const ElementsByName before(old, "schedulingGates");
   for (const auto& [gate, at] : Items(spec, "schedulingGates", path)) {
     const auto name = api::str(gate, "name");
-    if (!before.contains(name)) {
+    if (before.find(name) == nullptr) {
       report.forbidden(at.child("name"),
                        fmt::format("only deletion is allowed, but found new scheduling gate '{}'", name));
     }
@@ -196,15 +195,13 @@ void validate_ephemeral_containers_update(const Json& pod, const Json& old, Repo
   if (find_annotation(old, kMirrorPodKey))
     return report.forbidden(Path(kNoField), "static pods do not support ephemeral containers");
   const Path path("spec.ephemeralContainers");
-  std::map<std::string_view, const Json*> containers;
-  for (const auto& each : api::list(pod, "spec.ephemeralContainers"))
-    containers.emplace(api::str(each, "name"), &each);
+  const ElementsByName containers(pod, "spec.ephemeralContainers");
   for (const auto& before : api::list(old, "spec.ephemeralContainers")) {
     const auto name = api::str(before, "name");
-    const auto now = containers.find(name);
-    if (now == containers.end()) {
+    const Json* now = containers.find(name);
+    if (now == nullptr) {
       report.forbidden(path, fmt::format("existing ephemeral containers \"{}\" may not be removed\n", name));
-    } else if (*now->second != before) {
+    } else if (*now != before) {
       report.forbidden(path, fmt::format("existing ephemeral containers \"{}\" may not be changed\n", name));
     }
   }
