@@ -183,7 +183,7 @@ const Token* Object::index() const {
 
 Json Object::take_json() && {
   const Object taken = std::move(*this);
-  if (taken.cell_ && !taken.parsed_) {  // a tree that nobody shares needs no copy
+  if (taken.cell_ && !taken.parsed_) {  // parsing gives an unshared tree, which needs no copy
     auto json = parse_json(taken.text());
     MK_ASSERT(json.ok());
     ++work_of_thread.parsed;

@@ -69,7 +69,7 @@ class WireReader {
     return (out.wire == kFixed64 || out.wire == kFixed32) && raw(out.wire == kFixed64 ? 8 : 4, out.bytes);
   }
 
-  // Passes a value of a field that nobody knows. Groups are counted, not recursed into.
+  // Skips the value of an unknown field. Groups are counted, not recursed into.
   bool skip(unsigned wire) {
     for (int groups = 0;;) {
       std::uint64_t number = 0;

@@ -27,7 +27,7 @@ class HostOwners {
   std::string reservations() const;  // lines of "HOST NAMESPACE"
 
   std::string tenant_of(std::string_view ns) const;
-  // These two are true for a trusted namespace, for a host that nobody names, and unless they are enforced.
+  // Both return true for a trusted namespace, for an unclaimed host, and while their rule is not enforced.
   bool may_serve(std::string_view ns, const std::string& host) const;
   bool is_first(std::string_view ns, const std::string& host) const;
 
