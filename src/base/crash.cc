@@ -81,7 +81,7 @@ class CrashText {
   }
   // Offsets in the executable, innermost first. Frames of shared libraries are left out.
   CrashText& stack() {
-    std::array<void*, 48> frames{};
+    std::array<void*, 128> frames{};
     const int count = ::backtrace(frames.data(), frames.size());
     const ExecutableImage& image = executable_image();
     for (int i = 0; i < count; ++i) {
@@ -98,7 +98,7 @@ class CrashText {
   }
 
  private:
-  std::array<char, 1024> buffer_{};
+  std::array<char, 3072> buffer_{};
   std::size_t size_ = 0;
 };
 
