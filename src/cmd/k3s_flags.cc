@@ -10,6 +10,7 @@ constexpr Flag::Kind kText = Flag::Kind::kText, kSwitch = Flag::Kind::kBool;
 // k3s 1.36 (pkg/cli/cmds of k3s-io/k3s), in the order of its own help.
 constexpr const char* kSameName[] = {"config",
                                      "debug",
+                                     "selinux",
                                      "data-dir",
                                      "bind-address",
                                      "https-listen-port",
@@ -143,8 +144,7 @@ constexpr Without kWithout[] = {
     {"airgap-extra-registry", kText, kOnlyHelmImage},
     {"pause-image", kText, "pods need no pause image"},
     {"with-node-id", kSwitch, "choose a name with `--node-name`"},
-    {"selinux", kSwitch, "pods run without SELinux labels"},
-    {"disable-selinux", kSwitch, "pods run without SELinux labels", "true"},
+    {"disable-selinux", kSwitch, "use `--selinux` to turn SELinux labels on", "true"},
     {"lb-server-port", kText, "agents need no port for it", "6444"},
     {"disable-apiserver-lb", kSwitch, "agents know all servers and fail over between them"},
     {"docker", kSwitch, "mk runs containers itself"},

@@ -128,6 +128,7 @@ void NodeFlags::add_common_flags() {
             "OCI runtime for the handler of a RuntimeClass, for example kata=/usr/bin/kata-runtime")
       .boolean("prefer-bundled-bin", o.prefer_bundled_bin,
                "use the crun and iptables that come with mk instead of this machine's runc and iptables")
+      .boolean("selinux", o.selinux, "run containers with SELinux labels; needs a container policy")
       .text("root-cgroup", o.root_cgroup, "cgroup that holds all pods of this node")
       .text("resolv-conf", o.resolv_conf, "resolv.conf file with the upstream DNS servers")
       .text("default-local-storage-path", o.default_local_storage_path,

@@ -22,9 +22,6 @@ struct Refusal {
 };
 
 constexpr Refusal kRefusedFlags[] = {
-    {"selinux",
-     "mk runs containers without SELinux labels; remove it, and use --kubelet-arg seccomp-default=true or "
-     "AppArmor"},
     {"rootless", "mk runs as root; remove it, and set hostUsers: false in pods to give them user namespaces"},
     {"datastore-endpoint",
      "mk keeps the cluster in its own data directory; remove it, and use three servers or snapshots in S3"}};

@@ -19,7 +19,6 @@ std::string refusal(std::vector<std::string> arguments, bool is_server = true) {
 
 TEST_CASE("a setting that asks for protection which mk lacks is refused with the alternative") {
   const std::pair<const char*, const char*> cases[] = {
-      {"--selinux", "seccomp-default"},
       {"--kubelet-arg=enable-server=false", "firewall"},
       {"--rootless", "hostUsers"},
       {"--datastore-endpoint=mysql://me:winter@db", "three servers"},
@@ -41,7 +40,7 @@ TEST_CASE("settings that mk meets, or that concern another role, are not refused
             .empty());
   CHECK(refusal({"--datastore-endpoint=a", "--kube-apiserver-arg=encryption-provider-config=/a"}, false)
             .empty());
-  CHECK_FALSE(refusal({"--selinux"}, false).empty());
+  CHECK_FALSE(refusal({"--rootless"}, false).empty());
 }
 
 TEST_CASE("protect-kernel-defaults reaches the kubelet") {

@@ -38,6 +38,7 @@ kubelet::NodeRuntimeOptions runtime_options(const Options& options, const std::s
   out.disable_default_registry_endpoint = options.disable_default_registry_endpoint;
   out.node_name = node_name;
   out.share_images = options.embedded_registry;
+  out.selinux = options.selinux;
   out.network_plugins = options.flannel_backend == kubelet::kNetworkPlugins;
   if (options.prefer_bundled_bin) out.runtimes = {"crun", "runc"};
   for (const auto& entry : options.runtime_handler) {

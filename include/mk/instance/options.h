@@ -87,6 +87,7 @@ struct Options {
   std::string root_cgroup;
   std::vector<std::string> runtime_handler;  // "handler=/path/of/an/oci-runtime"
   bool prefer_bundled_bin = false;           // mk/node/own_programs.h
+  bool selinux = false;                      // containers run under the host's container policy
   bool embedded_registry = false;
   std::string offline_state = "auto";  // or "all", "no-secrets", "none"
   std::string flannel_backend = "vxlan";

@@ -22,6 +22,7 @@ struct NodeRuntimeOptions {
   bool disable_default_registry_endpoint = false;
   std::string node_name;
   bool share_images = false;  // keeps images as they came too, for other nodes
+  bool selinux = false;       // containers and their files get SELinux labels
   // The first of them that is installed runs the pods whose RuntimeClass says nothing.
   std::vector<std::string> runtimes = {"runc", "crun"};
   // OCI runtimes by the handler that RuntimeClasses name them with: programs with runc's command line.
