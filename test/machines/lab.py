@@ -18,9 +18,11 @@ IMAGES = ROOT / "build" / "machines"
 WEB, WEB_PORT = "10.0.2.100:80", 8080
 REGISTRY, REGISTRY_PORT = "10.0.2.101:5000", 5000
 INSIDE = "MK_MACHINES_INSIDE"
-# Debian's name of the release, and the service manager.
-SYSTEMS = {"debian-11": ("bullseye", "systemd"), "debian-12": ("bookworm", "systemd"), "debian-13": ("trixie", "systemd"),
-           "openrc": ("bookworm", "openrc")}
+# Debian's name of the release, the service manager, and a file in traits/ if the system has one.
+SYSTEMS: dict[str, tuple[str, ...]] = {
+    "debian-11": ("bullseye", "systemd"), "debian-12": ("bookworm", "systemd"), "debian-13": ("trixie", "systemd"),
+    "openrc": ("bookworm", "openrc")}
+SYSTEMS.update({trait.stem: ("bookworm", "systemd", trait.stem) for trait in (ROOT / "test/machines/traits").glob("*.sh")})
 USUAL = "debian-12"
 
 # The node has another name than its machine, and the script has to find it all the same.

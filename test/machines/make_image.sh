@@ -1,18 +1,20 @@
 #!/usr/bin/env bash
 # Makes the disk of a freshly installed Debian machine: its own kernel and service manager, nothing of mk.
 #
-#   make_image.sh FOLDER [RELEASE [INIT]]     writes FOLDER/{base.img,vmlinuz,initrd,packages/}; what is there already is kept
+#   make_image.sh FOLDER [RELEASE [INIT [TRAIT]]]     writes FOLDER/{base.img,vmlinuz,initrd,packages/}; what is there already is kept
 #
 # RELEASE is Debian's name for it (bookworm), INIT systemd or openrc. The machine has no way to the internet, so packages/ holds
 # what a clone's scripts may ask the apt-get of Debian 12 for, as a repository.
+# TRAIT names a file in traits/, which changes the installed system: it is read with `root`, `folder` and apt_install defined.
 # Its one addition is a root shell on the second serial line, for machine.py: it needs no network.
 set -euo pipefail
 
 PACKAGES="runc iptables iproute2 conntrack libcurl4 libnghttp2-14 libre2-9 ca-certificates python3 busybox-static redis-server docker-registry curl"
 PACKAGES+=" nftables apparmor crun nfs-common nfs-ganesha nfs-ganesha-vfs"
-folder=$(mkdir -p "${1:?usage: $0 FOLDER [RELEASE [INIT]]}" && cd "$1" && pwd)
+folder=$(mkdir -p "${1:?usage: $0 FOLDER [RELEASE [INIT [TRAIT]]]}" && cd "$1" && pwd)
 release=${2:-bookworm}
 init=${3:-systemd}
+trait=${4:-}
 root=$folder/root
 [ ! -e "$folder/base.img" ] || exit 0
 [ "$(id -u)" -eq 0 ] || { echo "$0: run this as root: it installs a system into a folder" >&2; exit 1; }
@@ -39,7 +41,6 @@ install_system() {
     apt_install --allow-remove-essential sysvinit-core openrc
     rm "$root/etc/runlevels/sysinit/cgroups"  # as on Alpine, where nobody mounts them unasked
   fi
-  rm "$root/usr/sbin/policy-rc.d"
 }
 
 make_repository() {
@@ -90,11 +91,16 @@ SERVICE
 }
 
 install_system
-make_repository
-configure
-add_shell
 cp "$root"/boot/vmlinuz-* "$folder/vmlinuz"
 cp "$root"/boot/initrd.img-* "$folder/initrd"
+configure
+add_shell
+if [ -n "$trait" ]; then
+  # shellcheck disable=SC1090
+  source "$(dirname "$0")/traits/$trait.sh"
+fi
+rm "$root/usr/sbin/policy-rc.d"
+make_repository
 mke2fs -q -t ext4 -d "$root" "$folder/base.img.new" 4G
 rm -rf "$root"
 mv "$folder/base.img.new" "$folder/base.img"
