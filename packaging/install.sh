@@ -5,8 +5,9 @@
 #   curl -sfL @URL@/install.sh | MK_TOKEN=TOKEN sh -s - agent --join https://SERVER:6443
 #
 # The words after "-" are the service's: `server` (the default) or `agent`, and their flags (`mk server --help`).
-# Variables MK_... are kept for it too; every flag has one (`--node-name`: MK_NODE_NAME). Without words an installation
-# that is there keeps its own. Running containers are not disturbed.
+# Variables MK_... are kept for it too; every flag has one (`--node-name`: MK_NODE_NAME). An existing installation keeps
+# its words if none are given, and its role if none is named. Running containers are not disturbed.
+# K3S_URL, K3S_TOKEN, the other variables K3S_... and INSTALL_K3S_EXEC work as in the install script of k3s.
 #
 #   INSTALL_MK_URL            where the files of a release are: a URL or a folder
 #   INSTALL_MK_KEY            file with the public key that their checksums must be signed with; it is kept for later runs
@@ -24,15 +25,18 @@ URL=${INSTALL_MK_URL:-@URL@}
 ROOT=${INSTALL_MK_ROOT:-}
 SKIP=${INSTALL_MK_SKIP:-}
 [ -z "$ROOT" ] || SKIP="$SKIP start"
+case "${INSTALL_K3S_SKIP_START:-} ${INSTALL_K3S_SKIP_ENABLE:-}" in *true*) SKIP="$SKIP start" ;; esac
 PREFIX=${INSTALL_MK_PREFIX:-/usr/local}
 BIN=$PREFIX/bin/mk
 PROGRAMS=$PREFIX/lib/mk  # mk looks for them there, seen from its own folder
 UNINSTALL=$PREFIX/bin/mk-uninstall.sh
 UNIT=/etc/systemd/system/mk.service
+SHUTDOWN_UNIT=/etc/systemd/system/mk-shutdown.service
 INIT=/etc/init.d/mk
 WORDS=/etc/mk/service.args
 VARIABLES=/etc/mk/service.env
 KEY=/etc/mk/release.pub  # mk verifies Plans with it too
+LAST_DATA=/etc/mk/uninstalled-data-dir  # for a purge after the service's settings are gone
 LOG=/var/log/mk.log  # with OpenRC
 SECRETS="token agent-token s3-access-key s3-secret-key s3-session-token"
 changed=
@@ -41,6 +45,27 @@ say() { printf 'mk: %s\n' "$*"; }
 fail() { printf 'mk: %s\n' "$*" >&2; exit 1; }
 has() { command -v "$1" > /dev/null 2>&1; }
 skips() { case " $SKIP " in *" $1 "*) return 0 ;; esac; return 1; }
+
+# data_dir ROOT prints the service's data directory, from the same sources as mk. The uninstall script gets a copy.
+# shellcheck disable=SC2016
+DATA_DIR_FUNCTION='data_dir() (
+  set +eu
+  unset MK_DATA_DIR MK_CONFIG K3S_CONFIG_FILE
+  root=$1
+  [ ! -e "$root'$VARIABLES'" ] || . "$root'$VARIABLES'"
+  dir=$MK_DATA_DIR config=${MK_CONFIG:-${K3S_CONFIG_FILE:-/etc/mk/config.yaml}} flag=
+  eval "set -- $(cat "$root'$WORDS'" 2> /dev/null)"
+  for word in "$@"; do
+    case "$word" in -*=*) flag=${word%%=*} word=${word#*=} ;; esac
+    case "$flag" in --data-dir | -d) dir=$word ;; --config | -c) config=$word ;; esac
+    flag=$word
+  done
+  [ -n "$dir" ] || dir=$(awk "/^data-dir:/" "$root$config" 2> /dev/null; awk "/^data-dir:/" "$root$config".d/*.y*ml 2> /dev/null)
+  case "$dir" in data-dir:*) dir=$(echo "$dir" | tr -d "\"\047\r" | sed -n "\$ { s/ #.*//; s/^data-dir: *//; s/ *\$//; p; }") ;; esac
+  dir=${dir:-/var/lib/mk}
+  printf "/%s\n" "${dir#/}"
+)'
+eval "$DATA_DIR_FUNCTION"
 
 architecture() {
   case "${INSTALL_MK_ARCHITECTURE:-$(uname -m)}" in
@@ -167,12 +192,72 @@ secret_variable() {
   return 1
 }
 
-# Variables of this script's environment, and flags that are secrets, go to one file, the other words to another.
+# variable_names PATTERN: those of this script's environment.
+variable_names() { env | sed -n "s/^\($1[A-Z0-9_]*\)=.*/\1/p"; }
+
+# mk reads the variables of k3s itself, but prefers its own, which an earlier run may have left.
+write_variables() {
+  for name in $(variable_names K3S_) $(variable_names MK_); do
+    eval "value=\${$name:-}"
+    case "$name" in
+      K3S_URL) ;;  # becomes --join
+      K3S_DATA_DIR) say "K3S_DATA_DIR has no effect; MK_DATA_DIR sets the data directory of mk" ;;
+      K3S_TOKEN | K3S_AGENT_TOKEN) [ -z "$value" ] || variable "MK_${name#K3S_}" "$value" ;;
+      *) variable "$name" "$value" ;;
+    esac
+  done
+  for name in $(variable_names INSTALL_K3S_); do
+    case "${name#INSTALL_K3S_}" in EXEC | SKIP_START | SKIP_ENABLE) ;; *) say "$name has no effect" ;; esac
+  done
+  if [ ! -e "$ROOT$WORDS" ] && [ -n "${HTTPS_PROXY:-}${https_proxy:-}" ] && ! grep -qsi '_proxy=' "$ROOT$VARIABLES"; then
+    say "the service does not inherit this shell's proxy; if mk needs it, set HTTPS_PROXY and NO_PROXY in $VARIABLES"
+  fi
+}
+
+# server_of WORD...: the URL that these words join.
+server_of() {
+  url='' flag=''
+  for word in "$@"; do
+    case "$word" in -*=*) flag=${word%%=*} word=${word#*=} ;; esac
+    case "$flag" in --join | --server | -s) url=$word ;; esac
+    flag=$word
+  done
+  printf %s "$url"
+}
+
+# Sets `words` to the role and the flags of the service, quoted. Flags without a role replace the earlier flags, except
+# those that make this machine what it is in its cluster.
+choose_words() {
+  before=$(cat "$ROOT$WORDS" 2> /dev/null || true)
+  old_role=$(eval "set -- $before"; echo "${1:-}")
+  url=${K3S_URL:-}
+  case "$url" in '' | https://*) ;; *) fail "K3S_URL must begin with https://" ;; esac
+  if [ $# -eq 0 ] && [ -n "$before" ]; then
+    eval "set -- $before"  # an earlier version left secrets in them
+    [ -z "$url" ] || [ "$url" = "$(server_of "$@")" ] || set -- "$@" --join "$url"
+  fi
+  case "${1:-}" in
+    server | agent) [ "${old_role:-$1}" = "$1" ] || say "this machine changes its role from $old_role to $1" ;;
+    *)
+      if [ -n "$old_role" ]; then
+        say "this machine keeps its role, $old_role; the given flags replace the earlier ones"
+        [ -n "$url${MK_JOIN:-}" ] || url=$(eval "server_of $before")
+        case " $before " in *" --witness "* | *" --witness=true "*) set -- --witness "$@" ;; esac
+        set -- "$old_role" "$@"
+      elif [ -n "$url" ]; then
+        set -- agent "$@"
+      else
+        set -- server "$@"
+      fi
+      ;;
+  esac
+  [ -z "$url" ] || [ -n "$(server_of "$@")" ] || set -- "$@" --join "$url"
+  words=$(quoted "$@")
+}
+
+# Flags that are secrets go to the file of the variables, the other words to their own.
 write_words() {
-  for name in $(env | sed -n 's/^\(MK_[A-Z0-9_]*\)=.*/\1/p'); do eval "variable $name \"\$$name\""; done
-  # Without words it is those of the last time, in which an earlier version left secrets.
-  if [ $# -eq 0 ] && [ -e "$ROOT$WORDS" ]; then eval "set -- $(cat "$ROOT$WORDS")"; fi
-  case "${1:-}" in server | agent) ;; *) set -- server "$@" ;; esac
+  eval "set -- $words"
   count=$#
   while [ "$count" -gt 0 ]; do
     word=$1
@@ -198,23 +283,41 @@ END
 }
 
 # What systemd and OpenRC give to a shell: the variables stay out of the list of processes. No $ in it: both read one.
+READ_VARIABLES="set -a; [ ! -e $VARIABLES ] || . $VARIABLES; set +a"
 start_command() {
-  printf %s "set -a; [ ! -e $VARIABLES ] || . $VARIABLES; set +a; eval \"exec $BIN \`cat $WORDS\`\""
+  printf %s "$READ_VARIABLES; eval \"exec $BIN \`cat $WORDS\`\""
 }
 
-# KillMode=process: pods go on while mk is stopped or replaced. With the machine they end in their grace periods.
+# For a unit, which reads $$ as $. It does nothing unless the machine shuts down.
+shutdown_command() {
+  printf %s "case \"\`systemctl is-system-running\`\" in stopping) $READ_VARIABLES; eval \"set -- \`cat $WORDS\`\"; shift; "
+  printf %s "exec $BIN stop-pods \"\$\$@\" ;; esac"
+}
+
+# The data directory, and where it leads if it is a link, as systemd reads paths.
+required_mounts() {
+  {
+    echo "$data"
+    [ -n "$ROOT" ] || readlink -f "$data" || true
+  } | uniq | sed 's/[\\"]/\\&/g; s/%/%%/g; s/.*/RequiresMountsFor="&"/'
+}
+
+# KillMode=process: pods go on while mk is stopped or replaced. With the machine they end in their grace periods. If mk is
+# stopped or has failed by then, the second unit ends them, which stays active and stops after the first.
 write_unit() {
   replace "$UNIT" 644 << END
 [Unit]
 Description=mk, a Kubernetes cluster in one executable
-After=network-online.target
-Wants=network-online.target
+After=network-online.target mk-shutdown.service
+Wants=network-online.target mk-shutdown.service
+$(required_mounts)
 
 [Service]
 Type=notify
+SyslogIdentifier=mk
 WatchdogSec=2min
 ExecStart=/bin/sh -c '$(start_command)'
-ExecStopPost=/bin/sh -c 'case "\`systemctl is-system-running\`" in stopping) eval "set -- \`cat $WORDS\`"; shift; exec $BIN stop-pods "\$\$@" ;; esac'
+ExecStopPost=/bin/sh -c '$(shutdown_command)'
 TimeoutStartSec=infinity
 KillMode=process
 Delegate=yes
@@ -227,6 +330,18 @@ TasksMax=infinity
 
 [Install]
 WantedBy=multi-user.target
+END
+  replace "$SHUTDOWN_UNIT" 644 << END
+[Unit]
+Description=Graceful termination of mk's pods at shutdown
+After=network-online.target remote-fs.target
+$(required_mounts)
+
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+SyslogIdentifier=mk
+ExecStop=/bin/sh -c '$(shutdown_command)'
 END
 }
 
@@ -241,8 +356,10 @@ respawn_delay=2
 respawn_max=0
 output_log=$LOG
 error_log=$LOG
-depend() { after net; want cgroups; }
-stop_post() { case "\$RC_RUNLEVEL" in shutdown | off) eval "set -- \$(cat $WORDS)"; shift; $BIN stop-pods "\$@" ;; esac; }
+depend() { after net localmount netmount; want cgroups; }
+stop_post() {
+  case "\$RC_RUNLEVEL" in shutdown | off) ($READ_VARIABLES; eval "set -- \$(cat $WORDS)"; shift; $BIN stop-pods "\$@") ;; esac
+}
 END
 }
 
@@ -253,26 +370,41 @@ write_uninstall() {
 set -u
 PATH=\$PATH:/usr/sbin:/sbin
 what=\${1:-}
+$DATA_DIR_FUNCTION
+if [ -e $WORDS ] || [ ! -e $LAST_DATA ]; then data=\$(data_dir ""); else data=\$(cat $LAST_DATA); fi
+[ ! -d /etc/mk ] || echo "\$data" > $LAST_DATA
 if [ -e $UNIT ]; then systemctl disable --now mk; fi
+if [ -e $SHUTDOWN_UNIT ]; then systemctl stop mk-shutdown; fi
 if [ -e $INIT ]; then rc-service mk stop; rc-update del mk; fi
 if [ -x $BIN ]; then
   eval "set -- \$(cat $WORDS 2> /dev/null || echo server)"
   shift
   (set -a; [ ! -e $VARIABLES ] || . $VARIABLES; exec $BIN cleanup "\$@")
 fi
-rm -f $UNIT $INIT $WORDS $VARIABLES
+rm -f $UNIT $SHUTDOWN_UNIT $INIT $WORDS $VARIABLES
 [ "\$(readlink ${BIN%/*}/kubectl)" != mk ] || rm -f ${BIN%/*}/kubectl
 rm -rf $BIN $PROGRAMS
 if [ "\$what" = --purge ]; then
   # rm would delete the data of a volume that is still mounted.
-  if grep -Es '^[^ ]+ /var/lib/mk/agent/(pods|plugins)/' /proc/mounts >&2; then
+  real=\$( (readlink -f "\$data" || echo "\$data") | sed 's/ /\\\\040/g')
+  if grep -Fs -e " /var/lib/mk/agent/pods/" -e " /var/lib/mk/agent/plugins/" -e " \$real/agent/pods/" -e " \$real/agent/plugins/" \\
+    /proc/mounts >&2; then
     echo "nothing was purged: unmount the volumes above and run this script again" >&2
     exit 1
+  fi
+  # Another data directory may hold files that are not mk's.
+  if [ -e "\$data/server/server-id" ] || [ -e "\$data/agent/node-password" ]; then
+    for name in server server.undone agent storage from-k3s.json from-k3s-expected.json from-k3s-keys.txt; do
+      rm -rf "\${data:?}/\$name"
+    done
+    rmdir "\$data" 2> /dev/null
+  elif [ "\$data" != /var/lib/mk ]; then
+    echo "\$data holds no data of mk; if its disk is not mounted, the cluster's keys and Secrets are still on that disk" >&2
   fi
   rm -rf /var/lib/mk /etc/mk /run/mk $LOG /var/log/pods /var/log/containers
   rm -f $UNINSTALL
 else
-  echo "the cluster's state stays in /var/lib/mk and /etc/mk; $UNINSTALL --purge removes it too"
+  echo "the cluster's state stays in \$data and /etc/mk; $UNINSTALL --purge removes it too"
 fi
 END
 }
@@ -288,31 +420,45 @@ service_state() {
 
 # What the cluster says of this machine's node: "True" when it is Ready, otherwise why not.
 node_state() {
-  if grep -q -e '--disable-agent' "$WORDS"; then "$BIN" kubectl get --raw /readyz > /dev/null 2>&1 && echo True; return; fi
-  "$BIN" kubectl get nodes "$(cat /var/lib/mk/agent/node-name 2> /dev/null || uname -n | tr 'A-Z_' 'a-z-')" \
+  set -- "$BIN" kubectl --data-dir "$data" --request-timeout 10s get
+  if [ ! -e "$data/agent/node-password" ] || grep -q -e '--disable-agent' "$WORDS"; then
+    "$@" --raw /readyz > /dev/null 2>&1 && echo True
+    return
+  fi
+  "$@" nodes "$(cat "$data/agent/node-name" 2> /dev/null || uname -n | tr 'A-Z_' 'a-z-')" \
     -o 'jsonpath={.status.conditions[?(@.type=="Ready")].status} {.status.conditions[?(@.type=="Ready")].message}' 2> /dev/null
 }
 
-# wait_until_ready SECONDS: says how it ended; a service that does not get there is no failed installation, as the cure
-# may lie elsewhere (a server that is not there yet).
+# Seconds since the boot. The time of day may step while a new machine is installed.
+uptime_seconds() { cut -d . -f 1 /proc/uptime; }
+has_time() { [ "$(uptime_seconds)" -lt "$((began + ${INSTALL_MK_WAIT:-120}))" ]; }
+
+# Says how it ended; a service that does not get there is no failed installation, as the cure may lie elsewhere (a server
+# that is not there yet).
 wait_until_ready() {
-  waited=0
+  began=$(uptime_seconds)
+  told=$began
   state=
-  while [ "$waited" -lt "$1" ]; do
-    if [ "$(service_state)" = active ]; then
-      # A worker's kubeconfig is on its server; one that it has is left from a time as a server.
-      if [ ! -e /etc/mk/mk.yaml ] || grep -q -E '^agent( |$)' "$WORDS"; then say "mk runs"; return; fi
-      state=$(node_state || true)
-      case "$state" in True*) say "mk runs, its node is Ready"; return ;; esac
-    fi
-    if [ "$(service_state)" = failed ]; then
-      say "mk does not start: $(systemctl show -p StatusText --value mk)"
-      return
+  say "waiting up to ${INSTALL_MK_WAIT:-120} s for mk to start"
+  while has_time; do
+    case "$(service_state)" in
+      active)
+        # An agent has no kubeconfig, unless one is left from a time as a server.
+        if [ ! -e "$data/server/admin.yaml" ] || grep -q -E '^agent( |$)' "$WORDS"; then say "mk runs"; return; fi
+        state=$(node_state || true)
+        case "$state" in True*) say "mk runs, its node is Ready"; return ;; esac
+        state="its node is not Ready${state:+: ${state#* }}"
+        ;;
+      failed) say "mk does not start: $(systemctl show -p StatusText --value mk)"; return ;;
+      *) state=$(systemctl show -p StatusText --value mk 2> /dev/null || true) ;;
+    esac
+    if [ "$(uptime_seconds)" -ge "$((told + 10))" ]; then
+      told=$(uptime_seconds)
+      say "still waiting after $((told - began)) s${state:+: $state}"
     fi
     sleep 1
-    waited=$((waited + 1))
   done
-  say "mk is not ready after $1 s${state:+: ${state#* }}; its log has more, and \`mk check\` lists missing requirements"
+  say "mk is not ready after ${INSTALL_MK_WAIT:-120} s${state:+: $state}; its log has more, and \`mk check\` lists missing requirements"
 }
 
 restart_service() {
@@ -332,10 +478,7 @@ stop_dns_and_gateway() {
 
 # After wait_until_ready, and within the same time.
 go_back_or_stay() {
-  until [ -e "$INSTALL_MK_GO_BACK" ] || [ "$waited" -ge "${INSTALL_MK_WAIT:-120}" ] || [ "$(service_state)" = failed ]; do
-    sleep 1
-    waited=$((waited + 1))
-  done
+  until [ -e "$INSTALL_MK_GO_BACK" ] || ! has_time || [ "$(service_state)" = failed ]; do sleep 1; done
   if [ -e "$INSTALL_MK_GO_BACK" ]; then
     for file in $files; do rm -f "$file.before"; done
     return
@@ -359,17 +502,24 @@ start_service() {
     return
   fi
   restart_service
-  wait_until_ready "${INSTALL_MK_WAIT:-120}"
+  wait_until_ready
   if [ -n "${INSTALL_MK_GO_BACK:-}" ]; then go_back_or_stay; fi
   say "its kubeconfig is /etc/mk/mk.yaml (on servers), its log: journalctl -u mk (or $LOG)"
 }
 
 [ -n "$ROOT" ] || [ "$(id -u)" -eq 0 ] || fail "run this as root"
 [ -n "$ROOT" ] || [ ! -e /usr/lib/systemd/system/mk.service ] || fail "the package mk is installed here; upgrade it with the package manager"
+if [ -n "${INSTALL_K3S_EXEC:-}" ]; then  # xargs reads quotes, and no other syntax of the shell
+  words=$(printf %s "$INSTALL_K3S_EXEC" | xargs printf '%s\n') || fail "INSTALL_K3S_EXEC has an unclosed quote"
+  eval "set -- $(printf '%s\n' "$words" | while IFS= read -r word; do quoted "$word"; done) \"\$@\""
+fi
+choose_words "$@"
 install_programs
 keep_key
 link_kubectl
-write_words "$@"
+write_variables
+write_words
+data=$(data_dir "$ROOT")
 if [ -n "$ROOT" ] || [ -d /run/systemd/system ]; then write_unit; else write_init; fi
 write_uninstall
 skips start || start_service

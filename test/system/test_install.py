@@ -112,6 +112,58 @@ class Install(Release):
         self.assertIn("newer", self.read("/usr/local/bin/mk"))
         self.assertEqual(self.read("/etc/mk/service.args").split(), ["server", "--disable-agent"])
 
+    def words(self):
+        return self.read("/etc/mk/service.args").split()
+
+    def test_a_machine_keeps_its_role_unless_another_is_named(self):
+        url = "https://10.0.0.1:6443"
+        self.install("agent", "--server=" + url, "--debug")
+        self.assertIn("keeps its role, agent", self.install("--node-label", "place=shop").stdout)
+        self.assertEqual(self.words(), ["agent", "--node-label", "place=shop", "--join", url])
+        self.assertIn("from agent to server", self.install("server", "--witness", "--join", url).stdout)
+        self.install("-s", "https://10.0.0.2:6443")
+        self.assertEqual(self.words(), ["server", "--witness", "-s", "https://10.0.0.2:6443"])
+
+    def test_the_variables_of_k3s_work_as_in_its_script(self):
+        url = "https://10.0.0.1:6443"
+        self.assertIn("https://", self.install(check=False, K3S_URL="10.0.0.1").stderr)
+        self.assertFalse(os.path.exists(self.root))
+        said = self.install(K3S_URL=url, K3S_TOKEN="first", K3S_NODE_NAME="edge", INSTALL_K3S_VERSION="v1").stdout
+        self.assertIn("INSTALL_K3S_VERSION has no effect", said)
+        self.assertEqual(self.words(), ["agent", "--join", url])
+        self.install(K3S_URL=url, K3S_TOKEN="second")
+        self.assertEqual(self.words(), ["agent", "--join", url])
+        told = self.variables(self.root + "/etc/mk/service.env")
+        self.assertEqual((told["MK_TOKEN"], told["K3S_NODE_NAME"]), ("second", "edge"))
+        self.install("--debug", K3S_URL=url, INSTALL_K3S_EXEC='server --kubelet-arg "eviction-hard=memory.available<5%"')
+        self.assertEqual(self.words(), ["server", "--kubelet-arg", "'eviction-hard=memory.available<5%'", "--debug",
+                                        "--join", url])
+
+    def test_the_units_wait_for_the_disk_of_the_data_directory(self):
+        def required(*words, **variables):
+            self.install("server", *words, **variables)
+            units = [self.read(f"/etc/systemd/system/{name}.service") for name in ("mk", "mk-shutdown")]
+            [path] = {line for unit in units for line in unit.splitlines() if line.startswith("RequiresMountsFor=")}
+            return path.split("=")[1]
+
+        self.assertEqual(required(), '"/var/lib/mk"')
+        with open(self.root + "/etc/mk/config.yaml", "w", encoding="ascii") as out:
+            out.write("debug: true\r\ndata-dir: '/mnt/a b'  # the SSD\r\n")
+        self.assertEqual(required(), '"/mnt/a b"')
+        self.assertEqual(required(MK_DATA_DIR="/mnt/100%"), '"/mnt/100%%"')
+        self.assertEqual(required("-d", "/mnt/c", "--debug"), '"/mnt/c"')
+
+    def test_both_units_stop_the_pods_at_shutdown_with_the_variables_of_the_service(self):
+        self.install("server", "--debug", MK_DATA_DIR="/mnt/ssd")
+        for name, key in (("mk", "ExecStopPost="), ("mk-shutdown", "ExecStop=")):
+            [line] = [each for each in self.read(f"/etc/systemd/system/{name}.service").splitlines() if each.startswith(key)]
+            program = line.split("'")[1].replace("$$", "$").replace("/etc/mk", self.root + "/etc/mk")
+            program = program.replace("/usr/local/bin/mk", 'echo "$MK_DATA_DIR"')
+            for state, expected in (("stopping", "/mnt/ssd stop-pods --debug\n"), ("running", "")):
+                said = subprocess.run(["sh", "-c", f"systemctl() {{ echo {state}; }}; {program}"], capture_output=True,
+                                      text=True, check=True)
+                self.assertEqual(said.stdout, expected)
+
     def test_a_machine_without_runc_and_iptables_runs_pods(self):
         self.install()
         cluster = Cluster(fixture.lab, "bare")
@@ -225,6 +277,18 @@ class Package(Release):
             self.assertIn("nothing was purged", self.inside(f"! {purge} 2>&1"))
             self.assertEqual(self.inside("cat /disk/file"), "kept\n")
         self.assertEqual(self.inside(f"umount {volume} && dpkg -P mk > /dev/null && [ ! -e /var/lib/mk ] && ls /disk"), "file\n")
+
+    def test_a_purge_deletes_only_the_files_of_mk_in_another_data_directory(self):
+        self.install(MK_DATA_DIR="/my disk")
+        self.host.run("sh", "-c", f"cp -r {self.root}/. /mnt/root/")
+        volume = "'/my disk/agent/pods/1/data'"
+        self.inside(f"mkdir -p '/my disk/server' /other {volume} && touch '/my disk/server/server-id' '/my disk/photos' && "
+                    f"mount -t proc proc /proc && mount --bind /other {volume}")
+        self.assertIn("state stays in /my disk and", self.inside("/usr/local/bin/mk-uninstall.sh"))
+        self.assertIn("nothing was purged", self.inside("! /usr/local/bin/mk-uninstall.sh --purge 2>&1"))
+        left = self.inside(f"umount {volume} && /usr/local/bin/mk-uninstall.sh --purge && ls '/my disk' && "
+                           "find /etc -name mk -o -name 'mk*.service'")
+        self.assertEqual(left, "photos\n")
 
     def test_it_does_not_mix_with_an_installation_by_the_script(self):
         self.inside("mkdir -p /etc/systemd/system; touch /etc/systemd/system/mk.service")
