@@ -13,6 +13,7 @@ add_subdirectory(doctor)
 # floor 3
 add_subdirectory(quorum)
 add_subdirectory(client)
+add_subdirectory(firewall)
 # floor 4
 add_subdirectory(apiserver)
 add_subdirectory(controller)

@@ -1,0 +1,54 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "mk/base/ip.h"
+#include "mk/netlink/ruleset.h"
+
+// The firewall rules of other programs. An ACCEPT of mk ends only its own iptables chain, so a packet can
+// still be dropped by a chain of another nftables table, or by a rule that precedes mk's jump.
+namespace mk::firewall {
+
+struct ForeignChain {
+  enum class Tool : std::uint8_t { kNftables, kFirewalld, kIptables, kUfw, kLegacyIptables };
+
+  Tool tool = Tool::kNftables;
+  netlink::RulesetTable table;
+  std::string name;
+  netlink::FilterHook hook = netlink::FilterHook::kForward;
+  bool denies_by_default = false;  // otherwise only some of its rules deny
+  bool precedes_mk = true;         // false: mk's rules accept the packets of pods before this chain sees them
+  bool names_pod_bridge = false;   // its table has a rule for mk's bridge
+};
+
+struct HostFirewall {
+  std::vector<ForeignChain> chains;  // the input, forward and output chains that can deny a packet
+  std::uint64_t fingerprint = 0;     // changes with the rules of other programs, but not with those of mk
+};
+
+// `saved` is the family's output of iptables-save. Blocking.
+HostFirewall read_host_firewall(IpFamily family, std::string_view saved);
+
+// What a chain may have denied.
+struct Traffic {
+  enum class Kind : std::uint8_t { kForwardedFromPods, kFromPodsToNode, kTunnel, kRoutedFromNode };
+
+  Kind kind = Kind::kForwardedFromPods;
+  IpFamily family = IpFamily::kV4;
+  std::string source = {};  // the other node's address for kTunnel, and its pod CIDR for kRoutedFromNode
+  int udp_port = 0;         // for kTunnel
+};
+
+struct Diagnosis {
+  std::string cause;    // a clause: "the firewall chain inet filter forward denies forwarded packets"
+  std::string command;  // admits that traffic and nothing else
+};
+
+// The most likely chain, or nothing if no chain can deny the traffic.
+std::optional<Diagnosis> diagnose(const HostFirewall& firewall, const Traffic& traffic);
+
+}  // namespace mk::firewall

@@ -1,0 +1,39 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "mk/netlink/nftables.h"
+
+// Reads the nftables ruleset, whoever wrote it. A kernel without nftables has an empty one. Blocking.
+namespace mk::netlink {
+
+struct RulesetTable {
+  std::string family;  // "ip", "ip6" or "inet"
+  std::string name;
+  auto operator<=>(const RulesetTable&) const = default;
+};
+
+struct RulesetChain {
+  RulesetTable table;
+  std::string name;
+  std::optional<FilterHook> hook;  // of a base chain
+  bool policy_drops = false;
+};
+
+struct RulesetRule {
+  std::string chain;
+  std::uint64_t handle = 0;        // unique in its table
+  std::string jump;                // the chain that it jumps or goes to
+  bool denies = false;             // it drops or rejects
+  bool translates_source = false;  // it masquerades
+  bool has_conditions = false;
+  std::string expressions;  // in the kernel's encoding
+};
+
+std::vector<RulesetChain> ruleset_chains();
+std::vector<RulesetRule> ruleset_rules(const RulesetTable& table);
+
+}  // namespace mk::netlink

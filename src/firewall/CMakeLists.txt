@@ -1,0 +1,1 @@
+mk_room(firewall FLOOR 3 USES base rt netlink)

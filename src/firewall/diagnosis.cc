@@ -1,0 +1,125 @@
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "mk/firewall/host_firewall.h"
+#include "mk/firewall/interfaces.h"
+#include "mk/firewall/iptables.h"
+
+namespace mk::firewall {
+namespace {
+
+using Kind = Traffic::Kind;
+
+std::string nftables_command(const ForeignChain& chain, const Traffic& traffic) {
+  const std::string insert =
+      fmt::format("insert rule {} {} {}", chain.table.family, chain.table.name, chain.name);
+  const char* ip = traffic.family == IpFamily::kV4 ? "ip" : "ip6";
+  switch (traffic.kind) {
+    case Kind::kForwardedFromPods:
+      return fmt::format(
+          "nft '{0} iifname {1} accept; {0} iifname {{ {2}, {3} }} oifname {1} accept; "
+          "{0} ct status dnat accept; {0} oifname {1} ct state established,related accept'",
+          insert, kBridge, kVxlan, kWireGuardDevice);
+    case Kind::kFromPodsToNode:
+      return fmt::format("nft '{} iifname {} accept'", insert, kBridge);
+    case Kind::kTunnel:
+      return fmt::format("nft '{} {} saddr {} udp dport {} accept'", insert, ip, traffic.source,
+                         traffic.udp_port);
+    case Kind::kRoutedFromNode:
+      return fmt::format("nft '{} {} saddr {} oifname {} accept'", insert, ip, traffic.source, kBridge);
+  }
+  return "";
+}
+
+std::string firewalld_command(const Traffic& traffic) {
+  std::string change =
+      fmt::format("--zone=trusted --change-interface={} --change-interface={} --change-interface={}", kBridge,
+                  kVxlan, kWireGuardDevice);
+  if (traffic.kind == Kind::kTunnel)
+    change =
+        fmt::format("--add-rich-rule='rule family={} source address={} port port={} protocol=udp accept'",
+                    traffic.family == IpFamily::kV4 ? "ipv4" : "ipv6", traffic.source, traffic.udp_port);
+  if (traffic.kind == Kind::kRoutedFromNode) change = "--zone=trusted --add-source=" + traffic.source;
+  return fmt::format("firewall-cmd --permanent {} && firewall-cmd --reload", change);
+}
+
+std::string iptables_command(const ForeignChain& chain, const Traffic& traffic) {
+  const bool is_legacy = chain.tool == ForeignChain::Tool::kLegacyIptables;
+  const std::string insert =
+      fmt::format("{} -I {}", iptables_program(traffic.family, is_legacy ? "legacy" : ""), chain.name);
+  switch (traffic.kind) {
+    case Kind::kForwardedFromPods:
+      return fmt::format(
+          "{0} -i {1} -j ACCEPT && {0} -i {2} -o {1} -j ACCEPT && {0} -i {3} -o {1} -j ACCEPT && "
+          "{0} -m conntrack --ctstate RELATED,ESTABLISHED,DNAT -j ACCEPT",
+          insert, kBridge, kVxlan, kWireGuardDevice);
+    case Kind::kFromPodsToNode:
+      return fmt::format("{} -i {} -j ACCEPT", insert, kBridge);
+    case Kind::kTunnel:
+      if (chain.tool == ForeignChain::Tool::kUfw)
+        return fmt::format("ufw allow from {} to any port {} proto udp", traffic.source, traffic.udp_port);
+      return fmt::format("{} -s {} -p udp --dport {} -j ACCEPT", insert, traffic.source, traffic.udp_port);
+    case Kind::kRoutedFromNode:
+      return fmt::format("{} -s {} -o {} -j ACCEPT", insert, traffic.source, kBridge);
+  }
+  return "";
+}
+
+std::string describe(const Traffic& traffic) {
+  switch (traffic.kind) {
+    case Kind::kForwardedFromPods:
+      return "the packets that pods send through this node";
+    case Kind::kFromPodsToNode:
+      return "the packets that pods send to this node";
+    case Kind::kTunnel:
+      return fmt::format("UDP port {}", traffic.udp_port);
+    case Kind::kRoutedFromNode:
+      return "the packets from " + traffic.source;
+  }
+  return "";
+}
+
+Diagnosis diagnosis_of(const ForeignChain& chain, const Traffic& traffic) {
+  const auto cause = [&](const std::string& what) {
+    return fmt::format("{} {} {}", what, chain.denies_by_default ? "probably denies" : "may deny",
+                       describe(traffic));
+  };
+  switch (chain.tool) {
+    case ForeignChain::Tool::kFirewalld:
+      return {cause("firewalld"), firewalld_command(traffic)};
+    case ForeignChain::Tool::kNftables:
+      return {cause(fmt::format("the firewall chain \"{}\" of the nftables table \"{} {}\"", chain.name,
+                                chain.table.family, chain.table.name)),
+              nftables_command(chain, traffic)};
+    case ForeignChain::Tool::kUfw:
+      return {cause("the firewall ufw"), iptables_command(chain, traffic)};
+    case ForeignChain::Tool::kIptables:
+    case ForeignChain::Tool::kLegacyIptables:
+      break;
+  }
+  const char* backend = chain.tool == ForeignChain::Tool::kIptables ? "iptables" : "iptables-legacy";
+  return {cause(fmt::format("the firewall chain {} of {}", chain.name, backend)),
+          iptables_command(chain, traffic)};
+}
+
+}  // namespace
+
+std::optional<Diagnosis> diagnose(const HostFirewall& firewall, const Traffic& traffic) {
+  const bool is_input = traffic.kind == Kind::kFromPodsToNode || traffic.kind == Kind::kTunnel;
+  const bool mk_accepts_it = traffic.kind != Kind::kTunnel;
+  const bool is_from_bridge =
+      traffic.kind == Kind::kForwardedFromPods || traffic.kind == Kind::kFromPodsToNode;
+  // 0 excludes the chain.
+  const auto likelihood = [&](const ForeignChain& chain) {
+    if (chain.hook != (is_input ? netlink::FilterHook::kInput : netlink::FilterHook::kForward)) return 0;
+    if (mk_accepts_it && !chain.precedes_mk) return 0;
+    if (is_from_bridge && chain.names_pod_bridge) return 1;
+    return chain.denies_by_default ? 3 : 2;
+  };
+  const auto best = std::ranges::max_element(firewall.chains, {}, likelihood);
+  if (best == firewall.chains.end() || likelihood(*best) == 0) return std::nullopt;
+  return diagnosis_of(*best, traffic);
+}
+
+}  // namespace mk::firewall
