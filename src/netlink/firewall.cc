@@ -14,7 +14,6 @@
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "mk/base/unique_fd.h"
-#include "mk/rt/process.h"
 #include "netfilter.h"
 
 namespace mk::netlink {
@@ -65,20 +64,8 @@ std::string nftables_generation() {
 
 }  // namespace
 
-std::string firewall_program(IpFamily family, std::string_view task) {
-  return (family == IpFamily::kV4 ? "iptables" : "ip6tables") + std::string(task.empty() ? "" : "-") +
-         std::string(task);
-}
-
 bool kernel_has(IpFamily family) {
   return family == IpFamily::kV4 || file_exists("/proc/net/if_inet6");
-}
-
-std::vector<IpFamily> firewall_families() {
-  std::vector<IpFamily> out{IpFamily::kV4};
-  if (kernel_has(IpFamily::kV6) && !rt::find_program(firewall_program(IpFamily::kV6)).empty())
-    out.push_back(IpFamily::kV6);
-  return out;
 }
 
 std::string firewall_stamp() {

@@ -8,6 +8,7 @@
 #include "gateway_peers.h"
 #include "mk/base/hash.h"
 #include "mk/base/strings.h"
+#include "mk/firewall/order.h"
 
 namespace mk::networkpolicy {
 namespace {
@@ -35,8 +36,6 @@ std::string chain_name(const char* kind, int direction, const api::Key& key) {
   const std::string name = key.str();
   return std::string(kind) + "-" + kWay[direction] + "/" + (name.size() > kMost ? short_hash(name) : name);
 }
-
-constexpr int kBeforeOthers = -10;  // iptables' rules for what is forwarded are at 0
 
 using Chains = std::map<std::string, std::string>;  // by the pod's address
 
@@ -339,7 +338,7 @@ void Filter::write_chains(FilterChanges& out, const Plan& before, const Plan& af
 // Egress policies also cover the pod's own node, except for DNS and IPv6's neighbour discovery.
 void Filter::write_node_chain(FilterChanges& out) const {
   constexpr const char* kChain = "from-pods-to-node";
-  out.add_hook_chain(kChain, "filter", netlink::FilterHook::kInput, kBeforeOthers);
+  out.add_hook_chain(kChain, "filter", netlink::FilterHook::kInput, firewall::kEgressPolicyPriority);
   out.add_rule(kChain, FilterRule(family_).established().accept());
   if (family_ == IpFamily::kV6) out.add_rule(kChain, FilterRule(family_).protocol(IPPROTO_ICMPV6).accept());
   for (const int protocol : {IPPROTO_UDP, IPPROTO_TCP})
@@ -354,7 +353,8 @@ void Filter::write_everything(FilterChanges& out) {
   out.add_set(kThemselves, {PacketField::kSource, PacketField::kDestination});
   for (const int direction : {kIn, kOut}) {
     out.add_map(kChainOf[direction], kPodField[direction]);
-    out.add_forward_chain(kHookChain[direction], direction == kOut ? kBeforeOthers : kBeforeOthers + 1);
+    out.add_forward_chain(kHookChain[direction], direction == kOut ? firewall::kEgressPolicyPriority
+                                                                   : firewall::kIngressPolicyPriority);
     out.add_rule(kHookChain[direction], FilterRule(family_).established().accept());
     out.add_rule(
         kHookChain[direction],

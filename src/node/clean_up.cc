@@ -1,3 +1,4 @@
+#include "kernel_settings.h"
 #include "mk/client/https_client.h"
 #include "mk/instance/host.h"
 #include "mk/instance/one_off.h"
@@ -28,10 +29,12 @@ class CleanUp : public instance::OneOff {
       note("runtime", runtime.error());
       co_return;
     }
+    record_kernel_settings();
     co_await remove_pods(*runtime->containers);
     co_await runtime->trial->clean_up();
     if (auto done = co_await runtime->network->tear_down(); !done.ok()) note("pod network", done.error());
     co_await remove_rules();
+    restore_kernel_settings();
     if (auto done = kubelet::remove_leftovers(instance::runtime_options(options_, "")); !done.ok())
       note("files and cgroups", done.error());
     kubelet::hide_data_dir(instance::plugin_dir(options_), options_.paths().agent());

@@ -1,5 +1,6 @@
 #include "worker.h"
 
+#include "kernel_settings.h"
 #include "mk/api/build_info.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
@@ -180,6 +181,7 @@ Worker::~Worker() = default;
 
 rt::Task<Result<void>> Worker::start() {
   if (options_.alone) MK_CO_TRY(kubelet::check_options(kubelet_options(options_)));
+  record_kernel_settings();
   interface_ = instance::interface_of(options_.node_ips.front());
   if (const auto& wanted = options_.options.flannel_iface;
       !wanted.empty() && !interface_.empty() && wanted != interface_)

@@ -5,6 +5,8 @@
 #include "kernel_settings.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/firewall/iptables.h"
+#include "mk/firewall/order.h"
 
 namespace mk::proxy {
 
@@ -25,7 +27,7 @@ void append(ServiceRules& all, ServiceRules more) {
 
 FamilyRules::FamilyRules(IpFamily family, rt::BlockingPool& pool, const ProxyOptions& options,
                          std::function<void(const std::string&)> read_again)
-    : family_(family), pool_(pool), read_again_(std::move(read_again)), iptables_(family, pool) {
+    : family_(family), pool_(pool), read_again_(std::move(read_again)) {
   for (const auto& redirect : options.local_redirects)
     if (is_of(family, redirect.local_address)) redirects_.push_back(redirect);
   if (const auto* range = of_family(options.cluster_cidr, family)) {
@@ -35,11 +37,12 @@ FamilyRules::FamilyRules(IpFamily family, rt::BlockingPool& pool, const ProxyOpt
 }
 
 rt::Task<Result<void>> FamilyRules::start() {
-  MK_CO_TRY(co_await iptables_.find());
+  const auto find = [family = family_] { return firewall::find_iptables(family); };
+  MK_CO_ASSIGN(const auto features, co_await pool_.run(find));
   Facts facts;
   facts.family = family_;
   facts.cluster_cidr = cluster_cidr_;
-  facts.random_fully = iptables_.random_fully();
+  facts.random_fully = features.random_fully;
   facts.drop_invalid = !conntrack_is_liberal();
   if (family_ == IpFamily::kV6) {
     std::set<std::string> own;
@@ -127,7 +130,7 @@ rt::Task<Result<void>> FamilyRules::apply() {
   std::string text = everything ? "" : book_.changes();
   const bool changes_iptables = everything || !text.empty();
   if (!text.empty()) {
-    const auto done = co_await iptables_.restore(std::move(text));
+    const auto done = co_await restore(std::move(text));
     if (!done.ok())
       kLog.warn("an incremental change failed; writing all rules", "error", done.error().message());
     everything = !done.ok();
@@ -178,9 +181,26 @@ rt::Task<Result<void>> FamilyRules::remove_maps() {
   co_return co_await pool_.run(work);
 }
 
+rt::Task<Result<Present>> FamilyRules::present() {
+  const auto work = [family = family_]() -> Result<Present> {
+    MK_ASSIGN(const std::string saved, firewall::save_rules(family));
+    return read_present(saved);
+  };
+  co_return co_await pool_.run(work);
+}
+
+rt::Task<Result<void>> FamilyRules::restore(std::string text) {
+  auto work = [family = family_, text = std::move(text)] { return firewall::restore_rules(family, text); };
+  co_return co_await pool_.run(std::move(work));
+}
+
 rt::Task<Result<void>> FamilyRules::apply_everything() {
-  MK_CO_ASSIGN(Present present, co_await iptables_.present());
-  co_return co_await iptables_.restore(book_.everything(present));
+  MK_CO_ASSIGN(const Present found, co_await present());
+  if (!found.lacks_jumps) co_return co_await restore(book_.everything(found));
+  auto work = [family = family_, text = book_.everything(found)] {
+    return firewall::put_rules(family, text, firewall::Owner::kServices);
+  };
+  co_return co_await pool_.run(std::move(work));
 }
 
 // SCTP is the one protocol a kernel may lack, and one refused rule would keep out all others.
@@ -212,10 +232,10 @@ rt::Task<> FamilyRules::forget_stale() {
 }
 
 rt::Task<bool> FamilyRules::check() {
-  const auto intact = co_await iptables_.intact();
+  const auto found = co_await present();
   const bool lost_maps =
       maps_ && netlink::count_filter_rules(family_, ServiceMaps::kTable) < ServiceMaps::kFixedRules;
-  if (!lost_maps && (!intact.ok() || *intact)) co_return true;
+  if (!lost_maps && (!found.ok() || !found->lacks_jumps)) co_return true;
   kLog.warn("Service rules were removed by another program, writing them again");
   everything_ = true;
   co_return false;
@@ -223,11 +243,10 @@ rt::Task<bool> FamilyRules::check() {
 
 rt::Task<Result<void>> FamilyRules::tear_down() {
   MK_CO_TRY(co_await remove_maps());
-  MK_CO_TRY(co_await iptables_.find());
-  MK_CO_ASSIGN(Present present, co_await iptables_.present());
+  MK_CO_ASSIGN(const Present found, co_await present());
   everything_ = true;
-  std::string text = remove_all(present);
-  if (!text.empty()) MK_CO_TRY(co_await iptables_.restore(std::move(text)));
+  std::string text = remove_all(found);
+  if (!text.empty()) MK_CO_TRY(co_await restore(std::move(text)));
   co_return ok();
 }
 

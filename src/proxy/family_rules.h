@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "conntrack.h"
-#include "iptables.h"
 #include "mk/proxy/proxy.h"
+#include "mk/rt/blocking.h"
 #include "rule_book.h"
 #include "service_maps.h"
 
@@ -36,6 +36,8 @@ class FamilyRules {
   void put_address_redirects();
   void note_replacement(const std::string& key, const std::vector<ServicePort>& ports);
   ServiceRules redirects_of(const std::string& key, const std::vector<ServicePort>& ports) const;
+  rt::Task<Result<Present>> present();
+  rt::Task<Result<void>> restore(std::string text);
   rt::Task<Result<void>> apply_everything();
   rt::Task<Result<void>> apply_without_sctp(Error why);
   rt::Task<Result<void>> commit(netlink::FilterChanges changes);
@@ -50,7 +52,6 @@ class FamilyRules {
       replacements_;  // by Service: the redirected address that its own endpoints serve
   std::string cluster_cidr_;
   std::function<void(const std::string&)> read_again_;
-  Iptables iptables_;
   std::optional<ServiceMaps> maps_;  // none where the kernel refuses them: iptables then has all ports
   RuleBook book_{Facts()};
   std::unordered_map<std::string, UdpView> udp_;  // of Services with UDP ports

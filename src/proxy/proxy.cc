@@ -14,6 +14,7 @@
 #include "mk/base/strings.h"
 #include "mk/client/event_recorder.h"
 #include "mk/client/informer.h"
+#include "mk/firewall/iptables.h"
 #include "mk/netlink/firewall.h"
 #include "mk/rt/backoff.h"
 #include "programming_times.h"
@@ -347,7 +348,7 @@ rt::Task<> ProxyImpl::watch_rules() {
 // Of every family, whatever the options say: the machine may have been in another cluster.
 rt::Task<Result<void>> ProxyImpl::tear_down() {
   release_pool_addresses();
-  for (const auto family : netlink::firewall_families())
+  for (const auto family : firewall::iptables_families())
     MK_CO_TRY(co_await make_rules_of(family)->tear_down());
   co_return ok();
 }

@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "mk/base/strings.h"
+#include "mk/firewall/iptables.h"
+#include "mk/firewall/order.h"
 
 namespace mk::proxy {
 
@@ -15,24 +17,6 @@ void append(std::string& out, std::initializer_list<std::string_view> parts) {
   out += '\n';
 }
 
-std::string_view target_of(std::string_view rule) {
-  const auto at = rule.rfind(" -j ");
-  if (at != std::string_view::npos)
-    rule = rule.substr(at + 4);
-  else if (rule.starts_with("-j "))
-    rule = rule.substr(3);
-  else
-    return {};
-  return rule.substr(0, rule.find(' '));
-}
-
-bool has_jump(const Present& present, const Jump& jump) {
-  return std::any_of(present.jumps.begin(), present.jumps.end(), [&](const Jump& found) {
-    return found.table == jump.table && found.from == jump.from &&
-           target_of(found.rule) == target_of(jump.rule);
-  });
-}
-
 // A Service's lines in a shared chain.
 const Rules& lines_of(const ServiceRules& rules, const Chain& chain) {
   static const Rules kNone;
@@ -42,22 +26,25 @@ const Rules& lines_of(const ServiceRules& rules, const Chain& chain) {
 
 }  // namespace
 
-void read_save(Table table, std::string_view output, Present& present) {
-  for (auto line : split(output, '\n')) {
-    if (line.starts_with(':')) {
-      const std::string name(line.substr(1, line.find(' ') - 1));
-      if (is_ours(table, name)) present.chains.insert(Chain{table, name});
-      continue;
-    }
-    if (!line.starts_with("-A ")) continue;
-    line.remove_prefix(3);
-    const auto space = line.find(' ');
-    if (space == std::string_view::npos) continue;
-    const std::string from(line.substr(0, space));
-    const auto rule = line.substr(space + 1);
-    if (!is_ours(table, from) && is_ours(table, std::string(target_of(rule))))
-      present.jumps.push_back(Jump{table, from, std::string(rule)});
+Present read_present(std::string_view saved) {
+  Present out;
+  std::string_view section;
+  for (const auto line : split(saved, '\n')) {
+    if (line.starts_with('*')) section = line.substr(1);
+    if (!line.starts_with(':')) continue;
+    const std::string name(line.substr(1, line.find(' ') - 1));
+    for (const Table table : kTables)
+      if (section == table_name(table) && is_ours(table, name)) out.chains.insert(Chain{table, name});
   }
+  firewall::for_each_rule(saved, [&out](const firewall::SavedRule& rule) {
+    const std::string from(rule.chain);
+    for (const Table table : kTables)
+      if (rule.table == table_name(table) && !is_ours(table, from) &&
+          is_ours(table, std::string(rule.target)))
+        out.jumps.push_back(Jump{table, from, std::string(rule.text)});
+  });
+  out.lacks_jumps = !firewall::missing_jumps(saved, firewall::Owner::kServices).empty();
+  return out;
 }
 
 void RuleBook::set(const std::string& key, ServiceRules rules) {
@@ -87,7 +74,7 @@ void RuleBook::set(const std::string& key, ServiceRules rules) {
 
 std::string RuleBook::changes() {
   std::string out;
-  for (Table table : kTables) write(out, table, changed_, gone_, "");
+  for (Table table : kTables) write(out, table, changed_, gone_);
   changed_.clear();
   gone_.clear();
   return out;
@@ -100,13 +87,7 @@ std::string RuleBook::everything(const Present& present) {
   for (const auto& [chain, bucket] : buckets_) all.insert(chain);
   for (const auto& chain : all) stale.erase(chain);
   std::string out;
-  for (Table table : kTables) {
-    std::string missing;
-    for (const auto& jump : jumps())
-      if (jump.table == table && !has_jump(present, jump))
-        append(missing, {"-I ", jump.from, " 1 ", jump.rule});
-    write(out, table, all, stale, missing);
-  }
+  for (Table table : kTables) write(out, table, all, stale);
   changed_.clear();
   gone_.clear();
   return out;
@@ -130,7 +111,7 @@ void RuleBook::update_bucket(const Chain& shared, const std::string& key, bool h
 }
 
 void RuleBook::write(std::string& out, Table table, const std::set<Chain>& changed,
-                     const std::set<Chain>& gone, const std::string& extra) const {
+                     const std::set<Chain>& gone) const {
   std::string declared, rules, removed;
   for (const auto& chain : changed) {
     if (chain.table != table) continue;
@@ -142,9 +123,9 @@ void RuleBook::write(std::string& out, Table table, const std::set<Chain>& chang
     append(declared, {":", chain.name, " - [0:0]"});
     append(removed, {"-X ", chain.name});
   }
-  if (declared.empty() && extra.empty()) return;
+  if (declared.empty()) return;
   append(out, {"*", table_name(table)});
-  out += declared + rules + extra + removed;
+  out += declared + rules + removed;
   append(out, {"COMMIT"});
 }
 
@@ -166,11 +147,6 @@ void RuleBook::write_rules(std::string& out, const Chain& chain) const {
   for (const auto& [part, bucket] : buckets_)
     if (bucket.shared == chain) add({"-j " + part.name});
   if (fixed != fixed_list.end()) add(fixed->after);
-}
-
-bool has_all_jumps(const Present& present) {
-  const auto all = jumps();
-  return std::all_of(all.begin(), all.end(), [&](const Jump& jump) { return has_jump(present, jump); });
 }
 
 std::string remove_all(const Present& present) {

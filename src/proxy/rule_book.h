@@ -12,10 +12,9 @@ namespace mk::proxy {
 struct Present {
   std::set<Chain> chains;   // of ours
   std::vector<Jump> jumps;  // rules in other chains that lead to ours, as the kernel prints them
+  bool lacks_jumps = false;
 };
-// From the output of iptables-save for one table.
-void read_save(Table table, std::string_view output, Present& present);
-bool has_all_jumps(const Present& present);
+Present read_present(std::string_view saved);  // from the output of iptables-save
 
 // All rules wanted, and which of them the kernel does not have yet. Its texts are input for
 // `iptables-restore --noflush`: a chain that is declared is emptied first, others are left alone. A shared
@@ -31,12 +30,12 @@ class RuleBook {
 
   // The chains changed since the last text; "" when there are none.
   std::string changes();
-  // Everything, whatever was there: also removes our chains that are no longer wanted, adds missing jumps.
+  // Everything, whatever was there: also removes our chains that are no longer wanted.
   std::string everything(const Present& present);
 
  private:
-  void write(std::string& out, Table table, const std::set<Chain>& changed, const std::set<Chain>& gone,
-             const std::string& extra) const;
+  void write(std::string& out, Table table, const std::set<Chain>& changed,
+             const std::set<Chain>& gone) const;
   void write_rules(std::string& out, const Chain& chain) const;
   void update_bucket(const Chain& shared, const std::string& key, bool has_lines);
 

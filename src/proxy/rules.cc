@@ -5,12 +5,13 @@
 #include <algorithm>
 #include <array>
 
+#include "mk/firewall/order.h"
+
 namespace mk::proxy {
 
 namespace {
 
-// One bit of the packet mark says "masquerade me"; the one that other Kubernetes components expect.
-constexpr std::string_view kMark = "0x4000";
+const std::string kMark = fmt::format("{:#x}", firewall::kMasqueradeMark);
 
 const Chain kServices{Table::kNat, "MK-SERVICES"};
 const Chain kNodePorts{Table::kNat, "MK-NODEPORTS"};
@@ -270,23 +271,6 @@ std::vector<FixedChain> fixed_chains(const Facts& facts) {
 // Earlier releases know the prefix, so they remove these chains from the nat table after a downgrade.
 Chain bucket_of(const Chain& shared, const std::string& service) {
   return {shared.table, fmt::format("MK-SVC-{}-{}", shared.name.substr(3), hash_of(service).front())};
-}
-
-std::vector<Jump> jumps() {
-  const std::string fresh = "-m conntrack --ctstate NEW -m comment --comment \"mk services\" -j ";
-  const std::string any = "-m comment --comment \"mk services\" -j ";
-  return {
-      {Table::kNat, "PREROUTING", any + kServices.name},
-      {Table::kNat, "OUTPUT", any + kServices.name},
-      {Table::kNat, "POSTROUTING", any + kPostrouting.name},
-      {Table::kFilter, "INPUT", fresh + kNoExternal.name},
-      {Table::kFilter, "INPUT", any + kLoopbackGuard.name},
-      {Table::kFilter, "FORWARD", any + kForward.name},
-      {Table::kFilter, "FORWARD", fresh + kNoCluster.name},
-      {Table::kFilter, "FORWARD", fresh + kNoExternal.name},
-      {Table::kFilter, "OUTPUT", fresh + kNoCluster.name},
-      {Table::kFilter, "OUTPUT", fresh + kNoExternal.name},
-  };
 }
 
 bool is_ours(Table table, const std::string& name) {

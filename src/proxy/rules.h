@@ -68,7 +68,6 @@ struct Jump {
   Table table;
   std::string from, rule;
 };
-std::vector<Jump> jumps();
 
 // Whether a chain of this name is made by this room, now or by an earlier version of the same Services.
 bool is_ours(Table table, const std::string& name);

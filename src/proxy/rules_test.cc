@@ -3,7 +3,6 @@
 #include <catch2/catch.hpp>
 
 #include "conntrack.h"
-#include "iptables.h"
 #include "mk/base/strings.h"
 #include "rule_book.h"
 
@@ -320,14 +319,11 @@ TEST_CASE("a change rewrites one bucket of a shared chain, behind the lines of t
 }
 
 TEST_CASE("what the kernel holds is recognised, and removed or kept", "[proxy]") {
-  Present present;
-  read_save(
-      Table::kNat,
+  const Present present = read_present(
       "*nat\n:PREROUTING ACCEPT [0:0]\n:MK-SERVICES - [0:0]\n:MK-SVC-OLD - [0:0]\n:MK-HOSTPORT - "
       "[0:0]\n:KUBE-SVC-X - [0:0]\n"
       "-A PREROUTING -m comment --comment \"mk services\" -j MK-SERVICES\n-A PREROUTING -j MK-HOSTPORT\n"
-      "-A MK-SERVICES -j MK-SVC-OLD\nCOMMIT\n",
-      present);
+      "-A MK-SERVICES -j MK-SVC-OLD\nCOMMIT\n");
   CHECK(present.chains.size() == 2);
   CHECK(present.jumps.size() == 1);
   CHECK(remove_all(present) ==
@@ -337,8 +333,7 @@ TEST_CASE("what the kernel holds is recognised, and removed or kept", "[proxy]")
   CHECK(remove_all(Present{}).empty());
   RuleBook book(facts());
   const auto text = book.everything(present);
-  CHECK(text.find("-I PREROUTING") == std::string::npos);
-  CHECK(text.find("-I OUTPUT 1") != std::string::npos);
+  CHECK(present.lacks_jumps);
   CHECK(text.find("-X MK-SVC-OLD") != std::string::npos);
 }
 
@@ -380,15 +375,6 @@ TEST_CASE("which UDP flows a change makes stale", "[proxy]") {
   moved.targets = {{"10.42.0.2", 5353}};  // another port of the same pod
   CHECK(StaleFlows(after, moved).possible());
   CHECK(StaleFlows(after, moved).matches(flow("192.168.77.1", 30053, "10.42.0.2")));
-}
-
-TEST_CASE("programs and their arguments", "[proxy]") {
-  CHECK(knows_random_fully("iptables v1.8.9 (nf_tables)\n"));
-  CHECK(knows_random_fully("iptables v1.6.2"));
-  CHECK_FALSE(knows_random_fully("iptables v1.6.1"));
-  CHECK_FALSE(knows_random_fully("iptables v1.4.21"));
-  CHECK(arguments_of("-m comment --comment \"mk services\" -j X") ==
-        std::vector<std::string>{"-m", "comment", "--comment", "mk services", "-j", "X"});
 }
 
 TEST_CASE("the ports of a Service beyond the bound get no rules") {

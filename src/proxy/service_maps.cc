@@ -2,6 +2,8 @@
 
 #include <netinet/in.h>
 
+#include "mk/firewall/order.h"
+
 namespace mk::proxy {
 namespace {
 
@@ -13,9 +15,6 @@ using netlink::PacketField;
 constexpr const char* kFrontendSet = "frontends";
 constexpr const char* kHairpinSet = "hairpins";
 constexpr const char* kBalancerChain = "balance";
-constexpr std::uint32_t kMasqueradeBit = 0x4000;  // MK-POSTROUTING-PROXY acts on it
-// iptables translates first: it has the local redirects, and all Services after a downgrade.
-constexpr int kAfterIptablesDnat = -99, kBeforeIptablesSnat = 99, kBeforeIptablesFilter = -20;
 
 // Each new connection passes one rule for each endpoint of the largest port.
 constexpr std::size_t kMappedEndpointsMax = 256;
@@ -73,17 +72,19 @@ FilterChanges ServiceMaps::everything() {
   out.add_chain(kBalancerChain);
   for (const auto& [chain, hook] :
        {std::pair{"nat-prerouting", FilterHook::kPrerouting}, {"nat-output", FilterHook::kOutput}}) {
-    out.add_hook_chain(chain, "nat", hook, kAfterIptablesDnat);
+    out.add_hook_chain(chain, "nat", hook, firewall::kServiceDnatPriority);
     out.add_rule(chain, FilterRule(family).in_set(frontend_fields(), kFrontendSet).jump(kBalancerChain));
   }
-  out.add_hook_chain("nat-postrouting", "nat", FilterHook::kPostrouting, kBeforeIptablesSnat);
-  out.add_rule("nat-postrouting",
-               FilterRule(family).after_dnat().in_set(both_addresses, kHairpinSet).set_mark(kMasqueradeBit));
+  out.add_hook_chain("nat-postrouting", "nat", FilterHook::kPostrouting, firewall::kServiceSnatPriority);
+  out.add_rule("nat-postrouting", FilterRule(family)
+                                      .after_dnat()
+                                      .in_set(both_addresses, kHairpinSet)
+                                      .set_mark(firewall::kMasqueradeMark));
   // A packet that is still addressed to a frontend has found no endpoint. TCP gets a reset, because
   // ICMP errors are rate-limited and, over IPv6, do not end connect() at once.
   for (const auto& [chain, hook] :
        {std::pair{"filter-forward", FilterHook::kForward}, {"filter-output", FilterHook::kOutput}}) {
-    out.add_hook_chain(chain, "filter", hook, kBeforeIptablesFilter);
+    out.add_hook_chain(chain, "filter", hook, firewall::kServiceFilterPriority);
     FilterRule unserved = FilterRule(family).new_connection().in_set(frontend_fields(), kFrontendSet);
     out.add_rule(chain, FilterRule(unserved).reset_tcp());
     out.add_rule(chain, unserved.reject());
@@ -149,9 +150,9 @@ void ServiceMaps::add_endpoint_maps(FilterChanges& out, std::size_t total) {
   while (endpoint_maps_ < total) out.add_destination_map(endpoint_map(endpoint_maps_++), frontend_fields());
   const IpFamily family = cluster_cidr_.family();
   out.clear_chain(kBalancerChain);
-  out.add_rule(
-      kBalancerChain,
-      FilterRule(family).in_range(PacketField::kSource, cluster_cidr_, false).set_mark(kMasqueradeBit));
+  out.add_rule(kBalancerChain, FilterRule(family)
+                                   .in_range(PacketField::kSource, cluster_cidr_, false)
+                                   .set_mark(firewall::kMasqueradeMark));
   for (auto left = static_cast<std::uint32_t>(total); left > 0; --left)
     out.add_rule(kBalancerChain,
                  FilterRule(family).one_in(left).dnat_by(frontend_fields(), endpoint_map(left - 1)));

@@ -33,6 +33,7 @@ class Cleanup(unittest.TestCase):
         both = ("--cluster-cidr", "10.42.0.0/16,fd42::/56", "--service-cidr", "10.43.0.0/16,fd43::/112")
         self.cluster = Cluster(fixture.lab, "leaver", flags=both, families="46")
         self.addCleanup(self.cluster.host.end)
+        self.cluster.host.run("sysctl", "net.ipv4.ip_forward=0", "net.ipv4.conf.all.route_localnet=0")
         self.before = self.state()
         self.cluster.start().with_node()
         space = self.cluster.namespace()
@@ -57,6 +58,9 @@ class Cleanup(unittest.TestCase):
             "chains": [line.split()[0] for line in rules if ":MK" in line],
             "tables": [line for line in host.run("nft", "list", "tables").stdout.splitlines() if "mk-" in line],
             "routes": sorted(line for family in ("-4", "-6") for line in host.run("ip", family, "route").stdout.splitlines()),
+            "sysctls": host.run("sysctl", "net.ipv4.ip_forward", "net.ipv4.conf.all.route_localnet",
+                                "net.ipv4.conf.all.send_redirects", "net.ipv6.conf.all.forwarding",
+                                "net.ipv6.conf.eth0.accept_ra", "net.netfilter.nf_conntrack_tcp_timeout_close_wait").stdout,
             "cgroups": [top for top in ("/sys/fs/cgroup", "/sys/fs/cgroup/memory", "/sys/fs/cgroup/cpu")
                         if os.path.exists(top + host.cgroup + "/kubepods")],
         }
@@ -72,6 +76,12 @@ class Cleanup(unittest.TestCase):
         done = self.clean()
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertEqual(self.state(), self.before)
+
+    def test_forwarding_stays_for_a_program_that_came_later(self):
+        self.cluster.host.run("iptables", "-t", "nat", "-A", "POSTROUTING", "-s", "172.17.0.0/16", "-j", "MASQUERADE")
+        self.cluster.stop()
+        self.assertIn("another program masquerades", self.clean().stderr)
+        self.assertRegex(self.state()["sysctls"], r"ip_forward = 1\n.*route_localnet = 0\n")
 
     def test_after_kill_9_and_twice(self):
         self.cluster.kill()

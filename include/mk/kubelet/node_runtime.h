@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "mk/base/ip.h"
+#include "mk/kubelet/network_check.h"
 #include "mk/kubelet/runtime.h"
 #include "mk/rt/blocking.h"
 #include "mk/rt/group.h"
@@ -87,6 +88,10 @@ class PodNetwork {
   virtual rt::Task<Result<void>> set_peers(std::vector<PeerNode> peers) = 0;
   // Makes again what others removed of devices, routes and rules since; cheap when nothing is missing.
   virtual rt::Task<Result<void>> mend() { co_return ok(); }
+  // Grows when mend() has repaired something or has seen another program change the host's firewall.
+  virtual std::uint64_t disturbances() const { return 0; }
+  // Sends probes from the position of a pod.
+  virtual rt::Task<NetworkVerdict> check(NetworkCheckTargets /*targets*/) { co_return NetworkVerdict(); }
   // Removes bridge, VXLAN and rules (mk's end on this node, not a restart).
   virtual rt::Task<Result<void>> tear_down() = 0;
 };

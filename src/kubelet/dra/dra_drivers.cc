@@ -182,7 +182,9 @@ rt::Task<> DraDrivers::wipe(std::string driver) {
     const client::DeleteOptions how;
     const auto done = co_await context_.client.remove_collection(api::dra::kSlices, "", which, how);
     if (done.ok() || done.error().is(Reason::kNotFound)) co_return;
-    kLog.warn("cannot delete ResourceSlices, will retry", "driver", driver, "error", done.error().message());
+    if (backoff.failures() == 0)
+      kLog.warn("cannot delete ResourceSlices, will retry", "driver", driver, "error",
+                done.error().message());
     co_await context_.clock.sleep_for(backoff.next());
   }
 }

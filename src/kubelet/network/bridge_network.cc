@@ -1,6 +1,5 @@
 #include "network/bridge_network.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
 #include <linux/rtnetlink.h>
 
@@ -12,10 +11,14 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/firewall/host_firewall.h"
+#include "mk/firewall/iptables.h"
+#include "mk/firewall/order.h"
 #include "mk/netlink/devices.h"
 #include "mk/netlink/firewall.h"
 #include "network/devices.h"
-#include "network/iptables.h"
+#include "network/pod_link.h"
+#include "network/self_check.h"
 #include "network/wireguard.h"
 
 namespace mk::kubelet {
@@ -25,10 +28,6 @@ constexpr Log kLog("kubelet");
 constexpr int kIpv6Least = 1280;   // MTU
 constexpr int kLastResort = 4096;  // metric of a route
 constexpr int kLookEvery = 6;  // calls of mend(): a look at the rules themselves, whatever their stamp says
-
-std::string veth_name(const std::string& sandbox_id) {
-  return "mkv" + std::string(digest_hex(sha256_digest(sandbox_id)).substr(0, 10));
-}
 
 using Plan = BridgeNetwork::Plan;
 using Ranges = BridgeNetwork::Ranges;
@@ -66,16 +65,14 @@ Result<Plan> make_plan(const PodNetworkConfig& config) {
   if (out.device.empty())
     return Error(Reason::kInvalid,
                  "no interface of this node has the address " + out.outer.str() + "; set --node-ip");
+  MK_ASSIGN(const auto iptables, firewall::find_iptables(out.outer.family()));
+  out.random_fully = iptables.random_fully;
   out.mac = mac_of(out.outer.str());
   out.mtu = config.mtu;
   out.direct = config.direct;
   out.encryption = config.encryption;
   return out;
 }
-
-constexpr Jump kPodJumps[] = {{"nat", "POSTROUTING", "MK-POSTROUTING"},
-                              {"filter", "FORWARD", "MK-FORWARD", true},
-                              {"filter", "INPUT", "MK-INPUT", true}};
 
 // What pods may do whatever the host's own firewall refuses: reach the world and each other, be answered, and
 // use the Services that this node itself answers, DNS and the API among them. To the network around, nothing
@@ -103,7 +100,7 @@ Result<void> put_pod_rules(const Plan& plan, const Ranges& ranges) {
 :MK-POSTROUTING - [0:0]
 -A MK-POSTROUTING -s {0} -d {1} -j RETURN
 -A MK-POSTROUTING -s {0} -d {2} -j RETURN
--A MK-POSTROUTING -s {0} -j MASQUERADE --random-fully
+-A MK-POSTROUTING -s {0} -j MASQUERADE{7}
 COMMIT
 *filter
 :MK-FORWARD - [0:0]
@@ -114,29 +111,35 @@ COMMIT
 COMMIT
 )",
       ranges.pods.network().str(), cluster, words_of(ranges.family()).multicast,
-      ranges.services.network().str(), kBridge, tunnels, more);
-  return put_rules(ranges.family(), text, kPodJumps);
+      ranges.services.network().str(), kBridge, tunnels, more, plan.random_fully ? " --random-fully" : "");
+  return firewall::put_rules(ranges.family(), text, firewall::Owner::kPods);
 }
 
-// The rules of ours as the kernel has them.
-Result<std::string> present_rules(const Plan& plan) {
-  std::string out;
+struct PresentRules {
+  std::string own;
+  std::uint64_t host_firewall = 0;  // a fingerprint
+};
+
+Result<PresentRules> present_rules(const Plan& plan) {
+  PresentRules out;
   for (const auto& ranges : plan.ranges) {
-    MK_ASSIGN(const std::string saved, saved_rules(ranges.family()));
-    out += own_rules(saved, kPodJumps) + own_rules(saved, host_port_jumps());
+    MK_ASSIGN(const std::string saved, firewall::save_rules(ranges.family()));
+    for (const auto owner : {firewall::Owner::kPods, firewall::Owner::kHostPorts})
+      out.own += firewall::own_rules(saved, owner);
+    out.host_firewall += firewall::read_host_firewall(ranges.family(), saved).fingerprint;
   }
   return out;
 }
 
 // By which anything goes to other nodes unencrypted.
 Result<void> remove_plain(Netlink& netlink) {
-  for (const auto family : netlink::firewall_families())
+  for (const auto family : firewall::iptables_families())
     for (const auto& route : netlink.neighbor_routes(family))
       MK_TRY(netlink.delete_route(route.destination, route.device));
   return netlink.delete_link(kVxlan);
 }
 
-Result<void> put_vxlan(Netlink& netlink, const Plan& plan) {
+Result<void> put_vxlan(Netlink& netlink, Plan& plan) {
   if (plan.encryption == Encryption::kRequired) return remove_plain(netlink);
   // One with another address or MAC is of an earlier life of this node.
   if (const auto old = netlink.link(kVxlan); old && old->mac != plan.mac) MK_TRY(netlink.delete_link(kVxlan));
@@ -146,7 +149,10 @@ Result<void> put_vxlan(Netlink& netlink, const Plan& plan) {
   vxlan.device = plan.device;
   vxlan.local = plan.outer;
   vxlan.mtu = plan.mtu;
-  MK_TRY(netlink.add_vxlan(vxlan));
+  auto added = netlink.add_vxlan(vxlan);
+  plan.has_vxlan = added.ok() || !plan.direct || !added.error().is(Reason::kNotFound);
+  if (!plan.has_vxlan) return ok();
+  MK_TRY(std::move(added));
   MK_TRY(start_tunnel(netlink, kVxlan, plan.pods()));
   return ok();
 }
@@ -238,6 +244,10 @@ Result<void> put_routes(Netlink& netlink, int device, const Plan& plan, const st
 // Makes the kernel's tables of the VXLAN device hold these peers and no others.
 Result<void> put_peers(const Plan& plan, const std::vector<PeerNode>& peers) {
   MK_ASSIGN(Netlink netlink, Netlink::open());
+  if (!plan.has_vxlan) {
+    for (const auto& ranges : plan.ranges) MK_TRY(put_neighbors(netlink, plan, peers, ranges.family()));
+    return ok();
+  }
   const auto device = netlink.link(kVxlan);
   if (!device) return Error(Reason::kServiceUnavailable, "the pod network is not configured");
   std::set<std::pair<std::string, IpAddress>> hosts;
@@ -268,35 +278,6 @@ std::vector<IpRange> own_routes(const Plan& plan) {
     if (plan.encryption != Encryption::kOff) out.push_back(ranges.cluster);
   }
   return out;
-}
-
-Result<void> connect_pod(const Plan& plan, const std::vector<IpAddress>& addresses, const std::string& name,
-                         int pid) {
-  const std::string path = "/proc/" + std::to_string(pid) + "/ns/net";
-  const UniqueFd target(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-  if (!target) return sys_error("open", path);
-  MK_ASSIGN(Netlink host, Netlink::open());
-  MK_TRY(host.delete_link(name));  // of an attempt that did not get to its end
-  MK_TRY(host.add_veth(name, "eth0", target.get(), plan.mtu));
-  const auto bridge = host.link(kBridge), port = host.link(name);
-  if (!bridge || !port)
-    return Error(Reason::kServiceUnavailable,
-                 "the bridge mk0 is gone; the pod network must be configured again");
-  MK_TRY(host.join_bridge(port->index, bridge->index));
-  MK_TRY(host.set_up(port->index));
-  MK_ASSIGN(Netlink pod, Netlink::open_in(path, keep_to_gateway));
-  const auto inner = pod.link("eth0");
-  if (!inner) return Error(Reason::kInternalError, "the pod's eth0 has vanished");
-  MK_TRY(pod.set_up(inner->index));
-  for (std::size_t i = 0; i < addresses.size(); ++i) {
-    // To the pods beside it through the gateway too: an answer that crossed the bridge directly would miss
-    // the rules that give it the address of the Service that was asked, unless the kernel has br_netfilter.
-    const auto& pods = plan.ranges[i].pods;
-    MK_TRY(pod.add_address(inner->index, {addresses[i], pods.prefix}, true));
-    const auto everywhere = *IpAddress::parse(words_of(pods.family()).any);
-    MK_TRY(pod.put_route({everywhere, 0}, pods.at(1), inner->index));
-  }
-  return ok();
 }
 
 }  // namespace
@@ -333,10 +314,12 @@ rt::Task<Result<void>> BridgeNetwork::configure(PodNetworkConfig config) {
     const std::lock_guard rules_lock(shared->ports_mutex);
     // Ports that were told before are an earlier life's, and may have changed.
     MK_TRY(shared->ports_turn == 0 ? shared->remember_rules(plan) : shared->put_ports(plan));
+    plan.host_firewall = shared->host_firewall;
     return plan;
   };
   auto plan = co_await pool_.run(std::move(work));
   if (!plan.ok()) co_return std::move(plan).error().wrap("configure the pod network");
+  host_firewall_ = plan->host_firewall;
   vtep_mac_ = plan->mac;
   public_key_ = plan->public_key;
   ready_ = true;
@@ -378,14 +361,17 @@ Result<void> BridgeNetwork::Shared::put_ports(const Plan& now) {
 }
 
 Result<void> BridgeNetwork::Shared::remember_rules(const Plan& now) {
-  MK_ASSIGN(rules, present_rules(now));
+  MK_ASSIGN(PresentRules present, present_rules(now));
+  rules = std::move(present.own);
+  host_firewall = present.host_firewall;
   stamp = netlink::firewall_stamp();
   return ok();
 }
 
 Result<bool> BridgeNetwork::Shared::mend_bridge(Netlink& netlink) const {
   auto bridge = netlink.link(kBridge);
-  if (bridge && has_routes(netlink, bridge->index, own_routes(plan))) return false;
+  if (bridge && has_routes(netlink, bridge->index, own_routes(plan)))
+    return repair_pod_links(netlink, bridge->index);
   MK_TRY(put_bridge(netlink, plan));
   bridge = netlink.link(kBridge);
   if (!bridge) return Error(Reason::kInternalError, "the bridge has vanished");
@@ -393,11 +379,7 @@ Result<bool> BridgeNetwork::Shared::mend_bridge(Netlink& netlink) const {
   for (const auto& pods : plan.pods())
     if (!has_routes(netlink, bridge->index, {pods}))
       MK_TRY(netlink.put_route(pods, std::nullopt, bridge->index));
-  for (const auto& name : our_links()) {
-    const bool leg = name != kBridge && name != kVxlan && name != kWireGuardDevice;
-    if (const auto port = leg ? netlink.link(name) : std::nullopt)
-      MK_TRY(netlink.join_bridge(port->index, bridge->index));
-  }
+  MK_TRY(repair_pod_links(netlink, bridge->index));
   return true;
 }
 
@@ -415,6 +397,12 @@ Result<bool> BridgeNetwork::Shared::mend_vxlan(Netlink& netlink) {
           }))
         wanted.push_back(*pods);
     }
+  }
+  if (!plan.has_vxlan) {
+    if (wanted.empty()) return false;
+    const auto routes = netlink.neighbor_routes(plan.outer.family()).size();
+    MK_TRY(put_peers(plan, plain));
+    return netlink.neighbor_routes(plan.outer.family()).size() > routes;
   }
   const auto tunnel = netlink.link(kVxlan);
   if (tunnel && has_routes(netlink, tunnel->index, wanted)) return false;
@@ -441,8 +429,9 @@ Result<bool> BridgeNetwork::Shared::mend_rules(bool look) {
   const std::lock_guard lock(ports_mutex);
   if (!look && netlink::firewall_stamp() == stamp) return false;
   const std::string now = netlink::firewall_stamp();  // before the look, so that no change is missed
-  MK_ASSIGN(const std::string present, present_rules(plan));
-  if (present == rules) return stamp = now, false;
+  MK_ASSIGN(const PresentRules present, present_rules(plan));
+  host_firewall = present.host_firewall;
+  if (present.own == rules) return stamp = now, false;
   for (const auto& ranges : plan.ranges) MK_TRY(put_pod_rules(plan, ranges));
   MK_TRY(ports.empty() ? remember_rules(plan) : put_ports(plan));
   return true;
@@ -450,7 +439,11 @@ Result<bool> BridgeNetwork::Shared::mend_rules(bool look) {
 
 rt::Task<Result<void>> BridgeNetwork::mend() {
   if (!ready_) co_return ok();
-  auto work = [shared = shared_, looks = ++looks_]() -> Result<void> {
+  struct Outcome {
+    bool repaired;
+    std::uint64_t host_firewall;
+  };
+  auto work = [shared = shared_, looks = ++looks_]() -> Result<Outcome> {
     const std::lock_guard lock(shared->mutex);
     MK_ASSIGN(Netlink netlink, Netlink::open());
     MK_ASSIGN(const bool bridge, shared->mend_bridge(netlink));
@@ -461,9 +454,40 @@ rt::Task<Result<void>> BridgeNetwork::mend() {
     if (bridge || vxlan || wireguard)
       kLog.warn("devices or routes of the pod network were removed by another program; recreated");
     if (rules) kLog.warn("rules of the pod network were removed by another program; written again");
-    return ok();
+    const std::lock_guard rules_lock(shared->ports_mutex);
+    return Outcome{bridge || vxlan || wireguard || rules, shared->host_firewall};
   };
-  co_return co_await pool_.run(std::move(work));
+  MK_CO_ASSIGN(const Outcome outcome, co_await pool_.run(std::move(work)));
+  if (outcome.repaired || outcome.host_firewall != host_firewall_) ++disturbances_;
+  host_firewall_ = outcome.host_firewall;
+  co_return ok();
+}
+
+// The check prefers the last two addresses, which pods get last.
+Result<NetworkVerdict> BridgeNetwork::Shared::check(NetworkCheckTargets targets) {
+  std::unique_lock lock(mutex);
+  SelfCheck check{plan, {}, plain, encrypted, std::move(targets)};
+  const auto lease_and_run = [&]() -> Result<NetworkVerdict> {
+    for (std::size_t i = 0; i < kCheckSandboxes.size(); ++i) {
+      MK_ASSIGN(check.addresses.at(i), ipam.acquire(kCheckSandboxes.at(i), ipam.address_from_end(i).str()));
+    }
+    lock.unlock();
+    auto verdict = run_self_check(check);
+    lock.lock();
+    return verdict;
+  };
+  auto verdict = lease_and_run();
+  for (const char* id : kCheckSandboxes) MK_TRY(ipam.release(id));
+  return verdict;
+}
+
+rt::Task<NetworkVerdict> BridgeNetwork::check(NetworkCheckTargets targets) {
+  Result<NetworkVerdict> verdict = Error(Reason::kServiceUnavailable, missing());
+  auto work = [shared = shared_, targets = std::move(targets)] { return shared->check(targets); };
+  if (ready_) verdict = co_await pool_.run(std::move(work));
+  if (verdict.ok()) co_return std::move(*verdict);
+  co_return NetworkVerdict{NetworkVerdict::Status::kError, "NotChecked",
+                           "the check cannot run: " + verdict.error().message()};
 }
 
 rt::Task<Result<void>> BridgeNetwork::tear_down() {
@@ -474,9 +498,9 @@ rt::Task<Result<void>> BridgeNetwork::tear_down() {
     MK_ASSIGN(Netlink netlink, Netlink::open());
     MK_TRY(remove_plain(netlink));
     for (const auto& name : our_links()) MK_TRY(netlink.delete_link(name));
-    for (const auto family : netlink::firewall_families()) {
-      MK_TRY(remove_chains(family, kPodJumps));
-      MK_TRY(remove_chains(family, host_port_jumps()));
+    for (const auto family : firewall::iptables_families()) {
+      MK_TRY(firewall::remove_rules(family, firewall::Owner::kPods));
+      MK_TRY(firewall::remove_rules(family, firewall::Owner::kHostPorts));
     }
     return remove_tree(path);
   };
@@ -512,7 +536,8 @@ rt::Task<Result<std::vector<std::string>>> BridgeNetwork::attach(std::string san
     MK_ASSIGN(const auto addresses, shared->ipam.acquire(sandbox_id, preferred));
     const Plan plan = shared->plan;
     lock.unlock();
-    if (auto connected = connect_pod(plan, addresses, veth_name(sandbox_id), pid); !connected.ok())
+    const std::string space = fmt::format("/proc/{}/ns/net", pid);
+    if (auto connected = connect_pod(plan, addresses, sandbox_id, space); !connected.ok())
       return std::move(connected).error().wrap("connect the pod to the network");
     std::vector<std::string> out;
     for (const auto& address : addresses) out.push_back(address.str());
@@ -527,7 +552,7 @@ rt::Task<Result<void>> BridgeNetwork::detach(std::string sandbox_id) {
     // A connection that was open when its program died can keep the pod's namespace for minutes, and it
     // would go on answering for an address that another pod may have by then.
     MK_ASSIGN(Netlink netlink, Netlink::open());
-    MK_TRY(netlink.delete_link(veth_name(sandbox_id)));
+    MK_TRY(disconnect_pod(netlink, sandbox_id));
     const std::lock_guard lock(shared->mutex);
     if (shared->loaded) return shared->ipam.release(sandbox_id);
     shared->released.push_back(sandbox_id);

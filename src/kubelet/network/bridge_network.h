@@ -26,6 +26,8 @@ class BridgeNetwork final : public PodNetwork, public PodAttachments {
   std::string public_key() const override { return public_key_; }
   rt::Task<Result<void>> set_peers(std::vector<PeerNode> peers) override;
   rt::Task<Result<void>> mend() override;
+  std::uint64_t disturbances() const override { return disturbances_; }
+  rt::Task<NetworkVerdict> check(NetworkCheckTargets targets) override;
   rt::Task<Result<void>> tear_down() override;
 
   rt::Task<Result<std::vector<std::string>>> attach(std::string sandbox_id, int pid, SandboxConfig) override;
@@ -44,7 +46,10 @@ class BridgeNetwork final : public PodNetwork, public PodAttachments {
     int mtu = 0;         // of pods
     std::string mac;     // of the VXLAN device
     bool direct = false;
+    bool has_vxlan = true;     // host-gw runs without it
+    bool random_fully = true;  // iptables has that option of MASQUERADE
     Encryption encryption = Encryption::kOff;
+    std::uint64_t host_firewall = 0;      // its fingerprint when the plan was applied
     std::string private_key, public_key;  // WireGuard's; "": this kernel has none
 
     std::vector<IpRange> pods() const;  // of this node
@@ -61,6 +66,7 @@ class BridgeNetwork final : public PodNetwork, public PodAttachments {
     Result<bool> mend_vxlan(Netlink& netlink);
     Result<bool> mend_wireguard(Netlink& netlink, std::uint64_t attempt);
     Result<bool> mend_rules(bool look);
+    Result<NetworkVerdict> check(NetworkCheckTargets targets);  // with no mutex held
 
     std::mutex mutex;  // locked before the other one
     Ipam ipam;
@@ -70,15 +76,16 @@ class BridgeNetwork final : public PodNetwork, public PodAttachments {
     std::vector<std::string> released;  // before the leases were loaded
     std::mutex ports_mutex;
     std::uint64_t ports_turn = 0;
-    std::vector<HostPort> ports;  // in force, once there is a plan
-    std::string rules, stamp;     // as the kernel had them after our last change
+    std::vector<HostPort> ports;      // in force, once there is a plan
+    std::string rules, stamp;         // as the kernel had them after our last change
+    std::uint64_t host_firewall = 0;  // the fingerprint of other programs' rules at that time
   };
 
   rt::BlockingPool& pool_;
   std::string data_dir_;
   std::shared_ptr<Shared> shared_;
   bool ready_ = false;
-  std::uint64_t ports_turn_ = 0, looks_ = 0;
+  std::uint64_t ports_turn_ = 0, looks_ = 0, disturbances_ = 0, host_firewall_ = 0;
   std::string vtep_mac_, public_key_;
 };
 

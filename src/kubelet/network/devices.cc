@@ -1,32 +1,35 @@
 #include "network/devices.h"
 
-#include <fcntl.h>
 #include <net/if.h>
 
-#include "files/fs.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
-#include "mk/base/strings.h"
+#include "mk/netlink/sysctl.h"
 
 namespace mk::kubelet {
 namespace {
 
 constexpr Log kLog("kubelet");
 
+// A setting that ends with its interface.
+void set_link_sysctl(const std::string& name, const char* value, bool needed) {
+  if (const auto set = netlink::write_sysctl(name, value); !set.ok() && needed)
+    kLog.warn("cannot set a sysctl", "error", set.error().message());
+}
+
 }  // namespace
 
 void set_sysctl(const std::string& name, const char* value, bool needed) {
-  const std::string path = "/proc/sys/" + name;
-  const UniqueFd fd(::open(path.c_str(), O_WRONLY | O_CLOEXEC));
-  if (fd && write_fully(fd.get(), value)) return;
-  if (needed) kLog.warn("cannot set a sysctl", "path", path, "value", value, "error", std::strerror(errno));
+  if (const auto set = netlink::change_host_sysctl(name, value); !set.ok() && needed)
+    kLog.warn("cannot set a sysctl", "error", set.error().message());
 }
 
 void forward_ipv6(bool tell) {
   const std::string folder = "net/ipv6/conf/";
   for (const auto& name : names_in("/proc/sys/" + folder)) {
     const std::string device = folder + name;
-    if (trim(read_file("/proc/sys/" + device + "/accept_ra").value_or("")) == "1" && !name.starts_with("mk"))
+    if (netlink::read_sysctl(device + "/accept_ra") == "1" && !name.starts_with("mk") &&
+        !name.starts_with("vethmk"))
       set_sysctl(device + "/accept_ra", "2", tell);
   }
   set_sysctl(folder + "all/forwarding", "1", tell);
@@ -37,7 +40,8 @@ std::vector<std::string> our_links() {
   struct if_nameindex* all = ::if_nameindex();
   for (const auto* item = all; item != nullptr && item->if_index != 0; ++item) {
     const std::string_view name = item->if_name;
-    if (name == kBridge || name == kWireGuardDevice || name.starts_with("mkv")) out.emplace_back(name);
+    if (name == kBridge || name == kWireGuardDevice || name.starts_with("mkv") || name.starts_with("vethmk"))
+      out.emplace_back(name);
   }
   if (all != nullptr) ::if_freenameindex(all);
   return out;
@@ -49,23 +53,24 @@ void set_sysctls(bool ipv6, bool tell) {
   // Absent without br_netfilter, which nothing else needs.
   set_sysctl("net/bridge/bridge-nf-call-iptables", "1", false);
   set_sysctl("net/ipv4/conf/all/route_localnet", "1", tell);  // NodePorts on 127.0.0.1
-  for (const char* name : {"all", kBridge})  // redirects would use up the ICMP rate that REJECT needs
-    set_sysctl(std::string("net/ipv4/conf/") + name + "/send_redirects", "0", tell);
+  set_sysctl("net/ipv4/conf/all/send_redirects", "0",
+             tell);  // they would use up the ICMP rate that REJECT needs
+  set_link_sysctl(std::string("net/ipv4/conf/") + kBridge + "/send_redirects", "0", tell);
   // A node's packets may arrive through a tunnel although the route back to it is the plain network. The
   // kernel applies the greater of a device's value and "all", so loose mode (2) also holds on a strict host
   // (1).
   for (const char* name : {kBridge, kVxlan, kWireGuardDevice})
-    set_sysctl(std::string("net/ipv4/conf/") + name + "/rp_filter", "2",
-               tell && std::string_view(name) == kBridge);
+    set_link_sysctl(std::string("net/ipv4/conf/") + name + "/rp_filter", "2",
+                    tell && std::string_view(name) == kBridge);
   // No pod is this node's router.
-  set_sysctl(std::string("net/ipv6/conf/") + kBridge + "/accept_ra", "0", false);
+  set_link_sysctl(std::string("net/ipv6/conf/") + kBridge + "/accept_ra", "0", false);
   if (ipv6) forward_ipv6(tell);
 }
 
 void allow_ipv6(const char* device, bool ipv6) {
   const std::string settings = std::string("net/ipv6/conf/") + device;
-  set_sysctl(settings + "/accept_dad", "0", false);
-  set_sysctl(settings + "/disable_ipv6", ipv6 ? "0" : "1", false);
+  set_link_sysctl(settings + "/accept_dad", "0", false);
+  set_link_sysctl(settings + "/disable_ipv6", ipv6 ? "0" : "1", false);
 }
 
 Result<int> start_tunnel(Netlink& netlink, const char* name, const std::vector<IpRange>& pods) {
@@ -80,9 +85,9 @@ Result<int> start_tunnel(Netlink& netlink, const char* name, const std::vector<I
 
 void keep_to_gateway() {
   const std::string device = "net/ipv6/conf/eth0/";
-  set_sysctl(device + "addr_gen_mode", "1", false);
-  set_sysctl(device + "accept_ra", "0", false);
-  set_sysctl(device + "accept_redirects", "0", false);
+  set_link_sysctl(device + "addr_gen_mode", "1", false);
+  set_link_sysctl(device + "accept_ra", "0", false);
+  set_link_sysctl(device + "accept_redirects", "0", false);
 }
 
 }  // namespace mk::kubelet

@@ -3,19 +3,21 @@
 #include <string>
 #include <vector>
 
+#include "mk/firewall/interfaces.h"
 #include "network/netlink.h"
 
 // The pod network's devices on this node: their names, and the kernel's settings for them.
 namespace mk::kubelet {
 
-inline constexpr const char* kBridge = "mk0";
-inline constexpr const char* kVxlan = "mkvx.1";
-inline constexpr const char* kWireGuardDevice = "mkwg0";
+using firewall::kBridge;
+using firewall::kVxlan;
+using firewall::kWireGuardDevice;
 
 // The bridge, the tunnels and every pod's leg that this network namespace has, whoever made them.
 std::vector<std::string> our_links();
 
-// "net/ipv4/ip_forward"; a failure is told if it is `needed`.
+// A setting of the host, which `mk cleanup` restores: "net/ipv4/ip_forward". A failure is told if it is
+// `needed`.
 void set_sysctl(const std::string& name, const char* value, bool needed);
 // The kernel no longer listens to routers once it forwards, and would lose its own way out, unless told so
 // for each device first.

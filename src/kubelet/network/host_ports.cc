@@ -5,15 +5,14 @@
 #include <algorithm>
 
 #include "mk/base/log.h"
+#include "mk/firewall/iptables.h"
+#include "mk/firewall/order.h"
 
 namespace mk::kubelet {
 
 namespace {
 
 constexpr Log kLog("kubelet");
-constexpr Jump kHostPortJumps[] = {{"nat", "PREROUTING", "MK-HOSTPORTS"},
-                                   {"nat", "OUTPUT", "MK-HOSTPORTS"},
-                                   {"nat", "POSTROUTING", "MK-HOSTPORTS-MASQ"}};
 
 bool is_port(int port) {
   return port > 0 && port < 65536;
@@ -22,8 +21,8 @@ bool is_port(int port) {
 Result<std::string> present_ports(const std::vector<IpFamily>& families) {
   std::string out;
   for (const auto family : families) {
-    MK_ASSIGN(const std::string saved, saved_rules(family));
-    out += own_rules(saved, kHostPortJumps);
+    MK_ASSIGN(const std::string saved, firewall::save_rules(family));
+    out += firewall::own_rules(saved, firewall::Owner::kHostPorts);
   }
   return out;
 }
@@ -83,11 +82,7 @@ void forget_stale_flows(const std::vector<IpFamily>& families, const std::vector
 }
 
 Result<void> put_host_ports(IpFamily family, const std::vector<HostPort>& ports) {
-  return put_rules(family, host_port_rules(family, ports), kHostPortJumps);
-}
-
-std::span<const Jump> host_port_jumps() {
-  return kHostPortJumps;
+  return firewall::put_rules(family, host_port_rules(family, ports), firewall::Owner::kHostPorts);
 }
 
 Result<void> HostPortRules::write() {

@@ -2,13 +2,11 @@
 
 #include <cstdint>
 #include <mutex>
-#include <span>
 #include <string>
 #include <vector>
 
 #include "mk/kubelet/runtime.h"
 #include "mk/netlink/conntrack.h"
-#include "network/iptables.h"
 
 // Ports of pods on the node's own addresses, as nat rules in two chains of ours. Blocking.
 namespace mk::kubelet {
@@ -21,8 +19,6 @@ struct HostPort {
 // The chains' whole text for the family's iptables-restore. Pure. What is none of its addresses, or no port,
 // is left out.
 std::string host_port_rules(IpFamily family, const std::vector<HostPort>& ports);
-
-std::span<const Jump> host_port_jumps();
 
 // Makes the kernel hold exactly these of the family.
 Result<void> put_host_ports(IpFamily family, const std::vector<HostPort>& ports);

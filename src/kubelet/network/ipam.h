@@ -25,6 +25,8 @@ class Ipam {
   Result<std::vector<IpAddress>> acquire(const std::string& owner, const std::string& preferred = "");
   // After load(). An owner that does not prefer one of these addresses gets it only when no other is free.
   void reserve(const std::vector<std::string>& addresses);
+  // Of the first range; 0 is the last address that a pod can have.
+  IpAddress address_from_end(std::size_t count) const { return ranges_.front().at(last_place() - count); }
   Result<void> release(const std::string& owner);
 
  private:

@@ -12,6 +12,7 @@
 #include <sys/socket.h>
 
 #include <cstdio>
+#include <memory>
 
 #include "mk/base/strings.h"
 
@@ -41,6 +42,20 @@ std::optional<IpAddress> read_address(const rtattr* attribute) {
   return IpAddress::from_bytes(netlink::payload_of(attribute));
 }
 
+LinkInfo read_link_info(const std::string& answer) {
+  LinkInfo out;
+  const auto* header = netlink::walk_answer<ifinfomsg>(answer, [&](const rtattr* attribute) {
+    const std::string_view payload = netlink::payload_of(attribute);
+    if (attribute->rta_type == IFLA_MTU) out.mtu = netlink::number_of<int>(attribute);
+    if (attribute->rta_type == IFLA_MASTER) out.master = netlink::number_of<int>(attribute);
+    if (attribute->rta_type == IFLA_ADDRESS) out.mac = mac_text(payload);
+    if (attribute->rta_type == IFLA_IFNAME) out.name = payload.substr(0, payload.find('\0'));
+  });
+  out.index = header->ifi_index;
+  out.is_up = (header->ifi_flags & IFF_UP) != 0;
+  return out;
+}
+
 }  // namespace
 
 Result<Netlink> Netlink::open() {
@@ -48,14 +63,24 @@ Result<Netlink> Netlink::open() {
   return Netlink(std::move(socket));
 }
 
-Result<Netlink> Netlink::open_in(const std::string& namespace_path, const std::function<void()>& there) {
+Result<void> in_network_namespace(const std::string& namespace_path, const std::function<void()>& work) {
   const UniqueFd own(::open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC));
   const UniqueFd target(::open(namespace_path.c_str(), O_RDONLY | O_CLOEXEC));
   if (!own || !target || ::setns(target.get(), CLONE_NEWNET) != 0) return sys_error("enter", namespace_path);
-  auto out = open();
-  if (there) there();
-  MK_INVARIANT(::setns(own.get(), CLONE_NEWNET) == 0);  // a thread in the wrong network must not go on
-  return out;
+  // A thread in the wrong network must not go on, so it returns after an exception too.
+  const auto leave = [](const UniqueFd* space) { MK_INVARIANT(::setns(space->get(), CLONE_NEWNET) == 0); };
+  const std::unique_ptr<const UniqueFd, decltype(leave)> guard(&own, leave);
+  work();
+  return ok();
+}
+
+Result<Netlink> Netlink::open_in(const std::string& namespace_path, const std::function<void()>& there) {
+  std::optional<Result<Netlink>> out;
+  MK_TRY(in_network_namespace(namespace_path, [&] {
+    out.emplace(open());
+    if (there) there();
+  }));
+  return std::move(*out);
 }
 
 Result<void> Netlink::add_link(Message& message, const std::string& kind, const std::string& name,
@@ -68,7 +93,9 @@ Result<void> Netlink::add_link(Message& message, const std::string& kind, const 
                      " interfaces, which the pod network needs: install the package with this "
                      "kernel's modules (modprobe " +
                      kind + " must work" +
-                     (kind == "wireguard" ? "; Linux has it since 5.6, OpenWrt in kmod-wireguard)" : ")"));
+                     (kind == "wireguard" ? "; Linux has it since 5.6, OpenWrt in kmod-wireguard)"
+                      : kind == "vxlan"   ? "), or use --flannel-backend host-gw on all nodes"
+                                          : ")"));
   return Error(Reason::kInternalError, "add " + kind + " " + name + ": " + std::strerror(code));
 }
 
@@ -77,12 +104,16 @@ std::optional<LinkInfo> Netlink::link(const std::string& name) {
   message.body(ifinfomsg{}).text(IFLA_IFNAME, name);
   std::vector<std::string> answers;
   if (transact(message, &answers) != 0 || answers.empty()) return std::nullopt;
-  LinkInfo out;
-  const auto* header = netlink::walk_answer<ifinfomsg>(answers[0], [&](const rtattr* attribute) {
-    if (attribute->rta_type == IFLA_MTU) out.mtu = *static_cast<const int*>(RTA_DATA(attribute));
-    if (attribute->rta_type == IFLA_ADDRESS) out.mac = mac_text(netlink::payload_of(attribute));
-  });
-  out.index = header->ifi_index;
+  return read_link_info(answers[0]);
+}
+
+std::vector<LinkInfo> Netlink::links() {
+  Message message(RTM_GETLINK, NLM_F_DUMP);
+  message.body(ifinfomsg{}).number<std::uint32_t>(IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
+  std::vector<std::string> answers;
+  std::vector<LinkInfo> out;
+  if (transact(message, &answers) != 0) return out;
+  for (const auto& answer : answers) out.push_back(read_link_info(answer));
   return out;
 }
 

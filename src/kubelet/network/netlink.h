@@ -17,6 +17,9 @@ struct LinkInfo {
   int index = 0;
   int mtu = 0;
   std::string mac;  // "aa:bb:..."
+  std::string name = {};
+  int master = 0;  // the index of its bridge
+  bool is_up = false;
 };
 struct RouteInfo {
   IpRange destination;
@@ -28,6 +31,9 @@ struct NeighborInfo {
   IpAddress address;
 };
 
+// Runs `work` on this thread in another network namespace.
+Result<void> in_network_namespace(const std::string& namespace_path, const std::function<void()>& work);
+
 // What the pod network needs of `ip` and `bridge`, blocking. Bound to the network namespace it was opened in.
 // "Exists already" and "is not there" are no errors.
 class Netlink : netlink::NetlinkSocket {
@@ -37,6 +43,7 @@ class Netlink : netlink::NetlinkSocket {
   static Result<Netlink> open_in(const std::string& namespace_path, const std::function<void()>& there = {});
 
   std::optional<LinkInfo> link(const std::string& name);
+  std::vector<LinkInfo> links();
   Result<void> add_bridge(const std::string& name, int mtu);
   Result<void> put_wireguard(const std::string& name, int mtu);  // one that is there gets the MTU
   struct Vxlan {

@@ -1,7 +1,6 @@
 #include "mk/kubelet/network_check.h"
 
 #include "machine/kernel_modules.h"
-#include "mk/base/files.h"
 #include "mk/kubelet/kubelet.h"
 #include "network/netlink.h"
 
@@ -11,7 +10,6 @@ namespace {
 constexpr const char* kTrialBridge = "mkcheck0";
 constexpr const char* kTrialTunnel = "mkcheck1";
 constexpr const char* kTrialEncryption = "mkcheck2";
-constexpr const char* kBridgeFilter = "/proc/sys/net/bridge/bridge-nf-call-iptables";
 
 Error lacks(const std::string& part, const std::string& module, const std::string& why) {
   return Error(Reason::kNotFound, "this kernel has no " + part + why +
@@ -30,9 +28,9 @@ Result<void> make_devices(Netlink& netlink, std::string_view backend) {
   tunnel.local = *IpAddress::parse("127.0.0.1");
   tunnel.vni = (1 << 24) - 1;  // nobody counts that far
   tunnel.port = 8472;          // shared by all devices of this kind
-  if (auto made = netlink.add_vxlan(tunnel); !made.ok())
-    return lacks("VXLAN, which carries pods' traffic between nodes", "vxlan",
-                 " (" + made.error().message() + ")");
+  if (auto made = netlink.add_vxlan(tunnel); !made.ok() && backend != kHostGateway && backend != kWireGuard)
+    return lacks("VXLAN, which carries pods' traffic between nodes unless --flannel-backend is host-gw",
+                 "vxlan", " (" + made.error().message() + ")");
   return backend == kWireGuard ? netlink.put_wireguard(kTrialEncryption, 1420) : ok();
 }
 
@@ -54,10 +52,7 @@ Result<void> check_pod_network(std::string_view backend) {
   MK_ASSIGN(Netlink netlink, Netlink::open());
   auto made = make_devices(netlink, backend);
   for (const char* name : {kTrialEncryption, kTrialTunnel, kTrialBridge}) MK_TRY(netlink.delete_link(name));
-  MK_TRY(std::move(made));
-  if (file_exists(kBridgeFilter)) return ok();
-  return lacks("filter for bridged packets, without which Services do not answer pods of the same node",
-               "br_netfilter", "");
+  return made;
 }
 
 }  // namespace mk::kubelet

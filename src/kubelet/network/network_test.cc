@@ -217,24 +217,6 @@ TEST_CASE("the gateway keeps its address when pods come and go", "[root]") {
   space.leave();
 }
 
-TEST_CASE("pods' rules stand before those of others, and behind the Services'") {
-  constexpr Jump kJumps[] = {{"filter", "INPUT", "MK-INPUT", true}, {"nat", "POSTROUTING", "MK-POSTROUTING"}};
-  const std::string services = "-A INPUT -m comment --comment \"mk services\" -j MK-EXTERNAL\n";
-  const std::string ours = "-A INPUT -m comment --comment \"mk pods\" -j MK-INPUT\n";
-  const std::string saved =
-      "*filter\n:INPUT DROP [0:0]\n" + services + services + "-A INPUT -j REJECT\nCOMMIT\n";
-  CHECK(missing_jumps(saved, kJumps) ==
-        "*filter\n-I INPUT 3 -m comment --comment \"mk pods\" -j MK-INPUT\nCOMMIT\n"
-        "*nat\n-A POSTROUTING -j MK-POSTROUTING\nCOMMIT\n");
-  const std::string whole = "*filter\n" + ours + "COMMIT\n*nat\n-A POSTROUTING -j MK-POSTROUTING\nCOMMIT\n";
-  CHECK(missing_jumps(whole, kJumps).empty());
-  // An earlier mk had it behind everything.
-  CHECK(missing_jumps("*filter\n-A INPUT -j MK-INPUT\n" + ours + "COMMIT\n", std::span(kJumps).first(1)) ==
-        "*filter\n-D INPUT -j MK-INPUT\nCOMMIT\n");
-  CHECK(own_rules("*nat\n" + ours + "*filter\n" + services + ours + "-A MK-INPUT -i mk0 -j ACCEPT\n",
-                  kJumps) == "filter " + ours + "filter -A MK-INPUT -i mk0 -j ACCEPT\n");
-}
-
 TEST_CASE("an existing VXLAN follows the MTU of the node's network card", "[root]") {
   if (skip_without_network()) return;
   const Namespace one, two;

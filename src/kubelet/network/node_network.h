@@ -24,6 +24,10 @@ class NodeNetwork final : public PodNetwork, public PodAttachments {
     return chosen_.set_peers(std::move(peers));
   }
   rt::Task<Result<void>> mend() override { return chosen_.mend(); }
+  std::uint64_t disturbances() const override { return chosen_.disturbances(); }
+  rt::Task<NetworkVerdict> check(NetworkCheckTargets targets) override {
+    return chosen_.check(std::move(targets));
+  }
   rt::Task<Result<void>> tear_down() override;
 
   bool connects(const std::string& sandbox_id) const override;

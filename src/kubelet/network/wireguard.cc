@@ -24,11 +24,6 @@ using Plan = BridgeNetwork::Plan;
 constexpr std::uint16_t kKeepAlive = 25;  // seconds: what NAT and firewalls on the way remember at least
 constexpr std::int64_t kSilent = 180;     // seconds after which WireGuard itself trusts no handshake
 
-// As k3s has them, for firewalls that were opened for it.
-int port_of(const Plan& plan) {
-  return plan.outer.is_v4() ? 51820 : 51821;
-}
-
 std::string key_bytes(const std::string& text) {
   const std::string out = base64_decode(text).value_or("");
   return out.size() == WG_KEY_LEN ? out : "";
@@ -176,6 +171,10 @@ class WireGuard {
 
 }  // namespace
 
+int wireguard_port(const Plan& plan) {
+  return plan.outer.is_v4() ? 51820 : 51821;
+}
+
 Result<std::string> private_key_in(const std::string& path) {
   if (const auto there = read_file(path); there.ok() && !key_bytes(std::string(trim(*there))).empty())
     return std::string(trim(*there));
@@ -188,12 +187,12 @@ Result<void> put_wireguard(Netlink& netlink, Plan& plan) {
   if (!netlink.link(kWireGuardDevice)) load_kernel_module("wireguard");
   MK_TRY(netlink.put_wireguard(kWireGuardDevice, plan.mtu));
   MK_ASSIGN(WireGuard device, WireGuard::open());
-  MK_TRY(device.set_key(key_bytes(plan.private_key), port_of(plan)));
+  MK_TRY(device.set_key(key_bytes(plan.private_key), wireguard_port(plan)));
   std::string own;
   MK_TRY(device.peers(&own));
   auto index = start_tunnel(netlink, kWireGuardDevice, plan.pods());
   if (!index.ok())
-    return std::move(index).error().wrap("WireGuard on UDP port " + std::to_string(port_of(plan)));
+    return std::move(index).error().wrap("WireGuard on UDP port " + std::to_string(wireguard_port(plan)));
   for (const auto& ranges : plan.ranges) MK_TRY(netlink.put_route(ranges.cluster, std::nullopt, *index));
   plan.public_key = base64_encode(own);
   return ok();
@@ -222,7 +221,7 @@ Result<bool> put_encrypted(const Plan& plan, const std::vector<PeerNode>& peers,
   }
   MK_ASSIGN(WireGuard device, WireGuard::open());
   MK_ASSIGN(const auto present, device.peers());
-  const int port = port_of(plan);
+  const int port = wireguard_port(plan);
   bool changed = false;
   for (const auto& [key, peer] : present)
     if (wanted.count(key) == 0) {

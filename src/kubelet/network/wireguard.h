@@ -15,6 +15,8 @@ Result<std::string> private_key_in(const std::string& path);
 // those of whom nobody has a key are unreachable. Sets plan.public_key.
 Result<void> put_wireguard(Netlink& netlink, BridgeNetwork::Plan& plan);
 
+int wireguard_port(const BridgeNetwork::Plan& plan);  // that of flannel
+
 enum class Way { kNone, kPlain, kEncrypted };
 // How this node sends to another one. Both come to the same result.
 Way way_to(const BridgeNetwork::Plan& plan, const PeerNode& peer);

@@ -49,7 +49,8 @@ NodeAgent::NodeAgent(Context& context, std::function<void()> news_for_pods)
     : context_(context),
       news_for_pods_(std::move(news_for_pods)),
       nodes_(context.client, context.clock, context.random, api::resources::kNodes, "",
-             client::ListOptions()) {
+             client::ListOptions()),
+      network_monitor_(context, nodes_, [this] { want_status(); }) {
   nodes_.on_change([this](const api::Object& before, const api::Object& after) {
     if (after && after.name() == context_.options.node_name) {
       if (before &&
@@ -59,6 +60,7 @@ NodeAgent::NodeAgent(Context& context, std::function<void()> news_for_pods)
       node_ = after;
       if (context_.options.see_node) context_.options.see_node(after);
     }
+    network_monitor_.see_node(before, after);
     network_dirty_ = true;
     changed_.notify_all();
   });
@@ -142,6 +144,7 @@ void NodeAgent::start(rt::Group& group) {
     news_for_pods_();
   });
   group.spawn("pod network", run_network());
+  group.spawn("network check", network_monitor_.run());
 }
 
 void NodeAgent::want_status() {
@@ -211,6 +214,7 @@ rt::Task<Result<void>> NodeAgent::write_status() {
   inputs.pressure = context_.pressure;
   inputs.not_ready = not_ready();
   if (context_.runtime.trial) inputs.ignored_limits = context_.runtime.trial->ignored_limits();
+  inputs.network = network_monitor_.verdict();
   inputs.images = context_.runtime.images->list();
   if (offered_devices) inputs.devices = offered_devices();
   if (volumes_in_use) inputs.volumes_in_use = volumes_in_use();
@@ -290,26 +294,35 @@ rt::Task<Result<void>> NodeAgent::renew_lease() {
   co_return ok();
 }
 
+// The repairs go on while the set-up fails and while Nodes keep changing.
 rt::Task<> NodeAgent::run_network() {
   co_await nodes_.wait_synced();
+  rt::MonoTime next_look = context_.clock.mono() + kLook;
   while (true) {
-    network_dirty_ = false;
-    auto result = co_await set_up_network();
-    network_failure_ = result.ok() ? "" : result.error().message();
-    if (!result.ok()) {
-      kLog.warn("cannot set up the pod network, will retry", "error", network_failure_);
-      want_status();
-      co_await context_.clock.sleep_for(std::chrono::seconds(2));
-      continue;
+    if (std::exchange(network_dirty_, false)) {
+      auto result = co_await set_up_network();
+      const std::string failure = result.ok() ? "" : result.error().message();
+      if (!failure.empty() && failure != network_failure_)
+        kLog.warn("cannot set up the pod network, will retry", "error", failure);
+      if (std::exchange(network_failure_, failure) != failure) want_status();
+      if (!result.ok()) {
+        network_dirty_ = true;
+        co_await context_.clock.sleep_for(std::chrono::seconds(2));
+      }
     }
-    while (!network_dirty_) {
-      co_await rt::race(changed_.wait(), context_.clock.sleep_for(kLook));
-      if (network_dirty_) break;
-      auto mended = co_await context_.runtime.network->mend();
-      if (!mended.ok())
-        kLog.warn("cannot repair the pod network, will retry", "error", mended.error().message());
-    }
+    if (!network_dirty_) co_await context_.clock.wait_until(changed_, next_look);
+    if (context_.clock.mono() < next_look) continue;
+    co_await mend_network();
+    next_look = context_.clock.mono() + kLook;
   }
+}
+
+rt::Task<> NodeAgent::mend_network() {
+  PodNetwork& network = *context_.runtime.network;
+  const std::uint64_t before = network.disturbances();
+  if (const auto mended = co_await network.mend(); !mended.ok())
+    kLog.warn("cannot repair the pod network, will retry", "error", mended.error().message());
+  if (network.disturbances() != before) network_monitor_.want_check();
 }
 
 rt::Task<Result<void>> NodeAgent::set_up_network() {
@@ -334,9 +347,22 @@ rt::Task<Result<void>> NodeAgent::set_up_network() {
     configured_ = pods;
     encryption_ = encryption;
     peers_set_ = false;
+    network_monitor_.want_check();
     want_status();
     news_for_pods_();
   }
+  // A node that reaches no server still needs the routes to the nodes that it knows.
+  if (!peers_set_ || peers != peers_) {
+    MK_CO_TRY(co_await network.set_peers(peers));
+    peers_ = std::move(peers);
+    peers_set_ = true;
+  }
+  co_return co_await publish_network();
+}
+
+rt::Task<Result<void>> NodeAgent::publish_network() {
+  const PodNetwork& network = *context_.runtime.network;
+  const std::string& wanted = context_.options.pod_network;
   const std::string mac = network.vtep_mac();
   const bool known = node_.annotation(kVtepMacAnnotation) == mac &&
                      node_.annotation(kBackendAnnotation) == wanted &&
@@ -351,11 +377,6 @@ rt::Task<Result<void>> NodeAgent::set_up_network() {
     if (!patched.ok()) co_return std::move(patched).error();
     node_ = *patched;
   }
-  if (peers_set_ && peers == peers_) co_return ok();
-  auto set = co_await network.set_peers(peers);
-  if (!set.ok()) co_return set;
-  peers_ = std::move(peers);
-  peers_set_ = true;
   co_return ok();
 }
 

@@ -9,6 +9,7 @@
 #include "machine/node_facts.h"
 #include "mk/rt/event.h"
 #include "mk/rt/group.h"
+#include "node/network_monitor.h"
 
 namespace mk::kubelet {
 
@@ -45,11 +46,14 @@ class NodeAgent {
   rt::Task<Result<void>> renew_lease();
   rt::Task<> run_network();
   rt::Task<Result<void>> set_up_network();
+  rt::Task<Result<void>> publish_network();
+  rt::Task<> mend_network();
 
   Context& context_;
   std::function<void()> news_for_pods_;
   NodeFacts facts_;
   client::Informer nodes_;
+  NetworkMonitor network_monitor_;
   api::Object node_;         // our own, newest
   std::string lease_owner_;  // the Node's uid when the whole Lease was last written
   rt::Event changed_, status_wanted_;

@@ -17,8 +17,8 @@ namespace mk::kubelet {
 namespace {
 
 constexpr std::size_t kImagesMax = 50;
-constexpr std::string_view kLimitsIgnored = "LimitsIgnored";
 
+using api::kLimitsIgnored;
 using corev1::NodeConditionType;
 
 Result<void> add_labels(api::Editor<api::Map<std::string_view>> labels, const KubeletOptions& options) {
@@ -71,6 +71,12 @@ void set_resource_list(api::Editor<ResourceList> out, ResourceList current, cons
   for (const auto& [size, bytes] : facts.huge_pages) out["hugepages-" + size].set(in_kibibytes(bytes));
 }
 
+std::optional<bool> has_problem(const NetworkVerdict& verdict) {
+  using enum NetworkVerdict::Status;
+  return verdict.status == kPassed || verdict.status == kFailed ? std::optional(verdict.status == kFailed)
+                                                                : std::nullopt;
+}
+
 void set_node_conditions(api::Editor<api::List<corev1::NodeCondition>> out, const NodeStatusInputs& in,
                          api::List<corev1::NodeCondition> current) {
   using enum NodeConditionType;
@@ -78,8 +84,12 @@ void set_node_conditions(api::Editor<api::List<corev1::NodeCondition>> out, cons
   const auto find_old = [current](std::string_view type) {
     return current.find_if([type](corev1::NodeCondition old) { return old.type().text() == type; });
   };
-  const auto add = [&](std::string_view type, bool value, std::string_view reason, std::string_view message) {
-    const auto status = value ? corev1::ConditionStatus::kTrue : corev1::ConditionStatus::kFalse;
+  const auto add = [&](std::string_view type, std::optional<bool> value, std::string_view reason,
+                       std::string_view message) {
+    using corev1::ConditionStatus;
+    const auto status = !value   ? ConditionStatus::kUnknown
+                        : *value ? ConditionStatus::kTrue
+                                 : ConditionStatus::kFalse;
     const auto old = find_old(type);
     const auto condition = out.append();
     condition.type().set_text(type);
@@ -112,6 +122,10 @@ void set_node_conditions(api::Editor<api::List<corev1::NodeCondition>> out, cons
     add(kLimitsIgnored, true, "MissingCgroupControllers", in.ignored_limits);
   else if (find_old(kLimitsIgnored))
     add(kLimitsIgnored, false, "AllLimitsKept", "pod resource limits are enforced");
+  if (in.network)
+    add(api::kPodNetworkProblem, has_problem(*in.network), in.network->reason, in.network->message);
+  else if (const auto old = find_old(api::kPodNetworkProblem))
+    out.append().set(old);
   for (const auto old : current)
     if (!is_own_condition(old.type())) out.append().set(old);
 }
@@ -247,7 +261,7 @@ api::Object with_first_status(const KubeletOptions& options, const NodeStatusInp
 bool is_own_condition(api::Enum<NodeConditionType> type) {
   using enum NodeConditionType;
   return type == kReady || type == kMemoryPressure || type == kDiskPressure || type == kPidPressure ||
-         type.text() == kLimitsIgnored;
+         type.text() == kLimitsIgnored || type.text() == api::kPodNetworkProblem;
 }
 
 bool node_status_changed(corev1::NodeStatus before, corev1::NodeStatus after) {

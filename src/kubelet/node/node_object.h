@@ -42,6 +42,7 @@ struct NodeStatusInputs {
   rt::WallTime now;
   std::map<std::string, DeviceCount> devices;  // by resource
   std::set<std::string> volumes_in_use = {};
+  std::optional<NetworkVerdict> network = {};  // none: the condition stays as it is
 };
 // `current`: the Node of the API. Resources others have added to capacity and allocatable are kept.
 Owned<corev1::NodeStatus> make_node_status(const KubeletOptions& options, const NodeStatusInputs& inputs,

@@ -119,6 +119,8 @@ TEST_CASE("an idle node writes its lease every 10 seconds and its status every h
     return std::string(
         api::str(test.api.find(res::kLeases, api::Key("kube-node-lease", "n1")).json(), "spec.renewTime"));
   };
+  test.clock.advance(10s);  // the network check reports its result
+  test.settle();
   const std::string first = lease();
   CHECK(!first.empty());
   const auto patches = test.api.count("patch", res::kNodes);

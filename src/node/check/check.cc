@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "check/firewalls.h"
 #include "check/machine.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
@@ -56,6 +57,7 @@ class Check : public instance::OneOff {
     if (complete && !options_.witness) {
       const auto families = instance::families_of(settings->cluster);
       for (const auto family : families) tell({check_rules(family)});
+      for (const auto family : families) tell(check_host_firewall(family));
       tell({check_network(options_, families)});
       tell(co_await check_containers());
     }

@@ -9,6 +9,7 @@
 
 #include "check/port_owner.h"
 #include "mk/base/strings.h"
+#include "mk/firewall/iptables.h"
 #include "mk/instance/host.h"
 #include "mk/instance/own_addresses.h"
 #include "mk/kubelet/kubelet.h"
@@ -43,7 +44,7 @@ constexpr std::string_view kNoRules =
     "*nat\n:MK-CHECK - [0:0]\n-X MK-CHECK\nCOMMIT\n*filter\n:MK-CHECK - [0:0]\n-X MK-CHECK\nCOMMIT\n";
 
 std::string restore(IpFamily family, std::string_view rules) {
-  rt::Command command({netlink::firewall_program(family, "restore"), "--noflush", "-w", "10"});
+  rt::Command command({firewall::iptables_program(family, "restore"), "--noflush", "-w", "10"});
   command.input = replace_all(std::string(rules), "{}", family == IpFamily::kV4 ? "127.0.0.1" : "[::1]");
   const auto done = rt::run_process_blocking(command);
   if (!done.ok()) return done.error().message();
