@@ -17,7 +17,9 @@ rt::Task<Result<api::Json>> ask(rt::Loop& loop, rt::Clock& clock, pki::Kubeconfi
   options.request_timeout = std::chrono::seconds(question.patience_seconds);
   MK_CO_ASSIGN(auto http, net::make_http_client(loop, clock, std::move(options)));
   net::Request request(question.method, question.path);
-  if (!question.body.empty()) request.headers.set("Content-Type", "application/json");
+  if (!question.body.empty())
+    request.headers.set("Content-Type",
+                        question.method == "PATCH" ? "application/merge-patch+json" : "application/json");
   request.body = std::move(question.body);
   MK_CO_ASSIGN(auto answer, co_await http->request(std::move(request)));
   if (answer.status / 100 != 2) co_return client::error_from_response(answer.status, answer.body);

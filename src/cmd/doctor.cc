@@ -3,11 +3,13 @@
 #include "admin.h"
 #include "json_output.h"
 #include "mk/base/files.h"
+#include "mk/base/strings.h"
 #include "mk/base/terminal_text.h"
 #include "mk/cmd/verbs.h"
 #include "mk/doctor/doctor.h"
 #include "mk/instance/witness_files.h"
 #include "mk/node/health.h"
+#include "network_checks.h"
 #include "protections.h"
 #include "usage.h"
 
@@ -17,7 +19,8 @@ namespace {
 
 const Usage kUsage{
     "doctor",
-    "usage: mk doctor [-o json]    diagnoses the cluster and this machine, and suggests commands\n\n"
+    "usage: mk doctor [-o json]    diagnoses the cluster and this machine, and suggests commands\n"
+    "       mk doctor --network    the same, after every node has checked its pod network again\n\n"
     "The exit code is 0 if no problem is found, and 1 otherwise. `mk check` tests whether mk can run here.\n",
     {"kubeconfig", "data-dir", "config"}};
 
@@ -41,7 +44,7 @@ doctor::Cluster read_cluster(const std::string& kubeconfig) {
 }
 
 // Adds the findings of this machine, and those of the other servers, to those of the server that was asked.
-void add_machines(const AdminFlags& flags, doctor::Cluster& cluster) {
+void add_machines(const AdminFlags& flags, doctor::Cluster& cluster, std::vector<std::string>& unchecked) {
   api::JsonArray all = api::list(cluster.lists["health"], "items");
   const auto add = [&all](const api::JsonArray& more) { all.insert(all.end(), more.begin(), more.end()); };
   if (!flags.flags().is_named("kubeconfig") || flags.flags().is_named("data-dir"))
@@ -51,12 +54,33 @@ void add_machines(const AdminFlags& flags, doctor::Cluster& cluster) {
     if (servers.size() == 1 || !api::flag(server, "reachable") || api::flag(server, "witness")) continue;
     const std::string url = "https://" + std::string(api::str(server, "apiAddress"));
     const auto health = ask_server(flags.kubeconfig(), Question{"GET", doctor::kHealthPath, "", 10, url});
-    if (health.ok())
+    if (health.ok()) {
       add(api::list(*health, "items"));
-    else
-      std::fprintf(stderr, "mk doctor: the disks and snapshots of %s were not examined\n", url.c_str());
+      continue;
+    }
+    unchecked.push_back("the disks and snapshots of " + url);
+    std::fprintf(stderr, "mk doctor: %s were not examined\n", unchecked.back().c_str());
   }
   cluster.lists["health"] = api::JsonObject{{"items", std::move(all)}};
+}
+
+std::vector<doctor::Finding> check_networks(const std::string& kubeconfig) {
+  std::fputs("mk doctor: waiting for the nodes to check their pod network\n", stderr);
+  const auto silent = repeat_network_checks(kubeconfig);
+  if (!silent.ok())
+    return {{"cluster", "the nodes were not asked to check their network: " + silent.error().message(),
+             "mk doctor --network    # on a server, as a user who may patch Nodes", "NetworkNotChecked"}};
+  std::vector<doctor::Finding> out;
+  for (const std::string& name : *silent)
+    out.push_back({"node " + name, "it has not checked its network; it may run an earlier release of mk",
+                   "mk kubectl get node " + name, "NetworkNotChecked"});
+  return out;
+}
+
+void print_verdict(const doctor::Scope& scope) {
+  std::puts("no problem found");
+  std::puts(terminal_text("checked: " + join(scope.checked, ", ")).c_str());
+  std::puts(terminal_text("not checked: " + join(scope.unchecked, "; ")).c_str());
 }
 
 }  // namespace
@@ -64,6 +88,7 @@ void add_machines(const AdminFlags& flags, doctor::Cluster& cluster) {
 int doctor(std::vector<std::string> arguments) {
   AdminFlags flags;
   const bool is_json = take_json_flag(arguments);
+  const bool checks_network = std::erase(arguments, "--network") > 0;
   const auto read = flags.read(std::move(arguments));
   if (!read.ok() || flags.wants_help() || !flags.positional().empty()) return show_usage(kUsage, flags, read);
   const std::string& data = flags.options().data_dir;
@@ -73,9 +98,12 @@ int doctor(std::vector<std::string> arguments) {
       has_no_api && !flags.flags().is_named("kubeconfig") && !file_exists(flags.kubeconfig());
   if (is_agent)
     std::fputs("mk doctor: only this machine is examined; run it on a server for the cluster\n", stderr);
+  auto findings = checks_network ? check_networks(flags.kubeconfig()) : std::vector<doctor::Finding>();
   doctor::Cluster cluster = is_agent ? doctor::Cluster() : read_cluster(flags.kubeconfig());
-  add_machines(flags, cluster);
-  auto findings = doctor::examine(cluster);
+  doctor::Scope scope = is_agent ? doctor::Scope{{"this machine's disks and mk's process"}, {"the cluster"}}
+                                 : doctor::scope_of(cluster);
+  add_machines(flags, cluster, scope.unchecked);
+  for (auto& each : doctor::examine(cluster)) findings.push_back(std::move(each));
   const std::string unapplied = read_file(unapplied_protections_file(flags.options())).value_or("");
   for (auto& each : doctor::unapplied_protections("this server", unapplied))
     findings.push_back(std::move(each));
@@ -84,8 +112,7 @@ int doctor(std::vector<std::string> arguments) {
   } else {
     for (const auto& each : findings)
       std::puts(terminal_text(each.about + ": " + each.summary() + "\n    " + each.cure).c_str());
-    if (findings.empty())
-      std::puts(is_agent ? "mk has recorded no failure, and its disk works" : "nothing is wrong");
+    if (findings.empty()) print_verdict(scope);
   }
   return findings.empty() ? 0 : 1;
 }

@@ -66,6 +66,7 @@ int run_with_options(const Usage& usage, std::vector<std::string> arguments, Run
   instance::Options options = flags.options();
   if (run == node::run_server || run == node::run_agent) {
     instance::open_health_notes(options.data_dir);
+    node::note_start_inputs(flags.config_file());
     auto checked = check_protections(flags, run == node::run_server);
     if (!checked.ok()) {
       instance::set_health_note(instance::HealthNote::kFailure,

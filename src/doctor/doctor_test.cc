@@ -64,6 +64,37 @@ TEST_CASE("A node that is silent, broken, full or cordoned is told of", "[doctor
             .size() == 2);
 }
 
+TEST_CASE("The conditions that mk adds to a node are reported with their whole message", "[doctor]") {
+  const auto with = [](const std::string& condition) {
+    return only("nodes: [{metadata: {name: van}, status: {conditions: [{type: Ready, status: 'True'}, " +
+                condition + "]}}]");
+  };
+  CHECK(with("{type: LimitsIgnored, status: 'True', message: no memory controller}") ==
+        "node van: no memory controller -> mk check    # on that machine");
+  CHECK(
+      with(
+          "{type: PodNetworkProblem, status: 'True', message: 'no DNS; to admit the traffic, run: nft x'}") ==
+      "node van: no DNS -> nft x    # on that machine");
+  CHECK_THAT(with("{type: NetworkUnavailable, status: 'True', message: no BGP}"),
+             Catch::Contains("reports: no BGP"));
+  CHECK(with("{type: PodNetworkProblem, status: Unknown}") == "0 findings");
+}
+
+TEST_CASE("Clocks are compared at the time of a heartbeat, however old that is", "[doctor]") {
+  const auto renewed_at = [](const std::string& time) {
+    return only("heartbeats: [{spec: {renewTime: '" + time +
+                "'}, metadata: {name: van, managedFields: [{time: '2026-01-01T00:50:00Z', fieldsV1: {}}, "
+                "{time: '2026-01-01T00:30:00Z', fieldsV1: {'f:spec': {'f:renewTime': {}}}}]}}]");
+  };
+  CHECK(renewed_at("2026-01-01T00:30:59.000000Z") == "0 findings");
+  CHECK_THAT(renewed_at("2026-01-01T00:10:00.000000Z"),
+             Catch::StartsWith("node van: its clock is 20m behind"));
+  CHECK_THAT(renewed_at("2026-01-01T12:30:00.000000Z"),
+             Catch::StartsWith("node van: its clock is 12h ahead"));
+  CHECK_THAT(only("namespaces: [{metadata: {name: a, creationTimestamp: '2026-09-01T01:00:00Z'}}]"),
+             Catch::StartsWith("cluster: objects were created 243d in the future"));
+}
+
 TEST_CASE("Servers with other flags than the leader are told of", "[doctor]") {
   CHECK(only(R"(servers: [{id: "7", reachable: true, otherFlags: ['--disable is "", not "servicelb"']}])") ==
         "server 7: a flag differs from the leader's: --disable is \"\", not \"servicelb\" -> systemctl "

@@ -21,6 +21,25 @@ Finding not_ready(const Cluster& cluster, const Json& node) {
           "journalctl -u mk -n 50    # on that machine", "NotReady"};
 }
 
+// The whole message of a condition that is True, or "".
+std::string message_if_true(const Json& node, std::string_view type) {
+  constexpr std::size_t kLongest = 1500;
+  if (!api::condition_holds(node, type)) return "";
+  const std::string_view message = api::str(*api::find_condition(node, type), "message");
+  return message.empty()              ? std::string(type)
+         : message.size() <= kLongest ? std::string(message)
+                                      : reason(message);
+}
+
+Finding network_problem(const Json& node, const std::string& message) {
+  const std::size_t mark = message.find(api::kRemedyMark);
+  return {about("node", node), message.substr(0, mark),
+          mark == std::string::npos
+              ? "mk doctor --network    # after you removed the cause"
+              : message.substr(mark + api::kRemedyMark.size()) + "    # on that machine",
+          std::string(api::str(*api::find_condition(node, api::kPodNetworkProblem), "reason"))};
+}
+
 }  // namespace
 
 Findings unapplied_protections(const std::string& machine, std::string_view lines) {
@@ -52,6 +71,14 @@ Findings examine_nodes(const Cluster& cluster) {
     if (api::condition_holds(node, "PIDPressure"))
       out.push_back({about("node", node), "it is low on process IDs: pods are evicted",
                      "mk kubectl describe node " + argument_of(node), "PIDPressure"});
+    if (const auto message = message_if_true(node, api::kPodNetworkProblem); !message.empty())
+      out.push_back(network_problem(node, message));
+    if (const auto message = message_if_true(node, "NetworkUnavailable"); !message.empty())
+      out.push_back({about("node", node), "its network plugin reports: " + reason(message),
+                     "mk kubectl describe node " + argument_of(node), "NetworkUnavailable"});
+    if (const auto message = message_if_true(node, api::kLimitsIgnored); !message.empty())
+      out.push_back(
+          {about("node", node), message, "mk check    # on that machine", std::string(api::kLimitsIgnored)});
     if (api::flag(node, "spec.unschedulable"))
       out.push_back({about("node", node), "it is cordoned, so no new pods are scheduled on it",
                      "mk kubectl uncordon " + argument_of(node), "SchedulingDisabled"});

@@ -12,6 +12,7 @@ constexpr Collection kCollections[] = {
     {"servers", "/mk/v1/servers"},  // the first two need no quorum
     {"health", kHealthPath},
     {"nodes", "/api/v1/nodes"},
+    {"heartbeats", "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"},
     {"pods", "/api/v1/pods"},
     {"deployments", "/apis/apps/v1/deployments"},
     {"replicasets", "/apis/apps/v1/replicasets"},
@@ -39,8 +40,9 @@ std::span<const Collection> collections() {
 std::vector<Finding> examine(const Cluster& cluster) {
   Findings out = examine_control_plane(cluster);
   if (!cluster.failure.empty()) return out;
-  for (const auto rule : {examine_nodes, examine_requests, examine_storage, examine_workloads, examine_pods,
-                          examine_services, examine_ingresses, examine_routes, examine_gateway_findings}) {
+  for (const auto rule :
+       {examine_nodes, examine_clocks, examine_requests, examine_storage, examine_workloads, examine_pods,
+        examine_services, examine_ingresses, examine_routes, examine_gateway_findings}) {
     for (Finding& finding : rule(cluster)) out.push_back(std::move(finding));
   }
   return out;

@@ -12,6 +12,7 @@ inline constexpr std::int64_t kPatience = 60;  // seconds until what waits count
 Findings examine_control_plane(const Cluster& cluster);
 Findings examine_routes(const Cluster& cluster);
 Findings examine_nodes(const Cluster& cluster);
+Findings examine_clocks(const Cluster& cluster);
 Findings examine_pods(const Cluster& cluster);
 Findings examine_workloads(const Cluster& cluster);
 Findings examine_storage(const Cluster& cluster);

@@ -8,8 +8,9 @@
 namespace mk::instance {
 namespace {
 
-constexpr const char* kNoteFiles[] = {"/failure",   "/quorum",  "/snapshot",     "/bucket",        "/faults",
-                                      "/safe-mode", "/crashes", "/reset-source", "/former-members"};
+constexpr const char* kNoteFiles[] = {"/failure",        "/quorum",      "/snapshot", "/bucket",
+                                      "/faults",         "/safe-mode",   "/crashes",  "/reset-source",
+                                      "/former-members", "/start-inputs"};
 
 std::string g_notes_directory;
 

@@ -24,7 +24,7 @@ class Doctor(unittest.TestCase):
         return self.cluster.host.run(*words, check=False)
 
     def test_it_says_when_nothing_is_wrong_and_what_is(self):
-        eventually(lambda: self.ask().stdout == "nothing is wrong\n", 30, "a healthy cluster")
+        eventually(lambda: self.ask().stdout.startswith("no problem found\nchecked: servers, nodes"), 30, "a healthy cluster")
         self.assertEqual(self.ask().returncode, 0)
         space = self.cluster.namespace()
         self.addCleanup(self.cluster.api.request, "DELETE", f"/api/v1/namespaces/{space}")
@@ -80,6 +80,16 @@ class DoctorOfMachines(unittest.TestCase):
         self.cluster.start()
         eventually(lambda: self.reasons() == ["StoreDamaged"], 20, "the end of the failure")
 
+    def test_a_changed_configuration_is_reported_until_mk_restarts(self):
+        self.cluster.start()
+        self.assertEqual(self.reasons(), [])
+        with open(self.host.folder + "/config.yaml", "w", encoding="ascii") as out:
+            out.write("debug: true\n")
+        self.assertIn("config.yaml", self.cluster.wait_finding("RestartDue")["what"])
+        self.cluster.stop()
+        self.cluster.start()
+        self.assertEqual(self.reasons(), [])
+
     @long
     def test_failed_and_old_snapshots_are_reported_until_one_is_saved(self):
         folder = self.host.folder + "/snapshots"
@@ -90,6 +100,18 @@ class DoctorOfMachines(unittest.TestCase):
         self.host.run("mount", "-o", "remount,size=200m", folder)
         self.host.run(fixture.lab.mk, "snapshot", "save", "--data-dir", self.data)
         eventually(lambda: self.reasons() == [], 20, "the end of both")
+
+
+class Clocks(unittest.TestCase):
+    def test_an_agent_whose_clock_is_ahead_is_named(self):
+        cluster = Cluster(fixture.lab, "punctual", agent=False).start()
+        self.addCleanup(cluster.host.end)
+        cluster.with_clock()  # only the agent starts with it
+        agent = cluster.join("early")
+        self.addCleanup(agent.host.end)
+        clock, cluster.clock = cluster.clock, None
+        clock.advance(1800)
+        self.assertRegex(cluster.wait_finding("ClockSkew", "early")["what"], "its clock is (29|30)m.* ahead of")
 
 
 class SupportBundle(unittest.TestCase):

@@ -113,7 +113,7 @@ class Upgraded(unittest.TestCase):
         cluster.stop()
         cluster.flags = []
         cluster.start()
-        eventually(lambda: doctor() == "nothing is wrong\n", 30, "the end of the findings")
+        eventually(lambda: doctor().startswith("no problem found"), 30, "the end of the findings")
 
     def test_a_used_node_starts_and_reports_them(self):
         self.check(Cluster(fixture.lab, "used"), ["--selinux", "--kubelet-arg", "enable-server=false"],

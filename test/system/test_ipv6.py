@@ -261,7 +261,7 @@ class DualStack(Nodes):
         self.assertIn("IPv6 rules      all rule types that Services use are supported\n", told)
         self.assertIn(f"address will be {' and '.join(self.agent.host.addresses)}\n", told)
         doctor = [fixture.lab.mk, "doctor", "--kubeconfig", self.cluster.kubeconfig]
-        eventually(lambda: self.cluster.host.run(*doctor, check=False).stdout == "nothing is wrong\n", 30, "a healthy cluster")
+        eventually(lambda: self.cluster.host.run(*doctor, "--network", check=False).returncode == 0, 30, "a healthy cluster")
 
 
 class Ipv6First(Nodes):

@@ -49,6 +49,12 @@ struct Cluster {
 // One finding for each line, which names a setting that asks for protection and is not in force.
 std::vector<Finding> unapplied_protections(const std::string& machine, std::string_view lines);
 
+// What examine() has judged, and what it has not: "pods", "the pod network of van-2 (no result yet)".
+struct Scope {
+  std::vector<std::string> checked, unchecked;
+};
+Scope scope_of(const Cluster& cluster);
+
 // Causes before what follows from them; the same trouble of several pods of one owner is told once.
 std::vector<Finding> examine(const Cluster& cluster);
 

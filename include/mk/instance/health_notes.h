@@ -14,7 +14,8 @@ enum class HealthNote {
   kSafeMode,
   kCrashes,
   kResetSource,
-  kFormerMembers
+  kFormerMembers,
+  kStartInputs
 };
 
 // Call this before threads start. Without it, without root, or beside another mk with this data directory,

@@ -14,4 +14,8 @@ api::Json server_health(const instance::Options& options, std::int64_t now_secon
 
 int check_as_json(instance::Options options);  // `mk check -o json`
 
+// Notes the state of the executable and of the files with settings, which mk reads only when it starts.
+void note_start_inputs(const std::string& config_file);
+std::vector<std::string> changed_start_inputs(const std::string& data_dir);  // their paths
+
 }  // namespace mk::node

@@ -87,6 +87,10 @@ std::vector<doctor::Finding> examine_machine(const instance::Options& options) {
     out.push_back(machine_finding("Failed", why, "systemctl restart mk    # after you removed the cause"));
   } else if (instance::has_mk_exited(data)) {
     out.push_back(machine_finding("NotRunning", "mk is not running", "systemctl start mk"));
+  } else if (const auto changed = changed_start_inputs(data); !changed.empty()) {
+    out.push_back(machine_finding("RestartDue",
+                                  "mk has not restarted since a change of " + join(changed, " and "),
+                                  "systemctl restart mk"));
   }
   if (file_exists(options.paths().rebuilding_mark()))
     out.push_back(machine_finding(

@@ -1,5 +1,6 @@
 """A cluster of the real binary: one server on a host of its own, and agents on others."""
 
+import json
 import os
 import subprocess
 
@@ -104,6 +105,22 @@ class Cluster:
 
     def wait_ready(self, node, wanted="True", seconds=60):
         eventually(lambda: self.is_ready(node, wanted), seconds, f"node {node} Ready={wanted}")
+
+    def doctor(self, *words):
+        """The findings of `mk doctor` on the server's machine."""
+        done = self.host.run(self.lab.mk, "doctor", "--data-dir", self.data, "--kubeconfig", self.kubeconfig, "-o", "json",
+                             *words, check=False, environment=self.clock and self.clock.environment())
+        return json.loads(done.stdout)["items"]
+
+    def wait_finding(self, reason, about="", seconds=40):
+        """The doctor's finding with that reason, about something whose name has `about` in it."""
+        def find():
+            findings = self.doctor()
+            wanted = [each for each in findings if each["reason"] == reason and about in each["about"]]
+            assert wanted, findings
+            return wanted[0]
+
+        return eventually(find, seconds, f"the finding {reason} of mk doctor")
 
     def kill(self):
         self.server.kill()

@@ -16,8 +16,8 @@ from lab.wait import BUSY, eventually
 INIT = os.path.join(os.path.dirname(__file__), "host_init.py")
 
 
-def run(*words, check=True, timeout=60):
-    done = subprocess.run(words, capture_output=True, text=True, timeout=timeout * BUSY, check=False)
+def run(*words, check=True, timeout=60, environment=None):
+    done = subprocess.run(words, capture_output=True, text=True, timeout=timeout * BUSY, check=False, env=environment)
     if check and done.returncode != 0:
         raise RuntimeError(f"{' '.join(words)}: exit {done.returncode}: {done.stdout}{done.stderr}")
     return done

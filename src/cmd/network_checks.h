@@ -1,0 +1,14 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "mk/base/result.h"
+
+namespace mk::cmd {
+
+// Asks all Ready nodes to check their pod network, and waits until their conditions show the results. Returns
+// the nodes that did not answer in time.
+Result<std::vector<std::string>> repeat_network_checks(const std::string& kubeconfig);
+
+}  // namespace mk::cmd

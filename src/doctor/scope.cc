@@ -1,0 +1,44 @@
+#include <fmt/core.h>
+
+#include <map>
+
+#include "mk/api/node_annotations.h"
+#include "mk/base/strings.h"
+#include "rules.h"
+
+namespace mk::doctor {
+namespace {
+
+// What the rules judge if a collection was read.
+constexpr std::pair<const char*, const char*> kTopics[] = {
+    {"servers", "servers"},       {"nodes", "nodes"},        {"heartbeats", "clocks"},
+    {"deployments", "workloads"}, {"pods", "pods"},          {"claims", "volume claims"},
+    {"services", "Services"},     {"ingresses", "Ingresses"}};
+
+}  // namespace
+
+Scope scope_of(const Cluster& cluster) {
+  Scope out;
+  for (const auto& [collection, topic] : kTopics)
+    (cluster.lists.contains(collection) ? out.checked : out.unchecked).emplace_back(topic);
+  std::size_t passed = 0;
+  std::map<std::string, std::vector<std::string>> nodes_by_cause;
+  for (const api::Json& node : items(cluster, "nodes")) {
+    const api::Json* condition = api::find_condition(node, api::kPodNetworkProblem);
+    if (condition != nullptr && api::str(*condition, "status") != "Unknown")
+      ++passed;
+    else
+      nodes_by_cause[condition != nullptr ? reason(api::str(*condition, "message")) : "no result yet"]
+          .push_back(name_of(node));
+  }
+  if (passed > 0)
+    out.checked.push_back(fmt::format("the last network check of {} node{}", passed, passed == 1 ? "" : "s"));
+  for (const auto& [cause, nodes] : nodes_by_cause)
+    out.unchecked.push_back(
+        fmt::format("the pod network of {} ({})",
+                    nodes.size() == 1 ? nodes.front() : fmt::format("{} nodes", nodes.size()), cause));
+  out.unchecked.emplace_back("connections to and from outside the cluster");
+  return out;
+}
+
+}  // namespace mk::doctor
