@@ -12,7 +12,8 @@
 #   INSTALL_MK_URL            where the files of a release are: a URL or a folder
 #   INSTALL_MK_KEY            file with the public key that their checksums must be signed with; it is kept for later runs
 #   INSTALL_MK_SKIP           what is not to be done: "packages" (crun and iptables for machines without them), "start",
-#                             "signature" (the check with the kept key)
+#                             "signature" (the check with the kept key), "exemptions" (of mk's interfaces in firewalld and
+#                             in network managers; later runs keep this choice)
 #   INSTALL_MK_WAIT           how many seconds the script waits for the node to be Ready (120)
 #   INSTALL_MK_GO_BACK        a file: if mk has not made it by then, the release that was here comes back
 #   INSTALL_MK_ROOT           another root directory than /, to make an image: starts nothing
@@ -29,6 +30,7 @@ case "${INSTALL_K3S_SKIP_START:-} ${INSTALL_K3S_SKIP_ENABLE:-}" in *true*) SKIP=
 PREFIX=${INSTALL_MK_PREFIX:-/usr/local}
 BIN=$PREFIX/bin/mk
 PROGRAMS=$PREFIX/lib/mk  # mk looks for them there, seen from its own folder
+EXEMPT=$PROGRAMS/exempt-interfaces
 UNINSTALL=$PREFIX/bin/mk-uninstall.sh
 UNIT=/etc/systemd/system/mk.service
 SHUTDOWN_UNIT=/etc/systemd/system/mk-shutdown.service
@@ -363,6 +365,129 @@ stop_post() {
 END
 }
 
+# The packages run this program too. In a subshell, because a new version of it needs no restart.
+write_exempt() (
+  replace "$EXEMPT" 755 << 'SCRIPT'
+#!/bin/sh
+# exempt-interfaces add|remove [ROOT]: tells firewalld and the network managers of this machine to leave mk's interfaces alone.
+# It opens no port. With the file /etc/mk/no-exemptions, "add" does nothing.
+set -eu
+PATH=$PATH:/usr/sbin:/sbin
+action=${1:-} root=${2:-} changed=
+PATTERNS='mk0 mkv* mkwg0 vethmk*'
+MARK='# The next line was added by mk, and its uninstaller removes it.'
+case "$action" in add | remove) ;; *) echo "usage: $0 add|remove" >&2; exit 2 ;; esac
+case " ${INSTALL_MK_SKIP:-} " in *" exemptions "*) mkdir -p "$root/etc/mk"; : > "$root/etc/mk/no-exemptions" ;; esac
+[ "$action" = remove ] || [ ! -e "$root/etc/mk/no-exemptions" ] || exit 0
+
+say() { printf 'mk: %s\n' "$*"; }
+is_enabled() { [ -L "$root/etc/systemd/system/multi-user.target.wants/$1.service" ] || [ -L "$root/etc/runlevels/default/$1" ]; }
+is_running() { [ -z "$root" ] && { systemctl -q is-active "$1" || rc-service -q "$1" status; } 2> /dev/null; }
+is_used() { [ "$action" = remove ] || is_enabled "$1" || is_running "$1"; }
+
+# put FILE: adds it with the standard input, or removes it. An existing file stays as the operator has edited it.
+put() {
+  if [ "$action" = remove ] && [ -e "$root$1" ]; then
+    rm -f "$root$1" "$root$1.old"
+    changed=$1
+  elif [ "$action" = add ] && [ ! -e "$root$1" ]; then
+    mkdir -p "$root${1%/*}"
+    (umask 022; cat > "$root$1")
+    changed=$1
+  fi
+}
+
+# edit FILE FILTER...: passes the file through the filter for "add", and takes the marked line out for "remove".
+edit() {
+  file=$1
+  shift
+  if grep -qsxF "$MARK" "$root$file"; then
+    [ "$action" = remove ] || return 0
+    set -- awk -v mark="$MARK" '$0 == mark { getline; next } { sub(/^#mk#/, ""); print }'
+  elif [ "$action" = remove ]; then
+    return 0
+  fi
+  mkdir -p "$root${file%/*}"
+  [ -e "$root$file" ] || : > "$root$file"
+  real=$(readlink -f "$root$file")
+  cp -p "$real" "$real.new"
+  "$@" < "$real" > "$real.new"
+  mv -f "$real.new" "$real"
+  changed=$file
+}
+
+# told PROGRAM: reports a change, and succeeds if the running program has yet to read it.
+told() {
+  [ -n "$changed" ] || return 1
+  if [ "$action" = add ]; then say "exempted mk's interfaces in $1 ($changed)"; else say "removed mk's exemption from $1"; fi
+  changed=
+  is_running "$1"
+}
+
+firewalld_rules() { firewall-cmd "$@" --list-all-zones | sed '/interfaces:/d; s/ (.*)$//'; }
+
+# Pods reach the host and the outside. What arrives through a tunnel reaches only pods, and the gateway's usual ports.
+exempt_in_firewalld() {
+  [ -d "$root/etc/firewalld/zones" ] || return 0
+  if [ "$action" = add ] && grep -qsE 'interface name="mk(0|vx.1|wg0)"' "$root"/etc/firewalld/zones/*.xml; then return 0; fi
+  put /etc/firewalld/policies/mk-tunnel-to-pods.xml << XML
+<policy target="ACCEPT"><ingress-zone name="mk-tunnel"/><egress-zone name="mk"/></policy>
+XML
+  put /etc/firewalld/zones/mk-tunnel.xml << XML
+<zone><interface name="mkvx.1"/><interface name="mkwg0"/><service name="http"/><service name="https"/></zone>
+XML
+  put /etc/firewalld/zones/mk.xml << XML
+<zone target="ACCEPT"><interface name="mk0"/></zone>
+XML
+}
+
+# A reload discards the rules that are not permanent, and one of them may admit the operator.
+has_runtime_rules=
+if [ -d "$root/etc/firewalld/zones" ] && { [ "$action" = remove ] || [ ! -e /etc/firewalld/zones/mk.xml ]; } && is_running firewalld; then
+  [ "$(firewalld_rules)" = "$(firewalld_rules --permanent)" ] || has_runtime_rules=yes
+fi
+exempt_in_firewalld
+if told firewalld && { [ -n "$has_runtime_rules" ] || ! firewall-cmd -q --reload; }; then
+  say "firewalld was not reloaded${has_runtime_rules:+, because it has rules that are not permanent}; run: firewall-cmd --reload"
+fi
+
+[ ! -d "$root/etc/NetworkManager" ] || ! is_used NetworkManager || put /etc/NetworkManager/conf.d/mk.conf << CONF
+[device-mk]
+match-device=interface-name:$(echo "$PATTERNS" | sed 's/ /;interface-name:/g')
+managed=0
+CONF
+! told NetworkManager || nmcli general reload conf || true
+
+! is_used systemd-networkd || put /etc/systemd/network/00-mk.network << CONF
+[Match]
+Name=$PATTERNS
+
+[Link]
+Unmanaged=yes
+CONF
+! told systemd-networkd || networkctl reload || true
+
+! is_used dhcpcd || edit /etc/dhcpcd.conf awk -v first="$MARK\ndenyinterfaces $PATTERNS" 'BEGIN { print first } { print }'
+! told dhcpcd || dhcpcd --rebind > /dev/null 2>&1 || true
+
+# The setting replaces ConnMan's default list, and holds prefixes.
+# shellcheck disable=SC2016
+! is_used connman || edit /etc/connman/main.conf awk -v mark="$MARK" '
+  BEGIN { list = "vmnet,vboxnet,virbr,ifb,ve-,vb-" }
+  /^NetworkInterfaceBlacklist *=/ { list = $0; sub(/^[^=]*= */, "", list); sub(/[ \r]*$/, "", list); $0 = "#mk#" $0 }
+  /^\[General\]/ { general = NR }
+  { lines[NR] = $0 }
+  END {
+    if (!general) lines[general = ++NR] = "[General]"
+    for (i = 1; i <= NR; i++) {
+      print lines[i]
+      if (i == general) print mark "\nNetworkInterfaceBlacklist=" list ",mk0,mkv,mkwg0,vethmk"
+    }
+  }'
+! told connman || say "ConnMan reads this change only when it starts; run: systemctl restart connman"
+SCRIPT
+)
+
 write_uninstall() {
   replace "$UNINSTALL" 755 << END
 #!/bin/sh
@@ -381,6 +506,7 @@ if [ -x $BIN ]; then
   shift
   (set -a; [ ! -e $VARIABLES ] || . $VARIABLES; exec $BIN cleanup "\$@")
 fi
+[ ! -x $EXEMPT ] || $EXEMPT remove
 rm -f $UNIT $SHUTDOWN_UNIT $INIT $WORDS $VARIABLES
 [ "\$(readlink ${BIN%/*}/kubectl)" != mk ] || rm -f ${BIN%/*}/kubectl
 rm -rf $BIN $PROGRAMS
@@ -522,5 +648,7 @@ write_words
 data=$(data_dir "$ROOT")
 if [ -n "$ROOT" ] || [ -d /run/systemd/system ]; then write_unit; else write_init; fi
 write_uninstall
+write_exempt
+sh "$ROOT$EXEMPT" add "$ROOT" || say "mk's interfaces are not exempted in every network manager; \`mk doctor\` shows whether that matters"
 skips start || start_service
 say "installed; $UNINSTALL uninstalls mk"

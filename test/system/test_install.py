@@ -67,6 +67,53 @@ class Release(unittest.TestCase):
             return file.read()
 
 
+class Exemptions(Release):
+    """The files only. test/machines runs the real programs."""
+
+    ORIGINAL = {"/etc/dhcpcd.conf": "hostname\ninterface eth0\nstatic ip_address=192.0.2.5/24\n",
+                "/etc/connman/main.conf": "[General]\nNetworkInterfaceBlacklist = can,usb\n",
+                "/etc/firewalld/zones/public.xml": "<zone/>\n", "/etc/NetworkManager/NetworkManager.conf": "[main]\n"}
+
+    def setUp(self):
+        super().setUp()
+        wants = self.root + "/etc/systemd/system/multi-user.target.wants"
+        os.makedirs(wants)
+        for name in ("dhcpcd", "connman", "NetworkManager", "systemd-networkd"):
+            os.symlink("/nonexistent", f"{wants}/{name}.service")
+        for path, text in self.ORIGINAL.items():
+            self.write(path, text)
+
+    def write(self, path, text):
+        os.makedirs(os.path.dirname(self.root + path), exist_ok=True)
+        with open(self.root + path, "w", encoding="ascii") as out:
+            out.write(text)
+
+    def settings(self):
+        paths = [path[len(self.root):] for path in glob.glob(self.root + "/etc/**", recursive=True) if os.path.isfile(path)]
+        return {path: self.read(path) for path in paths if not path.startswith(("/etc/mk/", "/etc/systemd/system/"))}
+
+    def test_they_are_announced_once_and_removed_without_a_trace(self):
+        self.assertEqual(self.install().stdout.count("exempted mk's interfaces in"), 5)
+        added = self.settings()
+        self.assertRegex(added["/etc/dhcpcd.conf"], r"(?s)denyinterfaces mk0 .*\ninterface eth0")
+        self.assertIn("\nNetworkInterfaceBlacklist=can,usb,mk0,", added["/etc/connman/main.conf"])
+        self.assertNotIn("<port", "".join(added.values()))
+        self.assertNotIn("exempted", self.install().stdout)
+        self.assertEqual(self.settings(), added)
+        subprocess.run(["sh", self.root + "/usr/local/lib/mk/exempt-interfaces", "remove", self.root], check=True,
+                       capture_output=True)
+        self.assertEqual(self.settings(), self.ORIGINAL)
+
+    def test_the_choice_to_skip_them_is_kept(self):
+        self.install(INSTALL_MK_SKIP="exemptions")
+        self.install()
+        self.assertEqual(self.settings(), self.ORIGINAL)
+
+    def test_a_zone_that_the_operator_has_chosen_stays(self):
+        self.write("/etc/firewalld/zones/trusted.xml", '<zone>\n  <interface name="mk0"/>\n</zone>\n')
+        self.assertNotIn("firewalld", self.install().stdout)
+
+
 class Install(Release):
     def test_an_installation_runs_what_was_asked_for(self):
         token = "a token's $(sad) \"end\""
