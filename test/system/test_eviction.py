@@ -63,6 +63,7 @@ class ShortNode(unittest.TestCase):
         self.assertEqual(condition(ended, "DisruptionTarget")["reason"], "TerminationByKubelet")
         self.assertTrue(all("terminated" in each["state"] for each in ended["status"]["containerStatuses"]))
         self.assertEqual(condition(self.node(), "MemoryPressure")["status"], "True")
+        self.cluster.wait_finding("MemoryPressure")
         eventually(lambda: "node.kubernetes.io/memory-pressure" in self.taints(), 20, "the taint")
         stays(lambda: is_ready(self.cluster.pod("kube-system", "core")), 2, "the critical pod")
         self.cluster.api.create(path, pod("late"))
@@ -88,6 +89,7 @@ class ShortNode(unittest.TestCase):
                            "the eviction")
         self.assertIn("The node was low on resource: pids. ", ended["status"]["message"])
         self.assertEqual(condition(self.node(), "PIDPressure")["status"], "True")
+        self.cluster.wait_finding("PIDPressure")
         eventually(lambda: "node.kubernetes.io/pid-pressure" in self.taints(), 20, "the taint")
 
     def test_disk_pressure_takes_unused_images_before_pods(self):
@@ -122,6 +124,7 @@ class ShortNode(unittest.TestCase):
                      "eviction-soft-grace-period=nodefs.available=3s")
         self.hurry(lambda: "odd.example/spare:v1" not in self.images(), 60, "the unused image's end")
         self.assertEqual(condition(self.node(), "DiskPressure")["status"], "True")
+        self.cluster.wait_finding("DiskPressure")
         evicted = self.hurry(lambda: (now := self.cluster.pod(space, "kept"))["status"]["phase"] == "Failed" and now, 60,
                              "the eviction")
         self.assertIn("The node was low on resource: ephemeral-storage. ", evicted["status"]["message"])

@@ -69,6 +69,7 @@ class OnOneMachine(unittest.TestCase):
             return now["status"] == "False" and words in now["message"] and now
 
         self.assertEqual(eventually(told, 30, words)["reason"], "KubeletNotReady")
+        self.assertIn(words, self.cluster.wait_finding("NotReady")["what"])
 
 
 class TestMachine(OnOneMachine):
@@ -160,6 +161,7 @@ class TestMachine(OnOneMachine):
         told = next(each for each in conditions if each["type"] == "LimitsIgnored")
         self.assertEqual(told["status"], "True")
         self.assertIn("cgroup_enable=memory", told["message"])
+        self.assertIn("cgroup_enable=memory", self.cluster.wait_finding("LimitsIgnored")["what"])
 
 
 class TestFirewall(OnOneMachine):
@@ -179,6 +181,7 @@ class TestFirewall(OnOneMachine):
         self.host.run("ip", "route", "del", "10.43.0.0/16")
         self.hurry(lambda: "10.43.0.0/16" in self.host.run("ip", "route").stdout, 30, "the route to Services")
         self.hurry(lambda: self.host.run("ip", "link", "show", "mkvx.1", check=False).returncode == 0, 30, "the VXLAN")
+        self.assertEqual(self.cluster.doctor("--network"), [])
 
     def test_firewall_that_refuses(self):
         self.host.run("sh", "-ec", """
@@ -195,6 +198,7 @@ class TestFirewall(OnOneMachine):
         self.assertTrue(self.fetched(pod_ip, 8080))
         self.assertEqual(self.cluster.exec(self.namespace, "client", "nc", "-w", "3", "10.43.0.1", "443", check=False,
                                            stdin="\n").returncode, 0)
+        self.assertEqual(self.cluster.doctor("--network"), [])
         # What was not published stays closed to the network around.
         neighbour = fixture.lab.host("neighbour")
         self.addCleanup(neighbour.end)

@@ -154,6 +154,7 @@ class KilledAgent(OnTwoNodes):
         self.agent.start()
         self.cluster.wait_ready(self.agent.host.name)
         eventually(lambda: {each["metadata"]["uid"] for each in self.ready("d")} == before, 30, "the same pods")
+        eventually(lambda: self.cluster.doctor("--network") == [], 30, "no finding")
 
 
 class LostNode(OnTwoNodes):
@@ -162,6 +163,7 @@ class LostNode(OnTwoNodes):
         lost = self.agent.host.name
         self.agent.host.unplug()
         self.cluster.clock.hurry(lambda: self.cluster.is_ready(lost, "Unknown"), 90, "the loss noticed")
+        self.assertIn("no heartbeat received", self.cluster.wait_finding("NotReady", lost)["what"])
         here = lambda: [each for each in self.ready("d") if each["spec"]["nodeName"] == self.cluster.host.name]  # noqa: E731
         eventually(lambda: len(here()) == 2, 90, "both pods on the machine that is left")
         self.agent.host.plug()

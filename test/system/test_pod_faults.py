@@ -110,5 +110,6 @@ class PoorNode(unittest.TestCase):
         path = f"/api/v1/namespaces/{space}/pods"
         cluster.api.create(path, pod("p", resources={"limits": {"memory": "64Mi", "cpu": "100m"}}))
         eventually(lambda: must_be_ready(cluster.pod(space, "p")), 40, "the pod ready")
+        self.assertIn("pids", cluster.wait_finding("LimitsIgnored")["what"])
         cluster.api.delete(path + "/p")
         eventually(lambda: cluster.api.request("GET", path + "/p").status == 404, 40, "the pod gone")

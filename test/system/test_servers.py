@@ -106,6 +106,7 @@ class LostQuorum(OnThreeServers):
         self.assertIn(api.request("GET", MAPS + "/before", timeout=30).status, (503, 504))
         stale = api.request("GET", MAPS + "/before?resourceVersion=0")
         self.assertEqual(stale.status, 200, stale.body)
+        self.servers[0].wait_finding("QuorumLost")
         self.servers[1].start()
         eventually(lambda: api.request("GET", MAPS + "/before", timeout=10).status == 200, 30, "two of three are enough")
         self.heal()

@@ -39,6 +39,7 @@ def join(cluster, name, flags=FLAGS):
     agent = Agent(cluster, host, list(flags)).start()
     cluster.agents.append(agent)
     cluster.wait_ready(host.name, "False")
+    cluster.wait_finding("NotReady", host.name)
     cluster.import_images(host, agent.data)
     return agent
 
