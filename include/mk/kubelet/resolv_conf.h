@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -10,5 +11,7 @@ namespace mk::kubelet {
 std::string resolv_conf_of(const std::vector<std::string>& arguments);
 // The same for the nameservers of pods.
 std::vector<std::string> cluster_dns_of(const std::vector<std::string>& arguments);
+// The same for the one address that the kubelet listens on.
+std::optional<std::string> listen_address_of(const std::vector<std::string>& arguments);
 
 }  // namespace mk::kubelet

@@ -7,104 +7,16 @@
 #include "mk/base/argument.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
-#include "settings/idle_arguments.h"
-#include "settings/settings.h"
+#include "settings/flag_table.h"
+#include "settings/unsupported.h"
 
 namespace mk::kubelet {
 namespace {
 
-// How a field of KubeletConfiguration becomes the value of a flag.
-enum class FieldForm {
-  kText,
-  kZeroIsUnset,  // generated files have 0 or "0s" wherever the default holds
-  kSwitch,
-  kList,
-  kThresholds,  // signal<amount,...
-  kSignals,     // signal=value,...
-  kResources,   // resource=amount,...
-  kOptions,     // name=value,...
-};
-
-struct ConfigField {
-  std::string_view name, flag;
-  FieldForm form = FieldForm::kText;
-};
-
-// The fields that mk applies, and those of which idle_argument() knows more than that mk lacks them.
-constexpr ConfigField kConfigFields[] = {
-    {"address", "address"},
-    {"allowedUnsafeSysctls", "allowed-unsafe-sysctls", FieldForm::kList},
-    {"authentication.anonymous.enabled", "anonymous-auth", FieldForm::kSwitch},
-    {"authentication.webhook.enabled", "authentication-token-webhook", FieldForm::kSwitch},
-    {"authorization.mode", "authorization-mode"},
-    {"cgroupDriver", "cgroup-driver"},
-    {"clusterDNS", "cluster-dns", FieldForm::kList},
-    {"clusterDomain", "cluster-domain"},
-    {"containerLogMaxFiles", "container-log-max-files"},
-    {"containerLogMaxSize", "container-log-max-size"},
-    {"cpuCFSQuota", "cpu-cfs-quota", FieldForm::kSwitch},
-    {"cpuManagerPolicy", "cpu-manager-policy"},
-    {"cpuManagerPolicyOptions", "cpu-manager-policy-options", FieldForm::kOptions},
-    {"enableDebuggingHandlers", "enable-debugging-handlers", FieldForm::kSwitch},
-    {"enableServer", "enable-server", FieldForm::kSwitch},
-    {"enableSystemLogHandler", "enable-system-log-handler", FieldForm::kSwitch},
-    {"enforceNodeAllocatable", "enforce-node-allocatable", FieldForm::kList},
-    {"evictionHard", "eviction-hard", FieldForm::kThresholds},
-    {"evictionMaxPodGracePeriod", "eviction-max-pod-grace-period"},
-    {"evictionMinimumReclaim", "eviction-minimum-reclaim", FieldForm::kSignals},
-    {"evictionPressureTransitionPeriod", "eviction-pressure-transition-period", FieldForm::kZeroIsUnset},
-    {"evictionSoft", "eviction-soft", FieldForm::kThresholds},
-    {"evictionSoftGracePeriod", "eviction-soft-grace-period", FieldForm::kSignals},
-    {"failSwapOn", "fail-swap-on", FieldForm::kSwitch},
-    {"imageGCHighThresholdPercent", "image-gc-high-threshold"},
-    {"imageGCLowThresholdPercent", "image-gc-low-threshold"},
-    {"imageMinimumGCAge", "minimum-image-ttl-duration", FieldForm::kZeroIsUnset},
-    {"imagePullCredentialsVerificationPolicy", "image-pull-credentials-verification-policy"},
-    {"kubeReserved", "kube-reserved", FieldForm::kResources},
-    {"maxPods", "max-pods", FieldForm::kZeroIsUnset},
-    {"memorySwap.swapBehavior", "memory-swap-behavior"},
-    {"nodeStatusUpdateFrequency", "node-status-update-frequency", FieldForm::kZeroIsUnset},
-    {"podPidsLimit", "pod-max-pids"},
-    {"port", "port"},
-    {"protectKernelDefaults", "protect-kernel-defaults", FieldForm::kSwitch},
-    {"readOnlyPort", "read-only-port"},
-    {"reservedSystemCPUs", "reserved-cpus"},
-    {"resolvConf", "resolv-conf"},
-    {"seccompDefault", "seccomp-default", FieldForm::kSwitch},
-    {"singleProcessOOMKill", "single-process-oom-kill", FieldForm::kSwitch},
-    {"staticPodPath", "pod-manifest-path"},
-    {"streamingConnectionIdleTimeout", "streaming-connection-idle-timeout", FieldForm::kZeroIsUnset},
-    {"systemReserved", "system-reserved", FieldForm::kResources},
-    {"tlsCipherSuites", "tls-cipher-suites", FieldForm::kList},
-    {"tlsCurvePreferences", "tls-curve-preferences", FieldForm::kList},
-    {"tlsMinVersion", "tls-min-version"},
-};
-
-// The other fields of kubelet.config.k8s.io/v1beta1, to tell them from typing errors.
-constexpr std::string_view kUnsupportedFields =
-    " cgroupRoot cgroupsPerQOS configMapAndSecretChangeDetectionStrategy containerLogMaxWorkers"
-    " containerLogMonitorInterval containerRuntimeEndpoint contentType cpuCFSQuotaPeriod"
-    " cpuManagerReconcilePeriod crashLoopBackOff enableContentionProfiling"
-    " enableControllerAttachDetach enableDebugFlagsHandler enableProfilingHandler enableSystemLogQuery"
-    " eventBurst eventRecordQPS failCgroupV1 featureGates fileCheckFrequency"
-    " hairpinMode healthzBindAddress healthzPort httpCheckFrequency imageMaximumGCAge imageServiceEndpoint"
-    " iptablesDropBit iptablesMasqueradeBit kernelMemcgNotification kubeAPIBurst kubeAPIQPS"
-    " kubeReservedCgroup kubeletCgroups localStorageCapacityIsolation logging makeIPTablesUtilChains"
-    " maxOpenFiles maxParallelImagePulls memoryManagerPolicy memoryReservationPolicy"
-    " memoryThrottlingFactor nodeLeaseDurationSeconds nodeStatusMaxImages nodeStatusReportFrequency"
-    " oomScoreAdj podCIDR podLogsDir podsPerCore preloadedImagesVerificationAllowlist providerID"
-    " qosReserved registerNode registerWithTaints registryBurst registryPullQPS reservedMemory"
-    " rotateCertificates runOnce runtimeRequestTimeout serializeImagePulls"
-    " serverTLSBootstrap showHiddenMetricsForVersion shutdownGracePeriod shutdownGracePeriodByPodPriority"
-    " shutdownGracePeriodCriticalPods staticPodURL staticPodURLHeader syncFrequency"
-    " systemCgroups systemReservedCgroup tlsCertFile tlsPrivateKeyFile topologyManagerPolicy"
-    " topologyManagerPolicyOptions topologyManagerScope tracing userNamespaces volumePluginDir"
-    " volumeStatsAggPeriod authentication.webhook.cacheTTL authentication.x509 authorization.webhook ";
-
 bool has_nested_fields(const std::string& name) {
-  return std::any_of(
-      std::begin(kConfigFields), std::end(kConfigFields),
-      [prefix = name + "."](const ConfigField& field) { return field.name.starts_with(prefix); });
+  return std::ranges::any_of(kubelet_flags(), [prefix = name + "."](const KubeletFlag& flag) {
+    return flag.field.starts_with(prefix);
+  });
 }
 
 // Gathers the fields of all files.
@@ -119,9 +31,10 @@ class KubeletConfig {
     return ok();
   }
 
-  ExpandedArguments with_flags(const std::vector<std::string>& flags) && {
+  ExpandedArguments with_flags(const std::vector<std::string>& flags,
+                               const std::string& default_thresholds) && {
     if (merges_default_eviction_ && values_.contains("eviction-hard"))
-      for (const auto threshold : split(kDefaultHardEviction, ','))
+      for (const auto threshold : split(default_thresholds, ','))
         values_["eviction-hard"].emplace(threshold.substr(0, threshold.find('<')), threshold);
     for (const std::string& flag : flags) {
       values_.erase(std::string(Argument(flag).name));
@@ -141,9 +54,9 @@ class KubeletConfig {
     MK_ASSIGN(const auto entries, file.entries(map));
     for (const api::Setting* entry : entries) {
       const std::string name = prefix + entry->key;
-      const auto* field = std::find_if(std::begin(kConfigFields), std::end(kConfigFields),
-                                       [&name](const ConfigField& each) { return each.name == name; });
-      if (field != std::end(kConfigFields)) {
+      const auto flags = kubelet_flags();
+      const auto field = std::ranges::find(flags, name, &KubeletFlag::field);
+      if (field != flags.end() && !name.empty()) {
         if (!entry->is_null) MK_TRY(read_field(file, *entry, *field));
       } else if (has_nested_fields(name)) {
         MK_TRY(read_fields(file, *entry, name + "."));
@@ -154,7 +67,7 @@ class KubeletConfig {
           return file.error(*entry, "must be kubelet.config.k8s.io/v1beta1");
       } else if (name == "mergeDefaultEvictionSettings") {
         MK_ASSIGN(merges_default_eviction_, file.flag(*entry));
-      } else if (kUnsupportedFields.find(" " + name + " ") == std::string_view::npos) {
+      } else if (!is_unsupported_field(name)) {
         file.warn(*entry, "is an unknown or misplaced field and is ignored");
       } else if (!entry->is_empty()) {
         file.warn(*entry, "has no effect: mk does not support this setting");
@@ -163,8 +76,8 @@ class KubeletConfig {
     return ok();
   }
 
-  Result<void> read_field(api::SettingsFile& file, const api::Setting& entry, const ConfigField& field) {
-    const std::string flag(field.flag);
+  Result<void> read_field(api::SettingsFile& file, const api::Setting& entry, const KubeletFlag& field) {
+    const std::string flag(field.name);
     std::string value;
     if (field.form == FieldForm::kSwitch) {
       MK_ASSIGN(const bool on, file.flag(entry));
@@ -190,10 +103,10 @@ class KubeletConfig {
     return ok();
   }
 
-  Result<void> read_map(api::SettingsFile& file, const api::Setting& map, const ConfigField& field) {
+  Result<void> read_map(api::SettingsFile& file, const api::Setting& map, const KubeletFlag& field) {
     MK_ASSIGN(const auto entries, file.entries(map));
-    auto& parts = values_[std::string(field.flag)];
-    out_.origins[std::string(field.flag)] = file.place(map);
+    auto& parts = values_[std::string(field.name)];
+    out_.origins[std::string(field.name)] = file.place(map);
     for (const api::Setting* entry : entries) {
       const bool is_resources = field.form == FieldForm::kResources;
       const bool is_known = is_resources ? is_reservable(entry->key) : is_signal(entry->key);
@@ -229,7 +142,8 @@ Result<std::vector<std::string>> drop_in_files(const std::string& directory) {
 
 }  // namespace
 
-Result<ExpandedArguments> expand_config_files(const std::vector<std::string>& arguments) {
+Result<ExpandedArguments> expand_config_files(const std::vector<std::string>& arguments,
+                                              const std::string& default_thresholds) {
   std::string file, directory;
   std::vector<std::string> flags;
   for (const std::string& text : arguments) {
@@ -248,7 +162,7 @@ Result<ExpandedArguments> expand_config_files(const std::vector<std::string>& ar
     MK_ASSIGN(const auto drop_ins, drop_in_files(directory));
     for (const std::string& path : drop_ins) MK_TRY(config.read(path));
   }
-  return std::move(config).with_flags(flags);
+  return std::move(config).with_flags(flags, default_thresholds);
 }
 
 }  // namespace mk::kubelet

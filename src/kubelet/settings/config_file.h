@@ -18,6 +18,8 @@ struct ExpandedArguments {
 
 // Reads the KubeletConfiguration of "config=FILE", then the *.conf files of "config-dir=DIR" by name. As in
 // Kubernetes, a later file overrides single keys of a map, and flags override all files.
-Result<ExpandedArguments> expand_config_files(const std::vector<std::string>& arguments);
+// mergeDefaultEvictionSettings adds `default_thresholds`.
+Result<ExpandedArguments> expand_config_files(const std::vector<std::string>& arguments,
+                                              const std::string& default_thresholds);
 
 }  // namespace mk::kubelet

@@ -1,18 +1,19 @@
 #pragma once
 
-#include <functional>
-#include <map>
-#include <string>
+#include "settings/flag_table.h"
 
-#include "settings/settings.h"
-
+// The readers of the flags for reservations, the CPU manager, swap and OOM kills, in the order of the table.
+// Except in a reservation, a value that cannot be applied adds a note and is no error, because earlier
+// releases started with any value of these flags.
 namespace mk::kubelet {
 
-using FlagValues = std::map<std::string, std::string, std::less<>>;
-
-// Reads the flags for the CPU manager, swap, OOM kills and the enforcement of limits. `out` must have its
-// reservations already. A value that cannot be applied adds a note and is no error, because earlier releases
-// started with any value of these flags.
-void read_resource_settings(const FlagValues& flags, KubeletSettings& out);
+Result<void> read_reservation(const GivenFlag& given, KubeletSettings& out);
+Result<void> read_reserved_cpus(const GivenFlag& given, KubeletSettings& out);
+Result<void> read_enforcement(const GivenFlag& given, KubeletSettings& out);
+Result<void> read_cpu_policy(const GivenFlag& given, KubeletSettings& out);
+Result<void> read_cpu_options(const GivenFlag& given, KubeletSettings& out);
+Result<void> read_cpu_quota(const GivenFlag& given, KubeletSettings& out);
+Result<void> read_single_process_oom_kill(const GivenFlag& given, KubeletSettings& out);
+Result<void> read_swap_behavior(const GivenFlag& given, KubeletSettings& out);
 
 }  // namespace mk::kubelet

@@ -21,12 +21,6 @@ std::string_view resource_of(Signal signal);
 bool is_signal(std::string_view name);
 bool is_reservable(std::string_view resource);  // by system-reserved and kube-reserved
 
-// The disk's thresholds are those of k3s. Unlike k3s, mk also evicts for memory, because an OOM kill or
-// thrashing on a server also stops the API.
-inline constexpr std::string_view kDefaultHardEviction =
-    "memory.available<100Mi,nodefs.available<5%,imagefs.available<5%";
-inline constexpr std::string_view kDefaultMinimumReclaim = "nodefs.available=10%,imagefs.available=10%";
-
 // A count (bytes, inodes, processes), or a part of what there is.
 struct Amount {
   std::int64_t value = 0;
@@ -42,7 +36,8 @@ struct Threshold {
   bool soft = false;      // pods get a grace period
 };
 
-// The kubelet's settings that follow Kubernetes' flags of the same names, with its defaults.
+// The kubelet's settings that follow Kubernetes' flags of the same names, with its defaults. flag_table.cc
+// declares the flags.
 struct KubeletSettings {
   std::vector<Threshold> thresholds;
   rt::Duration pressure_transition = std::chrono::minutes(5);
@@ -57,6 +52,7 @@ struct KubeletSettings {
   int max_pods = 0;                                  // 0: the node's own
   NodeCapacity reserved;                             // for the system and mk, not for pods
   std::int64_t reserved_pids = 0;
+  CpuSet reserved_cpus;
   bool has_own_thresholds = false;  // eviction-hard was given
   bool enforce_allocatable = true;  // the cgroup of all pods is limited to what is not reserved
   ResourcePolicy resource_policy;
@@ -76,10 +72,13 @@ struct KubeletSettings {
   std::vector<std::string> arguments;                    // the same settings as flags alone, without files
 };
 
+std::int64_t machine_memory();  // bytes; 0: unknown
+
 // "eviction-hard=memory.available<100Mi,nodefs.available<10%" and the like, as --kubelet-arg gives them. Hard
 // thresholds replace the default ones all together. kInvalid: unknown, or malformed; the text says which.
 // Reads the files that config and config-dir name.
-Result<KubeletSettings> parse_kubelet_arguments(const std::vector<std::string>& arguments);
+Result<KubeletSettings> parse_kubelet_arguments(const std::vector<std::string>& arguments,
+                                                std::int64_t memory = machine_memory());
 
 // What a node of this capacity withholds from its allocatable resources: reservations and hard thresholds.
 NodeCapacity withheld_from_pods(const KubeletSettings& settings, const NodeCapacity& capacity);

@@ -1,52 +1,10 @@
-#include "settings/idle_arguments.h"
+#include "settings/unsupported.h"
 
-#include <fmt/format.h>
-
-#include "mk/base/strings.h"
+#include <algorithm>
+#include <string>
 
 namespace mk::kubelet {
 namespace {
-
-struct Idle {
-  std::string_view name;
-  std::string_view value;  // the only one that is true here; "": any
-  std::string_view why;
-};
-
-constexpr std::string_view kPulls = "mk downloads up to 16 images at a time",
-                           kWrites = "requests to the API are not limited",
-                           kOne = "this is always mk's behavior";
-
-constexpr Idle kIdle[] = {
-    {"registry-qps", "", kPulls},
-    {"registry-burst", "", kPulls},
-    {"serialize-image-pulls", "false", kOne},
-    {"max-parallel-image-pulls", "", kPulls},
-    {"event-qps", "", kWrites},
-    {"event-burst", "", kWrites},
-    {"kube-api-qps", "", kWrites},
-    {"kube-api-burst", "", kWrites},
-    {"cgroup-driver", "", "mk manages its cgroups itself"},
-    {"make-iptables-util-chains", "", "mk manages its rules itself"},
-    {"runtime-request-timeout", "", "the runtime is part of mk"},
-    {"container-runtime-endpoint", "", "the runtime is part of mk"},
-    {"housekeeping-interval", "", "mk collects statistics on demand"},
-    {"anonymous-auth", "false", kOne},
-    {"authentication-token-webhook", "true", kOne},
-    {"authorization-mode", "Webhook", kOne},
-    {"read-only-port", "0", kOne},
-    {"rotate-certificates", "", "mk renews its certificates itself"},
-    {"memory-manager-policy", "None", kOne},
-    {"topology-manager-policy", "none", kOne},
-    {"v", "", "mk logs more with --debug"},
-    {"node-labels", "", "use --node-label"},
-    {"register-with-taints", "", "use --node-taint"},
-    {"node-ip", "", "use --node-ip"},
-    {"hostname-override", "", "use --node-name"},
-    {"cluster-domain", "", "use --cluster-domain"},
-    {"port", "", "use --kubelet-port"},
-    {"pod-manifest-path", "", "manifests are read in the folder agent/pod-manifests of the data directory"},
-};
 
 // Kubernetes' other flags; with a "*" behind it: all that begin so. Who has one of these in his configuration
 // loses a detail, not the node.
@@ -114,31 +72,36 @@ bool is_called(std::string_view pattern, std::string_view name) {
   return pattern.ends_with('*') ? name.starts_with(pattern.substr(0, pattern.size() - 1)) : name == pattern;
 }
 
+// The other fields of kubelet.config.k8s.io/v1beta1, to tell them from typing errors.
+constexpr std::string_view kUnsupportedFields =
+    " cgroupRoot cgroupsPerQOS configMapAndSecretChangeDetectionStrategy containerLogMaxWorkers"
+    " containerLogMonitorInterval containerRuntimeEndpoint contentType cpuCFSQuotaPeriod"
+    " cpuManagerReconcilePeriod crashLoopBackOff enableContentionProfiling"
+    " enableControllerAttachDetach enableDebugFlagsHandler enableProfilingHandler enableSystemLogQuery"
+    " eventBurst eventRecordQPS failCgroupV1 featureGates fileCheckFrequency"
+    " hairpinMode healthzBindAddress healthzPort httpCheckFrequency imageMaximumGCAge imageServiceEndpoint"
+    " iptablesDropBit iptablesMasqueradeBit kernelMemcgNotification kubeAPIBurst kubeAPIQPS"
+    " kubeReservedCgroup kubeletCgroups localStorageCapacityIsolation logging makeIPTablesUtilChains"
+    " maxOpenFiles maxParallelImagePulls memoryManagerPolicy memoryReservationPolicy"
+    " memoryThrottlingFactor nodeLeaseDurationSeconds nodeStatusMaxImages nodeStatusReportFrequency"
+    " oomScoreAdj podCIDR podLogsDir podsPerCore preloadedImagesVerificationAllowlist providerID"
+    " qosReserved registerNode registerWithTaints registryBurst registryPullQPS reservedMemory"
+    " rotateCertificates runOnce runtimeRequestTimeout serializeImagePulls"
+    " serverTLSBootstrap showHiddenMetricsForVersion shutdownGracePeriod shutdownGracePeriodByPodPriority"
+    " shutdownGracePeriodCriticalPods staticPodURL staticPodURLHeader syncFrequency"
+    " systemCgroups systemReservedCgroup tlsCertFile tlsPrivateKeyFile topologyManagerPolicy"
+    " topologyManagerPolicyOptions topologyManagerScope tracing userNamespaces volumePluginDir"
+    " volumeStatsAggPeriod authentication.webhook.cacheTTL authentication.x509 authorization.webhook ";
+
 }  // namespace
 
-std::string idle_argument(std::string_view name, std::string_view value) {
-  for (const auto& each : kIdle) {
-    if (each.name != name) continue;
-    if (!each.value.empty() && value != each.value)
-      return fmt::format("mk supports {}={} only", name, each.value);
-    return std::string(each.why);
-  }
-  for (const auto pattern : kNotThere)
-    if (is_called(pattern, name)) return "mk has no such setting";
-  return "";
+bool is_unsupported_flag(std::string_view name) {
+  return std::ranges::any_of(kNotThere,
+                             [name](std::string_view pattern) { return is_called(pattern, name); });
 }
 
-std::string_view unenforced_protection(std::string_view name, std::string_view value) {
-  const bool is_off = to_lower(value) == "false" || value == "0";
-  if (is_off && name == "enable-server")
-    return "remove it, and restrict the kubelet's port with a firewall or address=IP";
-  if (is_off && (name == "enable-debugging-handlers" || name == "enable-system-log-handler"))
-    return "remove it, and withhold pods/exec, pods/log, nodes/proxy and nodes/log with RBAC";
-  if (name == "tls-curve-preferences" && !value.empty())
-    return "remove it; tls-min-version and tls-cipher-suites are supported";
-  if (name == "image-pull-credentials-verification-policy" && value == "AlwaysVerify")
-    return "remove it, and enable the admission plugin AlwaysPullImages";
-  return "";
+bool is_unsupported_field(std::string_view name) {
+  return kUnsupportedFields.find(" " + std::string(name) + " ") != std::string_view::npos;
 }
 
 }  // namespace mk::kubelet
