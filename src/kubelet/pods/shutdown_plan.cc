@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <functional>
 
+#include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/kubelet/shutdown.h"
 #include "mk/rt/all.h"
@@ -46,6 +47,21 @@ class PodShutdown {
   rt::Task<> run(rt::MonoTime group_ends) {
     deadline_ =
         std::min(group_ends, environment_.clock.mono() + bounded_seconds(of_pod(kGraceAnnotation, 30)));
+    co_await rt::race(stop_all(), report_wait());
+  }
+
+ private:
+  rt::Task<> report_wait() const {
+    const std::string name = pod_.sandbox.pod_ns + "/" + pod_.sandbox.pod_name;
+    for (const char* message = "stopping a pod";; message = "still waiting for a pod to stop") {
+      const auto left = std::chrono::ceil<std::chrono::seconds>(deadline_ - environment_.clock.mono());
+      if (!pod_.containers.empty())
+        Log("kubelet").info(message, "pod", name, "seconds_left", std::max<std::int64_t>(left.count(), 0));
+      co_await environment_.clock.sleep_for(10s);
+    }
+  }
+
+  rt::Task<> stop_all() {
     std::vector<rt::Task<>> first;
     first.reserve(pod_.containers.size());
     for (const auto& container : pod_.containers) first.push_back(begin_stop(container));
@@ -55,7 +71,6 @@ class PodShutdown {
     note(co_await environment_.containers.stop_sandbox(pod_.sandbox.id));
   }
 
- private:
   static std::int64_t sidecar_position(const ContainerStatus& container) {
     return annotated_number(container, kSidecarAnnotation, 0);
   }
