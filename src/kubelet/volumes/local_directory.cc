@@ -126,6 +126,10 @@ Result<void> LocalDirectory::make() const {
 
 Result<void> LocalDirectory::remove() const {
   const State now = state();
+  // After a move of the data directory, the volume's path leads to the node's folder through a link.
+  if (base_.empty() && !node_folder_.empty() && !below_folder(node_folder_, path_) && is_plain_name(name_) &&
+      real_path(path_.substr(0, path_.rfind('/'))) == real_path(node_folder_))
+    return remove_tree(node_folder_ + "/" + name_);
   if (base_.empty() ? !below_folder(node_folder_, path_) : now != State::kOwned && now != State::kCreating) {
     if (file_exists(path_))
       Log("kubelet").warn(
