@@ -221,7 +221,7 @@ Result<Snapshot> SnapshotKeeper::finish(Job job, const std::string& copy, std::i
   MK_ASSIGN(const auto file, disk.open(path, store::Disk::Open::kExisting));
   MK_ASSIGN(out.size, file->size());
   if (job.keep == 0) return out;
-  const auto pruned = places.prune(places.here(), prefix, job.keep);
+  const auto pruned = places.prune(places.here(), prefix, job.keep, out.name);
   if (!pruned.ok()) kLog.warn("cannot delete old snapshots", "error", pruned.error().message());
   return out;
 }

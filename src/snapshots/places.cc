@@ -99,7 +99,7 @@ Result<void> Places::remove(const Snapshot& snapshot) const {
 }
 
 Result<std::vector<Snapshot>> Places::prune(Result<std::vector<Snapshot>> all, const std::string& prefix,
-                                            std::size_t keep) const {
+                                            std::size_t keep, const std::string& newest) const {
   if (!all.ok()) return all;
   std::vector<Snapshot> gone;
   for (Snapshot& snapshot : *all) {
@@ -113,6 +113,7 @@ Result<std::vector<Snapshot>> Places::prune(Result<std::vector<Snapshot>> all, c
     each = ours ? each + 1 : gone.erase(each);
   }
   std::sort(gone.begin(), gone.end(), older);
+  std::ranges::stable_partition(gone, [&newest](const Snapshot& each) { return each.name != newest; });
   gone.resize(gone.size() - std::min(gone.size(), keep));
   for (const auto& snapshot : gone) MK_TRY(remove(snapshot));
   return gone;

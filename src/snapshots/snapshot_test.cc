@@ -163,6 +163,17 @@ TEST_CASE("pruning keeps the newest of one kind and node, and leaves the others 
   CHECK(snapshots::delete_snapshot(options, "a-n-4").error().is(Reason::kNotFound));
 }
 
+TEST_CASE("a new snapshot is kept although a clock that was ahead gave the others later times") {
+  Folder folder;
+  instance::Options options;
+  options.snapshot_dir = folder.dir.path();
+  for (const char* time : {"1", "7", "8"}) folder.save(std::string("a-n-") + time, "x", false, time);
+  const auto places = snapshots::Places::local(options);
+  const auto gone = places.prune(places.here(), "a-n-", 2, "a-n-1").value();
+  REQUIRE(gone.size() == 1);
+  CHECK(gone[0].name == "a-n-7");
+}
+
 TEST_CASE("a retention of 0 keeps all snapshots, also in a bucket that has no retention of its own") {
   Folder folder;
   instance::Options options;

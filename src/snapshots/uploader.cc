@@ -42,7 +42,7 @@ Result<std::string> copy_to_bucket(const instance::Options& options, std::string
   MK_ASSIGN(const std::string location, places.upload(name));
   const std::string scheduled = options.snapshot_name + "-" + node_name_of(options) + "-";
   if (name.starts_with(scheduled)) {
-    const auto pruned = places.prune(places.in_bucket(), scheduled, bucket_retention(options));
+    const auto pruned = places.prune(places.in_bucket(), scheduled, bucket_retention(options), name);
     if (!pruned.ok()) kLog.warn("cannot delete old snapshots", "error", pruned.error().message());
   }
   return location;

@@ -34,9 +34,9 @@ class Places {
   Result<void> remove(const Snapshot& snapshot) const;
   // Of here() or in_bucket(), all but the newest `keep` whose names are the prefix and a number; returns what
   // went. Files that are not snapshots of mk, such as those of k3s, are neither counted nor deleted. A
-  // `keep` of 0 keeps all.
+  // `keep` of 0 keeps all. The snapshot `newest` stays, although a wrong clock gave others later times.
   Result<std::vector<Snapshot>> prune(Result<std::vector<Snapshot>> all, const std::string& prefix,
-                                      std::size_t keep) const;
+                                      std::size_t keep, const std::string& newest = "") const;
 
  private:
   Places(std::string folder, std::optional<Bucket> bucket)

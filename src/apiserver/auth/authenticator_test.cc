@@ -108,8 +108,8 @@ TEST_CASE("a service account's token") {
   CHECK(who->extra["authentication.kubernetes.io/node-uid"] == std::vector<std::string>{"node-uid"});
   CHECK(who->extra["authentication.kubernetes.io/credential-id"][0].substr(0, 4) == "JTI=");
 
-  SECTION("expires") {
-    t.clock.advance(std::chrono::seconds(3599));
+  SECTION("expires after a minute of leeway") {
+    t.clock.advance(std::chrono::seconds(3660));
     CHECK(t.bearer(token).ok());
     t.clock.advance(std::chrono::seconds(1));
     CHECK_FALSE(t.bearer(token).ok());

@@ -17,7 +17,8 @@ namespace {
 using api::Json;
 
 // A deleted object's tokens stay good for this long past its deletion timestamp: its pods are still ending.
-constexpr std::int64_t kDeletedLeeway = 60;
+constexpr std::int64_t kClockLeeway =
+    60;  // seconds by which the clocks of servers may differ, as in Kubernetes
 constexpr std::string_view kExtra = "authentication.kubernetes.io/";
 // Of tokens that Kubernetes writes into Secrets. They have no end and no audience, and are good as long as
 // their Secret has them.
@@ -166,8 +167,9 @@ Result<UserInfo> ServiceAccountTokens::check(Verified& token, const std::vector<
 
 Result<void> ServiceAccountTokens::check_times(const Verified& token) const {
   const std::int64_t now = rt::unix_seconds(options_.clock.now());
-  if (token.expires == 0 || now >= token.expires) return unauthorized("service account token has expired");
-  if (now < token.starts) return unauthorized("service account token is not valid yet");
+  if (token.expires == 0 || now - kClockLeeway > token.expires)
+    return unauthorized("service account token has expired");
+  if (now + kClockLeeway < token.starts) return unauthorized("service account token is not valid yet");
   return ok();
 }
 
@@ -184,7 +186,7 @@ Result<void> ServiceAccountTokens::check_object(Bound& bound) const {
     bound.deleted_at = deleted ? rt::unix_seconds(*deleted) : 0;
     bound.seen = std::move(bytes);
   }
-  if (bound.deleted_at != 0 && rt::unix_seconds(options_.clock.now()) > bound.deleted_at + kDeletedLeeway)
+  if (bound.deleted_at != 0 && rt::unix_seconds(options_.clock.now()) > bound.deleted_at + kClockLeeway)
     return unauthorized(what() + " has been deleted");
   return ok();
 }

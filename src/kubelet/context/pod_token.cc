@@ -23,7 +23,9 @@ rt::Task<Result<PodToken>> request_pod_token(Context& context, api::Object pod, 
                co_await context.client.create_subresource(api::resources::kServiceAccounts, account, "token",
                                                           request.finish()));
   const auto status = api::authenticationv1::TokenRequest(answer).status();
-  co_return PodToken(status.token(), status.expiration_timestamp());
+  co_return PodToken(
+      status.token(), status.expiration_timestamp(),
+      api::authenticationv1::TokenRequest(answer).spec().expiration_seconds().value_or(seconds));
 }
 
 }  // namespace mk::kubelet

@@ -76,7 +76,9 @@ std::set<std::string> ImageCollector::look() {
   for (const auto& image : context_.runtime.images->list()) {
     const auto known = ages_.find(image.id);
     auto& age = ages[image.id] = known == ages_.end() ? ImageAge{now, {}} : known->second;
-    if (in_use.count(image.id) != 0) age.last_used = now;
+    // The clock may have been put back.
+    age.first_seen = std::min(age.first_seen, now);
+    if (in_use.count(image.id) != 0 || age.last_used > now) age.last_used = now;
   }
   ages_ = std::move(ages);
   return in_use;

@@ -61,6 +61,8 @@ TEST_CASE("images that pods have, in containers and volumes, stay when room is m
   CHECK_FALSE(node.images().is_needed_by_pod(node.images().find("spare")->id));
   once(collector.make_room());
   CHECK(node.images().list().size() == 3);  // too young to go
+  node.clock.ahead -= 12h;                  // a correction of the clock does not keep them young
+  once(collector.make_room());
   node.advance(3min);
   once(collector.make_room());
   CHECK(node.images().find("img"));

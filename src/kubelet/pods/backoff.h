@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 
+#include "context/retry.h"
 #include "mk/rt/backoff.h"
 #include "mk/rt/clock.h"
 
@@ -18,7 +19,7 @@ class Backoff {
     const auto found = entries_.find(key);
     if (found == entries_.end() || since - found->second.updated > kQuiet) return std::nullopt;
     const auto until = since + kDelays.after(found->second.failures);
-    if (until <= now) return std::nullopt;
+    if (retry_is_due(until, now)) return std::nullopt;
     return until;
   }
 
@@ -36,7 +37,7 @@ class Backoff {
   void forget(const std::string& key) { entries_.erase(key); }
 
  private:
-  static constexpr rt::Backoff kDelays{std::chrono::seconds(10), std::chrono::minutes(5)};
+  static constexpr rt::Backoff kDelays{std::chrono::seconds(10), kLongestRetry};
   static constexpr rt::Duration kQuiet = std::chrono::minutes(10);
   struct Entry {
     int failures = 0;

@@ -87,7 +87,7 @@ rt::Task<PodWorker::Effect> PodWorker::perform(PodActions actions) {
       container.waiting = {"ContainerCreating", ""};  // the exit must not look like the end of the pod
     }
     stop_deadline_ =
-        context_.clock.now() + (failed ? grace_after(spec(), kill.name, why->second) : grace_period(spec()));
+        context_.clock.mono() + (failed ? grace_after(spec(), kill.name, why->second) : grace_period(spec()));
     co_await stop_one(kill.id, kill.name, message);
     stop_deadline_ = {};
   }
@@ -297,7 +297,7 @@ rt::Task<> PodWorker::run_post_start(std::string name, std::string id) {
   if (outcome == Outcome::kDone && result.outcome != ActionOutcome::kSuccess) {
     context_.events.pod(spec(), "Warning", "FailedPostStartHook", "PostStartHook failed: " + result.output,
                         name);
-    stop_deadline_ = context_.clock.now() + grace_period(spec());
+    stop_deadline_ = context_.clock.mono() + grace_period(spec());
     co_await stop_one(id, name, "FailedPostStartHook");
     stop_deadline_ = {};
   }

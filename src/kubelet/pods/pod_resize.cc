@@ -115,7 +115,7 @@ rt::Task<PodWorker::Effect> PodWorker::resize_one(const ContainerStatus& status,
                                                   const Resources& target, bool restart) {
   if (restart) {
     run_of(status).must_restart = true;
-    stop_deadline_ = context_.clock.now() + grace_period(spec());
+    stop_deadline_ = context_.clock.mono() + grace_period(spec());
     co_await stop_one(status.id, status.name, "Container " + status.name + " resize requires restart");
     stop_deadline_ = {};
     co_return Effect::kChanged;

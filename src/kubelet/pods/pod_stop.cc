@@ -41,17 +41,17 @@ rt::Task<> PodWorker::until_must_stop() {
 }
 
 void PodWorker::set_stop_deadline(rt::Duration grace) {
-  const auto deadline = context_.clock.now() + grace;
+  const auto deadline = context_.clock.mono() + grace;
   if (deadline >= stop_deadline_) return;
   stop_deadline_ = deadline;
   deadline_changed_.notify_all();
 }
 
 void PodWorker::begin_grace_period() {
-  if (pod().deleting()) deleted_at_ = context_.clock.now();
+  if (pod().deleting()) deleted_at_ = context_.clock.mono();
   const bool forced = removed_ && !pod().deleting();
   const auto grace = evicted_grace_.value_or(grace_period(spec()));
-  stop_deadline_ = context_.clock.now() + (forced ? std::chrono::seconds(1) : grace);
+  stop_deadline_ = context_.clock.mono() + (forced ? std::chrono::seconds(1) : grace);
 }
 
 rt::Task<PodStage> PodWorker::stop_containers() {
@@ -95,8 +95,8 @@ rt::Task<> PodWorker::stop_all() {
 }
 
 rt::Task<> PodWorker::until_stop_deadline() {
-  while (context_.clock.now() < stop_deadline_) {
-    const auto left = stop_deadline_ - context_.clock.now();
+  while (context_.clock.mono() < stop_deadline_) {
+    const auto left = stop_deadline_ - context_.clock.mono();
     co_await rt::race(context_.clock.sleep_for(left), deadline_changed_.wait());
   }
 }
@@ -111,7 +111,7 @@ rt::Task<> PodWorker::run_pre_stop(std::string id, std::string name) {
   const api::Object pod = this->pod();
   for (const auto& container : all_containers(pod)) {
     const auto hook = container.spec.lifecycle().pre_stop();
-    if (container.name() != name || !hook || context_.clock.now() >= stop_deadline_) continue;
+    if (container.name() != name || !hook || context_.clock.mono() >= stop_deadline_) continue;
     const auto ips = pod_ips();
     ActionTarget target{id, ips.empty() ? "" : ips.front(), container.spec};
     ActionResult result;
@@ -150,8 +150,8 @@ rt::Task<> PodWorker::signal_until_stopped(std::string id) {
         spec().metadata().deletion_grace_period_seconds().value_or(1) == 0 || removed_ || evicted_grace_;
     const rt::Duration least =
         forced ? rt::Duration(std::chrono::milliseconds(100)) : rt::Duration(kGraceLeast);
-    const auto grace = std::max(deadline - context_.clock.now(), least);
-    auto nearer = [](PodWorker& self, rt::WallTime than) -> rt::Task<> {
+    const auto grace = std::max(deadline - context_.clock.mono(), least);
+    auto nearer = [](PodWorker& self, rt::MonoTime than) -> rt::Task<> {
       while (self.stop_deadline_ >= than) co_await self.deadline_changed_.wait();
     };
     co_await rt::race(stop_container(*context_.runtime.containers, id, grace, stopped),
@@ -185,11 +185,11 @@ rt::Task<PodStage> PodWorker::remove_if_deleted() {
     }
     co_return PodStage::kEnded;
   }
-  if (deleted_at_ == rt::WallTime()) deleted_at_ = context_.clock.now();
+  if (!deleted_at_) deleted_at_ = context_.clock.mono();
   if (!removed_ && !writer_.writes_mirror()) {
-    const auto until = deleted_at_ + kLinger;
-    if (grace_period(spec()) > std::chrono::seconds(0) && context_.clock.now() < until) {
-      wake_at(until);
+    const auto until = *deleted_at_ + kLinger;
+    if (grace_period(spec()) > std::chrono::seconds(0) && context_.clock.mono() < until) {
+      wake_at(context_.clock.now() + (until - context_.clock.mono()));
       co_return PodStage::kEnded;
     }
     client::DeleteOptions options;

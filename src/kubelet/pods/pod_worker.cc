@@ -38,7 +38,7 @@ void PodWorker::update(api::Object pod) {
   reset_backoffs(before);
   volumes_dirty_ = true;  // labels and annotations may be in files
   volumes_changed_.notify_all();
-  if (this->pod().deleting() && stop_deadline_ != rt::WallTime()) set_stop_deadline(grace_period(spec()));
+  if (this->pod().deleting() && stop_deadline_ != rt::MonoTime()) set_stop_deadline(grace_period(spec()));
   wake();
 }
 
@@ -57,7 +57,7 @@ void PodWorker::reset_backoffs(corev1::Pod before) {
 void PodWorker::removed() {
   removed_ = true;
   writer_.pod_gone();
-  if (stop_deadline_ != rt::WallTime() && pod().deleting()) set_stop_deadline(std::chrono::seconds(1));
+  if (stop_deadline_ != rt::MonoTime() && pod().deleting()) set_stop_deadline(std::chrono::seconds(1));
   wake();
 }
 
@@ -86,7 +86,7 @@ void PodWorker::wake_at(rt::WallTime when) {
 }
 
 bool PodWorker::must_wait_until(rt::WallTime retry) {
-  if (retry <= context_.clock.now()) return false;
+  if (retry_is_due(retry, context_.clock.now())) return false;
   wake_at(retry);
   return true;
 }
@@ -129,15 +129,16 @@ rt::Task<> PodWorker::stop() {
   co_await tasks_.stop();
 }
 
+// The time of day may step during the wait, so the wait is an interval, and a bounded one.
 rt::Task<> PodWorker::wait_for_work() {
-  while (!dirty_) {
-    const auto now = context_.clock.now();
-    if (wake_at_ && *wake_at_ <= now) co_return;
-    if (wake_at_)
-      co_await rt::race(changed_.wait(), context_.clock.sleep_for(*wake_at_ - now));
-    else
-      co_await changed_.wait();
+  if (!wake_at_) {
+    while (!dirty_) co_await changed_.wait();
+    co_return;
   }
+  const rt::MonoTime until =
+      context_.clock.mono() + std::min(*wake_at_ - context_.clock.now(), kLongestRetry);
+  while (!dirty_ && context_.clock.mono() < until)
+    co_await rt::race(changed_.wait(), context_.clock.sleep_until(until));
 }
 
 rt::Task<> PodWorker::sync() {

@@ -205,7 +205,8 @@ class PodWorker {
   LogLinks log_links_;      // as they were last made
   rt::Event changed_, volumes_changed_, deadline_changed_;
   std::optional<rt::WallTime> wake_at_;
-  rt::WallTime stop_deadline_, deleted_at_;
+  rt::MonoTime stop_deadline_;
+  std::optional<rt::MonoTime> deleted_at_;
   PodStage stage_ = PodStage::kAdopting;
   bool removed_ = false, discard_ = false;     // requests: see removed() and discard_containers()
   bool dirty_ = true, volumes_dirty_ = false;  // wake-ups that their tasks have not seen yet

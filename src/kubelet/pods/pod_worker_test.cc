@@ -219,13 +219,13 @@ TEST_CASE("a projected token is renewed in time") {
   CHECK(asked == 1);
   node.advance(2min);
   CHECK(asked == 2);
-  for (const auto corrected : {24h * 1000, -24h * 1000}) {
+  for (const auto corrected : {24h * 1000, -24h * 1000, -2h}) {
     node.clock.ahead += corrected;
     node.advance(1min);
   }
-  CHECK(asked == 4);
+  CHECK(asked == 5);
   node.advance(10min);
-  CHECK(asked == 4);
+  CHECK(asked == 5);
 }
 
 TEST_CASE("a volume waits for its ConfigMap and follows it") {

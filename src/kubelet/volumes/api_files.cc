@@ -22,6 +22,7 @@ namespace mk::kubelet {
 namespace {
 
 constexpr auto kLongestTokenUse = std::chrono::hours(24);
+constexpr auto kTokenLeeway = std::chrono::minutes(1);  // that the API allows a clock
 
 struct FileSource {
   std::string_view plugin;
@@ -79,9 +80,13 @@ rt::Task<Result<void>> add_token(PodSite& site, Volume& volume, Payload& payload
     MK_CO_ASSIGN(const PodToken fresh,
                  co_await request_pod_token(context, pod, std::string(source.audience()), seconds));
     const auto now = context.clock.now();
-    const auto expires = rt::parse_time(fresh.expires).value_or(now + std::chrono::seconds(seconds));
-    const rt::Duration life = std::min<rt::Duration>((expires - now) * 4 / 5, kLongestTokenUse);
-    token = volume.tokens.insert_or_assign(path, VolumeToken{fresh.value, now + life}).first;
+    const std::chrono::seconds life(fresh.seconds);
+    const auto issued = rt::parse_time(fresh.expires).value_or(now + life) - life;
+    // If the server's clock differs from this one, either may be corrected at any time, and void the token.
+    const rt::Duration use = std::chrono::abs(issued - now) > kTokenLeeway
+                                 ? kTokenLeeway
+                                 : std::min<rt::Duration>(life * 4 / 5, kLongestTokenUse);
+    token = volume.tokens.insert_or_assign(path, VolumeToken{fresh.value, now, now + use}).first;
   }
   payload[path] = credential_file(pod, token->second.value, mode);
   if (is_saved_pod(pod)) volume.tokens.erase(token);  // the pod gets a new token when a server confirms it
@@ -125,9 +130,9 @@ rt::Task<SetUp> collect_files(PodSite& site, Volume& volume, Payload& payload, V
 
 }  // namespace
 
-// One that is to last longer than any may was made before the clock was put back: it is not valid yet.
+// A token from before the clock was put back is not valid yet.
 bool VolumeToken::due(rt::WallTime now) const {
-  return refresh <= now || refresh > now + kLongestTokenUse;
+  return refresh <= now || received > now + kTokenLeeway;
 }
 
 rt::Task<SetUp> sync_api_files(PodSite& site, Volume& volume, VolumeSource source) {

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 
+#include "context/retry.h"
 #include "devices/device_plugins.h"
 #include "files/mounter.h"
 #include "files/plain_file.h"
@@ -69,7 +70,7 @@ rt::Task<SetUp> PodVolumes::sync(api::Object pod, std::vector<std::string> pod_i
 
 rt::Task<SetUp> PodVolumes::sync_one(Volume& volume, VolumeSource source) {
   MK_CO_ASSIGN(const VolumeType* type, type_of_volume(source.spec));
-  const bool again = volume.look_again && *volume.look_again <= site_.context.clock.now();
+  const bool again = volume.look_again && retry_is_due(*volume.look_again, site_.context.clock.now());
   if (!volume.path.empty() && !type->changes && !again) co_return ok();
   co_return co_await type->sync(site_, volume, std::move(source));
 }
@@ -106,7 +107,7 @@ std::optional<rt::WallTime> PodVolumes::next_refresh() const {
     for (const auto& [path, token] : volume.tokens) add(token.due(now) ? rt::WallTime() : token.refresh);
     for (const auto& [index, certificate] : volume.certificates)
       if (certificate.answer == nullptr) add(certificate.refresh);
-    if (volume.look_again) add(*volume.look_again);
+    if (volume.look_again) add(retry_is_due(*volume.look_again, now) ? rt::WallTime() : *volume.look_again);
   }
   return out;
 }

@@ -40,7 +40,7 @@ struct PodSite {
 // A token that was written into a volume.
 struct VolumeToken {
   std::string value;
-  rt::WallTime refresh;
+  rt::WallTime received, refresh;
   bool due(rt::WallTime now) const;
 };
 
