@@ -58,8 +58,7 @@ Membership from_json(const Json& json) {
   return out;
 }
 
-std::optional<Membership> known_membership(const Options& options, const std::string& node_name,
-                                           std::int64_t now) {
+std::optional<Membership> known_membership(const Options& options, const std::string& node_name) {
   const auto text = read_file(state_path(options));
   if (!text.ok()) return std::nullopt;
   const auto json = api::parse_json(*text);
@@ -73,7 +72,7 @@ std::optional<Membership> known_membership(const Options& options, const std::st
   const bool other_cluster = token.ok() && !token->ca_hash.empty() &&
                              pki::pinned_cas(out.ca_pem, token->ca_hash).empty() &&
                              std::find(known.begin(), known.end(), token->ca_hash) == known.end();
-  if (other_cluster || info->not_after <= now) return std::nullopt;
+  if (other_cluster) return std::nullopt;
   return out;
 }
 
@@ -109,9 +108,9 @@ pki::CertificateRequest request_for(const std::string& node_name, pki::Usage usa
 }
 
 // Posts what this machine wants to be; with `http`'s credentials. `ca_hashes`: of the cluster that these are
-// for.
+// for. With the node password, `last_certificate` is a credential even after it has expired.
 rt::Task<Result<Membership>> apply(const Options& options, net::HttpClient& http, Applicant applicant,
-                                   std::vector<std::string> ca_hashes) {
+                                   std::vector<std::string> ca_hashes, std::string last_certificate) {
   MK_CO_ASSIGN(const std::string password, node_password(options));
   Membership out;
   out.client.key_pem = pki::make_private_key();
@@ -123,6 +122,7 @@ rt::Task<Result<Membership>> apply(const Options& options, net::HttpClient& http
   JsonObject body;
   body["nodeName"] = api::text(applicant.node_name);
   body["nodePassword"] = api::text(password);
+  if (!last_certificate.empty()) body["clientCertificate"] = api::text(last_certificate);
   body["clientRequest"] = api::text(client_csr);
   body["servingRequest"] = api::text(serving_csr);
   body["addresses"] = api::texts(applicant.addresses);
@@ -148,7 +148,7 @@ rt::Task<Result<Membership>> apply_by_token(Process& process, const Options& opt
   std::vector<std::string> hashes = {pki::ca_hash(server.ca_pem)};
   if (const auto token = pki::parse_join_token(options.token); token.ok() && token->ca_hash != hashes[0])
     hashes.push_back(token->ca_hash);
-  co_return co_await apply(options, *server.http, std::move(applicant), std::move(hashes));
+  co_return co_await apply(options, *server.http, std::move(applicant), std::move(hashes), "");
 }
 
 }  // namespace
@@ -188,8 +188,7 @@ rt::Task<Result<TokenClient>> connect_by_token(Process& process, const Options& 
 }
 
 rt::Task<Result<Membership>> join_cluster(Process& process, const Options& options, Applicant applicant) {
-  if (auto known = known_membership(options, applicant.node_name, process.now_seconds()))
-    co_return std::move(*known);
+  if (auto known = known_membership(options, applicant.node_name)) co_return std::move(*known);
   if (options.token.empty())
     co_return Error(
         Reason::kInvalid,
@@ -221,8 +220,9 @@ rt::Task<Result<Membership>> renew_membership(Process& process, const Options& o
   std::vector<std::string> hashes = membership.ca_hashes;
   if (hashes.empty())
     hashes = {pki::ca_hash(membership.ca_pem)};  // of a machine that joined before there were any
-  auto renewed = co_await apply(options, http, applicant, std::move(hashes));
-  // Servers of earlier versions want the token, and so does everyone once the certificate has ended.
+  auto renewed =
+      co_await apply(options, http, applicant, std::move(hashes), membership.client.certificate_pem);
+  // Servers of earlier versions want the token, and so do others once the Node is deleted or the CA retired.
   const bool by_token = !renewed.ok() && renewed.error().is(Reason::kUnauthorized) && !options.token.empty();
   if (by_token) co_return co_await apply_by_token(process, options, std::move(applicant));
   co_return renewed;

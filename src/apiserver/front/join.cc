@@ -5,6 +5,7 @@
 #include "auth/authenticator.h"
 #include "auth/bootstrap_tokens.h"
 #include "auth/removed_nodes.h"
+#include "mk/api/secrets.h"
 #include "mk/base/ip.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
@@ -110,8 +111,9 @@ rt::Task<> Join::refuse(Call& call, const char* message, Error error) {
 }
 
 UserInfo Join::identify(const net::Exchange& exchange) const {
-  if (const auto node = node_of(registry_.cacher(), exchange.client_certificate()); !node.empty())
-    return authenticated({"system:node:" + node, "", {"system:nodes"}, {}});
+  std::string node = node_of(registry_.cacher(), exchange.client_certificate());
+  if (node.empty()) node = returning_node(exchange.request());
+  if (!node.empty()) return authenticated({"system:node:" + node, "", {"system:nodes"}, {}});
   const std::string offered = password_of(exchange.request().headers.get("Authorization"));
   if (is_password(offered, options_.join_tokens->server))
     return authenticated({"mk:server-token", "", {}, {}});
@@ -144,8 +146,30 @@ Result<std::string> Join::admit_server(const Call& call) const {
   return options_.servers->secrets();
 }
 
+// The password is the secret. The certificate shows that neither a removal nor a retired CA has revoked the
+// node.
+std::string Join::returning_node(const net::Request& request) const {
+  constexpr std::size_t kLongestRenewal = 32 << 10;  // the sender is still unknown
+  if (request.body.size() > kLongestRenewal) return "";
+  const Json body = api::parse_json(request.body, 4).value_or(nullptr);
+  const std::string pem(api::str(body, "clientCertificate"));
+  const auto certificate = pki::parse_certificate(pem);
+  if (!certificate.ok() || !certificate->client_auth ||
+      certificate->not_after > rt::unix_seconds(registry_.clock().now()))
+    return "";
+  Cacher& cacher = registry_.cacher();
+  std::string node = node_of(cacher, *certificate);
+  if (node.empty() || !cacher.get(api::resources::kNodes, api::Key("", node))) return "";
+  const api::Object claim = cacher.get(api::resources::kSecrets, node_claim_key(node));
+  const bool is_proven =
+      is_password(pki::sha256_hex(api::str(body, "nodePassword")), api::secret_value(claim, "hash")) &&
+      pki::verify_certificate(pem, options_.trusted(), certificate->not_after - 1).ok();
+  return is_proven ? node : "";
+}
+
 Result<std::string> Join::check_credentials(const net::Exchange& exchange) const {
   if (auto node = node_of(registry_.cacher(), exchange.client_certificate()); !node.empty()) return node;
+  if (auto node = returning_node(exchange.request()); !node.empty()) return node;
   const JoinTokens& tokens = *options_.join_tokens;
   if (!tokens.known) return Error(Reason::kServiceUnavailable, "this server is starting");
   const std::string offered = password_of(exchange.request().headers.get("Authorization"));

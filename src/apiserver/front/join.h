@@ -21,8 +21,8 @@ namespace mk::apiserver {
 //   POST /v1-mk/server   what all servers share, the CA's keys among it
 //
 // Anybody may have the CA. A node's certificates are for who knows the agents' token, the servers' or a
-// bootstrap token, and for a node that renews its own with the one it has. What servers share is for who
-// knows the servers' token.
+// bootstrap token, and for a node that renews its own with the one it has; once that has expired, with its
+// node password. What servers share is for who knows the servers' token.
 //
 // A node's name belongs to one machine (mk/apiserver/node_names.h).
 class Join {
@@ -49,6 +49,8 @@ class Join {
   rt::Task<> refuse(Call& call, const char* message, Error error);
   // The one node that may be renewed with these credentials; "": any may join.
   Result<std::string> check_credentials(const net::Exchange& exchange) const;
+  // The registered node whose expired certificate and password are in the request; "": none.
+  std::string returning_node(const net::Request& request) const;
   Result<void> check_names(const net::Exchange& exchange, const Applicant& applicant) const;
   std::string authorities(const net::Query& query) const;
   // Is it an address of a server, of a Service or of another node?
