@@ -320,6 +320,15 @@ TEST_CASE("node ranges never clash and come back") {
   CHECK_FALSE(wide->take());
 }
 
+TEST_CASE("no node gets a range that overlaps that of the Services") {
+  auto set = CidrSet::make(*IpRange::parse("2001:cafe:42::/62"), 64);
+  set->exclude(*IpRange::parse("2001:cafe:42:1::/112"));
+  set->release(*IpRange::parse("2001:cafe:42:1::/64"));
+  for (const char* next : {"2001:cafe:42::/64", "2001:cafe:42:2::/64", "2001:cafe:42:3::/64"})
+    CHECK(set->take()->str() == next);
+  CHECK_FALSE(set->take());
+}
+
 TEST_CASE("taints follow conditions, and foreign taints stay") {
   const auto node = parse(
       R"({spec: {unschedulable: true, taints: [{key: mine, effect: NoSchedule}, {key: node.kubernetes.io/not-ready, effect: NoExecute, timeAdded: "2026-01-01T00:00:00Z"},

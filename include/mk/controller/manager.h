@@ -40,7 +40,9 @@ using AggregatedGet = std::function<rt::Task<Result<std::optional<api::Json>>>(s
 
 struct ManagerOptions {
   std::vector<IpRange> cluster_cidr = ip_ranges("10.42.0.0/16");  // one of each family that pods have
-  std::array<int, 2> node_cidr_masks{24, 64};                     // of the pieces that nodes get, by family
+  std::vector<IpRange> service_cidr = ip_ranges("10.43.0.0/16");
+  std::string cluster_domain = "cluster.local";
+  std::array<int, 2> node_cidr_masks{24, 64};  // of the pieces that nodes get, by family
   int node_mask(IpFamily family) const { return node_cidr_masks.at(static_cast<std::size_t>(family)); }
   std::string ca_pem;      // published as kube-root-ca.crt in every namespace
   pki::KeyPair ca;         // signs CertificateSigningRequests of Kubernetes' own signers; empty: nobody does

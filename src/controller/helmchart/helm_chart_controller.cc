@@ -72,7 +72,7 @@ HelmChartController::HelmChartController(Context& context_)
                     const auto chart = job.label(kChartLabel);
                     return chart.empty() ? Keys() : Keys{api::Key(std::string(job.ns()), std::string(chart))};
                   })),
-      proxies_(proxies_of_environment()) {
+      proxies_(with_cluster_exempt(proxies_of_environment(), context_.options)) {
   woken_by(charts_, self);
   woken_by(configs_, self);
 }

@@ -93,6 +93,18 @@ TEST_CASE("A chart's settings become Helm's arguments", "[helmchart]") {
   CHECK(api::str(plan.values, "stringData.HTTPS_PROXY") == "http://me:pw@proxy");
 }
 
+TEST_CASE("Helm does not ask a proxy for the cluster's own addresses", "[helmchart]") {
+  using Variables = std::map<std::string, std::string>;
+  const std::string own = ".svc,.cluster.local,10.42.0.0/16,10.43.0.0/16";
+  const auto exempt = [](Variables given) { return with_cluster_exempt(std::move(given), {}); };
+  CHECK(exempt({{"HTTPS_PROXY", "p"}}).at("NO_PROXY") == own);
+  CHECK(exempt({{"https_proxy", "p"}, {"no_proxy", "a"}}) ==
+        Variables{{"https_proxy", "p"}, {"no_proxy", "a," + own}});
+  for (const Variables& same :
+       {Variables{}, Variables{{"NO_PROXY", "a"}}, Variables{{"HTTP_PROXY", "p"}, {"NO_PROXY", "a," + own}}})
+    CHECK(exempt(same) == same);
+}
+
 TEST_CASE("Server-side apply is automatic by default, and the default runs no installed chart again",
           "[helmchart]") {
   const Plan plan = plan_install(chart("{chart: web, forceConflicts: true}"), api::Object(), "", {});

@@ -290,6 +290,23 @@ std::vector<ValuesSecret> values_secrets(const Object& chart_or_config) {
   return out;
 }
 
+std::map<std::string, std::string> with_cluster_exempt(std::map<std::string, std::string> proxies,
+                                                       const ManagerOptions& options) {
+  if (proxies.size() == proxies.count("NO_PROXY") + proxies.count("no_proxy")) return proxies;
+  std::vector<std::string> own{".svc", "." + options.cluster_domain};
+  for (const auto* ranges : {&options.cluster_cidr, &options.service_cidr})
+    for (const IpRange& range : *ranges) own.push_back(range.str());
+  // Helm prefers the upper-case variable, and curl the other.
+  if (!proxies.contains("no_proxy")) proxies.try_emplace("NO_PROXY");
+  for (auto& [name, list] : proxies) {
+    if (to_lower(name) != "no_proxy" || list == "*") continue;
+    for (const std::string& entry : own)
+      if (("," + list + ",").find("," + entry + ",") == std::string::npos)
+        list += (list.empty() ? "" : ",") + entry;
+  }
+  return proxies;
+}
+
 Plan plan_install(const Object& chart, const Object& config, const std::string& secrets,
                   const std::map<std::string, std::string>& proxies) {
   Plan out = with_account(chart);

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "mk/api/object.h"
+#include "mk/controller/manager.h"
 
 namespace mk::controller::helmchart {
 
@@ -30,6 +31,11 @@ struct Plan {
 // Secrets that are followed; `proxies` are variables such as HTTPS_PROXY.
 Plan plan_install(const api::Object& chart, const api::Object& config, const std::string& secrets,
                   const std::map<std::string, std::string>& proxies);
+
+// If `proxies` name a proxy, adds the cluster's names and ranges to NO_PROXY, as k3s does. Variables that
+// already exempt them stay as they are, because a change runs Helm for every chart.
+std::map<std::string, std::string> with_cluster_exempt(std::map<std::string, std::string> proxies,
+                                                       const ManagerOptions& options);
 // What removes its release.
 Plan plan_removal(const api::Object& chart);
 

@@ -26,6 +26,7 @@ void CidrSet::mark(const IpRange& range, bool taken) {
 }
 
 std::optional<IpRange> CidrSet::take() {
+  for (const IpRange& range : excluded_) occupy(range);
   for (std::size_t i = 0; i < taken_.size(); ++i) {
     const auto piece = (next_ + i) % taken_.size();
     if (taken_[piece]) continue;

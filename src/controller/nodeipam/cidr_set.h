@@ -19,6 +19,8 @@ class CidrSet {
   // Marks whatever overlaps `range`; outside the whole nothing happens.
   void occupy(const IpRange& range) { mark(range, true); }
   void release(const IpRange& range) { mark(range, false); }
+  // Whatever overlaps `range` is never given out, even after a release.
+  void exclude(const IpRange& range) { excluded_.push_back(range); }
   // The next free piece, after the last one given, so that a piece just released rests for a while.
   std::optional<IpRange> take();
 
@@ -28,6 +30,7 @@ class CidrSet {
   IpRange whole_;
   int piece_prefix_ = 0;
   std::vector<bool> taken_;
+  std::vector<IpRange> excluded_;
   std::size_t next_ = 0;
 };
 

@@ -13,6 +13,8 @@ std::vector<CidrSet> cut(const ManagerOptions& options) {
   for (const auto& range : options.cluster_cidr)
     if (auto pieces = CidrSet::make(range, options.node_mask(range.family())))
       out.push_back(std::move(*pieces));
+  for (CidrSet& pieces : out)
+    for (const IpRange& range : options.service_cidr) pieces.exclude(range);
   return out;
 }
 
@@ -57,7 +59,7 @@ rt::Task<Result<void>> NodeIpamController::reconcile(api::Key key) {
     if (!range) {
       event(node, "Warning", "CIDRNotAvailable", "Node " + key.name + " status is now: CIDRNotAvailable");
       co_return Error(Reason::kServiceUnavailable,
-                      "no pod range left; use a larger --cluster-cidr or smaller node ranges");
+                      "no part of --cluster-cidr is left; delete unused Nodes, or use smaller node ranges");
     }
     if (!earlier) offer.push_back(*range);
     ranges.push_back(*range);
