@@ -2,13 +2,28 @@
 
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
 
 #include <atomic>
+
+#include "mk/base/journal.h"
 
 namespace mk {
 namespace {
 
 std::atomic<LogLevel> g_level{LogLevel::kInfo};
+
+// Sandboxed processes do not get the variable JOURNAL_STREAM, so the socket's peer decides.
+bool is_journal(int descriptor) noexcept {
+  sockaddr_un peer{};
+  socklen_t size = sizeof peer - 1;  // the path stays terminated
+  return ::getpeername(descriptor, reinterpret_cast<sockaddr*>(&peer), &size) == 0 &&
+         peer.sun_family == AF_UNIX && std::string_view(peer.sun_path).starts_with("/run/systemd/journal");
+}
+
+const bool g_logs_to_journal = is_journal(STDERR_FILENO);  // before a sandbox forbids the call
 
 // To stderr alone: whoever starts mk decides where it goes (journald, a file). Flushed per line, because a
 // crash-only process may end at any moment.
@@ -16,7 +31,9 @@ spdlog::logger& logger() {
   static spdlog::logger instance = [] {
     spdlog::logger made("mk", std::make_shared<spdlog::sinks::stderr_sink_mt>());
     made.set_level(spdlog::level::debug);
-    made.set_pattern("%Y-%m-%dT%H:%M:%S.%fZ %L %v", spdlog::pattern_time_type::utc);
+    // The journal has its own time stamps.
+    made.set_pattern(g_logs_to_journal ? "%v" : "%Y-%m-%dT%H:%M:%S.%fZ %L %v",
+                     spdlog::pattern_time_type::utc);
     return made;
   }();
   return instance;
@@ -37,6 +54,11 @@ spdlog::level::level_enum library_level(LogLevel level) {
 }
 
 }  // namespace
+
+const char* journal_prefix(LogLevel level) {
+  constexpr const char* kPrefixes[] = {"<7>", "<6>", "<4>", "<3>"};
+  return g_logs_to_journal ? kPrefixes[static_cast<int>(level)] : "";
+}
 
 void Log::set_level(LogLevel level) {
   g_level = level;
@@ -67,7 +89,7 @@ void Log::append_pair(std::string& line, std::string_view key, std::string_view 
 }
 
 void Log::emit(LogLevel level, std::string_view room, std::string_view line) {
-  logger().log(library_level(level), "{}: {}", room, line);
+  logger().log(library_level(level), "{}{}: {}", journal_prefix(level), room, line);
 }
 
 }  // namespace mk

@@ -6,6 +6,7 @@
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "mk/client/https_client.h"
+#include "mk/kubectl/kubectl.h"
 #include "mk/rt/loop.h"
 
 namespace mk::cmd {
@@ -77,6 +78,7 @@ std::string AdminFlags::kubeconfig() const {
 }
 
 Result<api::Json> ask_server(const std::string& kubeconfig, Question question) {
+  MK_TRY(kubectl::check_server_kubeconfig_readable(kubeconfig));
   const auto text = read_file(kubeconfig);
   if (!text.ok())
     return with_place(text.error(), "a server writes this file when it starts, readable only by root");

@@ -8,6 +8,7 @@
 #include "mk/cmd/verbs.h"
 #include "mk/doctor/doctor.h"
 #include "mk/instance/witness_files.h"
+#include "mk/kubectl/kubectl.h"
 #include "mk/node/health.h"
 #include "network_checks.h"
 #include "protections.h"
@@ -91,6 +92,8 @@ int doctor(std::vector<std::string> arguments) {
   const bool checks_network = std::erase(arguments, "--network") > 0;
   const auto read = flags.read(std::move(arguments));
   if (!read.ok() || flags.wants_help() || !flags.positional().empty()) return show_usage(kUsage, flags, read);
+  if (const auto readable = kubectl::check_server_kubeconfig_readable(flags.kubeconfig()); !readable.ok())
+    return fail("doctor", readable.error());
   const std::string& data = flags.options().data_dir;
   const bool has_no_api = instance::is_witness_directory(flags.options().paths()) ||
                           (file_exists(data + "/agent") && !file_exists(data + "/server"));

@@ -4,6 +4,7 @@
 #include <cstdlib>
 
 #include "json_output.h"
+#include "mk/base/journal.h"
 #include "mk/cmd/flags.h"
 #include "mk/cmd/verbs.h"
 #include "mk/instance/health_notes.h"
@@ -36,7 +37,7 @@ const Usage kCheck{
     "disk,\n"
     "clock and host name. Suggests commands that fix problems. Exit code 1: a requirement is missing.\n",
     {"data-dir", "https-listen-port", "kubelet-port", "disable-agent", "witness", "join", "node-name",
-     "flannel-backend", "root-cgroup", "prefer-bundled-bin", "config"}};
+     "flannel-backend", "root-cgroup", "prefer-bundled-bin", "selinux", "config"}};
 const Usage kCleanup{
     "cleanup",
     "usage: mk cleanup [flags]\n\n"
@@ -48,18 +49,18 @@ const Usage kStopPods{
     "Terminates the pods of a stopped mk in their grace periods, as when the machine shuts down.\n",
     {"data-dir", "root-cgroup", "config"}};
 
+int refuse_start(const Usage& usage, const std::string& why) {
+  std::fprintf(stderr, "%smk %s: %s\n", journal_prefix(LogLevel::kError), usage.verb, why.c_str());
+  return 2;
+}
+
 int run_with_options(const Usage& usage, std::vector<std::string> arguments, Run run) {
   NodeFlags flags;
   const auto read = flags.read(std::move(arguments));
-  if (!read.ok()) {
-    std::fprintf(stderr, "mk %s: %s\n", usage.verb, read.error().message().c_str());
-    return 2;
-  }
+  if (!read.ok()) return refuse_start(usage, read.error().message());
   if (flags.wants_help()) return show_usage(usage, flags, read);
-  if (!flags.positional().empty()) {
-    std::fprintf(stderr, "mk %s: unexpected \"%s\"\n", usage.verb, flags.positional().front().c_str());
-    return 2;
-  }
+  if (!flags.positional().empty())
+    return refuse_start(usage, "unexpected \"" + flags.positional().front() + "\"");
   ::umask(022);
   // Programs that mk starts have no use for them.
   for (const std::string& variable : flags.flags().secret_variables()) ::unsetenv(variable.c_str());
@@ -71,8 +72,7 @@ int run_with_options(const Usage& usage, std::vector<std::string> arguments, Run
     if (!checked.ok()) {
       instance::set_health_note(instance::HealthNote::kFailure,
                                 "mk failed to start: " + checked.error().message());
-      std::fprintf(stderr, "mk %s: %s\n", usage.verb, checked.error().message().c_str());
-      return 2;
+      return refuse_start(usage, checked.error().message());
     }
     options = std::move(checked).value();
     flags.report();
@@ -80,10 +80,7 @@ int run_with_options(const Usage& usage, std::vector<std::string> arguments, Run
   const bool ends_pods = run == node::clean_up || run == node::stop_pods;  // with what is there
   const auto offered =
       node::offer_own_programs(node::own_programs(), flags.options().prefer_bundled_bin && !ends_pods);
-  if (!offered.ok()) {
-    std::fprintf(stderr, "mk %s: %s\n", usage.verb, offered.error().message().c_str());
-    return 2;
-  }
+  if (!offered.ok()) return refuse_start(usage, offered.error().message());
   const int code = run(std::move(options));
   if (code != 0 && ends_pods)
     std::fprintf(stderr, "  (worked on %s; --data-dir names another data directory)\n",

@@ -1,3 +1,6 @@
+#include <unistd.h>
+
+#include <cerrno>
 #include <cstdio>
 
 #include "admin.h"
@@ -135,6 +138,8 @@ int snapshot(std::vector<std::string> arguments) {
   const instance::Options& options = flags.options();
   if (read.ok() && !flags.wants_help()) {
     if (verb == "save" && words.size() == 1) return save(flags.kubeconfig(), options, kind);
+    if (const std::string own = options.paths().server(); ::access(own.c_str(), X_OK) != 0 && errno == EACCES)
+      return fail("snapshot", Error(Reason::kForbidden, "only root may read " + own + "; use sudo"));
     if ((verb == "list" || verb == "ls") && words.size() == 1) return list(flags, is_json);
     if (verb == "restore" && words.size() == 2) return restore(options, words[1]);
     if (verb == "delete" && words.size() > 1) return remove(flags, words);

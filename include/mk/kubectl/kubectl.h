@@ -11,6 +11,9 @@ namespace mk::kubectl {
 // Results go to standard output, errors to standard error.
 int run_kubectl(std::vector<std::string> arguments);
 
+// Fails with advice if this user may not read the kubeconfig that a server has written.
+Result<void> check_server_kubeconfig_readable(const std::string& path);
+
 // The cluster that kubectl would speak to, and its credentials: by this file and context, or ("") by those
 // that the environment and the user's folder name.
 Result<pki::Kubeconfig> find_cluster(const std::string& kubeconfig, const std::string& context);

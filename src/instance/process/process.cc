@@ -7,6 +7,7 @@
 #include <cstdio>
 
 #include "mk/base/heap.h"
+#include "mk/base/journal.h"
 #include "mk/base/log.h"
 #include "mk/base/process_memory.h"
 #include "mk/instance/health_notes.h"
@@ -42,7 +43,7 @@ rt::Task<> start_and_wait(Process& process, Role& role, int& exit_code) {
   rt::Group life(process.loop.executor());
   life.spawn("report life", manager.report_life(*process.clock, process.threads));
   if (auto started = co_await role.start(); !started.ok()) {
-    std::fprintf(stderr, "mk: %s\n", started.error().message().c_str());
+    std::fprintf(stderr, "%smk: %s\n", journal_prefix(LogLevel::kError), started.error().message().c_str());
     exit_code = manager.listens() && started.error().is(Reason::kInvalid) ? kBadSetting : kFailed;
     set_health_note(HealthNote::kFailure, "mk failed to start: " + started.error().message());
     manager.show(started.error().message());

@@ -1,4 +1,7 @@
+#include <unistd.h>
 #include <algorithm>
+
+#include <cerrno>
 #include <cstdlib>
 
 #include "cluster/kubeconfig.h"
@@ -54,6 +57,18 @@ Result<void> override_fields(const Globals& globals, pki::Kubeconfig& config) {
 
 }  // namespace
 
+Result<void> check_server_kubeconfig_readable(const std::string& path) {
+  if (::access(path.c_str(), R_OK) == 0 || errno != EACCES) return ok();
+  return Error(
+      Reason::kInternalError,
+      "open " + path +
+          ": Permission denied. Use sudo, or copy the file for this user: `mkdir -p ~/.kube && "
+          "(umask 077; sudo cat " +
+          path +
+          " > ~/.kube/config)`, and set KUBECONFIG to the copy. The server's --write-kubeconfig-group with "
+          "--write-kubeconfig-mode 640 opens it to a group");
+}
+
 std::vector<std::string> kubeconfig_paths(const Globals& globals) {
   if (!globals.kubeconfig.empty()) return {globals.kubeconfig};
   std::vector<std::string> out;
@@ -69,6 +84,7 @@ std::vector<std::string> kubeconfig_paths(const Globals& globals) {
 Result<std::vector<KubeconfigFile>> read_kubeconfigs(const Globals& globals) {
   std::vector<KubeconfigFile> out;
   for (const auto& path : kubeconfig_paths(globals)) {
+    if (path == kServerConfig) MK_TRY(check_server_kubeconfig_readable(path));
     const auto text = read_file(path);
     if (!text.ok() && text.error().is(Reason::kNotFound)) continue;
     if (!text.ok()) return text.error();
