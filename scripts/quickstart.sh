@@ -199,7 +199,7 @@ down() {
     printf 'quickstart: this is left:\n%s\n' "$left" >&2
     exit 1
   fi
-  step "all is gone; the cluster's state stays in /var/lib/mk (rm -r /var/lib/mk for a fresh start)"
+  step "all is gone; the cluster's state stays in /var/lib/mk (rm -r /var/lib/mk /etc/mk/mk.yaml for a fresh start)"
 }
 
 [ "$(id -u)" -eq 0 ] || fail "run this as root: it makes containers and network rules"

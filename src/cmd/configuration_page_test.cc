@@ -3,6 +3,7 @@
 
 #include "k3s_flags.h"
 #include "mk/base/files.h"
+#include "mk/base/strings.h"
 #include "node_flags.h"
 
 using namespace mk;
@@ -34,8 +35,14 @@ TEST_CASE("docs/configuration.md lists every flag as the program has it", "[docs
 }
 
 TEST_CASE("docs/from-k3s.md says of every flag of k3s what the program does with it", "[docs]") {
-  cmd::NodeFlags flags;
-  const std::string table = cmd::k3s_flags_table(flags.flags());
-  CHECK(table.find("missing") == std::string::npos);
-  check_page("from-k3s.md", table);
+  check_page("from-k3s.md", cmd::k3s_flags_table());
+}
+
+TEST_CASE("the install script keeps every secret setting out of the service's arguments") {
+  const cmd::NodeFlags flags;
+  std::vector<std::string> secrets;
+  for (const cmd::Flag& flag : flags.flags().all())
+    if (flag.secret && flag.advice.empty()) secrets.push_back(flag.name);
+  CHECK_THAT(read_file(MK_DOCS "/../packaging/install.sh").value(),
+             Catch::Contains("\nSECRETS=\"" + join(secrets, " ") + "\"\n"));
 }

@@ -300,6 +300,8 @@ Result<void> FlagSet::read_arguments(const std::vector<std::string>& arguments,
     } else if (flag->kind != Flag::Kind::kBool) {
       if (i + 1 == arguments.size()) return bad(spelled + " needs a value");
       value = arguments[++i];
+    } else if (i + 1 < arguments.size() && (arguments[i + 1] == "true" || arguments[i + 1] == "false")) {
+      value = arguments[++i];
     }
     // The command line's list replaces the file's, but may itself be given in several flags.
     if (flag->clear && std::find(cleared.begin(), cleared.end(), flag) == cleared.end()) {

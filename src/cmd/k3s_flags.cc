@@ -1,5 +1,7 @@
 #include "k3s_flags.h"
 
+#include "mk/base/strings.h"
+#include "mk/instance/settings.h"
 #include "protections.h"
 
 namespace mk::cmd {
@@ -7,92 +9,14 @@ namespace {
 
 constexpr Flag::Kind kText = Flag::Kind::kText, kSwitch = Flag::Kind::kBool;
 
-// k3s 1.36 (pkg/cli/cmds of k3s-io/k3s), in the order of its own help.
-constexpr const char* kSameName[] = {"config",
-                                     "debug",
-                                     "selinux",
-                                     "data-dir",
-                                     "bind-address",
-                                     "https-listen-port",
-                                     "advertise-address",
-                                     "tls-san",
-                                     "cluster-cidr",
-                                     "service-cidr",
-                                     "service-node-port-range",
-                                     "cluster-dns",
-                                     "cluster-domain",
-                                     "write-kubeconfig",
-                                     "write-kubeconfig-mode",
-                                     "write-kubeconfig-group",
-                                     "token",
-                                     "token-file",
-                                     "agent-token",
-                                     "agent-token-file",
-                                     "cluster-reset",
-                                     "cluster-reset-restore-path",
-                                     "kube-apiserver-arg",
-                                     "kube-controller-manager-arg",
-                                     "kube-scheduler-arg",
-                                     "kubelet-arg",
-                                     "kube-proxy-arg",
-                                     "default-local-storage-path",
-                                     "disable",
-                                     "disable-agent",
-                                     "disable-scheduler",
-                                     "disable-network-policy",
-                                     "disable-helm-controller",
-                                     "node-name",
-                                     "node-label",
-                                     "node-taint",
-                                     "node-ip",
-                                     "node-external-ip",
-                                     "node-internal-dns",
-                                     "node-external-dns",
-                                     "resolv-conf",
-                                     "private-registry",
-                                     "disable-default-registry-endpoint",
-                                     "protect-kernel-defaults",
-                                     "prefer-bundled-bin",
-                                     "secrets-encryption",
-                                     "image-credential-provider-bin-dir",
-                                     "image-credential-provider-config",
-                                     "embedded-registry",
-                                     "flannel-backend",
-                                     "flannel-iface"};
-
-struct OtherName {
-  const char *k3s, *own;
-};
-constexpr OtherName kOtherNames[] = {{"server", "join"},
-                                     {"etcd-disable-snapshots", "disable-snapshots"},
-                                     {"etcd-snapshot-name", "snapshot-name"},
-                                     {"etcd-snapshot-schedule-cron", "snapshot-schedule-cron"},
-                                     {"etcd-snapshot-retention", "snapshot-retention"},
-                                     {"etcd-snapshot-dir", "snapshot-dir"},
-                                     {"etcd-snapshot-compress", "snapshot-compress"},
-                                     {"etcd-s3", "s3"},
-                                     {"etcd-s3-endpoint", "s3-endpoint"},
-                                     {"etcd-s3-endpoint-ca", "s3-endpoint-ca"},
-                                     {"etcd-s3-skip-ssl-verify", "s3-skip-ssl-verify"},
-                                     {"etcd-s3-access-key", "s3-access-key"},
-                                     {"etcd-s3-secret-key", "s3-secret-key"},
-                                     {"etcd-s3-bucket", "s3-bucket"},
-                                     {"etcd-s3-region", "s3-region"},
-                                     {"etcd-s3-folder", "s3-folder"},
-                                     {"etcd-s3-insecure", "s3-insecure"},
-                                     {"etcd-s3-session-token", "s3-session-token"},
-                                     {"etcd-s3-bucket-lookup-type", "s3-bucket-lookup-type"},
-                                     {"etcd-s3-retention", "s3-retention"},
-                                     {"etcd-s3-config-secret", "s3-config-secret"},
-                                     {"kube-controller-arg", "kube-controller-manager-arg"},
-                                     {"no-deploy", "disable"},
-                                     {"cluster-secret", "token"}};
-
+// The flags of k3s 1.36 (pkg/cli/cmds of k3s-io/k3s) that are no settings of mk.
 struct Without {
   const char* name;
   Flag::Kind kind;
   const char* advice;
   const char* usual = "";  // asks for what mk does anyway
+  const char* variable = nullptr;
+  bool is_secret = false;
 };
 constexpr const char* kNoVpn =
     "set up the VPN, and give the node's address in it as `--node-ip`; without one, WireGuard encrypts "
@@ -106,9 +30,9 @@ constexpr Without kWithout[] = {
     {"alsologtostderr", kSwitch, "the service manager keeps the log"},
     {"advertise-port", kText, "the API has one port, `--https-listen-port`"},
     {"tls-san-security", kSwitch, "the certificate contains only the configured names", "true"},
-    {"supervisor-port", kText, "the API has one port, `--https-listen-port`"},
-    {"apiserver-port", kText, "the API has one port, `--https-listen-port`"},
-    {"apiserver-bind-address", kText, "`--bind-address` applies to all listeners"},
+    {"supervisor-port", kText, "the API has one port, `--https-listen-port`", "", "K3S_SUPERVISOR_PORT"},
+    {"apiserver-port", kText, "the API has one port, `--https-listen-port`", "", "K3S_APISERVER_PORT"},
+    {"apiserver-bind-address", kText, "use `--bind-address`", "", "K3S_APISERVER_BIND_ADDRESS"},
     {"flannel-ipv6-masq", kSwitch, "outgoing pod traffic is always masqueraded, including IPv6", "true"},
     {"flannel-external-ip", kSwitch, "nodes reach each other at their `--node-ip`"},
     {"flannel-conf", kText, "mk's pod network has no configuration file"},
@@ -119,17 +43,20 @@ constexpr Without kWithout[] = {
     {"servicelb-namespace", kText, "the load balancer has no pods", "kube-system"},
     {"helm-job-image", kText, "a HelmChart can name its image, `spec.jobImage`"},
     {"helm-controller-arg", kText, "HelmCharts are installed by mk itself"},
-    {"cluster-init", kSwitch, "more servers can join any server", "true"},
+    {"cluster-init", kSwitch, "more servers can join any server", "true", "K3S_CLUSTER_INIT"},
     {"etcd-arg", kText, "mk uses its built-in datastore"},
     {"etcd-expose-metrics", kSwitch, "the API's `/metrics` includes the datastore's metrics"},
     {"etcd-snapshot-reconcile-interval", kText, "snapshots are listed on demand"},
     {"etcd-s3-proxy", kText, "set the variable `HTTPS_PROXY`"},
     {"etcd-s3-timeout", kText, "a transfer times out when it stalls"},
     {"kine-tls", kSwitch, "mk uses its built-in datastore"},
-    {"datastore-endpoint", kText, "mk runs its built-in datastore on every server"},
-    {"datastore-cafile", kText, "mk runs its built-in datastore on every server"},
-    {"datastore-certfile", kText, "mk runs its built-in datastore on every server"},
-    {"datastore-keyfile", kText, "mk runs its built-in datastore on every server"},
+    {"datastore-endpoint", kText, "mk runs its built-in datastore on every server", "",
+     "K3S_DATASTORE_ENDPOINT", true},
+    {"datastore-cafile", kText, "mk runs its built-in datastore on every server", "", "K3S_DATASTORE_CAFILE"},
+    {"datastore-certfile", kText, "mk runs its built-in datastore on every server", "",
+     "K3S_DATASTORE_CERTFILE"},
+    {"datastore-keyfile", kText, "mk runs its built-in datastore on every server", "",
+     "K3S_DATASTORE_KEYFILE"},
     {"disable-apiserver", kSwitch, "every server runs the whole control plane"},
     {"disable-controller-manager", kSwitch, "every server runs the whole control plane"},
     {"disable-etcd", kSwitch, "every server runs the whole control plane"},
@@ -140,12 +67,12 @@ constexpr Without kWithout[] = {
     {"supervisor-metrics", kSwitch, "the API's `/metrics` includes these metrics"},
     {"enable-pprof", kSwitch, "mk has no such feature"},
     {"secrets-encryption-provider", kText, "Secrets are encrypted with AES-256-GCM", "aescbc"},
-    {"system-default-registry", kText, kOnlyHelmImage},
+    {"system-default-registry", kText, kOnlyHelmImage, "", "K3S_SYSTEM_DEFAULT_REGISTRY"},
     {"airgap-extra-registry", kText, kOnlyHelmImage},
     {"pause-image", kText, "pods need no pause image"},
     {"with-node-id", kSwitch, "choose a name with `--node-name`"},
     {"disable-selinux", kSwitch, "use `--selinux` to turn SELinux labels on", "true"},
-    {"lb-server-port", kText, "agents need no port for it", "6444"},
+    {"lb-server-port", kText, "agents need no port for it", "6444", "K3S_LB_SERVER_PORT"},
     {"disable-apiserver-lb", kSwitch, "agents know all servers and fail over between them"},
     {"docker", kSwitch, "mk runs containers itself"},
     {"container-runtime-endpoint", kText, "mk runs containers itself"},
@@ -153,74 +80,52 @@ constexpr Without kWithout[] = {
     {"default-runtime", kText, "`--runtime-handler` adds runtimes for RuntimeClasses", "runc"},
     {"snapshotter", kText, "images are layers of overlayfs", "overlayfs"},
     {"nonroot-devices", kSwitch, "devices keep the owner that they have on the node"},
-    {"vpn-auth", kText, kNoVpn},
-    {"vpn-auth-file", kText, kNoVpn},
+    {"vpn-auth", kText, kNoVpn, "", "K3S_VPN_AUTH", true},
+    {"vpn-auth-file", kText, kNoVpn, "", "K3S_VPN_AUTH_FILE"},
     {"rootless", kSwitch, "mk runs as root"}};
 
-// Not K3S_DATA_DIR: what is there is k3s'.
-constexpr OtherName kVariables[] = {{"K3S_CONFIG_FILE", "config"},
-                                    {"K3S_DEBUG", "debug"},
-                                    {"K3S_TOKEN", "token"},
-                                    {"K3S_TOKEN_FILE", "token-file"},
-                                    {"K3S_AGENT_TOKEN", "agent-token"},
-                                    {"K3S_AGENT_TOKEN_FILE", "agent-token-file"},
-                                    {"K3S_URL", "join"},
-                                    {"K3S_CLUSTER_INIT", "cluster-init"},
-                                    {"K3S_CLUSTER_RESET", "cluster-reset"},
-                                    {"K3S_KUBECONFIG_OUTPUT", "write-kubeconfig"},
-                                    {"K3S_KUBECONFIG_MODE", "write-kubeconfig-mode"},
-                                    {"K3S_KUBECONFIG_GROUP", "write-kubeconfig-group"},
-                                    {"K3S_NODE_NAME", "node-name"},
-                                    {"K3S_RESOLV_CONF", "resolv-conf"},
-                                    {"K3S_DATASTORE_ENDPOINT", "datastore-endpoint"},
-                                    {"K3S_DATASTORE_CAFILE", "datastore-cafile"},
-                                    {"K3S_DATASTORE_CERTFILE", "datastore-certfile"},
-                                    {"K3S_DATASTORE_KEYFILE", "datastore-keyfile"},
-                                    {"K3S_SELINUX", "selinux"},
-                                    {"K3S_LB_SERVER_PORT", "lb-server-port"},
-                                    {"K3S_SYSTEM_DEFAULT_REGISTRY", "system-default-registry"},
-                                    {"K3S_SUPERVISOR_PORT", "supervisor-port"},
-                                    {"K3S_APISERVER_PORT", "apiserver-port"},
-                                    {"K3S_APISERVER_BIND_ADDRESS", "apiserver-bind-address"},
-                                    {"K3S_VPN_AUTH", "vpn-auth"},
-                                    {"K3S_VPN_AUTH_FILE", "vpn-auth-file"},
-                                    {"AWS_ACCESS_KEY_ID", "s3-access-key"},
-                                    {"AWS_SECRET_ACCESS_KEY", "s3-secret-key"},
-                                    {"AWS_SESSION_TOKEN", "s3-session-token"}};
+std::string row(const std::string& names, const std::string& what) {
+  return "| " + names + " | " + what + " |\n";
+}
 
-std::string row(const char* name, const std::string& what) {
-  return "| `" + std::string(name) + "` | " + what + " |\n";
+std::string as_code(const std::string& name) {
+  return "`" + name + "`";
 }
 
 }  // namespace
 
 void add_k3s_flags(FlagSet& flags) {
-  for (const auto& [k3s, own] : kOtherNames) flags.alias(k3s, own);
-  for (const auto& [name, kind, advice, usual] : kWithout) flags.idle(name, kind, advice, usual);
-  for (const auto& [variable, name] : kVariables) flags.variable(variable, name);
+  for (const Without& each : kWithout) {
+    flags.idle(each.name, each.kind, each.advice, each.usual);
+    if (each.variable != nullptr) flags.variable(each.variable, each.name);
+    if (each.is_secret) flags.secret(each.name);
+  }
   flags.alias("-l", "log");
 }
 
-std::string k3s_flags_table(const FlagSet& flags) {
-  std::string same, out = "| k3s | mk |\n|---|---|\n";
-  for (const char* name : kSameName)
-    same += (same.empty() ? "`" : ", `") + std::string(flags.look_up(name) == nullptr ? "missing: " : "") +
-            name + "`";
-  out += "| " + same + " | the same |\n";
-  for (const auto& [k3s, own] : kOtherNames) out += row(k3s, "`" + std::string(own) + "`");
-  for (const auto& without : kWithout)
-    out += row(without.name,
-               std::string(is_refused_flag(without.name) ? "refused: " : "no effect: ") + without.advice);
-  std::string applied, idle, refused;
-  for (const auto& [variable, name] : kVariables) {
-    std::string& list = is_refused_flag(name)                 ? refused
-                        : flags.look_up(name)->advice.empty() ? applied
-                                                              : idle;
-    list += (list.empty() ? "`" : ", `") + std::string(variable) + "`";
+std::string k3s_flags_table() {
+  std::vector<std::string> same, applied, idle, refused;
+  std::string rows;
+  for (const instance::SettingGroup& group : instance::setting_groups()) {
+    for (const instance::Setting& setting : group.settings) {
+      if (setting.other_variable != nullptr) applied.push_back(as_code(setting.other_variable));
+      for (const std::string name : setting.k3s_names) {
+        if (name == setting.name)
+          same.push_back(as_code(name));
+        else
+          rows += row(as_code(name), as_code(setting.name));
+      }
+    }
   }
-  out += "| " + applied + " | as in k3s, where mk's own variable is not set |\n";
-  out += "| " + idle + " | no effect, like their flags |\n";
-  return out + "| " + refused + " | refused, like their flags |\n";
+  for (const Without& each : kWithout) {
+    const bool is_refused = is_refused_flag(each.name);
+    rows += row(as_code(each.name), std::string(is_refused ? "refused: " : "no effect: ") + each.advice);
+    if (each.variable != nullptr) (is_refused ? refused : idle).push_back(as_code(each.variable));
+  }
+  return "| k3s | mk |\n|---|---|\n" + row(join(same, ", "), "the same") + rows +
+         row(join(applied, ", "), "as in k3s, where mk's own variable is not set") +
+         row(join(idle, ", "), "no effect, like their flags") +
+         row(join(refused, ", "), "refused, like their flags");
 }
 
 }  // namespace mk::cmd

@@ -148,3 +148,13 @@ TEST_CASE("the API server's argument sets the range of node ports") {
               .ok());
   CHECK(flags.options().service_node_port_range == "80-32767");
 }
+
+TEST_CASE("a switch takes true or false as its next word") {
+  cmd::NodeFlags flags;
+  REQUIRE(flags
+              .read({"--config", "/none.yaml", "--etcd-expose-metrics", "true", "--debug", "false",
+                     "--console", "other"})
+              .ok());
+  CHECK((!flags.options().debug && flags.options().console));
+  CHECK(flags.positional() == std::vector<std::string>{"other"});
+}

@@ -20,24 +20,16 @@ class NodeFlags {
 
   const instance::Options& options() const { return options_; }
   const std::vector<std::string>& positional() const { return positional_; }
-  bool wants_help() const { return help_; }
-  const std::string& config_file() const { return config_; }
+  bool wants_help() const { return options_.help; }
+  const std::string& config_file() const { return options_.config_file; }
   FlagSet& flags() { return flags_; }
   const FlagSet& flags() const { return flags_; }
 
  private:
-  void add_common_flags();
-  void add_server_flags();  // what concerns servers alone
-  void add_snapshot_flags();
-  Result<void> read_secrets();
   void add_credential_arguments();
 
   instance::Options options_;
   FlagSet flags_;
-  std::string config_ = "/etc/mk/config.yaml";
-  std::string token_file_, agent_token_file_;
-  std::string memory_limit_, credential_config_, credential_folder_;
-  bool help_ = false, protect_kernel_defaults_ = false;
   std::vector<std::string> positional_;
 };
 

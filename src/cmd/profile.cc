@@ -1,6 +1,6 @@
 #include "profile.h"
 
-#include <algorithm>
+#include "mk/instance/settings.h"
 
 namespace mk::cmd {
 namespace {
@@ -16,8 +16,7 @@ Result<void> apply_profile(instance::Options& options) {
   if (options.profile.empty()) return ok();
   if (!options.cis())
     return Error(Reason::kInvalid, "--profile is \"" + options.profile + "\", but the only profile is cis");
-  if (std::count(options.given.begin(), options.given.end(), "secrets-encryption") == 0)
-    options.secrets_encryption = true;
+  if (!instance::is_given(options, "secrets-encryption")) options.secrets_encryption = true;
   if (options.audit_log_path.empty()) options.audit_log_path = options.paths().audit_log();
   add_defaults(options.kubelet_arg,
                {"seccomp-default=true", "pod-max-pids=4096", "streaming-connection-idle-timeout=5m"});

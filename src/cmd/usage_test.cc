@@ -31,7 +31,7 @@ TEST_CASE("help shows flags in groups, with defaults, and agents only their own"
   const cmd::NodeFlags flags;
   const std::string server = flags.flags().help("server"), agent = flags.flags().help("agent");
   CHECK(has(server, "\nSnapshots\n  --auto-restore "));
-  CHECK(has(server, "port of the Kubernetes API (default 6443)\n"));
+  CHECK(has(server, "port of the Kubernetes API; the same on all servers (default"));
   CHECK(has(agent, "\nJoining a cluster\n  --join TEXT "));
   for (const char* of_servers : {"--https-listen-port", "--s3", "--cluster-cidr", "--audit-log-path"}) {
     CHECK(has(server, of_servers));

@@ -5,6 +5,7 @@
 #include <cstdlib>
 
 #include "mk/base/files.h"
+#include "mk/base/strings.h"
 #include "mk/base/temp_dir.h"
 #include "mk/instance/cluster_secrets.h"
 #include "mk/instance/cluster_settings.h"
@@ -41,6 +42,8 @@ TEST_CASE("network settings follow from the ranges, and nonsense is refused with
     CHECK(instance::check_network(wrong).error().message().find("--cluster-cidr") != std::string::npos);
   }
   options.service_cidr = {"10.42.128.0/20"};
+  CHECK(instance::check_network(options).ok());
+  options.service_cidr = {"10.42.0.0/15"};
   CHECK(instance::check_network(options).error().message().find("overlap") != std::string::npos);
   instance::Options ports;
   ports.service_node_port_range = "40000-30000";
@@ -103,6 +106,43 @@ TEST_CASE("a server that joined gets the second range by its flags, and no other
   CHECK(joined.service_cidr == std::vector<std::string>{"10.43.0.0/16", "fd43::/112"});
 }
 
+TEST_CASE("a later start takes the stored settings, and refuses a flag that changes a fixed one") {
+  TempDir dir;
+  REQUIRE(make_dirs(options_in(dir).paths().server()).ok());
+  // Returns the error, or the ranges in force and the number of ignored flags.
+  const auto start = [&dir](const std::string& pods, const std::string& ports = "",
+                            const char* backend = "vxlan") {
+    auto options = options_in(dir);
+    options.flannel_backend = backend;
+    if (!pods.empty())
+      options.cluster_cidr = instance::parts_of(pods), options.given.emplace_back("cluster-cidr");
+    if (!ports.empty())
+      options.service_node_port_range = ports, options.given.emplace_back("service-node-port-range");
+    const auto recalled = instance::recall_settings(options);
+    if (!recalled.ok()) return recalled.error().message();
+    REQUIRE(instance::store_settings(options, *recalled).ok());
+    return join(options.cluster_cidr, ",") + " " + options.service_node_port_range + " " +
+           std::to_string(recalled->ignored.size());
+  };
+  SECTION("a server of this release") {
+    CHECK(start("10.52.0.0/16") == "10.52.0.0/16 30000-32767 0");
+    CHECK(start("10.62.0.0/16").starts_with(R"(--cluster-cidr is "10.62.0.0/16", not "10.52.0.0/16")"));
+    CHECK(start("", "80-90") == "10.52.0.0/16 80-90 0");
+    CHECK(start("10.52.0.0/16,fd42::/56") == "10.52.0.0/16,fd42::/56 30000-32767 0");
+    CHECK(start("10.52.0.0/16").starts_with("--cluster-cidr"));
+    CHECK(start("10.244.0.0/16", "", "none") == "10.244.0.0/16 30000-32767 0");
+  }
+  SECTION("a server that joined under an earlier release, which ignored its flag") {
+    auto cluster = options_in(dir);
+    cluster.service_node_port_range = "80-90";
+    REQUIRE(write_file(cluster.paths().cluster_settings(), api::to_json(instance::cluster_settings(cluster)))
+                .ok());
+    for (int again = 0; again < 2; ++again) CHECK(start("10.52.0.0/16") == "10.42.0.0/16 80-90 1");
+    CHECK(start("10.62.0.0/16").starts_with("--cluster-cidr"));
+    CHECK(start("") == "10.42.0.0/16 80-90 0");
+  }
+}
+
 TEST_CASE("a server whose flags say something else than the cluster's does not join it, and says which") {
   TempDir first, second;
   auto founder = options_in(first);
@@ -122,8 +162,9 @@ TEST_CASE("a server whose flags say something else than the cluster's does not j
   joining.flannel_backend = "none";
   CHECK(refused(joining) ==
         "this server's flags are not those of the cluster that it joins: --cluster-cidr is \"10.99.0.0/16\", "
-        "not \"10.42.0.0/16\"; --load-balancer-pool is \"\", not \"10.99.0.240/29\"; --flannel-backend is "
-        "\"none\", not \"vxlan\"; --disable is \"\", not \"servicelb\". All servers need the same values");
+        "not \"10.42.0.0/16\"; --flannel-backend is \"none\", not \"vxlan\"; --disable is \"\", not "
+        "\"servicelb\"; --load-balancer-pool is \"\", not \"10.99.0.240/29\". All servers need the same "
+        "values");
   CHECK(!file_exists(second.path() + "/server/cluster-id"));
   joining.given.clear();  // it says nothing about the networks, and takes the cluster's
   joining.load_balancer_pool = {"10.99.0.240-10.99.0.247"};  // the same
@@ -237,6 +278,7 @@ TEST_CASE("a cluster's secrets make a new machine one of its servers, and never 
   CHECK(instance::load_server_files(options_in(other), {}, {}, kNow)->ca.key_pem == own->ca.key_pem);
   auto elsewhere = options_in(fresh);
   elsewhere.service_cidr = {"10.99.0.0/16"};
+  elsewhere.given = {"service-cidr"};
   CHECK(instance::restore_secrets(shared, elsewhere)
             .error()
             .message()
@@ -285,9 +327,10 @@ TEST_CASE("a token that a flag gives counts once, and is not forgotten without t
   CHECK(load("given-once-more").token == "given-once-more");
 }
 
-TEST_CASE("a token that anybody guesses is refused for a new cluster, and kept by an old one") {
+TEST_CASE("a token that anybody guesses is refused for a new cluster with the CIS profile") {
   TempDir dir;
   auto options = options_in(dir);
+  options.profile = "cis";
   options.token = "a";
   CHECK(instance::load_server_files(options, {}, {}, kNow).error().message().find("--token") !=
         std::string::npos);

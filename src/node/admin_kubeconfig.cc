@@ -18,7 +18,7 @@ Result<void> write_admin_kubeconfigs(const instance::Options& options, const ins
   const auto kubeconfig_of = [&](const pki::KeyPair& user) {
     pki::Kubeconfig config;
     config.name = options.write_kubeconfig_name;
-    config.server = "https://127.0.0.1:" + std::to_string(api_port);
+    config.server = instance::local_api_url(options, api_port);
     config.ca_pem = files.ca.certificate_pem;
     config.client_certificate_pem = user.certificate_pem;
     config.client_key_pem = user.key_pem;

@@ -36,7 +36,9 @@ rt::Task<rt::Duration> KubeletTunnels::offer(std::string url) {
   request.headers.set("Upgrade", "mk-tunnel");
   auto opened = co_await (*server)->upgrade(std::move(request));
   if (!opened.ok()) {
-    const bool busy = opened.error().is(Reason::kServiceUnavailable) || opened.error().is(Reason::kTimeout);
+    // kNotFound: the first offer may precede the registration of the Node.
+    const bool busy = opened.error().is(Reason::kServiceUnavailable) || opened.error().is(Reason::kTimeout) ||
+                      opened.error().is(Reason::kNotFound);
     co_return busy ? kAfterFailure
                    : rt::Duration(std::chrono::seconds(kNotNeededHeartbeats * heartbeat_seconds_));
   }
@@ -49,7 +51,7 @@ rt::Task<rt::Duration> KubeletTunnels::offer(std::string url) {
 }
 
 rt::Task<> KubeletTunnels::lead_to_kubelet(std::shared_ptr<net::RawStream> stream) {
-  auto kubelet = co_await net::connect_tcp(*process_.clock, "127.0.0.1", kubelet_port_, kAfterFailure);
+  auto kubelet = co_await net::connect_tcp(*process_.clock, kubelet_address_(), kubelet_port_, kAfterFailure);
   if (kubelet.ok()) {
     co_await net::join_streams(std::move(stream), std::move(kubelet).value());
     co_return;

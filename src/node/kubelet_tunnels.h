@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <set>
 #include <string>
@@ -16,10 +17,11 @@ namespace mk::node {
 class KubeletTunnels {
  public:
   // `connection`: how servers are spoken to; its URL is not used.
-  KubeletTunnels(instance::Process& process, net::ClientOptions connection, int kubelet_port,
-                 int heartbeat_seconds)
+  KubeletTunnels(instance::Process& process, net::ClientOptions connection,
+                 std::function<std::string()> kubelet_address, int kubelet_port, int heartbeat_seconds)
       : process_(process),
         connection_(std::move(connection)),
+        kubelet_address_(std::move(kubelet_address)),
         kubelet_port_(kubelet_port),
         heartbeat_seconds_(heartbeat_seconds) {}
 
@@ -37,6 +39,7 @@ class KubeletTunnels {
 
   instance::Process& process_;
   net::ClientOptions connection_;
+  const std::function<std::string()> kubelet_address_;
   const int kubelet_port_, heartbeat_seconds_;
   std::set<std::string> servers_, offered_;  // URLs: that there are, and that have a task
   rt::Group group_{process_.loop.executor()};

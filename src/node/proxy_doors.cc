@@ -27,8 +27,10 @@ rt::Task<> answer(std::shared_ptr<net::Exchange> exchange, int status, std::stri
 
 }  // namespace
 
-Result<ProxyAddresses> read_proxy_arguments(const std::vector<std::string>& arguments) {
+Result<ProxyAddresses> read_proxy_arguments(const std::vector<std::string>& arguments,
+                                            const std::string& default_health_address) {
   ProxyAddresses out;
+  out.health_address = default_health_address;
   for (const auto& text : arguments) {
     const Argument argument(text);
     const auto [name, value] = std::pair(argument.name, argument.value);

@@ -19,7 +19,8 @@ struct ProxyAddresses {
 
 // Kubernetes' flags of kube-proxy that have a meaning here: metrics-bind-address and healthz-bind-address, as
 // IP[:PORT]. Another one is named in the log and has no effect. kInvalid: no address.
-Result<ProxyAddresses> read_proxy_arguments(const std::vector<std::string>& arguments);
+Result<ProxyAddresses> read_proxy_arguments(const std::vector<std::string>& arguments,
+                                            const std::string& default_health_address = "0.0.0.0");
 
 class ProxyDoors {
  public:

@@ -9,6 +9,7 @@
 #include "components.h"
 #include "deleted_nodes.h"
 #include "encryption/encryption.h"
+#include "first_start.h"
 #include "health/fault_notes.h"
 #include "health/safe_mode.h"
 #include "health/server_reports.h"
@@ -49,6 +50,7 @@
 #include "server_group.h"
 #include "server_join.h"
 #include "server_node.h"
+#include "server_settings.h"
 #include "serving_names.h"
 #include "store_metrics.h"
 #include "token_keeper.h"
@@ -101,6 +103,7 @@ class ServerRole : public instance::Role {
   void hold_virtual_ip();
   Result<void> apply_manifests(client::Client& admin);
   rt::Task<Result<api::Json>> operate_on_nodes(apiserver::OperationCall call);
+  rt::Task<Result<api::Json>> operate_on_health(apiserver::OperationCall call);
   std::vector<std::uint64_t> server_ids() const;
   rt::Task<> keep_certificates();
   Result<void> use_certificates();
@@ -122,6 +125,7 @@ class ServerRole : public instance::Role {
   apiserver::AccessOptions access_;
   controller::ManagerOptions controllers_;
   instance::ServerFiles files_;
+  ServerSettings settings_{options_, network_, files_};
   store::CountingDisk disk_{store::make_real_disk()};
   Components components_{*process_.clock, "127.0.0.1:" + std::to_string(options_.https_listen_port)};
   std::unique_ptr<ServerGroup> group_;
@@ -161,12 +165,16 @@ Result<void> ServerRole::prepare() {
   MK_TRY(read_api_arguments(options_, audit_, access_));
   controllers_.cis_profile = options_.cis();
   controllers_.cluster_cidr = network_.cluster;
+  controllers_.service_cidr = network_.service;
+  controllers_.cluster_domain = options_.cluster_domain;
   controllers_.load_balancer_pool = network_.load_balancer_pool;
   if (options_.flannel_backend == kubelet::kNetworkPlugins) controllers_.node_dns_port = kNodeDnsPort;
   MK_TRY(controller::read_arguments(options_.kube_controller_manager_arg, controllers_));
   for (const auto& argument : options_.kube_scheduler_arg)
     if (Argument(argument).name != "bind-address")
       kLog.warn("this flag of kube-scheduler has no effect in mk", "flag", Argument(argument).name);
+  options_.advertise_address =
+      instance::fixed_advertised_address(options_, network_.service.front().family());
   MK_ASSIGN(own_, instance::choose_addresses(options_, network_));
   if (instance::is_every_address(options_.bind_address))
     options_.bind_address = instance::every_address(network_.cluster);
@@ -268,8 +276,7 @@ apiserver::ServerOptions ServerRole::server_options() {
     return operate_on_nodes(std::move(call));
   };
   out.operations["health"] = [this](apiserver::OperationCall call) {
-    auto held = deleted_nodes_ ? deleted_nodes_->findings() : std::vector<doctor::Finding>();
-    return report_health(process_, options_, std::move(held), std::move(call));
+    return operate_on_health(std::move(call));
   };
   if (console_) out.console = console_->handler();
   return out;
@@ -306,8 +313,7 @@ rt::Task<> ServerRole::use_addresses() {
   if (used.ok()) used = group_->set_host(own_.advertised);  // the quorum may depend on it
   while (!started_) co_await process_.clock->sleep_for(std::chrono::seconds(1));
   if (used.ok()) used = use_certificates();
-  if (!used.ok())
-    kLog.error("this server cannot use its address; restart it", "error", used.error().message());
+  if (!used.ok()) settings_.require_restart("its address " + own_.advertised, used.error());
   api_->set_advertise_address(own_.advertised);
   write_join_url(options_, own_, api_->port());
 }
@@ -328,6 +334,12 @@ rt::Task<Result<api::Json>> ServerRole::operate_on_nodes(apiserver::OperationCal
   MK_CO_TRY(co_await node_names_->remove(call.rest, server_ids()));
   kLog.info("node removed, its certificates are no longer accepted", "node", call.rest);
   co_return api::Json(api::JsonObject());
+}
+
+rt::Task<Result<api::Json>> ServerRole::operate_on_health(apiserver::OperationCall call) {
+  auto findings = co_await settings_.findings();
+  if (deleted_nodes_) std::ranges::copy(deleted_nodes_->findings(), std::back_inserter(findings));
+  co_return co_await report_health(process_, options_, std::move(findings), std::move(call));
 }
 
 // Certificates end while mk runs, and clocks are corrected.
@@ -361,9 +373,7 @@ void ServerRole::use_authorities() {
   if (renewed.ok()) renewed = use_certificates();
   if (renewed.ok()) renewed = group_->use_certificates();
   if (renewed.ok()) renewed = instance::keep_tokens(files_, options_.data_dir);
-  if (!renewed.ok())
-    kLog.error("this server cannot use the cluster's new CAs; restart it", "error",
-               renewed.error().message());
+  if (!renewed.ok()) settings_.require_restart("the cluster's new CAs", renewed.error());
   leader_work_->begin_anew();
 }
 
@@ -420,10 +430,11 @@ rt::Task<> ServerRole::stop() {
 }
 
 rt::Task<Result<void>> ServerRole::start_store() {
-  MK_CO_TRY(close_folders(options_));
   MK_CO_TRY(instance::restore_key_files(options_.data_dir));
+  MK_CO_TRY(co_await prepare_first_start(*process_.clock, options_));
+  MK_CO_TRY(close_folders(options_));
   if (!options_.join.empty()) MK_CO_TRY(co_await fetch_secrets(process_, options_));
-  MK_CO_TRY(instance::recall_settings(options_));
+  MK_CO_TRY(settings_.recall());
   is_new_cluster_ =
       !file_exists(options_.paths().cluster_id()) && !file_exists(instance::store_dir(options_));
   MK_CO_TRY(co_await snapshots::open_or_restore(process_, options_, [this] { return prepare(); }));
@@ -474,6 +485,7 @@ rt::Task<Result<void>> ServerRole::start_snapshots() {
 rt::Task<Result<void>> ServerRole::share_settings() {
   co_await account_keys_.start(*api_, *admin_, files_.encryption_key());
   co_await tokens_.start(*admin_);
+  co_await settings_.store(*admin_);
   flags_ = std::make_unique<ServerFlags>(process_, options_, files_, *group_);
   flags_->start(*admin_);
   co_return ok();

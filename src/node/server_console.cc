@@ -1,6 +1,7 @@
 #include "server_console.h"
 
 #include "mk/base/argument.h"
+#include "mk/instance/network_settings.h"
 
 namespace mk::node {
 namespace {
@@ -24,7 +25,7 @@ Result<std::unique_ptr<ServerConsole>> ServerConsole::make(instance::Process& pr
   if (!options.console) return std::unique_ptr<ServerConsole>();
   auto out = std::make_unique<ServerConsole>();
   net::ClientOptions own;
-  own.base_url = "https://127.0.0.1:" + std::to_string(options.https_listen_port);
+  own.base_url = instance::local_api_url(options, options.https_listen_port);
   own.ca_pem = files.ca.trusted();
   MK_ASSIGN(out->api_, net::make_http_client(process.loop, *process.clock, std::move(own)));
   out->pages_ = std::make_unique<console::Pages>(*out->api_, *process.clock, sign_in_of(options));

@@ -22,6 +22,7 @@ std::vector<std::string> serving_addresses(const instance::Options& options,
                                            const instance::OwnAddresses& own) {
   std::set<std::string> addresses = {"127.0.0.1", own.advertised};
   if (of_family(network.cluster, IpFamily::kV6) != nullptr) addresses.insert("::1");
+  if (instance::binds_one_address(options)) addresses.insert(options.bind_address);
   addresses.insert(own.node.begin(), own.node.end());
   addresses.insert(network.api_addresses.begin(), network.api_addresses.end());
   if (network.virtual_ip) addresses.insert(network.virtual_ip->str());

@@ -96,6 +96,8 @@ rt::Task<Result<void>> WitnessRole::find_address() {
   MK_CO_ASSIGN(network_, instance::check_network(ranges));
   if (instance::is_every_address(options_.bind_address))
     options_.bind_address = instance::every_address(network_.cluster);
+  options_.advertise_address =
+      instance::fixed_advertised_address(options_, network_.service.front().family());
   for (bool said = false;; said = true) {
     MK_CO_ASSIGN(own_.node, instance::node_addresses(options_, instance::families_of(network_.cluster)));
     if (!own_.node.empty()) break;

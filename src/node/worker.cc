@@ -14,6 +14,7 @@
 #include "mk/kubelet/resolv_conf.h"
 #include "mk/netlink/devices.h"
 #include "mk/rt/process.h"
+#include "range_conflicts.h"
 
 namespace mk::node {
 namespace {
@@ -55,7 +56,9 @@ std::vector<proxy::LocalRedirect> local_redirects(const WorkerOptions& worker) {
           {"", address, 53, protocol, local_address(worker.cluster, family_of(address)), kNodeDnsPort});
   // Pods beside the only API server reach it without the machine's address, which goes with a pulled cable.
   const std::string local = local_address(worker.cluster, worker.cluster.service_cidr.front().family());
-  if (!worker.alone && instance::is_every_address(worker.options.bind_address) && !local.empty())
+  const bool listens_there =
+      !instance::binds_one_address(worker.options) || worker.options.bind_address == local;
+  if (!worker.alone && listens_there && !local.empty())
     out.push_back({"default/kubernetes", "", 443, "TCP", local, worker.options.https_listen_port, true});
   return out;
 }
@@ -109,6 +112,31 @@ std::string api_host(const WorkerOptions& worker) {
   return url.substr(url.find("://") == std::string::npos ? 0 : url.find("://") + 3);
 }
 
+// Servers find the kubelet at the node's first address, so --bind-address can only narrow it to that one. An
+// agent may share its configuration file with a server, whose address it does not have.
+std::string node_listen_address(const WorkerOptions& worker) {
+  const std::string& own = worker.node_ips.front();
+  const bool narrows = instance::binds_one_address(worker.options) &&
+                       instance::reaches_itself_at(worker.options.bind_address) &&
+                       instance::reaches_itself_at(own);
+  return narrows ? own : instance::every_address(worker.cluster.cluster_cidr);
+}
+
+// Reports the settings that this machine cannot apply as they are given.
+void warn_of_settings(const WorkerOptions& worker) {
+  const std::string& own = worker.node_ips.front();
+  if (const std::string used = node_listen_address(worker);
+      instance::binds_one_address(worker.options) && used != worker.options.bind_address)
+    kLog.warn("the kubelet does not listen on --bind-address, which is not the node's address; see --node-ip",
+              "bind-address", worker.options.bind_address, "listens", used);
+  if (!has_bridge(worker)) return;  // the devices of CNI plugins have addresses of both ranges
+  const auto devices = netlink::network_devices();
+  for (const auto& [flag, ranges] : {std::pair("--cluster-cidr", &worker.cluster.cluster_cidr),
+                                     std::pair("--service-cidr", &worker.cluster.service_cidr)})
+    for (const RangeConflict& each : find_range_conflicts(flag, *ranges, devices, own))
+      kLog.warn("this node and its pods may not reach a part of the machine's network", "why", each.text);
+}
+
 kubelet::KubeletOptions kubelet_options(const WorkerOptions& worker) {
   const instance::Options& options = worker.options;
   kubelet::KubeletOptions out;
@@ -134,7 +162,7 @@ kubelet::KubeletOptions kubelet_options(const WorkerOptions& worker) {
   out.service_cidr = worker.cluster.service_cidr;
   out.node_labels = options.node_label;
   out.node_taints = options.node_taint;
-  out.bind_address = instance::every_address(worker.cluster.cluster_cidr);
+  out.bind_address = node_listen_address(worker);
   out.port = options.kubelet_port;
   out.heartbeat_seconds = options.heartbeat_seconds;
   out.arguments = options.kubelet_arg;
@@ -187,6 +215,7 @@ rt::Task<Result<void>> Worker::start() {
       !wanted.empty() && !interface_.empty() && wanted != interface_)
     kLog.warn("nodes reach each other at --node-ip, which is not on --flannel-iface", "node-ip",
               options_.node_ips.front(), "on", interface_, "flannel-iface", wanted);
+  warn_of_settings(options_);
   if (options_.options.gateway == "relay" && !has_bridge(options_))
     kLog.warn("--gateway relay has no effect with CNI plugins; use --gateway full");
   // The gateway's first requests would delay the node. Without a server, the node may have to wait instead.
@@ -331,6 +360,7 @@ rt::Task<Result<void>> Worker::start_parts() {
   dns_ = dns::make_dns(loop_, clock_, random_, clients_.dns, std::move(dns));
   proxy_ = proxy::make_proxy(loop_, clock_, random_, pool_, clients_.proxy, proxy_options());
   kubelet::KubeletOptions kubelet = kubelet_options(options_);
+  kubelet_address_ = kubelet::listen_address_of(kubelet.arguments).value_or(kubelet.bind_address);
   kubelet.metrics = &kubelet_metrics_;
   kubelet.offline = [this] { return options_.state->offline(); };
   kubelet.saved_pod_ips = options_.state->saved_pod_ips();
@@ -349,7 +379,8 @@ rt::Task<Result<void>> Worker::start_parts() {
   }
   kubelet_ =
       kubelet::make_kubelet(loop_, clock_, random_, pool_, clients_.kubelet, runtime_, std::move(kubelet));
-  MK_CO_ASSIGN(ProxyAddresses doors, read_proxy_arguments(options_.options.kube_proxy_arg));
+  MK_CO_ASSIGN(ProxyAddresses doors,
+               read_proxy_arguments(options_.options.kube_proxy_arg, node_listen_address(options_)));
   for (std::string* address : {&doors.health_address, &doors.metrics_address})
     if (instance::is_every_address(*address))
       *address = instance::every_address(options_.cluster.cluster_cidr);
@@ -369,6 +400,10 @@ rt::Task<Result<void>> Worker::start_parts() {
             kubelet::find_runtime(runtime).value_or(""), "iptables", rt::find_program("iptables"));
   options_.show_status("node " + options_.node_name + " runs at " + join(options_.node_ips, ", "));
   co_return ok();
+}
+
+std::string Worker::kubelet_address() const {
+  return instance::is_every_address(kubelet_address_) ? kLocalAddress : kubelet_address_;
 }
 
 Result<void> Worker::set_identity(net::TlsIdentity identity, pki::KeyPair client_certificate) {

@@ -58,6 +58,8 @@ class Worker {
   rt::Task<> stop();
   // Where the kubelet's metrics are, for those who look after its certificates.
   MetricSet& kubelet_metrics() { return kubelet_metrics_; }
+  // Where this machine can connect to its kubelet.
+  std::string kubelet_address() const;
   // For a renewed certificate.
   Result<void> set_identity(net::TlsIdentity identity, pki::KeyPair client_certificate);
 
@@ -92,6 +94,7 @@ class Worker {
   ProxyDoors proxy_doors_;
   upgrade::NodeUpgrade upgrade_;
   std::string failure_;  // the last one
+  std::string kubelet_address_ = "0.0.0.0";
   bool works_ = false;
   bool holds_address_ = false;  // on the loopback, for this machine itself
   std::string interface_;       // of the node's first address

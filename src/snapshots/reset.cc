@@ -122,10 +122,11 @@ Result<void> record_replaced(const instance::Options& options, const quorum::Pee
   return instance::write_replaced_clusters(options.paths(), known);
 }
 
-rt::Task<Result<void>> change(instance::Process& process, const instance::Options& options,
+rt::Task<Result<void>> change(instance::Process& process, instance::Options options,
                               const Unpacked& unpacked) {
   instance::ReplacedClusters replaced = instance::read_replaced_clusters(options.paths());
   if (!unpacked.secrets.empty()) MK_CO_TRY(instance::restore_secrets(unpacked.secrets, options));
+  MK_CO_TRY(instance::recall_settings(options));
   replaced.add(instance::read_replaced_clusters(options.paths()));  // the snapshot's
   MK_CO_ASSIGN(const instance::ServerFiles files,
                instance::load_server_files(options, {}, {}, process.now_seconds()));
@@ -188,8 +189,8 @@ rt::Task<> reset_and_tell(instance::Process& process, const instance::Options& o
     co_return;
   }
   std::puts(
-      "This server is now the only one of its cluster. Start it again with its usual flags, without "
-      "--cluster-reset.\n"
+      "This server is now the only one of its cluster. Start it as usual, for example with `systemctl start "
+      "mk`.\n"
       "Former servers stop when they reach it, and join again with an empty data directory. Agents "
       "reconnect automatically.");
 }

@@ -65,7 +65,7 @@ rt::Task<Result<void>> restore_or_advise(instance::Process& process, instance::O
         Reason::kInternalError,
         damage +
             ". This machine has no snapshot: run `mk snapshot restore` with one from elsewhere, or remove " +
-            options.data_dir + " to start an empty cluster");
+            options.data_dir + " and " + options.write_kubeconfig + " to start an empty cluster");
   if (!options.auto_restore) {
     const RestorePoint& best = points.front();
     std::string command =
@@ -107,10 +107,10 @@ Result<void> check_store_not_lost(const instance::Options& options) {
       Reason::kInternalError,
       fmt::format("this server has lost its store {} and its list of servers. If the cluster has other "
                   "servers, run `mk members remove {}` on one of them, move {} away, and start with "
-                  "--join. If this was the only server, run `mk snapshot restore`, or remove {} to "
+                  "--join. If this was the only server, run `mk snapshot restore`, or remove {} and {} to "
                   "start an empty cluster",
                   paths.store(), trim(read_file(paths.server_id()).value_or("ID")), paths.server(),
-                  options.data_dir));
+                  options.data_dir, options.write_kubeconfig));
 }
 
 void mark_store_created(const instance::DataDirectory& paths) {

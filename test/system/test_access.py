@@ -258,11 +258,11 @@ class Secrets(unittest.TestCase):
             for secret in ("the-servers-secret", "the-agents-secret", "the-buckets-secret"):
                 self.assertNotIn(secret, seen)
 
-    def test_a_token_that_anybody_guesses_is_refused(self):
+    def test_a_token_that_anybody_guesses_is_refused_with_the_cis_profile(self):
         host = fixture.lab.host("short")
         self.addCleanup(host.end)
         begun = host.run(fixture.lab.mk, "server", "--token", "a", "--data-dir", os.path.join(host.folder, "data"),
-                         "--config", "/nonexistent", check=False)
+                         "--config", "/nonexistent", "--profile", "cis", check=False)
         self.assertEqual(begun.returncode, 1)
         self.assertIn("--token is too short", begun.stderr)
 

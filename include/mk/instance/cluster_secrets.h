@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "mk/api/json.h"
 #include "mk/instance/options.h"
 #include "mk/instance/server_files.h"
 
@@ -18,11 +19,19 @@ std::string share_secrets(const ServerFiles& files, const Options& options);
 Result<void> take_secrets(const std::string& shared, Options& options);
 // Only `ca`, `peer_ca` and `cluster_id` are set. Nothing is written.
 Result<ServerFiles> read_authorities_and_id(const std::string& shared);
-// At every later start of a server that joined: what its cluster has for settings.
-Result<void> recall_settings(Options& options);
 
-// The same for a server that a snapshot is restored to. kInvalid: `options` say other networks than the
-// cluster has, which would be wrong at every later start.
+struct RecalledSettings {
+  bool were_stored = false;
+  api::JsonObject given;             // given_settings() before the stored values were applied
+  std::vector<std::string> ignored;  // flags that contradict those
+};
+// At every start: applies the settings that the data directory has stored (apply_stored_settings).
+Result<RecalledSettings> recall_settings(Options& options);
+// Once the server has started with them.
+Result<void> store_settings(const Options& options, const RecalledSettings& recalled);
+
+// take_secrets() for a server that a snapshot is restored to. kInvalid: a flag contradicts a fixed setting of
+// the snapshot's cluster.
 Result<void> restore_secrets(const std::string& shared, const Options& options);
 
 // In a form that may lie about: opened by who knows the server token, its password alone. Slow on purpose.

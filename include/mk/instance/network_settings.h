@@ -22,6 +22,13 @@ struct NetworkSettings {
 };
 Result<NetworkSettings> check_network(const Options& options);
 
+bool has_default_ranges(const Options& options);
+void use_ipv6_ranges(Options& options);  // the defaults of k3s for a machine without IPv4
+
+bool binds_one_address(const Options& options);
+// Where programs on a server's machine reach its API.
+std::string local_api_url(const Options& options, int port);
+
 bool is_address(const std::string& text);
 bool is_loopback(const std::string& address);
 std::optional<unsigned> parse_file_mode(const std::string& text);

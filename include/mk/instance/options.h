@@ -24,8 +24,10 @@ struct S3Settings {
   bool uses_secret() const { return on && bucket.empty() && !config_secret.empty(); }
 };
 
-// Settings of `mk server` and `mk agent`, named as their flags (and config keys, and MK_ variables) are.
+// The values of the settings of `mk server` and `mk agent`, with their defaults. settings.cc declares them.
 struct Options {
+  std::string config_file = "/etc/mk/config.yaml";
+  bool help = false;
   std::string data_dir = "/var/lib/mk";
   DataDirectory paths() const { return DataDirectory(data_dir); }
 
@@ -43,6 +45,7 @@ struct Options {
   bool witness = false;  // only a voter of the store; implies disable_agent
   bool disable_scheduler = false;
   std::size_t memory_limit = 0;          // bytes; 0: that of the cgroup or the machine
+  std::string memory_limit_text;         // as given
   bool console = false;                  // pages for browsers at /console/ of the API
   bool disable_helm_controller = false;  // HelmChart objects are left to somebody else
   std::vector<std::string> disable;      // packaged components to leave out
@@ -54,6 +57,7 @@ struct Options {
   std::vector<std::string> load_balancer_pool;  // empty: load balancers have the nodes' addresses
   std::string token;                            // "": made at the first start
   std::string agent_token;                      // "": made at the first start
+  std::string token_file, agent_token_file;
   // kube-apiserver's flags of the same names
   std::string audit_log_path, audit_policy_file;
   int audit_log_maxsize = 100, audit_log_maxbackup = 10, audit_log_maxage = 30;
@@ -102,6 +106,9 @@ struct Options {
   bool disable_network_policy = false;
   std::vector<std::string> kube_proxy_arg;  // "metrics-bind-address=0.0.0.0": Kubernetes' kube-proxy flags
   std::vector<std::string> kubelet_arg;  // "eviction-hard=memory.available<200Mi": Kubernetes' kubelet flags
+  // These three are added to kubelet_arg.
+  std::string credential_provider_config, credential_provider_dir;
+  bool protect_kernel_defaults = false;
 
   std::string profile;  // "" or "cis"
   bool cis() const { return profile == "cis"; }

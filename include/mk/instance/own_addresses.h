@@ -19,8 +19,9 @@ std::vector<std::string> present_addresses(const Options& options, const std::ve
                                            const std::vector<std::string>& known,
                                            const std::string& interface);
 
-// Where other servers find this one: --advertise-address, or the node's address of the Services' first
-// family.
+// --advertise-address, or else a --bind-address of this family that others can reach; "": neither.
+std::string fixed_advertised_address(const Options& options, IpFamily family);
+// Where other servers find this one: that address, or the node's address of the Services' first family.
 Result<std::string> advertised_address(const Options& options);
 
 // Of a server.

@@ -123,8 +123,29 @@ std::optional<unsigned> parse_file_mode(const std::string& text) {
   return mode;
 }
 
+bool has_default_ranges(const Options& options) {
+  const Options defaults;
+  return options.cluster_cidr == defaults.cluster_cidr && options.service_cidr == defaults.service_cidr;
+}
+
+void use_ipv6_ranges(Options& options) {
+  options.cluster_cidr = {"fd00:42::/56"};
+  options.service_cidr = {"fd00:43::/112"};
+}
+
+bool binds_one_address(const Options& options) {
+  return is_address(options.bind_address) && !is_every_address(options.bind_address);
+}
+
+std::string local_api_url(const Options& options, int port) {
+  return "https://" + endpoint_text(binds_one_address(options) ? options.bind_address : "127.0.0.1", port);
+}
+
 Result<NetworkSettings> check_network(const Options& options) {
   NetworkSettings out;
+  if (!options.bind_address.empty() && !is_address(options.bind_address))
+    return Error(Reason::kInvalid,
+                 "--bind-address must be an IP address, not \"" + options.bind_address + "\"");
   MK_ASSIGN(out.cluster, read_ranges("--cluster-cidr", options.cluster_cidr));
   MK_ASSIGN(out.service, read_ranges("--service-cidr", options.service_cidr));
   for (const auto& service : out.service) {
@@ -134,9 +155,10 @@ Result<NetworkSettings> check_network(const Options& options) {
                    "--cluster-cidr " + ranges_text(out.cluster) + " and --service-cidr " +
                        ranges_text(out.service) +
                        " must have ranges of the same families: pods and Services need both");
-    if (cluster->overlaps(service))
-      return Error(Reason::kInvalid,
-                   "--cluster-cidr " + cluster->str() + " and --service-cidr " + service.str() + " overlap");
+    // The Services' range may be a part of the pods', which nodes then do not get.
+    if (cluster->overlaps(service) && service.prefix <= cluster->prefix)
+      return Error(Reason::kInvalid, "--cluster-cidr " + cluster->str() + " and --service-cidr " +
+                                         service.str() + " overlap so that no address is left for pods");
     out.api_addresses.push_back(service.at(1).str());
   }
   MK_ASSIGN(out.cluster_dns, read_dns(options, out.service));

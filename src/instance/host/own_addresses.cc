@@ -54,9 +54,16 @@ std::vector<std::string> present_addresses(const Options& options, const std::ve
   return out;
 }
 
+std::string fixed_advertised_address(const Options& options, IpFamily family) {
+  const std::string& bound = options.bind_address;
+  const bool is_usable = binds_one_address(options) && !is_loopback(bound) && family_of(bound) == family;
+  return options.advertise_address.empty() && is_usable ? bound : options.advertise_address;
+}
+
 Result<std::string> advertised_address(const Options& options) {
-  if (!options.advertise_address.empty()) return options.advertise_address;
   MK_ASSIGN(const auto network, check_network(options));
+  if (auto fixed = fixed_advertised_address(options, network.service.front().family()); !fixed.empty())
+    return fixed;
   MK_ASSIGN(const auto own, node_addresses(options, {network.service.front().family()}));
   return own.empty() ? "127.0.0.1" : own.front();  // without a network; the next start corrects it
 }
@@ -68,6 +75,10 @@ Result<OwnAddresses> choose_addresses(const Options& options, const NetworkSetti
     return Error(Reason::kInvalid, "this machine's kernel has no IPv6, which --cluster-cidr " +
                                        ranges_text(network.cluster) +
                                        " requires; it may be disabled by ipv6.disable=1");
+  // The service starts mk again, and a VPN's address may be there by then.
+  if (binds_one_address(options) && !reaches_itself_at(options.bind_address))
+    return Error(Reason::kServiceUnavailable,
+                 "--bind-address " + options.bind_address + " is not an address of this machine");
   OwnAddresses out;
   MK_ASSIGN(out.node, node_addresses(options, families_of(network.cluster)));
   const bool has_first = address_of(out.node, first) != nullptr;

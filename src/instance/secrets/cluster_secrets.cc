@@ -8,6 +8,7 @@
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/instance/cluster_settings.h"
+#include "mk/instance/key_copies.h"
 #include "mk/instance/replaced_clusters.h"
 #include "mk/instance/witness_files.h"
 #include "mk/pki/seal.h"
@@ -51,6 +52,8 @@ constexpr std::string_view kAccountKeyFiles[] = {kAccountKeys, kServiceAccountKe
 // Earlier versions know the agents' token as a setting, if it was given by a flag, and have no file of it.
 constexpr const char* kAgentTokenSetting = "agentToken";
 constexpr std::string_view kAgentToken = "agent-token";
+
+constexpr const char* kGivenSettings = "given";  // in the stored settings
 
 constexpr std::string_view kClusterId = "cluster-id";
 constexpr std::size_t kSalt = 16;
@@ -127,8 +130,9 @@ Result<void> keep_files(const Shared& shared, const Options& options, bool joins
                                           " or choose another --data-dir");
   }
   MK_TRY(make_dirs(server + "/tls", 0700));
-  if (joins)
-    MK_TRY(write_file(options.paths().cluster_settings(), api::to_json(*shared.settings) + "\n", 0600));
+  JsonObject settings = api::object(*shared.settings, "");
+  if (!given_file(shared, kAgentToken).empty()) settings.erase(kAgentTokenSetting);
+  MK_TRY(write_file(options.paths().cluster_settings(), api::to_json(settings) + "\n", 0600));
   for (const auto& [file, content] : missing) {
     if (joins && file.name == kClusterId) MK_TRY(write_file(server + "/joined", options.join + "\n", 0600));
     MK_TRY(write_file(server + "/" + file.name, content + "\n", file.mode));
@@ -201,15 +205,29 @@ Result<ServerFiles> read_authorities_and_id(const std::string& shared) {
   return out;
 }
 
-Result<void> recall_settings(Options& options) {
-  const auto text = read_file(options.paths().cluster_settings());
-  if (!text.ok()) return text.error().is(Reason::kNotFound) ? ok() : Result<void>(text.error());
-  MK_ASSIGN(const Json settings, api::parse_json(*text, 8));
-  for (const auto& idle : idle_settings(settings, options))
-    kLog.warn("this flag has no effect, because the cluster was created with another value", "flag", idle);
-  take_settings(settings, options);
+Result<RecalledSettings> recall_settings(Options& options) {
+  RecalledSettings out;
+  out.given = given_settings(options);
+  const std::string path = options.paths().cluster_settings();
+  const auto text = read_file(path);
+  if (!text.ok() && text.error().is(Reason::kNotFound)) return out;
+  if (!text.ok()) return text.error();
+  auto settings = api::parse_json(*text, 8);
+  if (!settings.ok()) return std::move(settings).error().wrap(path);
+  out.were_stored = true;
+  MK_ASSIGN(out.ignored, apply_stored_settings(*settings, api::find(*settings, kGivenSettings), options));
+  for (const auto& flag : out.ignored)
+    kLog.warn("this flag has no effect, because the cluster was created with another value", "flag", flag);
   if (options.agent_token.empty() && !file_exists(options.paths().server() + "/" + std::string(kAgentToken)))
-    options.agent_token = api::str(settings, kAgentTokenSetting);
+    options.agent_token = api::str(*settings, kAgentTokenSetting);
+  return out;
+}
+
+Result<void> store_settings(const Options& options, const RecalledSettings& recalled) {
+  JsonObject settings = cluster_settings(options);
+  settings[kGivenSettings] = recalled.given;
+  MK_TRY(keep_file(options.paths().cluster_settings(), api::to_json(settings) + "\n", 0600));
+  update_key_copies(options.data_dir);
   return ok();
 }
 

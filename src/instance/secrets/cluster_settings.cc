@@ -4,6 +4,7 @@
 
 #include "mk/base/strings.h"
 #include "mk/instance/network_settings.h"
+#include "mk/instance/settings.h"
 #include "mk/kubelet/kubelet.h"
 
 namespace mk::instance {
@@ -14,79 +15,38 @@ namespace {
 
 constexpr const char* kDnsSetting = "clusterDNS";
 
-struct Network {
-  const char* name;
-  const char* flag;
-  std::string Options::*value;
-  std::vector<std::string> Options::*list = nullptr;  // or this one
+struct SharedSetting : SharedValue {
+  const Setting* setting;
 
-  std::string of(const Options& options) const {
-    return list == nullptr ? options.*value : join(options.*list, ",");
+  std::string text(const Options& options) const {
+    return of != nullptr ? of(options) : setting->text(options);
   }
-  void set(Options& options, std::string_view text) const {
-    if (list == nullptr)
-      options.*value = text;
-    else
-      options.*list = parts_of(text);
+  bool is_adopted() const { return agreement == Agreement::kAdopted || agreement == Agreement::kFixed; }
+  // CNI plugins may have a range of their own, which the flag must be able to follow.
+  bool is_fixed(const Options& options) const {
+    return agreement == Agreement::kFixed && (options.flannel_backend != kubelet::kNetworkPlugins ||
+                                              std::string_view(setting->name) != "cluster-cidr");
+  }
+  // A list that begins with the cluster's value adds the second address family, and stays.
+  void adopt(const Json& settings, Options& options) const {
+    const std::string known(api::str(settings, key));
+    const Setting::Value value = setting->in(options);
+    if (const auto* list = std::get_if<Setting::List*>(&value); list == nullptr)
+      *std::get<std::string*>(value) = known;
+    else if (known.empty() || !text(options).starts_with(known + ","))
+      **list = parts_of(known);
   }
 };
-constexpr Network kNetworks[] = {
-    {"clusterCIDR", "cluster-cidr", nullptr, &Options::cluster_cidr},
-    {"serviceCIDR", "service-cidr", nullptr, &Options::service_cidr},
-    {kDnsSetting, "cluster-dns", nullptr, &Options::cluster_dns},
-    {"clusterDomain", "cluster-domain", &Options::cluster_domain},
-    {"serviceNodePortRange", "service-node-port-range", &Options::service_node_port_range},
-};
 
-std::string named_if_disabled(const Options& options, const char* component) {
-  return is_disabled(options, component) ? component : "";
+// The strictest come first.
+std::vector<SharedSetting> shared_settings() {
+  std::vector<SharedSetting> out;
+  for (const SettingGroup& group : setting_groups())
+    for (const Setting& setting : group.settings)
+      for (const SharedValue& value : setting.shared_values) out.push_back({value, &setting});
+  std::ranges::stable_sort(out, std::greater(), &SharedSetting::agreement);
+  return out;
 }
-
-std::string text_of(bool value) {
-  return value ? "true" : "false";
-}
-
-// Other backends are each node's own.
-std::string network_of_plugins(const Options& options) {
-  return options.flannel_backend == kubelet::kNetworkPlugins ? options.flannel_backend : "vxlan";
-}
-
-// Where each server writes its audit log is its own affair.
-std::string shared_arguments(std::vector<std::string> arguments) {
-  std::erase_if(arguments, [](const std::string& each) { return each.starts_with("audit-log-"); });
-  std::sort(arguments.begin(), arguments.end());
-  return join(arguments, " ");
-}
-
-struct Work {
-  const char* name;
-  const char* flag;
-  std::string (*of)(const Options& options);
-};
-// Without these a server does not join, as with k3s.
-constexpr Work kCriticalWork[] = {
-    {"loadBalancerPool", "load-balancer-pool",
-     [](const Options& options) { return join(options.load_balancer_pool, ","); }},
-    {"virtualIP", "virtual-ip", [](const Options& options) { return options.virtual_ip; }},
-    {"podNetwork", "flannel-backend", network_of_plugins},
-    {"disabledLoadBalancer", "disable",
-     [](const Options& options) { return named_if_disabled(options, "servicelb"); }},
-    {"disableHelmController", "disable-helm-controller",
-     [](const Options& options) { return text_of(options.disable_helm_controller); }},
-};
-constexpr Work kWork[] = {
-    {"disabledStorage", "disable",
-     [](const Options& options) { return named_if_disabled(options, "local-storage"); }},
-    {"disableScheduler", "disable-scheduler",
-     [](const Options& options) { return text_of(options.disable_scheduler); }},
-    {"profile", "profile", [](const Options& options) { return options.profile; }},
-    {"apiPort", "https-listen-port",  // agents and pods know one for all servers
-     [](const Options& options) { return std::to_string(options.https_listen_port); }},
-    {"apiServerArguments", "kube-apiserver-arg",
-     [](const Options& options) { return shared_arguments(options.kube_apiserver_arg); }},
-    {"controllerManagerArguments", "kube-controller-manager-arg",
-     [](const Options& options) { return shared_arguments(options.kube_controller_manager_arg); }},
-};
 
 // The same addresses, however they are written.
 std::string plain(const std::string& text) {
@@ -115,74 +75,93 @@ std::string value_in(const Json& settings, const char* name) {
   return out;
 }
 
-template <class Setting, std::size_t kCount>
-void compare(const Setting (&settings)[kCount], const Json& own, const Json& wanted,
-             std::vector<std::string>& out) {
-  for (const auto& setting : settings) {
-    if (api::find(own, setting.name) == nullptr || api::find(wanted, setting.name) == nullptr) continue;
-    const std::string here = value_in(own, setting.name), there = value_in(wanted, setting.name);
-    if (plain(here) != plain(there)) out.push_back(difference(setting.flag, here, there));
-  }
+std::optional<std::string> compare(const SharedSetting& shared, const Json& own, const Json& wanted) {
+  if (api::find(own, shared.key) == nullptr || api::find(wanted, shared.key) == nullptr) return std::nullopt;
+  const std::string here = value_in(own, shared.key), there = value_in(wanted, shared.key);
+  if (plain(here) == plain(there)) return std::nullopt;
+  return difference(shared.setting->name, here, there);
 }
 
-bool is_given(const Options& options, const char* flag) {
-  return std::find(options.given.begin(), options.given.end(), flag) != options.given.end();
+// How a given flag differs from the value that it would have after take_settings().
+std::optional<std::string> contradiction(const SharedSetting& shared, const Json& settings,
+                                         const Options& options) {
+  const std::string own = shared.text(options);
+  if (!shared.is_adopted() || !is_given(options, shared.setting->name) || own.empty()) return std::nullopt;
+  Options cluster = options;
+  take_settings(settings, cluster);
+  const std::string there = value_in(Json(cluster_settings(cluster)), shared.key);
+  if (plain(own) == plain(there)) return std::nullopt;
+  return difference(shared.setting->name, own, there);
 }
 
 }  // namespace
 
 api::JsonObject cluster_settings(const Options& options) {
   api::JsonObject out;
-  for (const auto& network : kNetworks) out[network.name] = api::text(network.of(options));
-  for (const auto& work : kCriticalWork) out[work.name] = api::text(work.of(options));
-  for (const auto& work : kWork) out[work.name] = api::text(work.of(options));
+  for (const SharedSetting& shared : shared_settings()) out[shared.key] = api::text(shared.text(options));
+  return out;
+}
+
+api::JsonObject given_settings(const Options& options) {
+  api::JsonObject out;
+  for (const SharedSetting& shared : shared_settings())
+    if (shared.is_adopted() && is_given(options, shared.setting->name))
+      out[shared.key] = api::text(shared.text(options));
   return out;
 }
 
 void take_settings(const Json& settings, Options& options) {
-  for (const auto& network : kNetworks) {
-    const std::string known(api::str(settings, network.name));
-    if (network.list == nullptr || known.empty() || !network.of(options).starts_with(known + ","))
-      network.set(options, known);
-  }
+  for (const SharedSetting& shared : shared_settings())
+    if (shared.is_adopted()) shared.adopt(settings, options);
 }
 
-std::vector<std::string> idle_settings(const Json& settings, const Options& options) {
-  std::vector<std::string> out;
-  Options cluster = options;
-  take_settings(settings, cluster);
-  const Json wanted(cluster_settings(cluster));
-  for (const auto& network : kNetworks) {
-    const std::string own = network.of(options), there = value_in(wanted, network.name);
-    if (is_given(options, network.flag) && !own.empty() && plain(own) != plain(there))
-      out.push_back(difference(network.flag, own, there));
+Result<std::vector<std::string>> apply_stored_settings(const Json& stored, const Json* last_given,
+                                                       Options& options) {
+  const Options given = options;
+  std::vector<std::string> ignored, refused;
+  for (const SharedSetting& shared : shared_settings()) {
+    if (!shared.is_adopted()) continue;
+    const bool was_given = last_given != nullptr && api::find(*last_given, shared.key) != nullptr;
+    if (!shared.is_fixed(given) && (was_given || is_given(given, shared.setting->name))) continue;
+    if (auto text = contradiction(shared, stored, given)) {
+      const bool has_run_so =
+          last_given == nullptr || api::str(*last_given, shared.key) == shared.text(given);
+      (has_run_so ? ignored : refused).push_back(std::move(*text));
+    }
+    shared.adopt(stored, options);
   }
-  return out;
+  if (refused.empty()) return ignored;
+  return Error(Reason::kInvalid, join(refused, "; ") +
+                                     " as the cluster has stored it. Such a setting cannot change after the "
+                                     "first start: remove it, or give it the stored value");
 }
 
 std::vector<std::string> other_settings(const Json& own, const Json& wanted) {
   std::vector<std::string> out;
-  compare(kNetworks, own, wanted, out);
-  compare(kCriticalWork, own, wanted, out);
-  compare(kWork, own, wanted, out);
+  for (const SharedSetting& shared : shared_settings())
+    if (auto text = compare(shared, own, wanted)) out.push_back(std::move(*text));
   return out;
 }
 
 Result<void> check_settings(const Json& settings, const Options& options) {
-  std::vector<std::string> differing = idle_settings(settings, options);
-  compare(kCriticalWork, Json(cluster_settings(options)), settings, differing);
+  const Json own(cluster_settings(options));
+  std::vector<std::string> differing;
+  for (const SharedSetting& shared : shared_settings()) {
+    auto text = shared.agreement == Agreement::kRequired ? compare(shared, own, settings)
+                                                         : contradiction(shared, settings, options);
+    if (text) differing.push_back(std::move(*text));
+  }
   if (differing.empty()) return ok();
   return Error(Reason::kInvalid, "this server's flags are not those of the cluster that it joins: " +
                                      join(differing, "; ") + ". All servers need the same values");
 }
 
 Result<void> check_networks(const Json& settings, const Options& options) {
-  for (const auto& network : kNetworks) {
-    const auto wanted = api::str(settings, network.name);
-    if (network.of(options) == wanted) continue;
-    return Error(Reason::kInvalid, std::string("the cluster of the snapshot had another --") + network.flag +
-                                       " (\"" + std::string(wanted) +
-                                       "\"): give it now and at every later start, best in the config file");
+  for (const SharedSetting& shared : shared_settings()) {
+    if (!shared.is_fixed(options) || !contradiction(shared, settings, options)) continue;
+    return Error(Reason::kInvalid, std::string("the cluster of the snapshot had another --") +
+                                       shared.setting->name + " (\"" + value_in(settings, shared.key) +
+                                       "\"): remove the setting, or give it that value");
   }
   return ok();
 }

@@ -302,7 +302,8 @@ Result<ServerFiles> load_server_files(const Options& options, const std::vector<
   ServerFiles out;
   MK_ASSIGN(out.token_flag, password_of(options.token));
   MK_ASSIGN(out.agent_token_flag, password_of(options.agent_token));
-  if (!file_exists(server + "/cluster-id")) {
+  // k3s accepts any token. Without the profile, mk doctor reports a short one.
+  if (options.cis() && !file_exists(server + "/cluster-id")) {
     if (!out.token_flag.empty()) MK_TRY(check_new_token("--token", out.token_flag));
     if (!out.agent_token_flag.empty()) MK_TRY(check_new_token("--agent-token", out.agent_token_flag));
   }

@@ -1,0 +1,41 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "mk/client/client.h"
+#include "mk/doctor/doctor.h"
+#include "mk/instance/cluster_secrets.h"
+#include "mk/instance/network_settings.h"
+
+namespace mk::node {
+
+// Keeps a server's settings in agreement with its cluster, and tells `mk doctor` where they are not.
+class ServerSettings {
+ public:
+  // All references outlive this object.
+  ServerSettings(instance::Options& options, const instance::NetworkSettings& network,
+                 const instance::ServerFiles& files)
+      : options_(options), network_(network), files_(files) {}
+
+  // Applies the stored settings to the options, or refuses a flag that contradicts them.
+  Result<void> recall();
+  // Stores the settings once the API has accepted them. A cluster without stored settings may already run
+  // with changed ranges; then nothing is stored, so that the flags can be changed back.
+  rt::Task<> store(client::Client& admin);
+  // Logs and reports a change that the running server could not apply.
+  void require_restart(const std::string& what, const Error& why);
+  rt::Task<std::vector<doctor::Finding>> findings();
+
+ private:
+  rt::Task<Result<std::vector<std::string>>> range_mismatches();
+
+  instance::Options& options_;
+  const instance::NetworkSettings& network_;
+  const instance::ServerFiles& files_;
+  instance::RecalledSettings recalled_;
+  client::Client* admin_ = nullptr;
+  std::string restart_reason_;
+};
+
+}  // namespace mk::node
