@@ -1,0 +1,34 @@
+"""Settings and host traits in combination. pairs/README.md describes them."""
+
+import os
+import unittest
+
+from lab import fixture
+from pairs import trial
+from pairs.catalog import CHOICES
+
+
+class Pairs(unittest.TestCase):
+    def test_each_choice_works_or_is_refused_by_name(self):
+        if wanted := os.environ.get("MK_PAIR"):
+            by_name = {each.name: each for each in CHOICES}
+            print(trial.run(fixture.lab, [by_name[name] for name in wanted.split()]))
+            return
+        results = list(trial.cover(1, 1, lambda combination: trial.run(fixture.lab, combination)))
+        refused = {trial.names(combination) for combination, refusal in results if refusal}
+        self.assertLessEqual(refused, {"hotspot-in-pod-range"})
+
+    @fixture.long
+    def test_every_pair_works_or_is_refused_by_name(self):
+        failures = []
+
+        def attempt(combination):
+            try:
+                return trial.run(fixture.lab, combination)
+            except AssertionError as failure:
+                failures.append(str(failure))
+                return ""
+
+        results = list(trial.cover(2, int(os.environ.get("MK_SEED", "1")), attempt))
+        self.assertFalse(failures, "\n\n".join(failures))
+        self.assertGreater(sum(len(combination) == trial.PACKED for combination, _ in results), 10)
