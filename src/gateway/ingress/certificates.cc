@@ -75,8 +75,8 @@ void add_challenge(const api::Object& secret, Table& table) {
   if (host.empty() || !rule.ok()) return;
   route.rule = std::make_shared<const TraefikRule>(std::move(*rule));
   route.priority = INT64_MAX;
-  route.steps.push_back(std::make_shared<const api::Json>(
-      api::JsonObject{{"type", "respond"}, {"body", api::text(api::secret_value(secret, "authorization"))}}));
+  route.steps.push_back(
+      std::make_shared<const StepSpec>(spec::FixedResponse{api::secret_value(secret, "authorization")}));
   table.ranked.insert(table.ranked.begin(), std::move(route));
 }
 

@@ -145,7 +145,7 @@ TEST_CASE("for Traefik's class, only the protective annotations of nginx apply")
   const Site site({ingress("i", "kubernetes.io/ingress.class: traefik, " + kNginx + "rewrite-target: /x, " +
                                     kNginx + "allowlist-source-range: 10.0.0.0/8")});
   REQUIRE(site.table.routes.at(0).steps.size() == 1);
-  CHECK(api::str(*site.table.routes[0].steps[0], "type") == "ipAllowList");
+  CHECK(std::holds_alternative<spec::AddressList>(*site.table.routes[0].steps[0]));
   CHECK(site.says("rewrite-target"));
 }
 

@@ -132,9 +132,7 @@ void IngressHosts::merge(const api::Object& ingress, const std::set<std::string>
 void IngressHosts::add_app_root(const api::Object& ingress, const std::string& host,
                                 const std::string& root) {
   Policy policy(translation_.steps);
-  if (!policy.add({{"type", "redirect"}, {"location", api::text(app_root_location(root))}, {"status", 302}})
-           .ok())
-    return;  // its paths report this
+  if (!policy.add(spec::Redirect{.location = app_root_location(root)}).ok()) return;  // its paths report this
   policy.route.name = "ingress/" + ingress.key().str();
   policy.route.host = host;
   policy.route.type = Route::Path::kExact;

@@ -14,7 +14,6 @@
 
 namespace mk::gateway {
 
-using api::Json;
 using api::Object;
 
 namespace {
@@ -277,8 +276,7 @@ class IngressTranslator {
   }
 
   static StepDescription redirect_step(const std::string& location) {
-    return std::make_shared<const Json>(
-        api::JsonObject{{"type", "redirect"}, {"location", api::text(location)}, {"status", 308}});
+    return std::make_shared<const StepSpec>(spec::Redirect{.location = location, .status = 308});
   }
 
   void add_www_redirect(const Route& to) {

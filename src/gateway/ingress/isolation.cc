@@ -63,7 +63,8 @@ class TenantReview {
     const api::Object about = object_of_route(route);
     if (!about || route.forbidden) return;
     for (const StepDescription& step : route.steps)
-      if (api::flag(*step, "loopback")) report_auth_server(about, route, string_at(*step, "target"));
+      if (const auto* auth = std::get_if<spec::ForwardAuth>(step.get()); auth != nullptr && auth->is_loopback)
+        report_auth_server(about, route, auth->target);
     if (route.tenant.empty()) return;
     const bool is_catch_all = route.host.empty() && (!route.rule || !route.rule->needs_named_host());
     if (is_catch_all && covers_others("", route.tenant))

@@ -4,7 +4,6 @@
 #include "ingress/nginx_snippets.h"
 #include "mk/api/secrets.h"
 #include "mk/base/strings.h"
-#include "mk/base/utf8.h"
 #include "steps/step.h"
 #include "table/normalize.h"
 
@@ -61,15 +60,15 @@ class NginxAnnotations {
     const std::int64_t depth = number("auth-tls-verify-depth", 1);
     if (mode == "off") return std::nullopt;
     const bool is_required = !mode.starts_with("optional");
-    const auto make = [&]() -> Result<api::Json> {
+    const auto make = [&]() -> Result<StepSpec> {
       MK_ASSIGN(const api::Object found, secret(*reference));
       if (!api::secret_value(found, "ca.crl").empty()) return invalid("revocation lists are not supported");
-      return api::Json{{"type", "clientCertificate"},
-                       {"ca", api::text(to_valid_utf8(api::secret_value(found, "ca.crt")))},
-                       {"required", is_required},
-                       {"verify", mode != "optional_no_ca"},
-                       {"depth", depth},
-                       {"headers", passes ? "nginx-pem" : "nginx"}};
+      using Headers = spec::ClientCertificate::Headers;
+      return StepSpec(spec::ClientCertificate{.ca = api::secret_value(found, "ca.crt"),
+                                              .is_required = is_required,
+                                              .must_verify = mode != "optional_no_ca",
+                                              .depth = depth,
+                                              .headers = passes ? Headers::kNginxWithPem : Headers::kNginx});
     };
     const std::string ingress = path_.ingress.key().str();
     return ClientCertificateCheck{policy_.steps.get("auth-tls-secret " + ingress, make), is_required,
@@ -110,8 +109,8 @@ class NginxAnnotations {
     if (!is_valid) policy_.ignore(full(name), "the value is not a number");
     return is_valid ? value : otherwise;
   }
-  api::JsonArray list(const char* name, const char* otherwise) {
-    return api::texts(split_list(take(name).value_or(otherwise)));
+  spec::Texts list(const char* name, const char* otherwise) {
+    return split_list(take(name).value_or(otherwise));
   }
 
   // "NAME" or "NAMESPACE/NAME", in the namespace of the Ingress.
@@ -149,15 +148,13 @@ class NginxAnnotations {
     const bool is_forced = flag("force-ssl-redirect", false);
     const bool is_wanted = (flag("ssl-redirect", path_.class_name == "nginx") && has_tls()) || is_forced;
     if (is_wanted && !is_acme_challenge())
-      policy_.wish(full("ssl-redirect"), {{"type", "redirectScheme"}, {"scheme", "https"}, {"status", 308}});
+      policy_.wish(full("ssl-redirect"), spec::RedirectScheme{.scheme = "https", .status = 308});
   }
 
   void redirects() {
     const auto add = [this](const char* name, const std::string& location, std::int64_t status,
                             const char* only) {
-      policy_.wish(
-          full(name),
-          {{"type", "redirect"}, {"location", api::text(location)}, {"status", status}, {"onlyPath", only}});
+      policy_.wish(full(name), spec::Redirect{location, status, only});
     };
     const auto code = [this](const char* name, std::int64_t usual) {
       const std::int64_t given = number(name, usual);
@@ -189,31 +186,26 @@ class NginxAnnotations {
     if (annotations_.peek(full("satisfy")) == "all") take("satisfy");
     for (const char* name : {"denylist-source-range", "allowlist-source-range", "whitelist-source-range"})
       if (const auto ranges = take(name))
-        policy_.guard(full(name), {{"type", *name == 'd' ? "ipDenyList" : "ipAllowList"},
-                                   {"sourceRange", api::texts(split_list(*ranges))},
-                                   {"ipStrategy", by_client()}});
+        policy_.guard(full(name), spec::AddressList{.ranges = split_list(*ranges),
+                                                    .denies = *name == 'd',
+                                                    .address = {.is_client = true}});
   }
 
-  static api::JsonObject by_client() { return {{"client", true}}; }
-
   void limits(bool with_body) {
-    const api::JsonObject source{{"ipStrategy", by_client()}};
+    const spec::SourceCriterion source{.address = {.is_client = true}};
     const std::int64_t multiplier = std::max<std::int64_t>(number("limit-burst-multiplier", 5), 1);
     for (const auto& [name, seconds] : {std::pair("limit-rpm", 60), std::pair("limit-rps", 1)})
       if (const auto rate = number(name, 0); rate > 0)
-        policy_.wish(full(name), {{"type", "rateLimit"},
-                                  {"average", rate},
-                                  {"period", seconds},
-                                  {"burst", rate * multiplier},
-                                  {"sourceCriterion", source}});
+        policy_.wish(full(name), spec::RateLimit{.average = rate,
+                                                 .period_ms = std::int64_t{seconds} * 1000,
+                                                 .burst = rate * multiplier,
+                                                 .source = source});
     if (const auto amount = number("limit-connections", 0); amount > 0)
-      policy_.wish(full("limit-connections"),
-                   {{"type", "inFlightReq"}, {"amount", amount}, {"sourceCriterion", source}});
+      policy_.wish(full("limit-connections"), spec::InFlightLimit{amount, source});
     const auto text = with_body ? take("proxy-body-size") : std::nullopt;
     const auto size = text ? parse_nginx_size(*text) : 0;
     if (!size) return policy_.ignore(full("proxy-body-size"), "the value is not a size such as 8m");
-    if (*size > 0)
-      policy_.wish(full("proxy-body-size"), {{"type", "buffering"}, {"maxRequestBodyBytes", *size}});
+    if (*size > 0) policy_.wish(full("proxy-body-size"), spec::BodyLimit{*size});
   }
 
   void response_headers() {
@@ -221,37 +213,33 @@ class NginxAnnotations {
       const auto key = key_of(*reference);
       const api::Object found = key.ok() ? translation_.world.config_map(*key) : api::Object();
       if (found) {
-        policy_.wish(full("custom-headers"),
-                     {{"type", "headers"},
-                      {"customResponseHeaders", api::to_json_object(corev1::ConfigMap(found).data())}});
+        spec::Headers step;
+        for (const auto& [name, value] : corev1::ConfigMap(found).data())
+          step.response.push_back({std::string(name), std::string(value)});
+        policy_.wish(full("custom-headers"), std::move(step));
       } else {
         policy_.ignore(full("custom-headers"),
                        key.ok() ? "the ConfigMap does not exist" : key.error().message());
       }
     }
     if (!flag("enable-cors", false)) return;
-    api::JsonArray origins, patterns;
-    for (const std::string& each : split_list(take("cors-allow-origin").value_or("*"))) {
-      const bool is_wildcard = each.find("://*.") != std::string::npos;
-      (is_wildcard ? patterns : origins)
-          .push_back(api::text(is_wildcard ? "^\\Q" + replace_all(each, "*", "\\E[A-Za-z0-9-]+\\Q") + "\\E$"
-                                           : each));
+    spec::Cors cors;
+    for (const std::string& each : list("cors-allow-origin", "*")) {
+      if (each.find("://*.") == std::string::npos) {
+        cors.origins.push_back(each);
+      } else {
+        cors.origin_patterns.push_back("^\\Q" + replace_all(each, "*", "\\E[A-Za-z0-9-]+\\Q") + "\\E$");
+      }
     }
     // nginx sends "*" with the credentials header, which browsers refuse. Echoing the origin would be weaker.
-    const bool credentials =
-        flag("cors-allow-credentials", true) && std::ranges::count(origins, api::Json("*")) == 0;
-    policy_.wish(
-        full("enable-cors"),
-        {{"type", "headers"},
-         {"accessControlAllowOriginList", origins},
-         {"accessControlAllowOriginListRegex", patterns},
-         {"accessControlAllowCredentials", credentials},
-         {"accessControlAllowMethods", list("cors-allow-methods", "GET,PUT,POST,DELETE,PATCH,OPTIONS")},
-         {"accessControlAllowHeaders", list("cors-allow-headers",
-                                            "DNT,Keep-Alive,User-Agent,X-Requested-With,If-Modified-Since,"
-                                            "Cache-Control,Content-Type,Range,Authorization")},
-         {"accessControlExposeHeaders", list("cors-expose-headers", "")},
-         {"accessControlMaxAge", number("cors-max-age", 1728000)}});
+    cors.credentials = flag("cors-allow-credentials", true) && std::ranges::count(cors.origins, "*") == 0;
+    cors.methods = list("cors-allow-methods", "GET,PUT,POST,DELETE,PATCH,OPTIONS");
+    cors.headers = list("cors-allow-headers",
+                        "DNT,Keep-Alive,User-Agent,X-Requested-With,If-Modified-Since,"
+                        "Cache-Control,Content-Type,Range,Authorization");
+    cors.exposed = list("cors-expose-headers", "");
+    cors.max_age = number("cors-max-age", 1728000);
+    policy_.wish(full("enable-cors"), spec::Headers{.cors = std::move(cors)});
   }
 
   void authentication() {
@@ -271,8 +259,7 @@ class NginxAnnotations {
     external_auth();
     // The authentication server sees the password, and the backend does not.
     if (has_password && !is_replaced)
-      policy_.guard(full("auth-type"),
-                    {{"type", "headers"}, {"customRequestHeaders", api::JsonObject{{"Authorization", ""}}}});
+      policy_.guard(full("auth-type"), spec::Headers{.request = {{"Authorization", ""}}});
   }
 
   void basic_auth() {
@@ -281,13 +268,12 @@ class NginxAnnotations {
     take("auth-type");
     const bool is_map = take("auth-secret-type") == "auth-map";
     const std::string reference = take("auth-secret").value_or("");
-    const auto make = [&]() -> Result<api::Json> {
+    const auto make = [&]() -> Result<StepSpec> {
       MK_ASSIGN(const api::Object found, secret(reference));
       std::string users = is_map ? "" : api::secret_value(found, "auth");
       for (const auto& [user, encoded] : corev1::Secret(found).data())
         if (is_map) users += std::string(user) + ":" + base64_decode(encoded).value_or("") + "\n";
-      return api::Json{
-          {"type", "basicAuth"}, {"users", api::text(base64_encode(users))}, {"realm", api::text(realm)}};
+      return StepSpec(spec::BasicAuth{.users = std::move(users), .realm = realm});
     };
     policy_.guard_shared(full("auth-type") + " with " + full("auth-secret"),
                          policy_.steps.get("auth-secret " + path_.ingress.key().str(), make));
@@ -306,12 +292,13 @@ class NginxAnnotations {
                  "$scheme://$http_host$escaped_request_uri";
     translation_.add_forward_auth(path_.ingress,
                                   full("auth-url") + (snippet.empty() ? "" : " with auth-snippet"), *url,
-                                  {{"type", "forwardAuth"},
-                                   {"nginx", true},
-                                   {"snippet", api::text(snippet)},
-                                   {"method", api::text(take("auth-method").value_or("GET"))},
-                                   {"authSigninURL", api::text(sign_in)},
-                                   {"authResponseHeaders", list("auth-response-headers", "")}},
+                                  {.is_nginx = true,
+                                   .method = take("auth-method").value_or("GET"),
+                                   .sign_in = sign_in,
+                                   .snippet = snippet,
+                                   .response_headers = list("auth-response-headers", ""),
+                                   .trusts_forwarded = true,
+                                   .keeps_location = true},
                                   nullptr, policy_);
     for (const char* name : kAuthTuning)
       if (take(name)) policy_.ignored.insert(full(name));
@@ -321,17 +308,14 @@ class NginxAnnotations {
     take("use-regex");  // it applies to the whole host
     const auto target = take("rewrite-target");
     if (target && *target != path_.path)
-      policy_.wish(
-          full("rewrite-target"),
-          {{"type", "rewrite"}, {"regex", api::text(path_.path)}, {"replacement", api::text(*target)}});
+      policy_.wish(full("rewrite-target"), spec::Rewrite{path_.path, *target});
     for (const auto& [name, header] :
          {std::pair("x-forwarded-prefix", "X-Forwarded-Prefix"), std::pair("upstream-vhost", "Host")}) {
       const auto value = take(name);
       if (value && value->find('$') != std::string::npos) {
         policy_.ignore(full(name), "variables are not supported");
       } else if (value) {
-        policy_.wish(full(name), {{"type", "headers"},
-                                  {"customRequestHeaders", api::JsonObject{{header, api::text(*value)}}}});
+        policy_.wish(full(name), spec::Headers{.request = {{header, *value}}});
       }
     }
   }
@@ -353,8 +337,7 @@ class NginxAnnotations {
     }
     std::int64_t attempts = number("proxy-next-upstream-tries", 0);
     if (annotations_.peek(full("proxy-next-upstream")) == "off" && take("proxy-next-upstream")) attempts = 1;
-    if (attempts > 0)
-      policy_.wish(full("proxy-next-upstream-tries"), {{"type", "retry"}, {"attempts", attempts}});
+    if (attempts > 0) policy_.wish(full("proxy-next-upstream-tries"), spec::Retry{attempts});
   }
 
   // In nginx, a location without proxy-ssl-secret inherits that of its server block.

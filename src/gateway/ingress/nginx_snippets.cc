@@ -37,22 +37,18 @@ PathSnippets::PathSnippets(const IngressPath& path, Annotations& annotations, Tr
   add_own(kNginxPrefix + std::string("configuration-snippet"));
 }
 
-api::Json PathSnippets::step_of(const Use& use, const char* type) const {
-  return {{"type", type},
-          {"text", api::text(use.text)},
-          {"server", use.is_of_server},
-          {"onlyRoute", is_only_route_},
-          {"onlyDenies", use.only_denies}};
+spec::Snippet PathSnippets::step_of(const Use& use) const {
+  return {use.text, use.is_of_server, is_only_route_, use.only_denies};
 }
 
 void PathSnippets::add_before_authentication() {
-  for (const Use& use : uses_) policy_.guard(use.source, step_of(use, "snippet"));
+  for (const Use& use : uses_) policy_.guard(use.source, step_of(use));
 }
 
 void PathSnippets::add_after_authentication() {
   for (const Use& use : uses_)
     if (!use.only_denies && use.text.find("proxy_set_header") != std::string::npos)
-      policy_.guard(use.source, step_of(use, "snippetRequestHeaders"));
+      policy_.guard(use.source, spec::SnippetRequestHeaders{step_of(use)});
 }
 
 }  // namespace mk::gateway

@@ -22,7 +22,7 @@ class PathSnippets {
     bool is_of_server, only_denies;
   };
 
-  api::Json step_of(const Use& use, const char* type) const;
+  spec::Snippet step_of(const Use& use) const;
 
   Policy& policy_;
   const bool is_only_route_;

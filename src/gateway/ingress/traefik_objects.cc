@@ -3,9 +3,9 @@
 
 #include "ingress/dialects.h"
 #include "ingress/traefik_fields.h"
+#include "ingress/traefik_steps.h"
 #include "mk/api/secrets.h"
 #include "mk/base/strings.h"
-#include "mk/base/utf8.h"
 #include "mk/pki/web_clients.h"
 #include "steps/step.h"
 
@@ -84,24 +84,25 @@ struct TraefikObject {
     return api::secret_value(found, data.begin()->key());
   }
 
-  void basic_auth(api::Json step) const {
-    policy.guard_shared(source,
-                        policy.steps.get("Middleware " + object.key().str(), [&]() -> Result<api::Json> {
-                          MK_ASSIGN(const std::string file, users(step));
-                          api::set(step, "users", api::text(base64_encode(file)));
-                          return step;
-                        }));
+  void basic_auth(const api::Json& fields) const {
+    const auto make = [&]() -> Result<StepSpec> {
+      spec::BasicAuth step = read_basic_auth(fields);
+      MK_ASSIGN(step.users, users(fields));
+      return StepSpec(std::move(step));
+    };
+    policy.guard_shared(source, policy.steps.get("Middleware " + object.key().str(), make));
   }
 
   // A route works without its error pages, so nothing here refuses it.
-  void error_pages(api::Json step) const {
+  void error_pages(const api::Json& fields) const {
     Policy of_service(policy.steps);
-    const api::Json service = api::object(step, "service");
+    const api::Json service = api::object(fields, "service");
     add_route_service(object, service, true, translation, of_service);
     policy.ignored.merge(of_service.ignored);
     if (!of_service.refused.empty()) return policy.ignore(source, *of_service.refused.begin());
     if (of_service.route.backends.empty()) return policy.ignore(source, "it names no Service");
-    api::set(step, "server", policy.route.auth_servers.size());
+    spec::ErrorPages step = read_error_pages(fields);
+    step.server = policy.route.auth_servers.size();
     policy.route.auth_servers.push_back(std::move(of_service.route.backends.front()));
     policy.wish(source, std::move(step));
   }
@@ -139,24 +140,26 @@ void add_chained(const std::string& from, const Result<api::Object>& found, Tran
     return policy.ignore(source, name + " is not supported");
   }
   if (type == std::end(kMiddlewareTypes)) return policy.refuse(source, name + " is not supported");
-  api::Json step = known_fields(source, spec.begin()->value(), *type, policy);
-  api::set(step, "type", api::text(name));
+  const api::Json fields = known_fields(source, spec.begin()->value(), *type, policy);
   if (name == "chain") {
-    for (const api::Json& each : api::list(step, "middlewares"))
+    for (const api::Json& each : api::list(fields, "middlewares"))
       add_chained(from, find_middleware(source, each, std::string(found->ns()), translation, policy),
                   translation, policy, depth + 1, count);
   } else if (name == "forwardAuth") {
-    translation.add_forward_auth(*found, source, string_at(step, "address"), step, middleware.auth_tls(step),
-                                 policy);
+    translation.add_forward_auth(*found, source, string_at(fields, "address"), read_forward_auth(fields),
+                                 middleware.auth_tls(fields), policy);
   } else if (name == "errors") {
-    middleware.error_pages(std::move(step));
+    middleware.error_pages(fields);
   } else if (name == "passTLSClientCert") {
-    if (api::flag(step, "pem")) policy.wish(source, {{"type", "clientCertificate"}, {"headers", "traefik"}});
+    if (api::flag(fields, "pem"))
+      policy.wish(source, spec::ClientCertificate{.headers = spec::ClientCertificate::Headers::kTraefik});
   } else if (name == "basicAuth") {
-    middleware.basic_auth(std::move(step));
-  } else if (type->protects && !is_limit_step(step)) {
-    policy.guard(source, std::move(step));
-  } else if (const auto added = policy.add(std::move(step)); !added.ok()) {
+    middleware.basic_auth(fields);
+  } else if (auto step = read_middleware(name, fields); !step.ok()) {
+    policy.refuse(source, step.error().message());
+  } else if (type->protects && !is_limit_step(*step)) {
+    policy.guard(source, std::move(*step));
+  } else if (const auto added = policy.add(std::move(*step)); !added.ok()) {
     policy.refuse(source, added.error().message());  // Traefik does not serve such a router either
   }
 }
@@ -183,10 +186,8 @@ void apply_tls_option(const TraefikObject& option) {
   std::string ca;
   for (const std::string& name : names) ca += ca_in(option.secret(name));
   policy.tls.asks_for_certificate = true;
-  policy.guard(option.source, {{"type", "clientCertificate"},
-                               {"ca", api::text(to_valid_utf8(ca))},
-                               {"required", is_required},
-                               {"verify", verifies}});
+  policy.guard(option.source,
+               spec::ClientCertificate{.ca = ca, .is_required = is_required, .must_verify = verifies});
 }
 
 void apply_transport(const TraefikObject& transport, Backend& backend) {

@@ -38,22 +38,22 @@ std::shared_ptr<const net::ServerProof> unverified_tls(const std::string& server
   return std::make_shared<const net::ServerProof>(net::ServerProof{true, "", server_name, {}, "", ""});
 }
 
-Result<StepDescription> StepPool::get(api::Json step) {
+Result<StepDescription> StepPool::get(StepSpec step) {
   constexpr std::size_t kParsedFactor = 4;
-  const std::string text = api::to_json(step);
+  const std::string text = api::to_json(encode_step(step));
   if (!budget_.read(text.size())) return invalid("the object is too large");
   const std::string digest = pki::sha256(text);
   if (const auto known = by_digest_.find(digest); known != by_digest_.end()) return known->second;
   if (!budget_.keep(kParsedFactor * text.size())) return invalid("the object is too large");
   const auto compiled = compile_step(step);
-  Result<StepDescription> out = std::make_shared<const api::Json>(std::move(step));
+  Result<StepDescription> out = std::make_shared<const StepSpec>(std::move(step));
   if (!compiled.ok()) out = compiled.error();
   if (!budget_.is_exceeded()) by_digest_.emplace(digest, out);
   return out;
 }
 
 Result<StepDescription> StepPool::get(const std::string& name,
-                                      const std::function<Result<api::Json>()>& make) {
+                                      const std::function<Result<StepSpec>()>& make) {
   if (const auto known = by_name_.find(name); known != by_name_.end()) return known->second;
   auto made = make();
   Result<StepDescription> out = made.ok() ? get(std::move(*made)) : made.error();
@@ -68,7 +68,7 @@ Result<void> Policy::add_shared(const Result<StepDescription>& step) {
   return ok();
 }
 
-void Policy::guard(const std::string& source, api::Json step) {
+void Policy::guard(const std::string& source, StepSpec step) {
   guard_shared(source, steps.get(std::move(step)));
 }
 
@@ -77,7 +77,7 @@ void Policy::guard_shared(const std::string& source, const Result<StepDescriptio
   if (const auto added = add_shared(step); !added.ok()) refuse(source, added.error().message());
 }
 
-void Policy::wish(const std::string& source, api::Json step) {
+void Policy::wish(const std::string& source, StepSpec step) {
   if (const auto added = add(std::move(step)); !added.ok()) ignore(source, added.error().message());
 }
 
@@ -269,7 +269,7 @@ Result<Backend> Translation::backend_at(const Referral& from, const std::string&
 }
 
 void Translation::add_forward_auth(const api::Object& about, const std::string& source,
-                                   const std::string& url, api::Json step,
+                                   const std::string& url, spec::ForwardAuth step,
                                    std::shared_ptr<const net::ServerProof> proof, Policy& policy) {
   const auto begin = url.find("://");
   const std::string scheme = url.substr(0, begin);
@@ -277,8 +277,8 @@ void Translation::add_forward_auth(const api::Object& about, const std::string& 
     return policy.refuse(source, "the address is not an http or https URL");
   const auto end = std::min(url.find_first_of("/?", begin + 3), url.size());
   const std::string authority = url.substr(begin + 3, end - begin - 3), rest = url.substr(end);
-  const bool is_loopback = api::flag(step, "nginx") && (authority == "$host" || authority == "$http_host" ||
-                                                        authority == "$best_http_host");
+  const bool is_loopback =
+      step.is_nginx && (authority == "$host" || authority == "$http_host" || authority == "$best_http_host");
   Backend server;
   if (is_loopback) {  // the server has a route of its own on the request's host
     server.endpoints = {endpoint_text("127.0.0.1", scheme == "https" ? kHttpsPort : kHttpPort)};
@@ -297,12 +297,11 @@ void Translation::add_forward_auth(const api::Object& about, const std::string& 
     server.proof =
         scheme == "https" ? std::make_shared<const net::ServerProof>(std::move(expected)) : nullptr;
   }
-  api::JsonObject& fields = step.as_object();
-  fields["server"] = policy.route.auth_servers.size();
-  fields["scheme"] = api::text(scheme);
-  fields["authority"] = api::text(authority);
-  fields["target"] = api::text(rest.starts_with('/') ? rest : "/" + rest);
-  fields["loopback"] = is_loopback;
+  step.server = policy.route.auth_servers.size();
+  step.scheme = scheme;
+  step.authority = authority;
+  step.target = rest.starts_with('/') ? rest : "/" + rest;
+  step.is_loopback = is_loopback;
   policy.route.auth_servers.push_back(std::move(server));
   policy.guard(source, std::move(step));
 }

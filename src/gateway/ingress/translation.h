@@ -48,9 +48,9 @@ class StepPool {
  public:
   explicit StepPool(Budget& budget) : budget_(budget) {}
 
-  Result<StepDescription> get(api::Json step);  // kInvalid names what is wrong
+  Result<StepDescription> get(StepSpec step);  // kInvalid names what is wrong
   // For a step with the content of a Secret: `make` runs once for each `name`.
-  Result<StepDescription> get(const std::string& name, const std::function<Result<api::Json>()>& make);
+  Result<StepDescription> get(const std::string& name, const std::function<Result<StepSpec>()>& make);
 
  private:
   Budget& budget_;
@@ -73,11 +73,11 @@ struct Policy {
     ignored.insert(source + " (" + why + ")");
   }
   // Appends a step if it is valid. `source` names a step in messages.
-  Result<void> add(api::Json step) { return add_shared(steps.get(std::move(step))); }
+  Result<void> add(StepSpec step) { return add_shared(steps.get(std::move(step))); }
   Result<void> add_shared(const Result<StepDescription>& step);
-  void guard(const std::string& source, api::Json step);  // the route is refused if the step is not valid
+  void guard(const std::string& source, StepSpec step);  // the route is refused if the step is not valid
   void guard_shared(const std::string& source, const Result<StepDescription>& step);
-  void wish(const std::string& source, api::Json step);  // the route is served without it then
+  void wish(const std::string& source, StepSpec step);  // the route is served without it then
 };
 
 class Translation {
@@ -105,7 +105,8 @@ class Translation {
   Backend backend(const api::Object& about, const api::Key& service, const PortReference& port);
   // Completes a forwardAuth step with the server at `url`, and adds it.
   void add_forward_auth(const api::Object& about, const std::string& source, const std::string& url,
-                        api::Json step, std::shared_ptr<const net::ServerProof> proof, Policy& policy);
+                        spec::ForwardAuth step, std::shared_ptr<const net::ServerProof> proof,
+                        Policy& policy);
 
   // Adds the certificate in a Secret for `hosts`, or for its own names. False: the Secret has none.
   // `ns` is that of the object that gives it, or "" for the operator.

@@ -85,7 +85,7 @@ void Front::compile_steps(Table& table) {
     for (Route& route : *routes) {
       for (const StepDescription& description : route.steps) {
         std::string& digest = digests[description];
-        if (digest.empty()) digest = pki::sha256(api::to_json(*description));
+        if (digest.empty()) digest = pki::sha256(api::to_json(encode_step(*description)));
         const std::string key = is_limit_step(*description) ? digest + route.name : digest;
         std::shared_ptr<const Step>& step = kept[key];
         if (const auto before = steps_.find(key); !step && before != steps_.end()) step = before->second;

@@ -75,6 +75,16 @@ TEST_CASE_METHOD(Served, "Traefik's class and other namespaces get only what a s
   CHECK(ask("/metrics").status == 403);
 }
 
+TEST_CASE_METHOD(Served, "a location with an expression hides the metrics of Keycloak") {
+  site.ingress("a/login", "h", {"/auth/"},
+               {{"server-snippet", "location ~* /realms/[^/]+/metrics { return 403; }"}});
+  CHECK(ask("/auth/realms/shop/account").status == 200);
+  CHECK(site.findings.empty());
+  for (const char* target :
+       {"/auth/realms/shop/metrics", "/auth/realms/shop/%4detrics", "/auth/realms;x/shop//metrics"})
+    CHECK(ask(target).status == 403);
+}
+
 TEST_CASE_METHOD(Served, "locations are chosen as in nginx") {
   site.ingress("a/app", "h", {"/"}, {{"server-snippet", R"(
       location /a { return 201; } location /a/b { return 202; } location ~* "\.p{1}ng$" { return 203; }

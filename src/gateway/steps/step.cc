@@ -10,62 +10,6 @@ namespace {
 constexpr std::int64_t kAttemptsMax = 10;
 constexpr std::size_t kExpandedMax = 256 << 10;  // further variables of one text are empty
 
-Result<Step> make_body_limit(const api::Json& description) {
-  return Step{[limit = api::num(description, "maxRequestBodyBytes")](Flow& flow) -> Verdict {
-    if (limit <= 0) return std::nullopt;
-    const auto declared = parse_int(flow.request.headers.get("Content-Length")).value_or(0);
-    if (declared > limit || std::cmp_greater(flow.request.body.size(), limit))
-      return plain_response(413, "Request Entity Too Large");
-    flow.body_max = flow.body_max == 0 ? limit : std::min(flow.body_max, limit);
-    return std::nullopt;
-  }};
-}
-
-Result<Step> make_retry(const api::Json& description) {
-  const auto attempts = std::min(api::num(description, "attempts"), kAttemptsMax);
-  if (attempts <= 0) return invalid("attempts must be at least 1");
-  return Step{[attempts](Flow& flow) -> Verdict {
-    flow.attempts = static_cast<std::size_t>(attempts);
-    return std::nullopt;
-  }};
-}
-
-Result<Step> make_fixed_response(const api::Json& description) {
-  return Step{[body = string_at(description, "body")](Flow&) -> Verdict {
-    return net::Response(200, "text/plain", body);
-  }};
-}
-
-struct StepType {
-  std::string_view name;
-  Result<Step> (*make)(const api::Json&);
-};
-constexpr StepType kStepTypes[] = {{"addPrefix", make_add_prefix},
-                                   {"basicAuth", make_basic_auth},
-                                   {"buffering", make_body_limit},
-                                   {"clientCertificate", make_client_certificate},
-                                   {"compress", make_compress},
-                                   {"errors", make_error_pages},
-                                   {"forwardAuth", make_forward_auth},
-                                   {"headers", make_headers},
-                                   {"inFlightReq", make_in_flight_limit},
-                                   {"ipAllowList", make_address_list},
-                                   {"ipDenyList", make_address_list},
-                                   {"ipWhiteList", make_address_list},
-                                   {"rateLimit", make_rate_limit},
-                                   {"redirect", make_redirect},
-                                   {"redirectRegex", make_redirect_regex},
-                                   {"redirectScheme", make_redirect_scheme},
-                                   {"replacePath", make_replace_path},
-                                   {"replacePathRegex", make_replace_path},
-                                   {"respond", make_fixed_response},
-                                   {"retry", make_retry},
-                                   {"rewrite", make_rewrite},
-                                   {"snippet", make_snippet},
-                                   {"snippetRequestHeaders", make_snippet_request_headers},
-                                   {"stripPrefix", make_strip_prefix},
-                                   {"stripPrefixRegex", make_strip_prefix}};
-
 struct Variable {
   std::string_view name;
   std::string (*value)(const Flow&);
@@ -92,16 +36,37 @@ constexpr Variable kVariables[] = {
 
 }  // namespace
 
-Result<Step> compile_step(const api::Json& description) {
-  const auto* type = std::ranges::find(kStepTypes, api::str(description, "type"), &StepType::name);
-  if (type == std::end(kStepTypes))
-    return invalid("the type " + string_at(description, "type") + " is unknown");
-  return type->make(description);
+Result<Step> compile_step(const StepSpec& description) {
+  return std::visit([](const auto& given) { return make_step(given); }, description);
 }
 
-bool is_limit_step(const api::Json& description) {
-  const std::string_view type = api::str(description, "type");
-  return type == "rateLimit" || type == "inFlightReq";
+bool is_limit_step(const StepSpec& description) {
+  return std::holds_alternative<spec::RateLimit>(description) ||
+         std::holds_alternative<spec::InFlightLimit>(description);
+}
+
+Result<Step> make_step(const spec::BodyLimit& given) {
+  return Step{[limit = given.bytes](Flow& flow) -> Verdict {
+    if (limit <= 0) return std::nullopt;
+    const auto declared = parse_int(flow.request.headers.get("Content-Length")).value_or(0);
+    if (declared > limit || std::cmp_greater(flow.request.body.size(), limit))
+      return plain_response(413, "Request Entity Too Large");
+    flow.body_max = flow.body_max == 0 ? limit : std::min(flow.body_max, limit);
+    return std::nullopt;
+  }};
+}
+
+Result<Step> make_step(const spec::Retry& given) {
+  const auto attempts = std::min(given.attempts, kAttemptsMax);
+  if (attempts <= 0) return invalid("attempts must be at least 1");
+  return Step{[attempts](Flow& flow) -> Verdict {
+    flow.attempts = static_cast<std::size_t>(attempts);
+    return std::nullopt;
+  }};
+}
+
+Result<Step> make_step(const spec::FixedResponse& given) {
+  return Step{[body = given.body](Flow&) -> Verdict { return net::Response(200, "text/plain", body); }};
 }
 
 net::Response plain_response(int status, std::string text) {

@@ -11,8 +11,7 @@
 #include "table/text.h"
 
 // The steps that a route applies to a request before its backend gets it. Every dialect is translated into
-// them. A step is described by a JSON object with a "type"; types and fields are those of Traefik's
-// middlewares where it has one, with the content of Secrets in place of their names.
+// their descriptions (table/step_spec.h).
 namespace mk::gateway {
 
 // Marks the request to an authentication server behind this gateway. It ends a loop if that server's route is
@@ -74,9 +73,9 @@ struct Step {
 };
 
 // kInvalid names what is wrong. Only running the step needs a network or a clock.
-Result<Step> compile_step(const api::Json& description);
+Result<Step> compile_step(const StepSpec& description);
 // Whether the step counts requests, so that the routes of different objects must not share it.
-bool is_limit_step(const api::Json& description);
+bool is_limit_step(const StepSpec& description);
 
 net::Response plain_response(int status, std::string text);
 net::Response redirect_response(int status, std::string location);
@@ -84,24 +83,27 @@ Verdict set_path(Flow& flow, std::string path);  // keeps the query; 400 for a p
 // Replaces nginx's variables, such as $host and $request_uri. Without a flow it only checks their names.
 Result<std::string> expand_variables(std::string_view text, const Flow* flow);
 
-// One function for each type; compile_step() has the list.
-Result<Step> make_redirect(const api::Json& description);
-Result<Step> make_redirect_scheme(const api::Json& description);
-Result<Step> make_redirect_regex(const api::Json& description);
-Result<Step> make_strip_prefix(const api::Json& description);
-Result<Step> make_add_prefix(const api::Json& description);
-Result<Step> make_replace_path(const api::Json& description);
-Result<Step> make_rewrite(const api::Json& description);
-Result<Step> make_headers(const api::Json& description);
-Result<Step> make_compress(const api::Json& description);
-Result<Step> make_address_list(const api::Json& description);
-Result<Step> make_basic_auth(const api::Json& description);  // "users" is in base64: it may be any bytes
-Result<Step> make_forward_auth(const api::Json& description);
-Result<Step> make_client_certificate(const api::Json& description);
-Result<Step> make_error_pages(const api::Json& description);
-Result<Step> make_snippet(const api::Json& description);
-Result<Step> make_snippet_request_headers(const api::Json& description);
-Result<Step> make_rate_limit(const api::Json& description);
-Result<Step> make_in_flight_limit(const api::Json& description);
+// compile_step() needs one of these for each type.
+Result<Step> make_step(const spec::AddPrefix& given);
+Result<Step> make_step(const spec::AddressList& given);
+Result<Step> make_step(const spec::BasicAuth& given);
+Result<Step> make_step(const spec::BodyLimit& given);
+Result<Step> make_step(const spec::ClientCertificate& given);
+Result<Step> make_step(const spec::Compress& given);
+Result<Step> make_step(const spec::ErrorPages& given);
+Result<Step> make_step(const spec::FixedResponse& given);
+Result<Step> make_step(const spec::ForwardAuth& given);
+Result<Step> make_step(const spec::Headers& given);
+Result<Step> make_step(const spec::InFlightLimit& given);
+Result<Step> make_step(const spec::RateLimit& given);
+Result<Step> make_step(const spec::Redirect& given);
+Result<Step> make_step(const spec::RedirectRegex& given);
+Result<Step> make_step(const spec::RedirectScheme& given);
+Result<Step> make_step(const spec::ReplacePath& given);
+Result<Step> make_step(const spec::Retry& given);
+Result<Step> make_step(const spec::Rewrite& given);
+Result<Step> make_step(const spec::Snippet& given);
+Result<Step> make_step(const spec::SnippetRequestHeaders& given);
+Result<Step> make_step(const spec::StripPrefix& given);
 
 }  // namespace mk::gateway

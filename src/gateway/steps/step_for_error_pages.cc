@@ -59,21 +59,20 @@ rt::Task<net::Response> fetch_error_page(ErrorPageOptions& options, Flow& flow, 
 
 }  // namespace
 
-Result<Step> make_error_pages(const api::Json& description) {
+Result<Step> make_step(const spec::ErrorPages& given) {
   auto options = std::make_shared<ErrorPageOptions>();
-  options->server = static_cast<std::size_t>(api::num(description, "server"));
-  const std::string query = string_at(description, "query");
+  options->server = given.server;
+  const std::string& query = given.query;
   options->query = query.starts_with('/') ? query : "/" + query;
   if (!is_header_value(query) || query.find(' ') != std::string::npos || query.size() > kErrorQueryMax)
     return invalid("the query has white space, or is longer than 1 KiB");
-  for (const api::Json& each : api::list(description, "status")) {
-    MK_ASSIGN(const StatusRange range,
-              parse_status_range(each.is_string() ? std::string(each.get_string()) : api::to_json(each)));
+  for (const std::string& each : given.statuses) {
+    MK_ASSIGN(const StatusRange range, parse_status_range(each));
     options->statuses.push_back(range);
   }
-  for (const auto& each : api::object(description, "statusRewrites")) {
-    MK_ASSIGN(const StatusRange from, parse_status_range(each.key()));
-    MK_ASSIGN(const StatusRange to, parse_status_range(api::to_json(each.value())));
+  for (const spec::NamedText& each : given.rewrites) {
+    MK_ASSIGN(const StatusRange from, parse_status_range(each.name));
+    MK_ASSIGN(const StatusRange to, parse_status_range(each.value));
     options->rewrites.emplace_back(from, to.first);
   }
   return Step{[options](Flow& flow) -> Verdict {

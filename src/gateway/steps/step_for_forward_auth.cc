@@ -15,12 +15,11 @@ namespace {
 constexpr Log kLog("gateway");
 constexpr auto kAuthLogPause = std::chrono::minutes(1);
 
-struct ForwardAuth {
-  std::size_t server = 0;                                  // in Route::auth_servers
-  std::string scheme, authority, target, method, sign_in;  // `method` is "" for that of the request
-  std::vector<std::string> request_headers, response_headers, cookies;
-  std::shared_ptr<const re2::RE2> response_pattern;
-  bool is_nginx = false, is_loopback = false, trusts_forwarded = false, keeps_location = false;
+// The names of headers are in the spelling by which they are compared.
+struct ForwardAuth : spec::ForwardAuth {
+  explicit ForwardAuth(const spec::ForwardAuth& given) : spec::ForwardAuth(given) {}
+
+  std::shared_ptr<const re2::RE2> response_regex;
   std::vector<SnippetHeader> snippet_headers;
   std::size_t turn = 0;
   rt::MonoTime next_log = {};
@@ -88,7 +87,7 @@ void take_identity(const ForwardAuth& auth, Flow& flow, const net::Headers& gran
   const auto is_chosen = [&auth](const std::string& name) {
     const std::string spelled = capitalized(name);
     return !is_framing(name) && (std::ranges::count(auth.response_headers, spelled) > 0 ||
-                                 (auth.response_pattern && matches_part(*auth.response_pattern, spelled)));
+                                 (auth.response_regex && matches_part(*auth.response_regex, spelled)));
   };
   net::Headers headers;
   for (const auto& [name, value] : flow.request.headers.all())
@@ -122,35 +121,20 @@ rt::Task<Verdict> authorize_request(std::shared_ptr<ForwardAuth> auth, Flow& flo
 
 }  // namespace
 
-Result<Step> make_forward_auth(const api::Json& description) {
-  auto auth = std::make_shared<ForwardAuth>();
-  auth->server = static_cast<std::size_t>(api::num(description, "server"));
-  auth->scheme = string_at(description, "scheme");
-  auth->authority = string_at(description, "authority");
-  auth->target = string_at(description, "target");
-  auth->method =
-      api::flag(description, "preserveRequestMethod") ? "" : api::str(description, "method", "GET");
-  auth->sign_in = string_at(description, "authSigninURL");
-  auth->is_nginx = api::flag(description, "nginx");
-  auth->is_loopback = api::flag(description, "loopback");
-  auth->trusts_forwarded = auth->is_nginx || api::flag(description, "trustForwardHeader");
-  auth->keeps_location = auth->is_nginx || api::flag(description, "preserveLocationHeader");
+Result<Step> make_step(const spec::ForwardAuth& given) {
+  auto auth = std::make_shared<ForwardAuth>(given);
   for (const std::string* text : {&auth->authority, &auth->target, &auth->sign_in}) {
     if (!is_header_value(*text) || text->find(' ') != std::string::npos)
       return invalid("a URL has white space");
     if (auth->is_nginx) MK_TRY(expand_variables(*text, nullptr));
   }
   if (!auth->method.empty() && !is_token(auth->method)) return invalid("the method is malformed");
-  for (const std::string& each : api::strings(description, "authRequestHeaders"))
-    auth->request_headers.push_back(to_lower(each));
-  for (const std::string& each : api::strings(description, "authResponseHeaders"))
-    auth->response_headers.push_back(capitalized(trim(each)));
-  MK_ASSIGN(Snippet snippet,
-            Snippet::parse(api::str(description, "snippet"), Snippet::Context::kAuthRequest, false));
+  for (std::string& each : auth->request_headers) each = to_lower(each);
+  for (std::string& each : auth->response_headers) each = capitalized(trim(each));
+  MK_ASSIGN(Snippet snippet, Snippet::parse(given.snippet, Snippet::Context::kAuthRequest, false));
   auth->snippet_headers = std::move(snippet.block.request_headers);
-  auth->cookies = api::strings(description, "addAuthCookiesToResponse");
-  if (const std::string pattern = string_at(description, "authResponseHeadersRegex"); !pattern.empty()) {
-    MK_ASSIGN(auth->response_pattern, compile_pattern(pattern));
+  if (!given.response_pattern.empty()) {
+    MK_ASSIGN(auth->response_regex, compile_pattern(given.response_pattern));
   }
   return Step{nullptr, [auth](Flow& flow) { return authorize_request(auth, flow); }};
 }

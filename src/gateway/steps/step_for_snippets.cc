@@ -108,24 +108,22 @@ class SnippetStep {
   const bool only_denies_;
 };
 
-Result<Snippet> snippet_in(const api::Json& description) {
-  return Snippet::parse(
-      api::str(description, "text"),
-      api::flag(description, "server") ? Snippet::Context::kServer : Snippet::Context::kLocation,
-      api::flag(description, "onlyRoute"));
+Result<Snippet> snippet_in(const spec::Snippet& given) {
+  return Snippet::parse(given.text,
+                        given.is_of_server ? Snippet::Context::kServer : Snippet::Context::kLocation,
+                        given.is_only_route);
 }
 
 }  // namespace
 
-Result<Step> make_snippet(const api::Json& description) {
-  MK_ASSIGN(Snippet snippet, snippet_in(description));
-  const auto step =
-      std::make_shared<const SnippetStep>(std::move(snippet), api::flag(description, "onlyDenies"));
+Result<Step> make_step(const spec::Snippet& given) {
+  MK_ASSIGN(Snippet snippet, snippet_in(given));
+  const auto step = std::make_shared<const SnippetStep>(std::move(snippet), given.only_denies);
   return Step{[step](Flow& flow) { return step->run(flow); }};
 }
 
-Result<Step> make_snippet_request_headers(const api::Json& description) {
-  MK_ASSIGN(Snippet snippet, snippet_in(description));
+Result<Step> make_step(const spec::SnippetRequestHeaders& given) {
+  MK_ASSIGN(Snippet snippet, snippet_in(given.snippet));
   return Step{[headers = std::move(snippet.block.request_headers)](Flow& flow) -> Verdict {
     set_snippet_headers(headers, flow, flow.request.headers);
     return std::nullopt;

@@ -64,7 +64,10 @@ rt::Task<Verdict> authenticate_user(std::shared_ptr<BasicAuth> auth, Flow& flow)
 }
 
 struct ClientCertificates {
-  std::string ca, headers;  // `headers` is "nginx", "nginx-pem", "traefik" or ""
+  using Headers = spec::ClientCertificate::Headers;
+
+  std::string ca;
+  Headers headers = Headers::kNone;
   bool is_required = false, must_verify = false;
   std::size_t chain_max = 0;
   std::map<std::string, std::int64_t> verified_until;  // by the digest of a chain
@@ -94,8 +97,9 @@ struct ClientCertificates {
     if (!chain.empty() && !ca.empty()) verified = verify(chain, rt::unix_seconds(flow.context.clock.now()));
     if (must_verify && !verified.ok())
       return plain_response(400, "the client certificate was refused: " + verified.error().message());
-    if (headers.starts_with("nginx")) describe_as_nginx(chain, verified, flow.request.headers);
-    if (headers == "traefik" && !chain.empty()) {
+    if (headers == Headers::kNginx || headers == Headers::kNginxWithPem)
+      describe_as_nginx(chain, verified, flow.request.headers);
+    if (headers == Headers::kTraefik && !chain.empty()) {
       std::vector<std::string> contents;
       for (const auto& block : pki::pem_blocks(chain)) contents.push_back(base64_encode(block.content));
       flow.request.headers.set("X-Forwarded-Tls-Client-Cert", join(contents, ","));
@@ -114,7 +118,8 @@ struct ClientCertificates {
     auto names = pki::distinguished_names(chain);
     out.add("Ssl-Client-Subject-Dn", std::move(names.subject));
     out.add("Ssl-Client-Issuer-Dn", std::move(names.issuer));
-    if (headers == "nginx-pem") out.add("Ssl-Client-Cert", url_encode(first_certificates(chain, 1)));
+    if (headers == Headers::kNginxWithPem)
+      out.add("Ssl-Client-Cert", url_encode(first_certificates(chain, 1)));
   }
 
   static std::string first_certificates(const std::string& chain, std::size_t count) {
@@ -127,10 +132,9 @@ struct ClientCertificates {
 
 }  // namespace
 
-Result<Step> make_basic_auth(const api::Json& description) {
+Result<Step> make_step(const spec::BasicAuth& given) {
   auto auth = std::make_shared<BasicAuth>();
-  const std::string file = base64_decode(api::str(description, "users")).value_or("");
-  std::string_view users = file;
+  std::string_view users = given.users;
   if (users.starts_with("\xEF\xBB\xBF")) users.remove_prefix(3);
   int number = 0;
   for (const std::string_view line : split(users, '\n')) {
@@ -145,24 +149,21 @@ Result<Step> make_basic_auth(const api::Json& description) {
     auth->hashes.emplace(fields[0], fields[1]);
   }
   if (auth->hashes.empty()) return invalid("the list of users is empty");
-  auth->challenge = "Basic realm=\"" +
-                    replace_all(std::string(trim(api::str(description, "realm", "traefik"))), "\"", "'") +
-                    "\"";
-  auth->user_header = string_at(description, "headerField");
-  auth->removes_header = api::flag(description, "removeHeader");
+  auth->challenge = "Basic realm=\"" + replace_all(std::string(trim(given.realm)), "\"", "'") + "\"";
+  auth->user_header = given.user_header;
+  auth->removes_header = given.removes_header;
   if (!is_header_value(auth->challenge) || (!auth->user_header.empty() && !is_settable(auth->user_header)))
     return invalid("the realm or the name of the header is malformed");
   return Step{nullptr, [auth](Flow& flow) { return authenticate_user(auth, flow); }};
 }
 
-Result<Step> make_client_certificate(const api::Json& description) {
+Result<Step> make_step(const spec::ClientCertificate& given) {
   auto check = std::make_shared<ClientCertificates>();
-  check->ca = string_at(description, "ca");
-  check->headers = string_at(description, "headers");
-  check->is_required = api::flag(description, "required");
-  check->must_verify = api::flag(description, "verify");
-  check->chain_max =
-      static_cast<std::size_t>(std::clamp<std::int64_t>(api::num(description, "depth", 9), 0, 9)) + 1;
+  check->ca = given.ca;
+  check->headers = given.headers;
+  check->is_required = given.is_required;
+  check->must_verify = given.must_verify;
+  check->chain_max = static_cast<std::size_t>(std::clamp<std::int64_t>(given.depth, 0, 9)) + 1;
   if (check->must_verify && !pki::parse_certificate(check->ca).ok())
     return invalid("the Secret has no CA certificate in ca.crt");
   return Step{[check](Flow& flow) { return check->run(flow); }};

@@ -11,21 +11,15 @@ namespace {
 
 using HeaderList = std::vector<std::pair<std::string, std::string>>;  // an empty value removes the header
 
-Result<void> add_checked(HeaderList& list, const std::string& name, const std::string& value) {
-  if (!is_token(name) || !is_header_value(trim(value)))
-    return invalid("the header " + name + " is malformed");
-  if (is_framing(name)) return invalid("the header " + name + " belongs to the connection and cannot be set");
-  list.emplace_back(name, trim(value));
-  return ok();
-}
-
-Result<HeaderList> read_header_map(const api::Json& description, std::string_view field) {
+Result<HeaderList> checked_headers(const std::vector<spec::NamedText>& given) {
   HeaderList out;
-  for (const auto& each : api::object(description, field))
-    MK_TRY(add_checked(out, std::string(each.key()),
-                       each.value().is_string() ? std::string(each.value().get_string())
-                       : each.value().is_null() ? ""
-                                                : api::to_json(each.value())));
+  for (const auto& [name, value] : given) {
+    if (!is_token(name) || !is_header_value(trim(value)))
+      return invalid("the header " + name + " is malformed");
+    if (is_framing(name))
+      return invalid("the header " + name + " belongs to the connection and cannot be set");
+    out.emplace_back(name, trim(value));
+  }
   return out;
 }
 
@@ -36,43 +30,21 @@ void apply_headers(const HeaderList& list, net::Headers& headers) {
   }
 }
 
-// The headers that make a browser stricter, except HSTS.
-Result<void> add_browser_headers(const api::Json& description, HeaderList& out) {
-  struct Option {
-    const char *header, *text_field, *flag_field = nullptr, *flag_value = "";
-  };
-  static constexpr Option kOptions[] = {
-      {"X-Frame-Options", "customFrameOptionsValue", "frameDeny", "DENY"},
-      {"X-Content-Type-Options", nullptr, "contentTypeNosniff", "nosniff"},
-      {"X-Xss-Protection", "customBrowserXSSValue", "browserXssFilter", "1; mode=block"},
-      {"Content-Security-Policy", "contentSecurityPolicy"},
-      {"Content-Security-Policy-Report-Only", "contentSecurityPolicyReportOnly"},
-      {"Referrer-Policy", "referrerPolicy"},
-      {"Permissions-Policy", "permissionsPolicy"}};
-  for (const Option& each : kOptions) {
-    std::string value = each.text_field == nullptr ? "" : string_at(description, each.text_field);
-    if (value.empty() && each.flag_field != nullptr && api::flag(description, each.flag_field))
-      value = each.flag_value;
-    if (!value.empty()) MK_TRY(add_checked(out, each.header, replace_all(value, "\n", " ")));
-  }
-  return ok();
-}
-
 class CorsPolicy {
  public:
-  Result<void> read(const api::Json& description) {
-    origins_ = api::strings(description, "accessControlAllowOriginList");
-    for (const std::string& each : api::strings(description, "accessControlAllowOriginListRegex")) {
+  Result<void> read(const spec::Cors& given) {
+    origins_ = given.origins;
+    for (const std::string& each : given.origin_patterns) {
       MK_ASSIGN(auto pattern, compile_pattern(each));
       patterns_.push_back(std::move(pattern));
     }
-    credentials_ = api::flag(description, "accessControlAllowCredentials");
-    headers_ = join(api::strings(description, "accessControlAllowHeaders"), ",");
-    methods_ = join(api::strings(description, "accessControlAllowMethods"), ",");
-    exposed_ = join(api::strings(description, "accessControlExposeHeaders"), ",");
+    credentials_ = given.credentials;
+    headers_ = join(given.headers, ",");
+    methods_ = join(given.methods, ",");
+    exposed_ = join(given.exposed, ",");
     if (credentials_ && exposed_ == "*") exposed_.clear();
-    max_age_ = api::num(description, "accessControlMaxAge", -1);
-    varies_ = api::flag(description, "addVaryHeader");
+    max_age_ = given.max_age;
+    varies_ = given.varies;
     if (!is_header_value(headers_ + methods_ + exposed_))
       return invalid("a CORS list has a control character");
     return ok();
@@ -150,38 +122,28 @@ struct HeaderChanges {
 
 }  // namespace
 
-Result<Step> make_headers(const api::Json& description) {
+Result<Step> make_step(const spec::Headers& given) {
   auto changes = std::make_shared<HeaderChanges>();
-  MK_ASSIGN(changes->request, read_header_map(description, "customRequestHeaders"));
-  MK_ASSIGN(changes->response, read_header_map(description, "customResponseHeaders"));
-  MK_ASSIGN(changes->https_signs, read_header_map(description, "sslProxyHeaders"));
-  MK_TRY(add_browser_headers(description, changes->response));
-  MK_TRY(changes->cors.read(description));
-  if (!api::flag(description, "isDevelopment")) {
-    for (const std::string& host : api::strings(description, "allowedHosts"))
-      changes->allowed_hosts.push_back(to_lower(host));
-    if (const auto seconds = api::num(description, "stsSeconds"); seconds > 0)
-      changes->hsts = "max-age=" + std::to_string(seconds) +
-                      (api::flag(description, "stsIncludeSubdomains") ? "; includeSubDomains" : "") +
-                      (api::flag(description, "stsPreload") ? "; preload" : "");
-    changes->forces_hsts = api::flag(description, "forceSTSHeader");
-  }
+  MK_ASSIGN(changes->request, checked_headers(given.request));
+  MK_ASSIGN(changes->response, checked_headers(given.response));
+  MK_ASSIGN(changes->https_signs, checked_headers(given.https_signs));
+  MK_TRY(changes->cors.read(given.cors));
+  for (const std::string& host : given.allowed_hosts) changes->allowed_hosts.push_back(to_lower(host));
+  changes->hsts = given.hsts;
+  changes->forces_hsts = given.forces_hsts;
   return Step{[changes](Flow& flow) { return changes->run(flow); }};
 }
 
-Result<Step> make_compress(const api::Json& description) {
-  const auto media_types = [&description](const char* field) {
-    std::vector<std::string> out = api::strings(description, field);
+Result<Step> make_step(const spec::Compress& given) {
+  const auto media_types = [](std::vector<std::string> out) {
     for (std::string& each : out) each = to_lower(trim(each.substr(0, each.find(';'))));
     return out;
   };
   auto options = std::make_shared<Compression>();
-  const auto size_min = api::num(description, "minResponseBodyBytes");
-  options->size_min = static_cast<std::size_t>(size_min > 0 ? size_min : 1024);
-  options->included = media_types("includedContentTypes");
-  options->excluded = media_types("excludedContentTypes");
-  const auto encodings = api::strings(description, "encodings");
-  const bool has_gzip = encodings.empty() || std::ranges::count(encodings, "gzip") > 0;
+  options->size_min = static_cast<std::size_t>(given.size_min > 0 ? given.size_min : 1024);
+  options->included = media_types(given.included);
+  options->excluded = media_types(given.excluded);
+  const bool has_gzip = given.encodings.empty() || std::ranges::count(given.encodings, "gzip") > 0;
   return Step{[options, has_gzip](Flow& flow) -> Verdict {
     if (!has_gzip || flow.request.method == "HEAD") return std::nullopt;
     if (net::accepts_gzip(flow.request.headers.get("Accept-Encoding"))) flow.compression = options.get();

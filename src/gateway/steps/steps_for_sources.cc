@@ -13,13 +13,11 @@ constexpr std::size_t kSourcesMax = 65536;
 
 using SourceOf = std::function<std::string(const Flow&)>;
 
-// Traefik's ipStrategy. "client" stands for nginx's way: the last address before the trusted proxies.
-Result<SourceOf> address_strategy(const api::Json* strategy) {
-  const api::Json given = strategy == nullptr ? api::Json() : *strategy;
-  MK_ASSIGN(const auto excluded, parse_ranges(api::strings(given, "excludedIPs")));
-  const auto depth = static_cast<std::size_t>(std::max<std::int64_t>(api::num(given, "depth"), 0));
-  const auto subnet = static_cast<int>(std::clamp<std::int64_t>(api::num(given, "ipv6Subnet", 128), 1, 128));
-  const bool is_client = api::flag(given, "client");
+Result<SourceOf> address_strategy(const spec::AddressStrategy& given) {
+  MK_ASSIGN(const auto excluded, parse_ranges(given.excluded));
+  const auto depth = static_cast<std::size_t>(std::max<std::int64_t>(given.depth, 0));
+  const auto subnet = static_cast<int>(std::clamp<std::int64_t>(given.ipv6_subnet, 1, 128));
+  const bool is_client = given.is_client;
   return SourceOf([=](const Flow& flow) {
     const auto& before = flow.forwarded_for;
     std::string out = is_client ? flow.client : flow.peer;
@@ -35,14 +33,12 @@ Result<SourceOf> address_strategy(const api::Json* strategy) {
   });
 }
 
-Result<SourceOf> source_criterion(const api::Json& description, bool is_host_by_default) {
-  const api::Json* strategy = api::find(description, "sourceCriterion.ipStrategy");
-  const std::string header = string_at(description, "sourceCriterion.requestHeaderName");
-  if (!header.empty())
-    return SourceOf([header](const Flow& flow) { return std::string(flow.request.headers.get(header)); });
-  if (api::flag(description, "sourceCriterion.requestHost") || (strategy == nullptr && is_host_by_default))
-    return SourceOf([](const Flow& flow) { return flow.host; });
-  return address_strategy(strategy);
+Result<SourceOf> source_criterion(const spec::SourceCriterion& given) {
+  if (!given.header.empty())
+    return SourceOf(
+        [header = given.header](const Flow& flow) { return std::string(flow.request.headers.get(header)); });
+  if (given.is_host) return SourceOf([](const Flow& flow) { return flow.host; });
+  return address_strategy(given.address);
 }
 
 // A token bucket for each source, kept as the time at which the bucket is full again.
@@ -73,12 +69,12 @@ class RateLimiter {
 
 }  // namespace
 
-Result<Step> make_address_list(const api::Json& description) {
-  MK_ASSIGN(const auto ranges, parse_ranges(api::strings(description, "sourceRange")));
+Result<Step> make_step(const spec::AddressList& given) {
+  MK_ASSIGN(const auto ranges, parse_ranges(given.ranges));
   if (ranges.empty()) return invalid("the list of source ranges is empty");
-  MK_ASSIGN(const SourceOf address_of, address_strategy(api::find(description, "ipStrategy")));
-  const bool denies = api::str(description, "type") == "ipDenyList";
-  const auto status = api::num(description, "rejectStatusCode", 403);
+  MK_ASSIGN(const SourceOf address_of, address_strategy(given.address));
+  const bool denies = given.denies;
+  const auto status = given.status;
   if (status < 200 || status > 599) return invalid("rejectStatusCode is not an HTTP status");
   return Step{[=](Flow& flow) -> Verdict {
     if (net::is_in_ranges(address_of(flow), ranges) != denies) return std::nullopt;
@@ -86,17 +82,15 @@ Result<Step> make_address_list(const api::Json& description) {
   }};
 }
 
-Result<Step> make_rate_limit(const api::Json& description) {
-  const auto average = api::num(description, "average");
+Result<Step> make_step(const spec::RateLimit& given) {
+  const std::int64_t average = given.average, period = given.period_ms;
   if (average <= 0) return Step{[](Flow&) { return Verdict(); }};
-  const api::Json* written = api::find(description, "period");
-  MK_ASSIGN(const std::int64_t period, parse_milliseconds(written == nullptr ? api::Json(1) : *written));
-  MK_ASSIGN(const SourceOf source_of, source_criterion(description, false));
+  MK_ASSIGN(const SourceOf source_of, source_criterion(given.source));
   const rt::Duration interval = std::max(
       rt::Duration(std::chrono::milliseconds(period == 0 ? 1000 : period)) / average, rt::Duration(1));
   const std::int64_t burst_max = std::chrono::hours(24 * 3650) / interval;  // times must not overflow
-  const auto limiter = std::make_shared<RateLimiter>(
-      interval, std::clamp<std::int64_t>(api::num(description, "burst"), 1, burst_max));
+  const auto limiter =
+      std::make_shared<RateLimiter>(interval, std::clamp<std::int64_t>(given.burst, 1, burst_max));
   return Step{[=](Flow& flow) -> Verdict {
     const rt::Duration wait = limiter->take(hash64(source_of(flow), 0), flow.context.clock.mono());
     if (wait == rt::Duration(0)) return std::nullopt;
@@ -106,9 +100,9 @@ Result<Step> make_rate_limit(const api::Json& description) {
   }};
 }
 
-Result<Step> make_in_flight_limit(const api::Json& description) {
-  MK_ASSIGN(const SourceOf source_of, source_criterion(description, true));
-  const auto amount = api::num(description, "amount");
+Result<Step> make_step(const spec::InFlightLimit& given) {
+  MK_ASSIGN(const SourceOf source_of, source_criterion(given.source));
+  const auto amount = given.amount;
   const auto counts = std::make_shared<std::unordered_map<std::uint64_t, std::int64_t>>();
   return Step{[=](Flow& flow) -> Verdict {
     const std::uint64_t source = hash64(source_of(flow), 0);

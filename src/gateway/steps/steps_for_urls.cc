@@ -14,8 +14,8 @@ int redirect_status(bool is_permanent, const Flow& flow) {
   return is_permanent ? 308 : 307;
 }
 
-Result<std::string> url_text(const api::Json& description, std::string_view field) {
-  std::string out(trim(api::str(description, field)));
+Result<std::string> url_text(std::string_view text, std::string_view field) {
+  std::string out(trim(text));
   if (!is_header_value(out)) return invalid(std::string(field) + " has a control character");
   return out;
 }
@@ -32,24 +32,24 @@ Verdict set_path(Flow& flow, std::string path) {
   return std::nullopt;
 }
 
-Result<Step> make_redirect(const api::Json& description) {
-  const std::string location = string_at(description, "location"), path = string_at(description, "onlyPath");
+Result<Step> make_step(const spec::Redirect& given) {
+  const std::string location = given.location, path = given.only_path;
   MK_TRY(expand_variables(location, nullptr));
-  const auto status = static_cast<int>(api::num(description, "status"));
+  const auto status = static_cast<int>(given.status);
   return Step{[=](Flow& flow) -> Verdict {
     if (!path.empty() && flow.request.path() != path) return std::nullopt;
     return redirect_response(status, expand_variables(location, &flow).value());
   }};
 }
 
-Result<Step> make_redirect_scheme(const api::Json& description) {
-  const std::string scheme = string_at(description, "scheme");
+Result<Step> make_step(const spec::RedirectScheme& given) {
+  const std::string scheme = given.scheme;
   if (!is_token(scheme)) return invalid("scheme is required");
   const std::int64_t usual = scheme == "https" ? 443 : 80;
-  const auto port = parse_int(api::str(description, "port")).value_or(api::num(description, "port", usual));
+  const auto port = given.port == 0 ? usual : given.port;
   const std::string suffix = port == usual ? "" : ":" + std::to_string(port);
-  const bool is_permanent = api::flag(description, "permanent");
-  const auto status = static_cast<int>(api::num(description, "status"));
+  const bool is_permanent = given.is_permanent;
+  const auto status = static_cast<int>(given.status);
   return Step{[=](Flow& flow) -> Verdict {
     const bool has_port = suffix.empty() || flow.request.headers.get("Host").ends_with(suffix);
     if (scheme == (flow.is_https ? "https" : "http") && has_port) return std::nullopt;
@@ -58,10 +58,10 @@ Result<Step> make_redirect_scheme(const api::Json& description) {
   }};
 }
 
-Result<Step> make_redirect_regex(const api::Json& description) {
-  MK_ASSIGN(const auto pattern, compile_pattern(string_at(description, "regex")));
-  MK_ASSIGN(const std::string replacement, url_text(description, "replacement"));
-  const bool is_permanent = api::flag(description, "permanent");
+Result<Step> make_step(const spec::RedirectRegex& given) {
+  MK_ASSIGN(const auto pattern, compile_pattern(given.regex));
+  MK_ASSIGN(const std::string replacement, url_text(given.replacement, "replacement"));
+  const bool is_permanent = given.is_permanent;
   return Step{[=](Flow& flow) -> Verdict {
     const std::string url = (flow.is_encrypted ? "https://" : "http://") +
                             to_lower(flow.request.headers.get("Host")) + flow.request.target;
@@ -71,12 +71,11 @@ Result<Step> make_redirect_regex(const api::Json& description) {
   }};
 }
 
-Result<Step> make_strip_prefix(const api::Json& description) {
+Result<Step> make_step(const spec::StripPrefix& given) {
   std::vector<std::string> prefixes;
   std::vector<std::shared_ptr<const re2::RE2>> patterns;
-  for (const std::string& each : api::strings(description, "prefixes"))
-    prefixes.push_back(normalize_escapes(trim(each)));
-  for (const std::string& each : api::strings(description, "regex")) {
+  for (const std::string& each : given.prefixes) prefixes.push_back(normalize_escapes(trim(each)));
+  for (const std::string& each : given.patterns) {
     MK_ASSIGN(auto pattern, compile_pattern(std::string(trim(each))));
     patterns.push_back(std::move(pattern));
   }
@@ -93,16 +92,16 @@ Result<Step> make_strip_prefix(const api::Json& description) {
   }};
 }
 
-Result<Step> make_add_prefix(const api::Json& description) {
-  MK_ASSIGN(const std::string prefix, url_text(description, "prefix"));
+Result<Step> make_step(const spec::AddPrefix& given) {
+  MK_ASSIGN(const std::string prefix, url_text(given.prefix, "prefix"));
   if (prefix.empty()) return invalid("prefix is required");
   return Step{[prefix](Flow& flow) { return set_path(flow, prefix + std::string(flow.request.path())); }};
 }
 
-Result<Step> make_replace_path(const api::Json& description) {
-  const bool is_whole = api::str(description, "type") == "replacePath";
-  MK_ASSIGN(const auto pattern, compile_pattern(std::string(trim(api::str(description, "regex")))));
-  MK_ASSIGN(const std::string replacement, url_text(description, is_whole ? "path" : "replacement"));
+Result<Step> make_step(const spec::ReplacePath& given) {
+  const bool is_whole = given.is_whole;
+  MK_ASSIGN(const auto pattern, compile_pattern(std::string(trim(given.regex))));
+  MK_ASSIGN(const std::string replacement, url_text(given.replacement, is_whole ? "path" : "replacement"));
   return Step{[=](Flow& flow) -> Verdict {
     auto path = is_whole ? replacement : replace_matches(*pattern, flow.request.path(), replacement);
     if (!path) return std::nullopt;
@@ -112,9 +111,9 @@ Result<Step> make_replace_path(const api::Json& description) {
 }
 
 // nginx's rewrite: the replacement stands for the whole path, may add a query, and may be a URL.
-Result<Step> make_rewrite(const api::Json& description) {
-  MK_ASSIGN(const auto pattern, compile_pattern("(?i)^(?:" + string_at(description, "regex") + ").*"));
-  MK_ASSIGN(const std::string written, url_text(description, "replacement"));
+Result<Step> make_step(const spec::Rewrite& given) {
+  MK_ASSIGN(const auto pattern, compile_pattern("(?i)^(?:" + given.regex + ").*"));
+  MK_ASSIGN(const std::string written, url_text(given.replacement, "replacement"));
   if (matches_part(*make_pattern(R"(\$([^0-9]|$)|\s)"), written))
     return invalid("only the variables $1 to $9 are supported, and no spaces");
   const std::string replacement =

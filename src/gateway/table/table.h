@@ -13,6 +13,7 @@
 #include "mk/net/forward.h"
 #include "mk/pki/certificate.h"
 #include "table/patterns.h"
+#include "table/step_spec.h"
 
 namespace mk::gateway {
 
@@ -31,7 +32,7 @@ struct Affinity {
   std::string hash_by;             // text with nginx's variables
 };
 
-using StepDescription = std::shared_ptr<const api::Json>;  // see step.h; routes share equal ones
+using StepDescription = std::shared_ptr<const StepSpec>;  // routes share equal ones
 
 // Addresses such as "10.42.0.5:8080". The list is immutable, and copies share it.
 class Endpoints {

@@ -27,7 +27,7 @@ struct Numbering {
 struct WrittenParts {
   Numbering<std::vector<std::string>> endpoints;
   Numbering<net::ServerProof> proofs;
-  Numbering<Json> steps;
+  Numbering<StepSpec> steps;
 };
 
 struct ReadParts {
@@ -202,8 +202,8 @@ ReadParts read_parts(const Json& json) {
     out.proofs.push_back(std::make_shared<const net::ServerProof>(net::ServerProof{
         api::flag(each, "anybody"), string_at(each, "ca"), string_at(each, "host"),
         api::strings(each, "names"), string_at(each, "certificate"), string_at(each, "key")}));
-  for (const Json& each : api::list(json, "steps"))  // a copy with the default storage outlives `json`
-    out.steps.push_back(std::make_shared<const Json>(each, boost::json::storage_ptr()));
+  for (const Json& each : api::list(json, "steps"))
+    out.steps.push_back(std::make_shared<const StepSpec>(decode_step(each)));
   return out;
 }
 
@@ -318,7 +318,7 @@ std::string write_table(const Table& table) {
     return JsonObject{{"all", api::texts(*each)}};
   });
   append_list(out, "proofs", parts.proofs.parts, [](const auto* each) { return to_object(*each); });
-  append_list(out, "steps", parts.steps.parts, [](const Json* each) -> const Json& { return *each; });
+  append_list(out, "steps", parts.steps.parts, [](const StepSpec* each) { return encode_step(*each); });
   out += '}';
   return out;
 }
