@@ -9,6 +9,7 @@
 #include <set>
 
 #include "client_connection.h"
+#include "connect.h"
 #include "fd_stream.h"
 #include "http_text.h"
 #include "listen.h"
@@ -85,7 +86,7 @@ std::string Pool::host() const {
 }
 
 rt::Task<Result<Socket>> open_socket(std::shared_ptr<Pool> pool) {
-  if (!pool->options.dial) co_return co_await connect_socket(pool->url.host, pool->url.port);
+  if (!pool->options.dial) co_return co_await connect_socket(pool->clock, pool->url.host, pool->url.port);
   MK_CO_ASSIGN(const int descriptor, co_await pool->options.dial());
   Socket socket(co_await rt::this_executor());
   boost::system::error_code failed;
@@ -438,7 +439,7 @@ Result<LocalConnection> connect_locally(rt::Executor executor) {
 rt::Task<Result<std::unique_ptr<RawStream>>> connect_tcp(rt::Clock& clock, std::string host, int port,
                                                          rt::Duration timeout) {
   const std::string where = endpoint_text(host, port);
-  auto socket = co_await rt::with_timeout(clock, timeout, connect_socket(std::move(host), port));
+  auto socket = co_await rt::with_timeout(clock, timeout, connect_socket(clock, std::move(host), port));
   if (!socket) co_return Error(Reason::kTimeout, "cannot connect to " + where + " in time");
   if (!*socket) co_return std::move(*socket).error();
   co_return make_raw_stream(std::make_shared<Stream>(std::move(**socket), nullptr));

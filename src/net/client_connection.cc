@@ -1,17 +1,10 @@
 #include "client_connection.h"
 
 #include <algorithm>
-#include <boost/asio/redirect_error.hpp>
-#include <boost/asio/this_coro.hpp>
-#include <boost/asio/use_awaitable.hpp>
 
 #include "http_text.h"
-#include "listen.h"
-#include "mk/net/resolve.h"
 
 namespace mk::net {
-
-namespace asio = boost::asio;
 
 namespace {
 
@@ -19,70 +12,11 @@ namespace {
 constexpr std::size_t kReadSize = 96 << 10;
 constexpr std::size_t kUsualHead = 512;  // of a request, without its target
 
-rt::Task<Result<std::vector<asio::ip::tcp::endpoint>>> resolve(std::string host, int port) {
-  boost::system::error_code code;
-  const auto number = static_cast<unsigned short>(port);
-  const auto address = asio::ip::make_address(host, code);
-  std::vector<asio::ip::tcp::endpoint> out;
-  if (!code) {
-    out.emplace_back(address, number);
-    co_return out;
-  }
-  auto executor = co_await asio::this_coro::executor;
-  asio::ip::tcp::resolver resolver(executor);
-  auto found = co_await resolver.async_resolve(host, std::to_string(port),
-                                               asio::redirect_error(asio::use_awaitable, code));
-  if (code == asio::error::operation_aborted) rt::throw_cancelled();
-  if (code)
-    co_return Error(Reason::kServiceUnavailable, "cannot resolve \"" + host + "\": " + code.message());
-  for (const auto& entry : found) out.push_back(entry.endpoint());
-  co_return out;
-}
-
-// After a failure the kernel chooses the source.
-void prefer_source(Socket& socket, const std::string& source) {
-  boost::system::error_code code;
-  const asio::ip::tcp::endpoint local(asio::ip::make_address(source, code), 0);
-  if (!code) socket.open(local.protocol(), code);
-  if (code) return;
-  const int on = 1;  // connect() chooses the port, so that each destination has all ports
-  ::setsockopt(socket.native_handle(), IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &on, sizeof on);
-  socket.bind(local, code);
-}
-
 }  // namespace
-
-rt::Task<Result<std::vector<std::string>>> resolve_host(std::string host) {
-  MK_CO_ASSIGN(const auto found, co_await resolve(std::move(host), 0));
-  std::vector<std::string> out;
-  out.reserve(found.size());
-  for (const auto& each : found) out.push_back(each.address().to_string());
-  co_return out;
-}
 
 std::string& read_buffer() {
   static thread_local std::string buffer(kReadSize, '\0');
   return buffer;
-}
-
-rt::Task<Result<Socket>> connect_socket(std::string host, int port, std::string source) {
-  auto endpoints = co_await resolve(host, port);
-  if (!endpoints) co_return std::move(endpoints).error();
-  auto executor = co_await asio::this_coro::executor;
-  boost::system::error_code code = asio::error::host_not_found;
-  for (const auto& endpoint : *endpoints) {
-    Socket socket(executor);
-    if (!source.empty()) prefer_source(socket, source);
-    co_await socket.async_connect(endpoint, asio::redirect_error(asio::use_awaitable, code));
-    if (code == asio::error::operation_aborted) rt::throw_cancelled();
-    if (code) continue;
-    tune(socket);
-    co_return socket;
-  }
-  std::string text = code.message();
-  text[0] = static_cast<char>(std::tolower(static_cast<unsigned char>(text[0])));
-  co_return Error(Reason::kServiceUnavailable,
-                  "cannot connect to " + endpoint_text(host, port) + ": " + text);
 }
 
 std::string request_head(const Request& request, const std::string& host, const std::string& token) {

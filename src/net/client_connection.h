@@ -61,8 +61,6 @@ class ClientConnection {
 
 // Where input lands first. Nobody holds on to it across an await.
 std::string& read_buffer();
-// Connects to the first address that answers. kServiceUnavailable otherwise.
-rt::Task<Result<Socket>> connect_socket(std::string host, int port, std::string source = "");
 std::string request_head(const Request& request, const std::string& host, const std::string& token);
 
 }  // namespace mk::net

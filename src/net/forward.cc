@@ -3,6 +3,7 @@
 #include <map>
 #include <unordered_set>
 
+#include "connect.h"
 #include "forwarded_call.h"
 #include "mk/base/strings.h"
 #include "mk/rt/group.h"
@@ -118,7 +119,7 @@ rt::Task<Result<std::shared_ptr<Stream>>> Forwarder::State::connect(std::shared_
   if (const auto address = IpAddress::parse(host))
     for (const IpRange& range : self->sources)
       if (range.contains(*address)) source = range.address.str();
-  MK_CO_ASSIGN(Socket socket, co_await connect_socket(std::move(host), port, std::move(source)));
+  MK_CO_ASSIGN(Socket socket, co_await connect_socket(self->clock, std::move(host), port, std::move(source)));
   if (!server.proof) co_return std::make_shared<Stream>(std::move(socket), nullptr);
   const ServerProof& proof = *server.proof;
   MK_CO_ASSIGN(const TlsContext context, self->context_for(proof));
