@@ -125,6 +125,11 @@ rt::Task<> IngressSources::start() {
   return await_sources();
 }
 
+rt::Task<> IngressSources::stop() {
+  co_await issuer_.release_lock();
+  co_await lookups_.stop();
+}
+
 rt::Task<> IngressSources::prepare() {
   if (std::exchange(is_prepared_, true)) co_return;
   for (const TraefikKind& kind : kTraefikKinds)

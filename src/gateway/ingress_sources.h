@@ -28,7 +28,7 @@ class IngressSources {
                  rt::Group& group, std::vector<IpRange> cluster_ranges, std::function<void()> changed);
 
   rt::Task<> start();  // ends when serves_nginx() and has_routes() are known, or after a time limit
-  rt::Task<> stop() { return lookups_.stop(); }
+  rt::Task<> stop();
 
   bool serves_nginx() const;
   bool has_routes(const api::Objects& classes) const;  // whether there is an IngressRoute to serve

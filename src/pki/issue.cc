@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <ctime>
 
+#include "mk/base/strings.h"
 #include "mk/pki/acme.h"
 #include "mk/pki/certificate.h"
 #include "names.h"
@@ -168,6 +169,20 @@ Result<KeyPair> issue(const KeyPair& ca, const CertificateRequest& request) {
   const Key key = new_key();
   MK_ASSIGN(std::string pem, sign_leaf(authority, key.get(), request));
   return KeyPair{std::move(pem), key_to_pem(key.get())};
+}
+
+std::string renewal_id(const std::string& certificate_pem) {
+  const auto chain = read_certificates(certificate_pem);
+  const ASN1_OCTET_STRING* key = chain.empty() ? nullptr : X509_get0_authority_key_id(chain.front().get());
+  if (key == nullptr) return "";
+  const auto bytes = [](const ASN1_STRING* value) {
+    return std::string(reinterpret_cast<const char*>(ASN1_STRING_get0_data(value)),
+                       static_cast<std::size_t>(ASN1_STRING_length(value)));
+  };
+  std::string serial = bytes(X509_get0_serialNumber(chain.front().get()));
+  if (serial.empty() || static_cast<unsigned char>(serial[0]) >= 0x80)
+    serial.insert(0, 1, '\0');  // as in DER
+  return base64url_encode(bytes(key)) + "." + base64url_encode(serial);
 }
 
 Result<KeyPair> make_alpn_challenge(const std::string& host, std::string_view key_authorization) {

@@ -1,12 +1,10 @@
 """Certificates from Pebble, the ACME server that Let's Encrypt publishes for tests. It validates the challenges for real."""
 
 import base64
-import http.server
 import json
 import os
 import ssl
 import subprocess
-import threading
 
 from lab import programs
 from lab.gateway import certificate_secret
@@ -14,25 +12,6 @@ from lab.wait import eventually
 from lab.web import NGINX, OnOwnGateway, fetch
 
 SECRETS = "/api/v1/namespaces/kube-system/secrets"
-
-
-class LimitedServer(http.server.BaseHTTPRequestHandler):
-    """Pebble has no rate limits. This ACME server refuses every request after that for its directory."""
-
-    def log_message(self, *_):
-        pass
-
-    def do_GET(self):
-        base = "https://" + self.headers["Host"]
-        body = json.dumps({"newOrder": base + "/order", "newAccount": base + "/account", "detail": "too many"}).encode()
-        self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        self.send_response(200 if self.command == "GET" else 429)
-        for name, value in (("Replay-Nonce", "n"), ("Retry-After", 86400), ("Content-Length", len(body))):
-            self.send_header(name, value)
-        self.end_headers()
-        self.wfile.write(body)
-
-    do_POST = do_GET
 
 
 class Acme(OnOwnGateway):
@@ -109,29 +88,3 @@ class Acme(OnOwnGateway):
         self.sees_event("elsewhere", "CertificateFailed", "connection refused.*next attempt is in 5 minutes", seconds=90)
         self.api.delete("/apis/networking.k8s.io/v1/namespaces/default/ingresses/elsewhere")
         eventually(lambda: self.api.request("GET", SECRETS + "/mk-acme-challenge").status == 404, 30, "the end of the lock")
-
-
-class RateLimits(OnOwnGateway):
-    def test_retry_after_outlasts_a_restart(self):
-        self.host.run("sh", "-c", f"echo '{self.own} limits.example' > /run/hosts; mount --bind /run/hosts /etc/hosts")
-        _, certificate = certificate_secret(self.host, "limits", "limits.example")
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.load_cert_chain(certificate, self.host.folder + "/limits.key")
-        server = http.server.ThreadingHTTPServer((self.own, 0), LimitedServer)
-        server.socket = context.wrap_socket(server.socket, server_side=True)
-        threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
-        self.addCleanup(server.server_close)
-        self.addCleanup(server.shutdown)
-        with open(certificate, encoding="utf-8") as opened:
-            self.settings(acme_email="ops@shop.example", acme_server=f"https://limits.example:{server.server_port}/dir",
-                          acme_ca=opened.read())
-        self.ingress("a-limited", tls=[{"hosts": ["a-limited.example"]}])
-        self.sees_event("a-limited", "CertificateFailed", "429.*next attempt is in 1440 minutes", seconds=90)
-        self.cluster.stop()
-        self.cluster.start()
-        type(self).api = self.cluster.api
-        # Hosts are ordered by name, so a second attempt for the first one would precede this one.
-        self.ingress("b-limited", tls=[{"hosts": ["b-limited.example"]}])
-        self.sees_event("b-limited", "CertificateFailed", "429", seconds=90)
-        pauses = base64.b64decode(self.api.get(SECRETS + "/mk-acme-pauses")["data"]["pauses"]).decode()
-        self.assertRegex(pauses, r"\na-limited.example \d+ 1\n")

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "mk/base/hash.h"
 #include "mk/base/strings.h"
+#include "mk/net/http_proxy.h"
 #include "mk/pki/acme.h"
 #include "mk/pki/public_key.h"
 #include "table/text.h"
@@ -24,9 +26,11 @@ std::string problem_in(const api::Json& object) {
   return std::string(api::str(object, "error.detail", api::str(object, "detail", "it gave no reason")));
 }
 
-std::string order_payload(const std::string& host) {
+std::string order_payload(const std::string& host, const std::string& replaces) {
   const api::JsonObject identifier{{"type", "dns"}, {"value", api::text(host)}};
-  return api::to_json(api::JsonObject{{"identifiers", api::JsonArray{api::Json(identifier)}}});
+  api::JsonObject out{{"identifiers", api::JsonArray{api::Json(identifier)}}};
+  if (!replaces.empty()) out["replaces"] = api::text(replaces);
+  return api::to_json(out);
 }
 
 std::string account_payload(const std::string& email) {
@@ -46,16 +50,19 @@ Result<std::string> request_payload(const std::string& host, const std::string& 
 rt::Task<Result<net::Response>> AcmeClient::send(std::string method, std::string url, std::string body) {
   MK_CO_ASSIGN(const net::Url parsed, net::parse_url(url));
   if (parsed.scheme != "https") co_return invalid("the ACME server's URL " + url + " is not HTTPS");
+  status_ = 0;
   net::ClientOptions options;
   options.base_url = url.substr(0, url.find('/', 8));
   options.ca_pem = settings_.ca_pem;
   options.body_max = 1 << 20;
+  MK_CO_TRY(net::use_proxy_of_environment(clock_, options));
   MK_CO_ASSIGN(const auto client, net::make_http_client(loop_, clock_, std::move(options)));
   net::Request request(std::move(method), parsed.path);
   request.headers.set("User-Agent", "mk");
   if (!body.empty()) request.headers.set("Content-Type", "application/jose+json");
   request.body = std::move(body);
   MK_CO_ASSIGN(net::Response response, co_await client->request(std::move(request)));
+  status_ = response.status;
   nonce_ = response.headers.get("Replay-Nonce");
   retry_after_ = std::chrono::seconds(
       response.status >= 400 ? parse_int(response.headers.get("Retry-After")).value_or(0) : 0);
@@ -118,16 +125,52 @@ rt::Task<Result<void>> AcmeClient::authorize(std::string url, const Publish& pub
   co_return invalid("the ACME server does not offer the challenge " + settings_.challenge);
 }
 
-rt::Task<Result<pki::KeyPair>> AcmeClient::order(std::string host, Publish publish) {
-  MK_CO_ASSIGN(net::Response response, co_await send("GET", settings_.server, ""));
+rt::Task<Result<void>> AcmeClient::read_directory() {
+  MK_CO_ASSIGN(const net::Response response, co_await send("GET", settings_.server, ""));
   directory_ = json_in(response);
   if (api::str(directory_, "newOrder").empty())
     co_return invalid(settings_.server + " is not an ACME directory");
+  co_return ok();
+}
+
+rt::Task<Result<RenewalAdvice>> AcmeClient::advice(std::string id) {
+  MK_CO_TRY(co_await read_directory());
+  RenewalAdvice out;
+  std::string url = string_at(directory_, "renewalInfo");
+  if (url.empty()) co_return out;
+  url += (url.ends_with('/') ? "" : "/") + id;
+  MK_CO_ASSIGN(const net::Response response, co_await send("GET", std::move(url), ""));
+  if (response.status == 404) co_return out;  // another CA has issued the certificate
+  const api::Json info = json_in(response);
+  const auto start = rt::parse_time(api::str(info, "suggestedWindow.start"));
+  const auto end = rt::parse_time(api::str(info, "suggestedWindow.end"));
+  if (response.status != 200 || !start || !end || *end <= *start)
+    co_return invalid("the ACME server answered " + std::to_string(response.status) +
+                      " without a valid window");
+  const auto seconds = static_cast<std::uint64_t>(rt::unix_seconds(*end) - rt::unix_seconds(*start));
+  out.renew_at = rt::unix_seconds(*start) + static_cast<std::int64_t>(hash64(id, 0) % (seconds + 1));
+  if (const auto asked = parse_int(response.headers.get("Retry-After")))
+    out.ask_again = std::chrono::seconds(std::clamp<std::int64_t>(*asked, 60, 86400));
+  co_return out;
+}
+
+// The server refuses to replace a certificate of another account, or one that an earlier order has replaced.
+rt::Task<Result<net::Response>> AcmeClient::new_order(std::string host, std::string replaces) {
+  const std::string url = string_at(directory_, "newOrder");
+  if (!replaces.empty() && !api::str(directory_, "renewalInfo").empty()) {
+    auto response = co_await post(url, order_payload(host, replaces));
+    if (status_ / 100 != 4 || status_ == 429) co_return response;
+  }
+  co_return co_await post(url, order_payload(host, ""));
+}
+
+rt::Task<Result<pki::KeyPair>> AcmeClient::order(std::string host, std::string replaces, Publish publish) {
+  MK_CO_TRY(co_await read_directory());
   // The server returns the existing account of a key that it knows.
-  MK_CO_ASSIGN(response,
+  MK_CO_ASSIGN(net::Response response,
                co_await post(string_at(directory_, "newAccount"), account_payload(settings_.email)));
   account_url_ = response.headers.get("Location");
-  MK_CO_ASSIGN(response, co_await post(string_at(directory_, "newOrder"), order_payload(host)));
+  MK_CO_ASSIGN(response, co_await new_order(host, std::move(replaces)));
   const std::string order_url(response.headers.get("Location"));
   api::Json state = json_in(response);
   for (const std::string& each : api::strings(state, "authorizations"))

@@ -8,22 +8,33 @@
 
 namespace mk::gateway {
 
+// When the ACME server wants a certificate to be renewed (RFC 9773).
+struct RenewalAdvice {
+  std::int64_t renew_at = INT64_MAX;  // in Unix seconds; by default there is no advice
+  rt::Duration ask_again = std::chrono::hours(6);
+};
+
 // Orders certificates from an ACME server (RFC 8555) for one account.
 class AcmeClient {
  public:
   // Ends when every gateway answers the challenge.
   using Publish = std::function<rt::Task<Result<void>>(std::string token, std::string key_authorization)>;
 
-  // `account_key` must pass pki::is_signing_key().
+  // For order(), `account_key` must pass pki::is_signing_key().
   AcmeClient(rt::Loop& loop, rt::Clock& clock, AcmeSettings settings, std::string account_key)
       : loop_(loop), clock_(clock), settings_(std::move(settings)), key_(std::move(account_key)) {}
 
   // The caller limits the time, because the server decides how long an order stays pending.
-  rt::Task<Result<pki::KeyPair>> order(std::string host, Publish publish);
+  // `replaces` is the pki::renewal_id() of the host's present certificate, or "".
+  rt::Task<Result<pki::KeyPair>> order(std::string host, std::string replaces, Publish publish);
+  // The time within the suggested window depends only on `id`, so all servers choose the same.
+  rt::Task<Result<RenewalAdvice>> advice(std::string id);
   // The Retry-After of the response that failed the order, if it gave seconds.
   std::chrono::seconds retry_after() const { return retry_after_; }
 
  private:
+  rt::Task<Result<void>> read_directory();
+  rt::Task<Result<net::Response>> new_order(std::string host, std::string replaces);
   rt::Task<Result<net::Response>> send(std::string method, std::string url, std::string body);
   rt::Task<Result<net::Response>> post(std::string url, std::string payload);
   rt::Task<Result<api::Json>> await_status(std::string url, std::string wanted);
@@ -36,6 +47,7 @@ class AcmeClient {
   const std::string key_;
   api::Json directory_;
   std::string nonce_, account_url_;
+  int status_ = 0;  // of the last response
   std::chrono::seconds retry_after_{0};
 };
 

@@ -1,6 +1,5 @@
 #include "acme/acme_issuer.h"
 
-#include "acme/acme_client.h"
 #include "mk/api/any_object.h"
 #include "mk/api/editors/corev1.h"
 #include "mk/api/resource.h"
@@ -18,6 +17,8 @@ constexpr const char* kAccountSecret = "mk-acme-account";
 constexpr const char* kPausesSecret = "mk-acme-pauses";  // only the holder of the lock writes it
 constexpr auto kOrderTime = std::chrono::minutes(3), kLockLife = std::chrono::minutes(4);
 constexpr auto kSpreadTime = std::chrono::seconds(2);  // for the gateways of all servers to learn of a change
+constexpr auto kReleaseTime = std::chrono::seconds(2), kQueryTime = std::chrono::seconds(30);
+constexpr auto kQueryRetry = std::chrono::hours(1);
 constexpr auto kLockedPause = std::chrono::seconds(10);
 // After a success, in case the new certificate is due at once, and after a failure of the API. A longer pause
 // is checked this often, so that deleting its Secret ends it.
@@ -45,7 +46,10 @@ api::Object certificate_secret(const std::string& host, const pki::KeyPair& pair
 }  // namespace
 
 void AcmeIssuer::want(const AcmeSettings& settings, std::map<std::string, AcmeHost> hosts) {
-  if (settings != settings_) pauses_.clear();
+  if (settings != settings_) {
+    pauses_.clear();
+    advice_.clear();
+  }
   settings_ = settings;
   // A host whose certificate has changed starts without a pause.
   std::erase_if(pauses_, [&](const auto& each) {
@@ -55,32 +59,56 @@ void AcmeIssuer::want(const AcmeSettings& settings, std::map<std::string, AcmeHo
             (now->second.renew_at == 0 || now->second.renew_at > rt::unix_seconds(clock_.now())));
   });
   hosts_ = std::move(hosts);
+  std::map<std::string, Advice> kept;
+  for (const auto& [host, wanted] : hosts_)
+    if (!wanted.renewal_id.empty()) kept[wanted.renewal_id] = advice_[wanted.renewal_id];
+  advice_ = std::move(kept);
   changed_ = true;
   wake_.notify_all();
+}
+
+// The ACME server can only bring a renewal forward.
+std::int64_t AcmeIssuer::renewal_time(const AcmeHost& host) const {
+  const auto found = advice_.find(host.renewal_id);
+  return found == advice_.end() ? host.renew_at : std::min(host.renew_at, found->second.renew_at);
 }
 
 // Returns "" if no host is due, and shortens `wait` to the time until one may be.
 std::string AcmeIssuer::next_host(rt::Duration& wait) const {
   const std::int64_t now = rt::unix_seconds(clock_.now());
   for (const auto& [host, wanted] : hosts_) {
-    rt::Duration left = std::chrono::seconds(std::clamp<std::int64_t>(wanted.renew_at - now, 0, 86400));
+    rt::Duration left = std::chrono::seconds(std::clamp<std::int64_t>(renewal_time(wanted) - now, 0, 86400));
     if (const auto pause = pauses_.find(host); pause != pauses_.end())
       left = std::max<rt::Duration>(left, pause->second - clock_.mono());
-    if (wanted.renew_at == 0)
-      left = std::max(left, limit_.wait(std::string(wanted.about.ns()), clock_.mono()));
     if (left <= rt::Duration(0)) return host;
     wait = std::min(wait, left);
   }
   return "";
 }
 
-void AcmeIssuer::count_order(const api::Object& about) {
-  const std::string ns(about.ns());
-  limit_.count(ns, clock_.mono());
-  if (limit_.wait(ns, clock_.mono()) > rt::Duration(0))
-    recorder_.warning(about, "CertificatesDelayed",
-                      "This namespace has ordered " + std::to_string(OrderLimit::kOrdersMax) +
-                          " new certificates within an hour, so further orders wait");
+// The same for the certificates whose renewal information is due.
+std::string AcmeIssuer::next_query(rt::Duration& wait) const {
+  for (const auto& [host, wanted] : hosts_) {
+    const auto found = advice_.find(wanted.renewal_id);
+    if (found == advice_.end() || wanted.renew_at <= rt::unix_seconds(clock_.now())) continue;
+    if (found->second.next_query <= clock_.mono()) return found->first;
+    wait = std::min<rt::Duration>(wait, found->second.next_query - clock_.mono());
+  }
+  return "";
+}
+
+rt::Task<> AcmeIssuer::ask_for_advice(std::string id) {
+  AcmeClient acme(loop_, clock_, settings_, "");
+  const auto told = co_await rt::with_timeout(clock_, kQueryTime, acme.advice(id));
+  const auto known = advice_.find(id);
+  if (known == advice_.end()) co_return;
+  if (told && told->ok()) {
+    known->second = {(*told)->renew_at, clock_.mono() + (*told)->ask_again};
+  } else {
+    known->second.next_query = clock_.mono() + kQueryRetry;
+    kLog.warn("cannot ask the ACME server when to renew a certificate", "error",
+              told ? told->error().message() : "it did not answer in time");
+  }
 }
 
 rt::Task<> AcmeIssuer::news() {
@@ -93,35 +121,57 @@ rt::Task<> AcmeIssuer::run() {
     rt::Duration wait = std::chrono::hours(1);  // the wall clock may jump
     const std::string host = next_host(wait);
     if (host.empty()) {
-      co_await rt::race(news(), clock_.sleep_for(wait));
+      if (std::string id = next_query(wait); !id.empty()) {
+        co_await ask_for_advice(std::move(id));
+      } else {
+        co_await rt::race(news(), clock_.sleep_for(wait));
+      }
       continue;
     }
     const api::Object about = hosts_.at(host).about;
-    const bool is_new = hosts_.at(host).renew_at == 0;
     const AcmeSettings used = settings_;
     const auto issued = co_await issue(host);
+    co_await rt::yield();  // throws if the attempt ended because mk is stopping
     if (used != settings_) continue;
     const Outcome outcome =
         issued.ok() ? *issued : Outcome{Outcome::Kind::kFailed, kUsualPause, issued.error().message()};
     pauses_[host] = clock_.mono() + std::min(outcome.pause, kUsualPause);
-    if (outcome.kind == Outcome::Kind::kPostponed) continue;
-    if (is_new) count_order(about);
-    if (outcome.kind == Outcome::Kind::kIssued) {
-      recorder_.normal(about, "CertificateIssued", "The ACME server has issued a certificate for " + host);
-    } else {
-      kLog.warn("cannot obtain a certificate", "host", host, "error", outcome.error);
-      recorder_.warning(about, "CertificateFailed",
-                        "No certificate for " + host + ": " + outcome.error + ". The next attempt is in " +
-                            std::to_string(outcome.pause / std::chrono::minutes(1)) + " minutes");
-    }
+    report(about, host, outcome);
   }
+}
+
+void AcmeIssuer::report(const api::Object& about, const std::string& host, const Outcome& outcome) {
+  if (outcome.kind == Outcome::Kind::kIssued) {
+    recorder_.normal(about, "CertificateIssued", "The ACME server has issued a certificate for " + host);
+  } else if (outcome.kind == Outcome::Kind::kBeyondLimit) {
+    recorder_.warning(about, "CertificatesDelayed",
+                      "This namespace has ordered " + std::to_string(OrderLimit::kOrdersMax) +
+                          " new certificates within an hour, so further orders wait");
+  } else if (outcome.kind == Outcome::Kind::kFailed) {
+    kLog.warn("cannot obtain a certificate", "host", host, "error", outcome.error);
+    recorder_.warning(about, "CertificateFailed",
+                      "No certificate for " + host + ": " + outcome.error + ". The next attempt is in " +
+                          std::to_string(outcome.pause / std::chrono::minutes(1)) + " minutes");
+  }
+}
+
+// nullopt: the host may be ordered now.
+std::optional<AcmeIssuer::Outcome> AcmeIssuer::obstacle(const std::string& host, const Pacing& pacing) const {
+  const std::int64_t now = rt::unix_seconds(clock_.now());
+  const auto wanted = hosts_.find(host);
+  if (wanted == hosts_.end() || renewal_time(wanted->second) > now)
+    return Outcome{Outcome::Kind::kPostponed, kLockedPause};
+  if (const auto left = pacing.pauses.left(host, now); left.count() > 0)
+    return Outcome{Outcome::Kind::kPostponed, left};
+  const auto left = pacing.limit.left(std::string(wanted->second.about.ns()));
+  if (wanted->second.renew_at == 0 && left.count() > 0) return Outcome{Outcome::Kind::kBeyondLimit, left};
+  return std::nullopt;
 }
 
 rt::Task<Result<AcmeIssuer::Outcome>> AcmeIssuer::issue(std::string host) {
   // A paused host must not keep the lock from the others.
-  MK_CO_ASSIGN(const OrderPauses pauses, co_await read_pauses());
-  if (const auto left = pauses.left(host, rt::unix_seconds(clock_.now())); left.count() > 0)
-    co_return Outcome{Outcome::Kind::kPostponed, left};
+  MK_CO_ASSIGN(const Pacing pacing, co_await read_pacing());
+  if (auto postponed = obstacle(host, pacing)) co_return std::move(*postponed);
   const auto lock = co_await client_.create(api::resources::kSecrets, kSystemNamespace,
                                             secret_with(kChallengeSecret, {}), client::WriteOptions());
   if (!lock.ok() && lock.error().is(Reason::kAlreadyExists)) {
@@ -133,48 +183,56 @@ rt::Task<Result<AcmeIssuer::Outcome>> AcmeIssuer::issue(std::string host) {
     co_return Outcome{Outcome::Kind::kPostponed, kLockedPause};
   }
   MK_CO_TRY(lock);
+  held_lock_ = *lock;
   auto outcome = co_await issue_locked(host, *lock);
-  co_await unlock(*lock);
+  if (co_await unlock(*lock)) held_lock_ = {};
   co_return outcome;
 }
 
 rt::Task<Result<AcmeIssuer::Outcome>> AcmeIssuer::issue_locked(std::string host, api::Object lock) {
   // The previous holder of the lock may have obtained this certificate, or failed to.
   co_await clock_.sleep_for(kSpreadTime);
-  MK_CO_ASSIGN(OrderPauses pauses, co_await read_pauses());
-  const std::int64_t began = rt::unix_seconds(clock_.now());
-  if (!hosts_.contains(host) || hosts_.at(host).renew_at > began || pauses.left(host, began).count() > 0)
-    co_return Outcome{Outcome::Kind::kPostponed, kLockedPause};
-  const std::string before = pauses.text(began);
+  MK_CO_ASSIGN(Pacing pacing, co_await read_pacing());
+  if (auto postponed = obstacle(host, pacing)) co_return std::move(*postponed);
+  if (hosts_.at(host).renew_at == 0) pacing.limit.count(std::string(hosts_.at(host).about.ns()));
   std::chrono::seconds retry_after{0};
   const auto ordered =
       co_await rt::with_timeout(clock_, kOrderTime, order(host, std::move(lock), retry_after));
   const std::int64_t now = rt::unix_seconds(clock_.now());
   Outcome out{Outcome::Kind::kIssued, kUsualPause};
   if (ordered && ordered->ok()) {
-    pauses.succeed(host);
+    pacing.pauses.succeed(host);
   } else {
-    out = {Outcome::Kind::kFailed, pauses.fail(host, now, retry_after),
+    out = {Outcome::Kind::kFailed, pacing.pauses.fail(host, now, retry_after),
            ordered ? ordered->error().message() : "the order took longer than 3 minutes"};
   }
-  if (pauses.text(now) == before) co_return out;
-  api::Object secret = secret_with(kPausesSecret, {{"pauses", pauses.text(now)}});
+  api::Object secret =
+      secret_with(kPausesSecret, {{"pauses", pacing.pauses.text(now)}, {"orders", pacing.limit.text()}});
   if (const auto stored = co_await store(std::move(secret)); !stored.ok())
     kLog.warn("cannot store the pauses of ACME orders", "error", stored.error().message());
   co_return out;
 }
 
-rt::Task<Result<OrderPauses>> AcmeIssuer::read_pauses() {
+rt::Task<Result<AcmeIssuer::Pacing>> AcmeIssuer::read_pacing() {
   const auto found =
       co_await client_.get(api::resources::kSecrets, api::Key(kSystemNamespace, kPausesSecret));
   if (!found.ok() && !found.error().is(Reason::kNotFound)) co_return found.error();
-  co_return OrderPauses(found.ok() ? api::secret_value(*found, "pauses") : "", settings_);
+  const auto text = [&found](const char* key) { return found.ok() ? api::secret_value(*found, key) : ""; };
+  co_return Pacing{OrderPauses(text("pauses"), settings_),
+                   OrderLimit(text("orders"), rt::unix_seconds(clock_.now()))};
 }
 
-rt::Task<> AcmeIssuer::unlock(api::Object lock) {
+// A lock that is not released expires.
+rt::Task<bool> AcmeIssuer::unlock(api::Object lock) {
   client::DeleteOptions options;
   options.uid = lock.uid();
-  (void)co_await client_.remove(api::resources::kSecrets, lock.key(), std::move(options));  // or it expires
+  const auto removed = co_await client_.remove(api::resources::kSecrets, lock.key(), std::move(options));
+  co_return removed.ok();
+}
+
+rt::Task<> AcmeIssuer::release_lock() {
+  if (held_lock_)
+    (void)co_await rt::with_timeout(clock_, kReleaseTime, unlock(std::exchange(held_lock_, {})));
 }
 
 rt::Task<Result<std::string>> AcmeIssuer::account_key() {
@@ -219,11 +277,12 @@ rt::Task<Result<void>> AcmeIssuer::order(std::string host, api::Object lock,
                                          std::chrono::seconds& retry_after) {
   MK_CO_ASSIGN(std::string key, co_await account_key());
   const std::string server = settings_.server;
+  std::string replaces = hosts_.contains(host) ? hosts_.at(host).renewal_id : "";
   AcmeClient acme(loop_, clock_, settings_, std::move(key));
   AcmeClient::Publish tell = [this, host, lock](std::string token, std::string authorization) {
     return publish(host, lock, std::move(token), std::move(authorization));
   };
-  const auto pair = co_await acme.order(host, std::move(tell));
+  const auto pair = co_await acme.order(host, std::move(replaces), std::move(tell));
   retry_after = acme.retry_after();
   MK_CO_TRY(pair);
   co_return co_await store(certificate_secret(host, *pair, server));

@@ -3,6 +3,7 @@
 #include <map>
 #include <string>
 
+#include "acme/acme_client.h"
 #include "acme/order_limit.h"
 #include "acme/order_pauses.h"
 #include "ingress/translation.h"
@@ -27,27 +28,42 @@ class AcmeIssuer {
   void want(const AcmeSettings& settings, std::map<std::string, AcmeHost> hosts);
   void serves_challenge(std::string host) { served_challenge_ = std::move(host); }  // of the present table
   rt::Task<> run();
+  rt::Task<> release_lock();  // call this after run() was cancelled, so that no server waits for its expiry
 
  private:
   struct Outcome {
-    enum class Kind { kIssued, kFailed, kPostponed };
+    enum class Kind { kIssued, kFailed, kPostponed, kBeyondLimit };
     Kind kind;
     rt::Duration pause;  // until this server looks at the host again
     std::string error = {};
   };
 
+  // What all servers share.
+  struct Pacing {
+    OrderPauses pauses;
+    OrderLimit limit;  // renewals are exempt
+  };
+  struct Advice {
+    std::int64_t renew_at = INT64_MAX;
+    rt::MonoTime next_query = {};
+  };
+
+  std::int64_t renewal_time(const AcmeHost& host) const;
   std::string next_host(rt::Duration& wait) const;
-  void count_order(const api::Object& about);
+  std::string next_query(rt::Duration& wait) const;
+  rt::Task<> ask_for_advice(std::string id);
+  std::optional<Outcome> obstacle(const std::string& host, const Pacing& pacing) const;
+  void report(const api::Object& about, const std::string& host, const Outcome& outcome);
   rt::Task<> news();
   rt::Task<Result<Outcome>> issue(std::string host);
   rt::Task<Result<Outcome>> issue_locked(std::string host, api::Object lock);
   rt::Task<Result<void>> order(std::string host, api::Object lock, std::chrono::seconds& retry_after);
-  rt::Task<Result<OrderPauses>> read_pauses();
+  rt::Task<Result<Pacing>> read_pacing();
   rt::Task<Result<void>> store(api::Object secret);
   rt::Task<Result<void>> publish(std::string host, api::Object lock, std::string token,
                                  std::string authorization);
   rt::Task<Result<std::string>> account_key();
-  rt::Task<> unlock(api::Object lock);
+  rt::Task<bool> unlock(api::Object lock);
 
   rt::Loop& loop_;
   rt::Clock& clock_;
@@ -56,7 +72,8 @@ class AcmeIssuer {
   AcmeSettings settings_;
   std::map<std::string, AcmeHost> hosts_;
   std::map<std::string, rt::MonoTime> pauses_;  // their ends; OrderPauses has those of all servers
-  OrderLimit limit_;                            // renewals are exempt
+  std::map<std::string, Advice> advice_;        // by the renewal_id of a host
+  api::Object held_lock_;
   std::string served_challenge_;
   bool changed_ = false;
   rt::Event wake_;

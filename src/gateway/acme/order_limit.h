@@ -5,32 +5,25 @@
 #include <map>
 #include <string>
 
-#include "mk/rt/clock.h"
-
 namespace mk::gateway {
 
-// Limits how often each namespace orders new certificates, because all share one account's rate limits.
+// Limits how often each namespace orders new certificates, because all share one account's rate limits. All
+// servers share this as a text. Times are Unix seconds. Pure.
 class OrderLimit {
  public:
   static constexpr std::size_t kOrdersMax = 20;
-  static constexpr rt::Duration kPeriod = std::chrono::hours(1);
+  static constexpr std::int64_t kPeriod = 3600;
 
-  // The time until the namespace may order again; not positive if it may now.
-  rt::Duration wait(const std::string& ns, rt::MonoTime now) const {
-    const auto found = orders_.find(ns);
-    if (found == orders_.end() || found->second.size() < kOrdersMax) return rt::Duration(0);
-    return found->second.front() + kPeriod - now;
-  }
+  // Keeps the orders of the last period. Later ones were counted by a wrong clock.
+  OrderLimit(std::string_view text, std::int64_t now);
 
-  void count(const std::string& ns, rt::MonoTime now) {
-    std::erase_if(orders_, [now](const auto& each) { return each.second.back() + kPeriod <= now; });
-    std::deque<rt::MonoTime>& times = orders_[ns];
-    times.push_back(now);
-    if (times.size() > kOrdersMax) times.pop_front();
-  }
+  std::chrono::seconds left(const std::string& ns) const;  // until the namespace may order again
+  void count(const std::string& ns) { orders_[ns].push_back(now_); }
+  std::string text() const;
 
  private:
-  std::map<std::string, std::deque<rt::MonoTime>> orders_;  // the latest ones, by namespace
+  std::int64_t now_;
+  std::map<std::string, std::deque<std::int64_t>> orders_;  // by namespace, the oldest first
 };
 
 }  // namespace mk::gateway

@@ -6,16 +6,20 @@ using namespace mk;
 using namespace mk::gateway;
 using namespace std::chrono_literals;
 
-TEST_CASE("a namespace that has used its orders waits, and others do not") {
-  OrderLimit limit;
-  const rt::MonoTime start;
-  for (std::size_t i = 0; i < OrderLimit::kOrdersMax; ++i) {
-    CHECK(limit.wait("a", start + i * 1min) <= 0s);
-    limit.count("a", start + i * 1min);
-  }
-  CHECK(limit.wait("a", start + 20min) == 40min);
-  CHECK(limit.wait("b", start + 20min) <= 0s);
-  CHECK(limit.wait("a", start + 60min) <= 0s);
-  limit.count("a", start + 60min);
-  CHECK(limit.wait("a", start + 60min) == 1min);
+TEST_CASE("a namespace that has used its orders on any servers waits, and others do not") {
+  constexpr std::int64_t kStart = 1'800'000'000;
+  std::string stored;
+  const auto order = [&stored](std::int64_t minute) {
+    OrderLimit limit(stored, kStart + 60 * minute);
+    CHECK(limit.left("a") == 0s);
+    limit.count("a");
+    stored = limit.text();
+  };
+  for (std::int64_t minute = 0; minute < 20; ++minute) order(minute);
+  CHECK(OrderLimit(stored, kStart + 1200).left("a") == 40min);
+  CHECK(OrderLimit(stored, kStart + 1200).left("b") == 0s);
+  CHECK(OrderLimit(stored, 0).left("a") == 0s);
+  order(60);
+  CHECK(OrderLimit(stored, kStart + 3600).left("a") == 1min);
+  CHECK(OrderLimit(stored, kStart + 7200).text().empty());
 }

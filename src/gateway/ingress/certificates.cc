@@ -4,6 +4,7 @@
 
 #include "ingress/host_certificates.h"
 #include "mk/api/secrets.h"
+#include "mk/pki/acme.h"
 #include "table/traefik_rule.h"
 
 namespace mk::gateway {
@@ -41,18 +42,19 @@ void add_store(Translation& translation) {
 }
 
 // The newest certificate of a name comes first. Returns when each name is due for renewal.
-std::map<std::string, std::int64_t> add_issued(Translation& translation) {
+std::map<std::string, AcmeHost> add_issued(Translation& translation) {
   std::multimap<std::int64_t, Certificate, std::greater<>> by_end;
-  std::map<std::string, std::int64_t> renewals;
+  std::map<std::string, AcmeHost> renewals;
   for (const api::Object& secret : translation.environment.acme_certificates) {
     auto found = certificate_in(secret);
     if (!found) continue;
     const auto info = pki::parse_certificate(found->pair.certificate_pem).value();
     const std::string_view issuer = secret.annotation(kAcmeServerAnnotation);
     const bool is_outdated = !issuer.empty() && issuer != translation.settings.acme.server;
+    const std::int64_t due = is_outdated ? 0 : info.not_after - (info.not_after - info.not_before) / 3;
     for (const std::string& name : found->hosts)
-      renewals[name] =
-          std::max(renewals[name], is_outdated ? 0 : info.not_after - (info.not_after - info.not_before) / 3);
+      if (AcmeHost& host = renewals[name]; due > host.renew_at)
+        host = {{}, due, pki::renewal_id(found->pair.certificate_pem)};
     found->for_http = false;
     by_end.emplace(info.not_after, std::move(*found));
   }
@@ -96,7 +98,8 @@ void add_shared_certificates(Translation& translation) {
 
   std::vector<std::string> impossible;
   for (auto& [host, wanted] : translation.report.acme_hosts) {
-    if (const auto found = covering(renewals, host); found != renewals.end()) wanted.renew_at = found->second;
+    if (const auto found = covering(renewals, host); found != renewals.end())
+      wanted = {wanted.about, found->second.renew_at, found->second.renewal_id};
     std::string why;
     if (host.starts_with('*') || host.find('.') == std::string::npos || IpAddress::parse(host))
       why = "ACME without DNS challenges needs a full host name";

@@ -34,7 +34,8 @@ struct Environment {
 
 struct AcmeHost {
   api::Object about;
-  std::int64_t renew_at = 0;  // in Unix seconds; 0: the host has no certificate
+  std::int64_t renew_at = 0;    // in Unix seconds; 0: the host has no certificate
+  std::string renewal_id = {};  // of that certificate (RFC 9773)
 };
 
 struct Report {

@@ -155,12 +155,14 @@ class OnOwnGateway(unittest.TestCase):
 
     maxDiff = None
     failpoints = None  # the value of MK_FAILPOINTS
+    variables, flags = {}, ()  # further ones of the server
 
     @classmethod
     def setUpClass(cls):
-        cls.cluster = Cluster(fixture.lab, cls.__name__.lower()[:12])
-        if cls.failpoints:
-            cls.cluster.environment = lambda: {**os.environ, "MK_FAILPOINTS": cls.failpoints}
+        cls.cluster = Cluster(fixture.lab, cls.__name__.lower()[:12], flags=list(cls.flags))
+        variables = cls.variables | ({"MK_FAILPOINTS": cls.failpoints} if cls.failpoints else {})
+        if variables:
+            cls.cluster.environment = lambda: {**os.environ, **variables}
         cls.cluster.start()
         cls.addClassCleanup(cls.cluster.host.end)
         cls.api, cls.host, cls.own = cls.cluster.api, cls.cluster.host, fixture.lab.NETWORK + ".1"
