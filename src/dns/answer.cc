@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "mk/api/gateway_service.h"
 #include "mk/base/strings.h"
 
 namespace mk::dns {
@@ -125,7 +126,10 @@ void Answerer::services(const Question& question, const Labels& labels, int dept
     if (!zone_.has_namespace(labels[1])) answer.rcode = kNxDomain;
     return;
   }
-  const api::Key key(labels[1], labels[2]);
+  api::Key key(labels[1], labels[2]);
+  // Tunnels and DNS rewrites that were written for k3s name Traefik's Service.
+  if (key.name == "traefik" && key.ns == api::kGatewayNamespace && zone_.service(key.ns, key.name) == nullptr)
+    key.name = api::kGatewayService;
   const Service* service = zone_.service(key.ns, key.name);
   if (service == nullptr || labels.size() > (service->external_name.empty() ? 5 : 3)) {
     answer.rcode = kNxDomain;

@@ -150,6 +150,17 @@ TEST_CASE("ports", "[dns]") {
   CHECK(answer.additionals.size() == 2);
 }
 
+TEST_CASE("the name of Traefik's Service in k3s leads to the gateway", "[dns]") {
+  Fixture dns;
+  const std::string name = "traefik.kube-system.svc.cluster.local";
+  CHECK(dns.show(name) == "NXDOMAIN soa");
+  dns.service("{metadata: {namespace: kube-system, name: mk-gateway}, spec: {clusterIPs: [10.43.0.8]}}");
+  CHECK(dns.show(name) == "NOERROR 10.43.0.8");
+  CHECK(dns.show("traefik.default.svc.cluster.local") == "NXDOMAIN soa");
+  dns.service("{metadata: {namespace: kube-system, name: traefik}, spec: {clusterIPs: [10.43.0.9]}}");
+  CHECK(dns.show(name) == "NOERROR 10.43.0.9");
+}
+
 TEST_CASE("external names", "[dns]") {
   const Fixture f;
   CHECK(f.show("out.default.svc.cluster.local", kCname) == "NOERROR www.example.com");

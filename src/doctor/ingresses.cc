@@ -70,7 +70,7 @@ bool covers_hosts(const std::set<std::string>& names, const Json& tls) {
 // The gateway cannot enforce these annotations of ingress-nginx, which apply to all Ingresses of a host.
 void report_closed_hosts(const Json& ingress, Findings& out) {
   const auto ignored = split(entry(ingress, "metadata.annotations", "mk.io/ignore-annotations"), ',');
-  for (const char* name : {"auth-tls-match-cn", "ssl-ciphers"}) {
+  for (const char* name : api::kHostClosingAnnotations) {
     const std::string key = std::string("nginx.ingress.kubernetes.io/") + name;
     const std::string value = to_lower(trim(entry(ingress, "metadata.annotations", key)));
     if (value.empty() || value == "false" || value == "off" || value == "none") continue;
@@ -84,6 +84,29 @@ void report_closed_hosts(const Json& ingress, Findings& out) {
 bool has_ready_endpoint(const Json& slice) {
   return std::ranges::any_of(api::list(slice, "endpoints"),
                              [](const Json& each) { return api::flag(each, "conditions.ready"); });
+}
+
+// Why no controller may have given an Ingress an address; "" if its class is not mk's business.
+std::string address_problem(const Cluster& cluster, const Json& ingress) {
+  if (!api::list(ingress, "status.loadBalancer.ingress").empty() ||
+      seconds_since(cluster, ingress, "metadata.creationTimestamp") <= kPatience)
+    return "";
+  const std::string_view name =
+      api::str(ingress, "spec.ingressClassName",
+               entry(ingress, "metadata.annotations", "kubernetes.io/ingress.class"));
+  if (name.empty())
+    return "the Ingress has no class and no address; set spec.ingressClassName, for example to mk";
+  if (name == "nginx")
+    return "no controller has given the Ingress an address; mk serves the class nginx only with the setting "
+           "nginx-class";
+  const auto is_gateway = [](const Json& slice) {
+    return api::str(slice, "metadata.namespace") == api::kGatewayNamespace && has_ready_endpoint(slice) &&
+           entry(slice, "metadata.labels", "kubernetes.io/service-name") == api::kGatewayService;
+  };
+  // A gateway that runs reports its ports itself.
+  if ((name != "mk" && name != "traefik") || std::ranges::any_of(items(cluster, "slices"), is_gateway))
+    return "";
+  return "no gateway serves the Ingress; it needs a Ready node with --gateway full";
 }
 
 }  // namespace
@@ -106,8 +129,9 @@ Findings examine_routes(const Cluster& cluster) {
 }
 
 Findings examine_gateway_findings(const Cluster& cluster) {
-  std::set<std::string> known;  // objects whose broken references examine_ingresses() reports
-  for (const Finding& each : examine_ingresses(cluster)) known.insert(each.about);
+  std::set<std::string> known;  // objects whose references or conditions the other rules report
+  for (const auto rule : {examine_ingresses, examine_routes})
+    for (const Finding& each : rule(cluster)) known.insert(each.about);
   std::set<std::pair<std::string, std::string>> seen;  // every gateway has its own list
   Findings out;
   for (const Json& slice : items(cluster, "slices")) {
@@ -120,7 +144,9 @@ Findings examine_gateway_findings(const Cluster& cluster) {
       const std::string kind = to_lower(api::str(each, "kind")), message(api::str(each, "message"));
       Finding finding{about(kind, object), message, "mk kubectl describe " + argument_of(object, kind),
                       std::string(api::str(each, "reason"))};
-      if (finding.reason == "BrokenReference" && known.contains(finding.about)) continue;
+      const bool is_repeated =
+          finding.reason == "BrokenReference" || (finding.reason == "NotServed" && kind == "httproute");
+      if (is_repeated && known.contains(finding.about)) continue;
       if (seen.emplace(finding.about, message).second) out.push_back(std::move(finding));
     }
   }
@@ -160,10 +186,8 @@ Findings examine_ingresses(const Cluster& cluster) {
       if (const Json* service = shadowing_service(web_balancers, ingress))
         problems.insert("the LoadBalancer Service " + name_of(*service) +
                         " takes port 80 or 443 at the same address");
-      if (api::list(ingress, "status.loadBalancer.ingress").empty() &&
-          seconds_since(cluster, ingress, "metadata.creationTimestamp") > kPatience)
-        problems.insert("no gateway serves the Ingress; it needs a Ready node with --gateway full");
     }
+    problems.insert(address_problem(cluster, ingress));
     problems.erase("");
     for (const std::string& problem : problems)
       out.push_back(

@@ -7,8 +7,12 @@
 #include <set>
 
 #include "cluster/dependencies.h"
+#include "gateway_api/condition_findings.h"
 #include "gateway_api/definitions.h"
 #include "gateway_api/gateways.h"
+#include "gateway_api/own_addresses.h"
+#include "gateway_services.h"
+#include "ingress/ingress_hosts.h"
 #include "ingress/ingresses.h"
 #include "ingress_sources.h"
 #include "mk/api/any_object.h"
@@ -16,13 +20,17 @@
 #include "mk/api/endpoints.h"
 #include "mk/api/resource.h"
 #include "mk/base/log.h"
+#include "mk/base/strings.h"
 #include "mk/client/informer.h"
 #include "mk/net/machine_roots.h"
 #include "mk/rt/backoff.h"
 #include "mk/rt/event.h"
 #include "mk/rt/group.h"
+#include "node_findings.h"
+#include "node_slices.h"
 #include "registration.h"
 #include "serving/front_process.h"
+#include "status_writer.h"
 
 namespace mk::gateway {
 
@@ -79,9 +87,10 @@ class GatewayImpl final : public Gateway {
         client_(client),
         options_(std::move(options)),
         registration_(client, clock, random, options_, [this] { change(); }),
-        front_(clock, options_.bind_address),
+        front_(loop, clock, options_.bind_address),
         group_(loop.executor()),
-        sources_(loop, clock, random, client, group_, options_.cluster_ranges, [this] { change(); }) {
+        sources_(loop, clock, random, client, group_, options_.cluster_ranges, [this] { change(); }),
+        statuses_(clock, client, group_, [this] { change(); }) {
     const auto informer = [&](const api::Gvr& resource, const client::ListOptions& filter) {
       auto out = std::make_unique<client::Informer>(client, clock, random, resource, "", filter);
       out->on_change([this](const Object&, const Object&) { change(); });
@@ -103,18 +112,21 @@ class GatewayImpl final : public Gateway {
     namespaces_ = referenced(Referenced::kNamespace, api::resources::kNamespaces, {});
     services_ = referenced(Referenced::kService, api::resources::kServices, {});
     services_->on_change([this](const Object& before, const Object& after) {
-      if ((after ? after : before).key() == kOwnService) change();
+      if ((after ? after : before).key() == kOwnService || is_gateway_service(before) ||
+          is_gateway_service(after))
+        change();
     });
     slices_ = std::make_unique<client::Informer>(client, clock, random, api::resources::kEndpointSlices, "",
                                                  client::ListOptions());
     slices_->on_change([this](const Object& before, const Object& after) {
       for (const Object* slice : {&before, &after})
-        if (*slice) slice_changed(api::service_of_slice(*slice));
+        if (*slice) slice_changed(*slice);
     });
     client::ListOptions certificates;
     certificates.field_selector = "type=kubernetes.io/tls";
     secrets_ = referenced(Referenced::kSecret, api::resources::kSecrets, certificates);
     slices_->add_index(kByService, api::service_index);
+    gateway_services_.emplace(client, *services_, *slices_, registration_);
   }
 
   void start() override {
@@ -131,8 +143,11 @@ class GatewayImpl final : public Gateway {
     changed_ = true;
     news_.notify_all();
   }
-  void slice_changed(const api::Key& service) {
-    if (service == kOwnService || dependencies_.endpoints_decide_access(service)) return change();
+  void slice_changed(const Object& slice) {
+    const api::Key service = api::service_of_slice(slice);
+    if (service == kOwnService || slice.label(kSliceManagerLabel) == api::kGatewayService ||
+        dependencies_.endpoints_decide_access(service))
+      return change();
     dependencies_.slice_changed(service);
     if (dependencies_.has_updates()) news_.notify_all();
   }
@@ -140,9 +155,14 @@ class GatewayImpl final : public Gateway {
     dependencies_.note(kind, key);
     return informer.get(key);
   }
-  rt::Task<Result<std::set<int>>> tell_front(std::string line);
+  rt::Task<Result<void>> tell_front(FrontMessage kind, std::string line);
   rt::Task<> follow();
-  rt::Task<bool> publish();
+  rt::Task<Result<void>> prepare_for(bool has_gateways);
+  rt::Task<bool> publish(bool has_routes, std::vector<Object> ingresses,
+                         std::vector<OwnAddress> own_addresses);
+  rt::Task<std::vector<Finding>> find_problems();
+  std::vector<Finding> class_findings() const;
+  rt::Task<> look_again();
   rt::Task<> wait_for_news();
   rt::Task<> make(api::Gvr resource, std::function<Object()> wanted, rt::Duration delay = {});
   rt::Task<> know_gateway_api();
@@ -150,6 +170,7 @@ class GatewayImpl final : public Gateway {
   rt::Task<> know(std::vector<client::Informer*> informers);
   rt::Task<> know_kinds(bool first);
   rt::Task<Result<void>> open_front();
+  void bind(Table& table);
   rt::Task<Result<void>> lead(Table table);
   ObjectsByKind judge(std::vector<Object> gateways, const World& world, Table& table,
                       std::vector<Finding>& findings);
@@ -157,8 +178,6 @@ class GatewayImpl final : public Gateway {
   rt::Task<> wait_for(rt::Duration retry);  // 0: for ever
   rt::Task<> wait_for_gateway_api();
   rt::Task<> write_statuses(std::vector<Object> ingresses, ObjectsByKind judged);
-  rt::Task<bool> write_status(client::Informer& informer, Object wanted);
-  rt::Task<> retry_statuses();
   std::vector<std::string> addresses(const std::vector<std::string>& before,
                                      const std::vector<int>& ports) const;
   Object with_addresses(const Object& ingress) const;
@@ -184,20 +203,22 @@ class GatewayImpl final : public Gateway {
   Registration registration_;
   FrontProcess front_;
   bool has_sent_table_ = false;
-  rt::Duration status_delay_{0};  // grows while statuses cannot be written
-  bool retries_statuses_ = false;
+  bool looks_again_ = false;
   std::string told_, failure_;
   std::string machine_roots_;
   rt::MonoTime machine_roots_read_;
-  std::set<int> taken_;  // ports that another program has
+  std::vector<Binding> bindings_;
+  std::set<int> taken_;  // the doors that do not have the port that they want
   rt::Group group_;
   IngressSources sources_;
+  StatusWriter statuses_;
+  std::optional<GatewayServices> gateway_services_;
 };
 
 std::vector<Object> GatewayImpl::own_ingresses() const {
   std::vector<Object> out;
   const api::Objects classes = classes_->all();
-  const bool serves_nginx = sources_.serves_nginx();
+  const bool serves_nginx = sources_.own_settings().serves_nginx;
   for (const Object& ingress : ingresses_->all())
     if (!ingress.deleting() && is_ours(ingress, classes, serves_nginx)) out.push_back(ingress);
   return out;
@@ -314,25 +335,20 @@ rt::Task<> GatewayImpl::follow() {
   for (rt::Duration retry{0};;) {
     co_await rt::race(wait_for_news(), until_due(retry));
     co_await clock_.sleep_for(kTogether);
-    if (!changed_ && front_.is_running() && retry == rt::Duration(0)) {
-      const auto told = co_await tell_front(write_endpoints(dependencies_.take_updates(world)));
+    if (!changed_ && front_.is_running() && !front_.has_news() && retry == rt::Duration(0)) {
+      const auto told =
+          co_await tell_front(FrontMessage::kEndpoints, write_endpoints(dependencies_.take_updates(world)));
       if (told.ok()) continue;
     }
     changed_ = false;
     std::vector<Object> ingresses = own_ingresses(), gateways = own_gateways();
+    const bool has_routes = !ingresses.empty() || !gateways.empty() || sources_.has_routes(classes_->all());
     Result<void> led = ok();
-    if (ingresses.empty() && gateways.empty() && !sources_.has_routes(classes_->all())) {
+    if (has_routes) {
+      led = co_await prepare_for(!gateways.empty());
+    } else {
       sources_.rest();
       co_await front_.stop();
-    } else {
-      co_await sources_.prepare();
-      co_await know({services_.get(), slices_.get(), secrets_.get(), &registration_.nodes()});
-      if (!gateways.empty()) {
-        co_await know({namespaces_.get()});
-        co_await know_kinds(false);
-        if (gateway_api_.at("BackendTLSPolicy")->size() > 0) co_await know({config_maps_.get()});
-      }
-      led = co_await open_front();
     }
     Table table;
     dependencies_ = Dependencies();
@@ -345,44 +361,113 @@ rt::Task<> GatewayImpl::follow() {
       changed_ = true;
       continue;
     }
+    std::vector<OwnAddress> own_addresses = std::move(table.own_addresses);
     if (is_open) led = co_await lead(std::move(table));
     if (taken != taken_) {
       changed_ = true;  // it changes the addresses
       continue;
     }
-    // A front of before may still answer its last requests.
     retry = led.ok() ? rt::Duration(0) : next_retry(retry);
     const std::string why = led.ok() ? "" : led.error().message();
     if (!led.ok() && why != failure_)
       kLog.error("cannot serve Ingresses and Gateways, will retry", "why", why);
     failure_ = why;
-    if (led.ok() && !taken_.empty()) {  // they may be free some time
-      told_.clear();
-      retry = kLastRetry;
-    }
-    if (!co_await publish() && led.ok()) retry = kPublishRetry;
+    if (!co_await publish(has_routes, ingresses, std::move(own_addresses)) && led.ok()) retry = kPublishRetry;
     co_await write_statuses(std::move(ingresses), std::move(judged));
   }
 }
 
-rt::Task<bool> GatewayImpl::publish() {
-  const auto published = co_await registration_.publish(front_.is_running(), sources_.published_findings());
+// Starts the informers that routes need, and the process.
+rt::Task<Result<void>> GatewayImpl::prepare_for(bool has_gateways) {
+  co_await sources_.prepare();
+  co_await know({services_.get(), slices_.get(), secrets_.get(), &registration_.nodes()});
+  if (has_gateways) {
+    co_await know({namespaces_.get()});
+    co_await know_kinds(false);
+    if (gateway_api_.at("BackendTLSPolicy")->size() > 0) co_await know({config_maps_.get()});
+  }
+  co_return co_await open_front();
+}
+
+rt::Task<std::vector<Finding>> GatewayImpl::find_problems() {
+  if (!front_.is_running()) co_return std::vector<Finding>();
+  const auto problems = co_await front_.problems();
+  if (!problems.ok()) co_return std::vector<Finding>();  // the next table shows whether the process works
+  co_return problem_findings(*problems, options_.node_name,
+                             [this](std::string_view kind, const api::Key& key) {
+                               if (kind == "ingress") return ingresses_->get(key);
+                               for (const char* each : kRouteKinds)
+                                 if (to_lower(each) == kind) return gateway_api_.at(each)->get(key);
+                               return sources_.find_route(kind, key);
+                             });
+}
+
+// Many charts name the class nginx, whether or not the cluster has that controller.
+std::vector<Finding> GatewayImpl::class_findings() const {
+  std::vector<Finding> out;
+  if (sources_.own_settings().serves_nginx || classes_->get(api::Key("", "nginx"))) return out;
+  for (const Object& each : ingresses_->all())
+    if (class_of(each) == "nginx" && networkingv1::Ingress(each).status().load_balancer().ingress().empty())
+      out.push_back(
+          {each, Finding::Kind::kIgnored,
+           "The IngressClass nginx does not exist. mk's gateway serves this class only with the setting "
+           "nginx-class of the ConfigMap kube-system/mk-gateway",
+           kNotServed});
+  return out;
+}
+
+rt::Task<bool> GatewayImpl::publish(bool has_routes, std::vector<Object> ingresses,
+                                    std::vector<OwnAddress> own_addresses) {
+  const std::vector<Binding> bindings = front_.is_running() ? bindings_ : std::vector<Binding>();
+  std::vector<Finding> findings;
+  if (knows_gateway_api_) findings = co_await gateway_services_->write(std::move(own_addresses), bindings);
+  const bool has_failures = !findings.empty() || (!bindings.empty() && !taken_.empty());
+  if (has_failures && !std::exchange(looks_again_, true))
+    group_.spawn("retry the gateway's ports", look_again());
+  const std::vector<Finding> problems = co_await find_problems();
+  for (const auto& more : {port_findings(bindings, options_.node_name, registration_.service(), ingresses),
+                           problems, class_findings()})
+    findings.insert(findings.end(), more.begin(), more.end());
+  sources_.reporter().replace(FindingReporter::Source::kNode, std::move(findings));
+  const auto published = co_await registration_.publish(has_routes, bindings, sources_.reporter().list());
   if (!published.ok() && !published.error().is(Reason::kServiceUnavailable))
     kLog.warn("cannot write the gateway's Service or its endpoints, will retry", "error",
               published.error().message());
   co_return published.ok();
 }
 
+// This waits apart from follow(), so that changes of endpoints need no new table in the meantime.
+rt::Task<> GatewayImpl::look_again() {
+  co_await clock_.sleep_for(kLastRetry);
+  looks_again_ = false;
+  change();
+}
+
 rt::Task<Result<void>> GatewayImpl::open_front() {
   if (front_.is_running()) co_return ok();
   told_.clear();
-  taken_.clear();
   MK_CO_TRY(co_await front_.start());
-  kLog.info("serving Ingresses and Gateways", "http", kHttpPort, "https", kHttpsPort);
+  kLog.info("serving Ingresses and Gateways");
   co_return ok();
 }
 
+void GatewayImpl::bind(Table& table) {
+  table.bind_doors();
+  front_.bind(table.bindings);
+  table.use_own_ports();
+  bindings_ = table.bindings;
+  const std::set<int> before = std::exchange(taken_, {});
+  for (const Binding& each : bindings_) {
+    if (each.error.empty()) continue;
+    taken_.insert(each.door.port);
+    if (!before.contains(each.door.port))
+      kLog.error("cannot serve Ingresses or Gateways at a port of this node, will retry", "port", each.wanted,
+                 "why", each.error);
+  }
+}
+
 rt::Task<Result<void>> GatewayImpl::lead(Table table) {
+  bind(table);
   registration_.add_to(table);
   dependencies_.note(table);
   if (!table.needs_machine_roots()) {
@@ -394,19 +479,16 @@ rt::Task<Result<void>> GatewayImpl::lead(Table table) {
   table.machine_roots = machine_roots_;
   std::string line = write_table(table);
   if (line == told_) co_return ok();
-  MK_CO_ASSIGN(auto taken, co_await tell_front(line));
+  MK_CO_TRY(co_await tell_front(FrontMessage::kTable, line));
   told_ = std::move(line);
   if (!std::exchange(has_sent_table_, true))
     group_.spawn("gateway predecessors", front_.retire_predecessors());
-  for (const int port : taken)
-    if (taken_.count(port) == 0) kLog.error("a Gateway's port is taken by another program", "port", port);
-  taken_ = std::move(taken);
   co_return ok();
 }
 
-rt::Task<Result<std::set<int>>> GatewayImpl::tell_front(std::string line) {
+rt::Task<Result<void>> GatewayImpl::tell_front(FrontMessage kind, std::string line) {
   told_.clear();
-  return front_.tell(std::move(line));
+  return front_.tell(kind, std::move(line));
 }
 
 ObjectsByKind GatewayImpl::judge(std::vector<Object> gateways, const World& world, Table& table,
@@ -422,13 +504,16 @@ ObjectsByKind GatewayImpl::judge(std::vector<Object> gateways, const World& worl
     return addresses(before, ports);
   };
   all.now = rt::format_time(clock_.now());
-  return add_gateways(all, table, findings);
+  all.gives_own_addresses = sources_.own_settings().gives_own_addresses;
+  ObjectsByKind out = add_gateways(all, table, findings);
+  std::ranges::move(condition_findings(out), std::back_inserter(findings));
+  return out;
 }
 
 // The next attempt after a failure, the end of the front among them. Without any, only news ends the wait.
 rt::Task<> GatewayImpl::until_due(rt::Duration retry) {
   if (front_.is_running()) {
-    if (co_await rt::race(front_.ended(), wait_for(retry)) == 1) co_return;
+    if (co_await rt::race(front_.wait(), wait_for(retry)) == 1 || front_.has_news()) co_return;
     co_await rt::yield();  // throws if the wait was cancelled
     kLog.error("the gateway's process exited, starting it again");
     front_.kill();
@@ -445,9 +530,11 @@ rt::Task<> GatewayImpl::wait_for(rt::Duration retry) {
 
 std::vector<std::string> GatewayImpl::addresses(const std::vector<std::string>& before,
                                                 const std::vector<int>& ports) const {
-  const bool has_all =
-      std::none_of(ports.begin(), ports.end(), [this](int port) { return taken_.count(port) > 0; });
-  return registration_.addresses(before, ports, front_.is_running() && has_all);
+  // An Ingress, which names no ports, needs only one of its two.
+  const auto is_taken = [this](int port) { return taken_.contains(port); };
+  const bool is_closed =
+      ports.empty() ? is_taken(kHttpPort) && is_taken(kHttpsPort) : std::ranges::any_of(ports, is_taken);
+  return registration_.addresses(before, ports, front_.is_running() && !is_closed);
 }
 
 Object GatewayImpl::with_addresses(const Object& ingress) const {
@@ -463,37 +550,11 @@ Object GatewayImpl::with_addresses(const Object& ingress) const {
 }
 
 rt::Task<> GatewayImpl::write_statuses(std::vector<Object> ingresses, ObjectsByKind judged) {
-  bool written = true;
-  for (const Object& each : ingresses) written &= co_await write_status(*ingresses_, with_addresses(each));
+  std::vector<StatusWriter::Status> all;
+  for (const Object& each : ingresses) all.push_back({ingresses_.get(), with_addresses(each)});
   for (auto& [kind, objects] : judged)
-    for (Object& each : objects) written &= co_await write_status(*gateway_api_.at(kind), std::move(each));
-  if (written) {
-    status_delay_ = rt::Duration(0);
-  } else if (!std::exchange(retries_statuses_, true)) {
-    group_.spawn("retry the gateway's statuses", retry_statuses());
-  }
-}
-
-// This waits apart from follow(), so that changes of endpoints need no new table in the meantime.
-rt::Task<> GatewayImpl::retry_statuses() {
-  status_delay_ = next_retry(status_delay_);
-  co_await clock_.sleep_for(status_delay_);
-  retries_statuses_ = false;
-  change();
-}
-
-// Returns false if the write must be repeated. Another server may write too: what it wrote brings us back
-// here.
-rt::Task<bool> GatewayImpl::write_status(client::Informer& informer, Object wanted) {
-  const Object before = informer.get(wanted.key());
-  if (!before || api::same_content(before, wanted)) co_return true;
-  const api::Gvr& resource = informer.resource();
-  auto written = co_await client_.update(resource, std::move(wanted), "status", client::WriteOptions());
-  if (written.ok() || written.error().is(Reason::kConflict) || written.error().is(Reason::kNotFound))
-    co_return true;
-  kLog.warn("cannot write a status, will retry", "resource", resource.resource, "error",
-            written.error().message());
-  co_return false;
+    for (Object& each : objects) all.push_back({gateway_api_.at(kind).get(), std::move(each)});
+  return statuses_.write(std::move(all));
 }
 
 }  // namespace

@@ -2,18 +2,15 @@
 
 #include <algorithm>
 
-#include "cluster/finding_list.h"
 #include "ingress/ingresses.h"
 #include "mk/api/resource.h"
 #include "mk/api/secrets.h"
-#include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/rt/backoff.h"
 
 namespace mk::gateway {
 namespace {
 
-constexpr Log kLog("gateway");
 constexpr auto kSourcesTime = std::chrono::seconds(10);
 constexpr auto kWarningsAgain = std::chrono::minutes(30);  // events last an hour
 const api::Gvr kCrds{"apiextensions.k8s.io", "v1", "customresourcedefinitions"};
@@ -21,15 +18,15 @@ const api::Gvr kMaps{"", "v1", "configmaps"};
 
 struct TraefikKind {
   const char *name, *resource;
-  bool is_served = true;  // the others are only reported, and mk does not define them
 };
 constexpr TraefikKind kTraefikKinds[] = {{"IngressRoute", "ingressroutes"},
                                          {"Middleware", "middlewares"},
                                          {"ServersTransport", "serverstransports"},
                                          {"TLSOption", "tlsoptions"},
                                          {"TLSStore", "tlsstores"},
-                                         {"IngressRouteTCP", "ingressroutetcps", false},
-                                         {"IngressRouteUDP", "ingressrouteudps", false}};
+                                         {"MiddlewareTCP", "middlewaretcps"},
+                                         {"IngressRouteTCP", "ingressroutetcps"},
+                                         {"IngressRouteUDP", "ingressrouteudps"}};
 
 // The schema accepts any spec, so that Traefik itself can use the definition. The gateway checks the fields.
 api::Object traefik_definition(const TraefikKind& kind) {
@@ -91,7 +88,6 @@ rt::Task<> IngressSources::follow_when_defined(Source& source) {
 
 rt::Task<> IngressSources::define_kinds() {
   for (const TraefikKind& kind : kTraefikKinds) {
-    if (!kind.is_served) continue;
     const api::Object wanted = traefik_definition(kind);
     for (rt::Backoff retry(std::chrono::seconds(1), std::chrono::minutes(1));;) {
       auto found = co_await client_.get(kCrds, wanted.key());
@@ -121,7 +117,8 @@ rt::Task<> IngressSources::await_sources() {
 rt::Task<> IngressSources::start() {
   group_.spawn("define Traefik's kinds", define_kinds());
   add_source("ConfigMap", kMaps, kSystemNamespace, named(kSettingsName));
-  add_source("IngressRoute", {kTraefikGroup, "v1alpha1", "ingressroutes"}, "", client::ListOptions());
+  for (const char* kind : kTraefikRouteKinds)
+    add_source(kind, {kTraefikGroup, "v1alpha1", to_lower(kind) + "s"}, "", client::ListOptions());
   return await_sources();
 }
 
@@ -145,16 +142,22 @@ rt::Task<> IngressSources::prepare() {
   co_await await_sources();
 }
 
-bool IngressSources::serves_nginx() const {
+Settings IngressSources::own_settings() const {
   std::vector<Finding> unused;
-  return read_settings(sources_.at("ConfigMap").informer->get({kSystemNamespace, kSettingsName}), {}, unused)
-      .serves_nginx;
+  return read_settings(sources_.at("ConfigMap").informer->get({kSystemNamespace, kSettingsName}), {}, unused);
 }
 
 bool IngressSources::has_routes(const api::Objects& classes) const {
-  for (const api::Object& each : sources_.at("IngressRoute").informer->all())
-    if (is_our_traefik_object(each, classes)) return true;
+  for (const char* kind : kTraefikRouteKinds)
+    for (const api::Object& each : sources_.at(kind).informer->all())
+      if (is_our_traefik_object(each, classes)) return true;
   return false;
+}
+
+api::Object IngressSources::find_route(std::string_view kind, const api::Key& key) const {
+  for (const char* each : kTraefikRouteKinds)
+    if (to_lower(each) == kind) return sources_.at(each).informer->get(key);
+  return {};
 }
 
 Environment IngressSources::environment(const api::Objects& classes, const ClusterFacts& facts,
@@ -193,7 +196,7 @@ rt::Task<bool> IngressSources::add_to(Table& table, std::vector<api::Object> ing
   // A host must not lose its reservation because its objects are not known yet.
   if (reserves && facts.knows_gateway_api && knows_sources()) reservations_.save(reserved, made.reservations);
   findings.insert(findings.end(), made.findings.begin(), made.findings.end());
-  report(std::move(findings));
+  reporter_.replace(FindingReporter::Source::kTable, std::move(findings));
   issuer_.want(present.settings.acme, std::move(made.acme_hosts));
   issuer_.serves_challenge(api::secret_value(present.acme_challenge, "host"));
   co_return true;
@@ -201,42 +204,14 @@ rt::Task<bool> IngressSources::add_to(Table& table, std::vector<api::Object> ing
 
 void IngressSources::rest() {
   lookups_.drop_unused();
-  reported_.clear();
+  reporter_.replace(FindingReporter::Source::kTable, {});
   issuer_.want({}, {});
-}
-
-void IngressSources::record(const Finding& finding) {
-  if (finding.about) recorder_.warning(finding.about, event_reason(finding), finding.message);
-}
-
-std::string IngressSources::published_findings() const {
-  std::vector<Finding> all;
-  all.reserve(reported_.size());
-  for (const auto& [key, finding] : reported_) all.push_back(finding);
-  return write_finding_list(all);
-}
-
-// A finding is recorded when it is new.
-void IngressSources::report(std::vector<Finding> findings) {
-  std::map<std::string, Finding> current;
-  for (Finding& each : findings) {
-    std::string key = std::string(each.about ? each.about.uid() : "") + each.message;
-    if (!reported_.contains(key)) {
-      record(each);
-      if (!each.about || each.kind == Finding::Kind::kRefused)
-        kLog.warn("an object uses a feature that the gateway cannot apply", "object",
-                  each.about ? each.about.key().str() : kSettingsName, "why", each.message);
-    }
-    current.emplace(std::move(key), std::move(each));
-  }
-  reported_ = std::move(current);
 }
 
 rt::Task<> IngressSources::repeat_warnings() {
   for (;;) {
     co_await clock_.sleep_for(kWarningsAgain);
-    for (const auto& [key, finding] : reported_)
-      if (finding.kind == Finding::Kind::kRefused) record(finding);
+    reporter_.repeat_refusals();
   }
 }
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "acme/acme_issuer.h"
+#include "finding_reporter.h"
 #include "lookups.h"
 #include "reservation_store.h"
 
@@ -27,18 +28,20 @@ class IngressSources {
   IngressSources(rt::Loop& loop, rt::Clock& clock, rt::Random& random, client::Client& client,
                  rt::Group& group, std::vector<IpRange> cluster_ranges, std::function<void()> changed);
 
-  rt::Task<> start();  // ends when serves_nginx() and has_routes() are known, or after a time limit
+  rt::Task<> start();  // ends when own_settings() and has_routes() are known, or after a time limit
   rt::Task<> stop();
 
-  bool serves_nginx() const;
-  bool has_routes(const api::Objects& classes) const;  // whether there is an IngressRoute to serve
+  Settings own_settings() const;                       // of the ConfigMap alone
+  bool has_routes(const api::Objects& classes) const;  // whether one of Traefik's routes is to be served
   rt::Task<> prepare();                                // call this before add_to()
   // False: the table is incomplete, because something was looked up for the first time, and has to be made
   // again. Only then does this function suspend.
   rt::Task<bool> add_to(Table& table, std::vector<api::Object> ingresses, api::Objects classes, World world,
                         ClusterFacts facts, std::vector<Finding> findings);
-  void rest();                             // there is nothing to serve
-  std::string published_findings() const;  // see finding_list.h
+  void rest();  // there is nothing to serve
+  FindingReporter& reporter() { return reporter_; }
+  api::Object find_route(std::string_view kind,
+                         const api::Key& key) const;  // of Traefik; the kind in lower case
 
  private:
   struct Source {
@@ -55,8 +58,6 @@ class IngressSources {
   rt::Task<> repeat_warnings();
   Environment environment(const api::Objects& classes, const ClusterFacts& facts,
                           std::vector<Finding>& findings);
-  void report(std::vector<Finding> findings);
-  void record(const Finding& finding);
 
   rt::Clock& clock_;
   rt::Random& random_;
@@ -70,7 +71,7 @@ class IngressSources {
   client::EventRecorder recorder_;
   AcmeIssuer issuer_;
   ReservationStore reservations_;
-  std::map<std::string, Finding> reported_;  // by UID and message
+  FindingReporter reporter_{recorder_};
 };
 
 }  // namespace mk::gateway

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "cluster/finding_list.h"
+#include "mk/api/any_object.h"
 #include "mk/api/editors/corev1.h"
 #include "mk/api/editors/discoveryv1.h"
 #include "mk/api/load_balancers.h"
@@ -13,13 +14,16 @@
 #include "mk/api/pods.h"
 #include "mk/api/resource.h"
 #include "mk/base/strings.h"
+#include "node_slices.h"
+#include "table/text.h"
 
 namespace mk::gateway {
 namespace {
 
 constexpr char kByBridge[] = "bridge", kServerNodes[] = "servers";
 constexpr char kServerLabel[] = "node-role.kubernetes.io/control-plane";
-// The ports have the names of Traefik's Service in k3s.
+// On the Service: the entry points that gateways have added ports for.
+constexpr char kEntryPointsAnnotation[] = "mk.io/entry-points";
 
 bool is_ready_node(const api::Object& node) {
   return api::is_true(api::corev1::Node(node).status().conditions(), api::corev1::NodeConditionType::kReady);
@@ -29,34 +33,52 @@ bool lists_address(const std::vector<std::string>& addresses, const std::string&
   return std::ranges::find(addresses, address) != addresses.end();
 }
 
-std::string slice_name(const std::string& node, IpFamily family) {
-  return fmt::format("{}-{}-{}", api::kGatewayService, node, to_lower(words_of(family).name));
+void add_service_port(api::Draft<api::corev1::Service>& service, const std::string& name, int number,
+                      bool is_udp) {
+  const auto port = service.spec().ports().append();
+  port.name().set(name);
+  port.port().set(number);
+  port.protocol().set(is_udp ? api::corev1::Protocol::kUdp : api::corev1::Protocol::kTcp);
 }
 
-// Of the Service or of its EndpointSlices.
-void write_service_ports(auto ports) {
-  for (const auto& [name, number] : {std::pair("web", 80), {"websecure", 443}}) {
-    const auto port = ports.append();
-    port.name().set(name);
-    port.port().set(number);
-    port.protocol().set(api::corev1::Protocol::kTcp);
-  }
-}
-
+// The ports have the names of Traefik's Service in k3s.
 api::Object new_service() {
   api::Draft<api::corev1::Service> out;
   out.metadata().name().set(api::kGatewayService);
   out.spec().ip_family_policy().set(api::corev1::IPFamilyPolicy::kPreferDualStack);
-  write_service_ports(out.spec().ports());
+  add_service_port(out, "web", kHttpPort, false);
+  add_service_port(out, "websecure", kHttpsPort, false);
   return out.finish();
 }
 
-// After these errors an informer delivers the other writer's change.
-Result<void> unless_raced(const Result<api::Object>& written) {
-  if (written.ok()) return ok();
-  for (const Reason reason : {Reason::kAlreadyExists, Reason::kConflict, Reason::kNotFound})
-    if (written.error().is(reason)) return ok();
-  return written.error();
+// The Service belongs to the operator, so only the ports that gateways have added are changed or removed.
+api::Object with_entry_points(const api::Object& service, const std::vector<Binding>& bindings) {
+  const auto describe = [](std::string_view name, std::int64_t number, bool is_udp) {
+    return fmt::format("{}={}{}", name, number, is_udp ? "/udp" : "");
+  };
+  const std::vector<std::string> before = split_list(service.annotation(kEntryPointsAnnotation));
+  std::vector<std::string> wanted;
+  for (const Binding& each : bindings)
+    if (!is_web_port(each.door.port)) wanted.push_back(describe(each.name, each.wanted, each.is_udp()));
+  if (wanted == before) return service;
+  api::Draft<api::corev1::Service> out(service);
+  std::set<std::string> in_use;  // names and numbers
+  const auto is_obsolete = [&](api::corev1::ServicePort port) {
+    const std::string text =
+        describe(port.name(), port.port(), port.protocol() == api::corev1::Protocol::kUdp);
+    return std::ranges::count(before, text) > 0 && std::ranges::count(wanted, text) == 0;
+  };
+  for (const auto port : api::corev1::Service(service).spec().ports())
+    if (!is_obsolete(port))
+      in_use.insert({std::string(port.name()),
+                     describe("", port.port(), port.protocol() == api::corev1::Protocol::kUdp)});
+  api::erase_elements(out.spec().ports(), is_obsolete);
+  for (const Binding& each : bindings)
+    if (!is_web_port(each.door.port) && !in_use.contains(each.name) &&
+        !in_use.contains(describe("", each.wanted, each.is_udp())))
+      add_service_port(out, each.name, each.wanted, each.is_udp());
+  out.metadata().annotations()[kEntryPointsAnnotation].set(join(wanted, ","));
+  return out.finish();
 }
 
 }  // namespace
@@ -115,13 +137,12 @@ void Registration::add_to(Table& table) {
   for (const auto& each : endpoints_) gateways.insert(each.bridge);
   for (const auto& text : nodes_.index_values(kByBridge))
     if (const auto relay = IpAddress::parse(text); relay && !gateways.contains(relay))
-      table.edge.proxy_protocol.push_back({*relay, words_of(relay->family()).bits});
+      table.relays.push_back({*relay, words_of(relay->family()).bits});
 }
 
 std::vector<std::string> Registration::addresses(std::vector<std::string> before,
                                                  const std::vector<int>& ports, bool serves) const {
-  if (service_ &&
-      std::ranges::all_of(ports, [](int port) { return port == kHttpPort || port == kHttpsPort; })) {
+  if (service_ && std::ranges::all_of(ports, is_web_port)) {
     auto balanced = api::load_balancer_ips(service_);
     std::erase_if(balanced, [](const std::string& each) { return !IpAddress::parse(each); });
     if (!balanced.empty()) return balanced;
@@ -147,67 +168,60 @@ std::set<IpAddress> Registration::node_addresses() const {
   return out;
 }
 
+bool Registration::is_ready_gateway(std::string_view node) const {
+  return std::ranges::any_of(endpoints_,
+                             [node](const auto& each) { return each.ready && each.node == node; });
+}
+
 api::Object Registration::own_slice(IpFamily family) const {
-  if (!node_) return {};
+  const api::Object plain = node_slice({api::kGatewayNamespace, api::kGatewayService}, node_, family,
+                                       bindings_, node_, is_ready_node(node_));
+  if (!plain) return {};
   const auto bridges = api::bridge_addresses(node_);
   const IpAddress* bridge = options_.has_bridge ? of_family(bridges, family) : nullptr;
-  for (const auto& text : api::node_addresses(node_, "InternalIP")) {
-    const auto address = IpAddress::parse(text);
-    if (!address || address->family() != family || !address->names_one_machine()) continue;
-    api::Draft<api::discoveryv1::EndpointSlice> slice;
-    const auto metadata = slice.metadata();
-    metadata.ns().set(api::kGatewayNamespace);
-    metadata.name().set(slice_name(options_.node_name, family));
-    for (const char* label : {"kubernetes.io/service-name", "endpointslice.kubernetes.io/managed-by"})
-      metadata.labels()[label].set(api::kGatewayService);
-    metadata.annotations()[api::kBridgeAddressAnnotation].set(bridge == nullptr ? "" : bridge->str());
-    metadata.annotations()[api::kProxyProtocolAnnotation].set(fmt::to_string(proxy_protocol_));
-    if (!findings_.empty()) metadata.annotations()[kFindingsAnnotation].set(findings_);
-    const auto owner = metadata.owner_references().append();
-    owner.api_version().set(api::corev1::Node::kApiVersion);
-    owner.kind().set(api::corev1::Node::kKind);
-    owner.name().set(node_.name());
-    owner.uid().set(node_.uid());
-    slice.address_type().set_text(words_of(family).name);
-    write_service_ports(slice.ports());
-    const auto endpoint = slice.endpoints().append();
-    endpoint.addresses().append().set(address->str());
-    endpoint.node_name().set(node_.name());
-    endpoint.conditions().ready().set(is_ready_node(node_));
-    return slice.finish();
-  }
-  return {};
+  std::vector<std::string> wanted;
+  for (const Binding& each : bindings_)
+    if (each.port != each.wanted) wanted.push_back(fmt::format("{}={}", each.name, each.wanted));
+  api::Draft<api::discoveryv1::EndpointSlice> slice(plain);
+  const auto annotations = slice.metadata().annotations();
+  annotations[api::kBridgeAddressAnnotation].set(bridge == nullptr ? "" : bridge->str());
+  annotations[api::kProxyProtocolAnnotation].set(proxy_protocol_);
+  if (!wanted.empty()) annotations[api::kWantedPortsAnnotation].set(join(wanted, ","));
+  if (!findings_.empty()) annotations[kFindingsAnnotation].set(findings_);
+  return slice.finish();
 }
 
-rt::Task<Result<void>> Registration::write_own_slice(IpFamily family, bool serves) {
-  const api::Gvr& resource = api::resources::kEndpointSlices;
-  const api::Key key(api::kGatewayNamespace, slice_name(options_.node_name, family));
-  const auto present = std::ranges::find(slices_, key.name, &api::Object::name);
-  api::Object wanted = serves ? own_slice(family) : api::Object();
-  if (!wanted) {
-    // A gateway without routes reads no slices, so its first deletion is unconditional.
-    if (present == slices_.end() && has_published_) co_return ok();
-    co_return unless_raced(co_await client_.remove(resource, key, client::DeleteOptions()));
-  }
-  if (present == slices_.end())
+rt::Task<Result<void>> Registration::write_own_slice(IpFamily family) {
+  const api::Key key(api::kGatewayNamespace, node_slice_name({api::kGatewayNamespace, api::kGatewayService},
+                                                             options_.node_name, family));
+  const auto found = std::ranges::find(slices_, key.name, &api::Object::name);
+  const api::Object present = found == slices_.end() ? api::Object() : *found;
+  const api::Object wanted = bindings_.empty() ? api::Object() : own_slice(family);
+  // A gateway without routes reads no slices, so its first deletion is unconditional.
+  if (!wanted && !has_published_)
     co_return unless_raced(
-        co_await client_.create(resource, key.ns, std::move(wanted), client::WriteOptions()));
-  const auto content = [](api::discoveryv1::EndpointSlice slice) {
-    return std::tuple(slice.endpoints(), slice.metadata().annotations(), slice.metadata().owner_references());
-  };
-  if (content(*present) != content(wanted))
-    co_return unless_raced(co_await client_.update(resource, std::move(wanted), "", client::WriteOptions()));
-  co_return ok();
+        co_await client_.remove(api::resources::kEndpointSlices, key, client::DeleteOptions()));
+  co_return co_await write_slice(client_, present, wanted);
 }
 
-rt::Task<Result<void>> Registration::publish(bool serves, std::string findings) {
+rt::Task<Result<void>> Registration::write_service() {
+  const api::Gvr& resource = api::resources::kServices;
+  if (!service_)
+    co_return unless_raced(
+        co_await client_.create(resource, api::kGatewayNamespace, new_service(), client::WriteOptions()));
+  const api::Object wanted = bindings_.empty() ? service_ : with_entry_points(service_, bindings_);
+  if (api::same_content(wanted, service_)) co_return ok();
+  co_return unless_raced(co_await client_.update(resource, wanted, "", client::WriteOptions()));
+}
+
+rt::Task<Result<void>> Registration::publish(bool has_routes, std::vector<Binding> bindings,
+                                             std::string findings) {
   findings_ = std::move(findings);
-  for (const IpFamily family : {IpFamily::kV4, IpFamily::kV6})
-    MK_CO_TRY(co_await write_own_slice(family, serves));
+  bindings_ = std::move(bindings);
+  std::erase_if(bindings_, [](const Binding& each) { return each.name.empty() || each.wanted == 0; });
+  for (const IpFamily family : {IpFamily::kV4, IpFamily::kV6}) MK_CO_TRY(co_await write_own_slice(family));
   has_published_ = true;
-  if (serves && !service_)
-    MK_CO_TRY(unless_raced(co_await client_.create(api::resources::kServices, api::kGatewayNamespace,
-                                                   new_service(), client::WriteOptions())));
+  if (has_routes) MK_CO_TRY(co_await write_service());
   for (const auto& each : endpoints_) {
     if (!each.ready || is_ready_node(nodes_.get(api::Key("", each.node)))) continue;
     auto patch =

@@ -30,12 +30,17 @@ class Registration {
                                      bool serves) const;
   // Those of all nodes, of this machine's interfaces, and of the Service's load balancer.
   std::set<IpAddress> node_addresses() const;
-  // `findings` is the text of finding_list.h.
-  rt::Task<Result<void>> publish(bool serves, std::string findings);
+  const api::Object& node() const { return node_; }
+  const api::Object& service() const { return service_; }
+  bool is_ready_gateway(std::string_view node) const;  // as its slices say
+  // Without `bindings` this node serves nothing. The Service is created if `has_routes`. `findings` is the
+  // text of finding_list.h.
+  rt::Task<Result<void>> publish(bool has_routes, std::vector<Binding> bindings, std::string findings);
 
  private:
   api::Object own_slice(IpFamily family) const;  // empty if the node has no such address
-  rt::Task<Result<void>> write_own_slice(IpFamily family, bool serves);
+  rt::Task<Result<void>> write_own_slice(IpFamily family);
+  rt::Task<Result<void>> write_service();
 
   client::Client& client_;
   const GatewayOptions& options_;
@@ -44,6 +49,7 @@ class Registration {
   std::vector<api::Object> slices_;
   std::vector<api::GatewayEndpoint> endpoints_;
   std::vector<std::string> published_, of_others_;  // addresses of the ready gateways
+  std::vector<Binding> bindings_;                   // those that the Service leads to
   std::string proxy_protocol_, findings_;
   bool has_published_ = false;
 };

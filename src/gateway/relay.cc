@@ -15,28 +15,43 @@ namespace {
 constexpr Log kLog("gateway");
 constexpr rt::Duration kFirstRelayRetry = std::chrono::seconds(1), kLastRelayRetry = std::chrono::minutes(1);
 
-// Returns "" if the relay has no gateway to pass connections to.
-std::string relay_table(const api::GatewayView& view, const GatewayOptions& options) {
+void add_relayed_port(const api::GatewayPort& port, const std::vector<const api::GatewayEndpoint*>& gateways,
+                      Table& table) {
+  const int door = port.name == "web" ? kHttpPort
+                   : port.name == "websecure"
+                       ? kHttpsPort
+                       : port_in(port.is_udp ? kUdpEntryPoints : kTcpEntryPoints, port.wanted);
+  std::vector<std::string> endpoints;
+  for (const auto* gateway : gateways)
+    for (const api::GatewayPort& each : gateway->ports)
+      if (const auto& bridge = gateway->bridge;
+          bridge && each.name == port.name && each.is_udp == port.is_udp)
+        endpoints.push_back(endpoint_text(bridge->str(), each.port));
+  table.bindings.push_back({{door, door == kHttpsPort}, "", port.wanted});
+  Route& tunnel = table.tunnels.emplace_back();
+  tunnel.ports = {door};
+  Backend& backend = tunnel.backends.emplace_back();
+  backend.endpoints = std::move(endpoints);
+  backend.proxy_protocol = 1;
+}
+
+// The table has no bindings if the relay has no gateway to pass connections to.
+Table relay_table(const api::GatewayView& view, const GatewayOptions& options) {
   std::vector<const api::GatewayEndpoint*> ready, others;
   for (const auto& each : view.endpoints)
     if (each.node != options.node_name && each.bridge && !view.listeners.empty() &&
         each.bridge->family() == view.listeners.front().family())
       (each.ready ? ready : others).push_back(&each);
   const auto& gateways = ready.empty() ? others : ready;  // a gateway's process outlives its kubelet
-  if (gateways.empty()) return "";
   Table table;
-  table.is_relay = true;
+  if (gateways.empty()) return table;
   table.sources = sources_in(options.cluster_ranges, view.listeners);
   table.edge.proxy_protocol = ip_ranges(gateways.front()->proxy_protocol);
-  for (const int port : {kHttpPort, kHttpsPort}) {
-    Route& tunnel = table.tunnels.emplace_back();
-    tunnel.ports = {port};
-    std::vector<std::string> endpoints;
-    for (const auto* each : gateways)
-      if (const auto& bridge = each->bridge) endpoints.push_back(endpoint_text(bridge->str(), port));
-    tunnel.backends.emplace_back().endpoints = std::move(endpoints);
-  }
-  return write_table(table);
+  std::set<std::string> names;  // a gateway of an earlier release has no entry points
+  for (const auto* gateway : gateways)
+    for (const api::GatewayPort& each : gateway->ports)
+      if (names.insert(each.name).second) add_relayed_port(each, gateways, table);
+  return table;
 }
 
 class Relay final : public Gateway {
@@ -45,7 +60,7 @@ class Relay final : public Gateway {
       : clock_(clock),
         client_(client),
         options_(std::move(options)),
-        front_(clock, options_.bind_address),
+        front_(loop, clock, options_.bind_address),
         group_(loop.executor()) {}
 
   void start() override { group_.spawn("gateway relay", run()); }
@@ -71,20 +86,40 @@ class Relay final : public Gateway {
     while (!changed_) co_await news_.wait();
   }
 
+  rt::Task<> wait_for_change_or_ports() {
+    if (missing_.empty()) co_return co_await wait_for_change();
+    co_await rt::race(wait_for_change(), clock_.sleep_for(kLastRelayRetry));
+  }
+
+  void bind(std::vector<Binding>& bindings) {
+    front_.bind(bindings);
+    const std::set<int> before = std::exchange(missing_, {});
+    for (const Binding& each : bindings) {
+      if (each.port != 0) continue;
+      missing_.insert(each.door.port);
+      if (!before.contains(each.door.port))
+        kLog.error(
+            "this node cannot relay connections to the gateways, will retry; --gateway off disables the "
+            "relay",
+            "port", each.wanted, "why", each.error);
+    }
+  }
+
   rt::Task<Result<void>> serve_until_change() {
     changed_ = false;
-    std::string table = table_;
-    if (table.empty()) {
+    Table table = table_;
+    if (table.bindings.empty()) {
       co_await front_.stop();
       co_await wait_for_change();
       co_return ok();
     }
     if (!front_.is_running()) MK_CO_TRY(co_await front_.start());
-    MK_CO_TRY(co_await front_.tell(std::move(table)));
+    bind(table.bindings);
+    MK_CO_TRY(co_await front_.tell(FrontMessage::kTable, write_table(table)));
     retry_.reset();
     if (!std::exchange(has_sent_table_, true))
       group_.spawn("relay predecessors", front_.retire_predecessors());
-    if (co_await rt::race(wait_for_change(), front_.ended()) == 0) co_return ok();
+    if (co_await rt::race(wait_for_change_or_ports(), front_.wait()) == 0) co_return ok();
     co_return Error(Reason::kInternalError, "the relay's process exited");
   }
 
@@ -109,7 +144,8 @@ class Relay final : public Gateway {
   client::Client& client_;
   const GatewayOptions options_;
   FrontProcess front_;
-  std::string table_;
+  Table table_;
+  std::set<int> missing_;  // the ports that could not be bound
   bool changed_ = false, has_sent_table_ = false;
   rt::Backoff retry_{kFirstRelayRetry, kLastRelayRetry};
   rt::Event news_;

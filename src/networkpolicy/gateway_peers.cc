@@ -58,7 +58,8 @@ std::vector<int> gateway_ports(const std::vector<Port>& ports) {
       return port.protocol == IPPROTO_TCP &&
              (port.name == own.name || covers(own.number) || covers(own.in_traefik));
     };
-    if (ports.empty() || std::ranges::any_of(ports, opens)) out.push_back(own.number);
+    if (ports.empty() || std::ranges::any_of(ports, opens))
+      out.insert(out.end(), {own.number, api::kFirstGatewaySparePort + own.number});
   }
   return out;
 }

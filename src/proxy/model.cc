@@ -183,12 +183,20 @@ std::vector<ServicePort> read_service(IpFamily family, const api::Object& servic
   return ports;
 }
 
-void keep_client_addresses(std::vector<ServicePort>& ports, const IpAddress* listener) {
+void keep_client_addresses(std::vector<ServicePort>& ports, const IpAddress* listener,
+                           const std::vector<api::GatewayEndpoint>& gateways) {
   for (ServicePort& port : ports) {
     port.external_local = true;
     if (listener == nullptr || port.endpoints.empty()) continue;
-    port.endpoints = {
-        {.ip = listener->str(), .port = port.endpoints.front().port, .ready = true, .local = true}};
+    // A gateway may have a spare port in place of the wanted one, at which a relay listens.
+    int number = port.endpoints.front().port;
+    for (const auto& gateway : gateways)
+      for (const auto& each : gateway.ports)
+        if (port.name.ends_with(":" + each.name)) number = each.wanted;
+    if (const auto own = std::ranges::find(port.endpoints, true, &Endpoint::local);
+        own != port.endpoints.end())
+      number = own->port;
+    port.endpoints = {{.ip = listener->str(), .port = number, .ready = true, .local = true}};
   }
 }
 

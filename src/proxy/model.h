@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "mk/api/gateway_service.h"
 #include "mk/api/object.h"
 #include "mk/base/ip.h"
 
@@ -54,7 +55,8 @@ std::vector<ServicePort> read_service(IpFamily family, const api::Object& servic
 
 // For the gateway's Service, whose address lists depend on the client's address: no connection from outside
 // is masqueraded. It goes to `listener` on this node or, if that is nullptr, only to local endpoints.
-void keep_client_addresses(std::vector<ServicePort>& ports, const IpAddress* listener);
+void keep_client_addresses(std::vector<ServicePort>& ports, const IpAddress* listener,
+                           const std::vector<api::GatewayEndpoint>& gateways);
 
 // Which endpoints traffic may go to: the ready ones; when there is none, those that still serve while they
 // terminate.

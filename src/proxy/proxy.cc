@@ -220,7 +220,9 @@ std::vector<ServicePort> ProxyImpl::read(IpFamily family, const std::string& key
                "and endpoints of all ports exceed " +
                std::to_string(kServiceEntriesMax),
            "LimitExceeded");
-  if (key == kGatewayKey) keep_client_addresses(ports, of_family(gateway_listeners_, family));
+  if (key == kGatewayKey)
+    keep_client_addresses(ports, of_family(gateway_listeners_, family),
+                          api::gateway_endpoints(slices_.by_index(kServiceIndex, key)));
   auto refusals = reservations_.enforce(ports);
   refusals.resize(std::min(refusals.size(), kRefusalEventsMax));
   for (const auto& refusal : refusals) report(service, refusal);

@@ -1,4 +1,4 @@
-#include "descriptors.h"
+#include "mk/rt/descriptors.h"
 
 #include <sys/socket.h>
 

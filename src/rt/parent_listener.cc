@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <cerrno>
 
-#include "descriptors.h"
+#include "mk/rt/descriptors.h"
 #include "mk/rt/server_process.h"
 #include "process_records.h"
 

@@ -9,7 +9,7 @@
 #include <cstdio>
 #include <cstring>
 
-#include "descriptors.h"
+#include "mk/rt/descriptors.h"
 #include "mk/rt/frames.h"
 #include "mk/rt/process.h"
 #include "mk/rt/sandbox.h"

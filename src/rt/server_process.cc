@@ -7,10 +7,10 @@
 #include <cerrno>
 #include <cstring>
 
-#include "descriptors.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/rt/descriptors.h"
 #include "mk/rt/frames.h"
 #include "process_records.h"
 

@@ -33,7 +33,7 @@ class Ingress(PodsOnSharedCluster):
 
     def front_status(self):
         """Of the process that answers, as the kernel shows it."""
-        pid = self.host.run("ss", "-Hltnp", "sport = :80").stdout.partition("pid=")[2].partition(",")[0]
+        pid = self.host.run("ss", "-Hltnp", "sport = :80").stdout.partition('"mk-gateway",pid=')[2].partition(",")[0]
         return dict(line.split(":", 1) for line in self.host.run("cat", f"/proc/{pid}/status").stdout.splitlines())
 
     def test_hosts_lead_to_their_services_and_the_ports_are_free_again_in_the_end(self):

@@ -234,6 +234,16 @@ class Settings(WithCertificates):
         self.settings(default_certificate="default/fallback")
         self.answers("https://unknown.example/", 404, tls=ssl.create_default_context(cafile=default[0]))
 
+    def test_a_default_wildcard_certificate_may_come_late_and_be_renewed(self):
+        """The manual's recipe, with the test in the place of cert-manager."""
+        self.settings(default_certificate="kube-system/wildcard")
+        self.ingress("nas", host="nas.home.example")
+        self.answers("https://nas.home.example/")
+        for _ in range(2):
+            secret, certificate = certificate_secret(self.host, "wildcard", "home.example,DNS:*.home.example")
+            self.api.apply("/api/v1/namespaces/kube-system/secrets/wildcard", {"apiVersion": "v1", "kind": "Secret", **secret})
+            self.answers("https://nas.home.example/", tls=ssl.create_default_context(cafile=certificate))
+
     def test_access_log_and_who_may_read_the_metrics(self):
         self.settings(access_log="true", metrics_port="9100")
         self.ingress("counted")

@@ -210,7 +210,7 @@ class SandboxLifetime(OnGateways):
             self.restart()
             self.assert_serving(held)
             second = self.children()
-            eventually(lambda: self.host.run("ss", "-Hltnp", "sport = :7001").stdout.count("pid=") == 1, 20, "the handover")
+            eventually(lambda: self.host.run("ss", "-Hltnp", "sport = :7001").stdout.count("mk-gateway") == 1, 20, "the handover")
             eventually(lambda: has_ended(first[0]), 20, "the end of the old mk-dns")
             self.assert_serving(held)
         eventually(lambda: has_ended(first[1]), 20, "the end of the old gateway after its last connection")
@@ -241,6 +241,7 @@ class GatewayUpgrades(unittest.TestCase):
             return response.status
 
         old = child_named(cluster.server.find(), "mk-gateway")
+        eventually(lambda: cluster.host.run("ss", "-Hltn", "sport = :80").stdout, 30, "the gateway's port")
         self.assertEqual(status(kept), 503)  # the route has no pods; a process without routes would answer 404
         cluster.stop()
         cluster.mk = shutil.copy(fixture.lab.mk, cluster.host.folder + "/mk")

@@ -15,10 +15,27 @@ inline constexpr char kGatewayNamespace[] = "kube-system", kGatewayService[] = "
 // Annotations of these slices.
 inline constexpr char kBridgeAddressAnnotation[] = "mk.io/bridge-address";
 inline constexpr char kProxyProtocolAnnotation[] = "mk.io/proxy-protocol";
+inline constexpr char kWantedPortsAnnotation[] = "mk.io/wanted-ports";  // "web=80", where it has a spare one
+// A load balancer with this annotation never gets the nodes' addresses.
+inline constexpr char kPoolOnlyAnnotation[] = "mk.io/pool-only";
+
+// A gateway listens in this range for the ports that only a Service leads to.
+inline constexpr int kFirstGatewaySparePort = 29000, kGatewaySparePorts = 1000;
+
+// The protections of ingress-nginx for a whole host that the gateway cannot enforce, without their prefix.
+// `mk doctor` reports them before an upgrade, when no gateway does.
+inline constexpr const char* kHostClosingAnnotations[] = {"auth-tls-match-cn", "ssl-ciphers"};
 
 // A node's addresses on the bridge of mk's pod network. Gateways and relays connect from them. No masqueraded
 // packet leaves a node with such a source, so it identifies a process of that node.
 std::vector<IpAddress> bridge_addresses(const Object& node);
+
+struct GatewayPort {
+  std::string name;
+  bool is_udp = false;
+  int port = 0;    // of this gateway
+  int wanted = 0;  // of the settings, at which relays listen
+};
 
 struct GatewayEndpoint {
   std::string slice, node;
@@ -26,6 +43,7 @@ struct GatewayEndpoint {
   std::optional<IpAddress> bridge;  // absent with CNI plugins
   bool ready = false;
   std::string proxy_protocol;  // the gateway's setting of that name
+  std::vector<GatewayPort> ports = {};
 };
 std::vector<GatewayEndpoint> gateway_endpoints(const std::vector<Object>& slices);
 

@@ -169,8 +169,7 @@ clusterRoles:
   mk:gateway:
     rules:
       - {apiGroups: [""], resources: [configmaps, namespaces, nodes, secrets, services], verbs: [get, list, watch]}
-      - {apiGroups: [""], resources: [services], verbs: [create]}
-      - {apiGroups: [""], resources: [secrets], verbs: [create, update, delete]}
+      - {apiGroups: [""], resources: [secrets, services], verbs: [create, update, delete]}
       - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch, create, update, patch, delete]}
       - {apiGroups: [networking.k8s.io], resources: [ingresses, ingressclasses], verbs: [list, watch]}
       - {apiGroups: [gateway.networking.k8s.io, traefik.io], resources: ["*"], verbs: [list, watch]}

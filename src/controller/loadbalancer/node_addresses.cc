@@ -8,6 +8,7 @@
 
 #include "mk/api/editors/discoveryv1.h"
 #include "mk/api/endpoints.h"
+#include "mk/api/gateway_service.h"
 #include "mk/api/load_balancers.h"
 #include "mk/api/nodes.h"
 #include "mk/api/overlay_ports.h"
@@ -128,6 +129,10 @@ std::map<std::string, Assignment> assign(std::vector<Object> services, const std
   keep_overlay_ports(nodes, places);
   for (const Object& service : services) {
     const std::string key = service.key().str();
+    if (service.annotation(api::kPoolOnlyAnnotation) == "true") {
+      out.emplace(key, Assignment{{}, "NoPool", "the servers have no --load-balancer-pool"});
+      continue;
+    }
     const api::WantedNodes wanted(service, slices);
     const auto ports = ports_of(service);
     std::vector<Object> serving;

@@ -33,6 +33,7 @@ std::size_t route_bytes(const Route& route) {
                     kItemBytes * (route.steps.size() + route.values.size() + route.elsewhere.size());
   for (const Value& each : route.values) text += each.name.size() + each.value.size();
   for (const std::string& each : route.elsewhere) text += each.size();
+  for (const auto& each : route.allowed_clients) out += kItemBytes * each.size();
   for (const auto* list : {&route.backends, &route.auth_servers})
     for (const Backend& each : *list) out += backend_bytes(each);
   for (const Mirror& each : route.mirrors) out += backend_bytes(each.to);

@@ -10,8 +10,6 @@
 namespace mk::gateway {
 namespace {
 
-using ChartValues = std::multimap<std::string, std::string>;  // by dotted path, in lower case
-
 // Traefik's arguments and the chart's values become the same paths.
 void flatten_values(const std::string& path, const api::Json& value, ChartValues& out) {
   if (const auto* fields = value.if_object()) {
@@ -58,6 +56,7 @@ Result<void> apply_setting(const std::string& name, const std::string& value, Se
   const std::map<std::string_view, bool*> flags{{"redirect-to-https", &out.options.redirects_to_https},
                                                 {"access-log", &out.options.logs_requests},
                                                 {"nginx-class", &out.serves_nginx},
+                                                {"own-addresses", &out.gives_own_addresses},
                                                 {"external-names", &out.follows_external_names},
                                                 {"cross-namespace", &out.crosses_namespaces}};
   const std::map<std::string_view, std::vector<IpRange>*> ranges{
@@ -79,6 +78,11 @@ Result<void> apply_setting(const std::string& name, const std::string& value, Se
   } else if (name == "trusted-namespaces" || name == "shared-objects") {
     const auto names = split_list(value);
     (name == "shared-objects" ? out.shared_objects : out.trusted_namespaces) = {names.begin(), names.end()};
+  } else if (name == "http-port" || name == "https-port") {
+    MK_ASSIGN(const int port, parse_gateway_port(value));
+    (name == "http-port" ? out.http_port : out.https_port) = port;
+  } else if (name == "entry-points") {
+    MK_ASSIGN(out.entry_points, parse_entry_points(value));
   } else if (name == "metrics-port") {
     const auto port = parse_int(value).value_or(0);
     if (port < 1024 || port > 65535) return invalid("the value must be a port from 1024 on");
@@ -119,7 +123,7 @@ void read_chart_config(const api::Object& config, Settings& out, std::vector<Fin
   }
   ChartValues values;
   for (const api::Json& each : *parsed) flatten_values("", each, values);
-  std::map<std::string, std::string> settings;
+  std::map<std::string, std::string> settings = take_chart_ports(values);
   std::map<Finding::Kind, std::vector<std::string>> unused;
   std::vector<std::shared_ptr<const re2::RE2>> patterns;
   for (const ChartValue& row : kChartValues)

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "cluster/entry_points.h"
 #include "mk/gateway/review.h"
 #include "table/table.h"
 
@@ -28,6 +29,9 @@ enum class Enforcement { kOff, kWarn, kEnforce };
 
 struct Settings {
   Options options;
+  int http_port = kHttpPort, https_port = kHttpsPort;  // of the sockets
+  std::vector<EntryPoint> entry_points;
+  bool gives_own_addresses = false;  // to the Gateways that request no address too
   std::vector<IpRange> proxy_protocol;
   api::Key default_certificate;
   std::vector<std::string> middlewares;  // for every Ingress and IngressRoute

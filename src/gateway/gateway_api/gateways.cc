@@ -74,17 +74,21 @@ Object judge_class(const Object& gateway_class, const std::string& now) {
 
 void add_listeners(std::vector<Parent>& parents, Table& out) {
   std::set<Door> doors;
+  std::map<std::size_t, std::set<int>> own_ports;  // by Gateway
   for (Parent& parent : parents) {
     if (parent.refused) continue;
     for (Listener& listener : parent.listeners) {
+      const int port = listener.door;
+      const Parent& gateway = parents[parent.gateway];
+      // A Gateway keeps its address while a certificate is missing.
+      if (gateway.space != kNodePorts && !listener.refused) own_ports[parent.gateway].insert(port);
       if (!listener.works()) continue;
-      const int port = static_cast<int>(listener.port);
       const bool speaks_http = listener.protocol.starts_with("HTTP");
-      if (port != kHttpPort && port != kHttpsPort && (speaks_http || listener.attached > 0))
+      if (!is_web_port(port) && !gateway.given.missing && (speaks_http || listener.attached > 0))
         doors.insert({port, listener.encrypted()});
       if (listener.protocol == "HTTPS") out.own_hosts.push_back({as_host(listener.hostname), port});
-      const std::string ns(parents[parent.gateway].object.ns());
-      if (!listener.hostname.empty() && (port == kHttpPort || port == kHttpsPort))
+      const std::string ns(gateway.object.ns());
+      if (!listener.hostname.empty() && is_web_port(port))
         out.claims.push_back({parent.object, ns, as_host(listener.hostname)});
       for (Certificate& each : listener.certificates) each.ns = ns;
       std::move(listener.certificates.begin(), listener.certificates.end(),
@@ -92,6 +96,8 @@ void add_listeners(std::vector<Parent>& parents, Table& out) {
     }
   }
   out.doors.assign(doors.begin(), doors.end());
+  for (auto& [gateway, ports] : own_ports)
+    out.own_addresses.push_back({parents[gateway].object, std::move(ports), parents[gateway].requested});
 }
 
 // Returns the route with its status.
@@ -147,8 +153,9 @@ ObjectsByKind add_gateways(const GatewayWorld& given, Table& out, std::vector<Fi
   Budget budget(given.world,
                 count_namespaces({&given.all("Gateway"), &given.all("ListenerSet"), &given.all("GRPCRoute"),
                                   &given.all("HTTPRoute"), &given.all("TCPRoute"), &given.all("TLSRoute")}));
-  const GatewayWorld world{budget.world(), given.objects, given.ns, given.addresses,
-                           given.now,      &budget,       &findings};
+  const GatewayWorld world{budget.world(),  given.objects, given.ns,
+                           given.addresses, given.now,     given.gives_own_addresses,
+                           &budget,         &findings};
   std::vector<Parent> parents = read_parents(world);
   Policies policies(world.all("BackendTLSPolicy"), world);
   std::vector<std::pair<std::string, Object>> routes;

@@ -27,7 +27,8 @@ struct GatewayWorld {
   std::function<api::Object(std::string name)> ns;
   // Where it answers now on all of these ports, by what a status said before.
   std::function<std::vector<std::string>(std::vector<std::string> before, std::vector<int> ports)> addresses;
-  std::string now;  // as metav1.Time
+  std::string now;                   // as metav1.Time
+  bool gives_own_addresses = false;  // to the Gateways that request none too
   // add_gateways() sets these two.
   Budget* budget = nullptr;
   std::vector<Finding>* findings = nullptr;

@@ -129,7 +129,7 @@ TEST_CASE("what there is not is refused with the reason that the API has for it"
         "Accepted=False/ListenersNotValid Programmed=False/Invalid");
   CHECK(of_gateway(gateway_of("{name: a, port: 81, protocol: HTTP}"))
             .starts_with("Accepted=False/ListenersNotValid"));
-  CHECK(of_gateway(gateway_of(kHttp, ", addresses: [{value: 192.0.2.9}]"))
+  CHECK(of_gateway(gateway_of(kHttp, ", addresses: [{type: Hostname, value: a.example}]"))
             .starts_with("Accepted=False/UnsupportedAddress"));
   CHECK(
       of_gateway(gateway_of(kHttp, ", tls: {frontend: {}}")).starts_with("Accepted=False/InvalidParameters"));

@@ -15,11 +15,6 @@ namespace {
 
 constexpr int kPrivileged = 1024;
 
-// Of mk itself, unless somebody has chosen others: whoever takes one first would keep a node from starting.
-bool is_own_port(std::int64_t port) {
-  return port == 6443 || port == 2379 || port == 2380 || (port >= 10248 && port <= 10259);
-}
-
 std::string text_at(const Json& json, std::string_view path, std::string_view fallback = {}) {
   return std::string(api::str(json, path, fallback));
 }
@@ -34,11 +29,13 @@ std::vector<std::string> kinds_of(std::string_view protocol) {
 Fault judge_port(const Listener& listener, const Json& json) {
   if (kinds_of(listener.protocol).empty())
     return {"UnsupportedProtocol", "the supported protocols are HTTP, HTTPS, TLS and TCP"};
-  if (listener.port < kPrivileged &&
+  const bool is_of_nodes = space_of(listener.door) == kNodePorts;
+  if (is_of_nodes && listener.port < kPrivileged &&
       (listener.protocol == "TCP" || listener.port != (listener.encrypted() ? kHttpsPort : kHttpPort)))
     return {"PortUnavailable",
             "the only supported ports below 1024 are 80 for HTTP, and 443 for HTTPS and TLS"};
-  if (is_own_port(listener.port)) return {"PortUnavailable", "this port is reserved for the cluster"};
+  if (is_of_nodes && is_cluster_port(listener.door))
+    return {"PortUnavailable", "this port is reserved for the cluster"};
   if (!api::object(json, "tls.options").empty()) return {"UnsupportedValue", "tls.options is not supported"};
   return {};
 }
@@ -54,7 +51,7 @@ Fault find_certificates(const std::string& kind, const Object& owner, const Json
     } else {
       found->hosts = {out.hostname};
     }
-    found->port = static_cast<int>(out.port);
+    found->port = out.door;
     found->for_http = out.protocol == "HTTPS";
     if (!world.budget->keep(*found)) break;
     out.certificates.push_back(std::move(*found));
@@ -165,13 +162,14 @@ Json Listener::status(const Object& owner, const std::string& now) const {
                          {"conditions", conditions.all()}};
 }
 
-Listener read_listener(const std::string& kind, const Object& owner, const Json& json,
+Listener read_listener(const std::string& kind, const Object& owner, const Json& json, int space,
                        const GatewayWorld& world) {
   Listener out;
   out.name = api::str(json, "name");
   out.hostname = to_lower(api::str(json, "hostname"));
   out.protocol = api::str(json, "protocol");
   out.port = api::num(json, "port");
+  out.door = port_in(space, number_of(static_cast<int>(out.port)));
   out.decrypts = out.encrypted() && api::str(json, "tls.mode", "Terminate") == "Terminate";
   out.refused = judge_port(out, json);
   if (const Json* allowed = api::find(json, "allowedRoutes.namespaces")) out.allowed = *allowed;

@@ -30,6 +30,7 @@ std::optional<Certificate> find_certificate_of(const std::string& kind, const ap
 struct Listener {
   std::string name, hostname, protocol;
   std::int64_t port = 0;
+  int door = 0;                    // the port as routes name it
   bool decrypts = false;           // it has certificates, and TLS ends here
   Fault refused;                   // not accepted
   bool conflicts = false;          // that is so since another one was there before
@@ -50,8 +51,8 @@ struct Listener {
   api::Json status(const api::Object& owner, const std::string& now) const;
 };
 
-// `kind`: of the object that has the listener.
-Listener read_listener(const std::string& kind, const api::Object& owner, const api::Json& json,
+// `kind`: of the object that has the listener. `space` is the PortSpace of its Gateway.
+Listener read_listener(const std::string& kind, const api::Object& owner, const api::Json& json, int space,
                        const GatewayWorld& world);
 
 // "*.a.example" as Route::host has it.

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <set>
 
+#include "mk/base/hash.h"
+
 namespace mk::gateway {
 
 using api::Json;
@@ -14,13 +16,32 @@ namespace {
 Fault find_unsupported(const Object& gateway) {
   const Json& json = gateway.json();
   for (const Json& each : api::list(json, "spec.addresses"))
-    if (!api::str(each, "value").empty())
-      return {"UnsupportedAddress", "spec.addresses is not supported; a Gateway uses the nodes' addresses"};
+    if (const auto value = api::str(each, "value");
+        !value.empty() && (api::str(each, "type", "IPAddress") != "IPAddress" || !IpAddress::parse(value)))
+      return {"UnsupportedAddress", "spec.addresses supports only the type IPAddress"};
   if (api::find(json, "spec.infrastructure.parametersRef") != nullptr)
     return {"InvalidParameters", "parametersRef is not supported"};
   if (api::find(json, "spec.tls.frontend") != nullptr)
     return {"InvalidParameters", "client certificate validation is not supported"};
   return {};
+}
+
+// The space follows from the name, so that other Gateways do not change it.
+void read_addresses(Parent& gateway, std::set<int>& used_spaces, const GatewayWorld& world) {
+  constexpr int kCount = kPortSpaces - kFirstOwnAddress;
+  for (const Json& each : api::list(gateway.object.json(), "spec.addresses"))
+    if (const auto address = IpAddress::parse(api::str(each, "value")))
+      gateway.requested.push_back(address->str());
+  if (gateway.requested.empty() && !world.gives_own_addresses) return;
+  if (used_spaces.size() == kCount) {
+    gateway.refused = {"NoResources", "too many Gateways have their own address"};
+    return;
+  }
+  auto offset = static_cast<int>(hash64(gateway.object.key().str(), 0) % kCount);
+  while (!used_spaces.insert(offset).second) offset = (offset + 1) % kCount;
+  gateway.space = kFirstOwnAddress + offset;
+  gateway.given =
+      given_addresses(gateway.object, gateway.requested, world.world.service(service_key_of(gateway.object)));
 }
 
 void read_certificate(Parent& gateway, const GatewayWorld& world);
@@ -29,7 +50,7 @@ void read_listeners(Parent& parent, const GatewayWorld& world) {
   const Fault fault = world.run(parent.object, [&] {
     for (const Json& each : api::list(parent.object.json(), "spec.listeners"))
       if (world.budget->keep(sizeof(Listener)))
-        parent.listeners.push_back(read_listener(parent.kind, parent.object, each, world));
+        parent.listeners.push_back(read_listener(parent.kind, parent.object, each, parent.space, world));
     if (parent.kind == "Gateway") read_certificate(parent, world);
   });
   if (!fault) return;
@@ -47,7 +68,7 @@ bool belongs_to(const Object& set, const Object& gateway) {
 }
 
 Parent read_set(const Object& set, std::size_t number, const Parent& gateway, const GatewayWorld& world) {
-  Parent out{"ListenerSet", set, number, {}, {}, {}, {}};
+  Parent out{"ListenerSet", set, number, {}, {}, {}, {}, gateway.space};
   const Json* allowed = api::find(gateway.object.json(), "spec.allowedListeners.namespaces");
   if (!selects_namespace(allowed, "None", gateway.object.ns(), set.ns(), world)) {
     out.refused = {"NotAllowed", "the Gateway's allowedListeners do not select this namespace"};
@@ -73,13 +94,14 @@ std::string_view sort_of(const Listener& listener) {
   return listener.encrypted() ? "TLS" : std::string_view(listener.protocol);
 }
 
-// Who was there first keeps the port, or its host on it. All Gateways share the ports.
+// Who was there first keeps the port, or its host on it. The Gateways at the nodes' addresses share the
+// ports.
 void find_conflicts(std::vector<Parent>& all) {
   std::vector<std::pair<std::size_t, const Listener*>> before;  // with their Gateways
   for (Parent& parent : all) {
     for (Listener& listener : parent.listeners) {
       for (const auto& [gateway, other] : before) {
-        if (other->port != listener.port) continue;
+        if (other->door != listener.door) continue;
         const bool is_own = gateway == parent.gateway;
         if (sort_of(*other) != sort_of(listener) && (is_own || !listener.refused)) {
           listener.refused = {"ProtocolConflict", "the port is already used for " + other->protocol};
@@ -117,9 +139,11 @@ std::vector<Parent> read_parents(const GatewayWorld& world) {
   sort_by_age(gateways);
   sort_by_age(sets);
   std::vector<Parent> out;
+  std::set<int> used_spaces;
   for (const Object& object : gateways) {
     const std::size_t number = out.size();
     Parent gateway{"Gateway", object, number, find_unsupported(object), {}, {}, {}};
+    read_addresses(gateway, used_spaces, world);
     read_listeners(gateway, world);
     out.push_back(std::move(gateway));
     for (const Object& set : sets)
@@ -174,9 +198,13 @@ Object judge_gateway(const Parent& gateway, const std::vector<Parent>& all, cons
   for (const Json& each : api::list(json, "status.addresses")) before.emplace_back(api::str(each, "value"));
   api::JsonArray addresses;
   if (works)
-    for (const auto& each : world.addresses(std::move(before), {ports.begin(), ports.end()}))
+    for (const auto& each : gateway.space == kNodePorts
+                                ? world.addresses(std::move(before), {ports.begin(), ports.end()})
+                                : gateway.given.addresses)
       addresses.push_back(api::JsonObject{{"type", "IPAddress"}, {"value", api::text(each)}});
-  if (works && addresses.empty()) {
+  if (works && gateway.given.missing) {
+    conditions.add("Programmed", gateway.given.missing);
+  } else if (works && addresses.empty()) {
     conditions.add("Programmed", false, "AddressNotAssigned", "no node has opened the Gateway's ports");
   } else {
     conditions.add("Programmed", works, works ? "Programmed" : "Invalid",

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "gateway_api/listeners.h"
+#include "gateway_api/own_addresses.h"
 
 namespace mk::gateway {
 
@@ -17,6 +18,11 @@ struct Parent {
   // What a Gateway shows to pods that ask who it is.
   std::optional<pki::KeyPair> certificate = std::nullopt;
   Fault unresolved = {};  // it refers to one that is not there
+
+  int space = kNodePorts;  // of its ports
+  // Of a Gateway that has its own address.
+  std::vector<std::string> requested = {};
+  GivenAddresses given = {};
 
   bool works() const;
 };

@@ -154,7 +154,7 @@ void RouteReader::lead(const Listener& listener, const Parent& parent,
       if (covers(host, other)) way.elsewhere.push_back(other);
     }
     if (!is_elsewhere && world_.budget->read(kHostBytes * way.elsewhere.size()))
-      ways_[std::move(way)].insert(static_cast<int>(listener.port));
+      ways_[std::move(way)].insert(listener.door);
   }
   if (!is_tunnel() || listener.decrypts)
     gateways_.emplace(std::string(gateway.object.ns()), std::string(gateway.object.name()));

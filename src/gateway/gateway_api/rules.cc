@@ -72,7 +72,7 @@ class RuleReader {
         refuse(unsupported(std::string("there is no ") + field + " here"));
     refuse(judge_filters(rule, false));
     Route route;
-    if (kind_ == "HTTPRoute" || kind_ == "GRPCRoute") route.name = to_lower(kind_) + "/" + route_.key().str();
+    route.name = to_lower(kind_) + "/" + route_.key().str();
     route.limit_ms = limit_of(rule);
     if (const Json* filters = api::find(rule, "filters")) route.filters = *filters;
     route.mirrors = read_mirrors_of(rule);

@@ -74,8 +74,8 @@ void add_canary(const Canary& canary, Translation& translation) {
     more = split_route(*main, canary, translation.budget);
   }
   if (!more.ok())
-    return translation.note(canary.ingress, Finding::Kind::kIgnored,
-                            "This canary gets no requests, because " + more.error().message());
+    return translation.note(canary.ingress, Finding::Kind::kBroken,
+                            "This canary gets no requests, because " + more.error().message(), kNotServed);
   routes.insert(routes.end(), more->begin(), more->end());
 }
 

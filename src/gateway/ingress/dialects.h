@@ -77,7 +77,10 @@ Result<api::Object> find_middleware(const std::string& source, const api::Json& 
                                     const std::string& ns, const Translation& translation, Policy& policy);
 void add_middleware(const std::string& source, const Result<api::Object>& middleware,
                     Translation& translation, Policy& policy);
-// Adds the TLSOption, which may be empty, and then the middlewares of the settings. Call this before adding
+// An empty object stands for the default TLSOption, if there is one.
+void add_tls_option(const std::string& source, const Result<api::Object>& tls_option,
+                    Translation& translation, Policy& policy);
+// Adds the TLSOption, and then the middlewares of the settings. Call this before adding
 // other steps.
 void begin_policy(const std::string& source, const Result<api::Object>& tls_option, Translation& translation,
                   Policy& policy);

@@ -258,7 +258,7 @@ TEST_CASE("the values and arguments of Traefik's chart become settings") {
 
 TEST_CASE("a review reports the objects that the gateway would refuse") {
   const auto findings = review(
-      {object_of(kUsesM), object_of(traefik("IngressRouteTCP", "t", "{}")),
+      {object_of(kUsesM), object_of(traefik("IngressRouteTCP", "t", "{entryPoints: [ssh]}")),
        object_of("{kind: Service, metadata: {namespace: shop, name: web}, spec: {ports: [{port: 80}]}}")});
   REQUIRE(findings.size() == 2);
   CHECK((findings[0].about.name() == "i" && findings[0].kind == Finding::Kind::kRefused));

@@ -2,19 +2,18 @@
 
 #include <algorithm>
 
+#include "mk/api/gateway_service.h"
 #include "mk/base/strings.h"
 
 namespace mk::gateway {
 namespace {
 
-// The protections of a server block that the gateway cannot enforce.
-constexpr const char* kRefusedForHost[] = {"auth-tls-match-cn", "ssl-ciphers"};
 constexpr std::size_t kAliasBytes = 256, kSnippetsMax = 16;
 
 std::string refusal_for_host(const api::Object& ingress, const Annotations& annotations) {
   const ForeignAnnotations all = annotations.rest();
   for (const std::string& name : all.protective)
-    for (const char* refused : kRefusedForHost)
+    for (const char* refused : api::kHostClosingAnnotations)
       if (to_lower(name) == kNginxPrefix + std::string(refused))
         return name + " of the Ingress " + ingress.key().str() + " (it applies to the whole host)";
   return "";
@@ -146,7 +145,9 @@ void IngressHosts::close(const api::Object& ingress, const std::set<std::string>
   const auto has = [&](const char* name) {
     return annotations.peek(kNginxPrefix + std::string(name)).has_value();
   };
-  if (!has("auth-tls-secret") && !has("server-snippet") && std::ranges::none_of(kRefusedForHost, has)) return;
+  if (!has("auth-tls-secret") && !has("server-snippet") &&
+      std::ranges::none_of(api::kHostClosingAnnotations, has))
+    return;
   for (const std::string& host : hosts)
     hosts_.at(host).refused = "the annotations of the Ingress " + ingress.key().str() + " for the whole host";
 }

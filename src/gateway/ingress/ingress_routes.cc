@@ -102,9 +102,9 @@ void add_ingress_route(const api::Object& owner, Translation& translation) {
   if (spec == nullptr || !spec->is_object()) return;
   // The routes of other entry points, such as Traefik's dashboard, are not meant for ports 80 and 443.
   if (entry_ports(*spec).empty())
-    return translation.note(
-        owner, Finding::Kind::kRefused,
-        "This IngressRoute is not served, because mk's gateway has only the entry points web and websecure");
+    return translation.note(owner, Finding::Kind::kRefused,
+                            "This IngressRoute is not served, because mk's gateway serves HTTP only at the "
+                            "entry points web and websecure");
   if (api::find(*spec, "parentRefs") != nullptr)
     return translation.note(owner, Finding::Kind::kRefused,
                             "This IngressRoute is not served, because parentRefs is not supported");
@@ -187,20 +187,11 @@ std::vector<std::string> names_of_ingress_route(const api::Object& route) {
 }
 
 void add_ingress_routes(Translation& translation) {
-  for (const auto& [kind, objects] : translation.environment.traefik) {
-    std::vector<api::Object> owners = kind.starts_with("IngressRoute") ? objects : std::vector<api::Object>();
-    sort_by_age(owners);
-    for (const api::Object& each : owners) {
-      if (kind == "IngressRoute") {
-        if (!translation.run(each, [&] { add_ingress_route(each, translation); }))
-          close_ingress_route(each, translation);
-      } else {
-        translation.note(each, Finding::Kind::kRefused,
-                         "mk's gateway does not serve the kind " + kind +
-                             ". Use a TCPRoute, a TLSRoute or a Service of type LoadBalancer");
-      }
-    }
-  }
+  std::vector<api::Object> owners = translation.environment.objects("IngressRoute");
+  sort_by_age(owners);
+  for (const api::Object& each : owners)
+    if (!translation.run(each, [&] { add_ingress_route(each, translation); }))
+      close_ingress_route(each, translation);
 }
 
 }  // namespace mk::gateway

@@ -7,6 +7,8 @@
 #include "ingress/dialects.h"
 #include "ingress/ingress_hosts.h"
 #include "ingress/isolation.h"
+#include "ingress/stream_conflicts.h"
+#include "ingress/unserved.h"
 
 #include "mk/api/editors/networkingv1.h"
 #include "mk/base/strings.h"
@@ -322,6 +324,8 @@ class IngressTranslator {
 
 // A port that a Gateway has stays with it.
 void apply_settings(const Settings& settings, Table& out) {
+  out.bindings = {{{kHttpPort, false}, "web", settings.http_port},
+                  {{kHttpsPort, true}, "websecure", settings.https_port}};
   out.options = settings.options;
   out.edge.proxy_protocol = settings.proxy_protocol;
   if (std::ranges::count(out.doors, out.options.metrics_port, &Door::port) > 0) out.options.metrics_port = 0;
@@ -366,10 +370,12 @@ bool is_our_traefik_object(const Object& object, const api::Objects& classes) {
 Report add_ingresses(std::vector<Object> ingresses, const World& world, Table& out,
                      const Environment& environment) {
   sort_by_age(ingresses);
-  const auto routes = environment.traefik.find("IngressRoute");
   Translation translation(
       world, environment, out,
-      count_namespaces({&ingresses, routes == environment.traefik.end() ? &ingresses : &routes->second}));
+      count_namespaces({&ingresses, &environment.objects("IngressRoute"),
+                        &environment.objects("IngressRouteTCP"), &environment.objects("IngressRouteUDP")}));
+  const RouteOwners owners(ingresses, environment);
+  apply_settings(environment.settings, out);
   claim_hosts(ingresses, translation);
   IngressHosts hosts(ingresses, translation);
   IngressTranslator translator(hosts, translation);
@@ -379,16 +385,18 @@ Report add_ingresses(std::vector<Object> ingresses, const World& world, Table& o
   translator.close_tunnels_past_restrictions();
   forbid_duplicates(out.routes);
   sort_routes(out.routes);
-  sort_routes(out.tunnels);
+  report_shadowed_paths(owners, translation);
   std::ranges::stable_sort(out.ranked, std::greater<>(), &Route::priority);
   // The default backends take what no other route does.
   forbid_duplicates(translator.defaults);
   out.routes.insert(out.routes.end(), translator.defaults.begin(), translator.defaults.end());
   translation.closures.apply();
+  add_stream_routes(read_stream_routes(translation), translation);
+  sort_routes(out.tunnels);
+  report_forbidden_routes(owners, translation);
   hosts.share_tls_options();
   add_shared_certificates(translation);
-  apply_settings(environment.settings, out);
-  isolate_tenants(ingresses, translation);
+  isolate_tenants(owners, translation);
   return std::move(translation.report);
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "ingress/ingress_hosts.h"
+#include "ingress/stream_routes.h"
 #include "mk/base/strings.h"
 #include "table/traefik_rule.h"
 
@@ -11,12 +12,6 @@ namespace {
 
 constexpr std::size_t kClaimBytes = 512, kHostSizeMax = 253;
 
-const std::vector<api::Object>& ingress_routes_of(const Environment& environment) {
-  static const std::vector<api::Object> kNone;
-  const auto found = environment.traefik.find("IngressRoute");
-  return found == environment.traefik.end() ? kNone : found->second;
-}
-
 // "*.shop.example" for both kinds of wildcards.
 std::string shown_host(const std::string& host) {
   return host.starts_with('.') ? "*" + host : host;
@@ -24,11 +19,8 @@ std::string shown_host(const std::string& host) {
 
 class TenantReview {
  public:
-  TenantReview(const std::vector<api::Object>& ingresses, Translation& translation)
-      : translation_(translation), table_(translation.table) {
-    for (const api::Object& each : ingresses) objects_["ingress/" + each.key().str()] = each;
-    for (const api::Object& each : ingress_routes_of(translation.environment))
-      objects_["ingressroute/" + each.key().str()] = each;
+  TenantReview(const RouteOwners& owners, Translation& translation)
+      : translation_(translation), table_(translation.table), owners_(owners) {
     for (const auto& [host, tenants] : translation.owners.by_host()) {
       const auto dot = host.find('.', 2);
       for (const auto& [tenant, place] : tenants) {
@@ -60,8 +52,9 @@ class TenantReview {
   }
 
   void report_route(const Route& route) const {
-    const api::Object about = object_of_route(route);
-    if (!about || route.forbidden) return;
+    const api::Object about = owners_.find(route);
+    // stream_conflicts.h has the rules for the routes of TCP and UDP.
+    if (!about || route.forbidden || about.kind().ends_with("TCP") || about.kind().ends_with("UDP")) return;
     for (const StepDescription& step : route.steps)
       if (const auto* auth = std::get_if<spec::ForwardAuth>(step.get()); auth != nullptr && auth->is_loopback)
         report_auth_server(about, route, auth->target);
@@ -80,12 +73,6 @@ class TenantReview {
   }
 
  private:
-  api::Object object_of_route(const Route& route) const {
-    auto found = objects_.find(route.name);
-    if (found == objects_.end()) found = objects_.find(route.name.substr(0, route.name.rfind('/')));
-    return found == objects_.end() ? api::Object() : found->second;
-  }
-
   bool covers_others(const std::string& wildcard, const std::string& tenant) const {
     const auto found = below_.find(wildcard);
     return found != below_.end() && found->second.size() > found->second.count(tenant);
@@ -112,7 +99,7 @@ class TenantReview {
 
   Translation& translation_;
   const Table& table_;
-  std::map<std::string, api::Object> objects_;          // by the name of their routes
+  const RouteOwners& owners_;
   std::map<std::string, std::set<std::string>> below_;  // the tenants of the names that a wildcard covers
 };
 
@@ -127,9 +114,10 @@ std::vector<Route*> every_route(Table& table) {
 
 void claim_hosts(const std::vector<api::Object>& ingresses, Translation& translation) {
   if (translation.settings.ranking() == Enforcement::kOff) return;
-  const auto& routes = ingress_routes_of(translation.environment);
+  const auto& routes = translation.environment.objects("IngressRoute");
+  const auto& streams = translation.environment.objects("IngressRouteTCP");
   std::vector<HostClaim> claims = std::move(translation.table.claims);
-  Shares shares(Budget::kTableMax / 2, count_namespaces({&ingresses, &routes}));
+  Shares shares(Budget::kTableMax / 2, count_namespaces({&ingresses, &routes, &streams}));
   const auto add = [&](const api::Object& about, const std::vector<std::string>& hosts) {
     const std::string ns(about.ns());
     for (const std::string& host : std::set(hosts.begin(), hosts.end()))
@@ -138,12 +126,13 @@ void claim_hosts(const std::vector<api::Object>& ingresses, Translation& transla
   };
   for (const api::Object& each : ingresses) add(each, names_of_ingress(each));
   for (const api::Object& each : routes) add(each, names_of_ingress_route(each));
+  for (const api::Object& each : streams) add(each, names_of_stream_route(each));
   translation.owners.decide(std::move(claims), translation.environment.reservations);
   if (translation.settings.reservation() != Enforcement::kOff)
     translation.report.reservations = translation.owners.reservations();
 }
 
-void isolate_tenants(const std::vector<api::Object>& ingresses, Translation& translation) {
+void isolate_tenants(const RouteOwners& owners, Translation& translation) {
   Table& table = translation.table;
   const std::vector<Route*> routes = every_route(table);
   const auto is_shared = [&translation](const Backend& backend) {
@@ -165,7 +154,7 @@ void isolate_tenants(const std::vector<api::Object>& ingresses, Translation& tra
     for (const auto& [tenant, place] : order) tenants.insert(tenant);
   table.note_restrictions();
   if (translation.settings.ranking() != Enforcement::kOff) {
-    const TenantReview review(ingresses, translation);
+    const TenantReview review(owners, translation);
     review.report_conflicts();
     for (const Route* route : routes) review.report_route(*route);
   }

@@ -13,6 +13,6 @@ inline constexpr const char* kHostConflict = "HostConflict";  // the reason of e
 void claim_hosts(const std::vector<api::Object>& ingresses, Translation& translation);
 // Reports the conflicts, and gives the table its tenants if they are enforced. Call this when the table has
 // all routes and certificates.
-void isolate_tenants(const std::vector<api::Object>& ingresses, Translation& translation);
+void isolate_tenants(const RouteOwners& owners, Translation& translation);
 
 }  // namespace mk::gateway

@@ -246,13 +246,18 @@ void add_middleware(const std::string& source, const Result<api::Object>& middle
   add_chained(source, middleware, translation, policy, 0, count);
 }
 
-void begin_policy(const std::string& source, const Result<api::Object>& tls_option, Translation& translation,
-                  Policy& policy) {
+void add_tls_option(const std::string& source, const Result<api::Object>& tls_option,
+                    Translation& translation, Policy& policy) {
   if (!tls_option.ok()) {
     policy.refuse(source, tls_option.error().message());
   } else if (const api::Object option = *tls_option ? *tls_option : translation.find_default("TLSOption")) {
     apply_tls_option({option, "the TLSOption " + option.key().str(), translation, policy});
   }
+}
+
+void begin_policy(const std::string& source, const Result<api::Object>& tls_option, Translation& translation,
+                  Policy& policy) {
+  add_tls_option(source, tls_option, translation, policy);
   for (const std::string& id : translation.settings.middlewares)
     add_middleware("the setting middlewares", translation.find_by_id("Middleware", id, {}), translation,
                    policy);

@@ -38,6 +38,25 @@ std::shared_ptr<const net::ServerProof> unverified_tls(const std::string& server
   return std::make_shared<const net::ServerProof>(net::ServerProof{true, "", server_name, {}, "", ""});
 }
 
+const std::vector<api::Object>& Environment::objects(const std::string& kind) const {
+  static const std::vector<api::Object> kNone;
+  const auto found = traefik.find(kind);
+  return found == traefik.end() ? kNone : found->second;
+}
+
+RouteOwners::RouteOwners(const std::vector<api::Object>& ingresses, const Environment& environment) {
+  for (const api::Object& each : ingresses) objects_["ingress/" + each.key().str()] = each;
+  for (const char* kind : kTraefikRouteKinds)
+    for (const api::Object& each : environment.objects(kind))
+      objects_[to_lower(kind) + "/" + each.key().str()] = each;
+}
+
+api::Object RouteOwners::find(const Route& route) const {
+  auto found = objects_.find(route.name);
+  if (found == objects_.end()) found = objects_.find(route.name.substr(0, route.name.rfind('/')));
+  return found == objects_.end() ? api::Object() : found->second;
+}
+
 Result<StepDescription> StepPool::get(StepSpec step) {
   constexpr std::size_t kParsedFactor = 4;
   const std::string text = api::to_json(encode_step(step));
@@ -228,7 +247,8 @@ Result<void> Translation::check_address(const Referral& from, const IpAddress& a
     return confine(from.about, what, trust_cure(from.ns));
   }
   // An authentication server often has an Ingress of its own.
-  const bool is_gateway = from.aliases == 0 && (port == kHttpPort || port == kHttpsPort);
+  const bool is_gateway = from.aliases == 0 && (port == kHttpPort || port == kHttpsPort ||
+                                                port == settings.http_port || port == settings.https_port);
   if (is_gateway || !environment.node_addresses.contains(address)) return ok();
   return confine(from.about, named + " belongs to a node", trust_cure(from.ns));
 }
@@ -281,7 +301,7 @@ void Translation::add_forward_auth(const api::Object& about, const std::string& 
       step.is_nginx && (authority == "$host" || authority == "$http_host" || authority == "$best_http_host");
   Backend server;
   if (is_loopback) {  // the server has a route of its own on the request's host
-    server.endpoints = {endpoint_text("127.0.0.1", scheme == "https" ? kHttpsPort : kHttpPort)};
+    server.own_port = scheme == "https" ? kHttpsPort : kHttpPort;
     if (scheme == "https")
       server.proof = unverified_tls(policy.route.host.starts_with('*') ? "" : policy.route.host);
   } else {
@@ -338,14 +358,15 @@ Route Translation::conclude(const api::Object& about, Policy policy, const std::
     const std::string all = join({items.begin(), items.end()}, ", ");
     return all.size() <= kListMax ? all : std::string(utf8_head(all, kListMax)) + "...";
   };
-  const bool is_ingress = about.kind() != "IngressRoute";
+  const bool is_ingress = !about.kind().starts_with("IngressRoute");
+  const bool is_http = is_ingress || about.kind() == "IngressRoute";
   if (!policy.refused.empty()) {
     policy.route.forbidden = true;
     policy.route.steps.clear();
     policy.route.auth_servers.clear();
     note(about, Finding::Kind::kRefused,
-         std::string(is_ingress ? "This Ingress" : "A route") +
-             " is not served (403), because mk's gateway cannot enforce " + listed(policy.refused) +
+         std::string(is_ingress ? "This Ingress" : "A route") + " is not served" + (is_http ? " (403)" : "") +
+             ", because mk's gateway cannot enforce " + listed(policy.refused) +
              (is_ingress ? ". Correct it, use another Ingress controller, or serve the Ingress without this "
                            "protection: list each name in the annotation " +
                                std::string(kIgnoreAnnotations) + ", separated by commas"

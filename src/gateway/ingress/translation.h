@@ -19,6 +19,8 @@ namespace mk::gateway {
 
 inline constexpr const char* kTraefikGroup = "traefik.io";
 inline constexpr const char* kAcmeServerAnnotation = "mk.io/acme-server";
+inline constexpr const char* kTraefikRouteKinds[] = {"IngressRoute", "IngressRouteTCP", "IngressRouteUDP"};
+inline constexpr const char* kNotServed = "NotServed";  // the reason of events
 
 // What routes depend on beside the World.
 struct Environment {
@@ -30,6 +32,18 @@ struct Environment {
   std::string reservations;                    // see HostOwners::decide()
   std::vector<api::Object> acme_certificates;  // Secrets
   api::Object acme_challenge;                  // a Secret, while a challenge is open
+
+  const std::vector<api::Object>& objects(const std::string& kind) const;  // of Traefik
+};
+
+// The Ingresses and Traefik's routes, by the names of their routes.
+class RouteOwners {
+ public:
+  RouteOwners(const std::vector<api::Object>& ingresses, const Environment& environment);
+  api::Object find(const Route& route) const;  // empty for other routes
+
+ private:
+  std::map<std::string, api::Object> objects_;
 };
 
 struct AcmeHost {

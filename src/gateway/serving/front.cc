@@ -99,17 +99,6 @@ rt::Task<Result<void>> deliver(const std::shared_ptr<net::Exchange>& exchange,
   return exchange->respond(answer.status, std::move(headers), one_chunk(std::move(answer.body)));
 }
 
-// An answer may come, and even end, before the request does.
-rt::Task<> answer_beside_body(std::shared_ptr<net::Exchange> exchange, std::shared_ptr<net::Call> call,
-                              Way way) {
-  const auto answered = co_await call->answered();
-  if (answered.ok()) {
-    (void)co_await deliver(exchange, call, way);
-  } else {
-    co_await refuse(std::move(exchange), answered.error().reason());
-  }
-}
-
 // The pod of a turn.
 net::Server server_for(const net::Exchange& exchange, const Backend& backend, std::size_t turn) {
   const net::Protocol protocol =
@@ -152,14 +141,6 @@ bool is_false_auth_server(const Route& route, const net::Request& request) {
          (route.rule ? route.rule->hosts().empty() : route.path == "/");
 }
 
-// Version 1 of the PROXY protocol. A gateway reads only the source address.
-std::string proxy_header_for(const net::RawStream& client) {
-  const std::string address = dynamic_cast<const net::RemotePeer&>(client).remote_address();
-  const std::string source = address.substr(0, address.find('%'));
-  return family_of(source) == IpFamily::kV4 ? "PROXY TCP4 " + source + " 0.0.0.0 0 0\r\n"
-                                            : "PROXY TCP6 " + source + " :: 0 0\r\n";
-}
-
 }  // namespace
 
 rt::Task<> respond(std::shared_ptr<net::Exchange> exchange, net::Response response) {
@@ -200,33 +181,6 @@ rt::Task<> Front::stop() {
   co_await forwarder_.stop();
 }
 
-std::optional<net::Passage> Front::choose_tunnel(const std::string& host, int port) {
-  Way way{table_, table_->find_tunnel(host, port), nullptr, {port, true}};
-  if (way.route == nullptr && table_->speaks_http(host, port)) return std::nullopt;
-  if (way.route != nullptr) way.backend = choose(way.route->backends, turn_++);
-  const bool decrypted = way.route != nullptr && way.route->decrypted;
-  auto serve = [this, way = std::move(way)](std::unique_ptr<net::RawStream> client) {
-    return pass_whole(std::move(client), way);
-  };
-  return net::Passage{decrypted, std::move(serve)};
-}
-
-// It is closed where it leads to nobody.
-rt::Task<> Front::pass_whole(std::unique_ptr<net::RawStream> client, Way way) {
-  if (way.backend == nullptr || way.backend->broken) co_return;
-  const auto& endpoints = way.backend->endpoints;
-  const std::size_t first = turn_;
-  for (std::size_t i = 0; i < std::min(endpoints.size(), kTries); ++i) {
-    net::Server server{endpoints[(first + i) % endpoints.size()]};
-    if (way.route->decrypted) server.proof = way.backend->proof;
-    auto pod = co_await forwarder_.connect(std::move(server));
-    if (!pod.ok()) continue;
-    if (way.table->is_relay && !(co_await (*pod)->write_all(proxy_header_for(*client))).ok()) continue;
-    co_await net::join_streams(std::move(client), std::move(*pod));
-    co_return;
-  }
-}
-
 // Says who answers. Every coroutine costs, so this is none.
 rt::Task<> Front::answer(ExchangePtr exchange, Door door) {
   const Options& options = table_->options;
@@ -264,6 +218,17 @@ const Backend* Front::choose_backend(const Route& route) {
   return choose(route.backends, turn_++);
 }
 
+void Front::note_failure(const Way& way, std::string_view cause) {
+  const std::string service = way.backend == nullptr ? "" : way.backend->source.first.name;
+  context_.problems.note(way.route->name, Problem::Kind::kBackend,
+                         (service.empty() ? "" : "the Service " + service + ": ").append(cause));
+}
+
+rt::Task<> Front::fail(ExchangePtr exchange, const Way& way, const Error& error) {
+  if (!error.is(Reason::kGone)) note_failure(way, error.message());
+  return refuse(std::move(exchange), error.reason());
+}
+
 // Applies the filters of the Gateway API that answer by themselves, or passes the request to its backend.
 rt::Task<> Front::dispatch(ExchangePtr exchange, Way way) {
   if (!way.route->filters.is_null() || (way.backend != nullptr && !way.backend->filters.is_null())) {
@@ -274,10 +239,14 @@ rt::Task<> Front::dispatch(ExchangePtr exchange, Way way) {
     if (!at_once && way.backend != nullptr) at_once = redirection(asked, *way.route, way.backend->filters);
     if (at_once) return respond(std::move(exchange), std::move(*at_once));
   }
-  if (way.backend == nullptr || way.backend->broken)
+  if (way.backend == nullptr || way.backend->broken) {
+    note_failure(way, "the route has no valid backend with a weight");
     return refuse(std::move(exchange), 500, "no valid backend for this route");
-  if (way.backend->endpoints.empty())
+  }
+  if (way.backend->endpoints.empty()) {
+    note_failure(way, "it has no ready endpoint");
     return refuse(std::move(exchange), 503, "no pod of this service is ready");
+  }
   if (way.route->limit_ms <= 0) return pass(std::move(exchange), std::move(way));
   return pass_in_time(std::move(exchange), std::move(way));
 }
@@ -285,8 +254,9 @@ rt::Task<> Front::dispatch(ExchangePtr exchange, Way way) {
 rt::Task<> Front::pass_in_time(ExchangePtr exchange, Way way) {
   const auto limit = std::chrono::milliseconds(way.route->limit_ms);
   // What has begun is cut, and the refusal goes nowhere.
-  if (co_await rt::race(pass(exchange, std::move(way)), clock_.sleep_for(limit)) == 1)
-    co_await refuse(std::move(exchange), Reason::kTimeout);
+  if (co_await rt::race(pass(exchange, way), clock_.sleep_for(limit)) == 0) co_return;
+  const Error late(Reason::kTimeout, "it did not answer within the route's timeout");
+  co_await fail(std::move(exchange), way, late);
 }
 
 // What is sent to others too, beside the pod that answers.
@@ -330,14 +300,14 @@ rt::Task<> Front::pass(ExchangePtr exchange, Way way) {
       way.first.value_or(turn_ % std::max<std::size_t>(way.backend->endpoints.size(), 1));
   const std::size_t end =
       first + (way.attempts > 0 ? way.attempts : std::min(way.backend->endpoints.size(), kTries));
-  Reason failure = Reason::kServiceUnavailable;
+  std::optional<Error> failure;
   Copies copies = wanted_upgrade(*exchange).empty() ? copy(*exchange, way) : Copies();
   for (std::size_t turn = first; turn < end && !way.backend->endpoints.empty();) {
     CallPtr call = open_now(*exchange, way, turn);
     if (!call) {
       auto opened = co_await open(*exchange, way, turn);
       if (!opened.ok()) {
-        failure = opened.error().reason();
+        failure = std::move(opened).error();
         ++turn;
         continue;
       }
@@ -348,15 +318,17 @@ rt::Task<> Front::pass(ExchangePtr exchange, Way way) {
       co_return;
     }
     if (const auto heard = co_await hear(exchange, call); !heard.ok()) {
-      failure = heard.error().reason();
-      if (!is_repeatable(*exchange) || failure == Reason::kGone) break;
+      failure = heard.error();
+      if (!is_repeatable(*exchange) || failure->is(Reason::kGone)) break;
       if (!call->is_stale()) ++turn;  // else the same one, over a new connection
       continue;
     }
+    note_success(way);
     (void)co_await deliver(exchange, call, way);
     co_return;
   }
-  co_await refuse(std::move(exchange), failure);
+  if (!failure) failure.emplace(Reason::kServiceUnavailable, "it has no ready endpoint");
+  co_await fail(std::move(exchange), way, *failure);
 }
 
 // A client that goes away ends the request to the pod, unless that is about to end anyway.
@@ -374,6 +346,17 @@ rt::Task<Result<void>> Front::hear(const ExchangePtr& exchange, const CallPtr& c
 rt::Task<std::size_t> Front::pass_with_body(const ExchangePtr& exchange, const CallPtr& call, const Way& way,
                                             Copies copies) {
   return rt::race(answer_beside_body(exchange, call, way), send_body(exchange, call, std::move(copies)));
+}
+
+// An answer may come, and even end, before the request does.
+rt::Task<> Front::answer_beside_body(ExchangePtr exchange, CallPtr call, Way way) {
+  const auto answered = co_await call->answered();
+  if (answered.ok()) {
+    note_success(way);
+    (void)co_await deliver(exchange, call, way);
+  } else {
+    co_await fail(std::move(exchange), way, answered.error());
+  }
 }
 
 // Ends with the client alone.

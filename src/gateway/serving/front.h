@@ -6,6 +6,7 @@
 
 #include "mk/base/metrics.h"
 #include "mk/net/forward.h"
+#include "mk/net/udp_relay.h"
 #include "mk/rt/group.h"
 #include "serving/copies.h"
 #include "steps/step.h"
@@ -41,6 +42,8 @@ class Front {
   rt::Task<> answer(std::shared_ptr<net::Exchange> exchange, Door door);
   // For a connection that speaks no HTTP here, or is no one's; nullopt: it does.
   std::optional<net::Passage> choose_tunnel(const std::string& host, int port);
+  std::optional<net::UdpTarget> choose_udp_target(int port);
+  Problems& problems() { return context_.problems; }
   rt::Task<> stop();
 
  private:
@@ -49,6 +52,10 @@ class Front {
 
   static Verdict refusal(const Way& way);
   const Backend* choose_backend(const Route& route);
+  void note_failure(const Way& way, std::string_view cause);
+  void note_success(const Way& way) { context_.problems.resolve(way.route->name, Problem::Kind::kBackend); }
+  // Answers with 502 or 504, and notes the problem unless the client has gone.
+  rt::Task<> fail(ExchangePtr exchange, const Way& way, const Error& error);
   rt::Task<> dispatch(ExchangePtr exchange, Way way);
   // These four are in front_steps.cc.
   void compile_steps(Table& table);
@@ -64,7 +71,9 @@ class Front {
   static rt::Task<Result<void>> hear(const ExchangePtr& exchange, const CallPtr& call);
   rt::Task<std::size_t> pass_with_body(const ExchangePtr& exchange, const CallPtr& call, const Way& way,
                                        Copies copies);
+  rt::Task<> answer_beside_body(ExchangePtr exchange, CallPtr call, Way way);
   rt::Task<> send_body(ExchangePtr exchange, CallPtr call, Copies copies);
+  // This and the two functions that choose a tunnel and a UDP target are in front_tunnels.cc.
   rt::Task<> pass_whole(std::unique_ptr<net::RawStream> client, Way way);
   Copies copy(const net::Exchange& exchange, const Way& way);
 

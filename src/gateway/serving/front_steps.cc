@@ -135,6 +135,7 @@ rt::Task<> Front::answer_with_flow(ExchangePtr exchange, Way way) {
     if (flow.response_timeout == rt::Duration(0)) {
       co_await dispatch(filtered, way);
     } else if (co_await rt::race(dispatch(filtered, way), filtered->timed_out()) == 1) {
+      note_failure(way, "it did not answer within the route's timeout");
       co_await respond(filtered, plain_response(504, "the service did not answer in time"));
     }
   }

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <map>
-#include <set>
 
 #include "mk/base/fault.h"
 #include "mk/base/heap.h"
@@ -13,6 +12,7 @@
 #include "mk/net/handover.h"
 #include "mk/net/machine_roots.h"
 #include "mk/pki/sha256.h"
+#include "mk/rt/descriptors.h"
 #include "mk/rt/event.h"
 #include "mk/rt/fd.h"
 #include "mk/rt/frames.h"
@@ -26,7 +26,8 @@ namespace {
 
 constexpr Log kLog("gateway");
 constexpr auto kTidyTime = std::chrono::seconds(10);
-constexpr std::size_t kPiece = 16 << 10;  // of a table; as much memory waits for the next one
+constexpr auto kNewsPause = std::chrono::seconds(10);  // each report makes the parent build a table
+constexpr std::size_t kPiece = 16 << 10;               // of a table; as much memory waits for the next one
 
 // For hosts that have no certificate of their own.
 Result<pki::KeyPair> make_own_certificate() {
@@ -59,17 +60,10 @@ std::string digest_of(const net::TlsIdentity& identity, const net::EdgeOptions& 
 class Answering {
  public:
   Answering(std::string address, std::vector<UniqueFd> inherited)
-      : address_(std::move(address)),
-        parents_(loop_.executor(), inherited),
-        listeners_(std::move(inherited)) {}
+      : address_(std::move(address)), parents_(loop_.executor(), inherited) {}
 
-  Result<void> listen(int http_port, int https_port) {
+  Result<void> prepare() {
     MK_ASSIGN(own_, make_own_certificate());
-    usual_ = {{http_port, false}, {https_port, true}};
-    for (const Door& each : usual_) {
-      MK_ASSIGN(UniqueFd listener, take_listener(each.port));
-      listeners_.push_back(std::move(listener));
-    }
     return rt::enter_sandbox(kGatewaySandbox);
   }
 
@@ -91,41 +85,58 @@ class Answering {
   }
 
   rt::Task<> drain() {
-    for (auto& [door, opened] : doors_) opened.server->drain();
+    for (auto at = doors_.begin(); at != doors_.end();) {
+      if (at->second.server) at->second.server->drain();
+      at = at->second.server ? std::next(at) : close(at);
+    }
     const auto is_busy = [](const auto& door) { return door.second.server->has_connections(); };
     do {
       co_await clock_->sleep_for(std::chrono::milliseconds(100));
     } while (std::any_of(doors_.begin(), doors_.end(), is_busy));
   }
 
-  // Until the socket ends. Each table is answered by a line with the ports that cannot be had for it,
-  // or with kFailureMark and an error.
-  rt::Task<> follow(rt::AsyncFd& tables) {
-    std::string input;
-    for (;;) {
-      auto more = co_await tables.read_some(kPiece);
-      if (!more.ok() || more->empty()) co_return;
-      const bool whole = more->find('\n') != std::string::npos;
-      input += *more;
-      if (!whole) continue;
-      const auto end = input.rfind('\n');
-      const auto begin = end == 0 ? std::string::npos : input.rfind('\n', end - 1);  // the last whole one
-      std::string line = input.substr(begin + 1, end - begin - 1);
-      input = input.substr(end + 1);
-      is_stopping_ = line == kStopLine;
-      if (is_stopping_) co_return;
-      if (line.starts_with('[')) {
-        const auto updates = read_endpoints(line);
-        if (!updates.ok()) co_return;  // the parent starts another process with a whole table
-        front_.set_endpoints(*updates);
-        if (!(co_await tables.write_all("\n")).ok()) co_return;
-        continue;
+  // Until the socket ends. front_process.h has the messages.
+  rt::Task<> follow(rt::AsyncFd& parent) {
+    for (sockets_.clear();;) {
+      auto start = co_await rt::await_descriptors(parent);
+      if (!start) co_return;
+      std::ranges::move(start->descriptors, std::back_inserter(sockets_));
+      const auto kind = static_cast<FrontMessage>(start->byte);
+      if (kind == FrontMessage::kSockets) continue;
+      std::string line;
+      while (!line.ends_with('\n')) {
+        const auto more = co_await parent.read_some(kPiece);
+        if (!more.ok() || more->empty()) co_return;
+        line += *more;
       }
-      const auto taken = co_await use(std::move(line));
-      const std::string reply =
-          taken.ok() ? *taken : kFailureMark + replace_all(taken.error().message(), "\n", " ");
-      if (!(co_await tables.write_all(reply + "\n")).ok()) co_return;
-      return_unused_memory();  // reading a table takes ten times its size
+      is_stopping_ = kind == FrontMessage::kStop;
+      if (is_stopping_) co_return;
+      const auto reply = co_await answer(kind, std::move(line));
+      std::string text = reply.ok() ? *reply : kFailureMark + replace_all(reply.error().message(), "\n", " ");
+      sockets_.clear();
+      if (!(co_await parent.write_all(text + "\n")).ok()) co_return;
+      if (kind == FrontMessage::kTable) return_unused_memory();  // reading a table takes ten times its size
+    }
+  }
+
+  rt::Task<Result<std::string>> answer(FrontMessage kind, std::string line) {
+    if (kind == FrontMessage::kProblems) co_return front_.problems().take_report();
+    if (kind == FrontMessage::kEndpoints) {
+      MK_CO_ASSIGN(const auto updates, read_endpoints(line));
+      front_.set_endpoints(updates);
+    } else {
+      MK_CO_TRY(use(line));
+      co_await rt::yield();  // the sockets that the table has left out are closed then
+    }
+    co_return std::string();
+  }
+
+  rt::Task<> announce_problems() {
+    for (;;) {
+      co_await front_.problems().wait_for_any();
+      if (channel_ && front_.problems().has_news())
+        (void)::send(channel_->native(), &kNewsMark, 1, MSG_DONTWAIT | MSG_NOSIGNAL);
+      co_await clock_->sleep_for(kNewsPause);
     }
   }
 
@@ -139,85 +150,97 @@ class Answering {
     }
   }
 
+  rt::Task<> do_chores() { co_await rt::race(tidy(), announce_problems()); }
+
   rt::Task<> stop() {
-    for (auto& [door, opened] : doors_) co_await opened.server->stop();
+    for (auto& [door, opened] : doors_) co_await stop_door(std::move(opened));
     co_await closing_.stop();
     co_await front_.stop();
   }
   rt::Loop& loop() { return loop_; }
 
  private:
+  // It has either a server or a relay.
   struct Opened {
     std::unique_ptr<net::DrainableHttpServer> server;
-    int listener = -1;         // the server owns it
-    std::string certificates;  // a digest of those that it shows
+    std::unique_ptr<net::UdpRelay> relay;
+    int port = 0, listener = -1;  // of the socket, which they own
+    std::string certificates;     // a digest of those that it shows
   };
+  using Doors = std::map<Door, Opened>;
 
-  Result<UniqueFd> take_listener(int port) {
-    if (UniqueFd listener = net::take_socket(listeners_, SOCK_STREAM, address_, port)) return listener;
-    auto bound = net::bind_tcp(loop_, address_, port);
-    if (!bound.ok() && bound.error().is(Reason::kConflict))
-      return Error(Reason::kConflict, "port " + std::to_string(port) + " is taken by another program");
-    return bound;
-  }
-
-  Result<void> open(Door door) {
-    net::ServerLimits limits;
-    limits.bodies_follow = true;
-    limits.header_max = 64 << 10;
+  Result<void> open(const Binding& binding) {
+    const Door door = binding.door;
+    UniqueFd socket =
+        net::take_socket(sockets_, binding.is_udp() ? SOCK_DGRAM : SOCK_STREAM, address_, binding.port);
+    if (!socket)
+      return Error(Reason::kInternalError, "it got no socket for port " + std::to_string(binding.port));
     const net::TlsIdentity own{own_, {}, {}};
-    std::optional<net::TlsIdentity> identity;
-    if (door.encrypted) identity = own;
-    auto handler = [this, door](std::shared_ptr<net::Exchange> exchange) {
-      if (!std::exchange(worked_, true)) work_.notify_all();
-      return front_.answer(std::move(exchange), door);
-    };
-    MK_ASSIGN(UniqueFd listener, take_listener(door.port));
-    const int descriptor = listener.get();
-    MK_ASSIGN(auto server,
-              net::adopt_http(loop_, *clock_, std::move(listener), identity, limits, std::move(handler)));
-    doors_[door] = {std::move(server), descriptor, digest_of(own)};
+    Opened opened{nullptr, nullptr, binding.port, socket.get(), digest_of(own)};
+    if (binding.is_udp()) {
+      opened.relay = net::relay_udp(loop_, *clock_, std::move(socket),
+                                    [this, door] { return front_.choose_udp_target(door.port); });
+    } else {
+      net::ServerLimits limits;
+      limits.bodies_follow = true;
+      limits.header_max = 64 << 10;
+      auto handler = [this, door](std::shared_ptr<net::Exchange> exchange) {
+        if (!std::exchange(worked_, true)) work_.notify_all();
+        return front_.answer(std::move(exchange), door);
+      };
+      MK_ASSIGN(opened.server, net::adopt_http(loop_, *clock_, std::move(socket),
+                                               door.encrypted ? std::optional(own) : std::nullopt, limits,
+                                               std::move(handler)));
+    }
+    doors_.emplace(door, std::move(opened));
     return ok();
   }
 
-  static rt::Task<> close(std::unique_ptr<net::HttpServer> server) { co_await server->stop(); }
+  static rt::Task<> stop_door(Opened opened) {
+    if (opened.server) co_await opened.server->stop();
+    if (opened.relay) co_await opened.relay->stop();
+  }
 
-  // The ports that cannot be had.
-  rt::Task<Result<std::string>> use(std::string line) {
-    auto table = contain("gateway", "routing table", [&line] { return read_table(line); });
-    if (!table.ok()) co_return table.error();
-    std::set<Door> wanted(table->doors.begin(), table->doors.end());
-    wanted.insert(usual_.begin(), usual_.end());
-    for (auto each = doors_.begin(); each != doors_.end();) {
-      if (wanted.count(each->first) == 0) {
-        closing_.spawn("close a port", close(std::move(each->second.server)));
-        each = doors_.erase(each);
-      } else {
-        ++each;
-      }
+  Doors::iterator close(Doors::iterator door) {
+    closing_.spawn("close a port", stop_door(std::move(door->second)));
+    return doors_.erase(door);
+  }
+
+  // The setting proxy-protocol does not cover entry points, where a server may speak first.
+  static net::EdgeOptions edge_options(const Table& table, int port) {
+    if (space_of(port) == kTcpEntryPoints) return {table.relays, table.edge.hosts, {}};
+    if (!is_web_port(port)) return {};
+    net::EdgeOptions out = table.edge;
+    out.proxy_protocol.insert(out.proxy_protocol.end(), table.relays.begin(), table.relays.end());
+    return out;
+  }
+
+  Result<void> use(const std::string& line) {
+    MK_ASSIGN(Table table, contain("gateway", "routing table", [&line] { return read_table(line); }));
+    std::erase_if(table.bindings, [](const Binding& each) { return each.port == 0; });
+    for (auto at = doors_.begin(); at != doors_.end();) {
+      const auto is_it = [&at](const Binding& each) {
+        return each.door == at->first && each.port == at->second.port;
+      };
+      at = std::ranges::any_of(table.bindings, is_it) ? std::next(at) : close(at);
     }
-    co_await rt::yield();  // one of them may be wanted for something else
-    std::string taken;
-    std::vector<Door> in_order = usual_;  // no Gateway may take their ports for the other protocol
-    in_order.insert(in_order.end(), wanted.begin(), wanted.end());
-    for (const Door& each : in_order) {
-      if (doors_.count(each) > 0) continue;
-      if (const auto opened = open(each); !opened.ok()) taken += std::to_string(each.port) + " ";
-    }
-    listeners_.clear();
-    Result<void> certified = ok();
+    Result<void> applied = ok();
+    for (const Binding& each : table.bindings)
+      if (auto opened = doors_.contains(each.door) ? ok() : open(each); !opened.ok())
+        applied = std::move(opened);
     for (auto& [door, opened] : doors_) {
-      const bool is_usual = std::ranges::count(usual_, door) > 0;
-      opened.server->set_edge_options(is_usual ? table->edge : net::EdgeOptions());
-      set_passages(*table, door.port, *opened.server);
+      if (!opened.server) continue;
+      opened.server->set_edge_options(edge_options(table, door.port));
+      set_passages(table, door.port, *opened.server);
       if (!door.encrypted) continue;
-      if (auto set = set_certificates(*table, door.port, opened); !set.ok()) certified = std::move(set);
+      // Entry points show the certificates of Ingresses, as Traefik has one store for all.
+      const int port = space_of(door.port) == kTcpEntryPoints ? kHttpsPort : door.port;
+      if (auto set = set_certificates(table, port, opened); !set.ok()) applied = std::move(set);
     }
-    for (Certificate& each : table->certificates) each.pair = {};  // only their hosts matter from here on
-    net::use_machine_roots(std::move(table->machine_roots));
-    front_.use(std::move(*table));
-    MK_CO_TRY(certified);
-    co_return taken;
+    for (Certificate& each : table.certificates) each.pair = {};  // only their hosts matter from here on
+    net::use_machine_roots(std::move(table.machine_roots));
+    front_.use(std::move(table));
+    return applied;
   }
 
   void set_passages(const Table& table, int port, net::HttpServer& server) {
@@ -261,9 +284,8 @@ class Answering {
   rt::ParentListener parents_;
   std::optional<rt::AsyncFd> channel_;
   bool is_stopping_ = false;
-  std::vector<UniqueFd> listeners_;  // this process accepts nothing from them before its first table
-  std::vector<Door> usual_;
-  std::map<Door, Opened> doors_;
+  std::vector<UniqueFd> sockets_;  // for the next table
+  Doors doors_;
   bool worked_ = false;  // since tidy() looked
   rt::Event work_;
   rt::Group closing_{loop_.executor()};
@@ -271,13 +293,13 @@ class Answering {
 
 }  // namespace
 
-void run_front(const std::string& bind_address, int http_port, int https_port) {
+void run_front(const std::string& bind_address, int /*http_port*/, int /*https_port*/) {
   Answering answering(bind_address, rt::inherited_descriptors(kGatewaySandbox));
-  const auto listening = answering.listen(http_port, https_port);
+  const auto listening = answering.prepare();
   const std::string status = listening.ok() ? "" : listening.error().message();
   if (!rt::send_frame(STDIN_FILENO, rt::kSandboxStatusFrame, status) || !listening.ok()) ::_exit(1);
   const auto work = [&]() -> rt::Task<> {
-    co_await rt::race(answering.serve(), answering.tidy());
+    co_await rt::race(answering.serve(), answering.do_chores());
     co_await answering.stop();
   };
   rt::run_until_done(answering.loop(), work());

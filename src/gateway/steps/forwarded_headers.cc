@@ -49,9 +49,9 @@ void complete_forwarded_headers(net::Headers& headers, const std::string& peer, 
   complete("X-Real-Ip", peer);
   complete("X-Forwarded-Host", std::string(headers.get("Host")));
   complete("X-Forwarded-Proto", door.encrypted ? "https" : "http");
-  complete("X-Forwarded-Port",
-           std::to_string(headers.get("X-Forwarded-Proto") == "https" && !door.encrypted ? kHttpsPort
-                                                                                         : door.port));
+  complete("X-Forwarded-Port", std::to_string(headers.get("X-Forwarded-Proto") == "https" && !door.encrypted
+                                                  ? kHttpsPort
+                                                  : number_of(door.port)));
 }
 
 }  // namespace
@@ -124,7 +124,7 @@ net::Request with_forwarded_headers(const net::Exchange& exchange, const net::Re
     out.headers.add("X-Real-Ip", std::move(client));
     out.headers.add("X-Forwarded-Host", std::string(from.headers.get("Host")));
     out.headers.add("X-Forwarded-Proto", door.encrypted ? "https" : "http");
-    out.headers.add("X-Forwarded-Port", std::to_string(door.port));
+    out.headers.add("X-Forwarded-Port", std::to_string(number_of(door.port)));
   }
   if (const std::string_view upgrade = wanted_upgrade(exchange); !upgrade.empty()) {
     out.headers.set("Connection", "Upgrade");

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "mk/net/forward.h"
+#include "steps/problems.h"
 #include "table/table.h"
 #include "table/text.h"
 
@@ -24,6 +25,7 @@ inline constexpr const char* kAuthTenantHeader = "X-Mk-Auth-Tenant";  // that of
 struct StepContext {
   rt::Clock& clock;
   net::Forwarder& forwarder;
+  Problems problems{clock};
   rt::MonoTime next_hash = {};  // no password is hashed before this time
   int waiting_for_hash = 0, compressing = 0;
 };
@@ -49,6 +51,7 @@ struct Flow {
   std::string host = {};                        // that chose the route
   std::string authority = {};                   // `host`, and the port if the client sent one
   std::string target = {};                      // normalized, before any step has changed it
+  bool has_empty_path = false;                  // a step has removed all of it; `request` has "/"
   bool is_encrypted = false;                    // the connection to the gateway is
   bool is_https = false;                        // that of the client is, as far as a trusted proxy tells
   std::string peer = {};                        // the other end of the connection

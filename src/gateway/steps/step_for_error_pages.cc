@@ -50,7 +50,11 @@ rt::Task<net::Response> fetch_error_page(ErrorPageOptions& options, Flow& flow, 
   const Backend& servers = flow.route.auth_servers.at(options.server);
   if (!servers.host.empty()) request.headers.set("Host", servers.host);
   auto page = co_await send_subrequest(flow.context, servers, options.turn++, std::move(request));
-  if (!page.ok()) co_return plain_response(status, "the server of the error page did not answer");
+  if (!page.ok()) {
+    flow.context.problems.note(flow.route.name, Problem::Kind::kErrorPage, page.error().message());
+    co_return plain_response(status, "the server of the error page did not answer");
+  }
+  flow.context.problems.resolve(flow.route.name, Problem::Kind::kErrorPage);
   leave_out_own(page->headers);
   page->headers.remove("Content-Length");
   page->status = status;

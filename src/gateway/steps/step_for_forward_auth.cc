@@ -102,8 +102,13 @@ void take_identity(const ForwardAuth& auth, Flow& flow, const net::Headers& gran
 }
 
 rt::Task<Verdict> authorize_request(std::shared_ptr<ForwardAuth> auth, Flow& flow) {
-  if (flow.request.headers.has(kAuthRequestHeader))
-    co_return plain_response(500, "the route of the authentication server requires authentication itself");
+  if (flow.request.headers.has(kAuthRequestHeader)) {
+    constexpr const char* kLoop = "the route of the authentication server requires authentication itself";
+    // Any client can send that header.
+    if (const auto peer = IpAddress::parse(flow.peer); peer && peer->is_loopback())
+      flow.context.problems.note(flow.route.name, Problem::Kind::kAuthServer, kLoop);
+    co_return plain_response(500, kLoop);
+  }
   auto asked = co_await send_subrequest(flow.context, flow.route.auth_servers.at(auth->server), auth->turn++,
                                         auth_request(*auth, flow));
   if (!asked.ok()) {
@@ -112,8 +117,11 @@ rt::Task<Verdict> authorize_request(std::shared_ptr<ForwardAuth> auth, Flow& flo
       kLog.warn("cannot ask an authentication server", "route", flow.route.name, "server", auth->authority,
                 "error", asked.error().message());
     }
+    flow.context.problems.note(flow.route.name, Problem::Kind::kAuthServer,
+                               auth->authority + ": " + asked.error().message());
     co_return plain_response(500, "the authentication server did not answer");
   }
+  if (asked->status != 500) flow.context.problems.resolve(flow.route.name, Problem::Kind::kAuthServer);
   if (asked->status >= 300) co_return denial(*auth, flow, std::move(*asked));
   take_identity(*auth, flow, asked->headers);
   co_return std::nullopt;

@@ -58,7 +58,7 @@ std::optional<net::Response> redirection(const Asked& asked, const Route& route,
   const std::string scheme(api::str(*redirect, "scheme", asked.door.encrypted ? "https" : "http"));
   const std::int64_t usual_port = scheme == "https" ? 443 : 80;
   const bool is_same = api::find(*redirect, "scheme") == nullptr;
-  const std::int64_t port = api::num(*redirect, "port", is_same ? asked.door.port : usual_port);
+  const std::int64_t port = api::num(*redirect, "port", is_same ? number_of(asked.door.port) : usual_port);
   std::string path(asked.request.path());
   if (const Json* change = api::find(*redirect, "path")) path = changed_path(path, route, *change);
   std::string where = scheme + "://" + std::string(api::str(*redirect, "hostname", asked.host));

@@ -67,7 +67,7 @@ struct Scope {
 };
 
 Scope scope_of_host(const Table& table, const std::string& host, int port) {
-  const auto* found = port == kHttpPort || port == kHttpsPort ? find_by_host(table.tenants, host) : nullptr;
+  const auto* found = is_web_port(port) ? find_by_host(table.tenants, host) : nullptr;
   return {nullptr, found == nullptr ? nullptr : &found->second};
 }
 
@@ -275,6 +275,23 @@ const Route* Table::find_tunnel(const std::string& host, int port) const {
   return &*found;
 }
 
+// A port that any Gateway may ask for must not displace the spare port of another one.
+void Table::bind_doors() {
+  for (const Door& each : doors)
+    if (space_of(each.port) != kNodePorts) bindings.push_back({each, own_port_name(each.port)});
+  for (const Door& each : doors)
+    if (space_of(each.port) == kNodePorts) bindings.push_back({each, "", each.port});
+}
+
+void Table::use_own_ports() {
+  std::map<int, Endpoints> by_door;
+  for (const Binding& each : bindings)
+    if (is_web_port(each.door.port) && each.port != 0)
+      by_door[each.door.port] = {endpoint_text("127.0.0.1", each.port)};
+  for (Backend* each : backends())
+    if (each->own_port != 0) each->endpoints = by_door[each->own_port];
+}
+
 std::vector<Backend*> Table::backends() {
   std::vector<Backend*> out;
   for (auto* list : {&routes, &ranked, &tunnels}) {
@@ -297,10 +314,10 @@ bool Table::needs_machine_roots() const {
 }
 
 bool Table::speaks_http(const std::string& host, int port) const {
-  // Only a Gateway's tunnels, which have no name, keep unknown hosts from HTTP.
+  // Only a Gateway's tunnels keep unknown hosts from HTTP.
   const auto has_tunnel = [&](bool of_ingress) {
     return std::ranges::any_of(tunnels, [&](const Route& each) {
-      return each.name.empty() != of_ingress && std::ranges::count(each.ports, port) > 0;
+      return each.name.starts_with("ingress") == of_ingress && std::ranges::count(each.ports, port) > 0;
     });
   };
   if (has_tunnel(true) && !has_tunnel(false)) return true;

@@ -2,6 +2,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -13,11 +14,10 @@
 #include "mk/net/forward.h"
 #include "mk/pki/certificate.h"
 #include "table/patterns.h"
+#include "table/ports.h"
 #include "table/step_spec.h"
 
 namespace mk::gateway {
-
-inline constexpr int kHttpPort = 80, kHttpsPort = 443;  // those of Ingresses
 
 inline constexpr std::string_view kChallengePath = "/.well-known/acme-challenge/";
 
@@ -68,6 +68,8 @@ struct Backend {
   Affinity affinity;
   std::int64_t timeout_ms = 0;  // of silence before the response begins; 0: none
   std::string host;             // replaces the Host header
+  int proxy_protocol = 0;       // of a tunnel: the version of the header that a connection begins with
+  int own_port = 0;             // the server is this gateway at that door; see Table::use_own_ports()
 };
 
 // Who gets copies of `part` requests of `of`.
@@ -81,13 +83,6 @@ struct Value {
   bool in_query = false;
   std::string name, value;
   std::shared_ptr<const re2::RE2> pattern;  // the whole of it; nullptr: it is `value`
-};
-
-struct Door {
-  int port = kHttpPort;
-  bool encrypted = false;
-
-  auto operator<=>(const Door&) const = default;
 };
 
 struct Asked {
@@ -161,7 +156,8 @@ struct Route {
   std::string tenant;      // a namespace; "" for a route of the operator, which may serve any host
   bool is_shared = false;  // it may be the authentication server of other tenants
   std::vector<StepDescription> steps;
-  std::vector<Backend> auth_servers;  // and the servers of error pages
+  std::vector<std::vector<IpRange>> allowed_clients;  // of a tunnel: each list must have the client
+  std::vector<Backend> auth_servers;                  // and the servers of error pages
   // A ranked route has a rule instead of a host and a path.
   std::string rule_text;
   std::shared_ptr<const TraefikRule> rule;
@@ -192,6 +188,13 @@ struct Certificate {
   std::string ns = {};  // of the object that gave it; "": the operator. Only the server has this.
 };
 
+// A Gateway that has its own address, or waits for one.
+struct OwnAddress {
+  api::Object gateway;
+  std::set<int> ports;  // as routes name them
+  std::vector<std::string> requested;
+};
+
 // What applies to all routes.
 struct Options {
   std::vector<IpRange> trusted_proxies, metrics_clients;
@@ -213,12 +216,14 @@ struct Table {
   std::vector<HostClaim> claims;  // of the Gateway API. Only the server has them.
   std::vector<Certificate> certificates;
   std::vector<OwnHost> own_hosts;
-  std::vector<Door> doors;  // beside those of Ingresses
+  std::vector<Door> doors;                // of Gateways and for metrics. Only the server has them.
+  std::vector<OwnAddress> own_addresses;  // and these
+  std::vector<Binding> bindings;          // of Ingresses and entry points; after bind_doors(), of all
 
   Options options;
   net::EdgeOptions edge;
+  std::vector<IpRange> relays;   // their connections to Ingresses and entry points begin with a PROXY header
   std::vector<IpRange> sources;  // see net::Forwarder::use_sources()
-  bool is_relay = false;         // the tunnels lead to gateways, and begin with a PROXY header
 
   std::string machine_roots;  // in PEM, if needs_machine_roots(): the process cannot open files
 
@@ -229,6 +234,9 @@ struct Table {
   // always the route that one tenant would get if it were alone.
   const Route* find(const Asked& asked) const;
   void note_restrictions();  // sets has_forbidden and has_tenants
+  void bind_doors();         // adds a binding for each of `doors`
+  // Gives the backends with an own_port the socket of that door. Another program may have the usual port.
+  void use_own_ports();
   const Route* find_tunnel(const std::string& host, int port) const;
   std::vector<Backend*> backends();  // of routes, tunnels and mirrors
   bool needs_machine_roots() const;  // whether a backend is verified by the CAs that the machine trusts

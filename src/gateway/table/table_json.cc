@@ -41,7 +41,7 @@ JsonObject to_object(const Mirror& mirror, WrittenParts& parts);
 JsonObject to_object(const Value& value);
 JsonObject to_object(const Certificate& certificate);
 JsonObject to_object(const OwnHost& own);
-JsonObject to_object(const Door& door);
+JsonObject to_object(const Binding& binding);
 
 template <class T, class... Parts>
 JsonArray to_objects(const std::vector<T>& all, Parts&... parts) {
@@ -74,6 +74,7 @@ JsonObject to_object(const Backend& backend, WrittenParts& parts) {
                                  {"hashBy", api::text(backend.affinity.hash_by)}};
   if (backend.timeout_ms != 0) out["timeout"] = backend.timeout_ms;
   if (!backend.host.empty()) out["host"] = api::text(backend.host);
+  if (backend.proxy_protocol != 0) out["proxyProtocol"] = backend.proxy_protocol;
   if (!backend.mirrors.empty()) out["mirrors"] = to_objects(backend.mirrors, parts);
   if (backend.proof) out["proof"] = parts.proofs.number_of(*backend.proof);
   return out;
@@ -100,7 +101,8 @@ JsonObject to_object(const Value& value) {
 }
 
 JsonObject to_object(const Route& route, WrittenParts& parts) {
-  JsonArray steps;
+  JsonArray steps, clients;
+  for (const auto& each : route.allowed_clients) clients.push_back(api::text(ranges_text(each)));
   for (const StepDescription& each : route.steps) steps.emplace_back(parts.steps.number_of(*each));
   return {{"host", api::text(route.host)},
           {"path", api::text(route.path)},
@@ -120,6 +122,7 @@ JsonObject to_object(const Route& route, WrittenParts& parts) {
           {"tenant", api::text(route.tenant)},
           {"shared", route.is_shared},
           {"steps", std::move(steps)},
+          {"clients", std::move(clients)},
           {"authServers", to_objects(route.auth_servers, parts)},
           {"rule", api::text(route.rule_text)},
           {"priority", route.priority}};
@@ -137,8 +140,8 @@ JsonObject to_object(const OwnHost& own) {
   return {{"host", api::text(own.host)}, {"port", own.port}};
 }
 
-JsonObject to_object(const Door& door) {
-  return {{"port", door.port}, {"encrypted", door.encrypted}};
+JsonObject to_object(const Binding& binding) {
+  return {{"port", binding.door.port}, {"encrypted", binding.door.encrypted}, {"socket", binding.port}};
 }
 
 // Appends a member whose value is a list. The parsed form of only one item exists at a time.
@@ -165,8 +168,8 @@ JsonObject options_object(const Table& table) {
           {"log", table.options.logs_requests},
           {"metricsPort", table.options.metrics_port},
           {"proxyProtocol", api::text(ranges_text(table.edge.proxy_protocol))},
+          {"relays", api::text(ranges_text(table.relays))},
           {"sources", api::text(ranges_text(table.sources))},
-          {"relay", table.is_relay},
           {"hosts", std::move(hosts)},
           {"challenges", std::move(challenges)}};
 }
@@ -176,7 +179,7 @@ void read_options(const Json& json, Table& out) {
                  api::flag(json, "redirect"), api::flag(json, "log"),
                  static_cast<int>(api::num(json, "metricsPort"))};
   out.sources = ip_ranges(api::str(json, "sources"));
-  out.is_relay = api::flag(json, "relay");
+  out.relays = ip_ranges(api::str(json, "relays"));
   out.edge.proxy_protocol = ip_ranges(api::str(json, "proxyProtocol"));
   for (const Json& each : api::list(json, "hosts"))
     out.edge.hosts[string_at(each, "host")] = {{api::flag(each, "tls13"), string_at(each, "ciphers")},
@@ -222,6 +225,7 @@ Backend read_backend(const Json& json, const ReadParts& parts) {
                   string_at(json, "affinity.hashBy")};
   out.timeout_ms = api::num(json, "timeout");
   out.host = string_at(json, "host");
+  out.proxy_protocol = static_cast<int>(api::num(json, "proxyProtocol"));
   if (const Json* proof = api::find(json, "proof"))
     out.proof = parts.proofs.at(proof->to_number<std::size_t>());
   return out;
@@ -265,6 +269,8 @@ Route read_route(const Json& json, const ReadParts& parts) {
     out.steps.push_back(parts.steps.at(each.to_number<std::size_t>()));
   for (const Json& each : api::list(json, "authServers"))
     out.auth_servers.push_back(read_backend(each, parts));
+  for (const std::string& each : api::strings(json, "clients"))
+    out.allowed_clients.push_back(ip_ranges(each));
   out.rule_text = string_at(json, "rule");
   out.priority = api::num(json, "priority");
   return out;
@@ -297,7 +303,7 @@ Result<std::vector<Backend>> read_endpoints(std::string_view line) {
 std::string write_table(const Table& table) {
   std::string out = api::to_json(JsonObject{{"options", options_object(table)},
                                             {"own", to_objects(table.own_hosts)},
-                                            {"doors", to_objects(table.doors)},
+                                            {"bindings", to_objects(table.bindings)},
                                             {"roots", pem_text(table.machine_roots)}});
   out.pop_back();  // the closing brace
   WrittenParts parts;
@@ -351,8 +357,9 @@ Result<Table> read_table(std::string_view line) {
   }
   for (const Json& each : api::list(json, "own"))
     out.own_hosts.push_back({string_at(each, "host"), static_cast<int>(api::num(each, "port"))});
-  for (const Json& each : api::list(json, "doors"))
-    out.doors.push_back({static_cast<int>(api::num(each, "port")), api::flag(each, "encrypted")});
+  for (const Json& each : api::list(json, "bindings"))
+    out.bindings.push_back({.door = {static_cast<int>(api::num(each, "port")), api::flag(each, "encrypted")},
+                            .port = static_cast<int>(api::num(each, "socket"))});
   return out;
 }
 

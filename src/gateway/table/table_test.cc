@@ -115,10 +115,10 @@ TEST_CASE("all that a table can have arrives") {
   full.backends[0].mirrors = {mirror};
   table.tunnels = {full};
   table.certificates = {{{""}, pki::KeyPair("cert", "key"), 8443, false}};
-  table.doors = {{8080, false}, {8443, true}};
+  table.bindings = {{.door = {port_in(kFirstOwnAddress, 443), true}, .port = 29001}};
   const Table read = read_table(write_table(table)).value();
   CHECK(write_table(read) == write_table(table));
-  CHECK(read.doors == table.doors);
+  CHECK((read.bindings.at(0).door == table.bindings[0].door && read.bindings[0].port == 29001));
   CHECK(read.certificates.at(0).port == 8443);
   const Route& one = read.tunnels.at(0);
   CHECK(*one.backends.at(0).proof == *full.backends[0].proof);

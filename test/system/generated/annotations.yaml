@@ -99,6 +99,8 @@ IngressClass:
   "": {ingressclass.kubernetes.io/is-default-class: flag}
 Service:
   "":
+    mk.io/entry-points: words
+    mk.io/pool-only: flag
     kube-vip.io/loadbalancerIPs: addresses
     metallb.io/allow-shared-ip: text
     metallb.io/loadBalancerIPs: addresses
@@ -123,6 +125,7 @@ Endpoints: &endpoints
     mk.io/bridge-address: addresses
     mk.io/peer-ports: number
     mk.io/proxy-protocol: cidrs
+    mk.io/wanted-ports: ["web=81", "web=0,websecure=x", "="]
 EndpointSlice: *endpoints
 Pod:
   "":

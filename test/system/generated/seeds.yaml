@@ -154,6 +154,9 @@ traefik:
   - {apiVersion: traefik.io/v1alpha1, kind: ServersTransport, spec: {serverName: a.test, rootCAsSecrets: [a], forwardingTimeouts: {responseHeaderTimeout: 1s}}}
   - {apiVersion: traefik.io/v1alpha1, kind: TLSOption, spec: {minVersion: VersionTLS12, cipherSuites: [TLS_AES_128_GCM_SHA256], clientAuth: {secretNames: [a]}}}
   - {apiVersion: traefik.io/v1alpha1, kind: TLSStore, spec: {defaultCertificate: {secretName: a}}}
+  - {apiVersion: traefik.io/v1alpha1, kind: IngressRouteTCP, spec: {entryPoints: [websecure], tls: {secretName: a}, routes: [{match: "HostSNI(`b.a.test`)", middlewares: [{name: a}], services: *to}]}}
+  - {apiVersion: traefik.io/v1alpha1, kind: IngressRouteUDP, spec: {entryPoints: [a], routes: [{services: *to}]}}
+  - {apiVersion: traefik.io/v1alpha1, kind: MiddlewareTCP, spec: {ipAllowList: {sourceRange: [10.99.0.0/24]}}}
   - *peer
   - *slice
   - *tls

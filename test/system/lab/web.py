@@ -17,6 +17,7 @@ from lab.host import run
 from lab.wait import BUSY, eventually
 
 NGINX, TRAEFIK = "nginx.ingress.kubernetes.io/", "traefik.ingress.kubernetes.io/"
+TRAEFIK_PORTS = (8080, 8443)
 PAGE = b"Kubernetes at the edge. " * 400
 
 
@@ -147,6 +148,22 @@ def fetch(address, url, method="GET", headers=None, body=None, **options):
 
 def basic(user, password):
     return {"Authorization": "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode()}
+
+
+def start_traefik(test, program, *flags):
+    """A real Traefik on the host of an OnOwnGateway, with the entry points of k3s at TRAEFIK_PORTS. It needs all its kinds."""
+    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+    for kind in ("IngressRouteTCP", "IngressRouteUDP", "MiddlewareTCP", "ServersTransportTCP", "TraefikService"):
+        test.api.request("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {  # mk has defined some
+            "metadata": {"name": kind.lower() + "s.traefik.io"},
+            "spec": {"group": "traefik.io", "scope": "Namespaced", "names": {"kind": kind, "plural": kind.lower() + "s"},
+                     "versions": [{"name": "v1alpha1", "served": True, "storage": True, "schema": schema}]}})
+        eventually(lambda kind=kind: test.api.get(f"/apis/traefik.io/v1alpha1/{kind.lower()}s"), 30, "the kind " + kind)
+    test.host.start(os.path.join(test.host.folder, "traefik.log"), program, "--global.checkNewVersion=false",
+                    "--global.sendAnonymousUsage=false", "--entrypoints.web.address=:8080",
+                    "--entrypoints.websecure.address=:8443", "--entrypoints.websecure.http.tls=true",
+                    "--providers.providersThrottleDuration=100ms", "--providers.kubernetescrd", "--providers.kubernetesingress",
+                    *flags, environment={"KUBECONFIG": test.cluster.kubeconfig, "PATH": os.environ["PATH"]})
 
 
 class OnOwnGateway(unittest.TestCase):

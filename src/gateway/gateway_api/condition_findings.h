@@ -1,0 +1,12 @@
+#pragma once
+
+#include <vector>
+
+#include "gateway_api/gateways.h"
+
+namespace mk::gateway {
+
+// The conditions of add_gateways() that keep an object from being served, as findings. Pure.
+std::vector<Finding> condition_findings(const ObjectsByKind& judged);
+
+}  // namespace mk::gateway
