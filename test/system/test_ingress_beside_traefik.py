@@ -2,16 +2,12 @@
 what the backend receives."""
 
 import gzip
-import os
 
 from lab import programs
-from lab.web import NGINX, PAGE, TRAEFIK, OnOwnGateway, basic, fetch
+from lab.web import NGINX, PAGE, TRAEFIK, TRAEFIK_PORTS, OnOwnGateway, basic, fetch, start_traefik
 from lab.wait import eventually
+from routing.comparison import OWN_REQUEST_HEADERS, outcome
 
-TRAEFIK_PORTS = (8080, 8443)
-# Traefik adds these, or they describe the proxy's own listener, its framing or its own error page.
-OWN_REQUEST_HEADERS = {"x-forwarded-server", "x-forwarded-port", "x-forwarded-scheme", "x-scheme", "content-length"}
-OWN_RESPONSE_HEADERS = {"date", "server", "content-length", "transfer-encoding", "connection", "x-retry-in"}
 # From htpasswd -B, -m and -s, with the password "winter".
 USERS = ("ada:$2y$05$wZIVQl5WhcMHn0aWYtQB9O7H4KoyWNByWFnRU9ySUYlFzI7mAUqNC\n"
          "bob:$apr1$jJf5p9ux$QHz4UkWAwxGeo2Gdos/Gf0\n"
@@ -115,8 +111,6 @@ class BesideTraefik(OnOwnGateway):
         cls.settings(nginx_class="true")
         cls.secret("users", {"auth": USERS})
         cls.secret("pair", {"username": "ada", "password": "winter"}, "kubernetes.io/basic-auth")
-        for kind in ("IngressRouteTCP", "IngressRouteUDP", "MiddlewareTCP", "ServersTransportTCP", "TraefikService"):
-            cls.define(kind)
         auth_server = f"{cls.two.address}:{cls.two.port}"
         cls.middlewares, cls.nginx = middleware_cases(cls.own, auth_server), nginx_cases(cls.own, auth_server)
         for name, (spec, _) in cls.middlewares.items():
@@ -138,16 +132,6 @@ class BesideTraefik(OnOwnGateway):
         cls.start_traefik(traefik)
 
     @classmethod
-    def define(cls, kind):
-        """Traefik waits for all of its kinds."""
-        schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
-        cls.api.create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {
-            "metadata": {"name": kind.lower() + "s.traefik.io"},
-            "spec": {"group": "traefik.io", "scope": "Namespaced", "names": {"kind": kind, "plural": kind.lower() + "s"},
-                     "versions": [{"name": "v1alpha1", "served": True, "storage": True, "schema": schema}]}})
-        eventually(lambda: cls.api.get(f"/apis/traefik.io/v1alpha1/{kind.lower()}s"), 30, "the kind " + kind)
-
-    @classmethod
     def with_middleware(cls, name, spec):
         cls.traefik_object("Middleware", name, spec)
         cls.ingress(name, {"kubernetes.io/ingress.class": "traefik",
@@ -160,30 +144,16 @@ class BesideTraefik(OnOwnGateway):
 
     @classmethod
     def start_traefik(cls, program):
-        """With the entry points of k3s, on other ports."""
-        cls.host.start(os.path.join(cls.host.folder, "traefik.log"), program, "--global.checkNewVersion=false",
-                       "--global.sendAnonymousUsage=false", "--entrypoints.web.address=:8080",
-                       "--entrypoints.websecure.address=:8443", "--entrypoints.websecure.http.tls=true",
-                       "--providers.providersThrottleDuration=100ms", "--providers.kubernetescrd",
-                       "--providers.kubernetesingress",
-                       "--providers.kubernetesingressnginx", "--providers.kubernetesingressnginx.strictValidatePathType=false",
-                       "--providers.kubernetesingressnginx.httpEntryPoint=web",
-                       "--providers.kubernetesingressnginx.httpsEntryPoint=websecure",
-                       environment={"KUBECONFIG": cls.cluster.kubeconfig, "PATH": os.environ["PATH"]})
+        start_traefik(cls, program, "--providers.kubernetesingressnginx",
+                      "--providers.kubernetesingressnginx.strictValidatePathType=false",
+                      "--providers.kubernetesingressnginx.httpEntryPoint=web",
+                      "--providers.kubernetesingressnginx.httpsEntryPoint=websecure")
         for ports in (TRAEFIK_PORTS, (80, 443)):
             for url in ("http://last.example/", "http://r.example/", "http://n-main.example/", "http://chain.example/"):
                 eventually(lambda: fetch(cls.host.address, url, ports=ports).status == 200, 90, f"{url} at {ports}")  # noqa: B023
 
     def both(self, url, **options):
         return self.ask(url, **options), self.ask(url, ports=TRAEFIK_PORTS, **options)
-
-    @staticmethod
-    def outcome(reply):
-        own = OWN_RESPONSE_HEADERS | (set() if reply.seen else {"content-type", "x-content-type-options"})
-        seen = reply.seen and {**reply.seen, "headers": {name: value for name, value in reply.seen["headers"].items()
-                                                         if name not in OWN_REQUEST_HEADERS}}
-        return {"status": reply.status, "backend": seen,
-                "headers": {name: value for name, value in reply.headers.items() if name not in own}}
 
     def compare(self, name, requests):
         for target, options in requests:
@@ -194,7 +164,7 @@ class BesideTraefik(OnOwnGateway):
                     del theirs.seen["headers"]["authorization"]  # ingress-nginx's template removes it, and Traefik does not
                 if name in ("pages", "signin", "back") and ours.seen:
                     del ours.seen["headers"]["x-forwarded-for"]  # Traefik does not send it to the server of an error page
-                self.assertEqual(self.outcome(ours), self.outcome(theirs))
+                self.assertEqual(outcome(ours), outcome(theirs))
 
     def test_middlewares(self):
         for name, (_, requests) in self.middlewares.items():

@@ -24,6 +24,7 @@ Result<std::string> url_text(std::string_view text, std::string_view field) {
 
 // A change must not create a dot segment, as stripping "/app" from "/app../admin" would.
 Verdict set_path(Flow& flow, std::string path) {
+  flow.has_empty_path = path.empty();
   path = normalize_escapes(path.starts_with('/') ? path : "/" + path);
   const auto is_dots = [](std::string_view segment) { return segment == "." || segment == ".."; };
   if (!normalize_path(path).ok() || std::ranges::any_of(split(path, '/'), is_dots))
@@ -95,7 +96,9 @@ Result<Step> make_step(const spec::StripPrefix& given) {
 Result<Step> make_step(const spec::AddPrefix& given) {
   MK_ASSIGN(const std::string prefix, url_text(given.prefix, "prefix"));
   if (prefix.empty()) return invalid("prefix is required");
-  return Step{[prefix](Flow& flow) { return set_path(flow, prefix + std::string(flow.request.path())); }};
+  return Step{[prefix](Flow& flow) {
+    return set_path(flow, flow.has_empty_path ? prefix : prefix + std::string(flow.request.path()));
+  }};
 }
 
 Result<Step> make_step(const spec::ReplacePath& given) {

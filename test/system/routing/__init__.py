@@ -1,0 +1,1 @@
+"""Generated routes and requests for the gateway (README.md)."""
