@@ -5,7 +5,8 @@
 #
 # RELEASE is Debian's name for it (bookworm), INIT systemd or openrc. The machine has no way to the internet, so packages/ holds
 # what a clone's scripts may ask the apt-get of Debian 12 for, as a repository.
-# TRAIT names a file in traits/, which changes the installed system: it is read with `root`, `folder` and apt_install defined.
+# TRAIT names a file in traits/, which changes the installed system: it is read with `root`, `folder`, `here` (this folder) and
+# apt_install defined. Images of one RELEASE and INIT start from one installation, which is kept beside FOLDER.
 # Its one addition is a root shell on the second serial line, for machine.py: it needs no network.
 set -euo pipefail
 
@@ -16,6 +17,7 @@ release=${2:-bookworm}
 init=${3:-systemd}
 trait=${4:-}
 root=$folder/root
+here=$(cd "$(dirname "$0")" && pwd)
 [ ! -e "$folder/base.img" ] || exit 0
 [ "$(id -u)" -eq 0 ] || { echo "$0: run this as root: it installs a system into a folder" >&2; exit 1; }
 
@@ -41,6 +43,18 @@ install_system() {
     apt_install --allow-remove-essential sysvinit-core openrc
     rm "$root/etc/runlevels/sysinit/cgroups"  # as on Alpine, where nobody mounts them unasked
   fi
+}
+
+copy_system() {
+  local installed=${folder%/*}/installed-$release-$init
+  (
+    flock 9
+    [ ! -d "$installed" ] || exit 0
+    install_system
+    mv "$root" "$installed"
+  ) 9> "$installed.lock"
+  rm -rf "$root"
+  cp -a "$installed" "$root"
 }
 
 make_repository() {
@@ -90,14 +104,14 @@ SERVICE
   chroot "$root" systemctl enable shell.service
 }
 
-install_system
+copy_system
 cp "$root"/boot/vmlinuz-* "$folder/vmlinuz"
 cp "$root"/boot/initrd.img-* "$folder/initrd"
 configure
 add_shell
 if [ -n "$trait" ]; then
   # shellcheck disable=SC1090
-  source "$(dirname "$0")/traits/$trait.sh"
+  source "$here/traits/$trait.sh"
 fi
 rm "$root/usr/sbin/policy-rc.d"
 make_repository
