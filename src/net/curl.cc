@@ -1,12 +1,18 @@
 #include "mk/net/curl.h"
 
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509_vfy.h>
+
 #include <algorithm>
 #include <cstdlib>
 #include <optional>
+#include <unordered_set>
 
 #include "curl_library.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/rt/clock.h"
 #include "proxy_choice.h"
 #include "trusted_roots.h"
 
@@ -89,20 +95,64 @@ int on_progress(void* user, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
   return stop != nullptr && stop->load() ? 1 : 0;
 }
 
-void set_tls(CURL* handle, const CurlTls& tls) {
+std::string environment(const char* name) {
+  const char* value = std::getenv(name);
+  return value == nullptr ? "" : value;
+}
+
+bool is_certificate(std::string_view pem) {
+  const std::unique_ptr<BIO, decltype(&BIO_free)> input(
+      BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())), BIO_free);
+  const std::unique_ptr<X509, decltype(&X509_free)> parsed(
+      PEM_read_bio_X509(input.get(), nullptr, nullptr, nullptr), X509_free);
+  ERR_clear_error();
+  return parsed != nullptr;
+}
+
+// The CAs that a Go program trusts, in PEM: those of one bundle (SSL_CERT_FILE) and of every file in the
+// certificate directories (SSL_CERT_DIR). Each variable replaces only its own default.
+std::string system_roots() {
+  constexpr std::string_view kBegin = "-----BEGIN CERTIFICATE-----", kEnd = "-----END CERTIFICATE-----";
+  std::string out;
+  std::unordered_set<std::string> seen;
+  const auto add = [&](const std::string& path, bool verify) {
+    const std::string text = read_file(path).value_or("");
+    for (auto end = text.find(kEnd); end != std::string::npos; end = text.find(kEnd, end + 1)) {
+      const auto begin = text.rfind(kBegin, end);
+      if (begin == std::string::npos) continue;
+      const auto [pem, is_new] = seen.insert(text.substr(begin, end + kEnd.size() - begin));
+      if (is_new && (!verify || is_certificate(*pem))) out.append(*pem).append("\n");
+    }
+  };
+  // libcurl rejects all CAs if one is malformed. Parsing is slow, so the distribution's bundle is believed.
+  add(trusted_roots(), !environment("SSL_CERT_FILE").empty());
+  std::string directories = environment("SSL_CERT_DIR");
+  if (directories.empty()) directories = "/etc/ssl/certs:/etc/pki/tls/certs";
+  for (const auto directory : split(directories, ':'))
+    for (const std::string& name : names_in(std::string(directory)))
+      add(std::string(directory) + "/" + name, true);
+  return out;
+}
+
+void set_tls(CURL* handle, const CurlTls& tls, bool may_use_tls) {
   const auto set = [&](CURLoption option, auto value) { curl().setopt(handle, option, value); };
-  const std::string ca_file = tls.ca_file.empty() ? trusted_roots() : tls.ca_file;  // libcurl copies it
   const auto set_pem = [&](CURLoption option, const std::string& pem) {
     if (pem.empty()) return;
     curl_blob blob{const_cast<char*>(pem.data()), pem.size(), CURL_BLOB_COPY};
     set(option, &blob);
   };
-  if (!ca_file.empty() && tls.ca_pem.empty()) set(CURLOPT_CAINFO, ca_file.c_str());
-  set_pem(CURLOPT_CAINFO_BLOB, tls.ca_pem);
-  if (tls.keep_system_roots && !tls.ca_file.empty() && tls.ca_pem.empty()) {
-    // libcurl reports a ca_file that cannot be read.
-    if (const auto own = read_file(tls.ca_file); own.ok())
-      set_pem(CURLOPT_CAINFO_BLOB, *own + "\n" + read_file(trusted_roots()).value_or(""));
+  // A distribution's libcurl has CAs of its own, and the static one has none.
+  for (const CURLoption option : {CURLOPT_CAINFO, CURLOPT_CAPATH})
+    set(option, static_cast<const char*>(nullptr));
+  if (!tls.ca_pem.empty()) {
+    set_pem(CURLOPT_CAINFO_BLOB, tls.ca_pem);
+  } else if (tls.ca_file.empty()) {
+    if (may_use_tls && !tls.insecure_skip_verify) set_pem(CURLOPT_CAINFO_BLOB, system_roots());
+  } else if (const auto own = read_file(tls.ca_file); own.ok() && tls.keep_system_roots) {
+    set_pem(CURLOPT_CAINFO_BLOB, *own + "\n" + system_roots());
+  } else {
+    set(CURLOPT_CAINFO,
+        tls.ca_file.c_str());  // libcurl copies the path, and reports a file that it cannot read
   }
   set_pem(CURLOPT_SSLCERT_BLOB, tls.cert_pem);
   set_pem(CURLOPT_SSLKEY_BLOB, tls.key_pem);
@@ -137,11 +187,6 @@ void sign(CURL* handle, const AwsSignature& by) {
   curl().setopt(handle, CURLOPT_AWS_SIGV4, provider.c_str());
   curl().setopt(handle, CURLOPT_USERNAME, by.access_key.c_str());
   curl().setopt(handle, CURLOPT_PASSWORD, by.secret_key.c_str());
-}
-
-std::string environment(const char* name) {
-  const char* value = std::getenv(name);
-  return value == nullptr ? "" : value;
 }
 
 bool is_https(std::string_view url) {
@@ -190,12 +235,23 @@ void set_options(Transfer& transfer, const CurlLimits& limits, curl_slist* heade
   set(CURLOPT_NOPROGRESS, 0L);
   set(CURLOPT_XFERINFOFUNCTION, &on_progress);
   set(CURLOPT_XFERINFODATA, &transfer);
-  set_tls(handle, transfer.request.tls);
+  set_tls(handle, transfer.request.tls, follow || is_https(transfer.request.url));
   set_body(transfer);
   if (transfer.request.signature) sign(handle, *transfer.request.signature);
 }
 
-Error explain(CURLcode code, const CurlRequest& request, const CurlLimits& limits, const char* detail) {
+// `verdict` is OpenSSL's, and X509_V_OK if only the name is wrong. No other CA helps against a wrong clock.
+std::string explain_certificate(long verdict, const char* detail, const std::string& trust_hint) {
+  if (verdict == X509_V_ERR_CERT_NOT_YET_VALID || verdict == X509_V_ERR_CERT_HAS_EXPIRED)
+    return std::string("its TLS certificate ") +
+           (verdict == X509_V_ERR_CERT_HAS_EXPIRED ? "has expired" : "is not yet valid") +
+           "; this machine's clock says " + rt::format_time(std::chrono::system_clock::now());
+  return std::string("its TLS certificate is not trusted (") + detail + ")" +
+         (trust_hint.empty() ? "" : "; " + trust_hint);
+}
+
+Error explain(CURLcode code, const CurlRequest& request, const CurlLimits& limits, const char* detail,
+              long verdict) {
   std::string text = url_for_message(request) + ": ";
   switch (code) {
     case CURLE_OPERATION_TIMEDOUT:
@@ -203,8 +259,7 @@ Error explain(CURLcode code, const CurlRequest& request, const CurlLimits& limit
               " s or did not accept the connection";
       break;
     case CURLE_PEER_FAILED_VERIFICATION:
-      text += "its TLS certificate is not trusted";
-      if (!request.trust_hint.empty()) text += "; " + request.trust_hint;
+      text += explain_certificate(verdict, detail, request.trust_hint);
       break;
     default:
       text += *detail != '\0' ? detail : curl().strerror(code);
@@ -254,13 +309,15 @@ Result<Curl::Hop> Curl::transfer(const CurlRequest& request, bool follow) const 
   curl().getinfo(handle, CURLINFO_REDIRECT_URL, &next);
   Hop hop;
   if (next != nullptr) hop.next = next;
+  long verdict = X509_V_OK;
+  curl().getinfo(handle, CURLINFO_SSL_VERIFYRESULT, &verdict);
   curl().cleanup(handle);
   curl().slist_free_all(headers);
   if (transfer.failure) return std::move(*transfer.failure);
   if (code == CURLE_ABORTED_BY_CALLBACK)
     return Error(Reason::kServiceUnavailable, url_for_message(request) + ": the transfer was cancelled");
   if (code == CURLE_UNSUPPORTED_PROTOCOL && must_stay_on_tls(request)) return downgrade_refused(request);
-  if (code != CURLE_OK) return explain(code, request, limits_, detail);
+  if (code != CURLE_OK) return explain(code, request, limits_, detail, verdict);
   hop.answer = std::move(transfer.answer);
   return hop;
 }
