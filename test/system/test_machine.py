@@ -162,6 +162,9 @@ class TestMachine(OnOneMachine):
         self.assertEqual(told["status"], "True")
         self.assertIn("cgroup_enable=memory", told["message"])
         self.assertIn("cgroup_enable=memory", self.cluster.wait_finding("LimitsIgnored")["what"])
+        metrics = f"/apis/metrics.k8s.io/v1beta1/namespaces/{self.namespace}/pods"
+        [measured] = self.hurry(lambda: self.cluster.api.get(metrics)["items"], 40, "the pod's metrics")
+        self.assertEqual(list(measured["containers"][0]["usage"]), ["cpu"])
 
 
 class TestFirewall(OnOneMachine):

@@ -83,8 +83,9 @@ status:
 )"};
 
 JsonObject usage_json(const Usage& usage) {
-  return JsonObject{{"cpu", api::text(cpu_text(usage.nano_cores))},
-                    {"memory", api::text(memory_text(usage.memory))}};
+  JsonObject out{{"cpu", api::text(cpu_text(usage.nano_cores))}};
+  if (usage.memory >= 0) out["memory"] = api::text(memory_text(usage.memory));
+  return out;
 }
 
 // The metrics of an object bear its name and labels.

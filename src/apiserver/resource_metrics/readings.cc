@@ -113,8 +113,7 @@ std::optional<Usage> usage_since(const Reading* before, const Reading& now) {
   begin.cpu_seconds = 0;
   // A container that was started again counts from its start.
   if (before != nullptr && before->started == now.started) begin = *before;
-  if (begin.at == rt::WallTime() || begin.cpu_seconds < 0 || now.cpu_seconds < begin.cpu_seconds ||
-      now.memory < 0)
+  if (begin.at == rt::WallTime() || begin.cpu_seconds < 0 || now.cpu_seconds < begin.cpu_seconds)
     return std::nullopt;
   const rt::Duration window = now.at - begin.at;
   if (window < kLeastWindow) return std::nullopt;

@@ -27,13 +27,14 @@ struct NodeReadings {
 Result<NodeReadings> parse_readings(std::string_view text);
 
 struct Usage {
-  std::int64_t nano_cores = 0, memory = 0;
+  std::int64_t nano_cores = 0;
+  std::int64_t memory = 0;  // -1: the node has no memory controller
   rt::WallTime at;
   rt::Duration window{0};
 };
 
 // The mean since `before` (nullptr: it was not there; then since it was started). nullopt: too little time, a
-// counter that began anew, or something is missing.
+// counter that began anew, or no CPU time.
 std::optional<Usage> usage_since(const Reading* before, const Reading& now);
 
 // As quantities and durations are spelled in metrics.k8s.io: "1234567n", "5120Ki", "15.018s".

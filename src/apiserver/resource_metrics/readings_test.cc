@@ -73,6 +73,16 @@ TEST_CASE(
   CHECK_FALSE(usage_since(nullptr, reading(1, 104s, 0s)));
 }
 
+TEST_CASE("a container of a node without the memory controller has its CPU usage") {
+  const Reading before = reading(10, 100s);
+  Reading now = reading(12, 104s);
+  now.memory = -1;
+  const auto usage = usage_since(&before, now);
+  REQUIRE(usage);
+  CHECK(usage->nano_cores == 500'000'000);
+  CHECK(usage->memory == -1);
+}
+
 TEST_CASE("quantities and windows are spelled as metrics.k8s.io has them") {
   CHECK(cpu_text(0) == "0");
   CHECK(cpu_text(1234567) == "1234567n");
