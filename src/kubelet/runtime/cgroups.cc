@@ -51,9 +51,17 @@ std::int64_t weight_of(std::int64_t shares) {
   return 1 + (std::clamp<std::int64_t>(shares, 2, 262144) - 2) * 9999 / 262142;
 }
 
+// The root of cgroup v2 has no cpu.max. Its cpu.stat counts periods only if the kernel has quotas, and is
+// absent before Linux 5.8.
+bool supports_cpu_quota(const std::string& mount, bool v2) {
+  if (!v2) return file_exists(mount + "/cpu.cfs_period_us");
+  const auto statistics = read_file(mount + "/cpu.stat");
+  return !statistics.ok() || statistics->find("nr_periods") != std::string::npos;
+}
+
 }  // namespace
 
-Result<Cgroups> Cgroups::detect(const std::string& root_cgroup) {
+Result<Cgroups> Cgroups::detect(const std::string& root_cgroup, const std::string& mount_table) {
   Cgroups out;
   std::string root = root_cgroup;
   while (root.starts_with('/')) root.erase(0, 1);
@@ -61,7 +69,7 @@ Result<Cgroups> Cgroups::detect(const std::string& root_cgroup) {
   if (("/" + root + "/").find("/../") != std::string::npos)
     return Error(Reason::kInvalid, "--root-cgroup must not contain ..");
   out.root_ = root.empty() ? "" : "/" + root;
-  MK_ASSIGN(const std::string mounts, read_file("/proc/self/mounts"));
+  MK_ASSIGN(const std::string mounts, read_file(mount_table));
   for (const auto line : split(mounts, '\n')) {
     const auto fields = split(line, ' ');
     if (fields.size() < 4 || (fields[2] != "cgroup" && fields[2] != "cgroup2")) continue;
@@ -77,6 +85,7 @@ Result<Cgroups> Cgroups::detect(const std::string& root_cgroup) {
   if (out.trees_.empty())
     return Error(Reason::kNotFound,
                  "no cgroups are mounted: mount cgroup2 on /sys/fs/cgroup (or start systemd)");
+  if (const Tree* cpu = out.tree_of("cpu")) out.has_cpu_quota_ = supports_cpu_quota(cpu->mount, out.v2_);
   if (out.tree_of("hugetlb") != nullptr)
     for (const auto& [size, bytes] : read_huge_pages()) out.no_huge_pages_[size] = 0;
   return out;
@@ -84,8 +93,8 @@ Result<Cgroups> Cgroups::detect(const std::string& root_cgroup) {
 
 LinuxResources Cgroups::possible(LinuxResources resources, const std::string& parent) const {
   const LinuxResources none;
-  if (tree_of("cpu") == nullptr)
-    resources.cpu_shares = none.cpu_shares, resources.cpu_quota_us = none.cpu_quota_us;
+  if (tree_of("cpu") == nullptr) resources.cpu_shares = none.cpu_shares;
+  if (!has_cpu_quota_) resources.cpu_quota_us = none.cpu_quota_us;
   if (tree_of("memory") == nullptr) resources.memory_limit = none.memory_limit;
   if (tree_of("memory") == nullptr || !v2_) resources.oom_group = false;
   // A kernel without swap accounting lacks the file, and runc then refuses the limit.
@@ -169,13 +178,14 @@ Result<void> Cgroups::update_pod(const std::string& parent, const LinuxResources
   const bool cpu_limited = quota > 0, memory_limited = memory > 0;
   if (v2_) {
     if (shares > 0) MK_TRY(put("cpu", "cpu.weight", std::to_string(weight_of(shares))));
-    MK_TRY(
-        put("cpu", "cpu.max", (cpu_limited ? std::to_string(quota) : "max") + " " + std::to_string(period)));
+    if (has_cpu_quota_)
+      MK_TRY(put("cpu", "cpu.max",
+                 (cpu_limited ? std::to_string(quota) : "max") + " " + std::to_string(period)));
     return put("memory", "memory.max", memory_limited ? std::to_string(memory) : "max");
   }
   if (shares > 0) MK_TRY(put("cpu", "cpu.shares", std::to_string(shares)));
-  if (cpu_limited) MK_TRY(put("cpu", "cpu.cfs_period_us", std::to_string(period)));
-  MK_TRY(put("cpu", "cpu.cfs_quota_us", std::to_string(cpu_limited ? quota : -1)));
+  if (has_cpu_quota_ && cpu_limited) MK_TRY(put("cpu", "cpu.cfs_period_us", std::to_string(period)));
+  if (has_cpu_quota_) MK_TRY(put("cpu", "cpu.cfs_quota_us", std::to_string(cpu_limited ? quota : -1)));
   return put("memory", "memory.limit_in_bytes", std::to_string(memory_limited ? memory : -1));
 }
 

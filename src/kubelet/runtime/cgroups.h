@@ -16,7 +16,8 @@ namespace mk::kubelet {
 class Cgroups {
  public:
   // kNotFound when no cgroups are mounted.
-  static Result<Cgroups> detect(const std::string& root_cgroup);
+  static Result<Cgroups> detect(const std::string& root_cgroup,
+                                const std::string& mount_table = "/proc/self/mounts");
 
   // A group as runc wants it, absolute within every tree: path("kubepods/podx", id).
   std::string path(const std::string& parent, const std::string& leaf = "") const;
@@ -31,7 +32,9 @@ class Cgroups {
   // Without the limits that no controller of this machine can keep below `parent`. Huge pages are for those
   // who ask for them.
   LinuxResources possible(LinuxResources resources, const std::string& parent) const;
-  std::vector<std::string> missing() const;    // controllers that limits of pods need and this machine lacks
+  std::vector<std::string> missing() const;  // controllers that limits of pods need and this machine lacks
+  // False if the kernel has the cpu controller without CONFIG_CFS_BANDWIDTH, or no cpu controller.
+  bool has_cpu_quota() const { return has_cpu_quota_; }
   Usage usage(const std::string& path) const;  // runtime/usage.cc
   // Removes the pod's groups; those above stay.
   Result<void> remove_pod(const std::string& parent) const;
@@ -62,6 +65,7 @@ class Cgroups {
   HugePages no_huge_pages_;  // 0 of each size that the kernel has, where a controller can keep to it
   std::string root_;         // "" or "/mk-a"
   bool v2_ = false;
+  bool has_cpu_quota_ = false;
 };
 
 }  // namespace mk::kubelet

@@ -31,7 +31,8 @@ struct SandboxWork {
     if (!config.host_network) {
       out.insert(out.end(), {"--net", "--uts", "--hostname=" + config.hostname});
       // As containerd does: no capability is needed for low ports and for ping.
-      out.push_back("--sysctl=net.ipv4.ip_unprivileged_port_start=0");
+      if (file_exists("/proc/sys/net/ipv4/ip_unprivileged_port_start"))  // Linux 4.11
+        out.push_back("--sysctl=net.ipv4.ip_unprivileged_port_start=0");
       const std::int64_t last_group = config.first_user == 0 ? 2147483647 : kPodUsers - 1;
       out.push_back("--sysctl=net.ipv4.ping_group_range=0 " + std::to_string(last_group));
     }

@@ -142,14 +142,20 @@ rt::Task<> TrialContainer::clean_up() {
 
 std::string TrialContainer::ignored_limits() const {
   const auto missing = settings_.cgroups.missing();
-  if (missing.empty()) return "";
-  std::string out = "limits of pods on " + join(missing, ", ") +
-                    " have no effect, as the kernel runs without these cgroup controllers";
-  if (std::find(missing.begin(), missing.end(), "memory") != missing.end())
-    out +=
-        "; add cgroup_enable=memory to the kernel's command line (on a Raspberry Pi: the one line of "
-        "/boot/firmware/cmdline.txt) and reboot";
-  return out;
+  const auto lacks = [&missing](const char* name) {
+    return std::ranges::find(missing, name) != missing.end();
+  };
+  std::vector<std::string> out;
+  if (!lacks("cpu") && !settings_.cgroups.has_cpu_quota())
+    out.emplace_back("CPU limits of pods have no effect, as the kernel lacks CONFIG_CFS_BANDWIDTH");
+  if (!missing.empty())
+    out.push_back("limits of pods on " + join(missing, ", ") +
+                  " have no effect, as the kernel runs without these cgroup controllers");
+  if (lacks("memory"))
+    out.emplace_back(
+        "if the kernel has CONFIG_MEMCG, add cgroup_enable=memory to the kernel's command line (on a "
+        "Raspberry Pi: the one line of /boot/firmware/cmdline.txt) and reboot");
+  return join(out, "; ");
 }
 
 }  // namespace mk::kubelet

@@ -4,6 +4,7 @@
 #include <cstdio>
 
 #include "check/firewalls.h"
+#include "check/kernel.h"
 #include "check/machine.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
@@ -59,6 +60,7 @@ class Check : public instance::OneOff {
       for (const auto family : families) tell({check_rules(family)});
       for (const auto family : families) tell(check_host_firewall(family));
       tell({check_network(options_, families)});
+      tell(check_kernel());
       tell(co_await check_containers());
     }
     tell(check_ports(options_));

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <array>
 
+#include "check/kernel.h"
 #include "check/port_owner.h"
 #include "mk/base/strings.h"
 #include "mk/firewall/iptables.h"
@@ -51,6 +52,13 @@ std::string restore(IpFamily family, std::string_view rules) {
   if (done->success()) return "";
   const auto said = trim(done->err);
   return said.empty() ? "it failed" : std::string(said.substr(0, said.find('\n')));
+}
+
+// Without nf_tables that variant of iptables fails before it prints its version.
+bool uses_nf_tables(IpFamily family) {
+  const auto version =
+      rt::run_process_blocking(rt::Command({firewall::iptables_program(family), "--version"}));
+  return version.ok() && (!version->success() || version->out.find("nf_tables") != std::string::npos);
 }
 
 std::string in_megabytes(std::uint64_t bytes) {
@@ -104,6 +112,13 @@ Finding check_rules(IpFamily family) {
     return {Mark::kMissing, subject, "this kernel has no IPv6, which --cluster-cidr requires", ""};
   const std::string wrong = restore(family, kRules);
   const std::string kept = restore(family, kNoRules);
+  if (!wrong.empty() && uses_nf_tables(family) && !kernel_has_nf_tables())
+    return {Mark::kMissing, subject,
+            "this kernel lacks CONFIG_NF_TABLES, which " +
+                rt::find_program(firewall::iptables_program(family)) +
+                " needs; install the distribution's iptables and select its legacy variant",
+            "update-alternatives --set " + firewall::iptables_program(family) + " /usr/sbin/" +
+                firewall::iptables_program(family) + "-legacy"};
   if (!wrong.empty())
     return {Mark::kMissing, subject,
             "Services need rules that this kernel or iptables does not support (" + wrong + ")", ""};
