@@ -25,11 +25,19 @@ class Check(unittest.TestCase):
         done, marks = self.check()
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         self.assertIn("this machine can run mk\n", done.stdout)
-        for subject in ("runc", "firewall rules", "pod network", "containers", "port 6443"):
+        for subject in ("runc", "firewall rules", "pod network", "containers", "port 6443", "kernel", "seccomp", "nf_tables",
+                        "conntrack", "low ports"):
             self.assertEqual(marks[subject], "ok", done.stdout)
         self.assertFalse(os.path.exists(self.data))
         self.assertEqual(self.host.run("ip", "-o", "link").stdout, links)
+        self.assertNotIn("mk-check", self.host.run("nft", "list", "tables").stdout)
         self.assertNotIn("MK-", self.host.run("iptables-save").stdout + rules)
+
+    @fixture.for_machines(not os.path.exists("/sys/fs/selinux/enforce"), "SELinux disabled")
+    def test_the_selinux_flag_is_not_ignored_silently(self):
+        done, marks = self.check(environment=["MK_SELINUX=true"])
+        self.assertEqual((done.returncode, marks["SELinux"]), (0, "note"), done.stdout)
+        self.assertIn("--selinux has no effect", done.stdout)
 
     def test_a_network_of_plugins_is_no_concern_of_mk(self):
         done, marks = self.check("--flannel-backend", "none")

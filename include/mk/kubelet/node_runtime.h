@@ -116,6 +116,8 @@ struct NodeRuntime {
   // Of the kubelet's metrics what the runtime measures itself, in Prometheus' text format; may be empty, and
   // outlive the rest.
   std::function<std::string()> metrics;
+  bool labels_containers = false;  // with SELinux
+  std::string selinux_ignored;     // why NodeRuntimeOptions::selinux has no effect; "": it has, or it is off
 };
 
 // The OCI runtime of this node's pods, as an absolute path.

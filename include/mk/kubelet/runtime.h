@@ -25,6 +25,7 @@ struct Mount {
   bool recursive_read_only = false;  // with read_only: what is mounted below it too
   std::string propagation;           // "" (private), "HostToContainer", "Bidirectional"
   bool has_pod_ids = false;          // its files belong to the pod's own users already (see SandboxConfig)
+  bool relabel = false;              // with SELinux, its files get the container's label
   std::string type;  // of a file system that is no bind mount ("tmpfs"); host_path is its source
   std::vector<std::string> options;  // in the place of what the fields above say; {}: those
 };
@@ -84,6 +85,11 @@ struct SandboxStatus {
   std::map<std::string, std::string> labels, annotations;
 };
 
+// Parts of an SELinux context. An empty part is the policy's, and an empty level is the pod's own.
+struct SeLinuxOptions {
+  std::string user, role, type, level;
+};
+
 struct SecurityContext {
   std::optional<std::int64_t> run_as_user, run_as_group;
   std::string run_as_user_name;  // from the image, resolved in its /etc/passwd
@@ -93,6 +99,7 @@ struct SecurityContext {
   std::vector<std::string> add_capabilities, drop_capabilities;  // "NET_ADMIN", "ALL"
   std::string seccomp;    // "" unconfined, "RuntimeDefault", "Localhost:<path>"
   std::string app_armor;  // the name of a profile that the kernel has; "" unconfined
+  SeLinuxOptions selinux;
   // Empty: the runtime's defaults (Kubernetes' "Default" procMount). {"-"}: none ("Unmasked"). Privileged:
   // none.
   std::vector<std::string> masked_paths, readonly_paths;

@@ -28,6 +28,11 @@ std::string entry_of(const std::string& folder) {
   return kEntries + folder.substr(folder.rfind('/'));
 }
 
+// The quotes keep the comma between a level's categories from ending the option.
+std::string context_option(const std::string& label) {
+  return label.empty() ? "" : ",context=\"" + label + "\"";
+}
+
 // By the old interface, whose options must fit a page: relative names, seen from the layers' folder. The
 // working directory belongs to the thread alone while it runs (CLONE_FS), so the process does not notice.
 int mount_short(const std::string& layers_dir, const std::string& target, const std::string& options) {
@@ -44,7 +49,7 @@ int mount_short(const std::string& layers_dir, const std::string& target, const 
 // By fsconfig, one layer a call (folder "": read-only): for images of more layers than a page holds. Needs
 // Linux 6.7.
 int mount_long(const std::string& layers_dir, const std::string& target, const std::string& folder,
-               const std::vector<std::string>& layers) {
+               const std::vector<std::string>& layers, const std::string& label) {
   const UniqueFd fs(::fsopen("overlay", FSOPEN_CLOEXEC));
   if (!fs) return errno;
   const auto put = [&](const char* key, const std::string& value) {
@@ -54,6 +59,7 @@ int mount_long(const std::string& layers_dir, const std::string& target, const s
     if (!put("lowerdir+", layers_dir + "/" + layer)) return errno;
   if (!folder.empty() && (!put("upperdir", folder + "/upper") || !put("workdir", folder + "/work")))
     return errno;
+  if (!label.empty() && !put("context", label)) return errno;
   if (::fsconfig(fs.get(), FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) != 0) return errno;
   const UniqueFd mount(::fsmount(fs.get(), FSMOUNT_CLOEXEC, 0));
   if (!mount || ::move_mount(mount.get(), "", AT_FDCWD, target.c_str(), MOVE_MOUNT_F_EMPTY_PATH) != 0)
@@ -64,11 +70,12 @@ int mount_long(const std::string& layers_dir, const std::string& target, const s
 // For images whose layers' names exceed a page. Links with shorter names fit about 220 layers into the old
 // interface, which every kernel has. `rest` holds the other options.
 int mount_many(const std::string& layers_dir, const std::string& target, const std::string& folder,
-               const std::vector<std::string>& layers, const std::string& rest) {
+               const std::vector<std::string>& layers, const std::string& rest, const std::string& label) {
   std::vector<std::string> names;
   for (const auto& layer : layers) names.push_back(layer.substr(0, kMountedLayerNameSize));
-  const std::string options = "lowerdir=" + join(names, ":") + rest, links = target + ".links";
-  if (options.size() >= kOptionsMax) return mount_long(layers_dir, target, folder, layers);
+  const std::string options = "lowerdir=" + join(names, ":") + rest + context_option(label),
+                    links = target + ".links";
+  if (options.size() >= kOptionsMax) return mount_long(layers_dir, target, folder, layers, label);
   (void)remove_tree(links);  // left by a crash
   int code = ::mkdir(links.c_str(), 0700) == 0 ? 0 : errno;
   for (std::size_t i = 0; code == 0 && i < layers.size(); ++i)
@@ -100,7 +107,8 @@ class LayersFor {
 }  // namespace
 
 Result<void> mount_rootfs(const std::string& folder, const std::string& layers_dir,
-                          const std::vector<std::string>& layers, std::int64_t first_user) {
+                          const std::vector<std::string>& layers, std::int64_t first_user,
+                          const std::string& label) {
   for (const char* name : {"upper", "work", "rootfs"}) MK_TRY(make_dirs(folder + "/" + name));
   const std::string upper = folder + "/upper", target = folder + "/rootfs";
   const auto owner = static_cast<uid_t>(first_user);  // of the container's "/", and of what it writes there
@@ -110,14 +118,14 @@ Result<void> mount_rootfs(const std::string& folder, const std::string& layers_d
   const LayersFor seen(layers_dir, target);
   MK_ASSIGN(const std::string lower, seen.open(first_user));
   const std::string writable = ",upperdir=" + folder + "/upper,workdir=" + folder + "/work";
-  const std::string options = "lowerdir=" + join(layers, ":") + writable;
+  const std::string options = "lowerdir=" + join(layers, ":") + writable + context_option(label);
   int code = 0;
   if (options.size() < kOptionsMax) {
     // volatile: no syncing of what a power cut voids anyway (containers do not outlive a boot). Linux 5.10.
     code = mount_short(lower, target, options + ",volatile");
     if (code == EINVAL) code = mount_short(lower, target, options);
   } else {
-    code = mount_many(lower, target, folder, layers, writable);
+    code = mount_many(lower, target, folder, layers, writable, label);
   }
   if (code == 0) return ok();
   errno = code;
@@ -125,7 +133,8 @@ Result<void> mount_rootfs(const std::string& folder, const std::string& layers_d
 }
 
 Result<void> mount_layers(const std::string& target, const std::string& layers_dir,
-                          const std::vector<std::string>& layers, std::int64_t first_user) {
+                          const std::vector<std::string>& layers, std::int64_t first_user,
+                          const std::string& label) {
   if (layers.empty()) return Error(Reason::kInvalid, "the image has no layers");
   struct stat here, above;
   if (::stat(target.c_str(), &here) == 0 && ::stat((target + "/..").c_str(), &above) == 0 &&
@@ -139,9 +148,9 @@ Result<void> mount_layers(const std::string& target, const std::string& layers_d
     MK_TRY(make_dirs(layers_dir + "/../empty"));
     lower.push_back(layers_dir + "/../empty");
   }
-  const std::string options = "lowerdir=" + join(lower, ":");
+  const std::string options = "lowerdir=" + join(lower, ":") + context_option(label);
   const int code = options.size() < kOptionsMax ? mount_short(dir, target, options)
-                                                : mount_many(dir, target, "", lower, "");
+                                                : mount_many(dir, target, "", lower, "", label);
   if (code == 0) return ok();
   errno = code;
   return sys_error("mount the image on", target);

@@ -10,12 +10,15 @@ namespace mk::kubelet {
 
 // A container's root file system: overlayfs over the image's layers. Blocking.
 // Mounts it at <folder>/rootfs, with what the container writes in <folder>/upper. `layers` are folders within
-// `layers_dir`, topmost first. `first_user` as in SandboxConfig.
+// `layers_dir`, topmost first. `first_user` as in SandboxConfig. All files show the SELinux `label`, if one
+// is given.
 Result<void> mount_rootfs(const std::string& folder, const std::string& layers_dir,
-                          const std::vector<std::string>& layers, std::int64_t first_user);
+                          const std::vector<std::string>& layers, std::int64_t first_user,
+                          const std::string& label = "");
 // An image's layers alone, read-only, on the folder `target` unless it is a mount point already.
 Result<void> mount_layers(const std::string& target, const std::string& layers_dir,
-                          const std::vector<std::string>& layers, std::int64_t first_user);
+                          const std::vector<std::string>& layers, std::int64_t first_user,
+                          const std::string& label = "");
 // What a container of a pod with users of its own mounts, as these see it: binds everything below
 // <folder>/mounts and puts that in the place of what the caller gave. Wanted until runc has made the
 // container.

@@ -282,9 +282,10 @@ rt::Task<Result<void>> LocalImages::remove(std::string id) {
 rt::Task<Result<void>> LocalImages::mount(std::string id, std::string path, std::int64_t first_user) {
   const auto layers = layer_folders(id);
   if (!layers) co_return Error(Reason::kNotFound, "image " + id + " is not on this node");
-  auto work = [folder = layers_dir(), layers = *layers, path, first_user]() -> Result<void> {
+  auto work = [folder = layers_dir(), layers = *layers, path, first_user,
+               label = mount_label_]() -> Result<void> {
     MK_TRY(make_dirs(path));
-    return mount_layers(path, folder, layers, first_user);
+    return mount_layers(path, folder, layers, first_user, label);
   };
   co_return co_await disk_work_.run(std::move(work));
 }

@@ -34,6 +34,8 @@ class LocalImages final : public ImageStore, public ImageLayers {
   ~LocalImages() override;  // aborts transfers; what was received is kept for the next attempt
 
   Result<void> open();  // reads the index
+  // Sets the SELinux label of the files that mount() shows.
+  void label_mounts(std::string label) { mount_label_ = std::move(label); }
   // Checks every layer, and repairs what the tarballs in the images' directory can (store_repair.cc).
   rt::Task<> verify(LayerCheck depth);
   void start_verifying(rt::Clock& clock) { group_.spawn("verify images", keep_verifying(clock)); }
@@ -81,6 +83,7 @@ class LocalImages final : public ImageStore, public ImageLayers {
   std::map<std::string, std::shared_ptr<Pull>> pulls_;
   std::map<std::string, std::weak_ptr<ImageJob>> imports_;  // by path
   const std::shared_ptr<std::atomic<bool>> stop_verifying_ = std::make_shared<std::atomic<bool>>(false);
+  std::string mount_label_;
   rt::Group group_;
   // The pools are separate so that slow downloads delay neither the check of a stored image nor work on the
   // disk. They are the last members because they wait for their threads.

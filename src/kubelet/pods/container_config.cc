@@ -42,6 +42,26 @@ std::string seccomp_of(corev1::Pod pod, corev1::Container container) {
   return "";
 }
 
+// A container's options replace the pod's, except that a container without a level keeps the pod's level.
+SeLinuxOptions selinux_options(corev1::Pod pod, corev1::Container container) {
+  const auto own = container.security_context().se_linux_options();
+  const auto common = pod.spec().security_context().se_linux_options();
+  const auto chosen = has_fields(own) ? own : common;
+  return {std::string(chosen.user()), std::string(chosen.role()), std::string(chosen.type()),
+          std::string(non_empty_or(chosen.level(), common.level()))};
+}
+
+void report_ignored_selinux_options(PodContext& context, corev1::Pod pod, corev1::Container container) {
+  if (context.runtime.labels_containers) return;
+  if (!has_fields(pod.spec().security_context().se_linux_options()) &&
+      !has_fields(container.security_context().se_linux_options()))
+    return;
+  const auto cause = non_empty_or(context.runtime.selinux_ignored, "the node runs without --selinux");
+  context.events.pod(pod, "Warning", "SELinuxOptionsIgnored",
+                     fmt::format("seLinuxOptions are not applied, because {}", cause),
+                     std::string(container.name()));
+}
+
 // A path that stays in the folder it starts from.
 bool is_below(std::string_view path) {
   const auto parts = split(path, '/');
@@ -210,6 +230,7 @@ Result<SecurityContext> make_security_context(corev1::Pod pod, corev1::Container
   out.add_capabilities = api::to_strings(own.capabilities().add());
   out.drop_capabilities = api::to_strings(own.capabilities().drop());
   out.seccomp = out.privileged ? "" : seccomp_of(pod, container);
+  out.selinux = selinux_options(pod, container);
   // Empty lists stand for the runtime's default masks, and "-" for none.
   if (own.proc_mount() == corev1::ProcMountType::kUnmasked && !pod.spec().host_users().value_or(true))
     out.masked_paths = out.readonly_paths = {"-"};
@@ -272,12 +293,7 @@ rt::Task<Result<ContainerConfig>> make_container_config(PodContext& context, Pod
   for (const std::int64_t group : volumes.groups()) out.security.supplemental_groups.push_back(group);
   if (context.seccomp_default && !out.security.privileged && !seccomp_profile(pod, spec))
     out.security.seccomp = "RuntimeDefault";
-  if (has_fields(corev1::Pod(pod).spec().security_context().se_linux_options()) ||
-      has_fields(spec.security_context().se_linux_options()))
-    context.events.pod(pod, "Warning", "SELinuxOptionsIgnored",
-                       "seLinuxOptions are not applied, because mk runs containers without SELinux labels; "
-                       "confine the container with seccompProfile or appArmorProfile",
-                       container);
+  report_ignored_selinux_options(context, pod, spec);
   if (const std::string local = "Localhost:"; out.security.seccomp.starts_with(local)) {
     const auto path = std::string_view(out.security.seccomp).substr(local.size());
     if (!is_below(path))
@@ -318,6 +334,7 @@ rt::Task<Result<ContainerConfig>> make_container_config(PodContext& context, Pod
   MK_CO_TRY(co_await context.pool.run(std::move(prepare)));
   out.mounts.emplace_back(
       termination, std::string(non_empty_or(spec.termination_message_path(), "/dev/termination-log")), false);
+  out.mounts.back().relabel = true;
   for (Mount& mount : out.mounts)
     if (!mount.container_path.starts_with('/')) mount.container_path.insert(0, "/");
   MK_CO_TRY(check_mount_point(out.mounts.back().container_path, termination));

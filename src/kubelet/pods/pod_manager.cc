@@ -80,6 +80,10 @@ PodManager::PodManager(PodContext& context)
 
 rt::Task<> PodManager::start(std::function<const api::Object&()> node, std::vector<api::Object> statics) {
   node_ = std::move(node);
+  if (const std::string& ignored = context_.runtime.selinux_ignored; !ignored.empty()) {
+    kLog.warn(ignored);
+    context_.events.node("Warning", "SELinuxIgnored", ignored);
+  }
   pods_.on_change([this](const api::Object& before, const api::Object& after) {
     if (started_) on_pod(before, after);
   });

@@ -183,6 +183,7 @@ rt::Task<Result<std::unique_ptr<ExecSession>>> RuncRuntime::exec(std::string id,
   if (!container) co_return Error(Reason::kNotFound, "no container " + id);
   if (container->status.state != ContainerState::kRunning || !sandbox->link) co_return not_running(id);
   if (options.argv.empty()) co_return Error(Reason::kInvalid, "exec needs a command");
+  MK_CO_TRY(runtime_of(*sandbox));
   const std::string folder = sandbox->folder;
   const std::string name = "e" + std::to_string(::getpid()) + "-" + std::to_string(next_exec_++);
   MK_CO_ASSIGN(const std::string config_text, read_file(container_folder(*sandbox, id) + "/config.json"));

@@ -53,6 +53,7 @@ Result<void> add_image_volumes(const std::string& folder, const std::vector<std:
     MK_TRY(fill(folder + "/rootfs", path, target, first_user));
     volumes.emplace_back(target, path, false);
     volumes.back().has_pod_ids = true;
+    volumes.back().relabel = true;
   }
   mounts.insert(mounts.end(), std::make_move_iterator(volumes.begin()),
                 std::make_move_iterator(volumes.end()));

@@ -5,6 +5,7 @@
 
 #include "images/store.h"
 #include "mk/base/files.h"
+#include "mk/base/log.h"
 #include "mk/rt/process.h"
 #include "network/node_network.h"
 #include "runtime/runtime.h"
@@ -36,6 +37,28 @@ Result<void> check_node(const NodeRuntimeOptions& options) {
     if (::access(folder.c_str(), W_OK) != 0) return Error(Reason::kInvalid, folder + " is not writable");
   }
   return ok();
+}
+
+// Like containerd, mk runs containers without labels on a host that has none to give.
+std::optional<ContainerPolicy> find_policy(const NodeRuntimeOptions& options, NodeRuntime& runtime) {
+  if (!options.selinux) return std::nullopt;
+  auto policy = ContainerPolicy::detect();
+  runtime.labels_containers = policy.ok();
+  if (policy.ok()) return *policy;
+  runtime.selinux_ignored =
+      "--selinux has no effect, and containers run without labels: " + policy.error().message();
+  return std::nullopt;
+}
+
+// Plugins that run in unprivileged containers create their sockets in these directories.
+void label_plugin_directories(const std::string& data_dir, const ContainerPolicy& policy) {
+  for (const char* name : {"/plugins", "/plugins_registry"}) {
+    auto labelled = make_dirs(data_dir + name, 0750);
+    if (labelled.ok()) labelled = set_label(data_dir + name, policy.shared_label());
+    if (!labelled.ok())
+      Log("kubelet").warn("plugins in unprivileged containers may not work", "error",
+                          labelled.error().message());
+  }
 }
 
 }  // namespace
@@ -70,6 +93,11 @@ Result<NodeRuntime> make_node_runtime(rt::Loop& loop, rt::Clock& clock, rt::Bloc
   NodeRuntime out;
   out.metrics = [times = cgroups.times()] { return times->text(); };
   RuncRuntime::Settings settings{std::move(options), runc, std::move(handlers), std::move(cgroups)};
+  settings.selinux = find_policy(settings.options, out);
+  if (settings.selinux) {
+    images->label_mounts(settings.selinux->read_only_label());
+    label_plugin_directories(settings.options.data_dir, *settings.selinux);
+  }
   out.trial = std::make_unique<TrialContainer>(loop, clock, pool, settings);
   out.containers =
       std::make_unique<RuncRuntime>(loop, clock, pool, *images, network.get(), std::move(settings));

@@ -1,5 +1,7 @@
 #include "runtime/records.h"
 
+#include <algorithm>
+
 #include "files/fs.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
@@ -32,6 +34,18 @@ std::map<std::string, std::string> texts(const api::Json& json, std::string_view
   return out;
 }
 
+// The records of earlier releases do not name the runtime, but the supervisor's command line does. The folder
+// tells the supervisor from a process that has reused its pid.
+std::string runtime_of_supervisor(const SandboxRecord& sandbox) {
+  constexpr std::string_view kFlag = "--runc=";
+  const std::string line = read_file("/proc/" + std::to_string(sandbox.supervisor) + "/cmdline").value_or("");
+  const auto words = split(line, '\0');
+  if (std::ranges::find(words, "--folder=" + sandbox.folder) == words.end()) return "";
+  for (const auto word : words)
+    if (word.starts_with(kFlag)) return std::string(word.substr(kFlag.size()));
+  return "";
+}
+
 }  // namespace
 
 Result<void> save(const SandboxRecord& sandbox) {
@@ -52,6 +66,8 @@ Result<void> save(const SandboxRecord& sandbox) {
   out["sharePid"] = sandbox.config.share_processes;
   out["firstUser"] = sandbox.config.first_user;
   out["handler"] = sandbox.config.handler;
+  out["runtime"] = sandbox.runtime;
+  out["level"] = sandbox.level;
   out["labels"] = texts(sandbox.config.labels);
   out["annotations"] = texts(sandbox.config.annotations);
   out["cgroup"] = sandbox.config.cgroup_parent;
@@ -99,6 +115,9 @@ Result<SandboxRecord> load_sandbox(const std::string& folder) {
   out.supervisor = static_cast<int>(api::num(json, "supervisor"));
   out.pid_namespace = static_cast<int>(api::num(json, "pidNamespace"));
   out.networked = api::flag(json, "networked");
+  out.runtime = api::str(json, "runtime");
+  if (out.runtime.empty()) out.runtime = runtime_of_supervisor(out);
+  out.level = api::str(json, "level");
   if (status.id.empty() || config.cgroup_parent.empty())
     return Error(Reason::kInvalid, folder + ": no sandbox record");
   return out;
@@ -123,6 +142,7 @@ Result<void> save(const SandboxRecord& sandbox, const ContainerRecord& container
   for (const auto group : status.groups) groups.emplace_back(group);
   out["groups"] = std::move(groups);
   out["cgroup"] = container.cgroup;
+  out["level"] = container.level;
   out["tty"] = container.tty;
   out["stdin"] = container.has_stdin;
   out["stopSignal"] = container.stop_signal;
@@ -148,6 +168,7 @@ Result<std::shared_ptr<ContainerRecord>> load_container(const std::string& folde
   for (const api::Json& group : api::list(json, "groups"))
     if (group.is_number()) status.groups.push_back(group.to_number<std::int64_t>());
   out->cgroup = api::str(json, "cgroup");
+  out->level = api::str(json, "level");
   out->tty = api::flag(json, "tty");
   out->has_stdin = api::flag(json, "stdin");
   out->stop_signal = static_cast<int>(api::num(json, "stopSignal", 15));

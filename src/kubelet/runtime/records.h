@@ -17,6 +17,7 @@ namespace mk::kubelet {
 struct ContainerRecord {
   ContainerStatus status;
   std::string cgroup;  // absolute within the trees
+  std::string level;   // of SELinux, if its seLinuxOptions name one
   bool tty = false, has_stdin = false;
   int stop_signal = 15;
   int pid = 0;
@@ -30,7 +31,9 @@ struct ContainerRecord {
 struct SandboxRecord {
   SandboxStatus status;
   SandboxConfig config;
-  std::string folder;  // <run dir>/pods/<id>
+  std::string folder;   // <run dir>/pods/<id>
+  std::string runtime;  // the path of the OCI runtime that runs its containers
+  std::string level;    // of SELinux, for containers that name none; chosen for the first labelled one
   int supervisor = 0, pid_namespace = 0;
   bool networked = false;         // has an address of the pod network
   std::unique_ptr<PodLink> link;  // nullptr: its supervisor is gone or was stopped

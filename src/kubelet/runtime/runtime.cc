@@ -46,19 +46,34 @@ struct BundleWork {
   std::vector<std::string> layers, volumes, cdi_folders;
   int supervisor = 0, pid_namespace = 0;
   bool cgroup_v2 = false;
+  std::optional<ContainerPolicy> selinux;
+  std::string level;
+
+  Result<void> relabel(const std::vector<Mount>& mounts, const std::string& label) const {
+    if (label.empty()) return ok();
+    for (const Mount& mount : mounts)
+      if (mount.relabel) MK_TRY(relabel_tree(mount.host_path, label));
+    return pod.host_ipc ? ok() : relabel_tree(shm, label);
+  }
 
   Result<ContainerUser> operator()() const {
+    SeLinuxLabels labels;
+    if (selinux) {
+      MK_ASSIGN(labels, selinux->labels(config.security.selinux, level));
+    }
     MK_TRY(make_dirs(bundle, 0700));
-    MK_TRY(mount_rootfs(rootfs, layers_dir, layers, pod.first_user));
+    MK_TRY(mount_rootfs(rootfs, layers_dir, layers, pod.first_user, labels.file));
     ContainerConfig seen = config;
     MK_ASSIGN(const auto cdi_devices, cdi::wanted_devices(config));
     MK_ASSIGN(const cdi::Edits edits, cdi::find_devices(cdi_folders, cdi_devices));
     cdi::edit_config(edits, pod, seen);
     MK_TRY(add_image_volumes(rootfs, volumes, pod.first_user, seen.mounts));
     MK_TRY(check_mount_points(rootfs + "/rootfs", seen.mounts));
+    MK_TRY(relabel(seen.mounts, labels.file));
     if (pod.first_user != 0) MK_TRY(map_mounts(rootfs, seen.mounts, pod.first_user));
     SpecInputs inputs(seen, pod);
     inputs.host = host;
+    inputs.selinux = labels;
     inputs.rootfs = rootfs + "/rootfs";
     if (pod.first_user != 0) {
       MK_ASSIGN(inputs.rootfs, open_rootfs(rootfs, pod.first_user));
@@ -159,12 +174,18 @@ std::string RuncRuntime::rootfs_folder(const std::string& id) const {
   return settings_.options.data_dir + "/containers/" + id;
 }
 
-Result<std::string> RuncRuntime::program(const std::string& handler) const {
-  if (handler.empty()) return settings_.runc;
-  const auto found = settings_.handlers.find(handler);
-  if (found != settings_.handlers.end()) return found->second;
-  return Error(Reason::kInvalid,
-               "failed to get sandbox runtime: no runtime for \"" + handler + "\" is configured");
+Result<void> RuncRuntime::assign_level(SandboxRecord& sandbox) const {
+  if (!sandbox.level.empty()) return ok();
+  std::set<std::string> taken;
+  for (const auto& [id, other] : sandboxes_) {
+    if (other->status.pod_uid == sandbox.status.pod_uid) continue;
+    taken.insert(other->level);
+    for (const auto& [container_id, container] : other->containers) taken.insert(container->level);
+  }
+  sandbox.level = choose_level(sandbox.status.pod_uid, taken);
+  auto saved = save(sandbox);
+  if (!saved.ok()) sandbox.level.clear();
+  return saved;
 }
 
 Error RuncRuntime::runc_error(const Error& error, const std::string& log_file) const {
@@ -179,7 +200,10 @@ rt::Task<Result<void>> RuncRuntime::build_bundle(Sandbox sandbox, Container cont
                                                  ContainerConfig config) {
   const auto layers = images_.layer_folders(config.image_id);
   if (!layers) co_return Error(Reason::kNotFound, "image " + config.image_id + " is not on this node");
+  if (settings_.selinux) MK_CO_TRY(assign_level(*sandbox));
   BundleWork work;
+  work.selinux = settings_.selinux;
+  work.level = sandbox->level;
   work.config = std::move(config);
   work.config.resources = settings_.cgroups.possible(work.config.resources, sandbox->config.cgroup_parent);
   work.pod = sandbox->config;
@@ -215,6 +239,7 @@ rt::Task<Result<std::string>> RuncRuntime::create_container(std::string sandbox_
   const Sandbox sandbox = found->second;
   if (!sandbox->link)
     co_return Error(Reason::kServiceUnavailable, "sandbox " + sandbox_id + " is not running");
+  MK_CO_TRY(runtime_of(*sandbox));
   auto container = std::make_shared<ContainerRecord>();
   auto& status = container->status;
   status.id = std::string(
@@ -233,6 +258,7 @@ rt::Task<Result<std::string>> RuncRuntime::create_container(std::string sandbox_
   status.labels = config.labels;
   status.annotations = config.annotations;
   container->cgroup = settings_.cgroups.path(sandbox->config.cgroup_parent, status.id);
+  container->level = config.security.selinux.level;
   container->tty = config.tty;
   container->has_stdin = config.stdin;
   container->stop_signal = config.stop_signal;
@@ -334,15 +360,14 @@ rt::Task<> RuncRuntime::drop_container(Sandbox sandbox, Container container) {
   const std::string id = container->status.id;
   // First, as it ends a runc that is making the container right now; and last, when it runs no longer.
   co_await forget(sandbox, id);
-  auto work = [runc = program(sandbox->config.handler).value_or(settings_.runc),
-               root = settings_.options.run_dir + "/runc", id, rootfs = rootfs_folder(id),
-               folder = container_folder(*sandbox, id), cgroups = settings_.cgroups,
-               group = container->cgroup]() -> Result<void> {
+  auto work = [runc = runtime_of(*sandbox).value_or(""), root = settings_.options.run_dir + "/runc", id,
+               rootfs = rootfs_folder(id), folder = container_folder(*sandbox, id),
+               cgroups = settings_.cgroups, group = container->cgroup]() -> Result<void> {
     if (file_exists(root + "/" + id)) {
       cgroups.kill_all(group);
       const rt::Command command({runc, "--root", root, "delete", "--force", id});
-      MK_TRY(rt::run_process_blocking(command));
-      MK_TRY(remove_tree(root + "/" + id));  // another runtime than today's may have made it
+      if (!runc.empty()) MK_TRY(run_in_own_domain(command));
+      MK_TRY(remove_tree(root + "/" + id));  // the runtime may have been removed, or may have failed
     }
     MK_TRY(remove_rootfs(rootfs));
     return remove_tree(folder);
@@ -368,11 +393,13 @@ rt::Task<Result<void>> RuncRuntime::remove_container(std::string id) {
 rt::Task<Result<void>> RuncRuntime::update_resources(std::string id, LinuxResources resources) {
   const auto [sandbox, container] = find(id);
   if (!container) co_return no_container(id);
-  rt::Command command({program(sandbox->config.handler).value_or(settings_.runc), "--root",
-                       settings_.options.run_dir + "/runc", "update", "--resources", "-", id});
+  MK_CO_ASSIGN(const std::string runc, runtime_of(*sandbox));
+  rt::Command command(
+      {runc, "--root", settings_.options.run_dir + "/runc", "update", "--resources", "-", id});
   resources = settings_.cgroups.possible(resources, sandbox->config.cgroup_parent);
   command.input = api::to_json(resources_json(resources, settings_.cgroups.v2()));
-  auto result = co_await rt::run_process(pool_, std::move(command));
+  auto work = [command] { return run_in_own_domain(command); };
+  auto result = co_await pool_.run(std::move(work));
   if (!result.ok()) co_return std::move(result).error();
   if (!result->success())
     co_return Error(Reason::kInvalid,

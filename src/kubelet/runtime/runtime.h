@@ -3,6 +3,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -15,6 +16,7 @@
 #include "runtime/capabilities.h"
 #include "runtime/cgroups.h"
 #include "runtime/records.h"
+#include "runtime/selinux.h"
 
 namespace mk::kubelet {
 
@@ -38,6 +40,7 @@ class RuncRuntime final : public ContainerRuntime {
     bool load_modules = true;  // of the kernel, at start
     std::vector<std::string> program_dirs =
         {};  // for the supervisor; {}: below the data and the run directory
+    std::optional<ContainerPolicy> selinux = {};  // nullopt: containers get no labels
   };
   // `images` and `network` (may be nullptr: pods get no address) outlive it.
   RuncRuntime(rt::Loop& loop, rt::Clock& clock, rt::BlockingPool& pool, ImageLayers& images,
@@ -95,13 +98,19 @@ class RuncRuntime final : public ContainerRuntime {
   rt::Task<Result<void>> kill_containers(Sandbox sandbox);
   std::vector<HostPort> host_ports() const;
 
+  // oci_runtimes.cc
+  // kInvalid for a handler that this node does not have.
+  Result<std::string> runtime_for_new_pod(const std::string& handler) const;
+  // A path by which the runtime that created the pod can be run. kNotFound: it has been removed.
+  static Result<std::string> runtime_of(const SandboxRecord& sandbox);
+
   Found find(const std::string& id) const;
   Sandbox latest(const std::string& pod_uid) const;
   PodSnapshot snapshot_of(const SandboxRecord& sandbox) const;
   void notify(const SandboxRecord& sandbox) const;
   std::string container_folder(const SandboxRecord& sandbox, const std::string& id) const;
-  // kInvalid for a handler that this node does not have.
-  Result<std::string> program(const std::string& handler) const;
+  // Gives the pod its SELinux level if it has none yet.
+  Result<void> assign_level(SandboxRecord& sandbox) const;
   std::string rootfs_folder(const std::string& id) const;
   Error runc_error(const Error& error, const std::string& log_file) const;
   rt::Task<Result<void>> build_bundle(Sandbox sandbox, Container container, ContainerConfig config);

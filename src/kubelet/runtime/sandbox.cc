@@ -91,8 +91,7 @@ std::vector<HostPort> RuncRuntime::host_ports() const {
 
 rt::Task<Result<void>> RuncRuntime::make_sandbox(Sandbox sandbox) {
   const auto& options = settings_.options;
-  MK_CO_ASSIGN(const std::string runc, program(sandbox->config.handler));
-  SandboxWork work{sandbox->config,           sandbox->folder,    supervisor_,         runc,
+  SandboxWork work{sandbox->config,           sandbox->folder,    supervisor_,         sandbox->runtime,
                    options.run_dir + "/runc", settings_.log_size, settings_.log_files, settings_.cgroups};
   // The record first: whatever is made from here on is found again after a crash.
   MK_CO_TRY(make_dirs(sandbox->folder, 0700));
@@ -116,7 +115,7 @@ rt::Task<Result<void>> RuncRuntime::make_sandbox(Sandbox sandbox) {
 
 rt::Task<Result<SandboxStatus>> RuncRuntime::run_sandbox(SandboxConfig config) {
   MK_CO_TRY(check_sysctls(config));
-  MK_CO_TRY(program(config.handler));
+  MK_CO_ASSIGN(const std::string runtime, runtime_for_new_pod(config.handler));
   if (config.first_user != 0 && (config.host_network || config.host_pid || config.host_ipc))
     co_return Error(Reason::kInvalid, "a pod with hostUsers: false cannot use the host's namespaces");
   if (config.cgroup_parent.empty() || config.pod_uid.empty() || config.pod_uid.find('/') != std::string::npos)
@@ -136,6 +135,7 @@ rt::Task<Result<SandboxStatus>> RuncRuntime::run_sandbox(SandboxConfig config) {
   status.annotations = config.annotations;
   status.created_at = clock_.now();
   sandbox->config = std::move(config);
+  sandbox->runtime = runtime;
   sandbox->folder = settings_.options.run_dir + "/pods/" + status.id;
   sandboxes_[status.id] = sandbox;
   auto made = co_await make_sandbox(sandbox);

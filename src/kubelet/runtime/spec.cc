@@ -219,6 +219,7 @@ Result<JsonObject> linux_part(const SpecInputs& in) {
     out["gidMappings"] = mappings;
   }
   out["cgroupsPath"] = in.cgroup;
+  if (!in.selinux.file.empty()) out["mountLabel"] = in.selinux.file;
   Json resources = resources_json(in.container.resources, in.cgroup_v2);
   DeviceLists lists = devices(in);
   resources.get_object()["devices"] = std::move(lists.rules);
@@ -284,6 +285,8 @@ Result<JsonObject> process_part(const SpecInputs& in) {
   out["capabilities"] = std::move(capabilities);
   out["noNewPrivileges"] = container.security.no_new_privileges;
   if (!container.security.app_armor.empty()) out["apparmorProfile"] = container.security.app_armor;
+  // A privileged container stays in the runtime's domain, as it does with containerd.
+  if (!in.selinux.process.empty() && !container.security.privileged) out["selinuxLabel"] = in.selinux.process;
   int score = container.oom_score_adj;
   if (!in.host.may_raise_limits) score = std::max(score, in.host.oom_score_adj);
   out["oomScoreAdj"] = score;

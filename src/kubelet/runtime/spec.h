@@ -7,6 +7,7 @@
 #include "mk/base/result.h"
 #include "mk/kubelet/runtime.h"
 #include "runtime/capabilities.h"
+#include "runtime/selinux.h"
 #include "runtime/users.h"
 
 namespace mk::kubelet {
@@ -19,6 +20,7 @@ struct SpecInputs {
   const SandboxConfig& pod;
   HostLimits host;
   ContainerUser user;
+  SeLinuxLabels selinux;
   std::string rootfs;     // absolute
   std::string cgroup;     // absolute, as runc's cgroupsPath
   std::string shm;        // the pod's /dev/shm on the host

@@ -8,6 +8,7 @@
 #include "network/netlink.h"
 #include "runtime/overlay_check.h"
 #include "supervisor/image.h"
+#include "supervisor/protocol.h"
 
 namespace mk::kubelet {
 namespace {
@@ -35,6 +36,17 @@ RuncRuntime::Settings below(RuncRuntime::Settings settings) {
   settings.options.run_dir += "/trial";
   settings.load_modules = false;
   return settings;
+}
+
+// Says what to change on the machine, if the step that failed tells.
+std::string advice_for(const std::string& failure, const RuncRuntime::Settings& settings) {
+  if (settings.cgroups.v2() && to_lower(failure).find("bpf") != std::string::npos)
+    return "; with cgroup v2, containers need a kernel with CONFIG_CGROUP_BPF: install one, or add "
+           "systemd.unified_cgroup_hierarchy=0 to the kernel's command line and reboot";
+  if (settings.selinux)
+    return "; --selinux needs a container policy and mk's policy module: run semodule -i mk.cil with the "
+           "release's file, and look for denials in the audit log";
+  return "";
 }
 
 }  // namespace
@@ -74,7 +86,9 @@ rt::Task<Result<void>> TrialContainer::run() {
   auto check = [folder = settings_.options.data_dir] { return check_overlay(folder); };
   auto cause = co_await pool_.run(std::move(check));
   if (!cause.ok()) co_return cause;
-  co_return std::move(done).error().wrap("this machine cannot run containers");
+  const std::string& failure = done.error().message();
+  co_return Error(done.error().reason(),
+                  "this machine cannot run containers: " + failure + advice_for(failure, settings_));
 }
 
 rt::Task<Result<void>> TrialContainer::attempt() {
@@ -90,7 +104,16 @@ rt::Task<Result<void>> TrialContainer::attempt() {
   MK_CO_TRY(co_await runtime_->start_container(id));
   auto ended = co_await rt::with_timeout(clock_, kPatience, wait_for_end());
   if (!ended) co_return Error(Reason::kTimeout, "the trial container did not end");
-  co_return std::move(*ended);
+  MK_CO_TRY(std::move(*ended));
+  co_return check_output();
+}
+
+// SELinux replaces the descriptors that a container may not inherit by /dev/null, and the container runs on.
+Result<void> TrialContainer::check_output() const {
+  if (!settings_.selinux) return ok();
+  const std::string log = read_file(settings_.options.run_dir + "/log").value_or("");
+  if (log.find(supervisor::kTrialOutput) != std::string::npos) return ok();
+  return Error(Reason::kInternalError, "the trial container could not write its log");
 }
 
 // With nothing left of an mk that was killed during a trial.

@@ -48,6 +48,7 @@ class TrialContainer final : public NodeTrial {
   rt::Task<Result<void>> attempt();
   rt::Task<Result<void>> begin();
   rt::Task<Result<void>> wait_for_end();
+  Result<void> check_output() const;
   rt::Task<> remove_all();
 
   rt::Loop& loop_;

@@ -47,7 +47,7 @@ pid_t run_runc(const char* const* arguments, int in, int out, int err) {
   dup2(in >= 0 ? in : null, 0);
   dup2(out >= 0 ? out : null, 1);
   dup2(err >= 0 ? err : null, 2);
-  execvp(arguments[0], const_cast<char* const*>(arguments));
+  exec_runtime(arguments);
   _exit(127);
 }
 
@@ -170,7 +170,7 @@ void exec_started(const Operation& operation, bool good, Message& message) {
   snprintf(path, sizeof path, "%s.pid", operation.exec_name);
   const pid_t pid = good ? read_pid(path) : 0;
   unlink(path);
-  message.add(pid);
+  if (good) message.add(pid);
   if (pid <= 0) return;
   execs = new Exec{pid, operation.connection, execs};
   if (operation.connection < 0) kill(-pid, SIGKILL), kill(pid, SIGKILL);
@@ -539,6 +539,7 @@ const char* become_supervisor() {
   sigprocmask(SIG_BLOCK, &mask, nullptr);
   signals = signalfd(-1, &mask, SFD_CLOEXEC | SFD_NONBLOCK);
   if (chdir(options.folder) != 0) return options.folder;
+  if (!keep_runtime_open()) return options.runc;
   const char* failed =
       options.first_user > 0 ? make_user_namespace(options, pid_namespace) : make_namespaces(options);
   if (failed != nullptr) return failed;
@@ -562,7 +563,7 @@ const char* become_supervisor() {
 // Returns to the caller once the supervisor listens: 0, or 1 with the reason on stderr.
 int main(int argc, char** argv) {
   if (argc == 2 && strcmp(argv[1], "--trial") == 0)
-    return 0;  // as a container of the agent's (TrialContainer)
+    return puts(kTrialOutput) < 0;  // as a container of the agent's (TrialContainer)
   if (!parse(argc, argv)) {
     fprintf(stderr, "mk-supervisor is started by mk\n");
     return 2;

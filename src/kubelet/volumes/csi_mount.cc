@@ -10,6 +10,7 @@ rt::Task<SetUp> sync_csi(PodSite& site, Volume& volume, VolumeSource source) {
   if (context.csi == nullptr) co_return Error(Reason::kInvalid, "this node has no CSI drivers");
   MK_CO_ASSIGN(CsiVolume wanted, csi_volume(source.pod, source.spec, source.persistent));
   volume.read_only = wanted.read_only;
+  volume.relabel = true;
   if (volume.path.empty() || volume.republished) {
     CsiVolumes::Mounted mounted;
     const SetUp result = co_await context.csi->set_up(source.pod, wanted, mounted);

@@ -87,6 +87,7 @@ rt::Task<SetUp> sync_empty_dir(PodSite& site, Volume& volume, VolumeSource sourc
   MK_CO_TRY(co_await site.context.pool.run(std::move(work)));
   volume.path = dir;
   volume.counted = true;
+  volume.relabel = true;
   co_return ok();
 }
 

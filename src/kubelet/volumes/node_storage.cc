@@ -124,6 +124,8 @@ rt::Task<Result<void>> set_up_node_storage(PodSite& site, Volume& volume, Volume
     };
     MK_CO_TRY(co_await site.context.pool.run(std::move(make)));
   }
+  // Other hostPath volumes belong to the host. A directory of local-path was created for its claim.
+  volume.relabel = persistent.spec().local() || !source.persistent.label(kLocalPathNode).empty();
   if (persistent.spec().local()) co_return co_await mount_local(site, volume, std::move(source), path);
   auto check = [path, type = std::string(persistent.spec().host_path().type().text())] {
     return prepare_host_path(path, type);

@@ -188,6 +188,7 @@ rt::Task<Result<std::vector<Mount>>> PodVolumes::container_mounts(api::Object po
     out.back().propagation = std::string(mount.mount_propagation().text());
     if (out.back().propagation == "None") out.back().propagation.clear();
     out.back().has_pod_ids = is_image;
+    out.back().relabel = volume->written || (volume->relabel && !volume->read_only);
   }
   for (const auto& nested : nested_mounts(spec)) {
     const Volume* outer = mounted(nested.outer_volume);
@@ -201,9 +202,10 @@ rt::Task<Result<std::vector<Mount>>> PodVolumes::container_mounts(api::Object po
     const std::string path = std::string("/etc/") + file;
     const bool own =
         std::any_of(out.begin(), out.end(), [&](const Mount& mount) { return mount.container_path == path; });
-    if (!own)
-      out.emplace_back(paths().etc + "/" + file, path,
-                       spec.security_context().read_only_root_filesystem().is_true());
+    if (own) continue;
+    out.emplace_back(paths().etc + "/" + file, path,
+                     spec.security_context().read_only_root_filesystem().is_true());
+    out.back().relabel = true;
   }
   co_return out;
 }

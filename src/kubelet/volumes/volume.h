@@ -61,6 +61,7 @@ struct Volume {
   bool counted = false;                       // what is in it counts as the pod's
   bool device = false;                        // for containers' volumeDevices
   bool read_only = false;                     // for every container, whatever its mount says
+  bool relabel = false;                       // with SELinux, its files get the label of the container
   bool remote = false;                        // its server may stop answering
   bool republished = false;                   // its driver wants to be asked again and again
   std::int64_t size = 0;                      // in bytes, as far as the node has grown it; 0: unknown

@@ -97,6 +97,15 @@ class Check : public instance::OneOff {
     Findings out{{Mark::kOk, "containers", "one ran", ""}};
     if (const auto ignored = runtime->trial->ignored_limits(); !ignored.empty())
       out.push_back({Mark::kNote, "limits", ignored, ""});
+    else
+      out.push_back({Mark::kOk, "limits", "the kernel enforces limits on CPU, memory and processes", ""});
+    if (runtime->labels_containers)
+      out.push_back({Mark::kOk, "SELinux", "containers run under the container policy", ""});
+    else if (settings.selinux)
+      out.push_back({Mark::kNote, "SELinux", runtime->selinux_ignored, ""});
+    else if (read_file("/sys/fs/selinux/enforce").value_or("") == "1")
+      out.push_back(
+          {Mark::kNote, "SELinux", "is enforcing, but confines containers only with --selinux", ""});
     co_return out;
   }
 

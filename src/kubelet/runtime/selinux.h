@@ -1,0 +1,53 @@
+#pragma once
+
+#include <set>
+#include <string>
+#include <string_view>
+
+#include "mk/base/result.h"
+#include "mk/kubelet/runtime.h"
+#include "mk/rt/process.h"
+
+// SELinux labels of containers and their files, as containerd assigns them. Blocking.
+namespace mk::kubelet {
+
+// An empty label is not applied.
+struct SeLinuxLabels {
+  std::string process, file;
+};
+
+// The contexts that the host's policy names for containers.
+class ContainerPolicy {
+ public:
+  // The error says why this host cannot label containers. Tests pass another `root` directory.
+  static Result<ContainerPolicy> detect(const std::string& root = "");
+
+  // `options` replace parts of the policy's contexts; the files take only the user and the level. kInvalid:
+  // an option is malformed, or the loaded policy does not have the process's context.
+  Result<SeLinuxLabels> labels(const SeLinuxOptions& options, const std::string& default_level) const;
+  // For files that all containers may read and none may write.
+  const std::string& read_only_label() const { return read_only_; }
+  // For files that all containers may read and write.
+  const std::string& shared_label() const { return file_; }
+
+ private:
+  Result<void> check_context(const std::string& context) const;
+
+  std::string file_system_;  // where selinuxfs is mounted
+  std::string process_, file_, read_only_;
+};
+
+// Returns a level with two categories that is not in `taken`. A pod gets the same level after a reboot,
+// unless another pod has taken it.
+std::string choose_level(std::string_view pod_uid, const std::set<std::string>& taken);
+
+// Runs an OCI runtime in mk's own domain, with or without --selinux. A policy would move the distribution's
+// runc to the domain of its container engines, which may not read mk's directories.
+Result<rt::ProcessResult> run_in_own_domain(const rt::Command& command);
+
+Result<void> set_label(const std::string& path, const std::string& label);
+// Labels `path` and all files below it on the same file system. A file system without labels is left alone.
+// kInvalid: the path belongs to the host's system.
+Result<void> relabel_tree(const std::string& path, const std::string& label);
+
+}  // namespace mk::kubelet
