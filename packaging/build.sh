@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # packaging/build.sh URL [FOLDER [ARCHITECTURE...]]: the files of a release, to be put where URL says: static executables, a
-# symbol file, a package and a bill of materials for each architecture (amd64, arm64, arm), the install script that gets them from there,
-# and checksums, signed if MK_SIGNING_KEY names the file of a private key. FOLDER (build/dist) may hold the files of other
-# architectures already; they stay. Builds on Debian 12 or 13, x86-64.
+# symbol file, a Debian package, an RPM and a bill of materials for each architecture (amd64, arm64, arm), the install script that
+# gets them from there, the SELinux policy module, and checksums, signed if MK_SIGNING_KEY names the file of a private key.
+# FOLDER (build/dist) may hold the files of other architectures already; they stay. Builds on Debian 12 or 13, x86-64.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -30,6 +30,7 @@ scripts/install_packages.sh build release
 mkdir -p "$folder"
 sed "s|@URL@|$url|g" packaging/install.sh > "$folder/install.sh"
 chmod 755 "$folder/install.sh"
+install -m 644 packaging/mk.cil "$folder/"
 for architecture in "${architectures[@]}"; do
   debian=${architecture/%arm/armhf}
   packaging/sysroot.sh "$debian"
@@ -49,6 +50,7 @@ for architecture in "${architectures[@]}"; do
   packaging/sbom.py "$folder" "$architecture" > "$folder/sbom-$architecture.json"
   write_checksums
   packaging/deb.sh "$folder" "$architecture"
+  packaging/rpm.sh "$folder" "$architecture"
 done
 write_checksums
 if [ -n "${MK_SIGNING_KEY:-}" ]; then openssl dgst -sha256 -sign "$MK_SIGNING_KEY" -out "$folder/sha256sums.sig" "$folder/sha256sums"; fi

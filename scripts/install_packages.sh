@@ -17,17 +17,17 @@ packages_of() {
                     libnghttp2-dev zlib1g-dev libzstd-dev libre2-dev libyaml-dev libcrypt-dev ;;
     unit) [ "$release" = bookworm ] && echo catch2 nftables || echo libcatch2-dev nftables ;;
     run) echo runc iptables iproute2 conntrack ca-certificates ;;
-    release) echo make dpkg-dev python3 openssl binutils llvm-19 ;;
+    release) echo make dpkg-dev rpm python3 openssl binutils llvm-19 ;;
     guestbook) echo python3 busybox-static redis-server docker-registry curl ;;
     # An npm or containerd from another source stays: Debian's containerd would remove Docker's.
     test) echo python3 python3-cbor2 python3-grpcio python3-kubernetes python3-websocket prometheus ansible chromium util-linux iproute2 \
                openssl e2fsprogs crun containernetworking-plugins etcd-server python3-yaml python3-dnspython nfs-common nfs-ganesha-vfs pebble \
-               etcd-client "$(command -v containerd > /dev/null || echo containerd)" \
+               etcd-client rpm "$(command -v containerd > /dev/null || echo containerd)" \
                "$(command -v npm > /dev/null || echo nodejs npm)" ;;
     sanitizers) echo libclang-rt-19-dev llvm-19 ;;
     format) echo clang-format python3 python3-pyflakes ;;
     lint) echo clang-tidy-19 flake8 mypy shellcheck ;;
-    machines) echo qemu-system-x86 qemu-system-arm qemu-utils debootstrap dpkg-dev e2fsprogs socat cpio kmod ;;
+    machines) echo qemu-system-x86 qemu-system-arm qemu-utils debootstrap dpkg-dev e2fsprogs socat cpio kmod gcc make flex bison bc ;;
     *) echo "install_packages.sh: unknown group $1; the first lines of this script list the groups" >&2; return 2 ;;
   esac
 }

@@ -1,0 +1,48 @@
+# What the Debian package and the RPM have in common: their files, and the steps of their scripts. Sourced from the repository's root.
+# shellcheck shell=bash
+
+package_version() {
+  sed -n 's/.*kVersion = "v\(.*\)".*/\1/p' include/mk/base/version.h
+}
+
+# lay_out FOLDER ARCHITECTURE TREE: the install script lays out the release's files, so that a package brings the same service.
+lay_out() {
+  local tree=$3
+  env -i PATH="$PATH" INSTALL_MK_URL="$1" INSTALL_MK_ARCHITECTURE="$2" INSTALL_MK_ROOT="$tree" \
+    INSTALL_MK_PREFIX=/usr sh packaging/install.sh > /dev/null
+  # The machine's own settings belong to no package, and neither does the name of another program.
+  rm -r "$tree/usr/bin/kubectl" "$tree/usr/bin/mk-uninstall.sh" "$tree/etc/mk"
+  mkdir -p "$tree/usr/lib/systemd"
+  mv "$tree/etc/systemd/system" "$tree/usr/lib/systemd/"
+  rm -r "${tree:?}/etc"
+  gzip -9n < packaging/mk.1 | install -D -m 644 /dev/stdin "$tree/usr/share/man/man1/mk.1.gz"
+  install -D -m 644 packaging/mk.cil "$tree/usr/share/selinux/packages/mk.cil"
+}
+
+# The functions below print shell code.
+refuse_script_installation() {
+  cat << 'END'
+[ ! -e /etc/systemd/system/mk.service ] || {
+  echo "mk was installed by its install script; run mk-uninstall.sh first, which keeps the cluster's state" >&2
+  exit 1
+}
+END
+}
+
+# Settings that are there already, put before the package or left by an earlier one, stay as they are.
+write_default_settings() {
+  cat << 'END'
+mkdir -p /etc/mk
+[ -e /etc/mk/service.args ] || (umask 077; echo server > /etc/mk/service.args)
+END
+}
+
+# Pods go on while a package is replaced, and end when it is removed.
+stop_service_and_pods() {
+  cat << 'END'
+[ ! -d /run/systemd/system ] || systemctl stop mk mk-shutdown
+eval "set -- $(cat /etc/mk/service.args 2> /dev/null || echo server)"
+shift
+(set -a; [ ! -e /etc/mk/service.env ] || . /etc/mk/service.env; exec mk cleanup "$@") || true
+END
+}
