@@ -366,7 +366,7 @@ rt::Task<> RuncRuntime::drop_container(Sandbox sandbox, Container container) {
     if (file_exists(root + "/" + id)) {
       cgroups.kill_all(group);
       const rt::Command command({runc, "--root", root, "delete", "--force", id});
-      if (!runc.empty()) MK_TRY(run_in_own_domain(command));
+      if (!runc.empty()) MK_TRY(rt::run_process_blocking(command));
       MK_TRY(remove_tree(root + "/" + id));  // the runtime may have been removed, or may have failed
     }
     MK_TRY(remove_rootfs(rootfs));
@@ -398,8 +398,7 @@ rt::Task<Result<void>> RuncRuntime::update_resources(std::string id, LinuxResour
       {runc, "--root", settings_.options.run_dir + "/runc", "update", "--resources", "-", id});
   resources = settings_.cgroups.possible(resources, sandbox->config.cgroup_parent);
   command.input = api::to_json(resources_json(resources, settings_.cgroups.v2()));
-  auto work = [command] { return run_in_own_domain(command); };
-  auto result = co_await pool_.run(std::move(work));
+  auto result = co_await rt::run_process(pool_, std::move(command));
   if (!result.ok()) co_return std::move(result).error();
   if (!result->success())
     co_return Error(Reason::kInvalid,

@@ -91,6 +91,12 @@ std::vector<HostPort> RuncRuntime::host_ports() const {
 
 rt::Task<Result<void>> RuncRuntime::make_sandbox(Sandbox sandbox) {
   const auto& options = settings_.options;
+  // Beside the supervisor's folder, because programs may run from there.
+  auto prepare = [runtime = sandbox->runtime,
+                  folder = supervisor_.substr(0, supervisor_.rfind('/')) + "-copies"] {
+    return without_transition(runtime, folder);
+  };
+  MK_CO_ASSIGN(sandbox->runtime, co_await pool_.run(std::move(prepare)));
   SandboxWork work{sandbox->config,           sandbox->folder,    supervisor_,         sandbox->runtime,
                    options.run_dir + "/runc", settings_.log_size, settings_.log_files, settings_.cgroups};
   // The record first: whatever is made from here on is found again after a crash.

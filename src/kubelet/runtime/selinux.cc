@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <array>
 #include <map>
+#include <mutex>
 
 #include "files/digest.h"
 #include "files/fs.h"
@@ -71,11 +72,16 @@ Result<void> check_options(const SeLinuxOptions& options) {
                "seLinuxOptions: the level \"" + options.level + "\" does not have the form s0:c1,c2");
 }
 
+// Follows no link in the last component. "": the file has no label, or one of unusual length.
+std::string read_label(const std::string& path) {
+  std::array<char, 256> label{};
+  (void)::lgetxattr(path.c_str(), kLabelAttribute, label.data(), label.size() - 1);
+  return label.data();
+}
+
 // Follows no link in the last component. Returns 0 or errno. A file that has the label is not written to.
 int write_label(const std::string& path, const std::string& label) {
-  std::string present(label.size() + 1, '\0');  // the kernel appends a NUL
-  const ssize_t size = ::lgetxattr(path.c_str(), kLabelAttribute, present.data(), present.size());
-  if (size > 0 && present == label + '\0') return 0;
+  if (read_label(path) == label) return 0;
   return ::lsetxattr(path.c_str(), kLabelAttribute, label.data(), label.size(), 0) == 0 ? 0 : errno;
 }
 
@@ -136,14 +142,19 @@ std::string choose_level(std::string_view pod_uid, const std::set<std::string>& 
   }
 }
 
-Result<rt::ProcessResult> run_in_own_domain(const rt::Command& command) {
-  if (!file_exists("/sys/fs/selinux/enforce")) return rt::run_process_blocking(command);
-  const UniqueFd next(::open("/proc/thread-self/attr/exec", O_WRONLY | O_CLOEXEC));
-  // If a policy forbids this, its own transition applies.
-  (void)write_fully(next.get(), read_file("/proc/thread-self/attr/current").value_or(""));
-  auto result = rt::run_process_blocking(command);
-  (void)write_fully(next.get(), "\n");  // the thread's later programs follow the policy again
-  return result;
+Result<std::string> without_transition(const std::string& program, const std::string& folder) {
+  // By convention, the type of a domain's entry point ends in _exec_t.
+  if (read_label(real_path(program)).find("_exec_t") == std::string::npos) return program;
+  const std::string directory =
+      fmt::format("{}/{}", folder, digest_hex(sha256_digest(program)).substr(0, 16));
+  const std::string copy = directory + program.substr(program.rfind('/'));
+  static std::mutex copying;
+  const std::lock_guard lock(copying);
+  MK_ASSIGN(const std::string content, read_file(program));
+  if (read_file(copy).value_or("") == content) return copy;
+  MK_TRY(make_dirs(directory, 0700));
+  MK_TRY(replace_file(copy, content, 0700));
+  return copy;
 }
 
 Result<void> set_label(const std::string& path, const std::string& label) {

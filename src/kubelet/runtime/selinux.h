@@ -6,7 +6,6 @@
 
 #include "mk/base/result.h"
 #include "mk/kubelet/runtime.h"
-#include "mk/rt/process.h"
 
 // SELinux labels of containers and their files, as containerd assigns them. Blocking.
 namespace mk::kubelet {
@@ -41,9 +40,11 @@ class ContainerPolicy {
 // unless another pod has taken it.
 std::string choose_level(std::string_view pod_uid, const std::set<std::string>& taken);
 
-// Runs an OCI runtime in mk's own domain, with or without --selinux. A policy would move the distribution's
-// runc to the domain of its container engines, which may not read mk's directories.
-Result<rt::ProcessResult> run_in_own_domain(const rt::Command& command);
+// Returns a path by which an OCI runtime runs in mk's own domain, with or without --selinux. A policy moves
+// the distribution's runc to the domain of its container engines, which may not use mk's directories and
+// pipes. runc executes itself again, so only a copy without that label avoids the transition. Copies are kept
+// below `folder`, and follow the original at each call.
+Result<std::string> without_transition(const std::string& program, const std::string& folder);
 
 Result<void> set_label(const std::string& path, const std::string& label);
 // Labels `path` and all files below it on the same file system. A file system without labels is left alone.

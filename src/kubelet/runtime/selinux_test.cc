@@ -152,6 +152,27 @@ TEST_CASE("SELinux: a volume is relabelled without following the links in it", "
   CHECK(relabel_tree(outside + "/absent", label).error().is(Reason::kNotFound));
 }
 
+TEST_CASE("SELinux: a runtime that is a domain's entry point runs from a current copy", "[root]") {
+  if (::geteuid() != 0) {
+    WARN("SKIPPED: needs root");
+    return;
+  }
+  const TempDir dir;
+  const std::string program = dir.path() + "/runc", copies = dir.path() + "/copies";
+  REQUIRE(write_file(program, "plain").ok());
+  CHECK(*without_transition(program, copies) == program);
+  std::set<std::string> paths;
+  for (const char* version : {"first", "second"}) {
+    REQUIRE(write_file(program, version).ok());
+    REQUIRE(set_label(program, "system_u:object_r:container_engine_exec_t:s0").ok());
+    const std::string copy = *without_transition(program, copies);
+    CHECK((copy.starts_with(copies) && copy.ends_with("/runc")));
+    CHECK(*read_file(copy) == version);
+    paths.insert(copy);
+  }
+  CHECK(paths.size() == 1);
+}
+
 TEST_CASE("SELinux: the host's own directories are not relabelled") {
   const TempDir dir;
   REQUIRE(::symlink("/proc", (dir.path() + "/link").c_str()) == 0);

@@ -65,18 +65,9 @@ bool keep_runtime_open() {
   return fd >= 0 && dup3(fd, kRuntimeDescriptor, O_CLOEXEC) >= 0 && close(fd) == 0;
 }
 
-// See run_in_own_domain() in runtime/selinux.h. With AppArmor, the same files mean something else.
-void keep_selinux_domain() {
-  if (access("/sys/fs/selinux/enforce", F_OK) != 0) return;
-  char context[512];
-  const ssize_t size = read(open("/proc/self/attr/current", O_RDONLY | O_CLOEXEC), context, sizeof context);
-  if (size > 0) write_whole(open("/proc/self/attr/exec", O_WRONLY | O_CLOEXEC), context, size_t(size));
-}
-
 // For a child of the supervisor. The path comes first, so that an update of the runtime applies to running
 // pods.
 void exec_runtime(const char* const* arguments) {
-  keep_selinux_domain();
   execv(options.runc, const_cast<char* const*>(arguments));
   fexecve(kRuntimeDescriptor, const_cast<char* const*>(arguments), environ);
 }
