@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """What a user meets on a freshly installed machine, from the install line to a reboot and the removal.
 
-  sudo test/machines/first_hour.py [--clone | --package] [--release FOLDER] [--system debian-11|debian-12|debian-13|openrc]
+  sudo test/machines/first_hour.py [--clone | --package] [--release FOLDER] [--system NAME]
 
+NAME is debian-11, debian-12, debian-13, openrc, or that of a file in traits/, such as selinux and reduced-kernel.
 With --package it is the release's .deb instead, with --clone scripts/quickstart.sh and the program of the release. FOLDER
 (build/dist) is what `packaging/build.sh http://10.0.2.100/release` made. Prints a line a step with its time; the last line is
 "N passed, N failed". Without KVM a run takes minutes, so it is run by hand and before a release. Everything happens in
@@ -12,7 +13,10 @@ namespaces of its own; the disk and the logs stay in build/machines.
 import argparse
 import subprocess
 import sys
+from collections.abc import Callable
 
+import reduced_kernel_steps
+import selinux_steps
 from lab import GUESTBOOK, INSTALL, ROOT, Story, enter_namespaces, install, make_machine, read_arguments, wait_for
 from machine import Machine
 
@@ -47,16 +51,23 @@ INSTALL_PACKAGE = (
     + wait_for("kubectl get nodes 2>&1 | grep -w Ready", 120))
 
 
-def tell(machine: Machine, story: Story, line: str = INSTALL, removal: str = "mk-uninstall.sh --purge") -> None:
+# By system: the variables of its install line, and its own steps, which follow the installation.
+VARIABLES = {"reduced-kernel": "export MK_FLANNEL_BACKEND=host-gw; "}
+STEPS: dict[str, Callable[[Machine, Story], None]] = {"selinux": selinux_steps.tell, "reduced-kernel": reduced_kernel_steps.tell}
+
+
+def tell(machine: Machine, story: Story, system: str, line: str = INSTALL, removal: str = "mk-uninstall.sh --purge") -> None:
     def reboot() -> str:
         took = machine.shut_down()
         machine.start()
         return f"off after {took:.0f} s"
 
-    install(machine, story, line)
+    install(machine, story, VARIABLES.get(system, "") + line)
+    if system in STEPS:
+        STEPS[system](machine, story)
     story.step("what it takes", lambda: machine.run(
         "ps -o rss=,args= -C mk | cut -c1-100; free -m | sed -n 2p; "
-        "(cat /var/log/mk.log || journalctl -u mk -o cat --no-pager) 2> /dev/null | grep -E 'Z [WE] ' | tail -n 20"))
+        "(grep -E 'Z [WE] ' /var/log/mk.log || journalctl -t mk -p warning -o cat --no-pager) 2> /dev/null | tail -n 20"))
     story.step("a pod that is slow to end", lambda: machine.run(SLOW_POD + wait_for("grep -s runs /root/notes/log", 300)))
     story.step("a reboot", reboot)
     story.step("the pod was given its time", lambda: machine.run("grep ended /root/notes/log"))
@@ -96,9 +107,9 @@ def main() -> int:
         if arguments.clone:
             tell_of_clone(machine, story)
         elif arguments.package:
-            tell(machine, story, INSTALL_PACKAGE, "apt-get purge -y -q mk")
+            tell(machine, story, arguments.system, INSTALL_PACKAGE, "apt-get purge -y -q mk")
         else:
-            tell(machine, story)
+            tell(machine, story, arguments.system)
     finally:
         machine.pull_the_plug()
     print(f"{story.passed} passed, {story.failed} failed")

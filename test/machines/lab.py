@@ -3,12 +3,14 @@
 import argparse
 import functools
 import http.server
+import json
 import os
+import shlex
 import subprocess
 import sys
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from machine import CommandFailed, Machine
@@ -23,13 +25,15 @@ SYSTEMS: dict[str, tuple[str, ...]] = {
     "debian-11": ("bullseye", "systemd"), "debian-12": ("bookworm", "systemd"), "debian-13": ("trixie", "systemd"),
     "openrc": ("bookworm", "openrc")}
 SYSTEMS.update({trait.stem: ("bookworm", "systemd", trait.stem) for trait in (ROOT / "test/machines/traits").glob("*.sh")})
+SYSTEMS["selinux"] = ("trixie", "systemd", "selinux")  # the policy of Debian 12 has no container module
 USUAL = "debian-12"
 
 # The node has another name than its machine, and the script has to find it all the same.
-INSTALL = ("set -o pipefail; curl -sfL http://10.0.2.100/release/install.sh | MK_NODE_NAME=shop sh - | "
+INSTALL = ("set -o pipefail; curl -sfL http://10.0.2.100/release/install.sh | INSTALL_MK_WAIT=600 MK_NODE_NAME=shop sh - | "
            "awk '{ print } /node is Ready/ { ready = 1 } END { exit !ready }'")
 NAME_REGISTRY = ("mkdir -p /etc/mk; "
                  "echo 'mirrors: {registry.example: {endpoint: [http://10.0.2.101:5000]}}' > /etc/mk/registries.yaml")
+IMAGE = "registry.example/guestbook/front:v1"  # it has busybox
 GUESTBOOK = "curl -sf -m 10 http://10.0.2.15:30080/cgi-bin/entries"
 
 
@@ -111,6 +115,13 @@ class Story:
 def wait_for(command: str, seconds: int) -> str:
     """A shell loop in the machine, by its own clock."""
     return f"n=0; until {command}; do n=$((n+1)); [ $n -lt {seconds} ] || {{ {command}; exit 1; }}; sleep 1; done"
+
+
+def apply_pod(name: str, spec: Mapping[str, object]) -> str:
+    """A shell command that creates the pod and waits until it is ready."""
+    manifest = json.dumps({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec})
+    return (f"echo {shlex.quote(manifest)} | kubectl apply -f - && "
+            f"{{ kubectl wait --for=condition=Ready pod/{name} --timeout=300s || ! kubectl describe pod {name}; }}")
 
 
 def apply_guestbook() -> str:

@@ -56,7 +56,8 @@ class Machine:
         # With a thread for each emulated processor, the kernel can lock up while it patches its own code.
         command += ["-accel", "kvm", "-cpu", "host"] if has_kvm() else ["-accel", "tcg,thread=single", "-cpu", "Westmere"]
         command += ["-kernel", str(self.images / "vmlinuz"), "-initrd", str(self.images / "initrd")]
-        command += ["-append", "root=/dev/vda rw console=ttyS0 net.ifnames=0 mitigations=off nopti"]
+        of_trait = (self.images / "cmdline").read_text().strip() if (self.images / "cmdline").exists() else ""
+        command += ["-append", f"root=/dev/vda rw console=ttyS0 net.ifnames=0 mitigations=off nopti {of_trait}"]
         command += ["-drive", f"file={self.disk},if=virtio", "-device", "virtio-rng-pci"]
         command += ["-netdev", net, "-device", "virtio-net-pci,netdev=net,id=card"]
         if self.link:

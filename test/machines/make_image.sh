@@ -6,7 +6,8 @@
 # RELEASE is Debian's name for it (bookworm), INIT systemd or openrc. The machine has no way to the internet, so packages/ holds
 # what a clone's scripts may ask the apt-get of Debian 12 for, as a repository.
 # TRAIT names a file in traits/, which changes the installed system: it is read with `root`, `folder`, `here` (this folder) and
-# apt_install defined. Images of one RELEASE and INIT start from one installation, which is kept beside FOLDER.
+# apt_install defined, and may write kernel arguments to FOLDER/cmdline.
+# Images of one RELEASE and INIT start from one installation, which is kept beside FOLDER.
 # Its one addition is a root shell on the second serial line, for machine.py: it needs no network.
 set -euo pipefail
 
