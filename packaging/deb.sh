@@ -36,7 +36,7 @@ cat > "$tree/DEBIAN/postinst" << END
 #!/bin/sh
 set -e
 [ "\$1" = configure ] || exit 0
-$(write_default_settings)
+$(prepare_host)
 [ -n "\$2" ] || ! command -v systemctl > /dev/null || systemctl -q enable mk
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload

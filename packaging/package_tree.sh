@@ -30,10 +30,11 @@ END
 }
 
 # Settings that are there already, put before the package or left by an earlier one, stay as they are.
-write_default_settings() {
+prepare_host() {
   cat << 'END'
 mkdir -p /etc/mk
 [ -e /etc/mk/service.args ] || (umask 077; echo server > /etc/mk/service.args)
+/usr/lib/mk/exempt-interfaces add || true
 END
 }
 
@@ -44,5 +45,6 @@ stop_service_and_pods() {
 eval "set -- $(cat /etc/mk/service.args 2> /dev/null || echo server)"
 shift
 (set -a; [ ! -e /etc/mk/service.env ] || . /etc/mk/service.env; exec mk cleanup "$@") || true
+/usr/lib/mk/exempt-interfaces remove || true
 END
 }

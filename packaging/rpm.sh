@@ -43,7 +43,7 @@ cp -a "$work/tree/." %{buildroot}
 $(refuse_script_installation | sed 's/%/%%/g')
 
 %post
-$(write_default_settings | sed 's/%/%%/g')
+$(prepare_host | sed 's/%/%%/g')
 [ "\$1" -gt 1 ] || ! command -v systemctl > /dev/null || systemctl -q enable mk
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload

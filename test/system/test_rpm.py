@@ -12,12 +12,15 @@ from test_install import ARCHITECTURE, PACKAGING
 
 # The database of this machine's rpm is empty, so it does not know of /bin/sh.
 RPM = "rpm --dbpath /var/lib/mk-test-rpm --nodeps"
+EXEMPTIONS = "grep -rl mk0 /etc/NetworkManager | wc -l"
 # The programs record how they are called.
 PREPARE = r"""
 mount -t tmpfs layers /mnt && mkdir /mnt/upper /mnt/work /mnt/root
 mount -t overlay machine -o lowerdir=/,upperdir=/mnt/upper,workdir=/mnt/work /mnt/root
 cd /mnt/root && rm -rf etc/mk var/lib/mk usr/bin/systemctl && mkdir -p run/systemd/system
-printf '#!/bin/sh\necho "systemctl $*" >> /called\n' > usr/bin/systemctl && chmod 755 usr/bin/systemctl
+printf '#!/bin/sh\n[ "$2" != is-active ] && echo "systemctl $*" >> /called\n' > usr/bin/systemctl && chmod 755 usr/bin/systemctl
+mkdir -p etc/NetworkManager etc/systemd/system/multi-user.target.wants
+ln -sf none etc/systemd/system/multi-user.target.wants/NetworkManager.service
 """
 
 
@@ -52,6 +55,7 @@ class Rpm(test_install.Release):
                          ["systemctl -q enable mk", "systemctl daemon-reload", "systemctl restart --no-block mk"])
         self.assertEqual(self.inside("cat /etc/mk/service.args; stat -c '%a %U' /etc/mk/service.args /usr/bin/mk"),
                          "server\n600 root\n755 root\n")
+        self.assertEqual(self.inside(EXEMPTIONS), "1\n")
         self.install(INSTALL_MK_PREFIX="/usr")
         self.assertEqual(self.inside("cat /usr/lib/systemd/system/mk.service"), self.read("/etc/systemd/system/mk.service"))
 
@@ -62,6 +66,7 @@ class Rpm(test_install.Release):
 
         self.assertEqual(self.calls_of(f"{RPM} -e mk"), ["systemctl -q disable mk", "systemctl stop mk mk-shutdown",
                                                          "mk2 cleanup --node-name edge", "systemctl daemon-reload"])
+        self.assertEqual(self.inside(EXEMPTIONS), "0\n")
         self.assertEqual(self.inside("ls /etc/mk /var/lib/mk"), "/etc/mk:\nservice.args\n\n/var/lib/mk:\nserver\n")
         self.assertEqual(self.inside("ls -d /usr/bin/mk /usr/lib/mk /usr/lib/systemd/system/mk* 2> /dev/null || true"), "")
 
