@@ -15,7 +15,7 @@ namespace {
 
 constexpr Log kLog("kubelet");
 constexpr const char* kPod = "trial";
-constexpr const char* kCable = "mkvtrial";  // like the pods' own, so that whoever removes those finds it
+constexpr const char* kCable = "vethmktrial";  // like the pods' own, so that whoever removes those finds it
 constexpr int kMtu = 1280;
 constexpr auto kPatience = std::chrono::seconds(30);
 
