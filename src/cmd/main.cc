@@ -95,8 +95,7 @@ int main(std::vector<std::string> arguments) {
   if (arguments.size() < 2) return usage(stderr);
   const std::vector<std::string> words = own_words({arguments.begin() + 1, arguments.end()});
   const std::string& name = words[0];
-  if (name == "gateway" && words.size() == 4)  // started by a server, not by people
-    gateway::run_front(words[1], std::atoi(words[2].c_str()), std::atoi(words[3].c_str()));
+  if (name == "gateway" && words.size() == 2) gateway::run_front(words[1]);  // started by a node
   for (const rt::SandboxedProgram* program : node::sandboxed_programs())
     if (name == program->sandbox.name && words.size() == 1) rt::run_sandboxed(*program);
   if (name == "help" || name == "--help" || name == "-h") return usage(stdout);

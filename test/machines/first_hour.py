@@ -15,6 +15,7 @@ import subprocess
 import sys
 from collections.abc import Callable
 
+import neighbor_steps
 import reduced_kernel_steps
 import selinux_steps
 from lab import GUESTBOOK, INSTALL, ROOT, Story, enter_namespaces, install, make_machine, read_arguments, wait_for
@@ -53,7 +54,9 @@ INSTALL_PACKAGE = (
 
 # By system: the variables of its install line, and its own steps, which follow the installation.
 VARIABLES = {"reduced-kernel": "export MK_FLANNEL_BACKEND=host-gw; "}
-STEPS: dict[str, Callable[[Machine, Story], None]] = {"selinux": selinux_steps.tell, "reduced-kernel": reduced_kernel_steps.tell}
+STEPS: dict[str, Callable[[Machine, Story], None]] = {
+    "selinux": selinux_steps.tell, "reduced-kernel": reduced_kernel_steps.tell, "firewalld": neighbor_steps.tell_of_firewalld,
+    "networkd": neighbor_steps.tell_of_networkd, "neighbors": neighbor_steps.tell_of_neighbors}
 
 
 def tell(machine: Machine, story: Story, system: str, line: str = INSTALL, removal: str = "mk-uninstall.sh --purge") -> None:

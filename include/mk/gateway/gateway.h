@@ -47,6 +47,6 @@ std::unique_ptr<Gateway> make_relay(rt::Loop& loop, rt::Clock& clock, client::Cl
                                     GatewayOptions options);
 
 // That process (`mk gateway`): its standard input is a socket to the one that started it.
-[[noreturn]] void run_front(const std::string& bind_address, int http_port, int https_port);
+[[noreturn]] void run_front(const std::string& bind_address);
 
 }  // namespace mk::gateway

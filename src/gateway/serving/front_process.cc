@@ -16,7 +16,7 @@ constexpr rt::SandboxedProgram kFrontProgram{kGatewaySandbox, nullptr};  // main
 
 rt::ServerProcessOptions front_options(const std::string& bind_address) {
   rt::ServerProcessOptions out;
-  out.arguments = {bind_address, std::to_string(kHttpPort), std::to_string(kHttpsPort)};
+  out.arguments = {bind_address};
   // malloc has a quick way for seven blocks of a size, and many requests that begin and end together need
   // more: a twentieth of their time. It is told otherwise only by the environment; who has set that knows
   // better.

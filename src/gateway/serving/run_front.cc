@@ -293,7 +293,7 @@ class Answering {
 
 }  // namespace
 
-void run_front(const std::string& bind_address, int /*http_port*/, int /*https_port*/) {
+void run_front(const std::string& bind_address) {
   Answering answering(bind_address, rt::inherited_descriptors(kGatewaySandbox));
   const auto listening = answering.prepare();
   const std::string status = listening.ok() ? "" : listening.error().message();
