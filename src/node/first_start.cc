@@ -48,6 +48,10 @@ Result<void> check_no_earlier_cluster(const instance::Options& options) {
                   options.data_dir, options.write_kubeconfig));
 }
 
+IpFamily other_family(IpFamily family) {
+  return family == IpFamily::kV4 ? IpFamily::kV6 : IpFamily::kV4;
+}
+
 std::string default_address(const instance::Options& options, IpFamily family) {
   const std::string& device = options.flannel_iface;
   return device.empty() ? instance::routed_address(family) : instance::address_on(device, family);
@@ -63,7 +67,7 @@ bool may_choose_ipv6(const instance::Options& options) {
 
 // The machine's network has the other family, and neither a route nor an address of this one.
 bool lacks_family(const instance::Options& options, IpFamily family) {
-  const std::string other = default_address(options, family == IpFamily::kV4 ? IpFamily::kV6 : IpFamily::kV4);
+  const std::string other = default_address(options, other_family(family));
   return options.node_ip.empty() && !other.empty() && default_address(options, family).empty() &&
          instance::address_on(instance::interface_of(other), family).empty();
 }
@@ -107,6 +111,19 @@ Result<void> check_ranges(const instance::Options& options, const instance::Netw
   return ok();
 }
 
+// The address itself may be one that moves between machines, but a machine with a network must have its
+// family.
+Result<void> check_node_ip(const instance::Options& options, const instance::NetworkSettings& network) {
+  const IpFamily family = network.service.front().family();
+  const std::string* address = instance::address_of(options.node_ip, family);
+  if (address == nullptr || !instance::is_address(*address) || instance::reaches_itself_at(*address) ||
+      !instance::primary_address(family).empty() || instance::primary_address(other_family(family)).empty())
+    return ok();
+  return Error(Reason::kServiceUnavailable,
+               fmt::format("--node-ip {} is not an address of this machine, which has no {} address",
+                           *address, words_of(family).name));
+}
+
 // Pods reach the API in the first family of the Services. Only 127.0.0.1 among the loopback addresses works.
 Result<void> check_bind_address(const instance::Options& options, const instance::NetworkSettings& network) {
   const std::string& address = options.bind_address;
@@ -135,6 +152,7 @@ rt::Task<Result<void>> prepare_first_start(rt::Clock& clock, instance::Options& 
   MK_CO_ASSIGN(const instance::NetworkSettings network, instance::check_network(options));
   MK_CO_TRY(check_no_earlier_cluster(options));
   MK_CO_TRY(check_ranges(options, network));
+  MK_CO_TRY(check_node_ip(options, network));
   co_return check_bind_address(options, network);
 }
 

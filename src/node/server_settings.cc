@@ -90,6 +90,7 @@ void ServerSettings::require_restart(const std::string& what, const Error& why) 
 rt::Task<std::vector<doctor::Finding>> ServerSettings::findings() {
   const std::string machine = "machine " + instance::host_name();
   std::vector<doctor::Finding> out;
+  out.reserve(recalled_.ignored.size());
   for (const std::string& flag : recalled_.ignored)
     out.push_back({machine, flag + " as the cluster has stored it, so the flag has no effect",
                    "systemctl restart mk    # after you removed that setting", "SettingIgnored"});

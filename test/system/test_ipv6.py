@@ -413,7 +413,7 @@ class SecondRange(unittest.TestCase):
         cluster.begin()
         eventually(lambda: not cluster.server.running(), 30, "the refusal")
         with open(cluster.log, encoding="utf-8") as log:
-            self.assertIn("this cluster's Services began with 10.43.0.0/16", log.read())
+            self.assertIn(f'--service-cidr is "{",".join(SERVICES[::-1])}", not "{",".join(SERVICES)}"', log.read())
 
 
 class Refusals(unittest.TestCase):

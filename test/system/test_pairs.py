@@ -9,12 +9,16 @@ from pairs.catalog import CHOICES
 
 
 class Pairs(unittest.TestCase):
+    def setUp(self):
+        self.host = fixture.lab.host("pair")
+        self.addCleanup(self.host.end)
+
     def test_each_choice_works_or_is_refused_by_name(self):
         if wanted := os.environ.get("MK_PAIR"):
             by_name = {each.name: each for each in CHOICES}
-            print(trial.run(fixture.lab, [by_name[name] for name in wanted.split()]))
+            print(trial.run(fixture.lab, self.host, [by_name[name] for name in wanted.split()]))
             return
-        results = list(trial.cover(1, 1, lambda combination: trial.run(fixture.lab, combination)))
+        results = list(trial.cover(1, 1, lambda combination: trial.run(fixture.lab, self.host, combination)))
         refused = {trial.names(combination) for combination, refusal in results if refusal}
         self.assertLessEqual(refused, {"hotspot-in-pod-range"})
 
@@ -24,8 +28,9 @@ class Pairs(unittest.TestCase):
 
         def attempt(combination):
             try:
-                return trial.run(fixture.lab, combination)
+                return trial.run(fixture.lab, self.host, combination)
             except AssertionError as failure:
+                print(failure, flush=True)  # the whole test takes minutes
                 failures.append(str(failure))
                 return ""
 

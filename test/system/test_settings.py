@@ -17,7 +17,7 @@ DAY = 86400
 
 class OnSite(unittest.TestCase):
     def setUp(self):
-        self.site = Site(fixture.lab, "site")
+        self.site = Site(fixture.lab, fixture.lab.host("site"))
         self.host, self.settings = self.site.host, self.site.settings
         self.addCleanup(self.host.end)
 

@@ -6,6 +6,7 @@ import os
 import subprocess
 
 from lab.cluster import tail
+from lab.host import Host
 from lab.laboratory import TOOLS, Laboratory
 from lab.wait import eventually
 
@@ -16,8 +17,8 @@ UNPRIVILEGED = {"runAsUser": 1000, "runAsNonRoot": True, "allowPrivilegeEscalati
 
 
 class Site:
-    def __init__(self, lab: Laboratory, name: str) -> None:
-        self.lab, self.host = lab, lab.host(name)
+    def __init__(self, lab: Laboratory, host: Host) -> None:
+        self.lab, self.host = lab, host
         folder = self.host.folder
         self.log, self.config, self.kubeconfig = (os.path.join(folder, each) for each in ("mk.log", "config.yaml", "mk.yaml"))
         # These keep the server away from the files and cgroups of the machine that runs the tests.

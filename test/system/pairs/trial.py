@@ -1,10 +1,14 @@
 """Runs combinations of settings and host traits. README.md states the rule that each must satisfy."""
 
 import itertools
+import os
 import random
+import shutil
 from collections.abc import Callable, Iterator, Sequence
 
 from lab.cluster import tail
+from lab.cgroups import remove_cgroups
+from lab.host import Host
 from lab.laboratory import Laboratory
 from lab.site import Site
 from lab.wait import eventually
@@ -33,9 +37,9 @@ def check(site: Site) -> None:
     eventually(lambda: site.mk("doctor"), 20, "a healthy cluster")
 
 
-def run(lab: Laboratory, combination: Combination) -> str:
-    """Returns "", or mk's refusal. Raises AssertionError if the combination breaks the rule."""
-    site = Site(lab, "pair")
+def run(lab: Laboratory, host: Host, combination: Combination) -> str:
+    """Returns "", or mk's refusal. Raises AssertionError if the combination breaks the rule. Erases the host afterwards."""
+    site = Site(lab, host)
     try:
         site.host.run("sh", "-c", "ip link add eth1 type veth peer name peer1 && ip link set peer1 up && "
                                   f"ip addr add {SECOND}/24 dev eth1 && ip link set eth1 up")
@@ -50,7 +54,10 @@ def run(lab: Laboratory, combination: Combination) -> str:
     except (AssertionError, RuntimeError) as failure:
         raise AssertionError(f"{names(combination)}: {failure}\n{tail(site.log, 10)}") from None
     finally:
-        site.host.end()
+        host.reboot(lab)
+        remove_cgroups(host.cgroup.lstrip("/"))
+        shutil.rmtree(host.folder)
+        os.mkdir(host.folder)
 
 
 def names(combination: Combination) -> str:
@@ -73,9 +80,9 @@ def cover(size: int, seed: int, attempt: Callable[[Combination], str]) -> Iterat
             if gain(best) == 0:
                 break
             chosen.append(best)
-        # A refusal says nothing about the other choices, so it is repeated without those that were added last.
+        # A refusal says nothing about the other choices, so it is repeated without the blamed one, or with the first set alone.
         while (refusal := attempt(chosen)) and len(chosen) > size:
             blamed = [each for each in chosen[size:] if any(f"--{flag} " in refusal for flag in each.blames)]
-            chosen.remove((blamed or chosen)[-1])
+            chosen = [each for each in chosen if each != blamed[-1]] if blamed else chosen[:size]
         yield chosen, refusal
         left = [each for each in left if not each <= set(chosen)]
