@@ -8,6 +8,7 @@
 #include <cstring>
 #include <list>
 #include <map>
+#include <tuple>
 
 #include "listen.h"
 #include "mk/base/strings.h"
@@ -38,7 +39,7 @@ UniqueFd connect_udp(const UdpTarget& target) {
   UniqueFd out = udp_socket_for(remote);
   if (out && target.source) {  // after a failure the kernel chooses the source
     const UdpEndpoint local(parse_address(target.source->str()).value(), 0);
-    (void)::bind(out.get(), local.data(), static_cast<socklen_t>(local.size()));
+    std::ignore = ::bind(out.get(), local.data(), static_cast<socklen_t>(local.size()));
   }
   if (out && ::connect(out.get(), remote.data(), static_cast<socklen_t>(remote.size())) != 0) out.reset();
   return out;
