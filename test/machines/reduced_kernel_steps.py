@@ -17,6 +17,8 @@ def tell(machine: Machine, story: Story) -> None:
     story.step("mk check refuses the default network", lambda: machine.run("mk check | grep -i '^MISSING.*vxlan'"))
     story.step("mk check refuses the bundled iptables", lambda: machine.run(
         "PATH=/usr/local/lib/mk/xtables:$PATH mk check --flannel-backend host-gw | grep -A1 '^MISSING.*CONFIG_NF_TABLES'"))
+    story.step("mk check refuses the bundled crun", lambda: machine.run(
+        "mk check --flannel-backend host-gw --prefer-bundled-bin | grep '^MISSING.*CONFIG_USER_NS'"))
     story.step("the node says which limits have no effect", lambda: machine.run(
         "kubectl get nodes -o yaml | grep CONFIG_CFS_BANDWIDTH"))
     story.step("a pod with limits runs", lambda: machine.run(apply_pod("limited", LIMITED)))

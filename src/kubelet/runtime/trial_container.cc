@@ -43,6 +43,8 @@ std::string advice_for(const std::string& failure, const RuncRuntime::Settings& 
   if (settings.cgroups.v2() && to_lower(failure).find("bpf") != std::string::npos)
     return "; with cgroup v2, containers need a kernel with CONFIG_CGROUP_BPF: install one, or add "
            "systemd.unified_cgroup_hierarchy=0 to the kernel's command line and reboot";
+  if (failure.find("/proc/self/setgroups") != std::string::npos)
+    return "; crun needs a kernel with CONFIG_USER_NS: install one, or install runc and restart mk";
   if (settings.selinux)
     return "; --selinux needs a container policy and mk's policy module: run semodule -i mk.cil with the "
            "release's file, and look for denials in the audit log";
