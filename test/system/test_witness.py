@@ -105,7 +105,7 @@ class TwoServers(unittest.TestCase):
         self.assertEqual((entry["apiAddress"], entry["ready"], entry["countsForQuorum"]), ("", False, True))
         self.assertIn("none (witness)", mk(first, "members").stdout)
         eventually(lambda: mk(first, "doctor").returncode == 0)
-        self.assertIn("no failure", witness.host.run(witness.mk, "doctor", *witness.settings).stdout)
+        self.assertIn("no problem found", witness.host.run(witness.mk, "doctor", *witness.settings).stdout)
         self.assertIn("cannot be made the leader", mk(first, "members", "lead", entry["id"], check=False).stderr)
         [subset] = first.api.get("/api/v1/namespaces/default/endpoints/kubernetes")["subsets"]
         self.assertEqual(len(subset["addresses"] + subset.get("notReadyAddresses", [])), 2)
