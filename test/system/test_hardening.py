@@ -116,7 +116,7 @@ class Upgraded(unittest.TestCase):
         eventually(lambda: doctor().startswith("no problem found"), 30, "the end of the findings")
 
     def test_a_used_node_starts_and_reports_them(self):
-        self.check(Cluster(fixture.lab, "used"), ["--selinux", "--kubelet-arg", "enable-server=false"],
+        self.check(Cluster(fixture.lab, "used"), ["--rootless", "--kubelet-arg", "enable-server=false"],
                    ["node used", "kubelet-arg enable-server"])
 
     def test_a_used_server_without_a_node_starts_and_reports_them(self):
