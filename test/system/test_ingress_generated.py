@@ -10,7 +10,7 @@ from routing import stage
 
 class Routes(stage.Stage):
     def test_fixed_seeds(self):
-        for seed in (4, 10, 12, 20, 1, 5, 1001):  # each has found a fault or a difference
+        for seed in (4, 10, 12, 20, 1, 5, 1001, 5125):  # each has found a fault or a difference
             if report := self.play(seed):
                 self.fail(report)
         for kind in ("Protections", "Comparison"):  # a gateway that refuses everything must not pass

@@ -89,7 +89,11 @@ Result<Step> make_step(const spec::StripPrefix& given) {
       if (prefix.empty()) prefix = matched_prefix(*each, path);
     if (prefix.empty()) return std::nullopt;
     flow.request.headers.add("X-Forwarded-Prefix", std::string(prefix));
-    return set_path(flow, std::string(path.substr(prefix.size())));
+    // Traefik merges the slashes that an earlier step may have doubled.
+    std::string rest(path.substr(prefix.size()));
+    const auto both_slashes = [](char one, char other) { return one == '/' && other == '/'; };
+    rest.erase(std::unique(rest.begin(), rest.end(), both_slashes), rest.end());
+    return set_path(flow, std::move(rest));
   }};
 }
 

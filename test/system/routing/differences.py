@@ -69,10 +69,6 @@ def has_prefix(path, prefix):
     return (path + "/").startswith(prefix.rstrip("/") + "/")
 
 
-def decoded(target):
-    return re.sub("/+", "/", unquote(target))
-
-
 @accepted
 def hidden_dot_segments(case):
     """Some backends resolve a `..` beside an encoded slash or a semicolon, so the gateway refuses it."""
@@ -101,6 +97,14 @@ def ingresses_are_ordered_as_in_kubernetes(case):
                 and (path == each["path"] if each["pathType"] == "Exact" else has_prefix(path, each["path"]))]
     return (case.our_route is not case.their_route and theirs and any(rank(each) > rank(theirs) for each in matching)
             and case.accept_all())
+
+
+@accepted
+def a_final_slash_makes_no_other_prefix(case):
+    """In Kubernetes /api and /api/ are the same Prefix, so the older Ingress wins and the other one gets the event NotServed."""
+    ours, theirs = plain_path(case.our_route), plain_path(case.their_route)
+    return (ours and theirs and ours["host"] == theirs["host"] and ours["pathType"] == theirs["pathType"] == "Prefix"
+            and ours["path"] + "/" == theirs["path"] and case.accept_all())
 
 
 @accepted
@@ -134,14 +138,16 @@ def no_redirect_from_https_to_https(case):
 
 @accepted
 def encoded_slashes_stay_encoded(case):
-    """Traefik decodes `%2F` when it changes a path, so the backend sees segments that no route has matched."""
+    """Traefik decodes `%2F` before it matches and changes a path, so the backend sees segments that no route has matched."""
     ours, theirs = case.ours["backend"], case.theirs["backend"]
     if not (ours and theirs and re.search("%2F|%5C", case.path) and case.uses(case.our_route, *PATH_MIDDLEWARES)):
         return False
-    if ours["target"] == theirs["target"] or decoded(ours["target"]) != decoded(theirs["target"]):
-        return False
+    before = repr(theirs)
     theirs["target"] = ours["target"]
-    return True
+    for name in ("x-forwarded-prefix", "x-replaced-path"):
+        theirs["headers"].pop(name, None)
+        theirs["headers"] |= {name: ours["headers"][name]} if name in ours["headers"] else {}
+    return repr(theirs) != before
 
 
 @accepted
@@ -151,6 +157,16 @@ def one_replaced_path(case):
     if ", " not in headers.get("x-replaced-path", ""):
         return False
     headers["x-replaced-path"] = headers["x-replaced-path"].rpartition(", ")[2]
+    return True
+
+
+@accepted
+def a_replaced_path_is_never_empty(case):
+    """After stripPrefix has removed the whole path, Traefik sends an empty X-Replaced-Path. The gateway sends `/`."""
+    headers = (case.theirs["backend"] or {}).get("headers", {})
+    if headers.get("x-replaced-path") != "":
+        return False
+    headers["x-replaced-path"] = "/"
     return True
 
 
