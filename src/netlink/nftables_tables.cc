@@ -37,7 +37,7 @@ Result<void> send_batch(const std::string& messages) {
   // The kernel takes a batch in one piece, and has answered when send() returns: with what failed, or
   // nothing.
   const int room = static_cast<int>(std::min<std::size_t>(2 * batch.size() + (1 << 16), 1 << 30));
-  ::setsockopt(netlink.fd(), SOL_SOCKET, SO_SNDBUFFORCE, &room, sizeof room);
+  if (netlink.ready()) ::setsockopt(netlink.fd(), SOL_SOCKET, SO_SNDBUFFORCE, &room, sizeof room);
   int code = 0;
   if (!netlink.ready() || !netlink.send(batch)) code = errno;
   if (code == 0) code = netlink.first_error();
