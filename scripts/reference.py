@@ -42,7 +42,7 @@ MANAGED_KEYS = {
     "mk.io/node-password": ("Secret type", "binds a node name to its machine"),
     "mk.io/bridge-address": ("annotation of the gateway's EndpointSlices", "the gateway's address in the pod network"),
     "mk.io/proxy-protocol": ("annotation of the gateway's EndpointSlices", "the setting `proxy-protocol`, for relays"),
-    "mk.io/wanted-ports": ("annotation of the gateway's EndpointSlices", "the configured ports that spare ones replace, for relays"),
+    "mk.io/wanted-ports": ("annotation of the gateway's EndpointSlices", "the ports that spare ones replace, for relays"),
     "mk.io/entry-points": ("annotation of the Service `mk-gateway`", "the ports that the gateway has added for entry points"),
     "mk.io/pool-only": ("Service annotation", "a LoadBalancer gets an address of the pool or none, never those of the nodes"),
     "mk.io/gateway-findings": ("annotation of the gateway's EndpointSlices", "the routes with problems, for `mk doctor`"),
