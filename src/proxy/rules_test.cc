@@ -181,9 +181,6 @@ TEST_CASE("the chains that are always there", "[proxy]") {
 -A MK-POSTROUTING-PROXY -j MARK --xor-mark 0x4000
 -A MK-POSTROUTING-PROXY -m comment --comment "service traffic requiring masquerade" -j MASQUERADE --random-fully
 -A MK-SERVICES -m comment --comment "node ports; this must be the last rule" -m addrtype --dst-type LOCAL -j MK-NODEPORTS
--I PREROUTING 1 -m comment --comment "mk services" -j MK-SERVICES
--I OUTPUT 1 -m comment --comment "mk services" -j MK-SERVICES
--I POSTROUTING 1 -m comment --comment "mk services" -j MK-POSTROUTING-PROXY
 COMMIT
 *filter
 :MK-EXTERNAL - [0:0]
@@ -194,13 +191,6 @@ COMMIT
 -A MK-FORWARD-PROXY -m comment --comment "service traffic" -m mark --mark 0x4000/0x4000 -j ACCEPT
 -A MK-FORWARD-PROXY -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT
 -A MK-LOOPBACK-PROXY ! -s 127.0.0.0/8 -d 127.0.0.0/8 -m comment --comment "loopback is not for others" -m conntrack ! --ctstate RELATED,ESTABLISHED,DNAT -j DROP
--I INPUT 1 -m conntrack --ctstate NEW -m comment --comment "mk services" -j MK-EXTERNAL
--I INPUT 1 -m comment --comment "mk services" -j MK-LOOPBACK-PROXY
--I FORWARD 1 -m comment --comment "mk services" -j MK-FORWARD-PROXY
--I FORWARD 1 -m conntrack --ctstate NEW -m comment --comment "mk services" -j MK-SERVICES
--I FORWARD 1 -m conntrack --ctstate NEW -m comment --comment "mk services" -j MK-EXTERNAL
--I OUTPUT 1 -m conntrack --ctstate NEW -m comment --comment "mk services" -j MK-SERVICES
--I OUTPUT 1 -m conntrack --ctstate NEW -m comment --comment "mk services" -j MK-EXTERNAL
 COMMIT
 )");
 }

@@ -69,6 +69,8 @@ TEST_CASE("no connection fails while a Service moves between iptables and the ma
   RuleBook earlier{Facts()};
   earlier.set(port.name, make_rules({port}, earlier.facts()));
   sh("echo '" + earlier.everything({}) + "' | iptables-restore");
+  sh("iptables -t nat -A OUTPUT -m comment --comment 'mk services' -j MK-SERVICES");
+  sh("iptables -t nat -A POSTROUTING -m comment --comment 'mk services' -j MK-POSTROUTING-PROXY");
   node.service("web", "{clusterIP: 10.43.0.7, ports: [{port: 80}]}");
   node.endpoints("web", kOne);
   std::atomic<bool> done = false;

@@ -377,7 +377,7 @@ class Console(unittest.TestCase):
         page.sees("Sign in")
         page.run("document.querySelector('input').focus()")
         page.type(token + "\n")
-        page.sees("Not checked (no permission to list): servers, health, nodes, pods")
+        page.sees("Not checked (no permission to list): servers, health, nodes, heartbeats, pods")
         page.run(f"location.hash = {self.core + '/pods'!r}")
         page.sees("talks", "Running")
         page.run("location.hash = '/'")  # now of this namespace

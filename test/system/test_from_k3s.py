@@ -110,7 +110,7 @@ class Donor:
         self.custom("traefik.io", "ingressroutes", "IngressRoute", "shop", {"metadata": {"name": "way"}},
                     annotations=of_chart("traefik"))
         api.create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
-                   definition("traefik.io", "ingressroutetcps", "IngressRouteTCP", of_chart("traefik")))
+                   definition("traefik.io", "serverstransporttcps", "ServersTransportTCP", of_chart("traefik")))
 
     def custom(self, group, plural, kind, namespace, *objects, annotations=None):
         self.api.create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
@@ -225,7 +225,7 @@ class FromK3s(unittest.TestCase):
         charts = self.api.get("/apis/helm.cattle.io/v1/helmcharts")["items"]
         self.assertEqual([each["metadata"]["name"] for each in charts], ["wiki"])
         self.assertIn("ingressroutes.traefik.io", defined)
-        self.assertNotIn("ingressroutetcps.traefik.io", defined)
+        self.assertNotIn("serverstransporttcps.traefik.io", defined)
 
     def test_the_volume_of_traefik_stays_bound(self):
         self.assertIn("PersistentVolumeClaim kube-system/traefik of Traefik: it is kept", self.plan)

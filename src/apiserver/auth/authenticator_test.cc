@@ -315,7 +315,9 @@ TEST_CASE("what a server may choose about tokens and nobody") {
   options.older_issuers = {"https://old"};
   const auto authenticator = make_authenticator(options);
   CHECK(authenticator->authenticate(old).ok());
-  cluster.clock.advance(std::chrono::seconds(7200));
+  cluster.clock.advance(std::chrono::seconds(7260));
+  CHECK(authenticator->authenticate(old).ok());  // the clocks of servers may differ by a minute
+  cluster.clock.advance(std::chrono::seconds(1));
   CHECK_FALSE(authenticator->authenticate(old).ok());
 
   Credentials nobody;

@@ -16,9 +16,9 @@ namespace {
 
 using api::Json;
 
-// A deleted object's tokens stay good for this long past its deletion timestamp: its pods are still ending.
-constexpr std::int64_t kClockLeeway =
-    60;  // seconds by which the clocks of servers may differ, as in Kubernetes
+// The seconds by which the clocks of servers may differ, as in Kubernetes. A token stays valid for this long
+// past its expiry, and past the deletion timestamp of its object.
+constexpr std::int64_t kClockLeeway = 60;
 constexpr std::string_view kExtra = "authentication.kubernetes.io/";
 // Of tokens that Kubernetes writes into Secrets. They have no end and no audience, and are good as long as
 // their Secret has them.
