@@ -146,6 +146,7 @@ class BadDisks(unittest.TestCase):
         cluster = self.make("port").start()
         other = os.path.join(cluster.host.folder, "other")
         words = [word if word != cluster.data else other for word in cluster.server_words()]
+        words += ["--write-kubeconfig", other + ".yaml"]
         log = os.path.join(cluster.host.folder, "second.log")
         self.assertNotEqual(cluster.host.start(log, *words).wait(20), 0)
         self.assertIn("6443", tail(log))

@@ -164,9 +164,12 @@ Result<void> Netlink::add_vxlan(const Vxlan& vxlan) {
 }
 
 Result<void> Netlink::add_veth(const std::string& name, const std::string& peer, int peer_namespace,
-                               int mtu) {
+                               int mtu, int bridge) {
   Message message(RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL);
-  message.body(ifinfomsg{}).text(IFLA_IFNAME, name).number(IFLA_MTU, mtu);
+  ifinfomsg body{};
+  if (bridge != 0) body.ifi_flags = body.ifi_change = IFF_UP;
+  message.body(body).text(IFLA_IFNAME, name).number(IFLA_MTU, mtu);
+  if (bridge != 0) message.number(IFLA_MASTER, bridge);
   const auto info = message.begin(IFLA_LINKINFO);
   message.text(IFLA_INFO_KIND, "veth");
   const auto data = message.begin(IFLA_INFO_DATA);

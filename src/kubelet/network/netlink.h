@@ -53,7 +53,9 @@ class Netlink : netlink::NetlinkSocket {
   };
   Result<void> add_vxlan(const Vxlan& vxlan);
   // The peer appears as `peer` in the namespace `peer_namespace`.
-  Result<void> add_veth(const std::string& name, const std::string& peer, int peer_namespace, int mtu);
+  // With the index of a `bridge`, the link is up and a port of it from the start.
+  Result<void> add_veth(const std::string& name, const std::string& peer, int peer_namespace, int mtu,
+                        int bridge = 0);
   Result<void> set_up(int index);
   Result<void> set_mac(int index, const std::string& mac);
   Result<void> join_bridge(int index, int bridge);  // and lets a pod reach itself through a service (hairpin)

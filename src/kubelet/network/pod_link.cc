@@ -37,13 +37,15 @@ Result<void> connect_pod(const BridgeNetwork::Plan& plan, const std::vector<IpAd
   const std::string name = kLinkNaming.name_for(sandbox_id);
   MK_ASSIGN(Netlink host, Netlink::open());
   MK_TRY(disconnect_pod(host, sandbox_id));  // an earlier attempt may have left a link
-  MK_TRY(host.add_veth(name, "eth0", target.get(), plan.mtu));
-  const auto bridge = host.link(kBridge), port = host.link(name);
-  if (!bridge || !port)
+  const auto bridge = host.link(kBridge);
+  if (!bridge)
     return Error(Reason::kServiceUnavailable,
                  "the bridge mk0 is gone; the pod network must be configured again");
-  MK_TRY(host.join_bridge(port->index, bridge->index));
-  MK_TRY(host.set_up(port->index));
+  // In one step, because repair_pod_links() takes a link that is down or off the bridge for a damaged one.
+  MK_TRY(host.add_veth(name, "eth0", target.get(), plan.mtu, bridge->index));
+  const auto port = host.link(name);
+  if (!port) return Error(Reason::kInternalError, "the pod's link has vanished");
+  MK_TRY(host.join_bridge(port->index, bridge->index));  // for its hairpin mode
   MK_ASSIGN(Netlink pod, Netlink::open_in(namespace_path, keep_to_gateway));
   const auto inner = pod.link("eth0");
   if (!inner) return Error(Reason::kInternalError, "the pod's eth0 has vanished");
