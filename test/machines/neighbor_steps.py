@@ -4,7 +4,8 @@ from lab import GUESTBOOK, IMAGE, INSTALL, Story, apply_pod, wait_for
 from machine import Machine
 
 CLIENT = {"terminationGracePeriodSeconds": 1, "containers": [{"name": "main", "image": IMAGE, "command": ["sleep", "10000"]}]}
-OUTSIDE = "kubectl exec client -- busybox wget -q -T 20 -O /dev/null http://10.0.2.100/release/sha256sums"
+REQUEST = r"(printf 'GET /release/sha256sums HTTP/1.0\r\n\r\n'; sleep 3) | nc -w 20 10.0.2.100 80"
+OUTSIDE = f'kubectl exec client -- sh -c "{REQUEST}" | grep mk-linux-amd64.debug'
 # A manager that takes an interface gives it an address of its own, or takes it off the bridge.
 UNTOUCHED = "! ip -o -4 address | grep -E ' (mk|vethmk).* 169.254' && ! ip -o link | grep vethmk | grep -v 'master mk0'"
 NETWORK_FINDINGS = "mk doctor --network | grep -A1 -E 'Unreachable|NotChecked'"
