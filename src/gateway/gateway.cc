@@ -551,6 +551,7 @@ Object GatewayImpl::with_addresses(const Object& ingress) const {
 
 rt::Task<> GatewayImpl::write_statuses(std::vector<Object> ingresses, ObjectsByKind judged) {
   std::vector<StatusWriter::Status> all;
+  all.reserve(ingresses.size());
   for (const Object& each : ingresses) all.push_back({ingresses_.get(), with_addresses(each)});
   for (auto& [kind, objects] : judged)
     for (Object& each : objects) all.push_back({gateway_api_.at(kind).get(), std::move(each)});

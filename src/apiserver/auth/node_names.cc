@@ -161,7 +161,7 @@ rt::Task<Result<void>> NodeNames::release(std::string name, std::uint64_t server
 rt::Task<Result<void>> NodeNames::shut_out(std::string name, std::string hash) {
   // The clock that signed the last certificate may have been ahead, for example by a time zone. After an
   // earlier removal, certificates end no sooner than a second after its time.
-  constexpr std::int64_t kClockAhead = 26 * 3600;
+  constexpr std::int64_t kClockAhead = std::int64_t{26} * 3600;
   MK_CO_ASSIGN(const api::Object earlier, co_await find(name + kNodeRemovedSuffix));
   const std::int64_t until = std::max(rt::unix_seconds(clock_.now()) + kNodeCertificateLife + kClockAhead,
                                       parse_int(api::secret_value(earlier, "until")).value_or(0) + 1);

@@ -9,6 +9,7 @@
 #include "mk/api/duration_parser.h"
 #include "mk/base/argument.h"
 #include "mk/base/files.h"
+#include "mk/kubelet/kubelet.h"
 #include "mk/kubelet/resolv_conf.h"
 #include "settings/config_file.h"
 #include "settings/eviction_settings.h"
