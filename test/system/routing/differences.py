@@ -137,20 +137,6 @@ def no_redirect_from_https_to_https(case):
 
 
 @accepted
-def encoded_slashes_stay_encoded(case):
-    """Traefik decodes `%2F` before it matches and changes a path, so the backend sees segments that no route has matched."""
-    ours, theirs = case.ours["backend"], case.theirs["backend"]
-    if not (ours and theirs and re.search("%2F|%5C", case.path) and case.uses(case.our_route, *PATH_MIDDLEWARES)):
-        return False
-    before = repr(theirs)
-    theirs["target"] = ours["target"]
-    for name in ("x-forwarded-prefix", "x-replaced-path"):
-        theirs["headers"].pop(name, None)
-        theirs["headers"] |= {name: ours["headers"][name]} if name in ours["headers"] else {}
-    return repr(theirs) != before
-
-
-@accepted
 def one_replaced_path(case):
     """Traefik adds to X-Replaced-Path, also to a client's own. The gateway sets it, so only the last value arrives."""
     headers = (case.theirs["backend"] or {}).get("headers", {})
@@ -180,3 +166,23 @@ def one_spelling_of_the_host(case):
     if location := case.theirs["headers"].get("location"):
         case.theirs["headers"]["location"] = re.sub("^https?://[^/]*", lambda found: found[0].lower(), location)
     return repr(case.theirs) != before
+
+
+@accepted
+def encoded_slashes_stay_encoded(case):
+    """Traefik decodes `%2F` before it matches and changes a path, so the backend sees segments that no route has matched."""
+    ours, theirs = case.ours["backend"], case.theirs["backend"]
+    if not (re.search("%2F|%5C", case.path) and case.uses(case.our_route, *PATH_MIDDLEWARES)):
+        return False
+    if not (ours and theirs):  # a redirect after the change
+        locations = [each["headers"].get("location", "") for each in (case.ours, case.theirs)]
+        if "%2F" not in locations[0] or len({re.sub("(/|%2F)+", "/", each) for each in locations}) > 1:
+            return False
+        case.theirs["headers"]["location"] = locations[0]
+        return True
+    before = repr(theirs)
+    theirs["target"] = ours["target"]
+    for name in ("x-forwarded-prefix", "x-replaced-path"):
+        theirs["headers"].pop(name, None)
+        theirs["headers"] |= {name: ours["headers"][name]} if name in ours["headers"] else {}
+    return repr(theirs) != before
