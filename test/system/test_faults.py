@@ -222,7 +222,11 @@ class CrashReport(unittest.TestCase):
         build_id = re.search(r"Build ID: (\w+)", run("readelf", "-n", symbols).stdout)[1]
         self.assertIn(f"build id {build_id}\n", cluster.log_text())
         stack = re.search(r"^mk: stack:(.*)", cluster.log_text(), re.M)[1].split()
-        self.assertIn("mk::rt::Loop::run", run("addr2line", "-fCe", symbols, *stack).stdout)
+        frames = run("addr2line", "-fCe", symbols, *stack).stdout
+        self.assertIn("report_crash", frames)
+        # The signal may arrive inside a library. In a release, those have no unwind tables, so the stack ends there.
+        if "MK_SYMBOLS" not in os.environ or "mk::" in frames.splitlines()[-2]:
+            self.assertIn("mk::rt::Loop::run", frames)
 
 
 class WithoutTemporaryDirectory(fixture.OnSharedCluster):
