@@ -208,7 +208,7 @@ class GatewayImpl final : public Gateway {
   std::string machine_roots_;
   rt::MonoTime machine_roots_read_;
   std::vector<Binding> bindings_;
-  std::set<int> taken_;  // the doors that do not have the port that they want
+  std::set<int> taken_;  // the listeners whose configured port could not be bound
   rt::Group group_;
   IngressSources sources_;
   StatusWriter statuses_;

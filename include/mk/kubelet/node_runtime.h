@@ -88,7 +88,7 @@ class PodNetwork {
   virtual rt::Task<Result<void>> set_peers(std::vector<PeerNode> peers) = 0;
   // Makes again what others removed of devices, routes and rules since; cheap when nothing is missing.
   virtual rt::Task<Result<void>> mend() { co_return ok(); }
-  // Grows when mend() has repaired something or has seen another program change the host's firewall.
+  // Counts the calls of mend() that repaired the network or found a change in the host's firewall.
   virtual std::uint64_t disturbances() const { return 0; }
   // Sends probes from the position of a pod.
   virtual rt::Task<NetworkVerdict> check(NetworkCheckTargets /*targets*/) { co_return NetworkVerdict(); }

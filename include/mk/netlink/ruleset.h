@@ -7,7 +7,7 @@
 
 #include "mk/netlink/nftables.h"
 
-// Reads the nftables ruleset, whoever wrote it. A kernel without nftables has an empty one. Blocking.
+// These blocking functions read the nftables rules of all programs. A kernel without nftables has none.
 namespace mk::netlink {
 
 struct RulesetTable {

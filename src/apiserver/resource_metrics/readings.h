@@ -34,7 +34,7 @@ struct Usage {
 };
 
 // The mean since `before` (nullptr: it was not there; then since it was started). nullopt: too little time, a
-// counter that began anew, or no CPU time.
+// counter that was reset, or no CPU time.
 std::optional<Usage> usage_since(const Reading* before, const Reading& now);
 
 // As quantities and durations are spelled in metrics.k8s.io: "1234567n", "5120Ki", "15.018s".
