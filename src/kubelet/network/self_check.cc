@@ -6,6 +6,7 @@
 
 #include <algorithm>
 
+#include "mk/api/overlay_ports.h"
 #include "mk/netlink/sysctl.h"
 #include "network/check_report.h"
 #include "network/pod_link.h"
@@ -15,7 +16,7 @@
 namespace mk::kubelet {
 namespace {
 
-constexpr int kCheckPort = 8080, kApiServicePort = 443, kDnsPort = 53, kVxlanPort = 8472;
+constexpr int kCheckPort = 8080, kApiServicePort = 443, kDnsPort = 53;
 
 // A network namespace that is connected like a pod's while this object lives.
 class CheckSandbox {
@@ -74,7 +75,7 @@ firewall::Traffic traffic_from(const SelfCheck& check, const PeerNode& peer, con
   if (std::ranges::any_of(routes,
                           [&pods](const RouteInfo& route) { return route.destination == pods.network(); }))
     return {Kind::kRoutedFromNode, pods.family(), pods.network().str()};
-  return {Kind::kTunnel, outer, address, kVxlanPort};
+  return {Kind::kTunnel, outer, address, api::kVxlanPort};
 }
 
 struct NodeUnderCheck {
