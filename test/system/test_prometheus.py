@@ -202,17 +202,19 @@ class Prometheus(OnSharedCluster):
             return {each["labels"]["job"] for each in targets} == JOBS
 
         eventually(all_up, 30, "every target up")
-        self.api.create(self.core + "/services", {"metadata": {"name": "web"}, "spec": {
-            "selector": {"app": "second"}, "ports": [{"port": 80}]}})
-        # A rate is what comes after the first scrape that knows a series.
         self.api.create(self.core + "/persistentvolumeclaims", {"metadata": {"name": "data"}, "spec": {
             "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}})
         volume = {"name": "data", "persistentVolumeClaim": {"claimName": "data"}}
+        # A rate needs an event after the first scrape that has the series. For the programming time, that event is a new
+        # Service: times have whole seconds, so a pod that becomes ready within a second counts as unchanged.
         for name in ("first", "second"):
+            self.api.create(self.core + "/services", {"metadata": {"name": name}, "spec": {
+                "selector": {"app": name}, "ports": [{"port": 80}]}})
             self.api.create(self.core + "/pods", pod(name, spec={"volumes": [volume]}, resources={"limits": {"cpu": "500m"}},
                                                      volumeMounts=[{"name": "data", "mountPath": "/data"}]))
             eventually(lambda: must_be_ready(self.cluster.pod(self.namespace, name)), 40, f"pod {name}")
             eventually(lambda: self.numbers('kubelet_runtime_operations_total{operation_type="run_podsandbox"}'), 10, "a scrape")
+            eventually(lambda: self.numbers("kubeproxy_network_programming_duration_seconds_count"), 10, "a scrape of the proxy")
         for question in QUESTIONS:
             with self.subTest(question=question):
                 eventually(lambda: self.numbers(question), 30, "an answer")
