@@ -89,11 +89,6 @@ Messages unapplied_protections(const NodeFlags& flags, bool is_server) {
     const bool concerns_role = is_server || each.name != "datastore-endpoint";
     if (concerns_role && flag.asks_in_vain()) out.push_back(cannot_apply("--" + flag.name, each.advice));
   }
-  const auto& runtime = flags.flags().look_up("default-runtime")->given;
-  if (!runtime.empty() &&
-      (runtime.back().starts_with("kata") || runtime.back() == "runsc" || runtime.back() == "gvisor"))
-    out.push_back(cannot_apply("--default-runtime",
-                               "name the sandbox with --runtime-handler, and give pods its RuntimeClass"));
   if (!is_server) return out;
   check_api_arguments(options, out);
   check_component_tls("kube-controller-manager-arg", options.kube_controller_manager_arg, options, out);

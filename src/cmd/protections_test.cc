@@ -22,7 +22,6 @@ TEST_CASE("a setting that asks for protection which mk lacks is refused with the
       {"--kubelet-arg=enable-server=false", "firewall"},
       {"--rootless", "hostUsers"},
       {"--datastore-endpoint=mysql://me:winter@db", "three servers"},
-      {"--default-runtime=runsc", "--runtime-handler"},
       {"--kube-apiserver-arg=--encryption-provider-config=/winter", "--secrets-encryption"},
       {"--kube-apiserver-arg=audit-webhook-config-file=/winter", "audit-log-path"},
       {"--kube-apiserver-arg=bind-address=127.0.0.1", "use --bind-address"},

@@ -195,6 +195,16 @@ std::vector<Setting> runtime_settings() {
           .as_in_k3s(),
       Setting("runtime-handler", &Options::runtime_handler,
               "OCI runtime for the handler of a RuntimeClass, for example kata=/usr/bin/kata-runtime"),
+      Setting("default-runtime", &Options::default_runtime,
+              "runtime handler of pods that have no RuntimeClass, for example nvidia")
+          .as_in_k3s(),
+      Setting("nonroot-devices", &Options::nonroot_devices,
+              "give a container's devices to the user and group of its security context")
+          .as_in_k3s(),
+      Setting("device", &Options::device,
+              "device that pods can request as a resource, as `mk devices list` prints it; may be given "
+              "several times")
+          .repeated(),
       Setting("prefer-bundled-bin", &Options::prefer_bundled_bin,
               "use the crun and iptables that come with mk instead of this machine's runc and iptables")
           .as_in_k3s(),
@@ -257,6 +267,18 @@ std::vector<Setting> component_settings() {
       Setting("disable-helm-controller", &Options::disable_helm_controller, "install no HelmChart objects")
           .as_in_k3s()
           .shared({"disableHelmController", Agreement::kRequired}),
+      Setting("helm-job-image", &Options::helm_job_image, "image of the Jobs that install HelmCharts")
+          .as_in_k3s()
+          .shared({"helmJobImage", Agreement::kAdvised}),
+      Setting("system-default-registry", &Options::system_default_registry,
+              "registry of the default image of those Jobs, instead of docker.io")
+          .as_in_k3s()
+          .k3s_variable("K3S_SYSTEM_DEFAULT_REGISTRY")
+          .shared({"systemDefaultRegistry", Agreement::kAdvised}),
+      Setting("disable-kube-proxy", &Options::disable_kube_proxy,
+              "write no rules for Services on any node, because a network plugin implements them")
+          .as_in_k3s()
+          .shared({"disableKubeProxy", Agreement::kRequired}),
       Setting("disable", &Options::disable,
               "packaged components to leave out: coredns, gateway, local-storage, servicelb")
           .as_in_k3s()
@@ -283,6 +305,10 @@ std::vector<Setting> network_settings() {
       Setting("cluster-domain", &Options::cluster_domain, "DNS domain of the cluster")
           .as_in_k3s()
           .shared({"clusterDomain", Agreement::kFixed}),
+      Setting("flannel-external-ip", &Options::flannel_external_ip,
+              "send pod traffic to the node-external-ip of other nodes, for nodes in different networks")
+          .as_in_k3s()
+          .shared({"flannelExternalIP", Agreement::kRequired}),
       Setting("service-node-port-range", &Options::service_node_port_range, "port range of NodePort Services")
           .as_in_k3s()
           .shared({"serviceNodePortRange", Agreement::kAdopted}),

@@ -48,6 +48,10 @@ struct Options {
   std::string memory_limit_text;         // as given
   bool console = false;                  // pages for browsers at /console/ of the API
   bool disable_helm_controller = false;  // HelmChart objects are left to somebody else
+  std::string helm_job_image;            // "": the built-in one, from system_default_registry
+  std::string system_default_registry;   // "": docker.io
+  bool disable_kube_proxy = false;       // another program implements Services
+  bool flannel_external_ip = false;      // nodes reach each other at their external addresses
   std::vector<std::string> disable;      // packaged components to leave out
   // One range of each family that pods and Services have; the first is that of what says nothing.
   std::vector<std::string> cluster_cidr{"10.42.0.0/16"}, service_cidr{"10.43.0.0/16"};
@@ -90,6 +94,9 @@ struct Options {
   std::vector<std::string> node_label, node_taint;
   std::string root_cgroup;
   std::vector<std::string> runtime_handler;  // "handler=/path/of/an/oci-runtime"
+  std::string default_runtime;               // the handler of pods without a RuntimeClass
+  bool nonroot_devices = false;              // devices belong to the container's user and group
+  std::vector<std::string> device;           // devices that this node offers as resources
   bool prefer_bundled_bin = false;           // mk/node/own_programs.h
   bool selinux = false;                      // containers run under the host's container policy
   bool embedded_registry = false;
