@@ -1,20 +1,17 @@
 #include "mk/net/curl.h"
 
-#include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/x509_vfy.h>
 
 #include <algorithm>
 #include <cstdlib>
 #include <optional>
-#include <unordered_set>
 
 #include "curl_library.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/net/machine_roots.h"
 #include "mk/rt/clock.h"
 #include "proxy_choice.h"
-#include "trusted_roots.h"
 
 namespace mk::net {
 namespace {
@@ -95,45 +92,6 @@ int on_progress(void* user, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
   return stop != nullptr && stop->load() ? 1 : 0;
 }
 
-std::string environment(const char* name) {
-  const char* value = std::getenv(name);
-  return value == nullptr ? "" : value;
-}
-
-bool is_certificate(std::string_view pem) {
-  const std::unique_ptr<BIO, decltype(&BIO_free)> input(
-      BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())), BIO_free);
-  const std::unique_ptr<X509, decltype(&X509_free)> parsed(
-      PEM_read_bio_X509(input.get(), nullptr, nullptr, nullptr), X509_free);
-  ERR_clear_error();
-  return parsed != nullptr;
-}
-
-// The CAs that a Go program trusts, in PEM: those of one bundle (SSL_CERT_FILE) and of every file in the
-// certificate directories (SSL_CERT_DIR). Each variable replaces only its own default.
-std::string system_roots() {
-  constexpr std::string_view kBegin = "-----BEGIN CERTIFICATE-----", kEnd = "-----END CERTIFICATE-----";
-  std::string out;
-  std::unordered_set<std::string> seen;
-  const auto add = [&](const std::string& path, bool verify) {
-    const std::string text = read_file(path).value_or("");
-    for (auto end = text.find(kEnd); end != std::string::npos; end = text.find(kEnd, end + 1)) {
-      const auto begin = text.rfind(kBegin, end);
-      if (begin == std::string::npos) continue;
-      const auto [pem, is_new] = seen.insert(text.substr(begin, end + kEnd.size() - begin));
-      if (is_new && (!verify || is_certificate(*pem))) out.append(*pem).append("\n");
-    }
-  };
-  // libcurl rejects all CAs if one is malformed. Parsing is slow, so the distribution's bundle is believed.
-  add(trusted_roots(), !environment("SSL_CERT_FILE").empty());
-  std::string directories = environment("SSL_CERT_DIR");
-  if (directories.empty()) directories = "/etc/ssl/certs:/etc/pki/tls/certs";
-  for (const auto directory : split(directories, ':'))
-    for (const std::string& name : names_in(std::string(directory)))
-      add(std::string(directory) + "/" + name, true);
-  return out;
-}
-
 void set_tls(CURL* handle, const CurlTls& tls, bool may_use_tls) {
   const auto set = [&](CURLoption option, auto value) { curl().setopt(handle, option, value); };
   const auto set_pem = [&](CURLoption option, const std::string& pem) {
@@ -147,9 +105,9 @@ void set_tls(CURL* handle, const CurlTls& tls, bool may_use_tls) {
   if (!tls.ca_pem.empty()) {
     set_pem(CURLOPT_CAINFO_BLOB, tls.ca_pem);
   } else if (tls.ca_file.empty()) {
-    if (may_use_tls && !tls.insecure_skip_verify) set_pem(CURLOPT_CAINFO_BLOB, system_roots());
+    if (may_use_tls && !tls.insecure_skip_verify) set_pem(CURLOPT_CAINFO_BLOB, read_machine_roots());
   } else if (const auto own = read_file(tls.ca_file); own.ok() && tls.keep_system_roots) {
-    set_pem(CURLOPT_CAINFO_BLOB, *own + "\n" + system_roots());
+    set_pem(CURLOPT_CAINFO_BLOB, *own + "\n" + read_machine_roots());
   } else {
     set(CURLOPT_CAINFO,
         tls.ca_file.c_str());  // libcurl copies the path, and reports a file that it cannot read
@@ -218,7 +176,7 @@ void set_options(Transfer& transfer, const CurlLimits& limits, curl_slist* heade
   set(CURLOPT_FOLLOWLOCATION, follow ? 1L : 0L);  // libcurl keeps Authorization from other hosts
   set(CURLOPT_MAXREDIRS, static_cast<long>(kRedirectsMax));
   // Ours, and nothing of the environment behind it; libcurl copies both.
-  set(CURLOPT_PROXY, proxy_for(transfer.request.url, environment).c_str());
+  set(CURLOPT_PROXY, proxy_for(transfer.request.url, environment_variable).c_str());
   set(CURLOPT_NOPROXY, "");
   set(CURLOPT_USERAGENT, "mk");
   set(CURLOPT_HTTPHEADER, headers);

@@ -1,12 +1,14 @@
 #include "mk/net/machine_roots.h"
 
-#include <openssl/x509.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
 
-#include <cstdlib>
+#include <memory>
 #include <unordered_set>
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "proxy_choice.h"
 #include "trusted_roots.h"
 
 namespace mk::net {
@@ -14,10 +16,13 @@ namespace {
 
 std::string g_given_roots;  // set only in a process with one thread
 
-// "5ed36f99.0", as `openssl rehash` names a certificate.
-bool is_hashed_name(std::string_view name) {
-  return name.size() > 9 && name.find_first_not_of("0123456789abcdef") == 8 && name[8] == '.' &&
-         parse_int(name.substr(9));
+bool is_certificate(std::string_view pem) {
+  const std::unique_ptr<BIO, decltype(&BIO_free)> input(
+      BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())), BIO_free);
+  const std::unique_ptr<X509, decltype(&X509_free)> parsed(
+      PEM_read_bio_X509(input.get(), nullptr, nullptr, nullptr), X509_free);
+  ERR_clear_error();
+  return parsed != nullptr;
 }
 
 }  // namespace
@@ -26,21 +31,22 @@ std::string read_machine_roots() {
   constexpr std::string_view kBegin = "-----BEGIN CERTIFICATE-----", kEnd = "-----END CERTIFICATE-----";
   std::string out;
   std::unordered_set<std::string> seen;
-  const auto add = [&](const std::string& path) {
+  const auto add = [&](const std::string& path, bool verify) {
     const std::string text = read_file(path).value_or("");
-    for (auto begin = text.find(kBegin); begin != std::string::npos; begin = text.find(kBegin, begin + 1)) {
-      const auto end = text.find(kEnd, begin);
-      if (end == std::string::npos) break;
-      const auto [certificate, is_new] = seen.insert(text.substr(begin, end + kEnd.size() - begin));
-      if (is_new) out.append(*certificate).append("\n");
+    for (auto end = text.find(kEnd); end != std::string::npos; end = text.find(kEnd, end + 1)) {
+      const auto begin = text.rfind(kBegin, end);
+      if (begin == std::string::npos) continue;
+      const auto [pem, is_new] = seen.insert(text.substr(begin, end + kEnd.size() - begin));
+      if (is_new && (!verify || is_certificate(*pem))) out.append(*pem).append("\n");
     }
   };
-  add(trusted_roots());
-  const char* const named = std::getenv("SSL_CERT_DIR");
-  const std::string_view directories = named != nullptr ? named : X509_get_default_cert_dir();
+  // libcurl rejects all CAs if one is malformed. Parsing is slow, so the distribution's bundle is believed.
+  add(trusted_roots(), !environment_variable("SSL_CERT_FILE").empty());
+  std::string directories = environment_variable("SSL_CERT_DIR");
+  if (directories.empty()) directories = "/etc/ssl/certs:/etc/pki/tls/certs";
   for (const auto directory : split(directories, ':'))
     for (const std::string& name : names_in(std::string(directory)))
-      if (is_hashed_name(name)) add(std::string(directory) + "/" + name);
+      add(std::string(directory) + "/" + name, true);
   return out;
 }
 

@@ -1,5 +1,7 @@
 #include "proxy_choice.h"
 
+#include <cstdlib>
+
 #include "mk/base/ip.h"
 #include "mk/base/strings.h"
 
@@ -50,6 +52,11 @@ bool covers(std::string_view entry, const Target& target) {
 }
 
 }  // namespace
+
+std::string environment_variable(const char* name) {
+  const char* value = std::getenv(name);
+  return value == nullptr ? "" : value;
+}
 
 std::string proxy_for(std::string_view url, const Environment& environment) {
   const auto mark = url.find("://");

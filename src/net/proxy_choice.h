@@ -12,4 +12,7 @@ using Environment = std::function<std::string(const char* name)>;  // "": not se
 // them, and ALL_PROXY behind those, as curl does. "": none. Never for this machine's own loopback.
 std::string proxy_for(std::string_view url, const Environment& environment);
 
+// The Environment of this process.
+std::string environment_variable(const char* name);
+
 }  // namespace mk::net

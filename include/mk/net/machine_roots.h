@@ -2,10 +2,11 @@
 
 #include <string>
 
-// The machine's trusted CAs, for a TLS client in a process that cannot open files.
+// The machine's trusted CAs, also for a TLS client in a process that cannot open files.
 namespace mk::net {
 
-// In PEM: the machine's bundle and the certificates of OpenSSL's hashed directories. Blocking.
+// The CAs that a Go program trusts, in PEM: those of one bundle (SSL_CERT_FILE) and of every file in the
+// certificate directories (SSL_CERT_DIR). Each variable replaces only its own default. Blocking.
 std::string read_machine_roots();
 // From now on, new TLS clients of this process trust these instead of reading the machine's files.
 void use_machine_roots(std::string pem);
