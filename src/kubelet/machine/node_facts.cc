@@ -5,6 +5,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "machine/meminfo.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 
@@ -14,17 +15,6 @@ namespace {
 
 std::string line_of(const std::string& path) {
   return std::string(trim(read_file(path).value_or("")));
-}
-
-// "MemTotal:  123 kB" of /proc/meminfo, in bytes.
-std::int64_t meminfo(const std::string& content, std::string_view name) {
-  for (const auto line : split(content, '\n')) {
-    if (line.substr(0, name.size()) != name || line.size() <= name.size() || line[name.size()] != ':')
-      continue;
-    auto rest = trim(line.substr(name.size() + 1));
-    return parse_int(rest.substr(0, rest.find(' '))).value_or(0) * 1024;
-  }
-  return 0;
 }
 
 std::string os_release_name() {
@@ -70,8 +60,8 @@ NodeFacts read_node_facts(const std::string& data_dir, int max_pods, const NodeC
   const long cpus = ::sysconf(_SC_NPROCESSORS_ONLN);
   out.capacity.cpu_milli = (cpus > 0 ? cpus : 1) * 1000;
   const std::string memory = read_file("/proc/meminfo").value_or("");
-  out.capacity.memory = meminfo(memory, "MemTotal");
-  out.capacity.swap = meminfo(memory, "SwapTotal");
+  out.capacity.memory = meminfo_bytes(memory, "MemTotal");
+  out.capacity.swap = meminfo_bytes(memory, "SwapTotal");
   out.capacity.pods = max_pods;
   struct statvfs volume;
   if (stat_volume(data_dir, volume))

@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <map>
 
+#include "machine/meminfo.h"
 #include "mk/api/duration_parser.h"
 #include "mk/base/argument.h"
 #include "mk/base/files.h"
@@ -79,10 +80,7 @@ Result<KubeletSettings> parse_flags(const std::vector<std::string>& list,
 }  // namespace
 
 std::int64_t machine_memory() {
-  constexpr std::string_view kTotal = "MemTotal:";  // in KiB
-  const std::string text = read_file("/proc/meminfo").value_or("");
-  const auto at = text.find(kTotal);
-  return at == std::string::npos ? 0 : 1024 * std::strtoll(text.c_str() + at + kTotal.size(), nullptr, 10);
+  return meminfo_bytes(read_file("/proc/meminfo").value_or(""), "MemTotal");
 }
 
 bool is_reservable(std::string_view resource) {

@@ -6,24 +6,11 @@
 #include <algorithm>
 
 #include "files/block_device.h"
+#include "machine/meminfo.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 
 namespace mk::kubelet {
-
-namespace {
-
-// "Name:   123 kB" in bytes, 0 when it is not there.
-std::int64_t field_of(std::string_view meminfo, std::string_view name) {
-  for (const auto line : split(meminfo, '\n')) {
-    if (!line.starts_with(name) || line.size() <= name.size() || line[name.size()] != ':') continue;
-    auto value = trim(line.substr(name.size() + 1));
-    return parse_int(value.substr(0, value.find(' '))).value_or(0) * 1024;
-  }
-  return 0;
-}
-
-}  // namespace
 
 // user nice system idle iowait irq softirq steal: all but idle and iowait.
 std::int64_t cpu_ns_of(std::string_view proc_stat, std::int64_t ticks_per_second) {
@@ -39,13 +26,13 @@ std::int64_t cpu_ns_of(std::string_view proc_stat, std::int64_t ticks_per_second
 
 Usage memory_of(std::string_view meminfo, std::int64_t& total) {
   Usage out;
-  total = field_of(meminfo, "MemTotal");
+  total = meminfo_bytes(meminfo, "MemTotal");
   // Like the root cgroup, this counts anonymous and file pages, but not the kernel's own memory such as slab.
   out.memory = 0;
   for (const char* field : {"AnonPages", "Cached", "Buffers", "SwapCached"})
-    out.memory += field_of(meminfo, field);
-  out.working_set = std::max<std::int64_t>(0, out.memory - field_of(meminfo, "Inactive(file)"));
-  out.rss = field_of(meminfo, "AnonPages");
+    out.memory += meminfo_bytes(meminfo, field);
+  out.working_set = std::max<std::int64_t>(0, out.memory - meminfo_bytes(meminfo, "Inactive(file)"));
+  out.rss = meminfo_bytes(meminfo, "AnonPages");
   return out;
 }
 
