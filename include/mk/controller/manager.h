@@ -48,10 +48,11 @@ struct ManagerOptions {
   pki::KeyPair ca;         // signs CertificateSigningRequests of Kubernetes' own signers; empty: nobody does
   bool service_lb = true;  // Services of type LoadBalancer get addresses; false: what they got is taken back
   std::vector<IpSpan> load_balancer_pool;  // where these are from; empty: the nodes' own
-  int node_dns_port = 0;      // where all nodes answer for the Service kube-dns; 0: only to their own pods
-  bool cis_profile = false;   // namespaces get the CIS benchmark's defaults
-  bool helm_charts = true;    // HelmChart objects are installed, as k3s does it
-  bool local_storage = true;  // the StorageClass local-path is made; false: removed
+  int node_dns_port = 0;     // where all nodes answer for the Service kube-dns; 0: only to their own pods
+  bool cis_profile = false;  // namespaces get the CIS benchmark's defaults
+  bool helm_charts = true;   // HelmChart objects are installed, as k3s does it
+  std::string helm_job_image, system_default_registry;  // "": the built-in image; docker.io
+  bool local_storage = true;                            // the StorageClass local-path is made; false: removed
   rt::Duration node_monitor_grace =
       std::chrono::seconds(50);   // without a lease renewal: Ready becomes Unknown
   int finished_pods_max = 12500;  // the oldest go beyond that

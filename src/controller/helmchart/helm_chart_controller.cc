@@ -102,7 +102,7 @@ rt::Task<Result<void>> HelmChartController::reconcile(api::Key key) {
   }
   if (!secrets.empty()) enqueue_after(key, kLookAgain);
   MK_CO_ASSIGN(const std::string followed, co_await followed_secrets(key.ns, std::move(secrets)));
-  Plan plan = plan_install(chart, config, followed, proxies_);
+  Plan plan = plan_install(chart, config, followed, proxies_, default_job_image(context().options));
   Json job = std::move(plan.job);
   if (const auto adopted = chart.annotation(kAdoptedChart); !adopted.empty()) {
     const Object wanted(std::move(job));
@@ -200,7 +200,7 @@ rt::Task<Result<void>> HelmChartController::uninstall(Object chart) {
       jobs_.get(api::Key(std::string(chart.ns()), "helm-install-" + std::string(chart.name())));
   if (install && !install.deleting()) MK_CO_TRY(co_await end(install));
   if (install) co_return ok();  // its end wakes us
-  Plan plan = plan_removal(chart);
+  Plan plan = plan_removal(chart, default_job_image(context().options));
   const api::Key binding = Object(plan.binding).key();
   Json job = std::move(plan.job);
   auto ready = co_await prepare(std::move(plan));

@@ -93,6 +93,22 @@ TEST_CASE("A chart's settings become Helm's arguments", "[helmchart]") {
   CHECK(api::str(plan.values, "stringData.HTTPS_PROXY") == "http://me:pw@proxy");
 }
 
+TEST_CASE("A Job's image comes from its chart, the setting or the default registry", "[helmchart]") {
+  ManagerOptions options;
+  const auto image = [&options](const char* spec) {
+    const Plan plan = plan_install(chart(spec), api::Object(), "", {}, default_job_image(options));
+    const std::string used(api::str(container(plan.job), "image"));
+    CHECK(api::str(container(plan_removal(chart(spec), default_job_image(options)).job), "image") == used);
+    return used;
+  };
+  CHECK(image("{chart: web}") == kJobImage);
+  options.system_default_registry = "registry.shop:5000/";
+  CHECK(image("{chart: web}") == "registry.shop:5000/" + std::string(kJobImage));
+  options.helm_job_image = "own/helm:1";
+  CHECK(image("{chart: web}") == "own/helm:1");
+  CHECK(image("{chart: web, jobImage: 'other:2'}") == "other:2");
+}
+
 TEST_CASE("Helm does not ask a proxy for the cluster's own addresses", "[helmchart]") {
   using Variables = std::map<std::string, std::string>;
   const std::string own = ".svc,.cluster.local,10.42.0.0/16,10.43.0.0/16";

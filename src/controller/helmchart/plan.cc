@@ -15,7 +15,6 @@ using api::Object;
 
 namespace {
 
-constexpr const char* kImage = "rancher/klipper-helm:v0.13.3-build20260909";
 constexpr const char* kGroup = "helm.cattle.io/v1";
 
 // Variables, arguments and files are what the image's script reads.
@@ -106,9 +105,9 @@ class JobMaker {
   }
   void set(const char* path, Json value) { api::set(job_, path, std::move(value)); }
 
-  Json finish(const std::string& runs_with) {
+  Json finish(const std::string& runs_with, const std::string& default_image) {
     const std::string image(trim(field(chart_, "jobImage")));
-    api::set(container_, "image", api::text(image.empty() ? kImage : image));
+    api::set(container_, "image", api::text(image.empty() ? default_image : image));
     api::set(container_, "args", std::move(arguments_));
     api::set(container_, "env", std::move(variables_));
     api::set(container_, "volumeMounts", std::move(mounts_));
@@ -307,8 +306,15 @@ std::map<std::string, std::string> with_cluster_exempt(std::map<std::string, std
   return proxies;
 }
 
+std::string default_job_image(const ManagerOptions& options) {
+  if (!options.helm_job_image.empty()) return options.helm_job_image;
+  const std::string& registry = options.system_default_registry;
+  return registry.empty() ? kJobImage
+                          : registry.substr(0, registry.find_last_not_of('/') + 1) + "/" + kJobImage;
+}
+
 Plan plan_install(const Object& chart, const Object& config, const std::string& secrets,
-                  const std::map<std::string, std::string>& proxies) {
+                  const std::map<std::string, std::string>& proxies, const std::string& default_image) {
   Plan out = with_account(chart);
   const std::string name(chart.name()), own_values = "chart-values-" + name;
   JobMaker job(chart, "install");
@@ -336,17 +342,17 @@ Plan plan_install(const Object& chart, const Object& config, const std::string& 
   job.mount("content", "/chart", "configMap", {{"name", api::text("chart-content-" + name)}});
   const std::string runs_with = canonical_json(values.data) + canonical_json(content) + secrets;
   api::set(out.content, "data", std::move(content));
-  out.job = job.finish(runs_with);
+  out.job = job.finish(runs_with, default_image);
   return out;
 }
 
-Plan plan_removal(const Object& chart) {
+Plan plan_removal(const Object& chart, const std::string& default_image) {
   Plan out = with_account(chart);
   JobMaker job(chart, "delete");
   job.argument("delete");
   add_variables(chart, Object(), job);
   if (api::flag(chart.json(), "spec.bootstrap")) begin_on_a_server(job);
-  out.job = job.finish("");
+  out.job = job.finish("", default_image);
   return out;
 }
 

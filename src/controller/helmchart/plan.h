@@ -27,16 +27,21 @@ struct Plan {
   api::Json job;
 };
 
+inline constexpr const char* kJobImage = "rancher/klipper-helm:v0.13.3-build20260909";
+// The image of the Jobs of charts that name none.
+std::string default_job_image(const ManagerOptions& options);
+
 // What installs or upgrades a chart. `config` may be empty; `secrets` is anything that changes with the
 // Secrets that are followed; `proxies` are variables such as HTTPS_PROXY.
 Plan plan_install(const api::Object& chart, const api::Object& config, const std::string& secrets,
-                  const std::map<std::string, std::string>& proxies);
+                  const std::map<std::string, std::string>& proxies,
+                  const std::string& default_image = kJobImage);
 
 // If `proxies` name a proxy, adds the cluster's names and ranges to NO_PROXY, as k3s does. Variables that
 // already exempt them stay as they are, because a change runs Helm for every chart.
 std::map<std::string, std::string> with_cluster_exempt(std::map<std::string, std::string> proxies,
                                                        const ManagerOptions& options);
 // What removes its release.
-Plan plan_removal(const api::Object& chart);
+Plan plan_removal(const api::Object& chart, const std::string& default_image);
 
 }  // namespace mk::controller::helmchart
