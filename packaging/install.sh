@@ -426,7 +426,8 @@ told() {
 
 firewalld_rules() { firewall-cmd "$@" --list-all-zones | sed '/interfaces:/d; s/ (.*)$//'; }
 
-# Pods reach the host and the outside. What arrives through a tunnel reaches only pods, and the gateway's usual ports.
+# Pods reach the host and the outside. What arrives through a tunnel reaches only pods, the gateway's usual ports, and the
+# tunnel again on a server that relays between nodes behind NAT.
 exempt_in_firewalld() {
   [ -d "$root/etc/firewalld/zones" ] || return 0
   if [ "$action" = add ] && grep -qsE 'interface name="mk(0|vx.1|wg0)"' "$root"/etc/firewalld/zones/*.xml; then return 0; fi
@@ -434,7 +435,7 @@ exempt_in_firewalld() {
 <policy target="ACCEPT"><ingress-zone name="mk-tunnel"/><egress-zone name="mk"/></policy>
 XML
   put /etc/firewalld/zones/mk-tunnel.xml << XML
-<zone><interface name="mkvx.1"/><interface name="mkwg0"/><service name="http"/><service name="https"/></zone>
+<zone><interface name="mkvx.1"/><interface name="mkwg0"/><service name="http"/><service name="https"/><forward/></zone>
 XML
   put /etc/firewalld/zones/mk.xml << XML
 <zone target="ACCEPT"><interface name="mk0"/></zone>

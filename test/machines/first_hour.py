@@ -29,6 +29,9 @@ left=$(ls -d /var/lib/mk /etc/mk /run/mk /var/log/pods /var/log/containers /var/
 [ -z "$left" ] || { echo "left: $left"; exit 1; }"""
 
 
+STATE = ("kubectl get nodes,pods,endpointslices -o wide; kubectl get events | tail -n 25; mk doctor; "
+         "journalctl -t mk -o cat --no-pager | tail -n 25; true")
+
 # It takes five seconds to end, and notes that it was given them.
 SLOW_POD = """kubectl apply -f - << END
 apiVersion: v1
@@ -113,6 +116,8 @@ def main() -> int:
             tell(machine, story, arguments.system, INSTALL_PACKAGE, "apt-get purge -y -q mk")
         else:
             tell(machine, story, arguments.system)
+        if story.failed:
+            Story().step("the state after the failure", lambda: machine.run(STATE))
     finally:
         machine.pull_the_plug()
     print(f"{story.passed} passed, {story.failed} failed")

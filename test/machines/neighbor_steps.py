@@ -20,7 +20,8 @@ def works(machine: Machine, story: Story, beside: str) -> None:
     story.step(f"a new pod reaches the outside {beside}", lambda: machine.run(
         f"kubectl delete pod client --ignore-not-found && {apply_pod('client', CLIENT)} && {wait_for(OUTSIDE, 5)}"))
     story.step("the network check passes, and the guestbook answers", lambda: machine.run(
-        f"{UNTOUCHED} && ! {NETWORK_FINDINGS} && kubectl describe node | grep NetworkCheckPassed && {GUESTBOOK}"))
+        f"{UNTOUCHED} && ! {NETWORK_FINDINGS} && kubectl describe node | grep NetworkCheckPassed && "
+        f"{{ {wait_for(GUESTBOOK, 60)}; }}"))
 
 
 def follow_the_doctor(machine: Machine, story: Story, named: str) -> None:
