@@ -1,5 +1,7 @@
 #include "k3s_flags.h"
 
+#include <algorithm>
+
 #include "mk/base/strings.h"
 #include "mk/instance/settings.h"
 #include "protections.h"
@@ -21,8 +23,8 @@ struct Without {
 constexpr const char* kNoVpn =
     "set up the VPN, and give the node's address in it as `--node-ip`; without one, WireGuard encrypts "
     "traffic between nodes";
-constexpr const char* kOnlyHelmImage =
-    "mk chooses only the image of HelmChart Jobs; set `spec.jobImage`, or a mirror in `registries.yaml`";
+constexpr const char* kOwnRuntime =
+    "mk runs containers itself and pulls the images again; import local ones with `mk images import`";
 constexpr Without kWithout[] = {
     {"v", kText, "`--debug` writes more to the log", "0"},
     {"vmodule", kText, "`--debug` writes more to the log"},
@@ -40,10 +42,10 @@ constexpr Without kWithout[] = {
     {"egress-selector-mode", kText, "servers reach nodes directly or through a tunnel automatically",
      "agent"},
     {"servicelb-namespace", kText, "the load balancer has no pods", "kube-system"},
-    {"helm-controller-arg", kText, "HelmCharts are installed by mk itself"},
+    {"helm-controller-arg", kText, "mk installs HelmCharts itself, and has no such arguments"},
     {"cluster-init", kSwitch, "more servers can join any server", "true", "K3S_CLUSTER_INIT"},
     {"etcd-arg", kText, "mk uses its built-in datastore"},
-    {"etcd-expose-metrics", kSwitch, "the API's `/metrics` includes the datastore's metrics"},
+    {"etcd-expose-metrics", kSwitch, "scrape the API's `/metrics`, which includes the datastore's metrics"},
     {"etcd-snapshot-reconcile-interval", kText, "snapshots are listed on demand"},
     {"etcd-s3-proxy", kText, "set the variable `HTTPS_PROXY`"},
     {"etcd-s3-timeout", kText, "a transfer times out when it stalls"},
@@ -64,19 +66,41 @@ constexpr Without kWithout[] = {
     {"supervisor-metrics", kSwitch, "the API's `/metrics` includes these metrics"},
     {"enable-pprof", kSwitch, "mk has no such feature"},
     {"secrets-encryption-provider", kText, "Secrets are encrypted with AES-256-GCM", "aescbc"},
-    {"airgap-extra-registry", kText, kOnlyHelmImage},
+    {"airgap-extra-registry", kText,
+     "imported images keep their names; `mk images import --name` gives another"},
     {"pause-image", kText, "pods need no pause image"},
-    {"with-node-id", kSwitch, "choose a name with `--node-name`"},
+    {"with-node-id", kSwitch, "a migration keeps the name; give a new node `--node-name`"},
     {"disable-selinux", kSwitch, "use `--selinux` to turn SELinux labels on", "true"},
     {"lb-server-port", kText, "agents need no port for it", "6444", "K3S_LB_SERVER_PORT"},
     {"disable-apiserver-lb", kSwitch, "agents know all servers and fail over between them"},
-    {"docker", kSwitch, "mk runs containers itself"},
-    {"container-runtime-endpoint", kText, "mk runs containers itself"},
+    {"docker", kSwitch, kOwnRuntime},
+    {"container-runtime-endpoint", kText, kOwnRuntime},
     {"image-service-endpoint", kText, "mk has a built-in image store"},
-    {"snapshotter", kText, "images are layers of overlayfs", "overlayfs"},
+    {"snapshotter", kText,
+     "images are layers of overlayfs; `mk check` tells whether the data directory supports it", "overlayfs"},
     {"vpn-auth", kText, kNoVpn, "", "K3S_VPN_AUTH", true},
     {"vpn-auth-file", kText, kNoVpn, "", "K3S_VPN_AUTH_FILE"},
     {"rootless", kSwitch, "mk runs as root"}};
+
+// A cluster may depend on the effect of these. The others choose between means that mk does not need.
+constexpr std::string_view kLostInMigration[] = {"advertise-port",
+                                                 "supervisor-port",
+                                                 "flannel-conf",
+                                                 "flannel-cni-conf",
+                                                 "no-flannel",
+                                                 "helm-controller-arg",
+                                                 "etcd-expose-metrics",
+                                                 "etcd-s3-proxy",
+                                                 "disable-apiserver",
+                                                 "disable-controller-manager",
+                                                 "disable-etcd",
+                                                 "airgap-extra-registry",
+                                                 "docker",
+                                                 "container-runtime-endpoint",
+                                                 "image-service-endpoint",
+                                                 "snapshotter",
+                                                 "vpn-auth",
+                                                 "vpn-auth-file"};
 
 std::string row(const std::string& names, const std::string& what) {
   return "| " + names + " | " + what + " |\n";
@@ -97,6 +121,10 @@ void add_k3s_flags(FlagSet& flags) {
   flags.alias("-l", "log");
 }
 
+bool is_lost_in_migration(std::string_view name) {
+  return std::ranges::count(kLostInMigration, name) > 0;
+}
+
 std::string k3s_flags_table() {
   std::vector<std::string> same, applied, idle, refused;
   std::string rows;
@@ -113,7 +141,10 @@ std::string k3s_flags_table() {
   }
   for (const Without& each : kWithout) {
     const bool is_refused = is_refused_flag(each.name);
-    rows += row(as_code(each.name), std::string(is_refused ? "refused: " : "no effect: ") + each.advice);
+    const char* result = is_refused                        ? "refused: "
+                         : is_lost_in_migration(each.name) ? "a loss: "
+                                                           : "not needed: ";
+    rows += row(as_code(each.name), std::string(result) + each.advice);
     if (each.variable != nullptr) (is_refused ? refused : idle).push_back(as_code(each.variable));
   }
   return "| k3s | mk |\n|---|---|\n" + row(join(same, ", "), "the same") + rows +

@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "k3s_flags.h"
 #include "k3s_service.h"
 #include "mk/api/json.h"
+#include "mk/base/argument.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "mk/cmd/verbs.h"
@@ -98,13 +100,23 @@ Result<void> read_k3s(const std::string& root, const K3sService& service, NodeFl
       {service.words.begin() + (service.words.empty() ? 0 : 1), service.words.end()}, others);
 }
 
+std::string given_or(const FlagSet& flags, const char* name, std::string otherwise) {
+  const Flag* const flag = flags.look_up(name);
+  return flag->given.empty() ? otherwise : flag->given.back();
+}
+
 // Its settings as a file for mk, and those that mk does not have.
 void translate(const FlagSet& k3s, migration::Migration& out) {
   for (const Flag& flag : k3s.all()) {
     const bool said_elsewhere =
         std::find(std::begin(kNotCopied), std::end(kNotCopied), flag.name) != std::end(kNotCopied);
     if (flag.given.empty() || said_elsewhere || flag.name == "flannel-backend") continue;
-    if (flag.asks_in_vain()) out.without.push_back(flag.name + ": " + flag.advice);
+    const bool names_api_port =
+        flag.name.ends_with("-port") &&
+        (flag.given.back() == "0" || flag.given.back() == given_or(k3s, "https-listen-port", "6443"));
+    if (flag.asks_in_vain())
+      (is_lost_in_migration(flag.name) && !names_api_port ? out.lost_settings : out.without)
+          .push_back(flag.name + ": " + flag.advice);
     if (!flag.advice.empty()) continue;
     migration::add_setting(out.config, flag.name, flag.given);
   }
@@ -119,17 +131,15 @@ void translate(const FlagSet& k3s, migration::Migration& out) {
   if (known != wanted || !backend.empty()) migration::add_setting(out.config, "flannel-backend", {known});
 }
 
-std::string given_or(const FlagSet& flags, const char* name, std::string otherwise) {
-  const Flag* const flag = flags.look_up(name);
-  return flag->given.empty() ? otherwise : flag->given.back();
-}
-
 migration::K3s place_of(const MigrateFlags& asked, const FlagSet& k3s, const K3sService& service) {
   migration::K3s out;
   out.root = asked.root;
   out.data_dir =
       asked.data_dir.empty() ? asked.root + given_or(k3s, "data-dir", out.data_dir) : asked.data_dir;
   out.service = service.name;
+  for (const std::string& text : k3s.look_up("kubelet-arg")->given)
+    if (const Argument argument(text); argument.name == "root-dir" && !argument.value.empty())
+      out.kubelet_dir = argument.value.substr(0, argument.value.find_last_not_of('/') + 1);
   out.external_runtime =
       given_or(k3s, "docker", "false") != "false" || !given_or(k3s, "container-runtime-endpoint", "").empty();
   out.agent =

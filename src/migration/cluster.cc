@@ -72,8 +72,9 @@ Result<void> import_certificates(const ObjectReview& review, const ClusterOption
 
 void Cluster::create(K3sObject object) {
   api::set(object.json, "metadata.uid", api::text(new_uid()));
-  api::set(object.json, "metadata.creationTimestamp",
-           api::text(rt::format_time(rt::make_real_clock()->now())));
+  if (object.text("metadata.creationTimestamp").empty())
+    api::set(object.json, "metadata.creationTimestamp",
+             api::text(rt::format_time(rt::make_real_clock()->now())));
   const store::Revision revision = changes.empty() ? 1 : changes.back().revision + 1;
   changes.push_back(change_of(object, revision, revision));
 }
@@ -106,6 +107,8 @@ Result<Cluster> read_cluster(K3sStore& from, const AtRest& at_rest, const Cluste
     }
     account(out.converted, entry.key, "converted");
     if (object.is("nodes")) out.nodes.insert(object.name());
+    if (object.title() == "Service default/kubernetes")
+      out.api_has_ipv6 = object.text("spec.clusterIP").find(':') != std::string_view::npos;
     if (object.is("cronjobs.batch")) api::default_to_local_time(object.json);
     if (object.title() == "ConfigMap kube-system/local-path-config")
       if (const auto* text = api::object(object.json, "data").if_contains("config.json");
@@ -121,6 +124,7 @@ Result<Cluster> read_cluster(K3sStore& from, const AtRest& at_rest, const Cluste
   out.served_names = selection.served_names();
   out.remarks.notes = selection.idle();
   review.report(out.remarks);
+  if (auto ingress_class = review.inherited_class()) out.create(std::move(*ingress_class));
   MK_TRY(import_certificates(review, options, out));
   return out;
 }

@@ -19,6 +19,7 @@ struct Cluster {
   std::set<std::string> served_names;  // by which kubeconfigs may reach the API
   api::JsonArray pods;                 // of this node, including those that are left out
   api::Json local_path_config;         // config.json of that ConfigMap
+  bool api_has_ipv6 = false;           // the family of the Service default/kubernetes
   Remarks remarks;
   Expectations expected;
 

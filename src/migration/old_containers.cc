@@ -50,7 +50,7 @@ std::string container_in_cgroups(const std::string& cgroups, const std::string& 
 
 std::vector<OldPod> find_old_pods(const K3s& k3s, const api::JsonArray& objects) {
   std::map<std::string, api::Json> known;
-  for (const auto& uid : names_in(k3s.root + "/var/lib/kubelet/pods")) known[uid] = nullptr;
+  for (const auto& uid : names_in(k3s.root + k3s.kubelet_dir + "/pods")) known[uid] = nullptr;
   for (const auto& pod : objects) {
     // A static pod runs under another uid than its mirror pod has.
     const auto* mirror = api::object(pod, "metadata.annotations").if_contains("kubernetes.io/config.mirror");

@@ -12,9 +12,10 @@
 #include <vector>
 
 #include "mk/base/files.h"
+#include "mk/base/real_path.h"
 #include "mk/base/strings.h"
 #include "mk/netlink/netlink.h"
-#include "mk/rt/process.h"
+#include "old_rules.h"
 #include "pod_shutdown.h"
 
 namespace mk::migration {
@@ -93,15 +94,19 @@ bool starts_with_any(std::string_view text, std::initializer_list<std::string_vi
                      [text](std::string_view each) { return text.starts_with(each); });
 }
 
-void remove_mounts(std::initializer_list<std::string_view> prefixes) {
+std::vector<std::string> mount_points() {
   std::vector<std::string> places;
   const std::string mounts = read_file("/proc/self/mounts").value_or("");
   for (const auto line : split(mounts, '\n')) {
     const auto fields = split(line, ' ');
-    if (fields.size() < 2) continue;
-    std::string place = replace_all(std::string(fields[1]), "\\040", " ");
-    if (starts_with_any(place, prefixes)) places.push_back(std::move(place));
+    if (fields.size() >= 2) places.push_back(replace_all(std::string(fields[1]), "\\040", " "));
   }
+  return places;
+}
+
+void remove_mounts(std::initializer_list<std::string_view> prefixes) {
+  std::vector<std::string> places = mount_points();
+  std::erase_if(places, [&prefixes](const std::string& place) { return !starts_with_any(place, prefixes); });
   // A subPath is a peer of its source: unmounting what lies below it would also unmount the host's own disks.
   for (const auto& place : places) {
     const auto is_child = [prefix = place + "/"](const std::string& other) {
@@ -120,30 +125,6 @@ void remove_device(const char* name) {
   if (device.ifi_index == 0) return;
   netlink::NetlinkMessage message(RTM_DELLINK, 0);
   if (auto socket = netlink::NetlinkSocket::open(); socket.ok()) (void)socket->transact(message.body(device));
-}
-
-// Of kube-proxy, the pod network and network policies; everybody else's stay.
-bool is_rule_of_k3s(std::string_view line) {
-  return line.find("KUBE-") != std::string_view::npos || line.find("CNI-") != std::string_view::npos ||
-         to_lower(line).find("flannel") != std::string::npos;
-}
-
-Result<void> remove_rules(const std::string& program) {
-  if (rt::find_program(program + "-save").empty()) return ok();
-  MK_ASSIGN(const auto saved, rt::run_process_blocking(rt::Command({program + "-save"})));
-  std::string others;
-  bool found = false;
-  for (const auto line : split(saved.out, '\n')) {
-    const bool own = is_rule_of_k3s(line);
-    found |= own;
-    if (!own) others.append(line).push_back('\n');
-  }
-  if (!found) return ok();
-  rt::Command restore({program + "-restore", "-w", "10"});
-  restore.input = std::move(others);
-  MK_ASSIGN(const auto restored, rt::run_process_blocking(restore));
-  if (restored.success()) return ok();
-  return Error(Reason::kInternalError, program + "-restore: " + std::string(trim(restored.err)));
 }
 
 }  // namespace
@@ -165,6 +146,10 @@ std::string running_mk() {
   return "";
 }
 
+bool is_mount_point(const std::string& path) {
+  return std::ranges::count(mount_points(), real_path(path)) > 0;
+}
+
 std::size_t k3s_pods() {
   return shims(processes()).size();
 }
@@ -174,7 +159,8 @@ Result<void> end_k3s_pods(const K3s& k3s, const std::vector<OldPod>& pods) {
   for (const auto& pod : pods) (is_node_plugin(pod) ? plugins : applications).push_back(pod);
   MK_TRY(shut_down_pods(k3s, applications));
   // Unmounting flushes a volume, which needs its storage plugin.
-  remove_mounts({"/var/lib/kubelet/pods/", "/var/lib/kubelet/plugins/"});
+  const std::string kubelet_dir = real_path(k3s.kubelet_dir);
+  remove_mounts({kubelet_dir + "/pods/", kubelet_dir + "/plugins/"});
   MK_TRY(shut_down_pods(k3s, plugins));
   end_processes();
   remove_mounts({"/run/k3s/", "/run/netns/cni-"});
@@ -183,8 +169,7 @@ Result<void> end_k3s_pods(const K3s& k3s, const std::vector<OldPod>& pods) {
   for (const char* device :
        {"cni0", "flannel.1", "flannel-v6.1", "flannel-wg", "flannel-wg-v6", "kube-ipvs0"})
     remove_device(device);
-  MK_TRY(remove_rules("iptables"));
-  return remove_rules("ip6tables");
+  return remove_k3s_rules(k3s);
 }
 
 }  // namespace mk::migration

@@ -12,6 +12,7 @@ namespace mk::migration {
 std::string running_k3s();
 // The same of mk's server or agent.
 std::string running_mk();
+bool is_mount_point(const std::string& path);
 // A stopped k3s leaves its pods running. Returns how many its own containerd has.
 std::size_t k3s_pods();
 // Stops `pods` gracefully, then whatever else k3s' containerd has left. Removes their mounts, network devices

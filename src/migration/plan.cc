@@ -13,6 +13,7 @@
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "mk/instance/network_settings.h"
+#include "node_review.h"
 #include "old_pods.h"
 #include "requests.h"
 #include "settings.h"
@@ -145,6 +146,15 @@ void plan_local_path(MigrationPlan& plan) {
       "; each node has its own default-local-storage-path");
 }
 
+// k3s chooses its default ranges by the family of the node's address, so its settings need not name them.
+void plan_ipv6(MigrationPlan& plan) {
+  instance::Options& options = plan.to_do.options;
+  if (!plan.cluster.api_has_ipv6 || !instance::has_default_ranges(options)) return;
+  instance::use_ipv6_ranges(options);
+  add_setting(plan.to_do.config, "cluster-cidr", options.cluster_cidr);
+  add_setting(plan.to_do.config, "service-cidr", options.service_cidr);
+}
+
 Result<void> plan_first_server(MigrationPlan& plan) {
   Migration& to_do = plan.to_do;
   to_do.options.token.clear();  // the cluster has its own
@@ -157,6 +167,7 @@ Result<void> plan_first_server(MigrationPlan& plan) {
       names.push_back(name);
   if (!names.empty()) add_setting(to_do.config, "tls-san+", names);
   plan_local_path(plan);
+  plan_ipv6(plan);
   // k3s overwrites edits to a packaged component unless such a file exists.
   for (const std::string name : {"coredns.yaml.skip", "local-storage.yaml.skip", "traefik.yaml.skip"})
     if (file_exists(to_do.from.data_dir + "/server/manifests/" + name) &&
@@ -223,8 +234,6 @@ Result<void> plan_runtime(MigrationPlan& plan) {
       notes.push_back("Pod " + full_name_of(pod.object) +
                       " has restartPolicy Never, and its work is interrupted");
   }
-  if (k3s.external_runtime)
-    notes.emplace_back("the images of the external container runtime are pulled again");
   for (const std::string directory : {"/agent/etc/containerd/", "/agent/etc/kubelet.conf.d/"})
     for (const auto& name : names_in(k3s.data_dir + directory))
       if (name.ends_with(".tmpl") || (name.ends_with(".conf") && name != "00-k3s-defaults.conf"))
@@ -262,6 +271,9 @@ Result<MigrationPlan> plan_migration(Migration migration) {
   if (!node.empty()) add_setting(plan.to_do.config, "node-name", {node});
   MK_TRY(plan.founds() ? plan_first_server(plan) : plan_joining(plan));
   MK_TRY(plan_runtime(plan));
+  review_node(plan);
+  for (const auto& setting : plan.to_do.lost_settings)
+    plan.cluster.remarks.losses.push_back("the setting " + setting);
   plan_disk_space(plan);
   std::vector<std::string> names;
   names.reserve(plan.to_do.variables.size());

@@ -33,6 +33,7 @@ void ObjectReview::see_converted(const K3sObject& object) {
   see_settings(object);
   if (gateway::is_reviewed(object.resource.qualified()) && object.text("type") != "helm.sh/release.v1")
     for_gateway_.emplace_back(object.json);
+  if (object.is("ingressclasses.networking.k8s.io")) ingress_classes_.insert(object.name());
   if (object.resource.group == "traefik.containo.us")
     about_traefik_.losses.push_back(object.title() +
                                     ": mk's gateway reads the group traefik.io, not traefik.containo.us");
@@ -56,6 +57,9 @@ void ObjectReview::see_converted(const K3sObject& object) {
 void ObjectReview::see_part_of_traefik(const K3sObject& object) {
   replaces_traefik_ = true;
   if (object.resource.group == "gateway.networking.k8s.io") dropped_parents_.push_back(object.title());
+  if (object.is("ingressclasses.networking.k8s.io") &&
+      object.annotation("ingressclass.kubernetes.io/is-default-class") == "true")
+    traefik_default_since_ = object.text("metadata.creationTimestamp");
   if (!object.is("pods")) return;
   for (const auto& volume : api::list(object.json, "spec.volumes")) {
     if (const std::string claim(api::str(volume, "persistentVolumeClaim.claimName")); !claim.empty())
@@ -65,6 +69,16 @@ void ObjectReview::see_part_of_traefik(const K3sObject& object) {
                                     "/volumes/kubernetes.io~empty-dir/" +
                                     std::string(api::str(volume, "name")));
   }
+}
+
+// Among several default classes the newest one counts, so the class keeps the age of Traefik's.
+std::optional<K3sObject> ObjectReview::inherited_class() const {
+  if (!traefik_default_since_ || ingress_classes_.empty()) return std::nullopt;
+  K3sObject out{{"networking.k8s.io", "v1", "ingressclasses"},
+                gateway::default_class_for(for_gateway_).json()};
+  if (ingress_classes_.contains(out.name())) return std::nullopt;
+  api::set(out.json, "metadata.creationTimestamp", api::text(*traefik_default_since_));
+  return out;
 }
 
 std::vector<std::string> ObjectReview::traefik_volumes() const {
@@ -85,6 +99,14 @@ void ObjectReview::report_gateway(Remarks& out) const {
     (finding.kind == gateway::Finding::Kind::kRefused ? out.losses : out.notes)
         .push_back(std::string(finding.about.kind()) + " " + finding.about.key().str() + ": " +
                    finding.message);
+  if (inherited_class()) out.notes.emplace_back("IngressClass mk: it is the default class, as traefik was");
+  // Traefik serves an Ingress without a class, whichever class is the default.
+  if (!traefik_default_since_ && !ingress_classes_.empty())
+    for (const auto& each : for_gateway_)
+      if (gateway::lacks_class(each))
+        out.losses.push_back("Ingress " + each.key().str() +
+                             ": it has no class, and mk is not the default class; set its ingressClassName "
+                             "to traefik");
   for (const auto& parent : dropped_parents_) {
     out.notes.push_back(parent + ": it ends with Traefik; mk's GatewayClass is named mk");
     for (auto [child, end] = children_.equal_range(parent); child != end; ++child)

@@ -1,6 +1,8 @@
 #pragma once
 
 #include <map>
+#include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -22,6 +24,9 @@ class ObjectReview {
   void see_part_of_traefik(const K3sObject& object);
   void report(Remarks& out) const;
 
+  // mk's IngressClass, if it takes over the default from Traefik's. Without other classes, the gateway
+  // creates it as the default anyway.
+  std::optional<K3sObject> inherited_class() const;
   // Whether the HelmChartConfig of the replaced Traefik names a certificate resolver.
   bool used_acme() const { return replaces_traefik_ && has_resolver_; }
   // The directories of Traefik's volumes, on whichever node it ran.
@@ -38,6 +43,8 @@ class ObjectReview {
   std::vector<std::string> dropped_parents_;
   std::map<std::string, std::string> volume_of_claim_;
   std::vector<std::string> traefik_claims_{"kube-system/traefik"}, traefik_empty_dirs_;
+  std::set<std::string> ingress_classes_;
+  std::optional<std::string> traefik_default_since_;  // the creation time of its class, if that is a default
   bool replaces_traefik_ = false, has_resolver_ = false;
 };
 

@@ -72,6 +72,28 @@ TEST_CASE("a directive of coredns-custom that mk lacks is a loss, unless it only
   CHECK_THAT(k3s.losses(), Catch::Contains("b.override") && !Catch::Contains("a.override"));
 }
 
+TEST_CASE(
+    "mk inherits the default IngressClass from Traefik, and Ingresses without a class are not lost "
+    "silently") {
+  const auto migrate = [](const std::string& is_default) {
+    Datastore k3s;
+    k3s.add("networking.k8s.io/v1", "IngressClass",
+            "traefik, creationTimestamp: '2020-01-01T00:00:00Z'" +
+                replace_all(kOfRelease, "}",
+                            ", ingressclass.kubernetes.io/is-default-class: '" + is_default + "'}"),
+            "spec: {}");
+    k3s.add("networking.k8s.io/v1", "IngressClass", "tailscale", "spec: {}");
+    k3s.add("networking.k8s.io/v1", "Ingress", "plain", "spec: {}");
+    return migration::read_cluster(k3s, {}).value();
+  };
+  const auto inherited = migrate("true");
+  CHECK(inherited.remarks.losses.empty());
+  CHECK_THAT(inherited.changes.back().key, Catch::Contains("ingressclasses") && Catch::EndsWith("/mk"));
+  const auto other = migrate("false");
+  CHECK_THAT(join(other.remarks.losses, "\n"), Catch::Contains("Ingress kube-system/plain: it has no class"));
+  CHECK(other.changes.size() + 1 == inherited.changes.size());
+}
+
 TEST_CASE("a damaged acme.json gives an error or whole Secrets") {
   const auto pair = pki::make_lasting_ca("a", pki::kEarliest);
   const std::string text = R"({"none": {"Certificates": null}, "le": {"Certificates": [{"certificate": ")" +

@@ -5,6 +5,7 @@ import hashlib
 import http.client
 import json
 import os
+import re
 import shutil
 import socket
 import ssl
@@ -16,7 +17,7 @@ from k3s.donor import definition, of_addon, of_chart
 from k3s.machine import Machine
 from lab import fixture
 from lab.cluster import Cluster
-from lab.fixture import deployment
+from lab.fixture import deployment, pod
 from lab.wait import eventually
 
 SYSTEM = "/namespaces/kube-system/"
@@ -87,6 +88,73 @@ class Migrations(unittest.TestCase):
         self.assertIn("5 keys: 1 converted, 0 replaced by parts of mk, 2 internal, 2 lost", self.take("--accept-losses").stdout)
         for name in ("from-k3s-keys.txt", "from-k3s-expected.json"):
             self.assertEqual(Path(self.machine.data, name).stat().st_mode & 0o77, 0)
+
+    def test_settings_that_a_cluster_may_depend_on_are_losses(self):
+        self.k3s.service("k3s", "server", "--snapshotter", "native", "--advertise-port", "6443", "--pause-image", "pause",
+                         "--supervisor-port", "9345", "--system-default-registry", "registry.test")
+        others, losses = self.take(check=False).stdout.split("--accept-losses\n")
+        self.assertEqual(re.findall(r"the setting (\S+):", losses), ["supervisor-port", "snapshotter"])
+        self.assertRegex(others, "(?s)mk does not have\n  advertise-port.*pause-image")
+        self.take("--accept-losses")
+        self.assertIn('system-default-registry:\n  - "registry.test"', self.settings())
+
+    def test_the_plan_names_what_the_pods_of_the_node_would_lack(self):
+        node = self.cluster.host.name
+        self.k3s.node(node, "0123456789abcdef0123456789abcdef")
+        driver = pod("driver", env=[{"name": "KUBERNETES_SERVICE_PORT", "value": "6444"}], spec={"nodeName": node, "volumes": [
+            {"name": name, "hostPath": {"path": f"/{name}/lib/kubelet/plugins"}} for name in ("var", "ssd")]})
+        self.put("v1", "Pod", "driver", spec=driver["spec"])
+        losses = lambda: self.take("--dry-run").stdout.partition("--accept-losses\n")[2]  # noqa: E731
+        self.assertRegex(losses(), "^  Pod kube-system/driver reaches the API through port 6444.*\n$")
+        kubelet = self.k3s.root + "/var/lib/kubelet"
+        os.symlink("/ssd", kubelet)
+        self.assertRegex(losses(), "/var/lib/kubelet is a link.*kube-system/driver")
+        os.remove(kubelet)
+        os.mkdir(kubelet)
+        self.cluster.host.run("mount", "-t", "tmpfs", "tmpfs", kubelet)
+        self.assertRegex(losses(), "/var/lib/kubelet is a mount point.*kube-system/driver")
+        self.k3s.service("k3s", "server", "--kubelet-arg", "root-dir=/ssd/lib/kubelet/")
+        self.assertRegex(losses(), r"/ssd/lib/kubelet \(root-dir\).*kube-system/driver")
+
+    def test_rules_of_k3s_are_removed_from_every_backend(self):
+        programs = [f"{family}-{backend}" for family in ("iptables", "ip6tables") for backend in ("nft", "legacy")]
+        for program in programs:
+            self.cluster.host.run("sh", "-ec", f"for chain in KUBE-SERVICES OTHERS; do {program} -t nat -N $chain; "
+                                               f"{program} -t nat -A PREROUTING -j $chain; done")
+        self.cluster.host.run("nft", "; ".join(f"add table {table}; add chain {table} services"
+                                               for table in ("ip kube-proxy", "ip6 flannel-ipv6", "ip own")))
+        self.take()
+        for program in programs:
+            rules = self.cluster.host.run(program, "-t", "nat", "-S", "PREROUTING").stdout
+            self.assertEqual(re.findall(r"-j (\S+)", rules), ["OTHERS"], program)
+        self.assertCountEqual(re.findall(r"(\S+)\n", self.cluster.host.run("nft", "list", "tables").stdout), ["nat", "nat", "own"])
+
+    def test_legacy_rules_are_removed_with_the_program_of_k3s_or_are_a_loss(self):
+        host, program = self.cluster.host, "/usr/sbin/xtables-legacy-multi"
+        host.run("iptables-legacy", "-t", "nat", "-N", "KUBE-SERVICES")
+        host.run("mount", "--bind", "/dev/null", program)
+        self.assertRegex(self.take(check=False).stdout, "--accept-losses\n  the legacy iptables tables")
+        bundled = self.k3s.root + DATA + "data/current/bin/aux"
+        os.makedirs(bundled)
+        bundled = shutil.copy(program, bundled)
+        self.take()
+        self.assertNotIn("KUBE-SERVICES", host.run(bundled, "iptables-save").stdout)
+
+    def test_an_ipv6_cluster_keeps_the_ranges_that_k3s_chose(self):
+        self.put("v1", "Service", "kubernetes", namespace="default", spec={"clusterIP": "fd00:43::1"})
+        self.take()
+        self.assertIn('cluster-cidr:\n  - "fd00:42::/56"\nservice-cidr:\n  - "fd00:43::/112"', self.settings())
+
+    def test_mk_inherits_the_default_ingress_class(self):
+        self.put_chart("traefik", of_addon("traefik"))
+        default = {"ingressclass.kubernetes.io/is-default-class": "true"}
+        self.put("networking.k8s.io/v1", "IngressClass", "traefik", {**of_chart("traefik"), **default}, namespace="")
+        self.put("networking.k8s.io/v1", "IngressClass", "tailscale", namespace="", spec={"controller": "a.test/other"})
+        self.take()
+        self.cluster.start()
+        made = self.cluster.api.create("/apis/networking.k8s.io/v1/namespaces/default/ingresses", {
+            "metadata": {"name": "plain"}, "spec": {"rules": [{"host": "shop.test"}]}})
+        self.assertEqual(made["spec"]["ingressClassName"], "mk")
 
     def test_a_full_disk_stops_the_migration(self):
         os.makedirs(self.machine.data)

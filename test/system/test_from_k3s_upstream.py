@@ -217,8 +217,8 @@ class RunningPods(unittest.TestCase):
 
         return eventually(uids, 60, "Ready pods")
 
-    def migrate(self):
-        said = self.machine.take().stdout
+    def migrate(self, *words):
+        said = self.machine.take(*words).stdout
         self.assertEqual(self.journal.read_text().split(), ["exec-hook", "app", "sidecar", "http-hook", "critical", "storage"],
                          said)
         self.assertIn("pod default/stubborn is killed at the end of its grace period", said)
@@ -254,7 +254,7 @@ class RunningPods(unittest.TestCase):
                           self.QUITTING, "other", "serve")
         self.ready_pods(self.upstream.api)
         self.upstream.stop("kubelet", "kube-controller-manager", "kube-apiserver", "etcd")
-        self.migrate()
+        self.migrate("--accept-losses")  # the runtime's images
         self.assertRegex(self.upstream.ctr("tasks", "ls"), r"other +\d+ +RUNNING")
         self.cluster.start()
         failed = self.machine.migrate("--verify", "--verify-timeout=0", check=False)  # no registry has the images

@@ -29,4 +29,10 @@ bool is_reviewed(std::string_view qualified_resource);
 // Each object must have its `kind`.
 std::vector<Finding> review(const std::vector<api::Object>& objects);
 
+// The gateway's IngressClass as the default class of a cluster that has these objects.
+api::Object default_class_for(const std::vector<api::Object>& objects);
+
+// Whether the object is an Ingress that names no class.
+bool lacks_class(const api::Object& object);
+
 }  // namespace mk::gateway

@@ -13,6 +13,7 @@ namespace mk::migration {
 struct K3s {
   std::string root;  // the folder that has its /etc and /var; "": this machine's own
   std::string data_dir = "/var/lib/rancher/k3s";
+  std::string kubelet_dir = "/var/lib/kubelet";  // without `root`
   std::string service;            // "k3s-agent": what the service manager calls it; "": it knows none
   bool agent = false;             // else a server
   bool external_runtime = false;  // Docker or a CRI runtime other than its own containerd
@@ -26,7 +27,8 @@ struct Migration {
   std::string snapshot;              // of k3s' etcd, to be read instead of the state that is there; "": none
   std::string registries;            // k3s' file with registries; need not exist
   std::vector<std::string> without;  // settings that mk does not have, with what to do
-  std::string acme_file;             // Traefik's; "": it is searched in Traefik's volumes
+  std::vector<std::string> lost_settings;        // those of them whose effect a cluster may depend on
+  std::string acme_file;                         // Traefik's; "": it is searched in Traefik's volumes
   std::map<std::string, std::string> variables;  // for the environment of mk's service
   int verify_seconds = 0;                        // 0: the result is not verified
   bool accept_losses = false, keep_traefik = false, list_keys = false;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "ingress/ingress_hosts.h"
 #include "ingress/ingresses.h"
 
 namespace mk::gateway {
@@ -44,6 +45,18 @@ std::vector<Finding> review(const std::vector<api::Object>& objects) {
   for (Finding& each : add_ingresses(std::move(ingresses), world, table, environment).findings)
     if (each.about) out.push_back(std::move(each));
   return out;
+}
+
+// Routes that Traefik has served may rely on references between namespaces.
+api::Object default_class_for(const std::vector<api::Object>& objects) {
+  return ingress_class(true, std::ranges::none_of(objects, [](const api::Object& each) {
+                         return each.kind() == "Ingress" ||
+                                std::ranges::count(kTraefikRouteKinds, each.kind()) > 0;
+                       }));
+}
+
+bool lacks_class(const api::Object& object) {
+  return object.kind() == "Ingress" && class_of(object).empty();
 }
 
 }  // namespace mk::gateway

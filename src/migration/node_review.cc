@@ -1,0 +1,69 @@
+#include "node_review.h"
+
+#include <algorithm>
+#include <filesystem>
+
+#include "mk/base/strings.h"
+#include "old_pods.h"
+#include "old_rules.h"
+
+namespace mk::migration {
+namespace {
+
+// The port of the load balancer through which the kubelet of k3s reaches the API on every node.
+constexpr std::string_view kLocalApiPort = "6444";
+
+bool is_at_or_below(std::string_view path, std::string_view directory) {
+  return path.starts_with(directory) && (path.size() == directory.size() || path[directory.size()] == '/');
+}
+
+// mk shows its own directory at the default path, which a link or a mount there prevents.
+void review_kubelet_dir(MigrationPlan& plan) {
+  const K3s& k3s = plan.to_do.from;
+  const std::string path = k3s.root + k3s.kubelet_dir;
+  const bool is_default = k3s.kubelet_dir == K3s().kubelet_dir;
+  std::error_code code;
+  const bool is_link = std::filesystem::is_symlink(path, code);
+  if (is_default && !is_link && !is_mount_point(path)) return;
+  std::vector<std::string> plugins;
+  for (const auto& pod : plan.cluster.pods)
+    if (std::ranges::any_of(api::list(pod, "spec.volumes"), [&k3s](const api::Json& volume) {
+          return is_at_or_below(api::str(volume, "hostPath.path"), k3s.kubelet_dir);
+        }))
+      plugins.push_back(full_name_of(pod));
+  const std::string text =
+      "the kubelet's directory " + k3s.kubelet_dir +
+      (is_default
+           ? std::string(is_link ? " is a link" : " is a mount point") +
+                 ", so CSI drivers and device plugins cannot reach mk there; remove it after the migration"
+           : " (root-dir) is not used by mk; CSI drivers and device plugins must use /var/lib/kubelet") +
+      ". --data-dir puts mk's files on another disk";
+  Remarks& remarks = plan.cluster.remarks;
+  if (plugins.empty())
+    remarks.notes.push_back(text);
+  else
+    remarks.losses.push_back(text + ". These pods use it: " + join(plugins, ", "));
+}
+
+void review_api_address(const api::Json& pod, Remarks& remarks) {
+  for (const auto& container : api::list(pod, "spec.containers"))
+    for (const auto& variable : api::list(container, "env"))
+      if (api::str(variable, "name") == "KUBERNETES_SERVICE_PORT" &&
+          api::str(variable, "value") == kLocalApiPort)
+        return remarks.losses.push_back(
+            "Pod " + full_name_of(pod) +
+            " reaches the API through port 6444 of its node, which mk does not have; give it the address and "
+            "port of a server, or the --virtual-ip");
+}
+
+}  // namespace
+
+void review_node(MigrationPlan& plan) {
+  Remarks& remarks = plan.cluster.remarks;
+  if (std::string loss = unreachable_k3s_rules(plan.to_do.from); !loss.empty())
+    remarks.losses.push_back(std::move(loss));
+  review_kubelet_dir(plan);
+  for (const auto& pod : plan.cluster.pods) review_api_address(pod, remarks);
+}
+
+}  // namespace mk::migration
