@@ -208,5 +208,6 @@ class Damage(unittest.TestCase):
         refused = cluster.api.request("POST", MAPS, {"metadata": {"name": "new"}})
         self.assertEqual(refused.status, 503)
         self.assertIn("the disk is full", refused.text)
+        cluster.wait_diagnosis("DiskFull")
         self.assertEqual(cluster.api.request("PUT", MAPS + "/old", {"metadata": {"name": "old"}}).status, 200)
         self.assertEqual(cluster.api.request("DELETE", MAPS + "/old").status, 200)

@@ -120,6 +120,7 @@ class TestMachine(OnOneMachine):
         self.host.hide("runc", "crun")
         self.cluster.start()
         self.wait_not_ready("runc is not installed")
+        self.cluster.wait_diagnosis("NotReady.*runc is not installed")
         self.host.run("umount", os.path.realpath(shutil.which("runc")))
         self.hurry(lambda: self.cluster.is_ready(self.host.name), 60, "the node")
         self.assertTrue(self.cluster.server.running())

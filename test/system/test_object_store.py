@@ -97,6 +97,7 @@ class ObjectStore(unittest.TestCase):
     def test_missing_credentials_are_reported_until_a_file_has_temporary_ones(self):
         cluster = self.machine(self.settings("temporary")).start()
         self.wait_for_bucket(cluster, "S3 credentials are missing")
+        cluster.wait_diagnosis("BucketFailing.*credentials are missing")
         self.assertIn("but not in the bucket", shell(cluster, "mk snapshot save", check=False).stderr)
         listing = shell(cluster, "mk snapshot list", check=False)
         self.assertEqual(listing.returncode, 1)

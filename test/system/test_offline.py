@@ -172,6 +172,7 @@ class ServerAlone(Site):
         cluster.host.reboot(fixture.lab)
         cluster.begin()
         container = self.serves(cluster.host, 80)
+        cluster.wait_diagnosis("QuorumLost")
         other.start()
         cluster.wait_started()
         eventually(lambda: cluster.pod("default", "web")["status"]["containerStatuses"][0]["restartCount"] == 1)

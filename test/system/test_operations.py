@@ -35,6 +35,7 @@ class MostServersLost(unittest.TestCase):
         second.server = second.host.start(second.log, *second.server_words())
         self.assertEqual(second.server.wait(30), 1)
         self.assertIn("by a reset or a restore", tail(second.log))
+        second.wait_diagnosis("by a reset or a restore")
         self.assertEqual(roles(third), ["leader", "voter"])
 
 

@@ -218,6 +218,7 @@ class BadDisks(unittest.TestCase):
         self.assertEqual(answers[-1].json["kind"], "Status")
         fill("")
         self.assertEqual(cluster.api.request("GET", path + "/before").status, 200)
+        cluster.wait_diagnosis("DiskFull")
         cluster.host.run("rm", cluster.data + "/filler")
         good = lambda: cluster.api.request("POST", path, {"metadata": {"generateName": "after-"}}).status == 201  # noqa: E731
         self.go_on(cluster, good)

@@ -72,6 +72,7 @@ class ReplaceMachines(unittest.TestCase):
         self.assertEqual(len(servers(first)), 3)
 
         second.kill()
+        first.wait_diagnosis("QuorumLost")
         first.kill()
         shell(first, *section_blocks("servers.md", "Recovering from a lost quorum"))
         first.start().api.create(MAPS, {"metadata": {"name": "writable"}})

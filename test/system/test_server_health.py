@@ -80,6 +80,7 @@ class LostServer(OnThree):
         self.expect_endpoints(first)
         third.kill()
         self.expect_endpoints(first, [third])
+        first.wait_diagnosis(third.host.address)
         third.start()
         self.expect_endpoints(first)
 
@@ -206,5 +207,6 @@ class LeaderInSafeMode(unittest.TestCase):
             self.assertEqual(crashing.server.wait(), -signal.SIGSEGV)
             crashing.start()
         eventually(lambda: member(others[0], crashing).get("problems") == ["it runs in safe mode"])
+        others[0].wait_diagnosis("safe mode")
         lead_until(lambda: "handing the leadership to a healthier server" in tail(crashing.log), "a handover")
         eventually(lambda: leader_of(others) in others)

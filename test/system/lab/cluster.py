@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import subprocess
 
 from clock import Clock
@@ -121,6 +122,15 @@ class Cluster:
             return wanted[0]
 
         return eventually(find, seconds, f"the finding {reason} of mk doctor")
+
+    def wait_diagnosis(self, pattern, seconds=40):
+        """Waits until the text of `mk doctor` matches, which also examines the machine and needs no API."""
+        def find():
+            said = self.host.run(self.lab.mk, "doctor", "--data-dir", self.data, "--config", "/nonexistent", check=False).stdout
+            assert re.search(pattern, said), said
+            return said
+
+        return eventually(find, seconds, f"{pattern} from mk doctor")
 
     def kill(self):
         self.server.kill()
