@@ -76,7 +76,6 @@ rt::Task<Result<bool>> ClientConnection::read_into_parser() {
     if (!parser_->got_some())
       co_return Error(Reason::kServiceUnavailable, "the server closed the connection");
     MK_CO_TRY(parser_->feed_end());
-    if (stream_->truncated()) co_return Error(Reason::kServiceUnavailable, "the connection was cut off");
     co_return false;
   }
   co_return true;

@@ -114,7 +114,7 @@ Stream::Try Stream::classify(int result) {
   }
   if (end_.at_end) {
     ERR_clear_error();
-    truncated_ = failed_ = true;
+    failed_ = true;  // Go and nginx also accept an end without close_notify, which Python does not send
     return {Io::kEnd, 0};
   }
   if (end_.error != 0) {

@@ -74,8 +74,6 @@ class Stream {
   void close();        // pending operations end with an error
   void abort();        // so that the peer notices that something is missing
   bool is_open() const { return !closed_; }
-  // The end came without TLS' goodbye: what lasts "until close" may be cut off.
-  bool truncated() const { return truncated_; }
 
   std::string remote_address() const { return remote_address_; }
   int remote_port() const { return remote_port_; }
@@ -112,7 +110,7 @@ class Stream {
   int remote_port_ = 0, keep_alive_seconds_ = kKeepAliveSeconds;
   std::uint64_t bytes_written_ = 0, bytes_read_ = 0;
   std::size_t turn_ = 0;  // bytes written since others could run
-  bool closed_ = false, failed_ = false, truncated_ = false, established_ = false, write_pending_ = false;
+  bool closed_ = false, failed_ = false, established_ = false, write_pending_ = false;
   bool end_seen_ = false, write_failed_ = false;
 };
 
