@@ -91,7 +91,8 @@ class Kubernetes(ControlPlane):
     name = "Kubernetes"
     CLIENT = "--kubeconfig kubeconfig --leader-elect=false --kube-api-qps 5000 --kube-api-burst 5000 --secure-port 0"
 
-    def _start_programs(self, scheduler: bool) -> None:
+    def start_api_servers(self) -> None:
+        """Starts etcd and kube-apiserver, and does not wait for them."""
         admin = secrets.token_hex()
         (self.folder / "tokens.csv").write_text(f"{admin},admin,admin,system:masters\n")
         (self.folder / "kubeconfig").write_text(json.dumps({
@@ -114,6 +115,9 @@ class Kubernetes(ControlPlane):
                       "--service-account-issuer https://kubernetes --service-account-key-file accounts.key "
                       "--service-account-signing-key-file accounts.key --service-cluster-ip-range 10.43.0.0/16 "
                       "--token-auth-file tokens.csv --profiling=false")
+
+    def _start_programs(self, scheduler: bool) -> None:
+        self.start_api_servers()
         eventually(lambda: self._kubectl("get --raw /readyz"), 120, "kube-apiserver")
         self._run(programs.need("kube-controller-manager"),
                   f"{self.CLIENT} --service-account-private-key-file accounts.key --allocate-node-cidrs "

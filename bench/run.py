@@ -25,7 +25,7 @@ sys.path.append(os.path.join(ROOT, "test", "system"))  # the laboratory: hosts i
 
 # Each is measure_NAME.py with run(bench).
 MEASUREMENTS = ("size", "start", "memory", "writes", "api", "watch", "many", "pods", "kubelet", "node", "store", "servers",
-                "witness", "restarts", "snapshots", "gateway", "services", "dns", "idle", "failover")
+                "witness", "restarts", "snapshots", "gateway", "services", "dns", "idle", "failover", "throwaway")
 ON_REQUEST = ("kubelet", "idle", "failover")  # the first needs containerd, and the others take long
 
 

@@ -28,6 +28,7 @@ struct Verb {
 constexpr Verb kVerbs[] = {
     {"server", "run a server: the control plane of a cluster, and a node", server},
     {"agent", "run a node that joins a cluster", agent},
+    {"run", "run a program against a throwaway cluster, without root", run_program},
     {"kubectl", "run Kubernetes' command line client", kubectl},
     {"console", "show the cluster in a browser", console},
     {"images", "manage the images of this node", images, "import, list, remove, prune"},

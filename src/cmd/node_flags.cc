@@ -13,6 +13,7 @@
 #include "mk/instance/settings.h"
 #include "mk/kubelet/kubelet.h"
 #include "profile.h"
+#include "user_defaults.h"
 
 namespace mk::cmd {
 
@@ -71,7 +72,8 @@ Result<std::string> wanted_pod_network(const FlagSet& flags) {
   return std::string(in_vpn && !is_given("node-ip") ? kubelet::kWireGuard : "vxlan");
 }
 
-NodeFlags::NodeFlags() {
+NodeFlags::NodeFlags(bool starts_server) {
+  apply_user_defaults(options_, starts_server);
   for (const instance::SettingGroup& group : instance::setting_groups()) {
     flags_.group(group.title, group.role);
     for (const instance::Setting& setting : group.settings) add_flag(flags_, setting, options_);

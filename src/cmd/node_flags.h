@@ -12,7 +12,7 @@ Result<std::string> wanted_pod_network(const FlagSet& flags);
 // The settings of a server or agent from config file, environment and command line.
 class NodeFlags {
  public:
-  NodeFlags();
+  explicit NodeFlags(bool starts_server = false);
   Result<void> read(std::vector<std::string> arguments);
 
   // Says in the log what was asked for in vain, or is done in another way.

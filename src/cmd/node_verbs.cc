@@ -55,7 +55,7 @@ int refuse_start(const Usage& usage, const std::string& why) {
 }
 
 int run_with_options(const Usage& usage, std::vector<std::string> arguments, Run run) {
-  NodeFlags flags;
+  NodeFlags flags(run == node::run_server);
   const auto read = flags.read(std::move(arguments));
   if (!read.ok()) return refuse_start(usage, read.error().message());
   if (flags.wants_help()) return show_usage(usage, flags, read);

@@ -2,6 +2,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/unique_fd.h"
+#include "mk/base/user_directories.h"
 #include "mk/instance/health_notes.h"
 #include "mk/pki/sha256.h"
 
@@ -17,14 +18,14 @@ std::string g_notes_directory;
 std::string notes_directory(const std::string& data_dir) {
   pki::Sha256 hash;
   hash.update(data_dir);
-  return "/run/mk/health-" + hash.hex().substr(0, 16);
+  return runtime_directory() + "/health-" + hash.hex().substr(0, 16);
 }
 
 }  // namespace
 
 void open_health_notes(const std::string& data_dir) {
   const std::string directory = notes_directory(data_dir);
-  if (!make_dirs("/run/mk").ok() || !make_dirs(directory, 0700).ok()) return;
+  if (!make_dirs(runtime_directory()).ok() || !make_dirs(directory, 0700).ok()) return;
   UniqueFd file(::open((directory + "/lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
   struct flock lock {};
   lock.l_type = F_WRLCK;

@@ -47,6 +47,7 @@ client::Client& Components::measured(client::Client& client, MetricSet& metrics)
 }
 
 Result<void> Components::listen(apiserver::ApiServer& api, const instance::Options& options) const {
+  if (options.is_throwaway) return ok();  // the ports are fixed, and may belong to the machine's own server
   for (const auto& [metrics, arguments, port] :
        {std::tuple(&controllers_, &options.kube_controller_manager_arg, kControllersPort),
         std::tuple(&scheduler_, &options.kube_scheduler_arg, kSchedulerPort)}) {

@@ -147,7 +147,7 @@ Result<void> check_bind_address(const instance::Options& options, const instance
 }  // namespace
 
 rt::Task<Result<void>> prepare_first_start(rt::Clock& clock, instance::Options& options) {
-  if (!options.join.empty() || has_started_before(options.paths())) co_return ok();
+  if (options.is_throwaway || !options.join.empty() || has_started_before(options.paths())) co_return ok();
   MK_CO_TRY(co_await choose_family(clock, options));
   MK_CO_ASSIGN(const instance::NetworkSettings network, instance::check_network(options));
   MK_CO_TRY(check_no_earlier_cluster(options));

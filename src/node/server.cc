@@ -53,6 +53,7 @@
 #include "server_settings.h"
 #include "serving_names.h"
 #include "store_metrics.h"
+#include "throwaway/simulated_nodes.h"
 #include "token_keeper.h"
 #include "witness.h"
 #include "worker.h"
@@ -144,6 +145,7 @@ class ServerRole : public instance::Role {
   std::unique_ptr<LeaderWork> leader_work_;
   std::unique_ptr<ServerNode> node_;  // nullptr with --disable-agent
   std::unique_ptr<ManifestFolder> manifests_;
+  std::unique_ptr<SimulatedNodes> simulated_;  // of a throwaway server
   client::Client* admin_ = nullptr;
   bool is_new_cluster_ = false, started_ = false;
   ComponentManager manager_;
@@ -524,6 +526,10 @@ rt::Task<Result<void>> ServerRole::start_leader_work() {
 
 rt::Task<Result<void>> ServerRole::start_node() {
   if (node_) co_return co_await node_->start(*api_, [this] { return claim_node_name(); });
+  if (options_.is_throwaway) {
+    simulated_ = std::make_unique<SimulatedNodes>(*admin_, *process_.clock, *process_.random);
+    co_return co_await simulated_->start(tasks_, network_.cluster.front(), options_.simulated_nodes);
+  }
   for (const char* name : {"gateway", "dns"}) rt::stop_server_processes(name);
   const auto released = co_await node_names_->release(node_name_, files_.server_id);
   if (!released.ok()) kLog.warn("cannot release the node's name", "error", released.error().message());

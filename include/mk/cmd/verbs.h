@@ -8,6 +8,7 @@ namespace mk::cmd {
 // The verbs of the command line: arguments behind the verb in, exit code out.
 int server(std::vector<std::string> arguments);
 int agent(std::vector<std::string> arguments);
+int run_program(std::vector<std::string> arguments);
 int kubectl(std::vector<std::string> arguments);
 int console(std::vector<std::string> arguments);
 int images(std::vector<std::string> arguments);

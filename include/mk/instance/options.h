@@ -120,6 +120,9 @@ struct Options {
   std::string profile;  // "" or "cis"
   bool cis() const { return profile == "cis"; }
   std::string unapplied_protections;  // settings that ask for protection and are not in force, one to a line
+  // Only `mk run` sets these two. A throwaway server changes nothing outside its data directory.
+  bool is_throwaway = false;
+  int simulated_nodes = 0;
   bool debug = false;
   std::vector<std::string> given;  // the flags that somebody set, by name: what others say is a default
 };

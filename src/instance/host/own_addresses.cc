@@ -87,11 +87,13 @@ Result<OwnAddresses> choose_addresses(const Options& options, const NetworkSetti
                                        " address, which Services of --service-cidr " +
                                        ranges_text(network.service) + " need");
   if (has_first) {
-    remove_loopback_address();
+    if (!options.is_throwaway) remove_loopback_address();
   } else {
     kLog.warn("this machine has no network yet", "address", api_address, "flannel-iface",
               options.flannel_iface);
-    MK_TRY(add_loopback_address(api_address));
+    // Only pods need the address, and a server without a node may lack the right to add it.
+    if (auto added = add_loopback_address(api_address); !added.ok() && !options.disable_agent)
+      return added.error();
     out.placeholder = true;
     out.node.insert(out.node.begin(), api_address);
   }

@@ -7,6 +7,7 @@
 #include "cluster/kubeconfig.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/user_directories.h"
 #include "mk/kubectl/kubectl.h"
 #include "mk/rt/process.h"
 
@@ -77,7 +78,10 @@ std::vector<std::string> kubeconfig_paths(const Globals& globals) {
     if (!part.empty() && std::find(out.begin(), out.end(), part) == out.end()) out.emplace_back(part);
   if (!out.empty()) return out;
   const std::string own = environment("HOME") + "/.kube/config";
-  if (!file_exists(own) && file_exists(kServerConfig) && !pod_configuration()) return {kServerConfig};
+  if (file_exists(own) || pod_configuration()) return {own};
+  if (const std::string user = user_config_directory(); !user.empty() && file_exists(user + "/mk.yaml"))
+    return {user + "/mk.yaml"};
+  if (file_exists(kServerConfig)) return {kServerConfig};
   return {own};
 }
 

@@ -1,0 +1,32 @@
+#include "user_defaults.h"
+
+#include <unistd.h>
+
+#include "mk/base/files.h"
+#include "mk/base/user_directories.h"
+
+namespace mk::cmd {
+namespace {
+
+std::string parent_of(const std::string& path) {
+  return path.substr(0, path.rfind('/'));
+}
+
+bool is_writable(const std::string& directory) {
+  return ::access((file_exists(directory) ? directory : parent_of(directory)).c_str(), W_OK) == 0;
+}
+
+}  // namespace
+
+// A service that runs as its own user may own the machine's paths, or have the machine's configuration file.
+void apply_user_defaults(instance::Options& options, bool starts_server) {
+  const std::string config = user_config_directory(), data = user_data_directory();
+  if (config.empty() || data.empty()) return;
+  if (!starts_server && !file_exists(instance::DataDirectory(data).server())) return;
+  if (!is_writable(options.data_dir)) options.data_dir = data;
+  if (!is_writable(parent_of(options.write_kubeconfig))) options.write_kubeconfig = config + "/mk.yaml";
+  if (file_exists(config + "/config.yaml") || ::access(options.config_file.c_str(), R_OK) != 0)
+    options.config_file = config + "/config.yaml";
+}
+
+}  // namespace mk::cmd
