@@ -40,9 +40,9 @@
 #include "mk/rt/group.h"
 #include "registry/event_expiry.h"
 #include "registry/subresources.h"
-#include "resource_metrics/api_service.h"
 #include "resource_metrics/metrics_api.h"
 #include "strategies/service_allocator.h"
+#include "verbs/placeholders.h"
 
 namespace mk::apiserver {
 

@@ -7,6 +7,7 @@
 #include "mk/base/strings.h"
 #include "mk/rt/all.h"
 #include "strategies/service_allocator.h"
+#include "verbs/placeholders.h"
 
 namespace mk::apiserver {
 
@@ -50,6 +51,7 @@ rt::Task<Result<void>> ensure_policy(Registry& registry, Json wanted) {
   if (registry.cacher().get(resource.gvr, key)) co_await rt::when_idle();
   const Object existing = registry.cacher().get(resource.gvr, key);
   if (!existing) co_return co_await ensure(registry, std::move(wanted));
+  if (context.name == kMetricsReaderRole) co_return ok();  // a client may have replaced this placeholder
   auto reconciled = reconcile_policy(existing.json(), wanted);
   if (!reconciled) co_return ok();
   MK_CO_TRY(co_await registry.update(context, std::move(*reconciled)));

@@ -303,3 +303,24 @@ metadata:
   name: v1beta1.metrics.k8s.io
   labels: {kube-aggregator.kubernetes.io/automanaged: onstart}
 spec: {group: metrics.k8s.io, version: v1beta1, groupPriorityMinimum: 100, versionPriority: 100}
+---
+# The OCI runtimes that nodes find by themselves (kubelet/runtime/runtime_handlers.cc).
+apiVersion: node.k8s.io/v1
+kind: RuntimeClass
+metadata: {name: crun, labels: {mk.io/built-in: "true"}}
+handler: crun
+---
+apiVersion: node.k8s.io/v1
+kind: RuntimeClass
+metadata: {name: nvidia, labels: {mk.io/built-in: "true"}}
+handler: nvidia
+---
+apiVersion: node.k8s.io/v1
+kind: RuntimeClass
+metadata: {name: nvidia-cdi, labels: {mk.io/built-in: "true"}}
+handler: nvidia-cdi
+---
+apiVersion: node.k8s.io/v1
+kind: RuntimeClass
+metadata: {name: nvidia-experimental, labels: {mk.io/built-in: "true"}}
+handler: nvidia-experimental

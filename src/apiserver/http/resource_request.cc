@@ -7,6 +7,7 @@
 #include "mk/api/validation.h"
 #include "mk/base/strings.h"
 #include "mk/base/utf8.h"
+#include "verbs/placeholders.h"
 
 namespace mk::apiserver {
 
@@ -148,7 +149,7 @@ Result<ResourceRequest> resource_request_of(const Call& call) {
     return Error(Reason::kBadRequest, "includeObject: must be 'Metadata', 'Object', 'None', or empty");
   if (verb == "get" || verb == "list") {
     ResourceRequest out(call.info, context_of(call.info, call.resource, UserInfo()));
-    if (call.resource->gvr.group == "apiregistration.k8s.io")  // see hidden_from_client()
+    if (has_placeholders(call.resource->gvr))  // see hidden_from_client()
       out.context.field_manager = default_manager(call.exchange->request().headers.get("User-Agent"));
     out.which.resource_version = call.query.get("resourceVersion");
     if (verb == "list") {

@@ -9,7 +9,7 @@
 #include "registry/remove_all.h"
 #include "registry/scale.h"
 #include "registry/subresources.h"
-#include "resource_metrics/api_service.h"
+#include "verbs/placeholders.h"
 
 namespace mk::apiserver {
 
@@ -159,6 +159,8 @@ Verbs::Answer Verbs::write(ResourceRequest& request) {
     // An apply's are told together with what the schema does not know.
     if (request.patch_type != client::PatchType::kApply)
       MK_CO_TRY(report_problems(context, std::exchange(context.repeated, {})));
+    else
+      force_if_placeholder(registry_, context);
     written = co_await registry_.patch(context, request.patch_type, std::move(request.body));
   }
   if (!written.ok()) co_return std::move(written).error();
