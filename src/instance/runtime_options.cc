@@ -40,6 +40,8 @@ kubelet::NodeRuntimeOptions runtime_options(const Options& options, const std::s
   out.share_images = options.embedded_registry;
   out.selinux = options.selinux;
   out.network_plugins = options.flannel_backend == kubelet::kNetworkPlugins;
+  out.default_handler = options.default_runtime;
+  out.nonroot_devices = options.nonroot_devices;
   if (options.prefer_bundled_bin) out.runtimes = {"crun", "runc"};
   for (const auto& entry : options.runtime_handler) {
     const auto mark = entry.find('=');

@@ -27,9 +27,11 @@ struct NodeRuntimeOptions {
   // The first of them that is installed runs the pods whose RuntimeClass says nothing.
   std::vector<std::string> runtimes = {"runc", "crun"};
   // OCI runtimes by the handler that RuntimeClasses name them with: programs with runc's command line.
-  // "runc" and "crun" need not be said: they are those programs where they are installed, and "runc" is
-  // otherwise what runs all pods.
+  // Those of runc, crun and NVIDIA need no entry: see runtime_handlers.h.
   std::map<std::string, std::string> handlers;
+  std::string default_handler;  // of pods without a RuntimeClass; "": one of `runtimes`
+  std::string toolkit_folder = "/usr/local/nvidia/toolkit";  // of NVIDIA's GPU operator; precedes PATH
+  bool nonroot_devices = false;  // a container's devices belong to its runAsUser and runAsGroup
   // Where vendors describe devices (Container Device Interface); later ones win.
   std::vector<std::string> cdi_folders = {"/etc/cdi", "/var/run/cdi"};
   // Pods are connected by CNI plugins, found where containerd and CRI-O look too.
@@ -118,9 +120,10 @@ struct NodeRuntime {
   std::function<std::string()> metrics;
   bool labels_containers = false;  // with SELinux
   std::string selinux_ignored;     // why NodeRuntimeOptions::selinux has no effect; "": it has, or it is off
+  std::string default_runtime_problem;  // why pods without a RuntimeClass cannot start; "": they can
 };
 
-// The OCI runtime of this node's pods, as an absolute path.
+// The first of `runtimes` that is installed, as an absolute path.
 Result<std::string> find_runtime(const NodeRuntimeOptions& options);
 
 // kInvalid/kNotFound with what to install or change when the node cannot run containers (no runc, no

@@ -84,6 +84,11 @@ rt::Task<> PodManager::start(std::function<const api::Object&()> node, std::vect
     kLog.warn(ignored);
     context_.events.node("Warning", "SELinuxIgnored", ignored);
   }
+  if (const std::string& problem = context_.runtime.default_runtime_problem; !problem.empty()) {
+    const std::string message = "new pods without a RuntimeClass cannot start on this node: " + problem;
+    kLog.error(message);
+    context_.events.node("Warning", "DefaultRuntimeMissing", message);
+  }
   pods_.on_change([this](const api::Object& before, const api::Object& after) {
     if (started_) on_pod(before, after);
   });

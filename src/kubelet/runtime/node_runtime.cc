@@ -6,24 +6,13 @@
 #include "images/store.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
-#include "mk/rt/process.h"
+#include "mk/kubelet/runtime_handlers.h"
 #include "network/node_network.h"
 #include "runtime/runtime.h"
 #include "runtime/trial_container.h"
 
 namespace mk::kubelet {
 namespace {
-
-// Absolute: runc changes its working directory, and a supervisor outlives our PATH.
-Result<std::string> find_program(const std::string& name) {
-  if (name.find('/') != std::string::npos) {
-    if (name.starts_with('/') && ::access(name.c_str(), X_OK) == 0) return name;
-    return Error(Reason::kNotFound, "cannot run " + name + ": give an absolute path of an executable");
-  }
-  if (auto found = rt::find_program(name); !found.empty()) return found;
-  return Error(Reason::kNotFound, name + " is not installed: install it (Debian: apt install " + name +
-                                      ") to run containers on this node");
-}
 
 Result<void> check_node(const NodeRuntimeOptions& options) {
   if (::geteuid() != 0) return Error(Reason::kInvalid, "running containers needs root");
@@ -63,21 +52,13 @@ void label_plugin_directories(const std::string& data_dir, const ContainerPolicy
 
 }  // namespace
 
-Result<std::string> find_runtime(const NodeRuntimeOptions& options) {
-  for (const auto& name : options.runtimes)
-    if (auto found = find_program(name); found.ok()) return found;
-  return find_program(options.runtimes.front());
-}
-
 Result<NodeRuntime> make_node_runtime(rt::Loop& loop, rt::Clock& clock, rt::BlockingPool& pool,
                                       NodeRuntimeOptions options) {
   MK_TRY(check_node(options));
   MK_ASSIGN(const std::string runc, find_runtime(options));
-  std::map<std::string, std::string> handlers{{"runc", runc}};
-  for (const char* name : {"runc", "crun"})
-    if (auto found = find_program(name); found.ok()) handlers[name] = *found;
+  std::map<std::string, std::string> handlers;
   for (const auto& [handler, program] : options.handlers) {
-    MK_ASSIGN(handlers[handler], find_program(program));
+    MK_ASSIGN(handlers[handler], find_handler(options, handler));
   }
   MK_ASSIGN(Cgroups cgroups, Cgroups::detect(options.root_cgroup));
   MK_ASSIGN(Registries registries, Registries::load(options.registries_yaml));
@@ -92,6 +73,8 @@ Result<NodeRuntime> make_node_runtime(rt::Loop& loop, rt::Clock& clock, rt::Bloc
   auto network = std::make_unique<NodeNetwork>(loop, clock, pool, options);
   NodeRuntime out;
   out.metrics = [times = cgroups.times()] { return times->text(); };
+  if (const auto found = find_handler(options, ""); !found.ok())
+    out.default_runtime_problem = found.error().message();
   RuncRuntime::Settings settings{std::move(options), runc, std::move(handlers), std::move(cgroups)};
   settings.selinux = find_policy(settings.options, out);
   if (settings.selinux) {

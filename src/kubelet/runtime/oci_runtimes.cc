@@ -1,7 +1,11 @@
 #include <fmt/core.h>
 #include <sys/stat.h>
 
+#include <cstdlib>
+
 #include "mk/base/log.h"
+#include "mk/kubelet/runtime_handlers.h"
+#include "mk/rt/process.h"
 #include "runtime/runtime.h"
 #include "supervisor/protocol.h"
 
@@ -17,22 +21,31 @@ bool is_program(const std::string& path) {
 
 }  // namespace
 
-Result<std::string> RuncRuntime::runtime_for_new_pod(const std::string& handler) const {
-  const auto found = settings_.handlers.find(handler);
-  if (!handler.empty() && found == settings_.handlers.end())
-    return Error(Reason::kInvalid,
-                 "failed to get sandbox runtime: no runtime for \"" + handler + "\" is configured");
-  const std::string& program = handler.empty() ? settings_.runc : found->second;
+Result<std::string> RuncRuntime::runtime_for_new_pod(const std::string& requested) const {
+  const std::string& handler = requested.empty() ? settings_.options.default_handler : requested;
+  const auto given = settings_.handlers.find(handler);
+  if (!handler.empty() && given == settings_.handlers.end()) {
+    auto found = find_handler(settings_.options, requested);
+    if (!found.ok()) return std::move(found).error().wrap("failed to get sandbox runtime");
+    return found;
+  }
+  const std::string& program = handler.empty() ? settings_.runc : given->second;
   if (is_program(program)) return program;
-  const bool means_default =
-      handler.empty() || (handler == "runc" && !settings_.options.handlers.contains(handler));
   const auto other = find_runtime(settings_.options);
-  if (!means_default || !other.ok())
+  if (!handler.empty() || !other.ok())
     return Error(Reason::kNotFound,
                  "the OCI runtime " + program + " is no longer installed; install it again");
   Log("kubelet").warn("the OCI runtime is no longer installed, so a new pod uses another one", "missing",
                       program, "runtime", *other);
   return *other;
+}
+
+// NVIDIA's runtime runs the runc or crun that it finds on PATH, and the one that comes with mk is not there.
+std::vector<std::string> RuncRuntime::runtime_environment() const {
+  const char* inherited = std::getenv("PATH");
+  return rt::environment_with(
+      {fmt::format("PATH={}:{}", inherited == nullptr ? "/usr/sbin:/usr/bin:/sbin:/bin" : inherited,
+                   settings_.runc.substr(0, settings_.runc.rfind('/')))});
 }
 
 Result<std::string> RuncRuntime::runtime_of(const SandboxRecord& sandbox) {

@@ -45,7 +45,7 @@ struct BundleWork {
   std::string layers_dir, rootfs, bundle, cgroup, shm;
   std::vector<std::string> layers, volumes, cdi_folders;
   int supervisor = 0, pid_namespace = 0;
-  bool cgroup_v2 = false;
+  bool cgroup_v2 = false, nonroot_devices = false;
   std::optional<ContainerPolicy> selinux;
   std::string level;
 
@@ -83,6 +83,7 @@ struct BundleWork {
     inputs.supervisor = supervisor;
     inputs.pid_namespace = pid_namespace;
     inputs.cgroup_v2 = cgroup_v2;
+    inputs.nonroot_devices = nonroot_devices;
     MK_ASSIGN(const std::string passwd, read_in_root(inputs.rootfs, "/etc/passwd"));
     MK_ASSIGN(const std::string group, read_in_root(inputs.rootfs, "/etc/group"));
     MK_ASSIGN(inputs.user, resolve_user(seen.security, passwd, group));
@@ -215,6 +216,7 @@ rt::Task<Result<void>> RuncRuntime::build_bundle(Sandbox sandbox, Container cont
   work.bundle = container_folder(*sandbox, container->status.id);
   work.cgroup = container->cgroup;
   work.cgroup_v2 = settings_.cgroups.v2();
+  work.nonroot_devices = settings_.options.nonroot_devices;
   work.shm = sandbox->config.host_ipc ? "/dev/shm" : sandbox->folder + "/shm";
   work.supervisor = sandbox->supervisor;
   work.cdi_folders = settings_.options.cdi_folders;
@@ -362,10 +364,12 @@ rt::Task<> RuncRuntime::drop_container(Sandbox sandbox, Container container) {
   co_await forget(sandbox, id);
   auto work = [runc = runtime_of(*sandbox).value_or(""), root = settings_.options.run_dir + "/runc", id,
                rootfs = rootfs_folder(id), folder = container_folder(*sandbox, id),
-               cgroups = settings_.cgroups, group = container->cgroup]() -> Result<void> {
+               cgroups = settings_.cgroups, group = container->cgroup,
+               environment = runtime_environment()]() -> Result<void> {
     if (file_exists(root + "/" + id)) {
       cgroups.kill_all(group);
-      const rt::Command command({runc, "--root", root, "delete", "--force", id});
+      rt::Command command({runc, "--root", root, "delete", "--force", id});
+      command.env = environment;
       if (!runc.empty()) MK_TRY(rt::run_process_blocking(command));
       MK_TRY(remove_tree(root + "/" + id));  // the runtime may have been removed, or may have failed
     }
@@ -397,6 +401,7 @@ rt::Task<Result<void>> RuncRuntime::update_resources(std::string id, LinuxResour
   rt::Command command(
       {runc, "--root", settings_.options.run_dir + "/runc", "update", "--resources", "-", id});
   resources = settings_.cgroups.possible(resources, sandbox->config.cgroup_parent);
+  command.env = runtime_environment();
   command.input = api::to_json(resources_json(resources, settings_.cgroups.v2()));
   auto result = co_await rt::run_process(pool_, std::move(command));
   if (!result.ok()) co_return std::move(result).error();

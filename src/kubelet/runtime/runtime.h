@@ -33,7 +33,7 @@ class RuncRuntime final : public ContainerRuntime {
   struct Settings {
     NodeRuntimeOptions options;
     std::string runc;                             // absolute
-    std::map<std::string, std::string> handlers;  // more of them, by handler
+    std::map<std::string, std::string> handlers;  // those of --runtime-handler, by handler
     Cgroups cgroups;
     std::int64_t log_size = 10 << 20;
     int log_files = 5;
@@ -99,8 +99,9 @@ class RuncRuntime final : public ContainerRuntime {
   std::vector<HostPort> host_ports() const;
 
   // oci_runtimes.cc
-  // kInvalid for a handler that this node does not have.
-  Result<std::string> runtime_for_new_pod(const std::string& handler) const;
+  // Fails for a handler that this node does not have, also for its default handler.
+  Result<std::string> runtime_for_new_pod(const std::string& requested) const;
+  std::vector<std::string> runtime_environment() const;
   // A path by which the runtime that created the pod can be run. kNotFound: it has been removed.
   static Result<std::string> runtime_of(const SandboxRecord& sandbox);
 

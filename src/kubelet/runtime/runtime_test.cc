@@ -72,7 +72,8 @@ TEST_CASE("a pod runs with the OCI runtime that its handler names, or not at all
   const auto refused = run(node.loop, node.runtime->run_sandbox(config));
   REQUIRE_FALSE(refused.ok());
   CHECK(refused.error().message() ==
-        "failed to get sandbox runtime: no runtime for \"nobody\" is configured");
+        "failed to get sandbox runtime: no runtime for \"nobody\" is configured: name its program with "
+        "--runtime-handler");
 }
 
 TEST_CASE("a pod with users of its own is root inside and nobody outside", "[root]") {

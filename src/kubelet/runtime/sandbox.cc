@@ -20,6 +20,7 @@ struct SandboxWork {
   std::int64_t log_size;
   int log_files;
   Cgroups cgroups;
+  std::vector<std::string> environment;
 
   std::vector<std::string> arguments() const {
     std::vector<std::string> out = {program,
@@ -48,6 +49,7 @@ struct SandboxWork {
     MK_TRY(cgroups.make_pod(config.cgroup_parent, config.resources));
     if (!config.host_ipc) MK_TRY(mount_shm(folder + "/shm", config.first_user));
     rt::Command command(arguments());
+    command.env = environment;
     command.timeout = std::chrono::seconds(20);
     MK_ASSIGN(const auto result, rt::run_process_blocking(command));
     if (!result.success())
@@ -97,8 +99,9 @@ rt::Task<Result<void>> RuncRuntime::make_sandbox(Sandbox sandbox) {
     return without_transition(runtime, folder);
   };
   MK_CO_ASSIGN(sandbox->runtime, co_await pool_.run(std::move(prepare)));
-  SandboxWork work{sandbox->config,           sandbox->folder,    supervisor_,         sandbox->runtime,
-                   options.run_dir + "/runc", settings_.log_size, settings_.log_files, settings_.cgroups};
+  SandboxWork work{sandbox->config,     sandbox->folder,           supervisor_,
+                   sandbox->runtime,    options.run_dir + "/runc", settings_.log_size,
+                   settings_.log_files, settings_.cgroups,         runtime_environment()};
   // The record first: whatever is made from here on is found again after a crash.
   MK_CO_TRY(make_dirs(sandbox->folder, 0700));
   MK_CO_TRY(save(*sandbox));

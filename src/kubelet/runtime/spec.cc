@@ -178,6 +178,12 @@ struct DeviceLists {
   }
 };
 
+// As in containerd, an ID of 0 leaves the owner that the device has on the node.
+void give_to_security_context(JsonObject& node, const SecurityContext& security) {
+  if (const auto user = security.run_as_user.value_or(0); user != 0) node["uid"] = user;
+  if (const auto group = security.run_as_group.value_or(0); group != 0) node["gid"] = group;
+}
+
 DeviceLists devices(const SpecInputs& in) {
   DeviceLists out;
   const bool privileged = in.container.security.privileged;
@@ -187,6 +193,10 @@ DeviceLists devices(const SpecInputs& in) {
     const auto before = out.nodes.size();
     out.add(device);
     if (must_be_bound(in, device)) out.nodes.resize(before);
+    for (auto i = before; i < out.nodes.size(); ++i) {
+      JsonObject& node = out.nodes[i].get_object();
+      if (in.nonroot_devices) give_to_security_context(node, in.container.security);
+    }
   }
   return out;
 }

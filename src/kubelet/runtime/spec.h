@@ -27,6 +27,7 @@ struct SpecInputs {
   int supervisor = 0;     // whose /proc/<pid>/ns the pod's namespaces are
   int pid_namespace = 0;  // the init of the shared pid namespace; 0: an own one
   bool cgroup_v2 = false;
+  bool nonroot_devices = false;
 };
 
 // The OCI runtime spec (config.json). kInvalid for what cannot be done, before anything is made.

@@ -84,10 +84,9 @@ struct TestNode {
   // As after a restart of mk: a new object that knows nothing.
   void make_runtime() {
     end_runtime();
-    RuncRuntime::Settings settings{{},
+    RuncRuntime::Settings settings{options,
                                    file_exists("/usr/sbin/runc") ? "/usr/sbin/runc" : "/usr/bin/runc",
-                                   handlers,
-                                   *Cgroups::detect(root_cgroup)};
+                                   handlers, *Cgroups::detect(root_cgroup)};
     settings.options.data_dir = dir;
     settings.options.run_dir = dir + "/run";
     settings.log_size = 200000;
@@ -174,6 +173,7 @@ struct TestNode {
   LocalImages images{loop, dir, Registries()};
   std::optional<Cgroups> cgroups;
   std::map<std::string, std::string> handlers;  // of the next make_runtime()
+  NodeRuntimeOptions options;                   // likewise
   std::unique_ptr<RuncRuntime> runtime;
   int changes = 0;
 

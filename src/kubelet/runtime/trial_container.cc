@@ -35,6 +35,8 @@ RuncRuntime::Settings below(RuncRuntime::Settings settings) {
   settings.options.data_dir += "/trial";
   settings.options.run_dir += "/trial";
   settings.load_modules = false;
+  // A default runtime that is missing must not make the node NotReady, which would evict its running pods.
+  settings.options.default_handler.clear();
   return settings;
 }
 
