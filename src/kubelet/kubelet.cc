@@ -6,6 +6,7 @@
 #include "credentials/credential_providers.h"
 #include "cri/cri_server.h"
 #include "devices/device_plugins.h"
+#include "devices/host_devices.h"
 #include "dra/dynamic_resources.h"
 #include "eviction/eviction_manager.h"
 #include "files/mounter.h"
@@ -53,6 +54,7 @@ class NodeKubelet : public Kubelet {
                    node_.want_status();
                    pods_.wake_all();  // their statuses tell of devices' health
                  }),
+        host_devices_(context_, devices_),
         claims_(context_, plugins_, [this] { pods_.wake_all(); }),
         pods_(context_),
         node_(context_, [this] { pods_.wake_all(); }),
@@ -95,9 +97,7 @@ class NodeKubelet : public Kubelet {
     csi_.on_driver([this] { pods_.wake_all(); });
     if (auto made = co_await csi_.start(group_); !made.ok())
       kLog.warn("cannot create the CSINode", "error", made.error().message());
-    context_.devices = &devices_;
-    node_.offered_devices = [this] { return devices_.counts(); };
-    MK_CO_TRY(devices_.start(group_));
+    MK_CO_TRY(co_await start_devices());
     context_.claims = &claims_;
     claims_.start(group_);
     // A node's first pod may be a CSI driver or a log collector whose hostPath volumes need these.
@@ -190,6 +190,17 @@ class NodeKubelet : public Kubelet {
     return ok();
   }
 
+  rt::Task<Result<void>> start_devices() {
+    context_.devices = &devices_;
+    context_.host_devices = &host_devices_;
+    MK_CO_TRY(devices_.start(group_));
+    MK_CO_TRY(co_await host_devices_.start(group_));
+    // Only now: a status before the first scan would say that the attached devices are gone.
+    node_.offered_devices = [this] { return devices_.counts(); };
+    node_.want_status();
+    co_return ok();
+  }
+
   rt::Task<> register_when_online() {
     while (options_.offline()) co_await context_.clock.sleep_for(std::chrono::seconds(1));
     if (const auto registered = co_await node_.register_node(); !registered.ok())
@@ -218,6 +229,7 @@ class NodeKubelet : public Kubelet {
   const std::string shown_dir_;  // where plugins find this kubelet
   CsiVolumes csi_;
   DevicePlugins devices_;
+  HostDevices host_devices_;
   DynamicResources claims_;
   std::optional<CpuAssignments> cpus_;
   PodManager pods_;

@@ -102,6 +102,7 @@ class Devices(unittest.TestCase):
     def test_a_wrong_registration_is_refused(self):
         for version, resource, cause in (("v1alpha", "a.example/b", "is not supported"), ("v1beta1", "cpu", "is invalid"),
                                          ("v1beta1", "kubernetes.io/b", "is invalid"),
+                                         ("v1beta1", "devices.mk.io/b", "is invalid"),
                                          ("v1beta1", "a.example/b\nc", "is invalid")):
             with self.assertRaises(grpc.RpcError) as refused:
                 call(os.path.join(self.folder, "kubelet.sock"), "/v1beta1.Registration/Register",
@@ -218,3 +219,35 @@ class Devices(unittest.TestCase):
         status = self.cluster.pod(self.space, "late")["status"]
         self.assertEqual(status["reason"], "UnexpectedAdmissionError")
         self.assertIn(f"devices unavailable for {UNIT}. Requested: 1, Available: 0", status["message"])
+
+
+@unittest.skipIf(grpc is None, "needs the package python3-grpcio, which this machine does not have")
+class Reboot(unittest.TestCase):
+    def test_a_pod_waits_for_its_plugin_and_gets_a_device_that_exists_now(self):
+        cluster = Cluster(fixture.lab, "rebooted").start().with_node()
+        self.addCleanup(cluster.host.end)
+        space = cluster.namespace()
+        plugin = [os.path.join(cluster.host.folder, "plugin.log"), sys.executable, PLUGIN,
+                  os.path.join(cluster.data, "agent", "device-plugins"), UNIT]
+        dongle = "test.example.com/dongle"  # an operator's resource, which has no plugin
+        cluster.api.patch("merge", f"/api/v1/nodes/{cluster.host.name}/status", {"status": {"capacity": {dongle: "1"}}})
+        cluster.host.start(*plugin, "unit0")
+        for name, resource in (("unit", UNIT), ("dongle", dongle)):
+            cluster.api.create(f"/api/v1/namespaces/{space}/pods", pod(name, resources={"limits": {resource: "1"}}))
+
+        def container(name):
+            return cluster.pod(space, name)["status"]["containerStatuses"][0]
+
+        def until_started(name, restarts):
+            eventually(lambda: container(name)["ready"] and container(name)["restartCount"] == restarts, 40, f"pod {name}")
+
+        until_started("unit", 0)
+        until_started("dongle", 0)
+        cluster.host.reboot(fixture.lab)
+        cluster.start()
+        until_started("dongle", 1)
+        eventually(lambda: container("unit")["state"]["waiting"]["reason"] == "DeviceUnavailable", 20, "the wait")
+        self.assertIn("waiting for the device plugin of " + UNIT, cluster.wait_finding("DeviceUnavailable")["what"])
+        cluster.host.start(*plugin, "unit7")
+        until_started("unit", 1)
+        self.assertEqual(cluster.exec(space, "unit", "sh", "-c", "echo $UNITS").stdout, "unit7\n")

@@ -30,6 +30,7 @@ struct KubeletOptions {
   std::vector<IpRange> cluster_cidr, service_cidr;  // of each family
   std::vector<std::string> node_labels;             // "key=value"
   std::vector<std::string> node_taints;             // "key=value:Effect"
+  std::vector<std::string> devices;                 // the setting `device`
   int max_pods = 110;
   std::string resolv_conf = "/etc/resolv.conf";  // what pods with the node's DNS get
   std::string static_pods_dir;                   // "": none

@@ -33,6 +33,9 @@ struct Mount {
 // A device of the node in a container; a folder stands for all devices in it.
 struct Device {
   std::string host_path, container_path, permissions;  // of "rwm": read, write, mknod; "none"
+  // If set, this group may read and write the device in the container, whatever its mode on the node is. 0
+  // stands for the container's primary group.
+  std::optional<std::int64_t> group = {};
 };
 
 struct LinuxResources {
@@ -138,9 +141,10 @@ struct ContainerStatus {
   bool oom_killed = false;
   rt::WallTime created_at, started_at, finished_at;
   std::string log_path;
-  std::string writable_layer;        // folder of what it has written; "": the runtime does not say
-  std::int64_t uid = 0, gid = 0;     // of its first process
-  std::vector<std::int64_t> groups;  // empty: the runtime does not say
+  std::string writable_layer;               // folder of what it has written; "": the runtime does not say
+  std::int64_t uid = 0, gid = 0;            // of its first process
+  std::vector<std::int64_t> groups;         // empty: the runtime does not say
+  std::vector<std::string> denied_devices;  // the numbers that deny_device() has taken from it
   std::map<std::string, std::string> labels, annotations;
 };
 
@@ -254,6 +258,8 @@ class ContainerRuntime {
   virtual rt::Task<Result<void>> update_group(std::string cgroup, LinuxResources resources) = 0;
   // Moves a running container to these CPUs. update_resources() undoes it, unless it names the same CPUs.
   virtual rt::Task<Result<void>> set_cpus(std::string id, std::string cpus) = 0;
+  // From now on the container cannot open the device with this number ("c 188:0"). Idempotent.
+  virtual rt::Task<Result<void>> deny_device(std::string id, std::string number) = 0;
 
   // After somebody has moved the log away.
   virtual rt::Task<Result<void>> reopen_log(std::string id) = 0;

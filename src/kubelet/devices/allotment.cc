@@ -4,6 +4,7 @@
 
 #include "mk/api/quantity.h"
 #include "mk/base/files.h"
+#include "mk/base/strings.h"
 
 namespace mk::kubelet {
 namespace {
@@ -36,9 +37,13 @@ Json to_json(const Allotment& allotment) {
     devices.push_back(JsonObject{{"host", text(device.host_path)},
                                  {"container", text(device.container_path)},
                                  {"permissions", text(device.permissions)}});
-  return JsonObject{{"ids", std::move(ids)},         {"env", string_map(allotment.env)},
-                    {"mounts", std::move(mounts)},   {"annotations", string_map(allotment.annotations)},
-                    {"devices", std::move(devices)}, {"cdiDevices", api::texts(allotment.cdi_devices)}};
+  return JsonObject{{"pod", text(allotment.pod)},
+                    {"ids", std::move(ids)},
+                    {"env", string_map(allotment.env)},
+                    {"mounts", std::move(mounts)},
+                    {"annotations", string_map(allotment.annotations)},
+                    {"devices", std::move(devices)},
+                    {"cdiDevices", api::texts(allotment.cdi_devices)}};
 }
 
 Allotment from_json(const Json& json) {
@@ -47,6 +52,7 @@ Allotment from_json(const Json& json) {
     if (entry.value().is_array())
       for (const Json& name : entry.value().get_array())
         out.ids[std::string(entry.key())].push_back(text_of(&name));
+  out.pod = api::str(json, "pod");
   out.env = string_map(api::object(json, "env"));
   out.annotations = string_map(api::object(json, "annotations"));
   for (const Json& mount : api::list(json, "mounts"))
@@ -96,6 +102,48 @@ std::vector<std::string> choose_devices(const std::set<std::string>& free,
   };
   for (const auto& id : preferred) take(id);
   for (const auto& id : free) take(id);
+  return out;
+}
+
+std::string with_share(const std::string& device, std::int64_t share) {
+  return share == 0 ? device : device + "#" + std::to_string(share);
+}
+
+std::string without_share(const std::string& id) {
+  return id.substr(0, id.find('#'));
+}
+
+std::int64_t share_of(const std::string& id) {
+  const auto mark = id.find('#');
+  return mark == std::string::npos ? 0 : parse_int(id.substr(mark + 1)).value_or(0);
+}
+
+bool follow_moved_devices(PodAllotment& pod, const std::string& resource,
+                          const std::set<std::string>& offered, std::set<std::string>& arrived) {
+  const auto identity = [](const std::string& id) { return id.substr(0, id.find_first_of("@#")); };
+  std::map<std::string, std::string> moved;  // an init container shares its IDs with later containers
+  for (auto& [container, given] : pod) {
+    if (!given.ids.contains(resource)) continue;
+    for (std::string& id : given.ids[resource]) {
+      if (offered.contains(id)) continue;
+      if (!moved.contains(id)) {
+        const auto same = std::ranges::find(arrived, identity(id), identity);
+        if (same == arrived.end()) continue;
+        moved[id] = *same;
+        arrived.erase(same);
+      }
+      id = moved[id];
+    }
+  }
+  return !moved.empty();
+}
+
+std::vector<std::string> resources_in_checkpoint(std::string_view checkpoint) {
+  const Json json = api::parse_json(checkpoint).value_or(Json());
+  std::vector<std::string> out;
+  for (const auto& entry : api::object(json, "Data.RegisteredDevices")) out.emplace_back(entry.key());
+  for (const Json& entry : api::list(json, "Data.PodDeviceEntries"))
+    out.emplace_back(api::str(entry, "ResourceName"));
   return out;
 }
 

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "devices/device_rule.h"
 #include "mk/api/validation.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
@@ -19,6 +20,12 @@ constexpr auto kGrace =
     std::chrono::minutes(5);  // for a plugin to come back, before its devices are forgotten
 constexpr char kVersion[] = "v1beta1";
 constexpr char kResources[] = "/resources";  // what plugins of earlier lives offered, a line each
+constexpr char kCheckpoint[] = "/kubelet_internal_checkpoint";  // `mk migrate` copies that of k3s
+
+bool is_plugin_resource(const std::string& resource) {
+  return resource.find('/') != std::string::npos && resource.find("kubernetes.io/") == std::string::npos &&
+         !is_host_device(resource) && api::check_qualified_name(resource).empty();
+}
 
 void remove_sockets(const std::string& folder) {
   struct stat info;
@@ -28,28 +35,7 @@ void remove_sockets(const std::string& folder) {
       ::unlink(path.c_str());
 }
 
-void read_allotment(const Fields& answer, Allotment& out) {
-  for (auto& [name, value] : answer.map(1)) out.env[name] = value;
-  for (const auto bytes : answer.all(2))
-    if (const auto mount = Fields::parse(bytes))
-      out.mounts.emplace_back(std::string(mount->text(2)), std::string(mount->text(1)), mount->flag(3));
-  for (const auto bytes : answer.all(3))
-    if (const auto device = Fields::parse(bytes))
-      out.devices.push_back(
-          {std::string(device->text(2)), std::string(device->text(1)), std::string(device->text(3))});
-  for (auto& [name, value] : answer.map(4)) out.annotations[name] = value;
-  for (const auto bytes : answer.all(5))
-    if (const auto device = Fields::parse(bytes)) out.cdi_devices.emplace_back(device->text(1));
-}
-
 }  // namespace
-
-// A number of devices for one container.
-struct DevicePlugins::Wish {
-  std::string uid, container, resource;
-  std::size_t count;
-  std::vector<std::string> again;  // devices that init containers of the pod have had
-};
 
 DevicePlugins::DevicePlugins(Context& context, PluginRegistry& registry, std::function<void()> changed)
     : context_(context), changed_(std::move(changed)) {
@@ -70,10 +56,20 @@ Result<void> DevicePlugins::start(rt::Group& group) {
   const auto known = read_file(folder() + kResources);
   for (const auto resource : split(known.ok() ? std::string_view(*known) : std::string_view(), '\n'))
     if (!resource.empty()) plugins_[std::string(resource)] = nullptr;
+  import_checkpoint();
   MK_ASSIGN(server_,
             net::listen_grpc(context_.loop, folder() + "/kubelet.sock",
                              [this](net::GrpcRequest request) { return on_request(std::move(request)); }));
   return ok();
+}
+
+// The pods of an earlier kubelet wait for the plugins that it knew.
+void DevicePlugins::import_checkpoint() {
+  const auto checkpoint = read_file(folder() + kCheckpoint);
+  if (!checkpoint.ok()) return;
+  for (const auto& resource : resources_in_checkpoint(*checkpoint))
+    if (is_plugin_resource(resource)) plugins_.try_emplace(resource);
+  if (remember_resources()) ::unlink((folder() + kCheckpoint).c_str());
 }
 
 rt::Task<> DevicePlugins::stop() {
@@ -105,8 +101,7 @@ rt::Task<net::GrpcAnswer> DevicePlugins::on_request(net::GrpcRequest request) {
 }
 
 Result<void> DevicePlugins::add(const std::string& resource, std::string socket) {
-  if (resource.find('/') == std::string::npos || resource.find("kubernetes.io/") != std::string::npos ||
-      !api::check_qualified_name(resource).empty())
+  if (!is_plugin_resource(resource))
     return Error(Reason::kInvalid, fmt::format("the ResourceName \"{}\" is invalid", resource));
   auto& plugin = plugins_[resource];
   if (plugin != nullptr) plugin->replaced.notify_all();
@@ -117,13 +112,15 @@ Result<void> DevicePlugins::add(const std::string& resource, std::string socket)
   return ok();
 }
 
-void DevicePlugins::remember_resources() const {
+bool DevicePlugins::remember_resources() const {
   std::string text;
   for (const auto& [resource, plugin] : plugins_) text += resource + "\n";
   const std::string path = folder() + kResources;
-  if (const auto before = read_file(path); before.ok() && *before == text) return;
-  if (auto written = write_file(path, text); !written.ok())
+  if (const auto before = read_file(path); before.ok() && *before == text) return true;
+  const auto written = write_file(path, text);
+  if (!written.ok())
     kLog.warn("cannot save the resources of device plugins", "error", written.error().message());
+  return written.ok();
 }
 
 // As long as the plugin lives, and until its devices are forgotten or another takes its place.
@@ -204,99 +201,6 @@ std::vector<std::int64_t> DevicePlugins::numa_nodes(const std::string& resource,
 
 // --- pods -----------------------------------------------------------------------------------------------
 
-std::set<std::string> DevicePlugins::free_devices(const std::string& resource) const {
-  std::set<std::string> out;
-  const auto found = plugins_.find(resource);
-  if (found == plugins_.end() || found->second == nullptr || !found->second->connected) return out;
-  for (const auto& [id, device] : found->second->devices)
-    if (device.healthy) out.insert(id);
-  for (const auto& [uid, containers] : pods_)
-    for (const auto& [name, given] : containers)
-      if (const auto ids = given.ids.find(resource); ids != given.ids.end())
-        for (const auto& id : ids->second) out.erase(id);
-  return out;
-}
-
-rt::Task<Result<void>> DevicePlugins::allocate(api::Object pod) {
-  const std::string uid(pod.uid());
-  if (pods_.count(uid) != 0) co_return ok();
-  std::map<std::string, std::vector<std::string>> again;  // by resource
-  for (const auto& container : all_containers(pod)) {
-    for (const auto& [resource, count] : extended_resources(container.spec)) {
-      if (plugins_.count(resource) == 0) continue;  // somebody else's
-      Wish wish{uid, std::string(container.name()), resource, static_cast<std::size_t>(count),
-                again[resource]};
-      auto done = co_await allocate_one(std::move(wish));
-      if (!done.ok()) {
-        pods_.erase(uid);
-        co_return done;
-      }
-      const auto& ids = pods_[uid][std::string(container.name())].ids[resource];
-      if (container.kind == ContainerKind::kInit)
-        again[resource].insert(again[resource].end(), ids.begin(), ids.end());
-      else
-        std::erase_if(again[resource], [&](const std::string& id) {
-          return std::find(ids.begin(), ids.end(), id) != ids.end();
-        });
-    }
-  }
-  const auto found = pods_.find(uid);
-  if (found == pods_.end()) co_return ok();
-  auto save = [folder = context_.options.data_dir + "/pods/" + uid, allotment = found->second] {
-    return save_allotment(folder, allotment);
-  };
-  co_return co_await context_.pool.run(std::move(save));
-}
-
-rt::Task<Result<void>> DevicePlugins::allocate_one(Wish wish) {
-  const auto plugin = plugins_.at(wish.resource);
-  auto free = free_devices(wish.resource);
-  free.insert(wish.again.begin(), wish.again.end());
-  if (free.size() < wish.count)
-    co_return Error(
-        Reason::kConflict,
-        fmt::format("requested number of devices unavailable for {}. Requested: {}, Available: {}",
-                    wish.resource, wish.count, free.size()));
-  const auto wanted = co_await preferred(plugin, free, wish.again, wish.count);
-  // Others may have taken some meanwhile.
-  free = free_devices(wish.resource);
-  free.insert(wish.again.begin(), wish.again.end());
-  const auto ids = choose_devices(free, wanted, wish.count);
-  if (ids.size() < wish.count)
-    co_return Error(Reason::kConflict, "requested number of devices unavailable for " + wish.resource);
-  pods_[wish.uid][wish.container].ids[wish.resource] = ids;  // taken from now on
-  Message container, request;
-  for (const auto& id : ids) container.text(1, id);
-  request.message(1, container);
-  MK_CO_ASSIGN(const std::string answer, co_await call(plugin->socket, "Allocate", std::move(request)));
-  const auto fields = Fields::parse(answer);
-  const auto response = fields && fields->has(1) ? Fields::parse(fields->text(1)) : std::nullopt;
-  if (!response)
-    co_return Error(Reason::kInternalError, "the plugin of " + wish.resource + " returned an empty response");
-  read_allotment(*response, pods_[wish.uid][wish.container]);
-  co_return ok();
-}
-
-// What the plugin would choose, if it cares.
-rt::Task<std::vector<std::string>> DevicePlugins::preferred(std::shared_ptr<Plugin> plugin,
-                                                            std::set<std::string> free,
-                                                            std::vector<std::string> again,
-                                                            std::size_t count) {
-  if (!plugin->prefers) co_return again;
-  Message container, request;
-  for (const auto& id : free) container.text(1, id);
-  for (std::size_t i = 0; i < std::min(count, again.size()); ++i) container.text(2, again[i]);
-  container.number(3, static_cast<std::int64_t>(count));
-  request.message(1, container);
-  const auto answer = co_await call(plugin->socket, "GetPreferredAllocation", std::move(request));
-  const auto fields = answer.ok() ? Fields::parse(*answer) : std::nullopt;
-  const auto response = fields ? Fields::parse(fields->text(1)) : std::nullopt;
-  if (!response) co_return again;
-  std::vector<std::string> out;
-  for (const auto id : response->all(1)) out.emplace_back(id);
-  co_return out;
-}
-
 void DevicePlugins::release(const std::string& pod_uid) {
   pods_.erase(pod_uid);
 }
@@ -318,7 +222,7 @@ std::vector<Owned<corev1::ResourceStatus>> DevicePlugins::health(const std::stri
     api::Draft<corev1::ResourceStatus> status;
     status.name().set_text(resource);
     for (const auto& id : ids) {
-      bool healthy = true;  // unless somebody says otherwise
+      bool healthy = !is_host_device(resource);  // a plugin that is silent about a device has no complaint
       if (plugin != plugins_.end() && plugin->second != nullptr)
         if (const auto device = plugin->second->devices.find(id); device != plugin->second->devices.end())
           healthy = device->second.healthy;

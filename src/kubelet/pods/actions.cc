@@ -8,6 +8,8 @@ namespace mk::kubelet {
 
 namespace {
 
+constexpr int kKilled = 137;
+
 class Planner {
  public:
   Planner(corev1::Pod pod, const ActionInputs& inputs) : pod_(pod), in_(inputs) {}
@@ -81,7 +83,6 @@ class Planner {
   // The exit code of the container's newest run, counting a run that is lost with its sandbox as killed.
   // After a reboot only the pod's status tells of it. nullopt: the container has not run.
   std::optional<int> last_exit(std::string_view name) const {
-    constexpr int kKilled = 137;
     if (const auto* status = in_.snapshot == nullptr ? nullptr : latest(*in_.snapshot, name)) {
       if (status->state == ContainerState::kCreated || in_.must_restart.count(status->id) != 0)
         return std::nullopt;
@@ -139,6 +140,12 @@ class Planner {
            started_with != status.annotations.end() && started_with->second != container.spec.image();
   }
 
+  // An init container that exits cleanly on its stop signal would count as completed.
+  bool restarts_for_devices(const ContainerRef& container, const ContainerStatus& status) const {
+    return in_.replugged.contains(status.id) && container.kind != ContainerKind::kInit &&
+           restarts_after(pod_, container, kKilled);
+  }
+
   bool initialized() const {
     for (const auto& container : regular_containers(pod_))
       if (current(container.name()) != nullptr) return true;
@@ -181,6 +188,9 @@ class Planner {
       if (image_changed(container, *status))
         out_.kills.push_back(
             {status->id, name, "Container " + name + " definition changed, will be restarted", true});
+      else if (restarts_for_devices(container, *status))
+        out_.kills.push_back(
+            {status->id, name, "Container " + name + " has its device again, will be restarted", true});
       else if (in_.unhealthy.count(status->id) != 0)
         out_.kills.push_back(
             {status->id, name, "Container " + name + " failed liveness probe, will be restarted"});
@@ -193,7 +203,7 @@ class Planner {
 
   void plan_restart(const ContainerRef& container, const ContainerStatus& status) {
     const std::string name(container.name());
-    if (in_.backoff != nullptr) {
+    if (in_.backoff != nullptr && !in_.replugged.contains(status.id)) {
       if (const auto until = in_.backoff->wait_until(name, status.finished_at, in_.now)) {
         out_.backoffs.push_back({name, *until});
         return;

@@ -51,6 +51,7 @@ struct ActionInputs {
   std::set<std::string> unhealthy;        // container ids whose liveness or startup probe has failed
   std::set<std::string> started;          // container ids that passed their startup probe (or have none)
   std::set<std::string> must_restart;  // container ids that were stopped to start anew, whatever the policy
+  std::set<std::string> replugged;     // container ids whose lost devices are attached again
   const Backoff* backoff = nullptr;    // keys are container names
   rt::WallTime now;
 };

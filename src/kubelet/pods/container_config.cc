@@ -7,6 +7,7 @@
 #include "context/events.h"
 #include "cpus/cpu_assignments.h"
 #include "devices/device_plugins.h"
+#include "devices/host_devices.h"
 #include "dra/dynamic_resources.h"
 #include "files/plain_file.h"
 #include "mk/api/resource.h"
@@ -325,6 +326,7 @@ rt::Task<Result<ContainerConfig>> make_container_config(PodContext& context, Pod
     MK_CO_ASSIGN(out.cdi_devices, context.claims->cdi_devices(pod, spec));
   }
   add_devices(out, context, pod, variables);
+  if (context.host_devices != nullptr) MK_CO_TRY(context.host_devices->add_to(out, std::string(pod.uid())));
   const std::string termination = volumes.paths().termination(container, attempt);
   out.log_path = volumes.paths().log(container, attempt);
   auto prepare = [termination, log = out.log_path]() -> Result<void> {

@@ -4,6 +4,7 @@
 
 #include "context/events.h"
 #include "devices/device_plugins.h"
+#include "mk/base/utf8.h"
 #include "pods/applied_resources.h"
 #include "pods/container_config.h"
 #include "pods/pod_worker.h"
@@ -18,6 +19,7 @@ namespace {
 
 constexpr auto kContainerRetry = std::chrono::seconds(10);
 constexpr auto kSandboxRetry = std::chrono::seconds(5);
+constexpr std::size_t kSandboxProblemMax = 1024;
 
 std::string seconds_text(rt::Duration duration) {
   const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(duration).count();
@@ -46,6 +48,7 @@ rt::Task<PodStage> PodWorker::run_containers() {
     inputs.snapshot = snapshot_ ? &*snapshot_ : nullptr;
     inputs.started = prober_.started();
     for (const auto& [id, why] : prober_.unhealthy()) inputs.unhealthy.insert(id);
+    observe_devices(inputs);
     inputs.backoff = &restarts_;
     inputs.now = context_.clock.now();
     PodActions actions = compute_actions(spec(), inputs);
@@ -134,6 +137,7 @@ rt::Task<PodWorker::Effect> PodWorker::create_sandbox() {
     made = std::move(handler).error();
   }
   measures_.sandbox(spec(), made.ok());
+  sandbox_problem_ = made.ok() ? "" : to_valid_utf8(utf8_head(made.error().message(), kSandboxProblemMax));
   if (made.ok()) {
     if (const auto whole = granted_.find(kWholePod); whole != granted_.end()) pod_resources_ = whole->second;
     sandbox_retry_ = {};
@@ -175,6 +179,8 @@ rt::Task<PodWorker::Effect> PodWorker::start(StartAction action) {
     }
     co_return Effect::kNone;
   }
+  if (action.existing_id.empty() && co_await await_devices(action.name) != Outcome::kDone)
+    co_return Effect::kNone;
   std::optional<ImageAnswer> answer;
   auto get_image = [](ImagePuller& puller, api::Object pod, std::string name,
                       std::optional<ImageAnswer>& out) -> rt::Task<> {
@@ -218,7 +224,7 @@ rt::Task<PodWorker::Effect> PodWorker::create_and_start(StartAction action, Imag
     }
     const corev1::EphemeralContainer debugger(find_container_spec(spec(), name).as_value());
     config->pid_target = co_await pid_target(std::string(debugger.target_container_name()));
-    auto created = co_await runtime.create_container(snapshot_->sandbox.id, std::move(*config));
+    auto created = co_await create_with_devices(std::move(*config));
     if (!created.ok() && is_start_error(created.error())) {
       record_failed_start(name, action.attempt, created.error().message());
       co_return Effect::kChanged;

@@ -7,10 +7,12 @@ namespace mk::kubelet {
 class CpuAssignments;
 class CredentialProviders;
 class DynamicResources;
+class HostDevices;
 
 // With all parts of the kubelet that pods need.
 struct PodContext : VolumeContext {
   DynamicResources* claims = nullptr;
+  HostDevices* host_devices = nullptr;
   CredentialProviders* credentials = nullptr;  // nullptr: none
   CpuAssignments* cpus = nullptr;              // nullptr: the CPU manager's policy is "none"
   // Called when pods come, go or are resized, and when a container's cgroup was created or rewritten.

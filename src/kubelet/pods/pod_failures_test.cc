@@ -266,3 +266,10 @@ TEST_CASE("a sidecar's preStop hook runs while the other containers stop") {
   node.remove("web", 30);
   CHECK(node.containers().calls == Calls{"exec proxy drain", "stop app"});
 }
+
+TEST_CASE("a pod's status says why its sandbox cannot be created") {
+  PodsOnNode node;
+  node.create("web", R"({"runtimeClassName":"vm","containers":[{"name":"a","image":"img"}]})");
+  CHECK(api::str(node.status_of("web"), "state.waiting.reason") == "ContainerCreating");
+  CHECK(api::str(node.status_of("web"), "state.waiting.message") == "RuntimeClass \"vm\" not found");
+}

@@ -297,6 +297,7 @@ Owned<corev1::PodStatus> PodWorker::make_status(corev1::Pod pod) const {
     for (const auto& [id, run] : container.runs)
       if (run.termination_message) inputs.termination_messages[id] = *run.termination_message;
   }
+  inputs.sandbox_problem = sandbox_problem_;
   inputs.ready = prober_.ready();
   inputs.started = prober_.started();
   inputs.images = images_;

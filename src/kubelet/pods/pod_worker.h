@@ -21,6 +21,8 @@
 
 namespace mk::kubelet {
 
+enum class PodProgress;
+
 // Ends what the runtime has of a pod - containers, sandboxes, cgroups, addresses - and tries until it is
 // gone.
 rt::Task<> remove_wholly(Context& context, PodSnapshot pod);
@@ -142,6 +144,11 @@ class PodWorker {
   // pods/pod_devices.cc
   rt::Task<PodStage> allocate();
   Outcome assign_cpus();
+  void release_ended_pods();
+  rt::Task<Outcome> allocate_devices(PodProgress progress);
+  rt::Task<Outcome> await_devices(std::string name);
+  rt::Task<Result<std::string>> create_with_devices(ContainerConfig config);
+  void observe_devices(ActionInputs& inputs);
   void release_resources();
   rt::Task<Outcome> prepare_claims();
   rt::Task<Outcome> take_back_claims();
@@ -200,6 +207,8 @@ class PodWorker {
   std::string resize_error_;
   std::string fault_;  // the internal error of the last sync, or ""
   std::vector<std::string> last_ips_;
+  std::string sandbox_problem_;  // why the last sandbox could not be created
+  std::string device_problem_;   // why allocate_devices() has asked for a retry
   std::string mount_problem_;
   int mount_failures_ = 0;  // since the volumes were last as they should be
   LogLinks log_links_;      // as they were last made

@@ -11,6 +11,7 @@
 #include "files/fs.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "runtime/device_filter.h"
 
 namespace mk::kubelet {
 namespace {
@@ -219,6 +220,13 @@ Result<void> Cgroups::set_cpus(const std::string& group, const std::string& cpus
   const auto* tree = tree_of("cpuset");
   if (tree == nullptr) return Error(Reason::kInvalid, "this kernel has no cpuset cgroup controller");
   return set(tree->mount + group + "/cpuset.cpus", cpus);
+}
+
+Result<void> Cgroups::deny_device(const std::string& group, const std::string& number) const {
+  if (v2_) return attach_device_filter("/sys/fs/cgroup" + group, number);
+  const auto* tree = tree_of("devices");
+  if (tree == nullptr) return Error(Reason::kInvalid, "this kernel has no devices cgroup controller");
+  return set(tree->mount + group + "/devices.deny", number + " rwm");
 }
 
 void Cgroups::remove_node() const {

@@ -29,6 +29,7 @@ class Cgroups {
   // See ContainerRuntime::update_group().
   Result<void> update_group(const std::string& parent, const LinuxResources& resources) const;
   Result<void> set_cpus(const std::string& path, const std::string& cpus) const;
+  Result<void> deny_device(const std::string& path, const std::string& number) const;  // "c 188:0"
   // Without the limits that no controller of this machine can keep below `parent`. Huge pages are for those
   // who ask for them.
   LinuxResources possible(LinuxResources resources, const std::string& parent) const;

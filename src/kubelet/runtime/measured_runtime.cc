@@ -77,6 +77,9 @@ class MeasuredRuntime : public ContainerRuntime {
   rt::Task<Result<void>> set_cpus(std::string id, std::string cpus) override {
     return runtime_->set_cpus(std::move(id), std::move(cpus));
   }
+  rt::Task<Result<void>> deny_device(std::string id, std::string number) override {
+    return runtime_->deny_device(std::move(id), std::move(number));
+  }
   rt::Task<Result<void>> reopen_log(std::string id) override {
     return counted("reopen_container_log", runtime_->reopen_log(std::move(id)));
   }

@@ -141,6 +141,7 @@ Result<void> save(const SandboxRecord& sandbox, const ContainerRecord& container
   api::JsonArray groups;
   for (const auto group : status.groups) groups.emplace_back(group);
   out["groups"] = std::move(groups);
+  out["deniedDevices"] = api::texts(status.denied_devices);
   out["cgroup"] = container.cgroup;
   out["level"] = container.level;
   out["tty"] = container.tty;
@@ -167,6 +168,7 @@ Result<std::shared_ptr<ContainerRecord>> load_container(const std::string& folde
   status.gid = api::num(json, "group");
   for (const api::Json& group : api::list(json, "groups"))
     if (group.is_number()) status.groups.push_back(group.to_number<std::int64_t>());
+  status.denied_devices = api::strings(json, "deniedDevices");
   out->cgroup = api::str(json, "cgroup");
   out->level = api::str(json, "level");
   out->tty = api::flag(json, "tty");

@@ -442,4 +442,15 @@ rt::Task<Result<void>> RuncRuntime::set_cpus(std::string id, std::string cpus) {
   co_return co_await pool_.run(std::move(work));
 }
 
+// This does not use the pool, where it could wait for slow work.
+rt::Task<Result<void>> RuncRuntime::deny_device(std::string id, std::string number) {
+  const auto [sandbox, container] = find(id);
+  if (!container || !container->running()) co_return ok();
+  auto& denied = container->status.denied_devices;
+  if (std::ranges::count(denied, number) != 0) co_return ok();
+  MK_CO_TRY(settings_.cgroups.deny_device(container->cgroup, number));
+  denied.push_back(std::move(number));
+  co_return save(*sandbox, *container);
+}
+
 }  // namespace mk::kubelet

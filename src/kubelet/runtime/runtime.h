@@ -68,6 +68,7 @@ class RuncRuntime final : public ContainerRuntime {
   rt::Task<Result<void>> update_sandbox_resources(std::string sandbox_id, LinuxResources resources) override;
   rt::Task<Result<void>> update_group(std::string cgroup, LinuxResources resources) override;
   rt::Task<Result<void>> set_cpus(std::string id, std::string cpus) override;
+  rt::Task<Result<void>> deny_device(std::string id, std::string number) override;
 
   rt::Task<Result<void>> reopen_log(std::string id) override;
   rt::Task<Result<ExecResult>> exec_sync(std::string id, std::vector<std::string> argv, rt::Duration timeout,

@@ -190,11 +190,20 @@ DeviceLists devices(const SpecInputs& in) {
   out.rules.push_back(JsonObject{{"allow", privileged}, {"access", "rwm"}});
   if (privileged) out.add({"/dev", "/dev", "rwm"});
   for (const auto& device : in.container.devices) {
+    // The OCI runtime keeps the first node of a path, which in a privileged container is the host's.
+    const auto is_replaced = [&](const Json& node) {
+      return api::str(node, "path") == device.container_path;
+    };
+    out.nodes.erase(std::remove_if(out.nodes.begin(), out.nodes.end(), is_replaced), out.nodes.end());
     const auto before = out.nodes.size();
     out.add(device);
     if (must_be_bound(in, device)) out.nodes.resize(before);
     for (auto i = before; i < out.nodes.size(); ++i) {
       JsonObject& node = out.nodes[i].get_object();
+      if (device.group) {
+        node["fileMode"] = 0660;
+        node["gid"] = *device.group != 0 ? *device.group : in.user.gid;
+      }
       if (in.nonroot_devices) give_to_security_context(node, in.container.security);
     }
   }

@@ -50,8 +50,8 @@ void set_lost(StateEditor state, std::string_view when) {
   out.finished_at().set_null();
 }
 
-ReasonMessage default_waiting(corev1::Pod pod) {
-  return {pod.spec().init_containers().empty() ? "ContainerCreating" : "PodInitializing", ""};
+ReasonMessage default_waiting(corev1::Pod pod, const StatusInputs& in) {
+  return {pod.spec().init_containers().empty() ? "ContainerCreating" : "PodInitializing", in.sandbox_problem};
 }
 
 corev1::ContainerStateTerminated reported_end(corev1::ContainerStatus old) {
@@ -109,7 +109,7 @@ void set_absent(StatusEditor out, corev1::Pod pod, const ContainerRef& container
   if (in.stopped && container.kind == ContainerKind::kRegular && initialized(pod))
     set_lost(out.state(), "terminated");  // it never ran and never will
   else
-    set_waiting(out.state(), waiting != in.waiting.end() ? waiting->second : default_waiting(pod));
+    set_waiting(out.state(), waiting != in.waiting.end() ? waiting->second : default_waiting(pod, in));
 }
 
 void set_states(StatusEditor out, const ContainerStatus& status, corev1::ContainerStatus old,

@@ -25,8 +25,9 @@ using Allocation = std::map<std::string, Resources>;    // by container name
 // All that a pod's status is made of, besides its spec and the status that the API has.
 struct StatusInputs {
   const PodSnapshot* snapshot = nullptr;
-  std::map<std::string, ReasonMessage> waiting;             // by container name: why it is not running
-  std::set<std::string> ready, started;                     // container ids, by their probes
+  std::map<std::string, ReasonMessage> waiting;  // by container name: why it is not running
+  std::string sandbox_problem;                   // the message of containers that wait for no other reason
+  std::set<std::string> ready, started;          // container ids, by their probes
   std::map<std::string, std::string> termination_messages;  // by container id
   std::map<std::string, ImageNames> images;                 // by image id
   std::set<std::string> start_errors;                       // container ids that could not be executed

@@ -169,6 +169,15 @@ rt::Task<Result<void>> FakeRuntime::update_group(std::string cgroup, LinuxResour
   co_return ok();
 }
 
+rt::Task<Result<void>> FakeRuntime::deny_device(std::string id, std::string number) {
+  ContainerStatus* status = container(id);
+  if (status == nullptr || !denies_devices) co_return unknown(id);
+  if (std::ranges::count(status->denied_devices, number) != 0) co_return ok();
+  calls.push_back("deny " + status->name + " " + number);
+  status->denied_devices.push_back(std::move(number));
+  co_return ok();
+}
+
 rt::Task<Result<void>> FakeRuntime::set_cpus(std::string id, std::string cpus) {
   const ContainerStatus* status = container(id);
   if (status == nullptr) co_return unknown(id);

@@ -33,6 +33,7 @@ class FakeRuntime : public ContainerRuntime {
   std::map<std::string, LinuxResources> groups;             // by update_group()
   std::map<std::string, LinuxResources> sandbox_resources;  // by pod name, at its start
   std::map<std::string, std::string> cpusets;               // by container name, from set_cpus()
+  bool denies_devices = true;                               // false: deny_device() fails
   std::vector<PodUsage> used;                               // what usage() answers
   std::vector<std::string> calls;                  // "start web", "stop web", "exec web sh -c ..." in order
   std::map<std::string, ContainerConfig> configs;  // by container name, the last one
@@ -52,6 +53,7 @@ class FakeRuntime : public ContainerRuntime {
   rt::Task<Result<void>> update_sandbox_resources(std::string sandbox_id, LinuxResources resources) override;
   rt::Task<Result<void>> update_group(std::string cgroup, LinuxResources resources) override;
   rt::Task<Result<void>> set_cpus(std::string id, std::string cpus) override;
+  rt::Task<Result<void>> deny_device(std::string id, std::string number) override;
   rt::Task<Result<void>> reopen_log(std::string) override { co_return ok(); }
   rt::Task<Result<ExecResult>> exec_sync(std::string id, std::vector<std::string> argv, rt::Duration timeout,
                                          std::size_t output_max) override;
