@@ -5,6 +5,7 @@
 #include "mk/api/quantity.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/kubelet/devices.h"
 #include "mk/kubelet/kubelet.h"
 #include "mk/net/heartbeat.h"
 
@@ -23,6 +24,10 @@ Result<void> check_gateway(Options& options) {
   const std::string& mode = options.gateway;
   if (mode == "auto" || mode == "full" || mode == "relay" || mode == "off") return ok();
   return Error(Reason::kInvalid, "--gateway must be auto, full, relay or off, not \"" + mode + "\"");
+}
+
+Result<void> check_devices(Options& options) {
+  return kubelet::check_device_settings(options.device);
 }
 
 Result<void> parse_memory_limit(Options& options) {
@@ -204,7 +209,8 @@ std::vector<Setting> runtime_settings() {
       Setting("device", &Options::device,
               "device that pods can request as a resource, as `mk devices list` prints it; may be given "
               "several times")
-          .repeated(),
+          .repeated()
+          .checked(check_devices),
       Setting("prefer-bundled-bin", &Options::prefer_bundled_bin,
               "use the crun and iptables that come with mk instead of this machine's runc and iptables")
           .as_in_k3s(),
