@@ -162,6 +162,7 @@ kubelet::KubeletOptions kubelet_options(const WorkerOptions& worker) {
   out.service_cidr = worker.cluster.service_cidr;
   out.node_labels = options.node_label;
   out.node_taints = options.node_taint;
+  out.devices = options.device;
   out.bind_address = node_listen_address(worker);
   out.port = options.kubelet_port;
   out.heartbeat_seconds = options.heartbeat_seconds;
