@@ -20,6 +20,8 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr const char* kPassword = "/etc/rancher/node/password";
+// It names the resources of device plugins, so that pods wait for those. No setting of k3s moves it.
+constexpr const char* kDeviceCheckpoint = "/device-plugins/kubelet_internal_checkpoint";
 
 // Written by k3s at every start.
 constexpr std::string_view kPackaged[] = {
@@ -68,8 +70,10 @@ bool is_packaged_file(const std::string& directory, const std::string& name) {
 
 Copies planned_copies(const Migration& migration) {
   const std::string &from = migration.from.data_dir, &to = migration.options.data_dir;
-  Copies out{{migration.from.root + kPassword, to + "/agent/node-password"},
-             {migration.registries, migration.options.private_registry}};
+  Copies out{
+      {migration.from.root + kPassword, to + "/agent/node-password"},
+      {migration.from.root + "/var/lib/kubelet" + kDeviceCheckpoint, to + "/agent" + kDeviceCheckpoint},
+      {migration.registries, migration.options.private_registry}};
   for (const std::string directory :
        {"/agent/pod-manifests", "/agent/images", "/server/manifests", "/server/static"}) {
     if (migration.from.agent && directory.starts_with("/server")) continue;
