@@ -127,6 +127,20 @@ TEST_CASE("A pod that cannot start says why in one sentence", "[doctor]") {
             .empty());
 }
 
+TEST_CASE("A pod that waits for a device, or for its sandbox for long, is reported", "[doctor]") {
+  const auto waiting = [](const std::string& created, const std::string& state) {
+    return only("pods: [{metadata: {name: a, namespace: shop, creationTimestamp: '2026-01-01T" + created +
+                "Z'}, status: {phase: Pending, containerStatuses: [{name: web, state: {waiting: " + state +
+                "}}]}}]");
+  };
+  const std::string found =
+      "pod shop/a: container web does not start: why -> mk kubectl describe pod -n shop a";
+  CHECK(waiting("00:59:30", "{reason: DeviceUnavailable, message: why}") == found);
+  CHECK(waiting("00:50:00", "{reason: ContainerCreating, message: why}") == found);
+  CHECK(waiting("00:59:30", "{reason: ContainerCreating, message: why}") == "0 findings");
+  CHECK(waiting("00:50:00", "{reason: ContainerCreating}") == "0 findings");
+}
+
 TEST_CASE("The same trouble of a workload's pods is told once", "[doctor]") {
   const std::string status =
       "{phase: Running, containerStatuses: [{name: web, state: {waiting: {reason: CrashLoopBackOff}}}]}";

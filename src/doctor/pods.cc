@@ -44,7 +44,7 @@ std::string pull_cause(const Json& status) {
   return reason(text);
 }
 
-std::optional<Trouble> waiting(const Json& status) {
+std::optional<Trouble> waiting(const Json& status, std::int64_t pod_age) {
   const auto why = api::str(status, "state.waiting.reason");
   const std::string told = reason(api::str(status, "state.waiting.message"));
   if (why == "CrashLoopBackOff")
@@ -54,8 +54,9 @@ std::optional<Trouble> waiting(const Json& status) {
       why == "ErrImageNeverPull")
     return Trouble{fmt::format("cannot pull image {}: {}", api::str(status, "image"), pull_cause(status)),
                    "describe pod"};
-  // Whatever else keeps a container from starting has a reason with an error in it.
-  if (why.find("Err") != std::string_view::npos)
+  // Other reasons have a message only if the pod's sandbox could not be created, which may pass.
+  const bool lasts = pod_age > kPodPatience && !api::str(status, "state.waiting.message").empty();
+  if (why.find("Err") != std::string_view::npos || why == "DeviceUnavailable" || lasts)
     return Trouble{container(status) + " does not start: " + told, "describe pod"};
   return std::nullopt;
 }
@@ -63,7 +64,7 @@ std::optional<Trouble> waiting(const Json& status) {
 std::optional<Trouble> of_containers(const Cluster& cluster, const Json& pod) {
   for (const char* list : {"status.initContainerStatuses", "status.containerStatuses"}) {
     for (const Json& status : api::list(pod, list)) {
-      if (auto trouble = waiting(status)) {
+      if (auto trouble = waiting(status, seconds_since(cluster, pod, "metadata.creationTimestamp"))) {
         trouble->reason = api::str(status, "state.waiting.reason");
         return trouble;
       }
