@@ -32,6 +32,7 @@ constexpr Verb kVerbs[] = {
     {"kubectl", "run Kubernetes' command line client", kubectl},
     {"console", "show the cluster in a browser", console},
     {"images", "manage the images of this node", images, "import, list, remove, prune"},
+    {"devices", "list the devices of this machine and the pods that use them", devices, "list"},
     {"token", "manage join tokens", token, "create, generate, list, delete, rotate"},
     {"node", "remove a node and revoke its certificates", nodes, "remove"},
     {"members", "manage the servers of the cluster", members, "list, lead, remove"},

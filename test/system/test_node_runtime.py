@@ -68,6 +68,32 @@ class NodeRuntime(unittest.TestCase):
         self.addCleanup(self.api.delete, CLASSES + "/nobody")
         self.assertIn('no runtime for "nobody" is configured', self.failure(pod("p", spec={"runtimeClassName": "nobody"})))
 
+    def test_a_missing_default_runtime_stops_new_pods_until_it_is_installed(self):
+        cluster = Cluster(fixture.lab, "jetson").start().with_node()
+        self.addCleanup(cluster.host.end)
+        space = cluster.namespace()
+        pods = f"/api/v1/namespaces/{space}/pods"
+        cluster.api.create(pods, pod("old"))
+        eventually(lambda: must_be_ready(cluster.pod(space, "old")), 40, "the old pod")
+        cluster.kill()
+        cluster.flags = ["--default-runtime", "nvidia-experimental"]
+        cluster.start()
+        cluster.api.create(pods, pod("new"))
+        eventually(lambda: "nvidia-container-runtime-experimental is not installed" in str(cluster.pod(space, "new")["status"]),
+                   20, "the cause in the status")
+        events = "/api/v1/events?fieldSelector=reason%3DDefaultRuntimeMissing"
+        eventually(lambda: cluster.api.get(events)["items"], 20, "the node's event")
+
+        program = "/usr/local/nvidia/toolkit/nvidia-container-runtime-experimental"
+        cluster.host.run("sh", "-ec", 'mount -t tmpfs none /usr/local; mkdir -p "${0%/*}"; printf %s "$1" > "$0"; chmod +x "$0"',
+                         program, '#!/bin/sh\necho "$*" >> /run/runtime.log\nexec runc "$@"\n')
+        cluster.api.create(pods, pod("named", spec={"runtimeClassName": "nvidia-experimental"}))
+        for name in ("named", "new", "old"):
+            eventually(lambda name=name: must_be_ready(cluster.pod(space, name)), 40, f"pod {name}")
+        self.assertEqual(cluster.host.run("cat", "/run/runtime.log").stdout.count(" create "), 2)
+        self.assertEqual(cluster.pod(space, "old")["status"]["containerStatuses"][0]["restartCount"], 0)
+        self.assertTrue(cluster.is_ready(cluster.host.name))
+
     def ids(self, name):
         return self.cluster.exec(self.space, name, "cat", "/proc/self/uid_map").stdout.split()
 
