@@ -60,6 +60,22 @@ std::string to_valid_utf8(std::string_view text) {
   }
 }
 
+void append_utf8(std::string& out, char32_t code_point) {
+  const auto byte = [&](char32_t value) { out.push_back(static_cast<char>(value)); };
+  if (code_point < 0x80) return byte(code_point);
+  if (code_point < 0x800) {
+    byte(0xC0 | (code_point >> 6));
+  } else if (code_point < 0x10000) {
+    byte(0xE0 | (code_point >> 12));
+    byte(0x80 | ((code_point >> 6) & 0x3F));
+  } else {
+    byte(0xF0 | (code_point >> 18));
+    byte(0x80 | ((code_point >> 12) & 0x3F));
+    byte(0x80 | ((code_point >> 6) & 0x3F));
+  }
+  byte(0x80 | (code_point & 0x3F));
+}
+
 std::string_view utf8_head(std::string_view text, std::size_t bytes_max) {
   if (text.size() <= bytes_max) return text;
   std::size_t end = bytes_max;

@@ -15,6 +15,9 @@ inline bool is_valid_utf8(std::string_view text) {
 // Replaces each byte that is not part of a valid character with U+FFFD, as Go's encoding/json does.
 std::string to_valid_utf8(std::string_view text);
 
+// Requires a code point up to U+10FFFF.
+void append_utf8(std::string& out, char32_t code_point);
+
 // The first or last `bytes_max` bytes at most, cut between two characters.
 std::string_view utf8_head(std::string_view text, std::size_t bytes_max);
 std::string_view utf8_tail(std::string_view text, std::size_t bytes_max);

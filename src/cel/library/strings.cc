@@ -6,6 +6,7 @@
 
 #include "library/functions.h"
 #include "mk/base/strings.h"
+#include "mk/base/utf8.h"
 #include "syntax/lexer.h"
 
 // The strings extension: positions count code points.

@@ -3,23 +3,9 @@
 #include <array>
 #include <cctype>
 
-namespace mk::cel {
+#include "mk/base/utf8.h"
 
-void append_utf8(std::string& out, char32_t code_point) {
-  const auto byte = [&](char32_t value) { out.push_back(static_cast<char>(value)); };
-  if (code_point < 0x80) return byte(code_point);
-  if (code_point < 0x800) {
-    byte(0xC0 | (code_point >> 6));
-  } else if (code_point < 0x10000) {
-    byte(0xE0 | (code_point >> 12));
-    byte(0x80 | ((code_point >> 6) & 0x3F));
-  } else {
-    byte(0xF0 | (code_point >> 18));
-    byte(0x80 | ((code_point >> 12) & 0x3F));
-    byte(0x80 | ((code_point >> 6) & 0x3F));
-  }
-  byte(0x80 | (code_point & 0x3F));
-}
+namespace mk::cel {
 
 char32_t next_code_point(std::string_view text, std::size_t& at) {
   const auto lead = static_cast<unsigned char>(text[at++]);
