@@ -3,6 +3,7 @@
 
 #include "mk/base/strings.h"
 #include "mk/pki/certificate.h"
+#include "mk/pki/md5.h"
 #include "mk/pki/sha256.h"
 
 namespace mk::pki {
@@ -31,6 +32,27 @@ std::string Sha256::hex() const {
   EVP_DigestFinal_ex(copy, out, &size);
   EVP_MD_CTX_free(copy);
   return mk::hex(std::string_view(reinterpret_cast<const char*>(out), size));
+}
+
+struct Md5::State {
+  EVP_MD_CTX* context = EVP_MD_CTX_new();
+  ~State() { EVP_MD_CTX_free(context); }
+};
+
+Md5::Md5() : state_(std::make_unique<State>()) {
+  MK_ASSERT(EVP_DigestInit_ex(state_->context, EVP_md5(), nullptr) == 1);
+}
+Md5::~Md5() = default;
+
+void Md5::update(std::string_view bytes) {
+  EVP_DigestUpdate(state_->context, bytes.data(), bytes.size());
+}
+
+std::string Md5::finish() {
+  std::string digest(16, '\0');
+  MK_ASSERT(EVP_DigestFinal_ex(state_->context, reinterpret_cast<unsigned char*>(digest.data()), nullptr) ==
+            1);
+  return digest;
 }
 
 std::string sha256(std::string_view bytes) {

@@ -7,6 +7,7 @@
 
 #include "mk/base/strings.h"
 #include "mk/pki/certificate.h"
+#include "mk/pki/md5.h"
 #include "mk/pki/sha256.h"
 #include "s3_settings.h"
 #include "s3_xml.h"
@@ -104,15 +105,19 @@ Result<net::CurlAnswer> Bucket::send(const net::CurlRequest& request) const {
 
 Result<net::CurlAnswer> Bucket::put_part(const std::string& key, const Query& query, Part part) const {
   pki::Sha256 hash;
+  pki::Md5 checksum;
   for (std::uint64_t at = 0; at < part.size;) {
     MK_ASSIGN(const std::string piece,
               part.file->read(part.begin + at, std::min<std::uint64_t>(kPiece, part.size - at)));
     if (piece.empty()) return Error(Reason::kInternalError, "the snapshot became shorter");
     hash.update(piece);
+    checksum.update(piece);
     at += piece.size();
   }
   net::CurlRequest put = request("", key, query, hash.hex());
   put.headers.emplace_back("Content-Type: application/octet-stream");
+  // Amazon requires it for a bucket whose Object Lock has a default retention.
+  put.headers.push_back("Content-MD5: " + base64_encode(checksum.finish()));
   put.body_size = part.size;
   put.body = [part](std::uint64_t offset, char* into, std::size_t size) -> Result<std::size_t> {
     MK_ASSIGN(const std::string piece, part.file->read(part.begin + offset, size));
