@@ -48,7 +48,7 @@ rt::Task<> import_file(kubelet::ImageStore& store, rt::Clock& clock, std::string
     co_return;
   }
   for (const auto& image : *images) {
-    for (const auto& each : image.names)
+    for (const auto& each : shown_image_names(image))
       std::printf("imported %s (%s)\n", each.c_str(), human_size(image.size).c_str());
   }
 }

@@ -2,6 +2,8 @@
 
 #include <sys/utsname.h>
 
+#include <algorithm>
+
 #include "files/digest.h"
 #include "mk/api/json.h"
 #include "mk/base/strings.h"
@@ -115,6 +117,19 @@ Result<Manifest> parse_manifest(std::string_view json) {
     out.layers.push_back(std::move(descriptor));
   }
   return out;
+}
+
+bool is_artifact(const Manifest& manifest) {
+  // Some builders leave media types out or write generic ones, so only a specific type counts.
+  const auto is_other_than = [](const Descriptor& blob, std::initializer_list<std::string_view> words) {
+    const std::string& type = blob.media_type;
+    return !type.empty() && type != "application/octet-stream" && type != "application/json" &&
+           std::ranges::none_of(words, [&](std::string_view word) { return type.find(word) != type.npos; });
+  };
+  return is_other_than(manifest.config, {".image."}) ||
+         std::ranges::any_of(manifest.layers, [&](const Descriptor& layer) {
+           return is_other_than(layer, {"tar", "zip", ".image."});
+         });
 }
 
 Result<ImageConfig> parse_config(std::string_view json) {

@@ -46,6 +46,9 @@ Result<std::vector<Descriptor>> parse_index(std::string_view json);
 Result<Manifest> parse_manifest(std::string_view json);
 Result<ImageConfig> parse_config(std::string_view json);
 
+// Returns whether the manifest describes something other than an image, such as a signature or a Helm chart.
+bool is_artifact(const Manifest& manifest);
+
 // The manifest for this machine: the best variant it can run. kNotFound lists what there is instead.
 Result<Descriptor> choose_platform(const std::vector<Descriptor>& manifests, const Platform& host);
 
