@@ -70,6 +70,23 @@ class PluginFolder(unittest.TestCase):
             volumeMounts=[{"name": each["name"], "mountPath": "/" + each["name"]} for each in volumes]))
         eventually(lambda: must_be_ready(self.cluster.pod(space, "p")), 30, "the pod")
 
+    def test_a_running_pod_finds_it_through_the_hosts_root_after_an_upgrade(self):
+        self.cluster.start().with_node()
+        space = self.cluster.namespace()
+        volumes = [{"name": "root", "hostPath": {"path": "/"}}, {"name": "pods", "hostPath": {"path": SHOWN + "/pods"}}]
+        mounts = [{"name": "root", "mountPath": "/host"},
+                  {"name": "pods", "mountPath": "/pods", "mountPropagation": "Bidirectional"}]
+        uid = self.cluster.api.create(f"/api/v1/namespaces/{space}/pods", pod(
+            "p", spec={"volumes": volumes, "hostPID": True}, volumeMounts=mounts,
+            securityContext={"privileged": True}))["metadata"]["uid"]
+        eventually(lambda: must_be_ready(self.cluster.pod(space, "p")), 30, "the pod")
+        self.cluster.kill()
+        self.host.run("ln", "-sfn", DATA + "/agent", SHOWN)  # as earlier releases made it
+        self.cluster.start().with_node()
+        self.cluster.exec(space, "p", "sh", "-c", f"cd /pods/{uid} && mkdir new && mount -t tmpfs new new && touch new/file")
+        self.cluster.exec(space, "p", "test", "-e", f"/proc/1/root{SHOWN}/pods/{uid}/new/file")
+        self.cluster.exec(space, "p", "test", "-d", f"/host{SHOWN}/pods/{uid}/new")
+
     def test_a_folder_in_use_stays(self):
         self.host.run("mkdir", "-p", SHOWN + "/pods")
         self.host.run("mount", "-t", "tmpfs", "volume", SHOWN + "/pods")

@@ -5,6 +5,7 @@
 
 #include <cerrno>
 #include <cstdio>
+#include <filesystem>
 
 #include "files/fs.h"
 #include "files/mounter.h"
@@ -18,11 +19,43 @@ namespace {
 
 constexpr Log kLog("kubelet");
 
-// Compared as it is written: the directory may not have been made yet.
-bool links_to(const std::string& link, const std::string& target) {
-  char there[4096];
-  const auto size = ::readlink(link.c_str(), there, sizeof there);
-  return size > 0 && std::string(there, static_cast<std::size_t>(size)) == target;
+// A pod that sees the host's root at /host or /proc/1/root would resolve an absolute link in its own root. So
+// the target is relative, and leads through no other link.
+std::string relative_target(const std::string& shown, const std::string& data_dir) {
+  const std::filesystem::path parent = real_path(shown.substr(0, shown.rfind('/') + 1));
+  return std::filesystem::path(real_path(data_dir)).lexically_relative(parent).string();
+}
+
+// The target is also recorded in the data directory, so the link is recognized after that directory has
+// moved.
+std::string target_record(const std::string& data_dir) {
+  return data_dir + "/kubelet-link";
+}
+
+// Returns "" unless `path` is a link.
+std::string link_target(const std::string& path) {
+  std::error_code failed;
+  return std::filesystem::read_symlink(path, failed).string();
+}
+
+// Earlier releases used the absolute path as the target.
+bool is_own_link(const std::string& shown, const std::string& data_dir) {
+  const std::string target = link_target(shown);
+  return !target.empty() && (target == data_dir || target == relative_target(shown, data_dir) ||
+                             target == read_file(target_record(data_dir)).value_or(""));
+}
+
+// Replaces a link in one step, because the plugins of running pods use it meanwhile.
+Result<void> write_link(const std::string& shown, const std::string& data_dir) {
+  const std::string target = relative_target(shown, data_dir), fresh = shown + ".new-mk";
+  if (link_target(shown) != target) {
+    ::unlink(fresh.c_str());
+    if (::symlink(target.c_str(), fresh.c_str()) != 0) return sys_error("create", fresh);
+    if (::rename(fresh.c_str(), shown.c_str()) != 0) return sys_error("replace", shown);
+  }
+  if (read_file(target_record(data_dir)).value_or("") != target)
+    (void)write_file(target_record(data_dir), target);
+  return ok();
 }
 
 bool present(const std::string& path) {
@@ -67,19 +100,20 @@ Result<void> move_aside(const std::string& dir) {
 std::string show_data_dir(const std::string& shown, const std::string& data_dir) {
   if (shown.empty() || shown == data_dir) return data_dir;
   (void)make_dirs(shown.substr(0, shown.rfind('/')));
-  const auto link = [&] { return ::symlink(data_dir.c_str(), shown.c_str()) == 0; };
-  if (link() || links_to(shown, data_dir) || real_path(shown) == real_path(data_dir)) return shown;
-  const auto moved = move_aside(shown);
-  if (moved.ok() && link()) return shown;
+  const bool is_own = is_own_link(shown, data_dir), leads_there = real_path(shown) == real_path(data_dir);
+  if (leads_there && !is_own) return shown;  // the operator has linked one to the other
+  Result<void> linked = is_own || !present(shown) ? ok() : move_aside(shown);
+  if (linked.ok()) linked = write_link(shown, data_dir);
+  if (linked.ok() || leads_there) return shown;
   kLog.warn(
       "CSI drivers and device plugins cannot reach mk: they look for the kubelet in a directory that "
       "another one uses",
-      "directory", shown, "why", moved.ok() ? "" : moved.error().message(), "mk uses", data_dir);
+      "directory", shown, "why", linked.error().message(), "mk uses", data_dir);
   return data_dir;
 }
 
 void hide_data_dir(const std::string& shown, const std::string& data_dir) {
-  if (shown.empty() || !links_to(shown, data_dir) || ::unlink(shown.c_str()) != 0) return;
+  if (shown.empty() || !is_own_link(shown, data_dir) || ::unlink(shown.c_str()) != 0) return;
   if (present(before_mk(shown))) (void)::rename(before_mk(shown).c_str(), shown.c_str());
 }
 

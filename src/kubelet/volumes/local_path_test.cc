@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include <catch2/catch.hpp>
+#include <filesystem>
 
 #include "mk/base/files.h"
 #include "mk/base/temp_dir.h"
@@ -68,6 +69,25 @@ TEST_CASE("what lay where plugins look is moved aside, and is back when mk has g
   hide_data_dir(shown, data);
   CHECK(read_file(shown + "/config.json").value_or("") == "mine");
   CHECK(file_exists(shown + "/plugins_registry"));
+}
+
+TEST_CASE("the link to the kubelet's directory is relative, and follows the data directory") {
+  namespace fs = std::filesystem;
+  TempDir dir;
+  const std::string lib = dir.path() + "/lib", data = lib + "/mk/agent", shown = lib + "/kubelet";
+  REQUIRE(make_dirs(data).ok());
+  if (GENERATE(false, true)) fs::create_symlink(data, shown);  // as earlier releases made it
+  CHECK(show_data_dir(shown, data) == shown);
+  CHECK(fs::read_symlink(shown) == "mk/agent");
+  for (const std::string disk : {"first", "second"}) {
+    fs::copy(fs::canonical(lib + "/mk"), dir.path() + "/" + disk, fs::copy_options::recursive);
+    fs::remove_all(lib + "/mk");
+    fs::create_symlink(dir.path() + "/" + disk, lib + "/mk");
+    CHECK(show_data_dir(shown, data) == shown);
+    CHECK(fs::read_symlink(shown) == "../" + disk + "/agent");
+  }
+  hide_data_dir(shown, data);
+  CHECK(names_in(lib) == std::vector<std::string>{"mk"});
 }
 
 TEST_CASE("the directory of a kubelet that runs stays where it is") {
