@@ -297,3 +297,23 @@ ingresses: [{metadata: {name: a, namespace: shop}, spec: {ingressClassName: mk, 
             .at(0)
             .summary() == "BackendNotFound: no web");
 }
+
+TEST_CASE("Longhorn's driver deployer is reported until it has the kubelet's directory", "[doctor]") {
+  const auto with = [](const std::string& fields) {
+    return only(
+        "deployments: [{metadata: {name: deployer, namespace: lh}, spec: {template: {spec: {containers: [{" +
+        fields + "}]}}}}]");
+  };
+  const std::string command = "command: [longhorn-manager, -d, deploy-driver], ";
+  for (const char* rest :
+       {"env: [{name: NODE_NAME, value: a}]", "env: [{name: KUBELET_ROOT_DIR, value: ''}]"})
+    CHECK_THAT(with(command + rest),
+               Catch::StartsWith("deployment lh/deployer: Longhorn cannot deploy its CSI driver") &&
+                   Catch::EndsWith("set env -n lh deployment/deployer KUBELET_ROOT_DIR=/var/lib/kubelet"));
+  for (const char* rest :
+       {"env: [{name: KUBELET_ROOT_DIR, value: /var/lib/kubelet}]",
+        "env: [{name: KUBELET_ROOT_DIR, valueFrom: {configMapKeyRef: {name: a, key: b}}}]",
+        "envFrom: [{configMapRef: {name: a}}]", "args: [--kubelet-root-dir=/var/lib/kubelet]"})
+    CHECK(with(command + rest) == "0 findings");
+  CHECK(with("command: [longhorn-manager, -d, daemon]") == "0 findings");
+}

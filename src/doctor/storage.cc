@@ -1,3 +1,4 @@
+#include "mk/api/longhorn.h"
 #include "rules.h"
 
 namespace mk::doctor {
@@ -42,6 +43,12 @@ std::string why_unbound(const Cluster& cluster, const Json& claim) {
 
 Findings examine_storage(const Cluster& cluster) {
   Findings out;
+  for (const Json& each : items(cluster, "deployments")) {
+    const api::Object deployment(each);
+    if (api::lacks_longhorn_kubelet_directory(deployment))
+      out.push_back({about("deployment", each), std::string(api::kLonghornKubeletProblem),
+                     api::longhorn_kubelet_cure(deployment.ns(), deployment.name())});
+  }
   for (const Json& claim : items(cluster, "claims")) {
     const auto phase = api::str(claim, "status.phase");
     const std::int64_t age = seconds_since(cluster, claim, "metadata.creationTimestamp");

@@ -1,3 +1,4 @@
+#include "mk/api/longhorn.h"
 #include "strategies/int_or_percent.h"
 #include "strategies/label_selectors.h"
 #include "strategies/pod_spec.h"
@@ -58,6 +59,8 @@ class DeploymentStrategy : public WorkloadStrategy {
 
   void warn(const Json& deployment, std::vector<std::string>& warnings) const override {
     warn_of_template(deployment, "spec.template", warnings);
+    const api::Object object(deployment);
+    if (api::lacks_longhorn_kubelet_directory(object)) warnings.emplace_back(api::kLonghornKubeletProblem);
   }
 
   void validate(const WriteContext& context, const Json& deployment, Causes& causes) const override {

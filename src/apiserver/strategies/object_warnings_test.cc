@@ -94,3 +94,14 @@ TEST_CASE("definitions with formats that nobody checks are warned of once") {
   const auto made = api.create(definition);
   CHECK(api.warnings == Lines{"unrecognized format \"colour\""});
 }
+
+TEST_CASE("Longhorn's driver deployer gets a warning that names the value to set") {
+  const std::string start =
+      "{apiVersion: apps/v1, kind: Deployment, metadata: {name: d}, spec: {selector: {matchLabels: {a: b}}, "
+      "template: {metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: i, "
+      "command: [longhorn-manager, -d, deploy-driver]";
+  const Lines warnings = warnings_of(start + "}]}}}}");
+  REQUIRE(warnings.size() == 1);
+  CHECK_THAT(warnings[0], Catch::Contains("csi.kubeletRootDir"));
+  CHECK(warnings_of(start + ", env: [{name: KUBELET_ROOT_DIR, value: /var/lib/kubelet}]}]}}}}").empty());
+}

@@ -1,0 +1,35 @@
+#include "mk/api/longhorn.h"
+
+#include <fmt/core.h>
+
+namespace mk::api {
+namespace {
+
+bool detects_kubelet_directory(corev1::Container container) {
+  bool is_manager = false, is_deployer = false, has_flag = false;
+  for (const auto words : {container.command(), container.args()}) {
+    for (const std::string_view word : words) {
+      is_manager = is_manager || word.ends_with("longhorn-manager");
+      is_deployer = is_deployer || word == "deploy-driver";
+      has_flag = has_flag || word.starts_with("--kubelet-root-dir");
+    }
+  }
+  const auto sets_directory = [](corev1::EnvVar variable) {
+    return variable.name() == "KUBELET_ROOT_DIR" && (!variable.value().empty() || variable.value_from());
+  };
+  return is_manager && is_deployer && !has_flag && container.env_from().empty() &&
+         !container.env().find_if(sets_directory);
+}
+
+}  // namespace
+
+bool lacks_longhorn_kubelet_directory(appsv1::Deployment deployment) {
+  return static_cast<bool>(
+      deployment.spec().template_().spec().containers().find_if(detects_kubelet_directory));
+}
+
+std::string longhorn_kubelet_cure(std::string_view ns, std::string_view name) {
+  return fmt::format("mk kubectl set env -n {} deployment/{} KUBELET_ROOT_DIR=/var/lib/kubelet", ns, name);
+}
+
+}  // namespace mk::api
