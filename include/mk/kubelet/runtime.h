@@ -100,8 +100,9 @@ struct SecurityContext {
   bool only_these_groups = false;  // not those that the image's /etc/group has for the user
   bool privileged = false, read_only_root = false, no_new_privileges = false;
   std::vector<std::string> add_capabilities, drop_capabilities;  // "NET_ADMIN", "ALL"
-  std::string seccomp;    // "" unconfined, "RuntimeDefault", "Localhost:<path>"
-  std::string app_armor;  // the name of a profile that the kernel has; "" unconfined
+  std::string seccomp;             // "" unconfined, "RuntimeDefault", "Localhost:<path>"
+  bool keeps_project_ids = false;  // seccomp also denies the calls that take a file out of its project quota
+  std::string app_armor;           // the name of a profile that the kernel has; "" unconfined
   SeLinuxOptions selinux;
   // Empty: the runtime's defaults (Kubernetes' "Default" procMount). {"-"}: none ("Unmasked"). Privileged:
   // none.

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <set>
 #include <string_view>
 
 #include "mk/base/files.h"
@@ -147,9 +148,7 @@ Json runtime_default(const std::vector<std::string>& capabilities) {
                     {"syscalls", std::move(rules)}};
 }
 
-}  // namespace
-
-Result<Json> seccomp_profile(const SecurityContext& security) {
+Result<Json> chosen_profile(const SecurityContext& security) {
   if (security.seccomp.empty() || security.seccomp == "Unconfined") return Json(nullptr);
   if (security.seccomp == "RuntimeDefault") {
     HostLimits host;
@@ -166,6 +165,75 @@ Result<Json> seccomp_profile(const SecurityContext& security) {
   if (!profile.ok()) return std::move(profile).error().wrap("seccomp profile " + path);
   // The spec has no defaultErrnoRet in runc's older versions; what it does not know it ignores.
   return std::move(*profile);
+}
+
+// The owner of a file may move it to another project with FS_IOC_FSSETXATTR, and stop a directory's
+// inheritance with FS_IOC_SETFLAGS. These are their types and numbers, which all architectures share.
+constexpr std::int64_t kProjectIoctls[] = {'X' << 8 | 32, 'f' << 8 | 2}, kIoctlNumberMask = 0xffff;
+
+JsonObject ioctl_rule(std::string_view action, std::int64_t mask, std::int64_t request) {
+  JsonArray arguments;
+  arguments.push_back(
+      JsonObject{{"index", 1}, {"value", mask}, {"valueTwo", request}, {"op", "SCMP_CMP_MASKED_EQ"}});
+  return {{"names", seccomp_names("ioctl")}, {"action", action}, {"args", std::move(arguments)}};
+}
+
+// A masked comparison cannot be negated, so the other requests are listed by the prefixes of their bits.
+void allow_other_ioctls(JsonArray& rules, std::string_view action) {
+  std::set<std::pair<std::int64_t, std::int64_t>> prefixes;
+  for (const std::int64_t denied : kProjectIoctls) {
+    for (std::int64_t bit = 1; bit < kIoctlNumberMask; bit <<= 1) {
+      const std::int64_t mask = kIoctlNumberMask & ~(bit - 1), prefix = (denied ^ bit) & mask;
+      if (std::ranges::none_of(kProjectIoctls, [&](std::int64_t each) { return (each & mask) == prefix; }))
+        prefixes.emplace(mask, prefix);
+    }
+  }
+  for (const auto& [mask, prefix] : prefixes) rules.push_back(ioctl_rule(action, mask, prefix));
+}
+
+// In libseccomp a rule without conditions outweighs the others for its call, so such a rule is replaced.
+JsonObject deny_project_changes(JsonObject profile) {
+  const auto permits = [](const Json& action) {
+    return action == "SCMP_ACT_ALLOW" || action == "SCMP_ACT_LOG";
+  };
+  const bool permits_by_default = permits(profile["defaultAction"]);
+  JsonArray rules;
+  if (profile["syscalls"].is_array()) {
+    for (Json& entry : profile["syscalls"].get_array()) {
+      if (!entry.is_object()) continue;
+      JsonObject& rule = entry.get_object();
+      const Json action = rule["action"], *conditions = rule.if_contains("args");
+      const bool has_conditions =
+          conditions != nullptr && conditions->is_array() && !conditions->get_array().empty();
+      if (auto* names = rule["names"].if_array(); names != nullptr && !has_conditions && permits(action)) {
+        const auto removed = std::remove(names->begin(), names->end(), Json("ioctl"));
+        if (removed != names->end() && !permits_by_default) allow_other_ioctls(rules, action.get_string());
+        names->erase(removed, names->end());
+        if (names->empty()) continue;
+      }
+      rules.push_back(std::move(entry));
+    }
+  }
+  if (permits_by_default) {
+    for (const std::int64_t request : kProjectIoctls)
+      rules.push_back(ioctl_rule("SCMP_ACT_ERRNO", kIoctlNumberMask, request));
+    rules.push_back(JsonObject{
+        {"names", seccomp_names("file_setattr")}, {"action", "SCMP_ACT_ERRNO"}, {"errnoRet", ENOSYS}});
+  }
+  profile["syscalls"] = std::move(rules);
+  return profile;
+}
+
+}  // namespace
+
+Result<Json> seccomp_profile(const SecurityContext& security) {
+  MK_ASSIGN(Json profile, chosen_profile(security));
+  if (!security.keeps_project_ids) return profile;
+  if (profile.is_null())
+    profile = JsonObject{{"defaultAction", "SCMP_ACT_ALLOW"},
+                         {"architectures", seccomp_names(kSeccompArchitectures)}};
+  if (!profile.is_object()) return Error(Reason::kInvalid, "the seccomp profile is not a JSON object");
+  return Json(deny_project_changes(std::move(profile.get_object())));
 }
 
 }  // namespace mk::kubelet

@@ -6,7 +6,8 @@
 
 namespace mk::kubelet {
 
-// The spec's seccomp part for "RuntimeDefault" or "Localhost:<path>"; null for "Unconfined".
+// The spec's seccomp part for "RuntimeDefault" or "Localhost:<path>"; null for "Unconfined", unless the
+// container keeps project IDs.
 Result<api::Json> seccomp_profile(const SecurityContext& security);
 
 }  // namespace mk::kubelet

@@ -21,13 +21,8 @@ bool argument_matches(const api::Json& condition, std::int64_t argument) {
   return (argument & value) == api::num(condition, "valueTwo");
 }
 
-// Evaluates RuntimeDefault for a call with this first argument, in a container with this one capability.
-bool allows(const std::string& call, std::int64_t argument = 0, const std::string& capability = "") {
-  SecurityContext security;
-  security.seccomp = "RuntimeDefault";
-  security.drop_capabilities = {"ALL"};
-  if (!capability.empty()) security.add_capabilities = {capability};
-  const api::Json profile = seccomp_profile(security).value();
+// Evaluates a profile for a call whose filtered argument has this value.
+bool profile_allows(const api::Json& profile, const std::string& call, std::int64_t argument) {
   for (const api::Json& rule : api::list(profile, "syscalls")) {
     const auto names = api::strings(rule, "names");
     const auto& conditions = api::list(rule, "args");
@@ -36,6 +31,15 @@ bool allows(const std::string& call, std::int64_t argument = 0, const std::strin
       return api::str(rule, "action") == "SCMP_ACT_ALLOW";
   }
   return api::str(profile, "defaultAction") == "SCMP_ACT_ALLOW";
+}
+
+// Evaluates RuntimeDefault for a call with this first argument, in a container with this one capability.
+bool allows(const std::string& call, std::int64_t argument = 0, const std::string& capability = "") {
+  SecurityContext security;
+  security.seccomp = "RuntimeDefault";
+  security.drop_capabilities = {"ALL"};
+  if (!capability.empty()) security.add_capabilities = {capability};
+  return profile_allows(seccomp_profile(security).value(), call, argument);
 }
 
 }  // namespace
@@ -70,4 +74,18 @@ TEST_CASE("RuntimeDefault allows the system calls of a container's capabilities"
   CHECK(allows("clock_settime64", 0, "SYS_TIME"));
   CHECK_FALSE(allows("kexec_load", 0, "SYS_BOOT"));
   CHECK_FALSE(allows("pivot_root", 0, "SYS_ADMIN"));
+}
+
+TEST_CASE("a container that keeps project IDs loses only the requests that change them") {
+  SecurityContext security;
+  security.seccomp = GENERATE("", "RuntimeDefault");
+  security.keeps_project_ids = true;
+  const api::Json profile = seccomp_profile(security).value();
+  // FS_IOC_FSSETXATTR, the same with bits that the kernel ignores, and both sizes of FS_IOC_SETFLAGS.
+  for (const std::int64_t request : {0x401c5820LL, 0x1401c5820LL, 0x40086602LL, 0x40046602LL})
+    CHECK_FALSE(profile_allows(profile, "ioctl", request));
+  for (const std::int64_t denied : {0x5820, 0x6602})
+    for (int bit = 0; bit < 16; ++bit) CHECK(profile_allows(profile, "ioctl", denied ^ (1 << bit)));
+  CHECK_FALSE(profile_allows(profile, "file_setattr", 0));
+  CHECK(profile_allows(profile, "read", 0));
 }

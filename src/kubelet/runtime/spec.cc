@@ -254,7 +254,7 @@ Result<JsonObject> linux_part(const SpecInputs& in) {
   else if (std::any_of(in.container.mounts.begin(), in.container.mounts.end(),
                        [](const Mount& m) { return m.propagation == "HostToContainer"; }))
     out["rootfsPropagation"] = "rslave";
-  if (!security.privileged && !security.seccomp.empty()) {
+  if (!security.privileged) {
     MK_ASSIGN(Json profile, seccomp_profile(security));
     if (!profile.is_null()) out["seccomp"] = std::move(profile);
   }
