@@ -21,7 +21,7 @@ from machine import CommandFailed, Machine
 
 PREPARED = "prepared"  # what QEMU calls the saved machine
 PACKAGES = ("runc iptables iproute2 nftables conntrack python3 busybox-static redis-server curl procps apparmor crun "
-            "nfs-common nfs-ganesha nfs-ganesha-vfs")
+            "nfs-common nfs-ganesha nfs-ganesha-vfs xfsprogs")
 PREPARE = (f"set -o pipefail; apt-get -o Acquire::Check-Valid-Until=false update > /dev/null; "
            f"DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends {PACKAGES} 2>&1 | tail -3")
 
