@@ -38,6 +38,8 @@ MANAGED_KEYS = {
     "mk.io/local-path": ("PersistentVolume finalizer", "the node has not removed the volume's directory yet"),
     "mk.io/local-path-folder": ("Node annotation", "the base directory of local-path volumes"),
     "mk.io/local-path-node": ("PersistentVolume label", "the node that has the volume's directory"),
+    "mk.io/local-path-quota": ("PersistentVolume and Node annotation",
+                               "a project quota holds the volume to its capacity; the node's kubelet obeys that"),
     "mk.io/node": ("audit annotation", "the node name in a join request"),
     "mk.io/node-password": ("Secret type", "binds a node name to its machine"),
     "mk.io/bridge-address": ("annotation of the gateway's EndpointSlices", "the gateway's address in the pod network"),

@@ -25,6 +25,9 @@ inline constexpr std::string_view kLocalPathNode = "mk.io/local-path-node",
                                   kLocalPathFinalizer = "mk.io/local-path";
 // Annotation of a Node: where its kubelet keeps such directories.
 inline constexpr std::string_view kLocalPathFolder = "mk.io/local-path-folder";
+// Annotation of such a volume, "true": a project quota holds it to its capacity. Of a Node: its kubelet obeys
+// that annotation.
+inline constexpr std::string_view kLocalPathQuota = "mk.io/local-path-quota";
 
 // The storage class of a claim or a volume; the old annotation goes before the field.
 std::string class_of(const Object& object);

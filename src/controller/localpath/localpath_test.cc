@@ -298,3 +298,18 @@ TEST_CASE("only the packaged class of the first release is upgraded") {
   CHECK_FALSE(localpath::upgraded(object(first + ", allowVolumeExpansion: true}")));
   CHECK_FALSE(localpath::upgraded(object("{metadata: {name: local-path}}")));
 }
+
+TEST_CASE("enforceCapacity marks a volume for a quota, and needs a node that knows the mark") {
+  const auto plan = [](const std::string& value, const std::string& node) {
+    const auto storage_class =
+        object("{metadata: {name: c}, provisioner: rancher.io/local-path, parameters: {enforceCapacity: '" +
+               value + "'}}");
+    return localpath::plan_volume(object(kClaim), storage_class, object(node));
+  };
+  const std::string upgraded =
+      replace_all(kNode, "annotations: {", "annotations: {mk.io/local-path-quota: 'true', ");
+  CHECK(plan("true", upgraded).value().annotation(kLocalPathQuota) == "true");
+  CHECK(plan("false", kNode).value().annotation(kLocalPathQuota).empty());
+  CHECK(plan("yes", upgraded).error().is(Reason::kInvalid));
+  CHECK(plan("true", kNode).error().is(Reason::kServiceUnavailable));
+}

@@ -19,6 +19,7 @@ using namespace api::volume;
 namespace {
 
 constexpr std::string_view kManagedBy = "app.kubernetes.io/managed-by";
+constexpr std::string_view kEnforceCapacity = "enforceCapacity";
 
 Error never(std::string why) {
   return Error(Reason::kInvalid, std::move(why));
@@ -39,11 +40,14 @@ Result<void> check_claim(const Object& claim, const Object& storage_class) {
           corev1::PersistentVolumeMode::kFilesystem) != corev1::PersistentVolumeMode::kFilesystem)
     return never("block volumes are not supported");
   for (const auto& [name, value] : storagev1::StorageClass(storage_class).parameters()) {
-    if (name != "nodePath" && name != "pathPattern" && name != "allowUnsafePathPattern")
+    if (name != "nodePath" && name != "pathPattern" && name != "allowUnsafePathPattern" &&
+        name != kEnforceCapacity)
       return never(
-          fmt::format("storage class parameter \"{}\" is not supported; use nodePath, pathPattern or "
-                      "allowUnsafePathPattern",
-                      name));
+          fmt::format("storage class parameter \"{}\" is not supported; use nodePath, pathPattern, "
+                      "allowUnsafePathPattern or {}",
+                      name, kEnforceCapacity));
+    if (name == kEnforceCapacity && value != "true" && value != "false")
+      return never(fmt::format(R"(storage class parameter {} must be "true" or "false")", name));
   }
   return ok();
 }
@@ -143,6 +147,12 @@ Result<Object> plan_volume(const Object& claim, const Object& storage_class, con
   metadata.finalizers().append().set(kLocalPathFinalizer);
   metadata.labels()[kLocalPathNode].set(node.name());
   metadata.annotations()[kProvisionedBy].set(kLocalPath);
+  if (storagev1::StorageClass(storage_class).parameters()[kEnforceCapacity] == "true") {
+    if (node.annotation(kLocalPathQuota) != "true")
+      return Error(Reason::kServiceUnavailable,
+                   fmt::format("node \"{}\" must be upgraded to support {}", node.name(), kEnforceCapacity));
+    metadata.annotations()[kLocalPathQuota].set("true");
+  }
   auto directory = directory_of(claim, storage_class);
   if (!directory.ok()) return std::move(directory).error().wrap("pathPattern");
   if (!storagev1::StorageClass(storage_class).parameters().empty()) {

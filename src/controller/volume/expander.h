@@ -4,8 +4,9 @@
 
 namespace mk::controller {
 
-// Handles bound claims that request more than they have. A local-path volume has no size limit, so the volume
-// and then the claim just take the new size. Other volumes are grown by their driver's resizer.
+// Handles bound claims that request more than they have. A local-path volume and then its claim just take the
+// new size, and its node raises any quota when it sees the volume change. Other volumes are grown by their
+// driver's resizer.
 class VolumeExpander : public Controller {
  public:
   explicit VolumeExpander(Context& context);

@@ -292,6 +292,7 @@ rt::Task<Result<ContainerConfig>> make_container_config(PodContext& context, Pod
   apply_basics(out, pod, spec, image, context);
   MK_CO_ASSIGN(out.security, make_security_context(pod, spec, image));
   for (const std::int64_t group : volumes.groups()) out.security.supplemental_groups.push_back(group);
+  out.security.keeps_project_ids = volumes.has_project_quota();
   if (context.seccomp_default && !out.security.privileged && !seccomp_profile(pod, spec))
     out.security.seccomp = "RuntimeDefault";
   report_ignored_selinux_options(context, pod, spec);

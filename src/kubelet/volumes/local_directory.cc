@@ -14,10 +14,14 @@
 #include "mk/base/real_path.h"
 #include "mk/base/strings.h"
 #include "view/pod_view.h"
+#include "volumes/project_quota.h"
 
 namespace mk::kubelet {
 
 namespace {
+
+// Two pods that start at once must agree on which created a directory, and on its project ID.
+std::mutex local_directory_mutex;
 
 bool is_plain_name(std::string_view name) {
   return !name.empty() && name != "." && name != ".." && name.find('/') == std::string::npos;
@@ -40,6 +44,11 @@ std::string_view path_on_node(const api::Object& volume) {
   return non_empty_or(spec.host_path().path(), spec.local().path());
 }
 
+std::optional<std::int64_t> quota_of(const api::Object& volume) {
+  if (volume.annotation(api::volume::kLocalPathQuota) != "true") return std::nullopt;
+  return amount_in(corev1::PersistentVolume(volume).spec().capacity(), "storage");
+}
+
 LocalDirectory::LocalDirectory(const KubeletOptions& options, const api::Object& volume)
     : records_(options.data_dir + "/local-path/"),
       volume_(volume.name()),
@@ -47,7 +56,8 @@ LocalDirectory::LocalDirectory(const KubeletOptions& options, const api::Object&
       base_(volume.annotation(api::volume::kLocalPathFolder)),
       path_(path_on_node(volume)),
       name_(path_.substr(path_.rfind('/') + 1)),
-      host_path_(static_cast<bool>(corev1::PersistentVolume(volume).spec().host_path())) {}
+      host_path_(static_cast<bool>(corev1::PersistentVolume(volume).spec().host_path())),
+      quota_(quota_of(volume)) {}
 
 // A record is the state's letter and the path.
 LocalDirectory::State LocalDirectory::state() const {
@@ -97,9 +107,36 @@ Result<UniqueFd> LocalDirectory::open_parent(bool create) const {
   return at;
 }
 
+Result<UniqueFd> LocalDirectory::open_directory() const {
+  MK_ASSIGN(const UniqueFd parent, open_parent(false));
+  UniqueFd out(::openat(parent.get(), name_.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+  if (!out) return errno == ENOENT ? missing_directory(path_) : sys_error("open", path_);
+  return out;
+}
+
+Result<void> LocalDirectory::blame_quota(Result<void> result) const {
+  if (result.ok()) return result;
+  return std::move(result).error().wrap(fmt::format("cannot limit the size of \"{}\"", path_));
+}
+
 Result<void> LocalDirectory::make() const {
-  static std::mutex one_at_a_time;  // two pods that start at once must agree on which created the directory
-  const std::lock_guard lock(one_at_a_time);
+  const std::lock_guard lock(local_directory_mutex);
+  MK_TRY(create());
+  if (!quota_) return ok();
+  MK_ASSIGN(const UniqueFd directory, open_directory());
+  return blame_quota(ProjectQuota(directory.get(), volume_).enforce(*quota_));
+}
+
+Result<void> LocalDirectory::grow() const {
+  if (!quota_) return ok();
+  const std::lock_guard lock(local_directory_mutex);
+  const auto directory = open_directory();
+  if (!directory.ok())
+    return directory.error().is(Reason::kNotFound) ? ok() : Result<void>(directory.error());
+  return blame_quota(ProjectQuota(directory->get(), volume_).raise(*quota_));
+}
+
+Result<void> LocalDirectory::create() const {
   const State before = state();
   const bool used = before == State::kOwned || before == State::kFound;
   const bool exists = file_exists(path_);
@@ -112,6 +149,8 @@ Result<void> LocalDirectory::make() const {
   if (taken && !S_ISDIR(info.st_mode))
     return Error(Reason::kInvalid, fmt::format("path \"{}\" is a file or a link, not a directory", path_));
   if (taken && used) return ok();
+  // Nothing is recorded before this check, so the operator can still mount a suitable disk here.
+  if (quota_ && !taken) MK_TRY(blame_quota(check_project_quotas(parent.get())));
   if (!base_.empty()) MK_TRY(disown_overlapping());
   if (taken && before != State::kCreating) return record(State::kFound);
   MK_TRY(record(State::kCreating));
@@ -139,6 +178,9 @@ Result<void> LocalDirectory::remove() const {
   }
   const auto parent = open_parent(false);
   if (!parent.ok()) return parent.error().is(Reason::kNotFound) ? ok() : Result<void>(parent.error());
+  // A limit that stays behind only keeps its project ID from being used again.
+  if (const auto directory = open_directory(); quota_ && directory.ok())
+    (void)ProjectQuota(directory->get(), volume_).release();
   auto removed = remove_tree(descriptor_path(parent->get()) + "/" + name_);
   return removed.ok() ? ok() : Result<void>(std::move(removed).error().wrap(path_));
 }

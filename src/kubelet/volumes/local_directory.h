@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "context/context.h"
@@ -17,8 +18,10 @@ class LocalDirectory {
  public:
   LocalDirectory(const KubeletOptions& options, const api::Object& volume);
 
-  // Creates the directory at its first use, writable for pods of any user.
+  // Creates the directory at its first use, writable for pods of any user, and enforces its quota.
   Result<void> make() const;
+  // Raises the quota of a directory that exists to the volume's capacity.
+  Result<void> grow() const;
   // Removes the directory and its content, or logs why it stays.
   Result<void> remove() const;
   // Removes the record.
@@ -29,11 +32,18 @@ class LocalDirectory {
   State state() const;
   Result<void> record(State state) const;
   Result<void> disown_overlapping() const;
+  Result<void> create() const;
   Result<UniqueFd> open_parent(bool create) const;
+  Result<UniqueFd> open_directory() const;
+  Result<void> blame_quota(Result<void> result) const;
 
   std::string records_, volume_, node_folder_, base_, path_, name_;
   bool host_path_;
+  std::optional<std::int64_t> quota_;  // in bytes
 };
+
+// The size that a local-path PersistentVolume is held to, if any.
+std::optional<std::int64_t> quota_of(const api::Object& volume);
 
 // Is `path` a directory right below `folder`? Pure.
 bool below_folder(const std::string& folder, const std::string& path);

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "context/events.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/log.h"
 #include "view/owned.h"
@@ -58,19 +59,35 @@ rt::Task<> LocalPaths::run() {
     dirty_ = false;
     bool failed = false;
     for (const auto& volume : volumes_.all()) {
-      if (!to_be_removed(volume)) continue;
-      auto done = co_await remove(volume);
+      const bool removes = to_be_removed(volume);
+      auto step = removes ? remove(volume) : grow(volume);
+      auto done = co_await std::move(step);
       if (done.ok()) continue;
       failed = true;
-      kLog.warn("cannot remove a local volume, will retry", "volume", volume.name(), "error",
-                done.error().message());
+      kLog.warn(
+          removes ? "cannot remove a local volume, will retry" : "cannot resize a local volume, will retry",
+          "volume", volume.name(), "error", done.error().message());
     }
     if (failed) co_await context_.clock.sleep_for(kRetry);
     while (!dirty_ && !failed) co_await changed_.wait();
   }
 }
 
+rt::Task<Result<void>> LocalPaths::grow(api::Object volume) {
+  const std::string name(volume.name());
+  const auto quota = quota_of(volume);
+  if (!quota || quotas_[name] == *quota) co_return ok();
+  auto work = [directory = LocalDirectory(context_.options, volume)] { return directory.grow(); };
+  auto grown = co_await context_.pool.run(std::move(work));
+  if (!grown.ok()) context_.events.node("Warning", "VolumeResizeFailed", grown.error().message());
+  // A file system without quotas needs a new mount, and the next pod then sets the limit.
+  if (!grown.ok() && !grown.error().is(Reason::kInvalid)) co_return grown;
+  quotas_[name] = *quota;
+  co_return ok();
+}
+
 rt::Task<Result<void>> LocalPaths::remove(api::Object volume) {
+  quotas_.erase(std::string(volume.name()));
   const bool data_too = corev1::PersistentVolume(volume).spec().persistent_volume_reclaim_policy() ==
                         corev1::PersistentVolumeReclaimPolicy::kDelete;
   auto work = [directory = LocalDirectory(context_.options, volume), data_too]() -> Result<void> {

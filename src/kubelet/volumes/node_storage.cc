@@ -123,6 +123,7 @@ rt::Task<Result<void>> set_up_node_storage(PodSite& site, Volume& volume, Volume
       return directory.make();
     };
     MK_CO_TRY(co_await site.context.pool.run(std::move(make)));
+    volume.has_quota = quota_of(source.persistent).has_value();
   }
   // Other hostPath volumes belong to the host. A directory of local-path was created for its claim.
   volume.relabel = persistent.spec().local() || !source.persistent.label(kLocalPathNode).empty();
@@ -151,7 +152,7 @@ rt::Task<SetUp> sync_node_storage(PodSite& site, Volume& volume, VolumeSource so
   const corev1::PersistentVolume persistent = source.persistent;
   const std::string path(path_on_node(source.persistent));
   if (volume.path.empty()) MK_CO_TRY(co_await set_up_node_storage(site, volume, source, path));
-  // Claims of local-path grow without the node.
+  // Claims of local-path grow without a pod (LocalPaths).
   if (!persistent.spec().local() || !source.persistent.label(kLocalPathNode).empty()) co_return ok();
   volume.look_again = site.context.clock.now() + kLookAgain;
   Grow grow = [&site, &volume, path](std::int64_t) { return grow_local(site.context, volume, path); };

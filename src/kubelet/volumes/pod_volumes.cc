@@ -94,6 +94,10 @@ std::set<std::int64_t> PodVolumes::groups() const {
   return out;
 }
 
+bool PodVolumes::has_project_quota() const {
+  return std::ranges::any_of(volumes_, [](const auto& entry) { return entry.second.has_quota; });
+}
+
 const Volume* PodVolumes::mounted(const std::string& name) const {
   const auto found = volumes_.find(name);
   return found == volumes_.end() || found->second.path.empty() ? nullptr : &found->second;

@@ -28,6 +28,7 @@ class PodVolumes {
   std::set<std::string> images_in_use() const;
   // Supplemental groups from the annotation pv.beta.kubernetes.io/gid of the pod's PersistentVolumes.
   std::set<std::int64_t> groups() const;
+  bool has_project_quota() const;
   // When a token wants to be renewed.
   std::optional<rt::WallTime> next_refresh() const;
   // The container's volumeMounts and /etc files. kInvalid: CreateContainerConfigError.

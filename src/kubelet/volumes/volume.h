@@ -62,6 +62,7 @@ struct Volume {
   bool device = false;                        // for containers' volumeDevices
   bool read_only = false;                     // for every container, whatever its mount says
   bool relabel = false;                       // with SELinux, its files get the label of the container
+  bool has_quota = false;                     // a project quota holds it to its size
   bool remote = false;                        // its server may stop answering
   bool republished = false;                   // its driver wants to be asked again and again
   std::int64_t size = 0;                      // in bytes, as far as the node has grown it; 0: unknown
