@@ -54,6 +54,8 @@ MANAGED_KEYS = {
     "mk.io/pod-priority": ("runtime annotation", "the pod's priority, for the order of a shutdown"),
     "mk.io/pre-stop": ("runtime annotation", "what a shutdown needs to run the `preStop` hook"),
     "mk.io/sidecar-position": ("runtime annotation", "a sidecar's position, for the order of a shutdown"),
+    "mk.io/built-in": ("RuntimeClass label", "mk created it, and you can [replace it](devices.md#runtimes)"),
+    "mk.io/devices": ("runtime annotation of a container", "the [devices](devices.md#unplugging) that it was created with"),
     "mk.io/simulated": ("Node label", "a [simulated node](laptops-and-ci.md#simulated-nodes) of `mk run`"),
     "mk.io/check-network": ("Node annotation", "any new value makes the node repeat its network check; the node then removes it"),
     "mk.io/unapplied-protections": ("Node annotation", "security settings of the node that are not in force"),

@@ -109,6 +109,7 @@ Result<Cluster> read_cluster(K3sStore& from, const AtRest& at_rest, const Cluste
     if (object.is("nodes")) out.nodes.insert(object.name());
     if (object.title() == "Service default/kubernetes")
       out.api_has_ipv6 = object.text("spec.clusterIP").find(':') != std::string_view::npos;
+    if (object.is("runtimeclasses.node.k8s.io")) out.runtime_handlers[object.name()] = object.text("handler");
     if (object.is("cronjobs.batch")) api::default_to_local_time(object.json);
     if (object.title() == "ConfigMap kube-system/local-path-config")
       if (const auto* text = api::object(object.json, "data").if_contains("config.json");

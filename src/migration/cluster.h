@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <set>
 #include <string>
 #include <vector>
@@ -15,11 +16,12 @@ namespace mk::migration {
 struct Cluster {
   std::vector<store::Change> changes;  // in the order of their revisions
   std::set<std::string> nodes;
-  std::set<std::string> components;    // of k3s' own, that mk brings itself
-  std::set<std::string> served_names;  // by which kubeconfigs may reach the API
-  api::JsonArray pods;                 // of this node, including those that are left out
-  api::Json local_path_config;         // config.json of that ConfigMap
-  bool api_has_ipv6 = false;           // the family of the Service default/kubernetes
+  std::set<std::string> components;                     // of k3s' own, that mk brings itself
+  std::set<std::string> served_names;                   // by which kubeconfigs may reach the API
+  api::JsonArray pods;                                  // of this node, including those that are left out
+  std::map<std::string, std::string> runtime_handlers;  // by RuntimeClass
+  api::Json local_path_config;                          // config.json of that ConfigMap
+  bool api_has_ipv6 = false;                            // the family of the Service default/kubernetes
   Remarks remarks;
   Expectations expected;
 

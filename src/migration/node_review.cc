@@ -4,6 +4,8 @@
 #include <filesystem>
 
 #include "mk/base/strings.h"
+#include "mk/instance/runtime_options.h"
+#include "mk/kubelet/runtime_handlers.h"
 #include "old_pods.h"
 #include "old_rules.h"
 
@@ -45,6 +47,25 @@ void review_kubelet_dir(MigrationPlan& plan) {
     remarks.losses.push_back(text + ". These pods use it: " + join(plugins, ", "));
 }
 
+void review_runtimes(MigrationPlan& plan) {
+  const instance::Options& options = plan.to_do.options;
+  if (options.disable_agent) return;
+  std::map<std::string, std::vector<std::string>> users;  // by handler
+  if (!options.default_runtime.empty()) users[""] = {"pods without a RuntimeClass"};
+  for (const auto& pod : plan.cluster.pods) {
+    const auto known =
+        plan.cluster.runtime_handlers.find(std::string(api::str(pod, "spec.runtimeClassName")));
+    const auto phase = api::str(pod, "status.phase");
+    if (known != plan.cluster.runtime_handlers.end() && phase != "Succeeded" && phase != "Failed")
+      users[known->second].push_back(full_name_of(pod));
+  }
+  for (const auto& [handler, pods] : users)
+    if (const auto found = kubelet::find_handler(instance::runtime_options(options, ""), handler);
+        !found.ok())
+      plan.cluster.remarks.losses.push_back(found.error().message() +
+                                            ". These would not start: " + join(pods, ", "));
+}
+
 void review_api_address(const api::Json& pod, Remarks& remarks) {
   for (const auto& container : api::list(pod, "spec.containers"))
     for (const auto& variable : api::list(container, "env"))
@@ -63,6 +84,7 @@ void review_node(MigrationPlan& plan) {
   if (std::string loss = unreachable_k3s_rules(plan.to_do.from); !loss.empty())
     remarks.losses.push_back(std::move(loss));
   review_kubelet_dir(plan);
+  review_runtimes(plan);
   for (const auto& pod : plan.cluster.pods) review_api_address(pod, remarks);
 }
 

@@ -193,6 +193,14 @@ Result<void> plan_joining(MigrationPlan& plan) {
           .push_back("the preStop hooks and grace periods of this node's pods are unknown, because " +
                      to_do.options.join + " does not list them: " + pods.error().message());
   }
+  const auto names_class = [](const api::Json& pod) {
+    return !api::str(pod, "spec.runtimeClassName").empty();
+  };
+  if (std::ranges::any_of(plan.cluster.pods, names_class)) {
+    MK_ASSIGN(const api::Json classes, ask_first_server(to_do, "/apis/node.k8s.io/v1/runtimeclasses"));
+    for (const auto& each : api::list(classes, "items"))
+      plan.cluster.runtime_handlers[std::string(api::str(each, "metadata.name"))] = api::str(each, "handler");
+  }
   for (const auto& pod : plan.cluster.pods) plan.cluster.expected.add_pod(pod);
   return !to_do.from.agent && file_exists(to_do.from.data_dir + kEtcdFile) ? compare_etcd_members(plan)
                                                                            : ok();

@@ -1,5 +1,6 @@
 #include "review.h"
 
+#include "mk/api/longhorn.h"
 #include "mk/base/strings.h"
 #include "mk/controller/adopted_chart.h"
 #include "mk/dns/review.h"
@@ -22,6 +23,10 @@ void ObjectReview::see_settings(const K3sObject& object) {
     if (!api::list(object.json, "spec.valuesSecrets").empty() ||
         !api::object(object.json, "spec.values").empty())
       about_traefik_.losses.push_back(title + ": mk's gateway reads neither values nor valuesSecrets");
+  } else if (object.is("deployments.apps")) {
+    if (const api::Object deployment(object.json); api::lacks_longhorn_kubelet_directory(deployment))
+      remarks_.notes.push_back(title + ": " + std::string(api::kLonghornKubeletProblem) +
+                               ". The driver that is installed keeps working");
   } else if (object.is("helmcharts.helm.cattle.io")) {
     remarks_.notes.push_back(title + (object.annotation(controller::kAdoptedChart).empty()
                                           ? ": it has no Job that succeeded, so mk runs Helm for it"

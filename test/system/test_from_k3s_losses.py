@@ -116,6 +116,19 @@ class Migrations(unittest.TestCase):
         self.k3s.service("k3s", "server", "--kubelet-arg", "root-dir=/ssd/lib/kubelet/")
         self.assertRegex(losses(), r"/ssd/lib/kubelet \(root-dir\).*kube-system/driver")
 
+    def test_the_plan_names_lost_runtimes_and_the_setting_of_longhorn(self):
+        node = self.cluster.host.name
+        self.k3s.node(node, "0123456789abcdef0123456789abcdef")
+        self.k3s.service("k3s", "server", "--default-runtime", "kata")
+        for name, handler in (("wasm", "spin"), ("plain", "runc"), ("unused", "wasmer")):
+            self.put("node.k8s.io/v1", "RuntimeClass", name, namespace="", handler=handler)
+        for name in ("wasm", "plain"):
+            self.put("v1", "Pod", name, spec=pod(name, spec={"nodeName": node, "runtimeClassName": name})["spec"])
+        self.put("apps/v1", "Deployment", "deployer", spec=deployment("a", command=["longhorn-manager", "deploy-driver"])["spec"])
+        notes, losses = self.take(check=False).stdout.split("--accept-losses\n")
+        self.assertRegex(notes, "Deployment kube-system/deployer: .*csi.kubeletRootDir")
+        self.assertRegex(losses, '^  --default-runtime.*"kata".*\n.*"spin".*shim.*: kube-system/wasm\n$')
+
     def test_rules_of_k3s_are_removed_from_every_backend(self):
         programs = [f"{family}-{backend}" for family in ("iptables", "ip6tables") for backend in ("nft", "legacy")]
         for program in programs:
