@@ -136,6 +136,7 @@ rt::Task<> remove_images(kubelet::ImageStore& store, rt::Clock& clock, ImageRemo
 const Usage kUsage{
     "images",
     "usage: mk images import FILE [--name REF]    imports the images of a tarball (OCI or docker save)\n"
+    "                                             FILE - is standard input\n"
     "       mk images list [-o json]              lists the images of this node\n"
     "       mk images remove NAME|ID...           removes images that no pod uses, each with all its names\n"
     "       mk images prune [--all]               removes all pulled images that no pod uses\n",
@@ -183,7 +184,8 @@ int images(std::vector<std::string> arguments) {
   const auto clock = rt::make_real_clock();
   removal.run_dir = options.run_dir;
   removal.words.assign(words.begin() + 1, words.end());
-  rt::run_until_done(loop, is_import ? import_file(**store, *clock, words[1], name, exit_code)
+  rt::run_until_done(loop, is_import ? import_file(**store, *clock, words[1] == "-" ? "/dev/stdin" : words[1],
+                                                   name, exit_code)
                                      : remove_images(**store, *clock, std::move(removal), exit_code));
   return exit_code;
 }

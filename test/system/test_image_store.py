@@ -69,6 +69,14 @@ class ImageStore(unittest.TestCase):
         write_tarball(tarball, [tools_image(name, name.encode())])
         self.images("import", tarball)
 
+    def test_an_image_is_imported_from_a_pipe(self):
+        cluster, tarball = self.cluster, self.cluster.host.folder + "/piped.tar"
+        write_tarball(tarball, [tools_image("example.com/piped:v1", b"piped")])
+        words = f"{cluster.lab.mk} images import - --data-dir {cluster.data} --config /nonexistent"
+        self.assertEqual(cluster.host.run("sh", "-c", f"head -c 3000 {tarball} | {words}", check=False).returncode, 1)
+        self.assertIn("imported example.com/piped:v1", cluster.host.run("sh", "-c", f"gzip -1 < {tarball} | {words}").stdout)
+        self.assertIn("example.com/piped:v1", self.images("list").stdout)
+
     def test_a_damaged_layer_is_unpacked_again(self):
         cluster = Cluster(fixture.lab, "layers")
         self.addCleanup(cluster.host.end)

@@ -17,9 +17,10 @@ rt::Task<> report_import(const ImageStore& store, rt::Clock& clock, std::string 
   for (;;) {
     co_await clock.sleep_for(interval);
     if (const auto progress = store.progress(path))
-      report(fmt::format("{} {:.1f} of {:.1f} MB", progress->is_unpacking ? "unpacked" : "read",
-                         static_cast<double>(progress->received) / 1e6,
-                         static_cast<double>(progress->total) / 1e6));
+      report(fmt::format(
+          "{} {:.1f}{} MB", progress->is_unpacking ? "unpacked" : "read",
+          static_cast<double>(progress->received) / 1e6,
+          progress->total == 0 ? "" : fmt::format(" of {:.1f}", static_cast<double>(progress->total) / 1e6)));
   }
 }
 

@@ -24,7 +24,9 @@ Error TarReader::failure(std::string_view why) const {
 Result<void> TarReader::open(const std::string& path, std::atomic<std::int64_t>* bytes_read) {
   path_ = path;
   bytes_read_ = bytes_read;
-  file_ = UniqueFd(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  // Standard input may be a socket, which cannot be opened by its path.
+  file_ = UniqueFd(path == "/dev/stdin" ? ::fcntl(0, F_DUPFD_CLOEXEC, 0)
+                                        : ::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (!file_) return Error(Reason::kInvalid, sys_error("open", path).message());
   scratch_.resize(2 * kTarPieceMax);
   MK_ASSIGN(decompressor_.process, rt::SandboxedProcess::start(decompressor_.program, {file_.get()}));
