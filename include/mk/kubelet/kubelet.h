@@ -45,6 +45,8 @@ struct KubeletOptions {
       identity;             // serving certificate, and the CA that signs the API server's client certificate
   std::string version;      // "v1.37.3+mk.1"
   std::string pod_network;  // kHostGateway, kWireGuard, or "": VXLAN to all other nodes
+  bool uses_external_ips = false;   // --flannel-external-ip
+  bool has_foreign_proxy = false;   // another program implements Services
   bool share_images = false;        // with other nodes, in both directions
   pki::KeyPair client_certificate;  // this node's, for that
   int heartbeat_seconds = 10;       // between renewals of the node's Lease

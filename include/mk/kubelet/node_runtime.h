@@ -56,6 +56,8 @@ struct PodNetworkConfig {
   bool direct = false;           // nodes on this one's own network are sent to without VXLAN
   Encryption encryption = Encryption::kOff;
   std::vector<std::string> reserved_ips;  // kept for the sandboxes that prefer them
+  bool relays = false;                    // this node may forward encrypted traffic between two others
+  bool has_foreign_proxy = false;         // another program implements Services
 };
 
 // Another node, as this one's network needs to know it. vtep_mac and what follows come from its annotations.
@@ -68,6 +70,8 @@ struct PeerNode {
   std::string public_key;           // WireGuard's, as `wg pubkey` writes it; "": it has none
   bool encrypted = false;           // its Encryption is kRequired
   std::vector<IpAddress> external;  // where it is found too, from elsewhere
+  bool prefers_external = false;    // `external` is tried before `nodes`
+  bool is_relay = false;            // it forwards between nodes that cannot reach each other
   bool operator==(const PeerNode&) const = default;
 };
 
