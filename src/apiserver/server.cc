@@ -382,7 +382,7 @@ BootstrapOptions Server::bootstrap_options() {
   BootstrapOptions out;
   out.service_cidr = options_.service_cidr;
   out.port = options_.port;
-  out.pod_network = options_.pod_network;
+  out.agent_settings = options_.agent_settings;
   // Once a start: whoever deletes the Service to make another one is not hindered.
   if (!in_place_ && options_.creates_dns_service) out.cluster_dns = options_.cluster_dns;
   auto servers = options_.servers != nullptr ? options_.servers->list() : std::vector<ServerInfo>();

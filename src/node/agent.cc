@@ -3,10 +3,10 @@
 
 #include "agent_servers.h"
 #include "closed_folders.h"
+#include "cluster_network.h"
 #include "component_manager.h"
 #include "health/fault_notes.h"
 #include "kubelet_tunnels.h"
-#include "mk/api/endpoints.h"
 #include "mk/api/nodes.h"
 #include "mk/api/resource.h"
 #include "mk/api/views/corev1.h"
@@ -68,7 +68,7 @@ class AgentRole : public instance::Role {
   rt::Task<> start_worker_offline();
   rt::Task<Result<api::Object>> see_node(instance::Membership& membership);
   rt::Task<std::size_t> service_families();
-  rt::Task<bool> has_network_plugins();
+  rt::Task<ClusterNetwork> read_network();
   rt::Task<> keep_certificates(instance::Membership membership);
   void show(const instance::Membership& membership);
   void note_certificates(const instance::Membership& membership);
@@ -82,7 +82,7 @@ class AgentRole : public instance::Role {
   std::unique_ptr<client::Client> client_;
   std::unique_ptr<offline::NodeState> state_;
   std::unique_ptr<Worker> worker_;
-  bool network_plugins_ = false;
+  ClusterNetwork network_;
   std::optional<Reason> last_failure_;                 // of server_answers()
   std::int64_t client_until_ = 0, serving_until_ = 0;  // of the kubelet's certificates
   instance::Membership joined_;                        // until the node starts
@@ -164,7 +164,7 @@ rt::Task<> AgentRole::leave_servers() {
 
 rt::Task<Result<void>> AgentRole::start_node(instance::Membership membership) {
   tasks_.spawn("release memory", release_memory(*process_.clock));
-  network_plugins_ = file_exists(options_.paths().cni());
+  network_ = ClusterNetwork::load(options_);
   const auto answered =
       co_await rt::with_timeout(*process_.clock, offline::kServerPatience, server_answers());
   if (!answered.value_or(false) && co_await state_->start_offline()) {
@@ -175,7 +175,7 @@ rt::Task<Result<void>> AgentRole::start_node(instance::Membership membership) {
   }
   MK_CO_TRY(co_await check_membership(membership));
   connect();
-  network_plugins_ = co_await has_network_plugins();
+  network_ = co_await read_network();
   MK_CO_TRY(make_worker(membership));
   MK_CO_TRY(co_await worker_->start());
   tasks_.spawn("watch for a removal", watch_for_removal());
@@ -260,9 +260,9 @@ rt::Task<> AgentRole::connect_later(instance::Membership membership) {
   if (!accepted.ok() && is_removal(accepted.error())) co_return exit_as_removed(accepted.error());
   if (accepted.ok()) accepted = worker_->set_identity(identity_of(membership), membership.client);
   if (!accepted.ok()) exit_agent(accepted.error().message());
-  const bool plugins = co_await has_network_plugins();
+  const ClusterNetwork network = co_await read_network();
   if (ranges != membership.cluster.cluster_cidr ||
-      (plugins != network_plugins_ && options_.flannel_backend != kubelet::kNetworkPlugins))
+      ClusterNetwork::of(network.applied_to(options_)) != ClusterNetwork::of(network_.applied_to(options_)))
     exit_agent("the cluster's pod network has changed, and the next start applies the change");
   note_certificates(membership);
   connect();
@@ -272,9 +272,8 @@ rt::Task<> AgentRole::connect_later(instance::Membership membership) {
 
 Result<void> AgentRole::make_worker(const instance::Membership& membership) {
   WorkerOptions worker;
-  worker.options = options_;
+  worker.options = network_.applied_to(options_);
   worker.state = state_.get();
-  if (network_plugins_) worker.options.flannel_backend = kubelet::kNetworkPlugins;
   worker.show_status = [this](const std::string& status) { process_.manager.show(status); };
   worker.cluster = membership.cluster;
   worker.node_name = applicant_.node_name;
@@ -334,14 +333,16 @@ rt::Task<std::size_t> AgentRole::service_families() {
   co_return api::list(found->items.front().json(), "spec.cidrs").size();
 }
 
-// As in k3s, the servers decide that for all nodes. While none answers, it stays as it was.
-rt::Task<bool> AgentRole::has_network_plugins() {
+// While no server answers, the settings stay as they were.
+rt::Task<ClusterNetwork> AgentRole::read_network() {
   client::ListOptions own;
   own.field_selector = "metadata.name=kubernetes";
   const auto servers = co_await client_->list(api::resources::kEndpointSlices, "default", std::move(own));
-  if (servers.ok() && !servers->items.empty())
-    co_return servers->items.front().label(api::kPodNetworkLabel) == kubelet::kNetworkPlugins;
-  co_return network_plugins_;
+  if (!servers.ok() || servers->items.empty()) co_return network_;
+  const ClusterNetwork network = ClusterNetwork::of(servers->items.front());
+  if (const auto saved = network.save(options_); !saved.ok())
+    kLog.warn("cannot save the cluster's network settings", "error", saved.error().message());
+  co_return network;
 }
 
 // To the servers, from now on.

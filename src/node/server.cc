@@ -4,6 +4,7 @@
 #include "admin_kubeconfig.h"
 #include "authority_keeper.h"
 #include "closed_folders.h"
+#include "cluster_network.h"
 #include "component_manager.h"
 #include "component_thread.h"
 #include "components.h"
@@ -171,6 +172,7 @@ Result<void> ServerRole::prepare() {
   controllers_.cluster_domain = options_.cluster_domain;
   controllers_.load_balancer_pool = network_.load_balancer_pool;
   if (options_.flannel_backend == kubelet::kNetworkPlugins) controllers_.node_dns_port = kNodeDnsPort;
+  controllers_.has_foreign_proxy = ClusterNetwork::of(options_).has_foreign_proxy;
   MK_TRY(controller::read_arguments(options_.kube_controller_manager_arg, controllers_));
   for (const auto& argument : options_.kube_scheduler_arg)
     if (Argument(argument).name != "bind-address")
@@ -243,7 +245,7 @@ apiserver::ServerOptions ServerRole::server_options() {
   out.cluster_dns = network_.cluster_dns;
   out.creates_dns_service = !instance::is_disabled(options_, "coredns");
   out.cluster_domain = options_.cluster_domain;
-  if (options_.flannel_backend == kubelet::kNetworkPlugins) out.pod_network = options_.flannel_backend;
+  out.agent_settings = ClusterNetwork::of(options_).labels();
   out.node_port_first = network_.node_port_first;
   out.node_port_last = network_.node_port_last;
   out.version = kVersion;

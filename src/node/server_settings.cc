@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "cluster_network.h"
 #include "mk/api/nodes.h"
 #include "mk/api/resource.h"
 #include "mk/api/views/corev1.h"
@@ -68,6 +69,8 @@ rt::Task<Result<std::vector<std::string>>> ServerSettings::range_mismatches() {
 
 rt::Task<> ServerSettings::store(client::Client& admin) {
   admin_ = &admin;
+  if (const std::string ignored = ignored_network_flag(options_); !ignored.empty())
+    kSettingsLog.warn(ignored);
   for (const std::string* token : {&files_.token, &files_.agent_token})
     if (!instance::check_new_token("", *token).ok())
       kSettingsLog.warn("a join token is short enough to be guessed; `mk token rotate` replaces it");
@@ -94,6 +97,9 @@ rt::Task<std::vector<doctor::Finding>> ServerSettings::findings() {
   for (const std::string& flag : recalled_.ignored)
     out.push_back({machine, flag + " as the cluster has stored it, so the flag has no effect",
                    "systemctl restart mk    # after you removed that setting", "SettingIgnored"});
+  if (const std::string ignored = ignored_network_flag(options_); !ignored.empty())
+    out.push_back(
+        {machine, ignored, "systemctl restart mk    # after you removed that setting", "SettingIgnored"});
   if (!restart_reason_.empty())
     out.push_back(
         {machine, restart_reason_, "systemctl restart mk    # after you removed the cause", "RestartDue"});

@@ -1,5 +1,6 @@
 #include "worker.h"
 
+#include "cluster_network.h"
 #include "kernel_settings.h"
 #include "mk/api/build_info.h"
 #include "mk/base/files.h"
@@ -21,16 +22,20 @@ namespace {
 
 constexpr Log kLog("node");
 
+bool has_foreign_proxy(const WorkerOptions& worker) {
+  return ClusterNetwork::of(worker.options).has_foreign_proxy;
+}
+
 // Where the node's DNS listens; the proxy leads the cluster's DNS address there for pods and the node itself.
 // An address that no pulled cable and no new lease takes away, and that nobody else reaches: the loopback's,
 // or over IPv6, where pods cannot be led to that, the cluster's DNS address itself. Not 53, which a resolver
 // of the host's own may hold.
 constexpr const char* kLocalAddress = "127.0.0.1";
 
-std::string local_address(const instance::ClusterSettings& cluster, IpFamily family) {
+std::string local_address(const WorkerOptions& worker, IpFamily family) {
   if (family == IpFamily::kV4) return kLocalAddress;
-  const auto* dns = instance::address_of(cluster.cluster_dns, family);
-  return dns == nullptr ? "" : *dns;
+  const auto* dns = instance::address_of(worker.cluster.cluster_dns, family);
+  return dns == nullptr || has_foreign_proxy(worker) ? "" : *dns;
 }
 
 constexpr auto kTryAgain = std::chrono::seconds(10);
@@ -50,12 +55,12 @@ std::string resolv_conf(const instance::Options& options) {
 
 std::vector<proxy::LocalRedirect> local_redirects(const WorkerOptions& worker) {
   std::vector<proxy::LocalRedirect> out;
+  if (has_foreign_proxy(worker)) return out;
   for (const auto& address : worker.cluster.cluster_dns)
     for (const char* protocol : {"UDP", "TCP"})
-      out.push_back(
-          {"", address, 53, protocol, local_address(worker.cluster, family_of(address)), kNodeDnsPort});
+      out.push_back({"", address, 53, protocol, local_address(worker, family_of(address)), kNodeDnsPort});
   // Pods beside the only API server reach it without the machine's address, which goes with a pulled cable.
-  const std::string local = local_address(worker.cluster, worker.cluster.service_cidr.front().family());
+  const std::string local = local_address(worker, worker.cluster.service_cidr.front().family());
   const bool listens_there =
       !instance::binds_one_address(worker.options) || worker.options.bind_address == local;
   if (!worker.alone && listens_there && !local.empty())
@@ -69,7 +74,7 @@ networkpolicy::LocalServers local_servers(const WorkerOptions& worker) {
     if (const auto address = IpAddress::parse(text)) list.push_back(*address);
   };
   for (const auto& range : worker.cluster.service_cidr)
-    add(out.redirected, local_address(worker.cluster, range.family()));
+    add(out.redirected, local_address(worker, range.family()));
   for (const auto& address : worker.node_ips) add(out.addresses, address);
   add(out.addresses, worker.options.advertise_address);
   out.dns_port = kNodeDnsPort;
@@ -109,7 +114,8 @@ gateway::GatewayOptions gateway_options(const WorkerOptions& worker) {
 std::string api_host(const WorkerOptions& worker) {
   const std::string& url = worker.options.join;
   if (!worker.alone) return "127.0.0.1:" + std::to_string(worker.options.https_listen_port);
-  return url.substr(url.find("://") == std::string::npos ? 0 : url.find("://") + 3);
+  const std::string rest = url.substr(url.find("://") == std::string::npos ? 0 : url.find("://") + 3);
+  return rest.substr(0, rest.find('/'));
 }
 
 // Servers find the kubelet at the node's first address, so --bind-address can only narrow it to that one. An
@@ -130,6 +136,11 @@ void warn_of_settings(const WorkerOptions& worker) {
     kLog.warn("the kubelet does not listen on --bind-address, which is not the node's address; see --node-ip",
               "bind-address", worker.options.bind_address, "listens", used);
   if (!has_bridge(worker)) return;  // the devices of CNI plugins have addresses of both ranges
+  if (worker.options.flannel_external_ip && !worker.alone &&
+      worker.options.flannel_backend != kubelet::kWireGuard)
+    kLog.warn(
+        "with --flannel-external-ip, VXLAN carries pod traffic unencrypted and unauthenticated between the "
+        "external addresses; use --flannel-backend wireguard-native");
   const auto devices = netlink::network_devices();
   for (const auto& [flag, ranges] : {std::pair("--cluster-cidr", &worker.cluster.cluster_cidr),
                                      std::pair("--service-cidr", &worker.cluster.service_cidr)})
@@ -170,6 +181,8 @@ kubelet::KubeletOptions kubelet_options(const WorkerOptions& worker) {
   out.unapplied_protections = options.unapplied_protections;
   out.identity = worker.kubelet_identity;
   if (options.flannel_backend != "vxlan") out.pod_network = options.flannel_backend;
+  out.uses_external_ips = ClusterNetwork::of(options).uses_external_ips;
+  out.has_foreign_proxy = has_foreign_proxy(worker);
   out.share_images = options.embedded_registry;
   out.on_server = !worker.alone;
   out.client_certificate = worker.client_certificate;
@@ -328,6 +341,9 @@ proxy::ProxyOptions Worker::proxy_options() {
   out.kubelet_port = options_.options.kubelet_port;
   out.bind_address = instance::every_address(options_.cluster.cluster_cidr);
   out.local_redirects = local_redirects(options_);
+  out.serves = !has_foreign_proxy(options_);
+  if (options_.alone && ClusterNetwork::of(options_.options).uses_external_ips)
+    out.remote_agent = {host_of(api_host(options_)), options_.options.node_external_ip};
   out.metrics = &proxy_metrics_;
   out.virtual_ip = IpAddress::parse(options_.options.virtual_ip);
   out.gateway_on_bridge = has_bridge(options_) && gateway_mode(options_) != "off";
@@ -346,7 +362,7 @@ rt::Task<Result<void>> Worker::start_parts() {
       kubelet::make_measured_runtime(std::move(runtime_.containers), clock_, kubelet_metrics_);
   dns::DnsOptions dns;
   for (const auto& range : options_.cluster.service_cidr)
-    if (std::string local = local_address(options_.cluster, range.family()); !local.empty())
+    if (std::string local = local_address(options_, range.family()); !local.empty())
       dns.listen_addresses.push_back(std::move(local));
   // Some plugins lead pods to Services themselves, and to DNS at its endpoints: the nodes.
   if (runtime.network_plugins) {
@@ -355,6 +371,7 @@ rt::Task<Result<void>> Worker::start_parts() {
       if (address != kLocalAddress && !instance::interface_of(address).empty())
         dns.listen_addresses.push_back(address);
   }
+  if (dns.listen_addresses.empty()) dns.listen_addresses.emplace_back(kLocalAddress);
   dns.port = kNodeDnsPort;
   dns.cluster_domain = options_.cluster.cluster_domain;
   dns.resolv_conf = resolv_conf(options_.options);
@@ -388,14 +405,17 @@ rt::Task<Result<void>> Worker::start_parts() {
   if (network_policies_) co_await network_policies_->start();
   MK_CO_TRY(co_await kubelet_->start());
   MK_CO_TRY(co_await proxy_->start());
-  if (const std::string own = local_address(options_.cluster, IpFamily::kV6); !own.empty()) {
+  if (const std::string own = local_address(options_, IpFamily::kV6); !own.empty()) {
     MK_CO_TRY(instance::add_service_address(own));
     // The kernel lets nobody listen there until it has looked at the address, on a thread of its own.
     for (int look = 0; look < 200 && !instance::reaches_itself_at(own); ++look)
       co_await clock_.sleep_for(std::chrono::milliseconds(5));
   }
   MK_CO_TRY(co_await dns_->start());
-  proxy_doors_.open(doors, *proxy_);
+  if (has_foreign_proxy(options_))
+    instance::remove_service_address();
+  else
+    proxy_doors_.open(doors, *proxy_);
   keep_name();
   kLog.info("node started", "node", options_.node_name, "address", join(options_.node_ips, ", "), "runtime",
             kubelet::find_runtime(runtime).value_or(""), "iptables", rt::find_program("iptables"));

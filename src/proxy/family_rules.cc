@@ -27,12 +27,12 @@ void append(ServiceRules& all, ServiceRules more) {
 
 FamilyRules::FamilyRules(IpFamily family, rt::BlockingPool& pool, const ProxyOptions& options,
                          std::function<void(const std::string&)> read_again)
-    : family_(family), pool_(pool), read_again_(std::move(read_again)) {
+    : family_(family), serves_(options.serves), pool_(pool), read_again_(std::move(read_again)) {
   for (const auto& redirect : options.local_redirects)
     if (is_of(family, redirect.local_address)) redirects_.push_back(redirect);
   if (const auto* range = of_family(options.cluster_cidr, family)) {
     cluster_cidr_ = range->str();
-    if (nat_chains_coexist()) maps_.emplace(*range);
+    if (serves_ && nat_chains_coexist()) maps_.emplace(*range);
   }
 }
 
@@ -43,6 +43,7 @@ rt::Task<Result<void>> FamilyRules::start() {
   facts.family = family_;
   facts.cluster_cidr = cluster_cidr_;
   facts.random_fully = features.random_fully;
+  facts.serves = serves_;
   facts.drop_invalid = !conntrack_is_liberal();
   if (family_ == IpFamily::kV6) {
     std::set<std::string> own;
@@ -82,6 +83,7 @@ void FamilyRules::note_replacement(const std::string& key, const std::vector<Ser
 }
 
 void FamilyRules::put(const std::string& key, std::vector<ServicePort> ports) {
+  if (!serves_) return book_.set(key, make_guards(ports, book_.facts()));
   note_replacement(key, ports);
   const auto is_sctp = [](const ServicePort& port) { return port.protocol == "sctp"; };
   if (std::any_of(ports.begin(), ports.end(), is_sctp))

@@ -46,6 +46,7 @@ class FamilyRules {
   rt::Task<> forget_stale();
 
   const IpFamily family_;
+  const bool serves_;
   rt::BlockingPool& pool_;
   std::vector<LocalRedirect> redirects_;
   std::map<std::string, std::string>

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "announcer.h"
+#include "external_api.h"
 #include "family_rules.h"
 #include "health_ports.h"
 #include "kernel_settings.h"
@@ -186,10 +187,13 @@ rt::Task<Result<void>> ProxyImpl::start() {
   co_await services_.wait_synced();
   co_await slices_.wait_synced();
   MK_CO_TRY(co_await apply());
-  raise_conntrack_limits();  // the first rules have loaded the module
+  if (options_.serves) raise_conntrack_limits();  // the first rules have loaded the module
   group_.spawn("proxy", run());
   group_.spawn("proxy check", watch_rules());
-  kLog.info("Service rules written", "services", services_.size());
+  if (options_.serves)
+    kLog.info("Service rules written", "services", services_.size());
+  else
+    kLog.info("Service rules are left to another program, as --disable-kube-proxy asks");
   co_return ok();
 }
 
@@ -213,7 +217,7 @@ std::vector<ServicePort> ProxyImpl::read(IpFamily family, const std::string& key
   if (!service) return {};
   bool is_cut = false;
   auto ports = read_service(family, service, slices_.by_index(kServiceIndex, key), here_, &is_cut);
-  if (is_cut)
+  if (is_cut && options_.serves)
     report(service,
            "Only the first " + std::to_string(ports.size()) +
                " ports are served, because the addresses, source ranges "
@@ -223,9 +227,12 @@ std::vector<ServicePort> ProxyImpl::read(IpFamily family, const std::string& key
   if (key == kGatewayKey)
     keep_client_addresses(ports, of_family(gateway_listeners_, family),
                           api::gateway_endpoints(slices_.by_index(kServiceIndex, key)));
+  if (key == "default/kubernetes" && options_.remote_agent)
+    use_external_addresses(ports, servers_.all(), *options_.remote_agent);
   auto refusals = reservations_.enforce(ports);
   refusals.resize(std::min(refusals.size(), kRefusalEventsMax));
-  for (const auto& refusal : refusals) report(service, refusal);
+  if (options_.serves)
+    for (const auto& refusal : refusals) report(service, refusal);
   return ports;
 }
 
@@ -267,10 +274,10 @@ void ProxyImpl::rebuild(const api::Key& name) {
   const api::Object service = services_.get(name);
   const auto health_port = static_cast<int>(api::corev1::Service(service).spec().health_check_node_port());
   const bool takes_port = health_port != 0 && reservations_.has_port(health_port);
-  if (takes_port)
+  if (takes_port && options_.serves)
     report(service,
            "healthCheckNodePort " + std::to_string(health_port) + " is not served: the port is reserved");
-  health_ports_.update(name, takes_port ? api::Object() : service, shown);
+  health_ports_.update(name, takes_port || !options_.serves ? api::Object() : service, shown);
   const auto pooled = service ? api::pool_addresses(service) : std::vector<std::string>();
   const bool takes_address = std::any_of(
       pooled.begin(), pooled.end(), [this](const std::string& ip) { return reservations_.is_server(ip); });

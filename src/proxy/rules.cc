@@ -248,7 +248,7 @@ std::vector<FixedChain> fixed_chains(const Facts& facts) {
       fmt::format("-m comment --comment \"service traffic\" -m mark --mark {0}/{0} -j ACCEPT", kMark),
       "-m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT"};
   if (facts.drop_invalid) forward.insert(forward.begin(), "-m conntrack --ctstate INVALID -j DROP");
-  return {
+  std::vector<FixedChain> out{
       {kServices,
        {},
        {not_loopback +
@@ -266,6 +266,10 @@ std::vector<FixedChain> fixed_chains(const Facts& facts) {
       {kNoCluster, {}, {}},
       {kNoExternal, {}, {}},
   };
+  // The mark is kube-proxy's too, and conntrack finds packets invalid whose flow eBPF programs carry in part.
+  for (FixedChain& fixed : out)
+    if (!facts.serves && fixed.chain != kLoopbackGuard) fixed.before = fixed.after = {};
+  return out;
 }
 
 // Earlier releases know the prefix, so they remove these chains from the nat table after a downgrade.

@@ -32,6 +32,7 @@ struct Facts {
   bool random_fully = true;  // this iptables knows MASQUERADE --random-fully
   // A host with nf_conntrack_tcp_be_liberal has asymmetric routes, whose packets are INVALID.
   bool drop_invalid = true;
+  bool serves = true;  // as in ProxyOptions
   // Ranges in which nobody else reaches this node, though it answers there.
   std::vector<std::string> closed = {words_of(IpFamily::kV4).loopback};
 };

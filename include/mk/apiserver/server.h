@@ -48,7 +48,7 @@ struct ServerOptions : Certificates {
   std::vector<std::string> cluster_dns{"10.43.0.10"};
   bool creates_dns_service = true;
   std::string cluster_domain = "cluster.local";
-  std::string pod_network;  // that agents shall have too; "": each its own
+  std::map<std::string, std::string> agent_settings;  // published as labels of the API's EndpointSlice
   int node_port_first = 30000, node_port_last = 32767;
   std::string version;                        // "v1.37.3+mk.1"
   std::size_t memory_limit = 1 << 30;         // bytes, for the whole process

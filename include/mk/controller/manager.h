@@ -48,6 +48,7 @@ struct ManagerOptions {
   pki::KeyPair ca;         // signs CertificateSigningRequests of Kubernetes' own signers; empty: nobody does
   bool service_lb = true;  // Services of type LoadBalancer get addresses; false: what they got is taken back
   std::vector<IpSpan> load_balancer_pool;  // where these are from; empty: the nodes' own
+  bool has_foreign_proxy = false;          // it serves only the addresses in the status of a load balancer
   int node_dns_port = 0;     // where all nodes answer for the Service kube-dns; 0: only to their own pods
   bool cis_profile = false;  // namespaces get the CIS benchmark's defaults
   bool helm_charts = true;   // HelmChart objects are installed, as k3s does it

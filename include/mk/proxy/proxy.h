@@ -32,6 +32,12 @@ struct LocalRedirect {
   bool only_endpoint = false;  // in force while the Service has no second one
 };
 
+// An agent that may be in another network than the servers.
+struct RemoteAgent {
+  std::string join_host;
+  std::vector<std::string> external_ips;
+};
+
 struct ProxyOptions {
   std::string node_name;
   std::vector<IpRange> cluster_cidr;     // where pods live: one range of each family that Services have
@@ -39,6 +45,10 @@ struct ProxyOptions {
   int kubelet_port = 10250;              // of this node
   std::string bind_address = "0.0.0.0";  // of what it listens on itself
   std::vector<LocalRedirect> local_redirects;
+  // False: another program implements Services. The proxy then only announces the addresses of the pool, and
+  // keeps the node's own servers from answering there and at the loopback.
+  bool serves = true;
+  std::optional<RemoteAgent> remote_agent;
   std::optional<IpAddress> virtual_ip;  // of the API, on a server
   bool gateway_on_bridge = false;       // a gateway or a relay listens at this node's bridge addresses
   // Called at the start and after each change, so that other components need no watches of their own.

@@ -191,7 +191,7 @@ Json kubernetes_endpoints(const BootstrapOptions& options) {
 Json kubernetes_slice(const BootstrapOptions& options) {
   JsonObject labels;
   labels["kubernetes.io/service-name"] = "kubernetes";
-  if (!options.pod_network.empty()) labels[api::kPodNetworkLabel] = api::text(options.pod_network);
+  for (const auto& [key, value] : options.agent_settings) labels[key] = api::text(value);
   JsonObject meta = metadata("kubernetes", "default");
   if (const std::vector ports(options.peer_ports.begin(), options.peer_ports.end()); !ports.empty())
     meta["annotations"] = JsonObject{{api::kPeerPortsAnnotation, api::text(join(ports, ","))}};

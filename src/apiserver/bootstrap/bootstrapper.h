@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <set>
 
 #include "mk/base/ip.h"
@@ -12,8 +13,8 @@ struct BootstrapOptions {
   std::vector<std::string> addresses;  // of the servers, sorted: endpoints of the kubernetes Service
   std::set<std::string> unready;       // those of them that get no connections
   int port = 6443;
-  std::set<std::string> peer_ports;      // of the servers; published so that no Service gets rules for them
-  std::string pod_network;               // label of these endpoints, for agents; "": none
+  std::set<std::string> peer_ports;  // of the servers; published so that no Service gets rules for them
+  std::map<std::string, std::string> agent_settings;  // labels of these endpoints
   std::vector<std::string> cluster_dns;  // addresses of the Service kube-dns; none: it is not made
 };
 

@@ -43,6 +43,8 @@ Object dns_slice(const Object& service, const std::vector<Object>& nodes, IpFami
       endpoint.addresses().append().set(address);
       endpoint.conditions().ready().set(true);
       endpoint.node_name().set(node.name());
+      // A proxy that follows the hint keeps queries on their node, where NetworkPolicies admit them.
+      endpoint.hints().for_nodes().append().name().set(node.name());
     }
   }
   for (const auto& [name, protocol] :

@@ -40,6 +40,8 @@ TEST_CASE("where plugins lead pods to Services, the ready nodes are the endpoint
   CHECK(endpoints(world) == "a 192.0.2.1 b 192.0.2.2 ");
   const auto slice = world.server.find(kEndpointSlices, kSlice);
   CHECK(api::num(api::list(slice.json(), "ports").at(0), "port") == 10053);
+  CHECK(api::str(api::list(api::list(slice.json(), "endpoints").at(1), "hints.forNodes").at(0), "name") ==
+        "b");
   CHECK(slice.label("kubernetes.io/service-name") == "kube-dns");
   CHECK_FALSE(world.server.find(kEndpointSlices, api::Key("kube-system", "kube-dns-nodes-ipv6")));
   // Somebody's own DNS has the name now.

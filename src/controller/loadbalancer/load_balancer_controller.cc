@@ -88,6 +88,10 @@ rt::Task<Result<void>> LoadBalancerController::reconcile(api::Key) {
     wanted = loadbalancer::assign_from_pool(services, nodes_.all(), pool);
   else if (context().options.service_lb)
     wanted = loadbalancer::assign(services, nodes_.all(), slices);
+  if (context().options.has_foreign_proxy)
+    for (auto& [key, assignment] : wanted)
+      for (std::string& address : std::exchange(assignment.internal, {}))
+        assignment.addresses.push_back(std::move(address));
   for (const Object& service : services) {
     if (has_others_addresses(service)) continue;
     const auto found = wanted.find(service.key().str());

@@ -302,3 +302,16 @@ TEST_CASE("Services share a pool address if their keys and nodes agree and their
   CHECK(addresses(world, "web") == "10.0.1.4 ");
   CHECK(addresses(world, "udp") == "10.0.1.6 ");
 }
+
+TEST_CASE("for another program's proxy, a load balancer lists the nodes' internal addresses too") {
+  controller::ManagerOptions options;
+  options.has_foreign_proxy = true;
+  World world(options);
+  world.put(kNodes,
+            "{metadata: {name: a}, status: {conditions: [{type: Ready, status: 'True'}], addresses: "
+            "[{type: InternalIP, address: 10.0.0.1}, {type: ExternalIP, address: 203.0.113.1}]}}");
+  add_service(world, "web", "80");
+  CHECK(addresses(world, "web") == "203.0.113.1 10.0.0.1 ");
+  add_node(world, "a", "10.0.0.2");
+  CHECK(addresses(world, "web") == "10.0.0.2 ");
+}

@@ -68,6 +68,7 @@ Result<Plan> make_plan(const PodNetworkConfig& config) {
   MK_ASSIGN(const auto iptables, firewall::find_iptables(out.outer.family()));
   out.random_fully = iptables.random_fully;
   out.mac = mac_of(out.outer.str());
+  out.relays = config.relays;
   out.mtu = config.mtu;
   out.direct = config.direct;
   out.encryption = config.encryption;
@@ -83,6 +84,8 @@ Result<void> put_pod_rules(const Plan& plan, const Ranges& ranges) {
   std::string tunnels, more;
   if (plan.encryption != Encryption::kOff)
     tunnels = fmt::format("-A MK-FORWARD -i {} -o {} -j ACCEPT\n", kWireGuardDevice, kBridge);
+  if (plan.encryption != Encryption::kOff && plan.relays)
+    tunnels += fmt::format("-A MK-FORWARD -i {0} -o {0} -j ACCEPT\n", kWireGuardDevice);
   if (plan.encryption == Encryption::kRequired)
     tunnels += fmt::format("-A MK-FORWARD -s {} -o {} -j DROP\n", cluster, kBridge);
   else
@@ -251,7 +254,8 @@ Result<void> put_peers(const Plan& plan, const std::vector<PeerNode>& peers) {
   const auto device = netlink.link(kVxlan);
   if (!device) return Error(Reason::kServiceUnavailable, "the pod network is not configured");
   std::set<std::pair<std::string, IpAddress>> hosts;
-  for (const auto& peer : peers) hosts.emplace(peer.vtep_mac, *of_family(peer.nodes, plan.outer.family()));
+  for (const auto& peer : peers)
+    hosts.emplace(peer.vtep_mac, tunnel_addresses(peer, plan.outer.family()).front());
   for (const auto& entry : netlink.forwards(device->index))
     if (hosts.count({entry.mac, entry.address}) == 0)
       MK_TRY(netlink.delete_forward(device->index, entry.mac, entry.address));
@@ -347,7 +351,7 @@ rt::Task<Result<void>> BridgeNetwork::set_peers(std::vector<PeerNode> peers) {
       else
         kLog.warn("node left out of the pod network until its data are complete", "node", peer.name);
     }
-    if (!plan.public_key.empty()) MK_TRY(put_encrypted(plan, encrypted, shared->encrypted));
+    if (!plan.public_key.empty()) MK_TRY(put_encrypted(plan, encrypted, shared->encrypted, shared->relaying));
     shared->encrypted = std::move(encrypted);
     shared->plain = std::move(plain);
     return plan.encryption == Encryption::kRequired ? ok() : put_peers(plan, shared->plain);
@@ -421,7 +425,7 @@ Result<bool> BridgeNetwork::Shared::mend_wireguard(Netlink& netlink, std::uint64
   const auto tunnel = netlink.link(kWireGuardDevice);
   const bool there = tunnel && has_routes(netlink, tunnel->index, wanted);
   if (!there) MK_TRY(put_wireguard(netlink, plan));
-  MK_ASSIGN(const bool changed, put_encrypted(plan, encrypted, encrypted, attempt));
+  MK_ASSIGN(const bool changed, put_encrypted(plan, encrypted, encrypted, relaying, attempt));
   return changed || !there;
 }
 
@@ -440,7 +444,7 @@ Result<bool> BridgeNetwork::Shared::mend_rules(bool look) {
 rt::Task<Result<void>> BridgeNetwork::mend() {
   if (!ready_) co_return ok();
   struct Outcome {
-    bool repaired;
+    bool changed;
     std::uint64_t host_firewall;
   };
   auto work = [shared = shared_, looks = ++looks_]() -> Result<Outcome> {
@@ -448,17 +452,19 @@ rt::Task<Result<void>> BridgeNetwork::mend() {
     MK_ASSIGN(Netlink netlink, Netlink::open());
     MK_ASSIGN(const bool bridge, shared->mend_bridge(netlink));
     MK_ASSIGN(const bool vxlan, shared->mend_vxlan(netlink));
+    const auto relayed = shared->relaying.relayed();
     MK_ASSIGN(const bool wireguard, shared->mend_wireguard(netlink, looks));
+    const bool rerouted = relayed != shared->relaying.relayed();
     MK_ASSIGN(const bool rules, shared->mend_rules(looks % kLookEvery == 0));
     set_sysctls(shared->plan.has_ipv6(), false);  // as other programs set them too
     if (bridge || vxlan || wireguard)
       kLog.warn("devices or routes of the pod network were removed by another program; recreated");
     if (rules) kLog.warn("rules of the pod network were removed by another program; written again");
     const std::lock_guard rules_lock(shared->ports_mutex);
-    return Outcome{bridge || vxlan || wireguard || rules, shared->host_firewall};
+    return Outcome{bridge || vxlan || wireguard || rules || rerouted, shared->host_firewall};
   };
   MK_CO_ASSIGN(const Outcome outcome, co_await pool_.run(std::move(work)));
-  if (outcome.repaired || outcome.host_firewall != host_firewall_) ++disturbances_;
+  if (outcome.changed || outcome.host_firewall != host_firewall_) ++disturbances_;
   host_firewall_ = outcome.host_firewall;
   co_return ok();
 }
@@ -466,7 +472,7 @@ rt::Task<Result<void>> BridgeNetwork::mend() {
 // The check prefers the last two addresses, which pods get last.
 Result<NetworkVerdict> BridgeNetwork::Shared::check(NetworkCheckTargets targets) {
   std::unique_lock lock(mutex);
-  SelfCheck check{plan, {}, plain, encrypted, std::move(targets)};
+  SelfCheck check{plan, {}, plain, encrypted, relaying, std::move(targets)};
   const auto lease_and_run = [&]() -> Result<NetworkVerdict> {
     for (std::size_t i = 0; i < kCheckSandboxes.size(); ++i) {
       MK_ASSIGN(check.addresses.at(i), ipam.acquire(kCheckSandboxes.at(i), ipam.address_from_end(i).str()));

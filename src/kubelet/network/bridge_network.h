@@ -9,6 +9,7 @@
 #include "mk/rt/blocking.h"
 #include "network/ipam.h"
 #include "network/netlink.h"
+#include "network/peer_routes.h"
 #include "network/pod_network.h"
 
 namespace mk::kubelet {
@@ -46,6 +47,7 @@ class BridgeNetwork final : public PodNetwork, public PodAttachments {
     int mtu = 0;         // of pods
     std::string mac;     // of the VXLAN device
     bool direct = false;
+    bool relays = false;
     bool has_vxlan = true;     // host-gw runs without it
     bool random_fully = true;  // iptables has that option of MASQUERADE
     Encryption encryption = Encryption::kOff;
@@ -72,6 +74,7 @@ class BridgeNetwork final : public PodNetwork, public PodAttachments {
     Ipam ipam;
     Plan plan;
     std::vector<PeerNode> plain, encrypted;  // other nodes, by how they are sent to
+    RelayChoice relaying;
     bool loaded = false;
     std::vector<std::string> released;  // before the leases were loaded
     std::mutex ports_mutex;

@@ -7,6 +7,7 @@
 
 #include "mk/api/node_annotations.h"
 #include "mk/base/strings.h"
+#include "mk/firewall/interfaces.h"
 #include "mk/firewall/iptables.h"
 
 namespace mk::kubelet {
@@ -70,22 +71,33 @@ std::vector<NodeResult> nodes_where(std::vector<NodeResult> nodes, Predicate hol
 }
 
 void add_node_failures(const CheckResults& results, const BridgeNetwork::Plan& plan, FailureReport& report) {
-  const auto lost = nodes_where(results.nodes, [](const NodeResult& node) { return !node.is_reached; });
+  auto lost = nodes_where(results.nodes, [](const NodeResult& node) { return !node.is_reached; });
+  const auto relayed = nodes_where(lost, std::mem_fn(&NodeResult::is_relayed));
+  std::erase_if(lost, std::mem_fn(&NodeResult::is_relayed));
   if (!lost.empty()) {
     const firewall::Traffic& inbound = lost.front().inbound;
     const std::string symptom = "pods cannot reach " + names_of(lost);
-    const std::string elsewhere =
+    std::string elsewhere =
         inbound.kind == TrafficKind::kTunnel
             ? fmt::format("that node's firewall or the network may block UDP port {}", inbound.udp_port)
             : "that node's firewall or the network may drop packets with pod addresses";
+    if (lost.front().lacks_handshake && results.relay.empty() && !plan.relays)
+      elsewhere += ", or both nodes may be behind NAT, which needs --flannel-external-ip on the servers";
     if (!plan.has_vxlan && inbound.kind == TrafficKind::kTunnel)
       report.add("NodeUnreachable", symptom,
                  "this kernel has no VXLAN, so nodes need host-gw and one shared network");
-    else if (lost.size() < results.nodes.size())  // this host admits the others
+    else if (lost.size() + relayed.size() < results.nodes.size())  // this host admits the others
       report.add("NodeUnreachable", symptom, elsewhere);
     else
       report.add("NodeUnreachable", symptom, inbound, elsewhere);
   }
+  if (!relayed.empty())
+    report.add("NodeUnreachable",
+               fmt::format("pods cannot reach {} directly or through the relay {}", names_of(relayed),
+                           results.relay),
+               fmt::format("one of the nodes may not reach the relay, or the relay's firewall may not "
+                           "forward from {0} to {0}",
+                           firewall::kWireGuardDevice));
   const auto narrow =
       nodes_where(results.nodes, [](const NodeResult& node) { return node.passes_full_size == false; });
   if (!narrow.empty())
@@ -106,7 +118,10 @@ std::string what_passed(const CheckResults& results) {
   if (!results.nodes.empty())
     parts.push_back(names_of(results.nodes) +
                     (sized.size() == results.nodes.size() ? ", also with full-size packets" : ""));
-  return "a pod reached " + join(parts, ", ");
+  const auto relayed = nodes_where(results.nodes, std::mem_fn(&NodeResult::is_relayed));
+  return "a pod reached " + join(parts, ", ") +
+         (relayed.empty() ? ""
+                          : fmt::format("; {} relays the traffic to {}", results.relay, names_of(relayed)));
 }
 
 }  // namespace
@@ -136,6 +151,25 @@ NetworkVerdict verdict_of(const CheckResults& results, const BridgeNetwork::Plan
   if (pod == nullptr) add_node_failures(results, plan, report);
   if (!report.empty()) return report.verdict();
   return {NetworkVerdict::Status::kPassed, "NetworkCheckPassed", what_passed(results)};
+}
+
+NetworkVerdict foreign_proxy_verdict(const CheckResults& results) {
+  if (const AddressResult* api = first_unreached(results.api))
+    return {
+        NetworkVerdict::Status::kFailed, "ServiceUnreachable",
+        "this node cannot reach the Service kubernetes at " + api->address.str() +
+            ": with --disable-kube-proxy another program must implement Services; install one and give it "
+            "a server's address, or remove the setting from the servers and restart all nodes"};
+  if (const AddressResult* dns = first_unreached(results.dns))
+    return {NetworkVerdict::Status::kFailed, "DNSUnreachable",
+            "this node gets no answer from cluster DNS at " + dns->address.str() +
+                ": the Service kube-dns may have no endpoints, or a firewall may block their port"};
+  if (results.api.empty())
+    return {NetworkVerdict::Status::kError, "NotChecked", "the Service kubernetes is missing"};
+  return {NetworkVerdict::Status::kPassed, "NetworkCheckPassed",
+          std::string("this node reached ") + (results.dns.empty() ? "" : "cluster DNS and ") +
+              "the Service kubernetes through another program's proxy; mk does not check the network of CNI "
+              "plugins"};
 }
 
 }  // namespace mk::kubelet

@@ -22,11 +22,14 @@ struct NodeResult {  // of one address family
   firewall::Traffic inbound;  // how its answers arrive
   bool is_reached = false;
   std::optional<bool> passes_full_size = {};  // unknown if the node answers no ping
+  bool is_relayed = false;
+  bool lacks_handshake = false;  // of WireGuard
 };
 
 struct CheckResults {
   std::vector<AddressResult> pods, dns, api;
   std::vector<NodeResult> nodes;
+  std::string relay = {};
 };
 
 using Diagnoser = std::function<std::optional<firewall::Diagnosis>(const firewall::Traffic&)>;
@@ -35,5 +38,7 @@ std::optional<firewall::Diagnosis> diagnose_on_this_host(const firewall::Traffic
 
 NetworkVerdict verdict_of(const CheckResults& results, const BridgeNetwork::Plan& plan,
                           const Diagnoser& diagnose);
+// Reads only `dns` and `api`, which the node itself has probed.
+NetworkVerdict foreign_proxy_verdict(const CheckResults& results);
 
 }  // namespace mk::kubelet

@@ -62,3 +62,26 @@ TEST_CASE("a failed network check names causes, and leaves out their consequence
                        "pods cannot reach other pods: a chain denies it; pods get no answer from cluster DNS "
                        "at 10.43.0.10: a chain denies it; to admit the traffic, run: trust mk0"});
 }
+
+TEST_CASE("a network check names the relay, or the need for one") {
+  CheckResults results = all_reached();
+  results.nodes[1].is_reached = false;
+  results.nodes[1].lacks_handshake = true;
+  CHECK_THAT(judge(results).message, Catch::EndsWith("needs --flannel-external-ip on the servers"));
+  results.relay = "a";
+  results.nodes[1].is_relayed = true;
+  CHECK_THAT(judge(results).message,
+             Catch::StartsWith("pods cannot reach node b directly or through the relay a: "));
+  results.nodes[1].is_reached = true;
+  CHECK_THAT(judge(results).message, Catch::EndsWith("; a relays the traffic to node b"));
+}
+
+TEST_CASE("the check of another program's proxy names the flag if Services do not answer") {
+  CheckResults results = all_reached();
+  CHECK(foreign_proxy_verdict(results).status == NetworkVerdict::Status::kPassed);
+  results.dns[0].is_reached = false;
+  CHECK(foreign_proxy_verdict(results).reason == "DNSUnreachable");
+  results.api[0].is_reached = false;
+  CHECK_THAT(foreign_proxy_verdict(results).message, Catch::Contains("--disable-kube-proxy"));
+  CHECK(foreign_proxy_verdict({}).status == NetworkVerdict::Status::kError);
+}

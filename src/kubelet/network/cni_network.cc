@@ -13,6 +13,7 @@
 #include "mk/rt/loop.h"
 #include "network/cni_attachment.h"
 #include "network/devices.h"
+#include "network/self_check.h"
 
 namespace mk::kubelet {
 namespace {
@@ -148,6 +149,7 @@ void CniNetwork::take(Result<cni::Json> found) {
 rt::Task<Result<void>> CniNetwork::configure(PodNetworkConfig config) {
   node_ = config.nodes;
   cluster_ = config.cluster;
+  has_foreign_proxy_ = config.has_foreign_proxy;
   ipv6_first_ = !config.pods.empty() && config.pods.front().family() == IpFamily::kV6;
   auto work = [ipv6 = of_family(cluster_, IpFamily::kV6) != nullptr] { forward(ipv6); };
   co_await plugins_.run(std::move(work));
@@ -162,6 +164,15 @@ rt::Task<Result<void>> CniNetwork::mend() {
     return ok();
   };
   co_return co_await plugins_.run(std::move(work));
+}
+
+rt::Task<NetworkVerdict> CniNetwork::check(NetworkCheckTargets targets) {
+  if (!has_foreign_proxy_) co_return NetworkVerdict();
+  auto work = [targets = std::move(targets)] { return check_foreign_proxy(targets); };
+  auto verdict = co_await plugins_.run(std::move(work));
+  if (verdict.ok()) co_return std::move(*verdict);
+  co_return NetworkVerdict{NetworkVerdict::Status::kError, "NotChecked",
+                           "the check cannot run: " + verdict.error().message()};
 }
 
 bool CniNetwork::connects(const std::string& sandbox_id) const {

@@ -33,6 +33,7 @@ class CniNetwork final : public PodNetwork, public PodAttachments {
   std::string vtep_mac() const override { return ""; }
   rt::Task<Result<void>> set_peers(std::vector<PeerNode>) override { co_return ok(); }
   rt::Task<Result<void>> mend() override;
+  rt::Task<NetworkVerdict> check(NetworkCheckTargets targets) override;
   rt::Task<Result<void>> tear_down() override;
 
   bool connects(const std::string& sandbox_id) const override;
@@ -62,7 +63,7 @@ class CniNetwork final : public PodNetwork, public PodAttachments {
   std::optional<rt::MonoTime> unsettled_;  // since then there is no file that can be read
   std::vector<IpAddress> node_;
   std::vector<IpRange> cluster_;
-  bool ipv6_first_ = false, warned_ = false;
+  bool ipv6_first_ = false, warned_ = false, has_foreign_proxy_ = false;
   std::uint64_t ports_turn_ = 0;
   rt::BlockingPool plugins_{4};  // of their own: they may hang
 };

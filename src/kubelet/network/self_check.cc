@@ -68,7 +68,7 @@ firewall::Traffic traffic_from(const SelfCheck& check, const PeerNode& peer, con
                                bool is_encrypted) {
   using Kind = firewall::Traffic::Kind;
   const IpFamily outer = check.plan.outer.family();
-  const std::string address = of_family(peer.nodes, outer)->str();
+  const std::string address = tunnel_addresses(peer, outer).front().str();
   if (is_encrypted) return {Kind::kTunnel, outer, address, wireguard_port(check.plan)};
   auto netlink = Netlink::open();
   const auto routes = netlink.ok() ? netlink->neighbor_routes(pods.family()) : std::vector<RouteInfo>();
@@ -141,7 +141,12 @@ Result<CheckResults> probe_all(const SelfCheck& check, const CheckSandbox& clien
     if (small || full) nodes[i].result.passes_full_size = full;
   }
   MK_TRY(probe_kubelets(client, nodes));
-  for (auto& node : nodes) out.nodes.push_back(std::move(node.result));
+  out.relay = check.relaying.relay();
+  for (auto& node : nodes) {
+    node.result.is_relayed = check.relaying.relayed().contains(node.result.name);
+    node.result.lacks_handshake = check.relaying.is_silent(node.result.name);
+    out.nodes.push_back(std::move(node.result));
+  }
   return out;
 }
 
@@ -159,6 +164,19 @@ Result<NetworkVerdict> run_self_check(const SelfCheck& check) {
   }
   MK_ASSIGN(const CheckResults results, probe_all(check, client));
   return verdict_of(results, check.plan, diagnose_on_this_host);
+}
+
+Result<NetworkVerdict> check_foreign_proxy(const NetworkCheckTargets& targets) {
+  CheckResults results;
+  std::vector<NetworkProbe> probes;
+  for (const IpAddress& address : targets.dns)
+    probes.push_back({NetworkProbe::Kind::kDnsQuery, address, kDnsPort, targets.dns_name});
+  for (const IpAddress& address : targets.api)
+    probes.push_back({NetworkProbe::Kind::kConnect, address, kApiServicePort});
+  MK_ASSIGN(const std::vector<bool> answers, run_probes(probes));
+  for (std::size_t i = 0; i < probes.size(); ++i)
+    (i < targets.dns.size() ? results.dns : results.api).push_back({probes[i].address, answers[i]});
+  return foreign_proxy_verdict(results);
 }
 
 }  // namespace mk::kubelet

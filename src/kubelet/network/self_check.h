@@ -18,10 +18,14 @@ struct SelfCheck {
   BridgeNetwork::Plan plan;
   std::array<std::vector<IpAddress>, 2> addresses;  // leased for kCheckSandboxes
   std::vector<PeerNode> plain, encrypted;           // the other nodes, by the way to them
+  RelayChoice relaying;
   NetworkCheckTargets targets;
 };
 
 // Takes milliseconds if all is well, and up to four seconds otherwise. Blocking.
 Result<NetworkVerdict> run_self_check(const SelfCheck& check);
+
+// Checks from the node's own network namespace that another program implements Services. Blocking.
+Result<NetworkVerdict> check_foreign_proxy(const NetworkCheckTargets& targets);
 
 }  // namespace mk::kubelet

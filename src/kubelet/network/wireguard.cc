@@ -5,7 +5,6 @@
 #include <netinet/in.h>
 
 #include <algorithm>
-#include <cstdlib>
 #include <ctime>
 #include <map>
 #include <set>
@@ -13,6 +12,7 @@
 #include "machine/kernel_modules.h"
 #include "mk/base/files.h"
 #include "mk/base/ids.h"
+#include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "network/devices.h"
 
@@ -22,17 +22,11 @@ namespace {
 using Plan = BridgeNetwork::Plan;
 
 constexpr std::uint16_t kKeepAlive = 25;  // seconds: what NAT and firewalls on the way remember at least
-constexpr std::int64_t kSilent = 180;     // seconds after which WireGuard itself trusts no handshake
 
 std::string key_bytes(const std::string& text) {
   const std::string out = base64_decode(text).value_or("");
   return out.size() == WG_KEY_LEN ? out : "";
 }
-
-struct Peer {
-  std::set<IpRange> pods;  // what may come from it, and goes to it
-  std::int64_t handshake = 0;
-};
 
 // What is needed of `wg`.
 class WireGuard {
@@ -59,12 +53,12 @@ class WireGuard {
   }
 
   // By public key. `own`: the device's.
-  Result<std::map<std::string, Peer>> peers(std::string* own = nullptr) {
+  Result<std::map<std::string, TunnelState>> peers(std::string* own = nullptr) {
     auto message = request(WG_CMD_GET_DEVICE, NLM_F_DUMP);
     std::vector<std::string> answers;
     if (const int code = netlink_.transact(message, &answers); code != 0)
       return Error(Reason::kInternalError, std::string("read WireGuard's peers: ") + std::strerror(code));
-    std::map<std::string, Peer> out;
+    std::map<std::string, TunnelState> out;
     for (const auto& answer : answers)
       netlink::walk_answer<genlmsghdr>(answer, [&](const rtattr* attribute) {
         if (own != nullptr && attribute->rta_type == WGDEVICE_A_PUBLIC_KEY)
@@ -111,9 +105,9 @@ class WireGuard {
   }
 
   // The kernel goes on in the next message where one has no room for all ranges of a peer.
-  static void read_peer(const rtattr* from, std::map<std::string, Peer>& out) {
+  static void read_peer(const rtattr* from, std::map<std::string, TunnelState>& out) {
     std::string key;
-    Peer read;
+    TunnelState read;
     netlink::walk_nested(from, [&](const rtattr* attribute) {
       const int type = attribute->rta_type & NLA_TYPE_MASK;
       if (type == WGPEER_A_PUBLIC_KEY) key = netlink::payload_of(attribute);
@@ -169,6 +163,48 @@ class WireGuard {
   int family_;
 };
 
+// Returns whether the set of relayed peers has changed.
+bool update_relaying(const std::vector<PeerNode>& peers, const std::map<std::string, TunnelState>& present,
+                     RelayChoice& relaying) {
+  std::map<std::string, TunnelState> by_name;
+  for (const PeerNode& peer : peers)
+    if (const auto state = present.find(key_bytes(peer.public_key)); state != present.end())
+      by_name.emplace(peer.name, state->second);
+  const auto before = relaying.relayed();
+  relaying.update(peers, by_name, RelayChoice::Clock::now(), std::time(nullptr));
+  if (relaying.relayed() == before) return false;
+  const std::vector names(relaying.relayed().begin(), relaying.relayed().end());
+  Log("kubelet").info("the nodes that are reached through the relay have changed", "relay", relaying.relay(),
+                      "nodes", join(names, ", "));
+  return true;
+}
+
+struct WantedPeer {
+  std::set<IpRange> pods;
+  std::vector<IpAddress> addresses;
+  bool is_lost = false;  // it is silent, or its Node has other addresses now
+};
+
+// By public key.
+std::map<std::string, WantedPeer> wanted_peers(const Plan& plan, const std::vector<PeerNode>& peers,
+                                               const std::vector<PeerNode>& before,
+                                               const RelayChoice& relaying) {
+  std::map<std::string, WantedPeer> out;
+  const auto relay = std::ranges::find(peers, relaying.relay(), &PeerNode::name);
+  std::set<IpRange> taken;  // WireGuard gives a range to one peer: the first, not each in turn
+  for (const PeerNode& peer : peers) {
+    WantedPeer& each = out[key_bytes(peer.public_key)];
+    each.addresses = tunnel_addresses(peer, plan.outer.family());
+    const auto old = std::ranges::find(before, peer.name, &PeerNode::name);
+    const bool moved = old != before.end() && (old->nodes != peer.nodes || old->external != peer.external);
+    each.is_lost = moved || relaying.is_silent(peer.name);
+    WantedPeer& carrier = relaying.relayed().contains(peer.name) ? out[key_bytes(relay->public_key)] : each;
+    for (const auto& pods : peer.pods)
+      if (taken.insert(pods.network()).second) carrier.pods.insert(pods.network());
+  }
+  return out;
+}
+
 }  // namespace
 
 int wireguard_port(const Plan& plan) {
@@ -201,26 +237,12 @@ Result<void> put_wireguard(Netlink& netlink, Plan& plan) {
 // The address of a peer is where its last message came from: behind NAT there is no other. Only one that is
 // silent, or has moved, is looked for where its Node says.
 Result<bool> put_encrypted(const Plan& plan, const std::vector<PeerNode>& peers,
-                           const std::vector<PeerNode>& before, std::uint64_t attempt) {
-  struct Wanted {
-    std::set<IpRange> pods;
-    std::vector<IpAddress> nodes;
-    bool moved = false;
-    const IpAddress& node(std::uint64_t number) const { return nodes[number % nodes.size()]; }
-  };
-  std::map<std::string, Wanted> wanted;
-  std::set<IpRange> taken;  // WireGuard gives a range to one peer: the first, not each in turn
-  for (const auto& peer : peers) {
-    auto& each = wanted[key_bytes(peer.public_key)];
-    each.nodes = {*of_family(peer.nodes, plan.outer.family())};
-    for (const auto& address : peer.external)
-      if (address.family() == plan.outer.family()) each.nodes.push_back(address);
-    each.moved = !before.empty() && std::find(before.begin(), before.end(), peer) == before.end();
-    for (const auto& pods : peer.pods)
-      if (taken.insert(pods.network()).second) each.pods.insert(pods.network());
-  }
+                           const std::vector<PeerNode>& before, RelayChoice& relaying,
+                           std::uint64_t attempt) {
   MK_ASSIGN(WireGuard device, WireGuard::open());
   MK_ASSIGN(const auto present, device.peers());
+  const bool rerouted = update_relaying(peers, present, relaying);
+  const auto wanted = wanted_peers(plan, peers, before, relaying);
   const int port = wireguard_port(plan);
   bool changed = false;
   for (const auto& [key, peer] : present)
@@ -230,16 +252,15 @@ Result<bool> put_encrypted(const Plan& plan, const std::vector<PeerNode>& peers,
     }
   for (const auto& [key, peer] : wanted) {
     const auto there = present.find(key);
-    const bool silent =
-        there == present.end() || std::abs(std::time(nullptr) - there->second.handshake) > kSilent;
+    const IpAddress* address = peer.is_lost ? &peer.addresses[attempt % peer.addresses.size()] : nullptr;
     if (there == present.end() || there->second.pods != peer.pods) {
-      MK_TRY(device.put(key, peer.pods, silent || peer.moved ? &peer.node(attempt) : nullptr, port));
+      MK_TRY(device.put(key, peer.pods, address, port));
       changed = true;
-    } else if (silent || peer.moved) {
-      MK_TRY(device.lead(key, peer.node(attempt), port));
+    } else if (address != nullptr) {
+      MK_TRY(device.lead(key, *address, port));
     }
   }
-  return changed;
+  return changed && !rerouted;
 }
 
 Way way_to(const Plan& plan, const PeerNode& peer) {

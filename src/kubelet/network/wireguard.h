@@ -21,10 +21,11 @@ enum class Way { kNone, kPlain, kEncrypted };
 // How this node sends to another one. Both come to the same result.
 Way way_to(const BridgeNetwork::Plan& plan, const PeerNode& peer);
 
-// Makes the device know these peers and no others. `before`: those of the last call, empty after a start.
-// `attempt`: one that does not answer is looked for at each of its addresses in turn. True: others had
-// changed the device.
+// Makes the device know these peers and no others, and updates `relaying`. `before`: those of the last call,
+// empty after a start. `attempt`: one that does not answer is looked for at each of its addresses in turn.
+// True: others had changed the device.
 Result<bool> put_encrypted(const BridgeNetwork::Plan& plan, const std::vector<PeerNode>& peers,
-                           const std::vector<PeerNode>& before, std::uint64_t attempt = 0);
+                           const std::vector<PeerNode>& before, RelayChoice& relaying,
+                           std::uint64_t attempt = 0);
 
 }  // namespace mk::kubelet

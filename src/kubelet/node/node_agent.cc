@@ -342,6 +342,8 @@ rt::Task<Result<void>> NodeAgent::set_up_network() {
     config.reserved_ips = context_.options.saved_pod_ips;
     for (const auto& text : context_.options.node_ips)
       if (const auto address = IpAddress::parse(text)) config.nodes.push_back(*address);
+    config.relays = context_.options.uses_external_ips && context_.options.on_server;
+    config.has_foreign_proxy = context_.options.has_foreign_proxy;
     auto configured = co_await network.configure(std::move(config));
     if (!configured.ok()) co_return configured;
     configured_ = pods;
@@ -364,12 +366,16 @@ rt::Task<Result<void>> NodeAgent::publish_network() {
   const PodNetwork& network = *context_.runtime.network;
   const std::string& wanted = context_.options.pod_network;
   const std::string mac = network.vtep_mac();
+  const std::string_view external = context_.options.uses_external_ips ? "true" : "";
   const bool known = node_.annotation(kVtepMacAnnotation) == mac &&
+                     node_.annotation(kExternalIpAnnotation) == external &&
                      node_.annotation(kBackendAnnotation) == wanted &&
                      node_.annotation(kPublicKeyAnnotation) == network.public_key();
   if (!mac.empty() && !known) {
     api::Draft<corev1::Node> change;
     set_network_annotations(change.metadata().annotations(), node_, wanted, network);
+    const auto annotation = change.metadata().annotations()[kExternalIpAnnotation];
+    external.empty() ? annotation.set_null() : annotation.set(external);
     client::WriteOptions options;
     const api::Key key("", context_.options.node_name);
     auto patched = co_await context_.client.patch(api::resources::kNodes, key, "", client::PatchType::kMerge,

@@ -326,8 +326,40 @@ Encryption encryption_among(const std::vector<PeerNode>& peers, std::string_view
   return wanted ? Encryption::kOffered : Encryption::kOff;
 }
 
+namespace {
+
+// Only a server relays, because a relay reads the traffic. All nodes must choose the same one.
+std::string_view relay_among(const std::vector<api::Object>& nodes) {
+  std::optional<std::tuple<bool, bool, std::string_view>> best;
+  for (const api::Object& node : nodes) {
+    const corev1::Node view(node);
+    if (node.annotation(kExternalIpAnnotation) != "true" || node.annotation(kPublicKeyAnnotation).empty() ||
+        !view.metadata().labels().contains("node-role.kubernetes.io/control-plane"))
+      continue;
+    const std::tuple rank(!api::is_true(view.status().conditions(), corev1::NodeConditionType::kReady),
+                          api::node_addresses(node, "ExternalIP").empty(), std::string_view(node.name()));
+    if (!best || rank < *best) best = rank;
+  }
+  return best ? std::get<2>(*best) : "";
+}
+
+// Nodes with one external address are behind one NAT, where their internal addresses work.
+bool prefers_external(const api::Object& node, const std::vector<std::string>& own_external) {
+  const bool is_flannel = node.annotation(kVtepMacAnnotation).empty();
+  const bool asks = is_flannel ? !node.annotation("flannel.alpha.coreos.com/public-ip-overwrite").empty()
+                               : node.annotation(kExternalIpAnnotation) == "true";
+  const auto external = api::node_addresses(node, "ExternalIP");
+  return asks && std::ranges::find_first_of(external, own_external) == external.end();
+}
+
+}  // namespace
+
 std::vector<PeerNode> make_peers(const std::vector<api::Object>& nodes, const std::string& own_name) {
   std::vector<PeerNode> out;
+  const std::string_view relay = relay_among(nodes);
+  std::vector<std::string> own_external;
+  for (const auto& node : nodes)
+    if (node.name() == own_name) own_external = api::node_addresses(node, "ExternalIP");
   for (const auto& node : nodes) {
     if (node.name() == own_name) continue;
     PeerNode peer;
@@ -346,6 +378,8 @@ std::vector<PeerNode> make_peers(const std::vector<api::Object>& nodes, const st
       if (const auto address = IpAddress::parse(text)) peer.nodes.push_back(*address);
     for (const auto& text : api::node_addresses(node, "ExternalIP"))
       if (const auto address = IpAddress::parse(text)) peer.external.push_back(*address);
+    peer.prefers_external = prefers_external(node, own_external);
+    peer.is_relay = node.name() == relay;
     const bool known = !peer.vtep_mac.empty() || !peer.public_key.empty();
     if (!peer.pods.empty() && known && !peer.nodes.empty()) out.push_back(std::move(peer));
   }

@@ -18,6 +18,8 @@ inline constexpr std::string_view kVtepMacAnnotation = "mk.io/vtep-mac";
 // "wireguard-native" on those that send and take nothing unencrypted.
 inline constexpr std::string_view kBackendAnnotation = "mk.io/pod-network";
 inline constexpr std::string_view kPublicKeyAnnotation = "mk.io/wireguard-public-key";
+// "true" on nodes that have --flannel-external-ip. On a server it also offers the node as a relay.
+inline constexpr std::string_view kExternalIpAnnotation = "mk.io/flannel-external-ip";
 // Flannel's, whose VXLAN has the same port and number, and whose WireGuard the same port: in a cluster of k3s
 // that mk takes over node by node, the pods of both reach each other.
 inline constexpr std::string_view kFlannelAnnotation = "flannel.alpha.coreos.com/backend-data";

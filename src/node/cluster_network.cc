@@ -1,0 +1,70 @@
+#include "cluster_network.h"
+
+#include "mk/api/endpoints.h"
+#include "mk/base/files.h"
+#include "mk/kubelet/kubelet.h"
+
+namespace mk::node {
+namespace {
+
+constexpr const char* kForeignProxyLabel = "mk.io/disable-kube-proxy";
+constexpr const char* kExternalIpLabel = "mk.io/flannel-external-ip";
+
+std::string saved_network_path(const instance::Options& options) {
+  return options.paths().agent() + "/cluster-network";
+}
+
+}  // namespace
+
+ClusterNetwork ClusterNetwork::of(const instance::Options& options) {
+  const bool plugins = options.flannel_backend == kubelet::kNetworkPlugins;
+  return {plugins, plugins && options.disable_kube_proxy, !plugins && options.flannel_external_ip};
+}
+
+ClusterNetwork ClusterNetwork::of(const api::Object& api_slice) {
+  return {api_slice.label(api::kPodNetworkLabel) == kubelet::kNetworkPlugins,
+          api_slice.label(kForeignProxyLabel) == "true", api_slice.label(kExternalIpLabel) == "true"};
+}
+
+std::map<std::string, std::string> ClusterNetwork::labels() const {
+  std::map<std::string, std::string> out;
+  if (has_plugins) out.emplace(api::kPodNetworkLabel, kubelet::kNetworkPlugins);
+  if (has_foreign_proxy) out.emplace(kForeignProxyLabel, "true");
+  if (uses_external_ips) out.emplace(kExternalIpLabel, "true");
+  return out;
+}
+
+instance::Options ClusterNetwork::applied_to(instance::Options options) const {
+  if (has_plugins) options.flannel_backend = kubelet::kNetworkPlugins;
+  options.disable_kube_proxy = has_foreign_proxy;
+  options.flannel_external_ip = uses_external_ips;
+  return options;
+}
+
+// Earlier releases have no such file, and leave only the records of the plugins.
+ClusterNetwork ClusterNetwork::load(const instance::Options& options) {
+  const std::string saved = read_file(saved_network_path(options)).value_or("");
+  return {file_exists(options.paths().cni()), saved.find(kForeignProxyLabel) != std::string::npos,
+          saved.find(kExternalIpLabel) != std::string::npos};
+}
+
+Result<void> ClusterNetwork::save(const instance::Options& options) const {
+  const std::string path = saved_network_path(options);
+  std::string text;
+  for (const auto& [key, value] : labels()) text.append(key).append("=").append(value).append("\n");
+  return read_file(path).value_or("") == text ? ok() : write_file(path, text, 0600);
+}
+
+std::string ignored_network_flag(const instance::Options& options) {
+  const ClusterNetwork network = ClusterNetwork::of(options);
+  if (options.disable_kube_proxy && !network.has_foreign_proxy)
+    return "--disable-kube-proxy has no effect without --flannel-backend none, because mk's pod network "
+           "needs "
+           "mk's Service rules";
+  if (options.flannel_external_ip && !network.uses_external_ips)
+    return "--flannel-external-ip has no effect with --flannel-backend none, because the plugins choose the "
+           "addresses of their tunnels";
+  return "";
+}
+
+}  // namespace mk::node

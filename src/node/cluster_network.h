@@ -1,0 +1,35 @@
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "mk/api/object.h"
+#include "mk/instance/options.h"
+
+namespace mk::node {
+
+// The network settings that the servers decide for all nodes, as in k3s. Servers publish them as labels of
+// the EndpointSlice default/kubernetes, and an agent reads them when it starts.
+struct ClusterNetwork {
+  bool has_plugins = false;        // --flannel-backend none
+  bool has_foreign_proxy = false;  // --disable-kube-proxy, which needs plugins
+  bool uses_external_ips = false;  // --flannel-external-ip, which needs mk's pod network
+
+  static ClusterNetwork of(const instance::Options& options);
+  static ClusterNetwork of(const api::Object& api_slice);
+  std::map<std::string, std::string> labels() const;
+
+  // An agent's options with these settings. The agent keeps a backend of its own unless plugins connect pods.
+  instance::Options applied_to(instance::Options options) const;
+
+  // For a start without a server.
+  static ClusterNetwork load(const instance::Options& options);
+  Result<void> save(const instance::Options& options) const;
+
+  bool operator==(const ClusterNetwork&) const = default;
+};
+
+// The flag of a server that has no effect with its --flannel-backend, and the reason; "" if there is none.
+std::string ignored_network_flag(const instance::Options& options);
+
+}  // namespace mk::node
