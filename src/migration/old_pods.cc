@@ -160,7 +160,8 @@ Result<void> end_k3s_pods(const K3s& k3s, const std::vector<OldPod>& pods) {
   MK_TRY(shut_down_pods(k3s, applications));
   // Unmounting flushes a volume, which needs its storage plugin.
   const std::string kubelet_dir = real_path(k3s.kubelet_dir);
-  remove_mounts({kubelet_dir + "/pods/", kubelet_dir + "/plugins/"});
+  if (!file_exists(kubelet_dir + "/node-password"))  // otherwise the link leads to another mk's directory
+    remove_mounts({kubelet_dir + "/pods/", kubelet_dir + "/plugins/"});
   MK_TRY(shut_down_pods(k3s, plugins));
   end_processes();
   remove_mounts({"/run/k3s/", "/run/netns/cni-"});

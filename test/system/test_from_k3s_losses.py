@@ -129,6 +129,20 @@ class Migrations(unittest.TestCase):
         self.assertRegex(notes, "Deployment kube-system/deployer: .*csi.kubeletRootDir")
         self.assertRegex(losses, '^  --default-runtime.*"kata".*\n.*"spin".*shim.*: kube-system/wasm\n$')
 
+    def test_volumes_behind_a_linked_kubelet_directory_are_unmounted_unless_they_are_those_of_mk(self):
+        host, disk = self.cluster.host, self.cluster.host.folder + "/disk"
+        os.makedirs(disk + "/pods/a")
+        os.symlink(disk, disk + "-link")
+        host.run("mount", "-t", "tmpfs", "tmpfs", disk + "/pods/a")
+        self.k3s.service("k3s", "server", "--kubelet-arg", f"root-dir={disk}-link")
+        Path(disk, "node-password").touch()
+        self.take()
+        self.assertIn(disk, host.run("cat", "/proc/mounts").stdout)
+        self.machine.migrate("--undo")
+        Path(disk, "node-password").unlink()
+        self.machine.take()
+        self.assertNotIn(disk, host.run("cat", "/proc/mounts").stdout)
+
     def test_rules_of_k3s_are_removed_from_every_backend(self):
         programs = [f"{family}-{backend}" for family in ("iptables", "ip6tables") for backend in ("nft", "legacy")]
         for program in programs:
