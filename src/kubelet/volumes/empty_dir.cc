@@ -14,7 +14,7 @@
 namespace mk::kubelet {
 namespace {
 
-constexpr std::string_view kHugePages = "HugePages";
+constexpr std::string_view kHugePagesMedium = "HugePages";
 
 std::int64_t size_limit(corev1::Pod pod, corev1::EmptyDirVolumeSource source) {
   std::int64_t limit = pod_resources(pod).memory_limit;
@@ -32,13 +32,13 @@ Result<std::string> page_of(corev1::Pod pod, std::string_view medium) {
   if (asked.empty())
     return Error(Reason::kInvalid,
                  "hugePages storage requested, but there is no resource request for huge pages.");
-  if (medium == kHugePages) {
+  if (medium == kHugePagesMedium) {
     if (asked.size() == 1) return *asked.begin();
     return Error(Reason::kInvalid,
                  "medium \"HugePages\" cannot be used with requests for several sizes of huge pages; use "
                  "\"HugePages-<size>\"");
   }
-  std::string size(medium.substr(kHugePages.size() + 1));
+  std::string size(medium.substr(kHugePagesMedium.size() + 1));
   if (asked.count(size) == 0)
     return Error(Reason::kInvalid,
                  fmt::format("medium \"{}\": no container requests huge pages of that size", medium));
@@ -50,7 +50,7 @@ Result<std::string> page_of(corev1::Pod pod, std::string_view medium) {
 Result<EmptyDir> plan_empty_dir(corev1::Pod pod, corev1::EmptyDirVolumeSource source) {
   EmptyDir out;
   const auto medium = source.medium().text();
-  if (medium == kHugePages || medium.starts_with("HugePages-")) {
+  if (medium == kHugePagesMedium || medium.starts_with("HugePages-")) {
     MK_ASSIGN(out.page, page_of(pod, medium));
   } else if (medium == "Memory") {
     out.memory = true;

@@ -44,7 +44,7 @@ std::string_view path_on_node(const api::Object& volume) {
   return non_empty_or(spec.host_path().path(), spec.local().path());
 }
 
-std::optional<std::int64_t> quota_of(const api::Object& volume) {
+std::optional<std::int64_t> volume_quota_of(const api::Object& volume) {
   if (volume.annotation(api::volume::kLocalPathQuota) != "true") return std::nullopt;
   return amount_in(corev1::PersistentVolume(volume).spec().capacity(), "storage");
 }
@@ -57,7 +57,7 @@ LocalDirectory::LocalDirectory(const KubeletOptions& options, const api::Object&
       path_(path_on_node(volume)),
       name_(path_.substr(path_.rfind('/') + 1)),
       host_path_(static_cast<bool>(corev1::PersistentVolume(volume).spec().host_path())),
-      quota_(quota_of(volume)) {}
+      quota_(volume_quota_of(volume)) {}
 
 // A record is the state's letter and the path.
 LocalDirectory::State LocalDirectory::state() const {

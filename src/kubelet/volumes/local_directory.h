@@ -43,7 +43,7 @@ class LocalDirectory {
 };
 
 // The size that a local-path PersistentVolume is held to, if any.
-std::optional<std::int64_t> quota_of(const api::Object& volume);
+std::optional<std::int64_t> volume_quota_of(const api::Object& volume);
 
 // Is `path` a directory right below `folder`? Pure.
 bool below_folder(const std::string& folder, const std::string& path);

@@ -75,7 +75,7 @@ rt::Task<> LocalPaths::run() {
 
 rt::Task<Result<void>> LocalPaths::grow(api::Object volume) {
   const std::string name(volume.name());
-  const auto quota = quota_of(volume);
+  const auto quota = volume_quota_of(volume);
   if (!quota || quotas_[name] == *quota) co_return ok();
   auto work = [directory = LocalDirectory(context_.options, volume)] { return directory.grow(); };
   auto grown = co_await context_.pool.run(std::move(work));

@@ -123,7 +123,7 @@ rt::Task<Result<void>> set_up_node_storage(PodSite& site, Volume& volume, Volume
       return directory.make();
     };
     MK_CO_TRY(co_await site.context.pool.run(std::move(make)));
-    volume.has_quota = quota_of(source.persistent).has_value();
+    volume.has_quota = volume_quota_of(source.persistent).has_value();
   }
   // Other hostPath volumes belong to the host. A directory of local-path was created for its claim.
   volume.relabel = persistent.spec().local() || !source.persistent.label(kLocalPathNode).empty();
