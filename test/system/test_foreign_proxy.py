@@ -23,7 +23,8 @@ class WithOwnNetwork(unittest.TestCase):
         cluster = Cluster(fixture.lab, "keeps", flags=[FLAG]).start()
         self.addCleanup(cluster.host.end)
         self.assertIn(FLAG, str(cluster.wait_finding("SettingIgnored")))
-        eventually(lambda: cluster.host.run("curl", "-sk", "-m", "2", "https://10.43.0.1/cacerts").stdout, 30, "the API's Service")
+        ask = ("curl", "-sk", "-m", "2", "--noproxy", "*", "https://10.43.0.1/cacerts")
+        eventually(lambda: cluster.host.run(*ask).stdout, 30, "the API's Service")
 
 
 class KubeProxy(OnPlugins):
@@ -50,7 +51,8 @@ class KubeProxy(OnPlugins):
     def start_kube_proxy(self, host, program):
         host.start(os.path.join(host.folder, "kube-proxy.log"), program, "--kubeconfig", self.cluster.kubeconfig,
                    "--hostname-override", host.name, "--cluster-cidr", "10.42.0.0/16", "--conntrack-max-per-core", "0")
-        eventually(lambda: host.run("curl", "-sf", "http://127.0.0.1:10256/healthz").stdout, 30, "kube-proxy's health check")
+        ask = ("curl", "-sf", "--noproxy", "*", "http://127.0.0.1:10256/healthz")
+        eventually(lambda: host.run(*ask).stdout, 30, "kube-proxy's health check")
 
     def test_it_takes_over_the_services_of_a_running_cluster(self):
         cni.need_plugins()
@@ -84,7 +86,8 @@ class KubeProxy(OnPlugins):
         self.assertEqual(run("curl", "-sk", "-m", "2", "--noproxy", "*", f"https://{POOL}:6443/", check=False).returncode, 7)
 
         cluster.api.create(f"/apis/networking.k8s.io/v1/namespaces/{self.space}/networkpolicies", {
-            "metadata": {"name": "closed"}, "spec": {"podSelector": {"matchLabels": {"app": "asker"}}, "policyTypes": ["Egress"]}})
+            "metadata": {"name": "closed"},
+            "spec": {"podSelector": {"matchLabels": {"app": "asker"}}, "policyTypes": ["Egress"]}})
         eventually(lambda: not self.shell("asker", "echo | nc -w 1 front 80"), 30, "the policy")
         ask = "for each in 1 2 3 4 5 6; do nslookup -type=a -retry=1 kubernetes.default.svc.cluster.local; done"
         self.assertEqual(self.shell("asker", ask).count("Address: 10.43.0.1"), 6)

@@ -169,6 +169,7 @@ Result<NetworkVerdict> run_self_check(const SelfCheck& check) {
 Result<NetworkVerdict> check_foreign_proxy(const NetworkCheckTargets& targets) {
   CheckResults results;
   std::vector<NetworkProbe> probes;
+  probes.reserve(targets.dns.size() + targets.api.size());
   for (const IpAddress& address : targets.dns)
     probes.push_back({NetworkProbe::Kind::kDnsQuery, address, kDnsPort, targets.dns_name});
   for (const IpAddress& address : targets.api)

@@ -164,6 +164,8 @@ Node:
     csi.volume.kubernetes.io/nodeid: json
     flannel.alpha.coreos.com/backend-data: json
     flannel.alpha.coreos.com/backend-type: [vxlan, host-gw]
+    flannel.alpha.coreos.com/public-ip-overwrite: text
+    mk.io/flannel-external-ip: flag
     mk.io/pod-network: [vxlan, host-gw, wireguard-native]
     mk.io/unapplied-protections: words
     mk.io/vtep-mac: ["02:00:00:00:00:09", "ff:ff:ff:ff:ff:ff"]
