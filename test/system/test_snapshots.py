@@ -1,5 +1,6 @@
 """Snapshots: saved while the cluster works, restored on a machine that has lost everything, in a folder and in S3."""
 
+import base64
 import hashlib
 import os
 import random
@@ -215,9 +216,11 @@ class InABucket(unittest.TestCase):
         cluster.stop()
         path = os.path.join(cluster.data, "server", "snapshots", saved_name(saved))
         with open(path, "rb") as opened:
-            digest = hashlib.sha256(opened.read()).hexdigest()
+            content = opened.read()
+        digest, checksum = hashlib.sha256(content).hexdigest(), base64.b64encode(hashlib.md5(content).digest()).decode()
         cluster.host.run("curl", "-fsS", "--noproxy", "*", "--aws-sigv4", "aws:amz:us-east-1:s3", "--user", "it-is-me:secret",
-                         "-H", "x-amz-content-sha256: " + digest, "-T", path, f"http://{self.store.at(4568)}/backups/edge//old")
+                         "-H", "x-amz-content-sha256: " + digest, "-H", "Content-MD5: " + checksum,
+                         "-T", path, f"http://{self.store.at(4568)}/backups/edge//old")
         run(cluster, "snapshot", "restore", "old", *flags)
         run(cluster, "snapshot", "delete", "old", *flags)
         self.assertNotIn("old", names(cluster, *flags))
