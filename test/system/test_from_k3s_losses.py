@@ -154,7 +154,8 @@ class Migrations(unittest.TestCase):
         for program in programs:
             rules = self.cluster.host.run(program, "-t", "nat", "-S", "PREROUTING").stdout
             self.assertEqual(re.findall(r"-j (\S+)", rules), ["OTHERS"], program)
-        self.assertCountEqual(re.findall(r"(\S+)\n", self.cluster.host.run("nft", "list", "tables").stdout), ["nat", "nat", "own"])
+        tables = self.cluster.host.run("nft", "list", "tables").stdout
+        self.assertCountEqual(re.findall(r"(\S+)\n", tables), ["nat", "nat", "own"])
 
     def test_legacy_rules_are_removed_with_the_program_of_k3s_or_are_a_loss(self):
         host, program = self.cluster.host, "/usr/sbin/xtables-legacy-multi"

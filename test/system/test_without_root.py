@@ -11,7 +11,8 @@ from lab.wait import eventually
 
 MK, HOME = "/mnt/mk", "/mnt/home"
 NOBODY, STRANGER = 65534, 65533
-KILL_SERVER = "s=$(pgrep -P $PPID -x mk); kill -9 $s; until [ $(ls /proc/$s/task | wc -l) = 1 ] && ps -o stat= $s | grep Z; do :; done"
+KILL_SERVER = ("s=$(pgrep -P $PPID -x mk); kill -9 $s; "
+               "until [ $(ls /proc/$s/task | wc -l) = 1 ] && ps -o stat= $s | grep Z; do :; done")
 
 # Serves a webhook on the loopback address with a certificate of its own, and registers it by URL, as envtest does. Its
 # response has no Content-Length, and ends without close_notify.
