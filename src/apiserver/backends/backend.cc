@@ -43,6 +43,8 @@ Backend::Backend(const Json& config)
   } else {
     url = api::str(config, "url");
     if (const auto parsed = net::parse_url(url); parsed.ok()) path = parsed->path;
+    // client-go cleans the path, and envtest relies on that: it registers "https://HOST//PATH".
+    while (path.find("//") != std::string::npos) path = replace_all(std::move(path), "//", "/");
   }
 }
 
