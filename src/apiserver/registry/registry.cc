@@ -249,8 +249,10 @@ rt::Task<Result<void>> Registry::prepare_new(WriteContext& context, const api::T
 rt::Task<Result<Written>> Registry::store_new(WriteContext& context, Json object, store::Revision replaced) {
   Strategy& strategy = strategies_.of(*context.resource);
   context.name = api::str(object, "metadata.name");
-  if (replaced == store::Operation::kAbsent && cacher_.get(context.resource->gvr, key_of(context))) {
-    // Admission refuses first: it may not let the author know that the name is taken.
+  // Validation and admission refuse first; admission may not let the author know that the name is taken.
+  const bool is_taken =
+      replaced == store::Operation::kAbsent && cacher_.get(context.resource->gvr, key_of(context));
+  if (is_taken && strategy.allocates()) {  // its validation needs the allocation
     MK_CO_TRY(co_await admission_.validate(context, &object, nullptr));
     co_return Written{{}, false, true};
   }
@@ -262,8 +264,9 @@ rt::Task<Result<Written>> Registry::store_new(WriteContext& context, Json object
   if (const auto* custom = custom_of(*context.resource))
     co_await check_custom_rules(*custom, object, nullptr, evaluators_, causes);
   if (!causes.empty()) co_return invalid(context, object, std::move(causes));
-  add_warnings(strategy, context, object, nullptr);
+  if (!is_taken) add_warnings(strategy, context, object, nullptr);
   MK_CO_TRY(co_await admission_.validate(context, &object, nullptr));
+  if (is_taken) co_return Written{{}, false, true};
   if (context.dry_run) {
     MK_CO_TRY(quotas_.check(context, nullptr, &object));
     co_return Written{Object(std::move(object)), true};
