@@ -28,8 +28,8 @@ const Usage kRunUsage{
     "cluster.\n"
     "It needs no root, runs no containers, and reads neither the config file nor MK_ variables.\n"
     "Exit code: the program's; 125 if the cluster fails, 126 or 127 if the program cannot be started.\n",
-    {"nodes", "log-file", "kube-apiserver-arg", "kube-controller-manager-arg", "disable-scheduler", "disable",
-     "debug"}};
+    {"nodes", "api-only", "log-file", "kube-apiserver-arg", "kube-controller-manager-arg",
+     "disable-scheduler", "disable", "debug"}};
 
 // As env(1) and timeout(1) have them.
 constexpr int kClusterFailed = 125, kNotExecutable = 126, kNotFound = 127, kSignalBase = 128;
@@ -40,6 +40,7 @@ class RunFlags : public NodeFlags {
   RunFlags() {
     flags()
         .number("nodes", nodes, "number of simulated nodes, whose pods become Ready without containers")
+        .boolean("api-only", api_only, "run no controllers and no scheduler, as envtest does")
         .text("log-file", log_file, "file to append the server's log to");
   }
 
@@ -52,11 +53,14 @@ class RunFlags : public NodeFlags {
         return Error(Reason::kInvalid, "--" + flag.name + " does not apply to a throwaway cluster");
     if (nodes < 0 || nodes > kNodesMax)
       return Error(Reason::kInvalid, "--nodes must be between 0 and " + std::to_string(kNodesMax));
+    if (api_only && nodes > 0)
+      return Error(Reason::kInvalid, "--nodes needs the controllers, which --api-only turns off");
     const auto unapplied = unapplied_protections(*this, true);
     return unapplied.empty() ? ok() : Error(Reason::kInvalid, unapplied.front());
   }
 
   int nodes = 0;
+  bool api_only = false;
   std::string log_file;
 };
 
@@ -107,6 +111,12 @@ int run_in_cluster(const RunFlags& flags, std::vector<std::string> program) {
 
   instance::Options options = flags.options();
   options.simulated_nodes = flags.nodes;
+  if (flags.api_only) {
+    options.is_api_only = options.disable_scheduler = true;
+    // No controller creates the service account that this plugin requires of a pod.
+    options.kube_apiserver_arg.insert(options.kube_apiserver_arg.begin(),
+                                      "disable-admission-plugins=ServiceAccount");
+  }
   ThrowawayServer server;
   auto state = server.start(std::move(options), flags.log_file);
   const timespec now{};

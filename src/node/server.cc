@@ -382,7 +382,7 @@ void ServerRole::use_authorities() {
 }
 
 std::unique_ptr<controller::Manager> ServerRole::make_controllers() {
-  if (safe_mode_.pauses(kControllersPart)) return nullptr;
+  if (options_.is_api_only || safe_mode_.pauses(kControllersPart)) return nullptr;
   controller::ManagerOptions manager = controllers_;
   manager.ca_pem = files_.ca.trusted();
   manager.ca = files_.ca;
@@ -528,6 +528,7 @@ rt::Task<Result<void>> ServerRole::start_leader_work() {
 
 rt::Task<Result<void>> ServerRole::start_node() {
   if (node_) co_return co_await node_->start(*api_, [this] { return claim_node_name(); });
+  if (options_.is_api_only) co_return ok();
   if (options_.is_throwaway) {
     simulated_ = std::make_unique<SimulatedNodes>(*admin_, *process_.clock, *process_.random);
     co_return co_await simulated_->start(tasks_, network_.cluster.front(), options_.simulated_nodes);

@@ -23,7 +23,7 @@ subprocess.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -n
 class Deny(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         review = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        review["response"] = {"uid": review.pop("request")["uid"], "allowed": False, "status": {"message": "by the webhook"}}
+        review["response"] = {"uid": review.pop("request")["uid"], "allowed": False, "status": {"message": self.requestline}}
         self.send_response(200)
         self.send_header("Content-Type", "application/json")
         self.end_headers()
@@ -37,7 +37,7 @@ subprocess.run(["/mnt/mk", "kubectl", "create", "-f-"], check=True, text=True, i
     "apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration", "metadata": {"name": "deny"},
     "webhooks": [{"name": "deny.a.test", "sideEffects": "None", "admissionReviewVersions": ["v1"],
                   "rules": [{"apiGroups": [""], "apiVersions": ["v1"], "resources": ["secrets"], "operations": ["CREATE"]}],
-                  "clientConfig": {"url": f"https://127.0.0.1:{server.server_port}/",
+                  "clientConfig": {"url": f"https://127.0.0.1:{server.server_port}//deny",
                                    "caBundle": base64.b64encode(open("crt", "rb").read()).decode()}}]}))
 subprocess.run("while /mnt/mk kubectl create secret generic a --dry-run=server; do sleep 0.1; done", shell=True, timeout=60)
 """
@@ -96,6 +96,7 @@ class Throwaway(AsNobody):
         for words, status in ((["--", "sh", "-c", "exit 7"], 7), (["--", "sh", "-c", "kill -9 $$"], 137), (["--", "absent"], 127),
                               (["--", "/etc/passwd"], 126), (["--kube-apiserver-arg", "oidc-issuer-url=x", "--", "true"], 125),
                               (["--join", "https://a.test", "--", "true"], 2), (["--nodes=251", "--", "true"], 2), (["true"], 2),
+                              (["--api-only", "--nodes=1", "--", "true"], 2),
                               (["--", "sh", "-c", KILL_SERVER], 125)):
             with self.subTest(words=words):
                 done = self.mk("run", *words, check=False)
@@ -114,6 +115,14 @@ class Throwaway(AsNobody):
             echo $USE_EXISTING_CLUSTER $(kubectl get nodes,pods -A -o name)""")
         self.assertEqual(said.splitlines()[-1], "true pod/first")
         self.assertEqual(self.host.run("ls", "-A", HOME).stdout.replace(".kube\n", ""), "")
+
+    def test_the_api_alone_accepts_pods_and_changes_no_object(self):
+        said = self.script("""
+            k create namespace shop
+            k -n shop create deployment web --image none
+            k -n shop run first --image none
+            echo $(k get serviceaccounts,replicasets,pods -A -o name)""", "--api-only")
+        self.assertEqual(said.splitlines()[-1], "pod/first")
 
     def test_simulated_nodes_complete_workloads(self):
         self.host.run("sh", "-c", 'echo "$0" > /mnt/workloads.yaml', WORKLOADS)
@@ -143,7 +152,7 @@ class Throwaway(AsNobody):
         self.assertEqual([each.split("/")[1] for each in said.splitlines()[-1].split()], ["simulated-1", "simulated-2"] * 2)
 
     def test_a_webhook_on_the_loopback_address_is_called(self):
-        self.assertIn("denied the request: by the webhook", self.mk("run", "--", "/usr/bin/python3", "-c", WEBHOOK).stderr)
+        self.assertIn("denied the request: POST /deny?", self.mk("run", "--", "/usr/bin/python3", "-c", WEBHOOK).stderr)
 
     def test_clusters_run_side_by_side_and_are_closed_to_other_users(self):
         script = "trap 'kubectl create configmap last; exit 3' TERM; echo $KUBECONFIG; while sleep 0.1; do :; done"

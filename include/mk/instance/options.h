@@ -120,8 +120,8 @@ struct Options {
   std::string profile;  // "" or "cis"
   bool cis() const { return profile == "cis"; }
   std::string unapplied_protections;  // settings that ask for protection and are not in force, one to a line
-  // Only `mk run` sets these two. A throwaway server changes nothing outside its data directory.
-  bool is_throwaway = false;
+  // Only `mk run` sets these three. A throwaway server changes nothing outside its data directory.
+  bool is_throwaway = false, is_api_only = false;
   int simulated_nodes = 0;
   bool debug = false;
   std::vector<std::string> given;  // the flags that somebody set, by name: what others say is a default
