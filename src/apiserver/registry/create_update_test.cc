@@ -64,8 +64,8 @@ TEST_CASE("create: names that clash, names made by the server, and bad requests"
   api.create(config_map("a"));
   const auto again = api.try_create(config_map("a"));
   check_error(again, Reason::kAlreadyExists, "configmaps \"a\" already exists");
-  auto invalid_again = config_map("a");
-  api::set(invalid_again, "metadata.labels.a", "no spaces here");
+  const std::string invalid_again =
+      "{apiVersion: v1, kind: ConfigMap, metadata: {name: a, labels: {a: b c}}}";
   CHECK(api.try_create(invalid_again).error().is(Reason::kInvalid));
   CHECK(again.error().kind == "configmaps");
   CHECK(again.error().name == "a");
