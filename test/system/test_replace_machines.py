@@ -32,6 +32,11 @@ def delete_node(cluster, name):
     eventually(lambda: cluster.api.request("DELETE", "/api/v1/nodes/" + name).status in (200, 404), 30, "the deletion")
 
 
+def has_checked_network(cluster):
+    conditions = cluster.api.get("/api/v1/nodes/" + cluster.host.name)["status"]["conditions"]
+    return any(each["type"] == "PodNetworkProblem" for each in conditions)
+
+
 def erase(machine):
     machine.host.reboot(fixture.lab)
     shutil.rmtree(machine.data)
@@ -44,6 +49,9 @@ class ReplaceMachines(unittest.TestCase):
             wait_registered(each, each.host.name)
             each.wait_ready(each.host.name)
             wait_reachable(each, 3)
+        # A kubelet that writes its status creates a deleted Node again, and its first network check causes such a write.
+        for each in clusters:
+            eventually(lambda each=each: has_checked_network(each), 60, "the first network check")
         return clusters
 
     def test_a_reinstalled_server_joins_under_its_name_and_address(self):
