@@ -74,8 +74,7 @@ rt::Task<> SimulatedNodes::renew_leases() {
   for (;;) {
     for (const auto& member : members_) {
       const std::string& name = member.first;
-      std::string now = rt::format_time(clock_.now());
-      now.insert(now.size() - 1, ".000000");
+      const std::string now = rt::format_micro_time(clock_.now());
       api::Json lease = JsonObject{{"apiVersion", "coordination.k8s.io/v1"},
                                    {"kind", "Lease"},
                                    {"metadata", JsonObject{{"name", api::text(name)}}},
