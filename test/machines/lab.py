@@ -25,6 +25,7 @@ SYSTEMS: dict[str, tuple[str, ...]] = {
     "debian-11": ("bullseye", "systemd"), "debian-12": ("bookworm", "systemd"), "debian-13": ("trixie", "systemd"),
     "openrc": ("bookworm", "openrc")}
 SYSTEMS.update({trait.stem: ("bookworm", "systemd", trait.stem) for trait in (ROOT / "test/machines/traits").glob("*.sh")})
+SYSTEMS["laptop"] = ("trixie", "systemd", "laptop")
 SYSTEMS["selinux"] = ("trixie", "systemd", "selinux")  # the policy of Debian 12 has no container module
 USUAL = "debian-12"
 
@@ -115,6 +116,11 @@ class Story:
 def wait_for(command: str, seconds: int) -> str:
     """A shell loop in the machine, by its own clock."""
     return f"n=0; until {command}; do n=$((n+1)); [ $n -lt {seconds} ] || {{ {command}; exit 1; }}; sleep 1; done"
+
+
+def as_user(script: str) -> str:
+    """A shell command that runs the script in a login session of the user of the system "laptop"."""
+    return "runuser --login dev --command " + shlex.quote("set -e -o pipefail; " + script)
 
 
 def apply_pod(name: str, spec: Mapping[str, object]) -> str:
