@@ -5,11 +5,10 @@
 
 #include <algorithm>
 
+#include "files/copy_tree.h"
 #include "files/fs.h"
 #include "files/open_below.h"
 #include "mk/base/files.h"
-#include "mk/base/strings.h"
-#include "mk/rt/process.h"
 
 namespace mk::kubelet {
 namespace {
@@ -32,11 +31,9 @@ Result<void> fill(const std::string& root, const std::string& path, const std::s
   if (::chown(target.c_str(), info.st_uid, info.st_gid) != 0 ||
       ::chmod(target.c_str(), info.st_mode & 07777) != 0)
     return sys_error("prepare", target);
-  const std::string seen = "/proc/" + std::to_string(::getpid()) + "/fd/" + std::to_string(source.get());
-  if (!source || names_in(seen).empty()) return ok();
-  MK_ASSIGN(const auto copied, rt::run_process_blocking(rt::Command({"cp", "-a", seen + "/.", target})));
-  if (copied.success()) return ok();
-  return Error(Reason::kInternalError, "copy the image's " + path + ": " + std::string(trim(copied.err)));
+  if (!source) return ok();
+  auto copied = copy_tree(descriptor_path(source.get()), target);
+  return copied.ok() ? ok() : std::move(copied).error().wrap("copy the image's " + path);
 }
 
 }  // namespace

@@ -1,0 +1,14 @@
+#pragma once
+
+#include <string>
+
+#include "mk/base/result.h"
+
+namespace mk::kubelet {
+
+// Copies the entries of the directory `from` into the empty directory `to`, as `cp -a` does: with owners,
+// modes, times, extended attributes and hard links. Follows no link below `from`. Nobody else may change
+// either tree meanwhile. Blocking.
+Result<void> copy_tree(const std::string& from, const std::string& to);
+
+}  // namespace mk::kubelet
