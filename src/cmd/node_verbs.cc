@@ -47,7 +47,7 @@ const Usage kStopPods{
     "stop-pods",
     "usage: mk stop-pods [flags]\n\n"
     "Terminates the pods of a stopped mk in their grace periods, as when the machine shuts down.\n",
-    {"data-dir", "root-cgroup", "config"}};
+    {"shutdown-seconds", "data-dir", "root-cgroup", "config"}};
 
 int refuse_start(const Usage& usage, const std::string& why) {
   std::fprintf(stderr, "%smk %s: %s\n", journal_prefix(LogLevel::kError), usage.verb, why.c_str());

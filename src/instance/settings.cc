@@ -14,6 +14,11 @@
 namespace mk::instance {
 namespace {
 
+Result<void> check_shutdown(Options& options) {
+  if (options.shutdown_seconds > 0) return ok();
+  return Error(Reason::kInvalid, "--shutdown-seconds must be at least 1");
+}
+
 Result<void> check_heartbeat(Options& options) {
   const int seconds = options.heartbeat_seconds;
   if (seconds >= net::kDefaultHeartbeatSeconds && seconds <= net::kMaxHeartbeatSeconds) return ok();
@@ -145,6 +150,9 @@ std::vector<Setting> node_settings() {
       Setting("heartbeat-seconds", &Options::heartbeat_seconds,
               "seconds between the node's heartbeats, 10 to 120; 120 suits a metered link")
           .checked(check_heartbeat),
+      Setting("shutdown-seconds", &Options::shutdown_seconds,
+              "seconds that all pods together get to end when the machine or mk's container shuts down")
+          .checked(check_shutdown),
       Setting("gateway", &Options::gateway,
               "how the node serves Ingresses: full, relay (to the nodes with full) or off; auto is full on "
               "servers and relay on agents")

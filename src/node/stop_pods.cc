@@ -29,8 +29,9 @@ class Stopping : public instance::OneOff {
       note("containers", started.error());
       co_return;
     }
+    const std::chrono::seconds limit(options_.shutdown_seconds);
     for (const auto& [sandbox, error] :
-         co_await kubelet::shut_down_pods(process_.loop, *process_.clock, containers))
+         co_await kubelet::shut_down_pods(process_.loop, *process_.clock, containers, limit))
       note(sandbox, error);
   }
 };

@@ -11,9 +11,10 @@ namespace mk::kubelet {
 
 using ShutdownErrors = std::vector<std::pair<std::string, Error>>;  // by sandbox id
 
-// Stops all pods of a started runtime within 80 seconds, without the API: ordinary pods first, then those
+// Stops all pods of a started runtime within `limit`, without the API: ordinary pods first, then those
 // with the highest user priority (storage systems have it), then system-critical ones. preStop hooks run,
 // and sidecars stop last.
-rt::Task<ShutdownErrors> shut_down_pods(rt::Loop& loop, rt::Clock& clock, ContainerRuntime& containers);
+rt::Task<ShutdownErrors> shut_down_pods(rt::Loop& loop, rt::Clock& clock, ContainerRuntime& containers,
+                                        rt::Duration limit);
 
 }  // namespace mk::kubelet

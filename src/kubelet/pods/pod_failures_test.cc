@@ -244,7 +244,7 @@ TEST_CASE("a shutdown runs preStop hooks, and stops sidecars and critical pods l
   rt::run_until_done(node.loop, node.pods->stop());
   node.containers().calls.clear();
   auto shut_down = [](PodsOnNode& on) -> rt::Task<> {
-    const auto errors = co_await shut_down_pods(on.loop, on.clock, on.containers());
+    const auto errors = co_await shut_down_pods(on.loop, on.clock, on.containers(), std::chrono::seconds(80));
     CHECK(errors.empty());
   };
   node.group.spawn("shutdown", shut_down(node));

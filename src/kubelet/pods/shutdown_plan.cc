@@ -24,9 +24,9 @@ constexpr const char* kPreStopAnnotation = "mk.io/pre-stop";
 
 struct PriorityGroup {
   std::int64_t below;  // the priority of the next group
-  rt::Duration ends;   // after the start of the shutdown; service managers kill what is left after 90 s
+  int ends;            // in eighths of the shutdown's time limit
 };
-constexpr PriorityGroup kPriorityGroups[] = {{1'000'000'000, 60s}, {2'000'000'000, 70s}, {INT64_MAX, 80s}};
+constexpr PriorityGroup kPriorityGroups[] = {{1'000'000'000, 6}, {2'000'000'000, 7}, {INT64_MAX, 8}};
 
 // Containers of earlier releases lack some annotations.
 std::int64_t annotated_number(const ContainerStatus& container, const char* name, std::int64_t fallback) {
@@ -132,7 +132,8 @@ std::map<std::string, std::string> shutdown_annotations(corev1::Pod pod, corev1:
   return out;
 }
 
-rt::Task<ShutdownErrors> shut_down_pods(rt::Loop& loop, rt::Clock& clock, ContainerRuntime& containers) {
+rt::Task<ShutdownErrors> shut_down_pods(rt::Loop& loop, rt::Clock& clock, ContainerRuntime& containers,
+                                        rt::Duration limit) {
   ShutdownErrors errors;
   const rt::MonoTime began = clock.mono();
   std::vector<PodShutdown> pods;
@@ -143,7 +144,7 @@ rt::Task<ShutdownErrors> shut_down_pods(rt::Loop& loop, rt::Clock& clock, Contai
     std::vector<rt::Task<>> stops;
     for (PodShutdown& pod : pods)
       if (pod.priority() >= lowest && pod.priority() < group.below)
-        stops.push_back(pod.run(began + group.ends));
+        stops.push_back(pod.run(began + limit / 8 * group.ends));
     co_await rt::all(std::move(stops));
     lowest = group.below;
   }
