@@ -7,6 +7,7 @@
 #include <cstdlib>
 #include <functional>
 
+#include "init.h"
 #include "mk/base/crash.h"
 #include "mk/base/heap.h"
 #include "mk/cmd/verbs.h"
@@ -88,11 +89,12 @@ int main(std::vector<std::string> arguments) {
   // A core dump would hold keys and Secrets. Containers would inherit RLIMIT_CORE, but execve resets this
   // flag.
   ::prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
+  // Called by another name (a symlink), mk is that program.
+  const std::string self = arguments.empty() ? "mk" : arguments[0].substr(arguments[0].rfind('/') + 1);
+  if (self == "mk-init") return run_as_init(std::move(arguments));
   share_heap();
   install_crash_handler();
   rt::enable_sandboxed_processes();
-  // Called by another name (a symlink), mk is that program.
-  const std::string self = arguments.empty() ? "mk" : arguments[0].substr(arguments[0].rfind('/') + 1);
   if (self == "kubectl") return mk::kubectl::run_kubectl({arguments.begin() + 1, arguments.end()});
   if (arguments.size() < 2) return usage(stderr);
   const std::vector<std::string> words = own_words({arguments.begin() + 1, arguments.end()});
