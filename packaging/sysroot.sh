@@ -57,10 +57,10 @@ END
   export APT_CONFIG=$work/apt.conf
 }
 
-# What mk, crun and iptables link, but for what is built below.
+# What mk, crun and iptables link, but for what is built below; and the container image's CA certificates.
 packages() {
   packages_of libraries bookworm | tr ' ' '\n' | grep -v curl
-  printf '%s\n' libstdc++-14-dev libcap-dev libseccomp-dev libyajl-dev libmnl-dev libnftnl-dev
+  printf '%s\n' libstdc++-14-dev libcap-dev libseccomp-dev libyajl-dev libmnl-dev libnftnl-dev ca-certificates
 }
 
 version_of() {
