@@ -47,6 +47,7 @@ for architecture in "${architectures[@]}"; do
     check "build/sysroot-$debian/programs/$program"
     install -m 755 "build/sysroot-$debian/programs/$program" "$folder/$program-linux-$architecture"
   done
+  packaging/image.py "$folder" "$architecture"
   packaging/sbom.py "$folder" "$architecture" > "$folder/sbom-$architecture.json"
   write_checksums
   packaging/deb.sh "$folder" "$architecture"
