@@ -63,6 +63,11 @@ def in_pages() -> list[dict[str, object]]:
             for name in [path.removeprefix("node_modules/")] if name]
 
 
+def describe(file: Path, kind: str) -> dict[str, object]:
+    digest = hashlib.sha256(file.read_bytes()).hexdigest()
+    return {"type": kind, "bom-ref": file.name, "name": file.name, "hashes": [{"alg": "SHA-256", "content": digest}]}
+
+
 def main() -> None:
     folder, architecture = Path(sys.argv[1]), sys.argv[2]
     debian = {"arm": "armhf"}.get(architecture, architecture)
@@ -77,11 +82,13 @@ def main() -> None:
         inside = {re.sub(rf"^.*/sysroot-{debian}(\.new)?/", "/", os.path.normpath(each)) for each in inputs}
         sources = {contents[path] for path in inside if path in contents}
         used |= sources
-        digest = hashlib.sha256((folder / f"{name}-linux-{architecture}").read_bytes()).hexdigest()
-        files.append({"type": "application", "bom-ref": f"{name}-linux-{architecture}", "name": f"{name}-linux-{architecture}",
-                      "hashes": [{"alg": "SHA-256", "content": digest}]})
+        files.append(describe(folder / f"{name}-linux-{architecture}", "application"))
         within = [str(each["bom-ref"]) for each in pages] if name == "mk" else []
         dependencies.append({"ref": f"{name}-linux-{architecture}", "dependsOn": sorted(map(reference, sources)) + within})
+    image, certificates = folder / f"mk-image-{architecture}.tar", contents["/usr/share/doc/ca-certificates/copyright"]
+    dependencies.append({"ref": image.name, "dependsOn": [str(each["bom-ref"]) for each in files] + [reference(certificates)]})
+    files.append(describe(image, "container"))
+    used.add(certificates)
     paths: dict[tuple[str, str], list[str]] = {}
     for path, source in contents.items():
         paths.setdefault(source, []).append(path)
