@@ -14,6 +14,7 @@
 #include "images/lease.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/user_namespace.h"
 
 namespace mk::kubelet {
 namespace {
@@ -28,9 +29,10 @@ std::string entry_of(const std::string& folder) {
   return kEntries + folder.substr(folder.rfind('/'));
 }
 
-// The quotes keep the comma between a level's categories from ending the option.
-std::string context_option(const std::string& label) {
-  return label.empty() ? "" : ",context=\"" + label + "\"";
+// The quotes keep the comma between a level's categories from ending the option. A user namespace has no
+// trusted.* attributes.
+std::string mount_options(const std::string& label) {
+  return (label.empty() ? "" : ",context=\"" + label + "\"") + (in_user_namespace() ? ",userxattr" : "");
 }
 
 // By the old interface, whose options must fit a page: relative names, seen from the layers' folder. The
@@ -60,6 +62,8 @@ int mount_long(const std::string& layers_dir, const std::string& target, const s
   if (!folder.empty() && (!put("upperdir", folder + "/upper") || !put("workdir", folder + "/work")))
     return errno;
   if (!label.empty() && !put("context", label)) return errno;
+  if (in_user_namespace() && ::fsconfig(fs.get(), FSCONFIG_SET_FLAG, "userxattr", nullptr, 0) != 0)
+    return errno;
   if (::fsconfig(fs.get(), FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) != 0) return errno;
   const UniqueFd mount(::fsmount(fs.get(), FSMOUNT_CLOEXEC, 0));
   if (!mount || ::move_mount(mount.get(), "", AT_FDCWD, target.c_str(), MOVE_MOUNT_F_EMPTY_PATH) != 0)
@@ -73,7 +77,7 @@ int mount_many(const std::string& layers_dir, const std::string& target, const s
                const std::vector<std::string>& layers, const std::string& rest, const std::string& label) {
   std::vector<std::string> names;
   for (const auto& layer : layers) names.push_back(layer.substr(0, kMountedLayerNameSize));
-  const std::string options = "lowerdir=" + join(names, ":") + rest + context_option(label),
+  const std::string options = "lowerdir=" + join(names, ":") + rest + mount_options(label),
                     links = target + ".links";
   if (options.size() >= kOptionsMax) return mount_long(layers_dir, target, folder, layers, label);
   (void)remove_tree(links);  // left by a crash
@@ -118,7 +122,7 @@ Result<void> mount_rootfs(const std::string& folder, const std::string& layers_d
   const LayersFor seen(layers_dir, target);
   MK_ASSIGN(const std::string lower, seen.open(first_user));
   const std::string writable = ",upperdir=" + folder + "/upper,workdir=" + folder + "/work";
-  const std::string options = "lowerdir=" + join(layers, ":") + writable + context_option(label);
+  const std::string options = "lowerdir=" + join(layers, ":") + writable + mount_options(label);
   int code = 0;
   if (options.size() < kOptionsMax) {
     // volatile: no syncing of what a power cut voids anyway (containers do not outlive a boot). Linux 5.10.
@@ -148,7 +152,7 @@ Result<void> mount_layers(const std::string& target, const std::string& layers_d
     MK_TRY(make_dirs(layers_dir + "/../empty"));
     lower.push_back(layers_dir + "/../empty");
   }
-  const std::string options = "lowerdir=" + join(lower, ":") + context_option(label);
+  const std::string options = "lowerdir=" + join(lower, ":") + mount_options(label);
   const int code = options.size() < kOptionsMax ? mount_short(dir, target, options)
                                                 : mount_many(dir, target, "", lower, "", label);
   if (code == 0) return ok();

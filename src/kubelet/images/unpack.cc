@@ -1,6 +1,7 @@
 #include "images/unpack.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <sys/xattr.h>
@@ -17,12 +18,19 @@
 #include "images/tar_reader.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/user_namespace.h"
 
 namespace mk::kubelet {
 namespace {
 
 constexpr std::string_view kWhiteout = ".wh.";
-constexpr const char* kOpaque = "trusted.overlay.opaque";
+constexpr std::string_view kUserOverlayPrefix = "user.overlay.";
+
+// In a user namespace overlayfs is mounted with userxattr (rootfs.cc).
+bool mark_opaque(int directory) {
+  const char* name = in_user_namespace() ? "user.overlay.opaque" : "trusted.overlay.opaque";
+  return ::fsetxattr(directory, name, "y", 1, 0) == 0;
+}
 
 class Unpacker {
  public:
@@ -155,7 +163,7 @@ Result<UniqueFd> Unpacker::make_folders(std::vector<std::string> parts, std::str
 
 Result<void> Unpacker::make_whiteout(const Place& place, const std::string& hidden) {
   if (hidden == ".wh..opq") {
-    if (::fsetxattr(place.folder.get(), kOpaque, "y", 1, 0) != 0) return sys_error("mark opaque", place.path);
+    if (!mark_opaque(place.folder.get())) return sys_error("mark opaque", place.path);
     return ok();
   }
   if (hidden.starts_with(kWhiteout)) return ok();  // aufs' own bookkeeping
@@ -167,7 +175,7 @@ Result<void> Unpacker::make_whiteout(const Place& place, const std::string& hidd
   // itself.
   const UniqueFd own(
       ::openat(place.folder.get(), hidden.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
-  if (own && ::fsetxattr(own.get(), kOpaque, "y", 1, 0) != 0) return sys_error("mark opaque", place.path);
+  if (own && !mark_opaque(own.get())) return sys_error("mark opaque", place.path);
   return ok();
 }
 
@@ -185,7 +193,7 @@ Result<void> Unpacker::make_folder(const Place& place) {
     return sys_error("create in layer", place.path);
   if (!was_whiteout) return ok();
   const UniqueFd own(::openat(place.folder.get(), place.name.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (!own || ::fsetxattr(own.get(), kOpaque, "y", 1, 0) != 0) return sys_error("mark opaque", place.path);
+  if (!own || !mark_opaque(own.get())) return sys_error("mark opaque", place.path);
   return ok();
 }
 
@@ -222,13 +230,18 @@ Result<void> Unpacker::set_attributes(const Place& place, const TarHeader& entry
   const int at = place.folder.get();
   const bool link = entry.type == S_IFLNK;
   if (::fchownat(at, name.c_str(), entry.uid, entry.gid, AT_SYMLINK_NOFOLLOW) != 0)
-    return sys_error("chown", place.path);
+    return errno == EINVAL
+               ? invalid(place.path,
+                         fmt::format("belongs to {}:{}, which this node's user namespace does not map",
+                                     entry.uid, entry.gid))
+               : sys_error("chown", place.path);
   if (!link && ::fchmodat(at, name.c_str(), entry.permissions, 0) != 0) return sys_error("chmod", place.path);
   const std::string through = "/proc/self/fd/" + std::to_string(at) + "/" + name;
   for (const auto& [key, value] : entry.xattrs) {
     // Never trusted.overlay.*, with which a layer could redirect reads to other folders.
     if (key != "security.capability" && !key.starts_with("user.") && !key.starts_with("system.posix_acl_"))
       continue;
+    if (key.starts_with(kUserOverlayPrefix) && in_user_namespace()) continue;
     MK_TRY(reserve_.admit(at, value.size()));
     if (::lsetxattr(through.c_str(), key.c_str(), value.data(), value.size(), 0) != 0 && errno != ENOTSUP &&
         errno != EPERM)
@@ -272,6 +285,9 @@ Result<void> Unpacker::add(const TarHeader& entry) {
       break;
     case S_IFCHR:
     case S_IFBLK:
+      // As in containerd, a user namespace goes without devices. It may create only a whiteout.
+      if (in_user_namespace() && (type == S_IFBLK || entry.device != 0)) return ok();
+      [[fallthrough]];
     case S_IFIFO:
       MK_TRY(make_special(place, entry));
       break;

@@ -7,6 +7,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/user_namespace.h"
 
 namespace mk::kubelet {
 namespace {
@@ -93,7 +94,8 @@ HostLimits read_host_limits() {
   HostLimits out;
   for (std::size_t i = 0; i < kNames.size(); ++i)
     if (::prctl(PR_CAPBSET_READ, i) == 1) out.capabilities |= 1ull << i;
-  out.may_raise_limits = (out.capabilities >> kSysResource & 1) != 0;
+  out.in_user_namespace = in_user_namespace();
+  out.may_raise_limits = (out.capabilities >> kSysResource & 1) != 0 && !out.in_user_namespace;
   out.has_message_queues = file_exists("/proc/sys/fs/mqueue");
   if (const auto own = read_file("/proc/self/oom_score_adj"); own.ok())
     out.oom_score_adj = static_cast<int>(parse_int(trim(*own)).value_or(0));

@@ -15,6 +15,7 @@ struct HostLimits {
   std::uint64_t capabilities = 0;  // our bounding set
   bool may_raise_limits = true;    // CAP_SYS_RESOURCE
   int oom_score_adj = 0;           // our own: the lowest a child gets without CAP_SYS_RESOURCE
+  bool in_user_namespace = false;  // the whole node is in one
   bool has_message_queues = true;  // CONFIG_POSIX_MQUEUE
 };
 HostLimits read_host_limits();

@@ -80,6 +80,7 @@ Result<Cgroups> Cgroups::detect(const std::string& root_cgroup, const std::strin
     const std::string list =
         v2 ? read_file(tree.mount + "/cgroup.controllers").value_or("") : std::string(fields[3]);
     for (const auto controller : split(trim(list), v2 ? ' ' : ',')) tree.controllers.emplace_back(controller);
+    if (v2) out.trees_.clear();  // this mount covers the earlier ones
     out.v2_ |= v2;
     out.trees_.push_back(std::move(tree));
   }

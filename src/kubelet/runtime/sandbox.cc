@@ -5,6 +5,7 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/base/user_namespace.h"
 #include "mk/rt/process.h"
 #include "runtime/runtime.h"
 
@@ -34,7 +35,8 @@ struct SandboxWork {
       // As containerd does: no capability is needed for low ports and for ping.
       if (file_exists("/proc/sys/net/ipv4/ip_unprivileged_port_start"))  // Linux 4.11
         out.push_back("--sysctl=net.ipv4.ip_unprivileged_port_start=0");
-      const std::int64_t last_group = config.first_user == 0 ? 2147483647 : kPodUsers - 1;
+      const std::int64_t last_group =
+          config.first_user == 0 && !in_user_namespace() ? 2147483647 : kPodUsers - 1;
       out.push_back("--sysctl=net.ipv4.ping_group_range=0 " + std::to_string(last_group));
     }
     if (config.first_user != 0) out.push_back("--first-user=" + std::to_string(config.first_user));

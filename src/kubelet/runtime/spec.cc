@@ -62,9 +62,13 @@ JsonArray system_mounts(const SpecInputs& in) {
   return out;
 }
 
+bool runs_in_user_namespace(const SpecInputs& in) {
+  return in.pod.first_user != 0 || in.host.in_user_namespace;
+}
+
 // A user namespace can make no devices: runc binds those of the same path, the others are mounts.
 bool must_be_bound(const SpecInputs& in, const Device& device) {
-  return in.pod.first_user != 0 && device.host_path != device.container_path;
+  return runs_in_user_namespace(in) && device.host_path != device.container_path;
 }
 
 // In a user namespace a bind mount cannot be without what restricts its source.
@@ -105,7 +109,7 @@ Result<JsonArray> all_mounts(const SpecInputs& in) {
     const char* access = !item.read_only ? "rw" : item.recursive_read_only ? "rro" : "ro";
     std::vector<std::string> options = {"rbind", access, propagation};
     if (!item.options.empty() || !is_bind) options = item.options;
-    if (in.pod.first_user != 0 && is_bind) add_kept_options(item.host_path, options);
+    if (runs_in_user_namespace(in) && is_bind) add_kept_options(item.host_path, options);
     out.push_back(mount(item.container_path, is_bind ? "bind" : item.type, item.host_path, options));
   }
   return out;
