@@ -5,6 +5,7 @@
 #include <cstdlib>
 
 #include "mk/base/files.h"
+#include "mk/base/user_directories.h"
 #include "mk/cmd/verbs.h"
 #include "mk/instance/options.h"
 
@@ -17,6 +18,7 @@ bool names_a_cluster(const std::vector<std::string>& arguments) {
   const std::string own = std::string(home == nullptr ? "" : home) + "/.kube/config";
   return std::getenv("KUBECONFIG") != nullptr || std::getenv("KUBERNETES_SERVICE_HOST") != nullptr ||
          file_exists(own) || file_exists(instance::Options().write_kubeconfig) ||
+         file_exists(user_config_directory() + "/mk.yaml") ||
          std::any_of(arguments.begin(), arguments.end(), [](const std::string& argument) {
            return argument == "-s" || argument.starts_with("--server") ||
                   argument.starts_with("--kubeconfig");
