@@ -4,6 +4,8 @@
 
 #include <cstdlib>
 
+#include "mk/base/user_namespace.h"
+
 namespace mk {
 namespace {
 
@@ -16,7 +18,7 @@ std::string absolute_path_in(const char* variable) {
 }
 
 std::string user_directory(const char* variable, const char* below_home) {
-  if (::geteuid() == 0) return "";
+  if (::geteuid() == 0 && !is_rootless()) return "";
   if (const std::string given = absolute_path_in(variable); !given.empty()) return given + "/mk";
   const std::string home = absolute_path_in("HOME");
   return home.empty() ? "" : home + below_home + "/mk";
@@ -33,7 +35,7 @@ std::string user_data_directory() {
 }
 
 std::string runtime_directory() {
-  if (::access(kSystemRuntime, W_OK) == 0) return kSystemRuntime;
+  if (::access(kSystemRuntime, W_OK) == 0 && !is_rootless()) return kSystemRuntime;
   const std::string own = user_directory("XDG_RUNTIME_DIR", "/.local/state");
   return own.empty() ? kSystemRuntime : own;
 }

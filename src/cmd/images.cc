@@ -1,3 +1,4 @@
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -8,6 +9,7 @@
 #include "mk/cmd/verbs.h"
 #include "mk/instance/runtime_options.h"
 #include "mk/kubelet/images.h"
+#include "mk/node/rootless.h"
 #include "mk/rt/clock.h"
 #include "mk/rt/loop.h"
 #include "node_flags.h"
@@ -142,6 +144,12 @@ const Usage kUsage{
     "       mk images prune [--all]               removes all pulled images that no pod uses\n",
     {"name", "all", "data-dir", "config"}};
 
+// The node of such a data directory is rootless.
+bool belongs_to_ordinary_user(const std::string& data_dir) {
+  struct stat info {};
+  return ::geteuid() != 0 && ::stat(data_dir.c_str(), &info) == 0 && info.st_uid == ::geteuid();
+}
+
 int fail_at(const std::string& data_dir, const Error& error) {
   std::fprintf(stderr,
                "mk images: %s\n  (used %s/agent; --data-dir names the data directory of another node)\n",
@@ -159,7 +167,7 @@ int images(std::vector<std::string> arguments) {
   flags.flags().boolean("all", removal.includes_imported,
                         "with prune: also remove imported images, which may be in no registry");
   const bool is_json = take_json_flag(arguments);
-  const auto read = flags.read(std::move(arguments));
+  const auto read = flags.read(arguments);
   const auto& words = flags.positional();
   const bool is_import = words.size() == 2 && words[0] == "import",
              is_list = words.size() == 1 && words[0] == "list";
@@ -174,6 +182,10 @@ int images(std::vector<std::string> arguments) {
                  "mk images: no node has run with %s yet; --data-dir names the data directory of another\n",
                  flags.options().data_dir.c_str());
     return is_remove ? 1 : 0;
+  }
+  if (!is_list && belongs_to_ordinary_user(flags.options().data_dir)) {
+    arguments.insert(arguments.begin(), "images");
+    return node::run_with_subordinate_ids(arguments);
   }
   rt::Loop loop;
   const auto options = instance::runtime_options(flags.options(), "");

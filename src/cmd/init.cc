@@ -11,6 +11,7 @@
 
 #include "json_output.h"
 #include "mk/base/files.h"
+#include "mk/base/user_namespace.h"
 #include "mk/cmd/main.h"
 #include "mk/instance/runtime_options.h"
 #include "mk/node/container.h"
@@ -80,7 +81,8 @@ int run_as_init(std::vector<std::string> arguments) {
   arguments[0] = "mk";
   const auto options = options_of_node(arguments);
   if (!options) return init.run(arguments);
-  if (const auto prepared = node::prepare_container(*options); !prepared.ok()) {
+  // The launcher of --rootless has prepared its namespaces.
+  if (const auto prepared = is_rootless() ? ok() : node::prepare_container(*options); !prepared.ok()) {
     std::fprintf(stderr, "mk %s: this container cannot run pods (%s); start it with --privileged%s\n",
                  arguments[1].c_str(), prepared.error().message().c_str(),
                  arguments[1] == "server" ? ", or give mk --disable-agent for a control plane alone" : "");

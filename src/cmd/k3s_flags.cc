@@ -79,8 +79,7 @@ constexpr Without kWithout[] = {
     {"snapshotter", kText,
      "images are layers of overlayfs; `mk check` tells whether the data directory supports it", "overlayfs"},
     {"vpn-auth", kText, kNoVpn, "", "K3S_VPN_AUTH", true},
-    {"vpn-auth-file", kText, kNoVpn, "", "K3S_VPN_AUTH_FILE"},
-    {"rootless", kSwitch, "mk runs as root"}};
+    {"vpn-auth-file", kText, kNoVpn, "", "K3S_VPN_AUTH_FILE"}};
 
 // A cluster may depend on the effect of these. The others choose between means that mk does not need.
 constexpr std::string_view kLostInMigration[] = {"advertise-port",

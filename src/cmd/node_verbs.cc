@@ -1,4 +1,5 @@
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <cstdio>
 #include <cstdlib>
@@ -12,6 +13,7 @@
 #include "mk/node/commands.h"
 #include "mk/node/health.h"
 #include "mk/node/own_programs.h"
+#include "mk/node/rootless.h"
 #include "node_flags.h"
 #include "protections.h"
 #include "service_settings.h"
@@ -37,7 +39,7 @@ const Usage kCheck{
     "disk,\n"
     "clock and host name. Suggests commands that fix problems. Exit code 1: a requirement is missing.\n",
     {"data-dir", "https-listen-port", "kubelet-port", "disable-agent", "witness", "join", "node-name",
-     "flannel-backend", "root-cgroup", "prefer-bundled-bin", "selinux", "config"}};
+     "flannel-backend", "root-cgroup", "prefer-bundled-bin", "selinux", "rootless", "config"}};
 const Usage kCleanup{
     "cleanup",
     "usage: mk cleanup [flags]\n\n"
@@ -54,14 +56,37 @@ int refuse_start(const Usage& usage, const std::string& why) {
   return 2;
 }
 
+// A control plane alone, and the reset of its store, need no user namespace.
+bool needs_namespaces(const instance::Options& options) {
+  return options.rootless && ::geteuid() != 0 && !options.disable_agent && !options.cluster_reset;
+}
+
+int run_rootless(const Usage& usage, std::vector<std::string> words, const instance::Options& options,
+                 Run run) {
+  if (!options.join.empty())
+    return refuse_start(usage,
+                        "--rootless cannot be combined with --join: other nodes could not reach its pods");
+  words.insert(words.begin(), usage.verb);
+  if (run == node::run_server) return node::run_rootless_server(options, words);
+  if (run == node::check_as_json) words.insert(words.end(), {"-o", "json"});
+  return node::run_rootless_check(options, words, run == node::check_as_json);
+}
+
 int run_with_options(const Usage& usage, std::vector<std::string> arguments, Run run) {
-  NodeFlags flags(run == node::run_server);
-  const auto read = flags.read(std::move(arguments));
+  const bool is_check = run == node::check || run == node::check_as_json;
+  NodeFlags flags(run == node::run_server || is_check);
+  const auto read = flags.read(arguments);
   if (!read.ok()) return refuse_start(usage, read.error().message());
   if (flags.wants_help()) return show_usage(usage, flags, read);
   if (!flags.positional().empty())
     return refuse_start(usage, "unexpected \"" + flags.positional().front() + "\"");
   ::umask(022);
+  const bool ends_pods = run == node::clean_up || run == node::stop_pods;  // with what is there
+  const auto offered =
+      node::offer_own_programs(node::own_programs(), flags.options().prefer_bundled_bin && !ends_pods);
+  if (!offered.ok()) return refuse_start(usage, offered.error().message());
+  if ((run == node::run_server || is_check) && needs_namespaces(flags.options()))
+    return run_rootless(usage, std::move(arguments), flags.options(), run);
   // Programs that mk starts have no use for them.
   for (const std::string& variable : flags.flags().secret_variables()) ::unsetenv(variable.c_str());
   instance::Options options = flags.options();
@@ -77,10 +102,6 @@ int run_with_options(const Usage& usage, std::vector<std::string> arguments, Run
     options = std::move(checked).value();
     flags.report();
   }
-  const bool ends_pods = run == node::clean_up || run == node::stop_pods;  // with what is there
-  const auto offered =
-      node::offer_own_programs(node::own_programs(), flags.options().prefer_bundled_bin && !ends_pods);
-  if (!offered.ok()) return refuse_start(usage, offered.error().message());
   const int code = run(std::move(options));
   if (code != 0 && ends_pods)
     std::fprintf(stderr, "  (worked on %s; --data-dir names another data directory)\n",

@@ -9,6 +9,7 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/base/user_namespace.h"
 #include "mk/kubelet/kubelet.h"
 
 namespace mk::cmd {
@@ -22,7 +23,6 @@ struct Refusal {
 };
 
 constexpr Refusal kRefusedFlags[] = {
-    {"rootless", "mk runs as root; remove it, and set hostUsers: false in pods to give them user namespaces"},
     {"datastore-endpoint",
      "mk keeps the cluster in its own data directory; remove it, and use three servers or snapshots in S3"}};
 
@@ -84,12 +84,15 @@ Messages unapplied_protections(const NodeFlags& flags, bool is_server) {
   const instance::Options& options = flags.options();
   Messages out;
   if (!is_server || !options.disable_agent) out = kubelet::unapplied_protections(options.kubelet_arg);
-  for (const Refusal& each : kRefusedFlags) {
-    const Flag& flag = *flags.flags().look_up(std::string(each.name));
-    const bool concerns_role = is_server || each.name != "datastore-endpoint";
-    if (concerns_role && flag.asks_in_vain()) out.push_back(cannot_apply("--" + flag.name, each.advice));
-  }
+  if (options.rootless && (!is_server || (::geteuid() == 0 && !is_rootless())))
+    out.push_back(
+        cannot_apply("--rootless",
+                     "it is for a single server that an ordinary user starts; or remove it, and set "
+                     "hostUsers: false in pods to give them user namespaces"));
   if (!is_server) return out;
+  for (const Refusal& each : kRefusedFlags)
+    if (const Flag& flag = *flags.flags().look_up(std::string(each.name)); flag.asks_in_vain())
+      out.push_back(cannot_apply("--" + flag.name, each.advice));
   check_api_arguments(options, out);
   check_component_tls("kube-controller-manager-arg", options.kube_controller_manager_arg, options, out);
   check_component_tls("kube-scheduler-arg", options.kube_scheduler_arg, options, out);

@@ -1,5 +1,7 @@
 #include "protections.h"
 
+#include <unistd.h>
+
 #include <catch2/catch.hpp>
 
 #include "mk/base/strings.h"
@@ -20,7 +22,6 @@ std::string refusal(std::vector<std::string> arguments, bool is_server = true) {
 TEST_CASE("a setting that asks for protection which mk lacks is refused with the alternative") {
   const std::pair<const char*, const char*> cases[] = {
       {"--kubelet-arg=enable-server=false", "firewall"},
-      {"--rootless", "hostUsers"},
       {"--datastore-endpoint=mysql://me:winter@db", "three servers"},
       {"--kube-apiserver-arg=--encryption-provider-config=/winter", "--secrets-encryption"},
       {"--kube-apiserver-arg=audit-webhook-config-file=/winter", "audit-log-path"},
@@ -39,7 +40,8 @@ TEST_CASE("settings that mk meets, or that concern another role, are not refused
             .empty());
   CHECK(refusal({"--datastore-endpoint=a", "--kube-apiserver-arg=encryption-provider-config=/a"}, false)
             .empty());
-  CHECK_FALSE(refusal({"--rootless"}, false).empty());
+  CHECK_THAT(refusal({"--rootless"}, false), Catch::Contains("hostUsers"));
+  CHECK(refusal({"--rootless"}).empty() == (::geteuid() != 0));
 }
 
 TEST_CASE("protect-kernel-defaults reaches the kubelet") {

@@ -16,6 +16,10 @@ bool is_writable(const std::string& directory) {
   return ::access((file_exists(directory) ? directory : parent_of(directory)).c_str(), W_OK) == 0;
 }
 
+void prefer_own_file(std::string& path, const std::string& own) {
+  if (file_exists(own) || ::access(path.c_str(), R_OK) != 0) path = own;
+}
+
 }  // namespace
 
 // A service that runs as its own user may own the machine's paths, or have the machine's configuration file.
@@ -25,8 +29,8 @@ void apply_user_defaults(instance::Options& options, bool starts_server) {
   if (!starts_server && !file_exists(instance::DataDirectory(data).server())) return;
   if (!is_writable(options.data_dir)) options.data_dir = data;
   if (!is_writable(parent_of(options.write_kubeconfig))) options.write_kubeconfig = config + "/mk.yaml";
-  if (file_exists(config + "/config.yaml") || ::access(options.config_file.c_str(), R_OK) != 0)
-    options.config_file = config + "/config.yaml";
+  prefer_own_file(options.config_file, config + "/config.yaml");
+  prefer_own_file(options.private_registry, config + "/registries.yaml");
 }
 
 }  // namespace mk::cmd

@@ -9,9 +9,9 @@
 namespace mk::instance {
 namespace {
 
-constexpr const char* kNoteFiles[] = {"/failure",        "/quorum",      "/snapshot", "/bucket",
-                                      "/faults",         "/safe-mode",   "/crashes",  "/reset-source",
-                                      "/former-members", "/start-inputs"};
+constexpr const char* kNoteFiles[] = {"/failure",        "/quorum",       "/snapshot",  "/bucket",
+                                      "/faults",         "/safe-mode",    "/crashes",   "/reset-source",
+                                      "/former-members", "/start-inputs", "/host-ports"};
 
 std::string g_notes_directory;
 
@@ -32,7 +32,8 @@ void open_health_notes(const std::string& data_dir) {
   if (::fcntl(file.get(), F_OFD_SETLK, &lock) != 0) return;
   file.release();  // the lock ends with the process
   g_notes_directory = directory;
-  for (const auto note : {HealthNote::kQuorum, HealthNote::kResetSource, HealthNote::kFormerMembers})
+  for (const auto note :
+       {HealthNote::kQuorum, HealthNote::kResetSource, HealthNote::kFormerMembers, HealthNote::kHostPorts})
     set_health_note(note, "");
 }
 

@@ -225,6 +225,9 @@ std::vector<Setting> runtime_settings() {
       Setting("selinux", &Options::selinux, "run containers with SELinux labels; needs a container policy")
           .as_in_k3s()
           .k3s_variable("K3S_SELINUX"),
+      Setting("rootless", &Options::rootless,
+              "run a server and its pods as an ordinary user, in a user namespace")
+          .as_in_k3s(),
       Setting("root-cgroup", &Options::root_cgroup, "cgroup that holds all pods of this node"),
   };
 }

@@ -1,4 +1,4 @@
-#include <cstdio>
+#include "server.h"
 
 #include "account_key_keeper.h"
 #include "admin_kubeconfig.h"
@@ -11,7 +11,6 @@
 #include "deleted_nodes.h"
 #include "encryption/encryption.h"
 #include "first_start.h"
-#include "health/fault_notes.h"
 #include "health/safe_mode.h"
 #include "health/server_reports.h"
 #include "leader_work.h"
@@ -20,10 +19,10 @@
 #include "mk/apiserver/node_names.h"
 #include "mk/apiserver/server.h"
 #include "mk/base/argument.h"
-#include "mk/base/block_pool.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/base/user_namespace.h"
 #include "mk/base/version.h"
 #include "mk/instance/cluster_secrets.h"
 #include "mk/instance/disabled.h"
@@ -35,8 +34,6 @@
 #include "mk/instance/own_addresses.h"
 #include "mk/instance/process.h"
 #include "mk/instance/server_files.h"
-#include "mk/instance/witness_files.h"
-#include "mk/node/commands.h"
 #include "mk/proxy/virtual_ip.h"
 #include "mk/quorum/replicated_store.h"
 #include "mk/quorum/witness.h"
@@ -44,7 +41,7 @@
 #include "mk/rt/server_process.h"
 #include "mk/snapshots/keeper.h"
 #include "mk/snapshots/store_recovery.h"
-#include "removal.h"
+#include "rootless_network.h"
 #include "server_address.h"
 #include "server_console.h"
 #include "server_flags.h"
@@ -56,7 +53,6 @@
 #include "store_metrics.h"
 #include "throwaway/simulated_nodes.h"
 #include "token_keeper.h"
-#include "witness.h"
 #include "worker.h"
 
 namespace mk::node {
@@ -90,6 +86,7 @@ class ServerRole : public instance::Role {
   rt::Task<Result<void>> start_store();
   rt::Task<Result<void>> start_encryption();
   rt::Task<Result<void>> start_api();
+  rt::Task<Result<void>> publish_ports();
   rt::Task<Result<void>> start_snapshots();
   rt::Task<Result<void>> share_settings();
   rt::Task<Result<void>> start_leader_work();
@@ -141,6 +138,7 @@ class ServerRole : public instance::Role {
   AccountKeyKeeper account_keys_{process_, files_.account_keys, options_.data_dir};
   std::unique_ptr<ServerConsole> console_;  // nullptr: there is none
   std::unique_ptr<apiserver::ApiServer> api_;
+  std::unique_ptr<RootlessNetwork> rootless_;  // nullptr without --rootless
   std::unique_ptr<apiserver::NodeNames> node_names_;
   std::unique_ptr<DeletedNodes> deleted_nodes_;
   std::unique_ptr<LeaderWork> leader_work_;
@@ -419,6 +417,7 @@ rt::Task<Result<void>> ServerRole::start() {
       {"store", [this] { return start_store(); }, [this] { return stop_store(); }},
       {"encryption", [this] { return start_encryption(); }, [this] { return encryption_->stop(); }},
       {"API server", [this] { return start_api(); }, [this] { return api_->stop(); }},
+      {"host ports", [this] { return publish_ports(); }, [this] { return stop_if_created(rootless_); }},
       {"snapshots", [this] { return start_snapshots(); }, [this] { return snapshots_->stop(); }},
       {"shared settings", [this] { return share_settings(); }, [this] { return stop_sharing(); }},
       {"controllers", [this] { return start_leader_work(); },
@@ -479,6 +478,12 @@ rt::Task<Result<void>> ServerRole::start_api() {
   });
   if (is_new_cluster_) MK_CO_TRY(co_await offline::permit_saved_secrets(*admin_));
   co_return ok();
+}
+
+rt::Task<Result<void>> ServerRole::publish_ports() {
+  if (!is_rootless()) co_return ok();
+  rootless_ = std::make_unique<RootlessNetwork>(process_, *admin_, options_.host_bind_address);
+  co_return co_await rootless_->start(api_->port());
 }
 
 rt::Task<Result<void>> ServerRole::start_snapshots() {
@@ -560,31 +565,8 @@ Result<void> ServerRole::apply_manifests(client::Client& admin) {
 
 }  // namespace
 
-int run_server(instance::Options options) {
-  if (const auto kind = instance::check_server_kind(options.paths(), options.witness); !kind.ok()) {
-    std::fprintf(stderr, "mk server: %s\n", kind.error().message().c_str());
-    return 2;
-  }
-  if (options.witness) return run_witness(std::move(options));
-  if (options.cluster_reset) return snapshots::reset_cluster(std::move(options));
-  if (!options.cluster_reset_restore_path.empty()) {
-    std::fputs("mk: --cluster-reset-restore-path needs --cluster-reset\n", stderr);
-    return 2;
-  }
-  if (options.debug) Log::set_level(LogLevel::kDebug);
-  if (options.memory_limit == 0) options.memory_limit = memory_capacity();
-  // The API keeps every object in memory, as small as the disk has it; what is known of each takes twice as
-  // much.
-  const std::string store = instance::store_dir(options);
-  // The pool leaves most of a 32-bit address space to malloc.
-  const std::size_t pool =
-      std::min<std::uint64_t>({options.memory_limit, SIZE_MAX / 8, std::uint64_t{16} << 30});
-  block_pool::reserve(
-      pool, std::min<std::uint64_t>(3 * (instance::state_size(store).value_or(0) + instance::log_size(store)),
-                                    pool / 2));
-  publish_faults();
-  return run_unless_removed(
-      options, [&](instance::Process& process) { return std::make_unique<ServerRole>(process, options); });
+std::unique_ptr<instance::Role> make_server_role(instance::Process& process, instance::Options options) {
+  return std::make_unique<ServerRole>(process, std::move(options));
 }
 
 }  // namespace mk::node

@@ -15,7 +15,8 @@ enum class HealthNote {
   kCrashes,
   kResetSource,
   kFormerMembers,
-  kStartInputs
+  kStartInputs,
+  kHostPorts
 };
 
 // Call this before threads start. Without it, without root, or beside another mk with this data directory,

@@ -42,7 +42,10 @@ struct Options {
   std::string write_kubeconfig_group;        // "": that of who runs mk
   std::string write_kubeconfig_name = "mk";  // of the cluster, user and context in it
   bool disable_agent = false;
-  bool witness = false;  // only a voter of the store; implies disable_agent
+  bool rootless = false;
+  std::string
+      host_bind_address;  // of a rootless server: bind_address if it was given, which concerns the host
+  bool witness = false;   // only a voter of the store; implies disable_agent
   bool disable_scheduler = false;
   std::size_t memory_limit = 0;          // bytes; 0: that of the cgroup or the machine
   std::string memory_limit_text;         // as given

@@ -10,6 +10,7 @@
 #include "mk/api/validation.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/strings.h"
+#include "mk/base/user_namespace.h"
 #include "mk/client/attachment.h"
 
 namespace mk::kubelet {
@@ -244,7 +245,7 @@ Owned<corev1::NodeStatus> make_node_status(const KubeletOptions& options, const 
   const auto handler = out.runtime_handlers().append();
   handler.name().set("");
   handler.features().recursive_read_only_mounts().set(true);
-  handler.features().user_namespaces().set(true);
+  handler.features().user_namespaces().set(!is_rootless());
   for (const char* feature :
        {"InPlacePodLevelResourcesVerticalScaling", "InPlacePodVerticalScalingInitContainers",
         "RestartAllContainersOnContainerExits"})

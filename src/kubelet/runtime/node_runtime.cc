@@ -15,7 +15,8 @@ namespace mk::kubelet {
 namespace {
 
 Result<void> check_node(const NodeRuntimeOptions& options) {
-  if (::geteuid() != 0) return Error(Reason::kInvalid, "running containers needs root");
+  if (::geteuid() != 0)
+    return Error(Reason::kInvalid, "running containers needs root, or a server with --rootless");
   for (const auto& folder : {options.data_dir, options.run_dir}) {
     if (!folder.starts_with('/'))
       return Error(Reason::kInvalid, "the folder \"" + folder + "\" must be an absolute path");

@@ -5,6 +5,7 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/base/user_namespace.h"
 #include "network/netlink.h"
 #include "runtime/overlay_check.h"
 #include "supervisor/image.h"
@@ -172,6 +173,12 @@ std::string TrialContainer::ignored_limits() const {
   const auto lacks = [&missing](const char* name) {
     return std::ranges::find(missing, name) != missing.end();
   };
+  if (is_rootless() && !missing.empty())
+    return "limits of pods on " + join(missing, ", ") +
+           " have no effect, as these cgroup v2 controllers are not delegated to this user; set Delegate=cpu "
+           "cpuset io "
+           "memory pids with `sudo systemctl edit user@.service` on a machine with cgroup v2, and log in "
+           "again";
   std::vector<std::string> out;
   if (!lacks("cpu") && !settings_.cgroups.has_cpu_quota())
     out.emplace_back("CPU limits of pods have no effect, as the kernel lacks CONFIG_CFS_BANDWIDTH");

@@ -5,6 +5,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/user_namespace.h"
 #include "mk/kubelet/runtime.h"
 
 namespace mk::kubelet {
@@ -14,6 +15,10 @@ constexpr std::int64_t kRangesMax = 65534;  // of 32-bit ids; the first range is
 }
 
 Result<std::int64_t> take_user_ids(const std::string& pods_dir, const std::string& uid) {
+  if (is_rootless())
+    return Error(
+        Reason::kInvalid,
+        "a rootless node cannot run pods with hostUsers: false; all its pods share one user namespace");
   static std::mutex one_at_a_time;
   const std::lock_guard lock(one_at_a_time);
   std::set<std::int64_t> taken;

@@ -6,8 +6,9 @@
 #include "check/firewalls.h"
 #include "check/kernel.h"
 #include "check/machine.h"
+#include "check/report.h"
 #include "mk/base/files.h"
-#include "mk/base/strings.h"
+#include "mk/base/user_namespace.h"
 #include "mk/instance/host.h"
 #include "mk/instance/network_settings.h"
 #include "mk/instance/one_off.h"
@@ -23,15 +24,6 @@ namespace {
 
 using Mark = Finding::Mark;
 
-constexpr const char* kWords[] = {"ok", "note", "MISSING"};
-
-void print(const Finding& finding) {
-  std::printf("%-8s %-15s %s\n", kWords[static_cast<int>(finding.mark)], finding.subject.c_str(),
-              finding.text.c_str());
-  if (!finding.cure.empty()) std::printf("%-8s %-15s   %s\n", "", "", finding.cure.c_str());
-  std::fflush(stdout);  // the next one may take a while
-}
-
 // Runs a container where a node of this machine would, in folders and cgroups of its own: mk may run
 // meanwhile.
 class Check : public instance::OneOff {
@@ -40,22 +32,15 @@ class Check : public instance::OneOff {
       : instance::OneOff("check", process, std::move(options)), is_json_(is_json) {}
 
   rt::Task<> run() {
-    bool complete = true;
-    api::JsonArray items;
-    const auto tell = [&](const Findings& findings) {
-      for (const Finding& each : findings) {
-        if (!is_json_) print(each);
-        items.push_back(api::JsonObject{{"status", api::text(to_lower(kWords[static_cast<int>(each.mark)]))},
-                                        {"about", api::text(each.subject)},
-                                        {"what", api::text(each.text)},
-                                        {"cure", api::text(each.cure)}});
-        complete &= each.mark != Mark::kMissing;
-      }
-    };
+    CheckReport report(is_json_);
+    const auto tell = [&report](const Findings& findings) { report.add(findings); };
+    if (is_rootless())
+      tell(
+          {{Mark::kOk, "rootless", "this user gets a user namespace, a delegated cgroup and a network", ""}});
     if (!options_.witness) tell(check_programs(instance::runtime_options(options_, "check")));
     const auto settings = instance::check_network(options_);
     if (!settings.ok()) tell({{Mark::kMissing, "settings", settings.error().message(), ""}});
-    if (complete && !options_.witness) {
+    if (report.is_complete() && !options_.witness) {
       const auto families = instance::families_of(settings->cluster);
       for (const auto family : families) tell({check_rules(family)});
       for (const auto family : families) tell(check_host_firewall(family));
@@ -67,11 +52,8 @@ class Check : public instance::OneOff {
     if (!options_.witness) tell(check_room(options_.data_dir));
     tell(
         {check_clock(), check_name(options_.node_name.empty() ? instance::host_name() : options_.node_name)});
-    if (is_json_)
-      std::puts(api::to_json(api::JsonObject{{"items", std::move(items)}}).c_str());
-    else
-      std::printf("\nthis machine can%s run mk\n", complete ? "" : "not");
-    if (!complete) fail();
+    report.finish();
+    if (!report.is_complete()) fail();
   }
 
  private:
@@ -114,7 +96,8 @@ class Check : public instance::OneOff {
 
 int run_check(instance::Options options, bool is_json) {
   if (::geteuid() == 0 || options.witness) return instance::run_one_off<Check>(std::move(options), is_json);
-  std::fputs("mk check: run it as root: it tries a container and firewall rules\n", stderr);
+  std::fputs("mk check: run it as root, or with --rootless: it tries a container and firewall rules\n",
+             stderr);
   return 2;
 }
 

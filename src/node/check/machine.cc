@@ -76,8 +76,9 @@ Finding check_port(int port, const std::string& what, const std::string& flag) {
   const PortOwner owner = port_owner(port);
   if (owner.pid == 0) return {Mark::kOk, subject, "free for " + what, ""};
   if (owner.program == "mk") return {Mark::kOk, subject, "in use by mk, which is already running", ""};
-  std::string text = what + " needs it, and " + owner.program + " (process " + std::to_string(owner.pid) +
-                     ") holds it; " + flag + " selects another port";
+  const std::string holder =
+      owner.pid < 0 ? "another process" : owner.program + " (process " + std::to_string(owner.pid) + ")";
+  std::string text = what + " needs it, and " + holder + " holds it; " + flag + " selects another port";
   return {Mark::kMissing, subject, std::move(text),
           owner.service.empty() ? "" : "systemctl disable --now " + owner.service};
 }
@@ -157,13 +158,16 @@ Finding check_network(const instance::Options& options, const std::vector<IpFami
           ""};
 }
 
+Finding check_api_port(const instance::Options& options) {
+  return check_port(options.https_listen_port, "the Kubernetes API", "--https-listen-port");
+}
+
 Findings check_ports(const instance::Options& options) {
   if (options.witness) return {check_port(options.peer_port, "the other servers", "--peer-port")};
   // Who joins is an agent, as a rule; another server finds its ports as free as the first one did.
   const bool server = options.join.empty();
   Findings out;
-  if (server)
-    out.push_back(check_port(options.https_listen_port, "the Kubernetes API", "--https-listen-port"));
+  if (server) out.push_back(check_api_port(options));
   if (!server || !options.disable_agent)
     out.push_back(check_port(options.kubelet_port, "the kubelet", "--kubelet-port"));
   return out;

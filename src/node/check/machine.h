@@ -12,6 +12,7 @@ Findings check_programs(const kubelet::NodeRuntimeOptions& options);
 // Of iptables: whether program and kernel have the parts that mk's rules use.
 Finding check_rules(IpFamily family);
 Finding check_network(const instance::Options& options, const std::vector<IpFamily>& families);
+Finding check_api_port(const instance::Options& options);
 Findings check_ports(const instance::Options& options);
 Findings check_room(const std::string& data_dir);  // memory and disk
 Finding check_clock();

@@ -61,6 +61,7 @@ PortOwner port_owner(int port) {
       return {static_cast<int>(*pid), std::string(trim(read_file(process + "/comm").value_or("?"))),
               service_of(read_file(process + "/cgroup").value_or(""))};
     }
+    return {-1, "", ""};
   }
   return {};
 }

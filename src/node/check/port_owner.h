@@ -10,7 +10,7 @@ struct PortOwner {
   std::string service;  // its unit of systemd; "": none
 };
 
-// Who listens on this TCP port of any address. pid 0: nobody, or a process that this one may not see.
+// Who listens on this TCP port of any address. pid 0: no process does; -1: one that this process may not see.
 // Blocking.
 PortOwner port_owner(int port);
 

@@ -109,6 +109,9 @@ std::vector<doctor::Finding> examine_machine(const instance::Options& options) {
   if (const auto why = instance::read_health_note(data, instance::HealthNote::kSafeMode); !why.empty())
     out.push_back(machine_finding("SafeMode", why,
                                   "systemctl restart mk    # after you deleted or corrected that object"));
+  if (const auto why = instance::read_health_note(data, instance::HealthNote::kHostPorts); !why.empty())
+    out.push_back(machine_finding("PortNotPublished", why,
+                                  "mk kubectl get events -A --field-selector reason=PortNotPublished"));
   for (std::string& fault : recent_faults(data))
     out.push_back(machine_finding("InternalError", std::move(fault),
                                   "mk support-bundle    # and report this bug of mk"));
