@@ -3,9 +3,9 @@
 
     scripts/kubernetes_api.py KUBERNETES      the folder of an unpacked source tree of that release
 
-Prints which types, fields and resources came and went: each may be a behaviour to write. Read from the tree: api/discovery,
-pkg/features, and of staging/src/k8s.io the Go source and generated.proto files of api, apimachinery, apiextensions-apiserver,
-kube-aggregator, apiserver and metrics, which are published as repositories of their own too.
+Prints every resource, field, constant and feature gate that changed. scripts/api_record.py then names those that need a decision.
+Read from the tree: api/discovery, pkg/features, and of staging/src/k8s.io the Go source and generated.proto files of api,
+apimachinery, apiextensions-apiserver, kube-aggregator, apiserver and metrics, which are also published as repositories.
 """
 
 import copy
@@ -131,12 +131,27 @@ def enumerations(go: GoSchemas, types: dict[str, Any]) -> dict[str, dict[str, li
     return out
 
 
-def switched_off(go: GoSchemas, types: dict[str, Any], tree: Path) -> dict[str, list[str]]:
+def feature_gates(tree: Path) -> dict[str, dict[str, Any]]:
+    """The stage and the default of each gate in a stock cluster."""
+    text = re.sub(r"//.*", "", "".join((tree / file).read_text("utf-8") for file in GATES))
+    minors = re.findall(r'MustParse\("1\.(\d+)"\)', text)
+    if not minors:
+        raise SystemExit(f"{GATES[0]}: has no table of feature gates in the known format")
+    # A stock cluster stays compatible with the previous release, so a stage that rules this out does not apply yet.
+    too_new = f'MinCompatibilityVersion: version.MustParse("1.{max(minors, key=int)}")'
+    out = {}
+    for name, spec in re.findall(r"^\t(?:\w+\.)?(\w+): \{\s*\n(\s*\{Version: .*?)^\t\},", text, re.S | re.M):
+        stages = [line for line in spec.splitlines() if line.strip() and too_new not in line]
+        found = re.search(r" Default: (true|false),.* PreRelease: featuregate\.(\w+)", stages[-1]) if stages else None
+        if found is None:
+            raise SystemExit(f"feature gate {name}: its stages have an unknown format")
+        out[name] = {"default": found[1] == "true", "stage": found[2]}
+    return out
+
+
+def switched_off(go: GoSchemas, types: dict[str, Any], gates: dict[str, dict[str, Any]]) -> dict[str, list[str]]:
     """Fields whose feature gates are off in a stock cluster: taken from nobody."""
-    gates = {}
-    for file in GATES:
-        specs = re.findall(r"^\t(?:\w+\.)?(\w+): \{\n(.*?)^\t\},", (tree / file).read_text("utf-8"), re.S | re.M)
-        gates.update({name: name in FOLLOWED or spec.rpartition("Default: ")[2].startswith("true") for name, spec in specs})
+    off = {name for name, gate in gates.items() if not gate["default"]} - FOLLOWED
     names = {schema_name(name): name for name in go.types}
     out = {name: set(UNMARKED.get(name, ())) for name in types}
     for name, fields in out.items():
@@ -144,7 +159,7 @@ def switched_off(go: GoSchemas, types: dict[str, Any], tree: Path) -> dict[str, 
             continue
         for each in go.members(names[name]):
             asked = ",".join(each.tags.get("featureGate", ())).split(",")
-            fields |= {each.name} if not all(gates.get(gate, True) for gate in asked) else set()
+            fields |= {each.name} if off.intersection(asked) else set()
     return {name: sorted(fields) for name, fields in out.items() if fields}
 
 
@@ -184,34 +199,48 @@ def resources(found: dict[str, Any]) -> dict[str, list[str]]:
     return out
 
 
-def told(what: str, before: dict[str, Any], after: dict[str, Any]) -> None:
+def facts(data: dict[str, Any]) -> dict[str, str]:
+    """What a maintainer compares between two releases: the name of each resource, field, constant and gate, and its state."""
+    out = {f"resource {version} {name}": "served" for version, names in resources(data["discovery"]).items() for name in names}
+    for name, schema in data["schema"].items():
+        for field, shape in schema.get("properties", {}).items():
+            marks = {"required": schema.get("required", ()), "dropped": data["switched_off"].get(name, ())}
+            state = [json.dumps(shape, sort_keys=True), *(mark for mark, fields in marks.items() if field in fields)]
+            out[f"field {name}.{field}"] = ", ".join(state)
+    out |= {f"constant {name} {value}": "defined" for name, each in data["enumerations"].items() for value in each["values"]}
+    out |= {f"gate {name}": f"{gate['stage']}, {'on' if gate['default'] else 'off'}" for name, gate in data["gates"].items()}
+    return out
+
+
+def changes(before: dict[str, str], after: dict[str, str]) -> Iterator[str]:
     for name in sorted(before.keys() | after.keys()):
-        old, new = set(before.get(name, ())), set(after.get(name, ()))
-        changes = [f"+{each}" for each in sorted(new - old)] + [f"-{each}" for each in sorted(old - new)]
-        if changes:
-            print(f"{what} {name}: {' '.join(changes)}")
+        if before.get(name) != after.get(name):
+            yield f"{name}: {before.get(name, 'absent')} -> {after.get(name, 'absent')}"
 
 
-def write_data(name: str, content: dict[str, Any]) -> None:
+def write_data(file: Path, content: dict[str, Any]) -> None:
     rows = ((json.dumps(key), json.dumps(content[key], sort_keys=True, separators=(",", ":"))) for key in sorted(content))
-    (DATA / f"{name}.json").write_text("{\n" + ",\n".join(map(": ".join, rows)) + "\n}\n", "utf-8")
+    file.write_text("{\n" + ",\n".join(map(": ".join, rows)) + "\n}\n", "utf-8")
+
+
+def generate(tree: Path) -> dict[str, Any]:
+    """The name of each file in src/api/data, and its content."""
+    go, served, gates = GoSchemas(tree / STAGING), discovery(tree), feature_gates(tree)
+    types = schemas(go, group_versions(go, tree / STAGING), served)
+    return {"discovery": stable(served), "presence": presence(go, types), "protobuf": needed(messages(tree)), "schema": types,
+            "switched_off": switched_off(go, types, gates), "enumerations": enumerations(go, types), "gates": gates}
 
 
 def main() -> None:
     if len(sys.argv) != 2 or not (Path(sys.argv[1]) / "api/discovery").is_dir():
         raise SystemExit("usage: scripts/kubernetes_api.py FOLDER, with the source of a Kubernetes release")
-    tree = Path(sys.argv[1])
-    go, served = GoSchemas(tree / STAGING), discovery(tree)
-    types = schemas(go, group_versions(go, tree / STAGING), served)
-    made = {"discovery": stable(served), "presence": presence(go, types), "protobuf": needed(messages(tree)), "schema": types,
-            "switched_off": switched_off(go, types, tree), "enumerations": enumerations(go, types)}
+    made = generate(Path(sys.argv[1]))
     before = {name: json.loads((DATA / f"{name}.json").read_text("utf-8")) for name in made}
-    told("resources of", resources(before["discovery"]), resources(made["discovery"]))
-    told("fields of", {name: each.get("properties", {}) for name, each in before["schema"].items()},
-         {name: each.get("properties", {}) for name, each in types.items()})
+    for line in changes(facts(before), facts(made)):
+        print(line)
     for name, content in made.items():
         if content != before[name]:
-            write_data(name, content)
+            write_data(DATA / f"{name}.json", content)
             print(f"src/api/data/{name}.json has changed")
 
 
