@@ -9,5 +9,5 @@ mk_room(gateway FLOOR 4 USES base rt api pki net client LINK mk_re2
   # ACME, and the routing table
   acme/acme_client.cc table/table_json.cc)
 
-# The Gateway API's data is linked in as embedded.S says, packed: it is read once in the life of a cluster.
+# The Gateway API's data is linked in as embedded.S says, packed.
 mk_embed_gzipped(gateway_api.json)

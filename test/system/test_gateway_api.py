@@ -70,30 +70,30 @@ class GatewayApi(OnGateways):
         refused("gateways", gateway(http, http), "must differ")
         refused("gateways", gateway({**http, "tls": {"certificateRefs": [{"name": "a"}]}}), "has no tls")
         refused("gateways", gateway({"port": 443, "protocol": "HTTPS", "tls": {}}), "needs certificateRefs")
-        refused("gateways", {**gateway(http), "addresses": [{"value": "here"}]}, "must be one")
+        refused("gateways", {**gateway(http), "addresses": [{"value": "here"}]}, "valid IP address")
         redirect = {"type": "RequestRedirect", "requestRedirect": {"path": {
             "type": "ReplacePrefixMatch", "replacePrefixMatch": "/x"}}}
-        refused("httproutes", route(filters=[redirect], backendRefs=[{"name": "a", "port": 1}]), "not both")
+        refused("httproutes", route(filters=[redirect], backendRefs=[{"name": "a", "port": 1}]), "cannot have backendRefs")
         exact = [{"path": {"type": "Exact", "value": "/a"}}]
         refused("httproutes", route(filters=[redirect], matches=exact), "exactly one match")
-        refused("httproutes", route(filters=[redirect, redirect]), "can be there once")
+        refused("httproutes", route(filters=[redirect, redirect]), "may be repeated")
         refused("httproutes", route(filters=[{"type": "CORS"}]), "field of the filter")
         refused("httproutes", route(matches=[{"path": {"value": "a"}}]), "must begin with /")
-        refused("httproutes", route(matches=[{"path": {"value": "/a/../b"}}]), "must be without")
+        refused("httproutes", route(matches=[{"path": {"value": "/a/../b"}}]), "must not contain")
         refused("httproutes", route(backendRefs=[{"name": "a"}]), "needs a port")
-        refused("httproutes", route(timeouts={"request": "1s", "backendRequest": "2s"}), "cannot be longer")
+        refused("httproutes", route(timeouts={"request": "1s", "backendRequest": "2s"}), "must not be longer")
         refused("httproutes", route(matches=[{}] * 65), "at most 64")
         refused("grpcroutes", route(matches=[{"method": {"type": "Exact"}}]), "must be named")
-        refused("grpcroutes", route(matches=[{"method": {"service": "a/b"}}]), "no name of a service")
-        refused("tlsroutes", {**route(backendRefs=[{"name": "a", "port": 1}]), "hostnames": ["10.0.0.1"]}, "no hostname")
+        refused("grpcroutes", route(matches=[{"method": {"service": "a/b"}}]), "gRPC service name")
+        refused("tlsroutes", {**route(backendRefs=[{"name": "a", "port": 1}]), "hostnames": ["10.0.0.1"]}, "must not be an IP address")
         refused("tcproutes", route(backendRefs=[]), "at least 1")
         listeners = [{"name": name, **http} for name in ("a", "b")]
         refused("listenersets", {"parentRef": {"name": "front"}, "listeners": listeners}, "must differ")
         policy = {"targetRefs": [{"group": "", "kind": "Service", "name": "a"}], "validation": {"hostname": "a"}}
-        refused("backendtlspolicies", policy, "whom to trust")
+        refused("backendtlspolicies", policy, "exactly one of")
         twice = {"parentRefs": [{"name": "front"}, {"name": "front", "sectionName": "a"}]}
-        refused("httproutes", twice, "needs a sectionName")
-        refused("httproutes", {"parentRefs": [{"name": "front"}, {"name": "front"}]}, "can be named once")
+        refused("httproutes", twice, "must all have a sectionName")
+        refused("httproutes", {"parentRefs": [{"name": "front"}, {"name": "front"}]}, "may be named only once")
 
     def test_a_later_release_of_the_definitions_can_be_applied(self):
         path = DEFINITIONS + "/referencegrants.gateway.networking.k8s.io"

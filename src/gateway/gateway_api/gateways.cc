@@ -6,6 +6,7 @@
 
 #include "gateway_api/policies.h"
 #include "gateway_api/routes.h"
+#include "gateway_api/unknown_fields.h"
 #include "mk/base/fault.h"
 
 namespace mk::gateway {
@@ -114,6 +115,7 @@ Object add_route_object(const std::string& kind, const Object& object, std::vect
     reader.add_routes(out);
   });
   if (!fault) {
+    if (!rules.unsupported) report_unknown_fields(kind, object, *world.findings);
     for (const api::Key& gateway : reader.gateways())
       for (const api::Key& service : rules.services) policies.lead(gateway, service);
     return judged;
@@ -170,10 +172,18 @@ ObjectsByKind add_gateways(const GatewayWorld& given, Table& out, std::vector<Fi
   for (const auto& [kind, object] : routes)
     judged[kind].push_back(add_route_object(kind, object, parents, policies, world, out));
   for (const Parent& each : parents) {
+    report_unknown_fields(each.kind, each.object, findings);
     if (each.kind == "Gateway") judged["Gateway"].push_back(judge_gateway(each, parents, world));
     if (each.kind == "ListenerSet") judged["ListenerSet"].push_back(judge_listener_set(each, world));
   }
   judged["BackendTLSPolicy"] = policies.judge(world.now);
+  if (!parents.empty()) {
+    for (const char* kind : {"GatewayClass", "BackendTLSPolicy"})
+      if (const auto own = judged.find(kind); own != judged.end())
+        for (const Object& each : own->second) report_unknown_fields(kind, each, findings);
+    for (const Object& each : world.all("ReferenceGrant"))
+      report_unknown_fields("ReferenceGrant", each, findings);
+  }
   sort_routes(out.tunnels);
   add_listeners(parents, out);
   return judged;
