@@ -102,11 +102,11 @@ TEST_CASE("missing keys and indexes") {
               {"{'a': 1}['b']", "error: no such key: b"},
               {"[1][5]", "error: index out of bounds: 5"},
               {"[1][-1]", "error: index out of bounds: -1"},
-              {"dyn(1).a", "error: no such overload"},
+              {"dyn(1).a", "error: no such key: a"},
               {"has({'a': 1}.a)", "true"},
               {"has({'a': 1}.b)", "false"},
               {"has({'a': null}.a)", "true"},
-              {"{'a': 1, 'a': 2}", "error: Failed with repeated key: a"},
+              {"{'a': 1, 'b': 2, 'a': 3} == {'a': 3, 'b': 2}", "true"},
               {"has({'a': {'b': 1}}.a.b)", "true"}});
 }
 
@@ -219,12 +219,31 @@ TEST_CASE("timestamps and durations") {
        {"timestamp('2024-02-29T12:30:45Z').getHours('Nowhere/Else')",
         "error: unknown time zone Nowhere/Else"},
        {"duration('1h30m')", "duration(\"5400s\")"},
-       {"duration('1.5s').getMilliseconds()", "500"},
+       {"duration('1.5s').getMilliseconds()", "1500"},
        {"duration('90m').getHours()", "1"},
        {"duration('-1ms') < duration('0s')", "true"},
        {"duration('1x')", "error: time: invalid duration \"1x\""},
        {"timestamp('9999-12-31T23:59:59Z') + duration('1s')", "error: timestamp overflow"},
        {"string(duration('1m'))", "\"60s\""}});
+}
+
+TEST_CASE("a scalar or null has no fields and no elements") {
+  check_rows({{"has(dyn(null).spec)", "false"},
+              {"has(dyn('text').spec)", "false"},
+              {"has({'spec': dyn(7)}.?spec.size)", "false"},
+              {"{'spec': dyn(null)}.?spec.size.orValue(3)", "3"},
+              {"dyn(true)[?0].hasValue()", "false"},
+              {"dyn(null).spec", "error: no such key: spec"},
+              {"has(dyn([1]).spec)", "error: no such overload"}});
+}
+
+TEST_CASE("doubles are converted as in Go") {
+  check_rows({{"string(999999.5)", R"("999999.5")"},
+              {"string(2500000.0)", R"("2.5e+06")"},
+              {"string(0.0001)", R"("0.0001")"},
+              {"string(-0.00002)", R"("-2e-05")"},
+              {"string(0.0)", R"("0")"},
+              {"uint(-0.25)", "error: unsigned integer overflow"}});
 }
 
 }  // namespace mk::cel::testing

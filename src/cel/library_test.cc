@@ -53,8 +53,8 @@ TEST_CASE("format") {
               {"'%e'.format([1234.5])", "\"1.234500e+03\""},
               {"'%b %o %x %X'.format([5, 8, 255, 255])", "\"101 10 ff FF\""},
               {"'%x'.format(['hi'])", "\"6869\""},
-              {"'%s'.format([[1, 'a', true]])", "\"[1, a, true]\""},
-              {"'%s'.format([{'b': 1, 'a': 2}])", "\"{a: 2, b: 1}\""},
+              {"'%s'.format([[1, 'a', true]])", R"("[1, \"a\", true]")"},
+              {"'%s'.format([{'b': 1, 'a': 2}])", R"("{\"a\":2, \"b\":1}")"},
               {"'100%%'.format([])", "\"100%\""},
               {"'%d'.format(['x'])", "error: error during formatting: \"%d\" cannot be given a string"},
               {"'%s %s'.format([1])", "error: index 1 out of range"}});
@@ -250,6 +250,35 @@ TEST_CASE("values become JSON and back") {
   CHECK(api::to_json(*json) == R"({"a":[1,2.5,null],"b":{"c":"60s"},"d":"aGk="})");
   CHECK(!to_json(*env.compile("{1: 2}")->evaluate(ValueBindings({}), budget)).ok());
   CHECK(!to_json(*env.compile("quantity('1')")->evaluate(ValueBindings({}), budget)).ok());
+}
+
+TEST_CASE("format() writes what Kubernetes' version of the strings library writes") {
+  check_rows(
+      {{"'%.1f'.format([-12345678.9]) == '-12,345,678.9'", "true"},
+       {"'%.0f %.0f'.format([-999.0, 1000.0]) == '-999 1,000'", "true"},
+       {"'%f'.format([1.0 / 0.0]) == '∞'", "true"},
+       {"'%s %s'.format([3e7, -1.0 / 0.0]) == '3e+07 -Inf'", "true"},
+       {R"('%s'.format([[0.5, b'x', duration('1m')]]) == '[0.500000, b"x", duration("60s")]')", "true"},
+       {R"('%s'.format([{7: ['a"b']}]) == r'{7:["a\"b"]}')", "true"}});
+}
+
+TEST_CASE("the first and the last element of a list are optional") {
+  check_rows({{"[4, 5, 6].first().value()", "4"},
+              {"[4, 5, 6].last().value()", "6"},
+              {"[].first().hasValue() || [].last().hasValue()", "false"}});
+}
+
+TEST_CASE("a search from beyond the end of a string finds nothing") {
+  check_rows({{"'pod'.indexOf('d', 9)", "-1"},
+              {"'pod'.lastIndexOf('d', 3)", "-1"},
+              {"'pod'.lastIndexOf('d')", "2"},
+              {"'pod'.lastIndexOf('d', -1)", "error: index out of range: -1"}});
+}
+
+TEST_CASE("findAll() and getQuery() skip what Go skips") {
+  check_rows({{"'x12y'.findAll('[0-9]*') == ['', '12', '']", "true"},
+              {"'é'.findAll('').size()", "2"},
+              {"url('https://shop.example/?a=1;b=2&c=3').getQuery() == {'c': ['3']}", "true"}});
 }
 
 }  // namespace mk::cel::testing

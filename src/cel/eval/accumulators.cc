@@ -19,12 +19,17 @@ std::size_t hash_key(const Value& key) {
   }
 }
 
-Value GrowingMap::find(const Value& key) const {
+std::size_t GrowingMap::position(const Value& key) const {
   const auto [first, last] = index_.equal_range(hash_key(key));
   for (auto at = first; at != last; ++at) {
-    if (entries[at->second].first == key) return entries[at->second].second;
+    if (entries[at->second].first == key) return at->second;
   }
-  return Value::absent();
+  return entries.size();
+}
+
+Value GrowingMap::find(const Value& key) const {
+  const std::size_t at = position(key);
+  return at < entries.size() ? entries[at].second : Value::absent();
 }
 
 void GrowingMap::for_each(const std::function<bool(const Value&)>& visit) const {
@@ -38,6 +43,14 @@ bool GrowingMap::insert(Value key, Value value) {
   index_.emplace(hash_key(key), entries.size());
   entries.emplace_back(std::move(key), std::move(value));
   return true;
+}
+
+void GrowingMap::assign(Value key, Value value) {
+  if (const std::size_t at = position(key); at < entries.size()) {
+    entries[at].second = std::move(value);
+  } else {
+    insert(std::move(key), std::move(value));
+  }
 }
 
 }  // namespace mk::cel

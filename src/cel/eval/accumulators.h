@@ -21,8 +21,12 @@ class GrowingMap : public Map {
   void for_each(const std::function<bool(const Value&)>& visit) const override;
   // False: the key is there already.
   bool insert(Value key, Value value);
+  // Replaces the value of a key that is there already.
+  void assign(Value key, Value value);
 
  private:
+  std::size_t position(const Value& key) const;  // in `entries`, or their number
+
   std::vector<std::pair<Value, Value>> entries;
   std::unordered_multimap<std::size_t, std::size_t> index_;  // hash of the key to its entry
 };

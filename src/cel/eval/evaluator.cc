@@ -30,10 +30,10 @@ std::optional<std::int64_t> whole_number(const Value& value) {
   return static_cast<std::int64_t>(real);
 }
 
-// Absent where there is none.
+// Absent where there is none, also if `container` is a scalar or null: has() and `?` accept any operand.
 Value element_of(const Value& container, const Value& key) {
   if (container.is(Value::Kind::kMap)) return container.find(key);
-  if (!container.is(Value::Kind::kList)) return no_overload();
+  if (!container.is(Value::Kind::kList)) return Value::absent();
   const auto index = whole_number(key);
   if (!index) return no_overload();
   if (*index < 0 || static_cast<std::uint64_t>(*index) >= container.size()) return Value::absent();
@@ -51,8 +51,8 @@ Value as_optional(Value found) {
 }
 
 Value field_of(const Value& operand, const std::string& name) {
-  if (!operand.is(Value::Kind::kMap)) return no_overload();
-  return operand.find(std::string_view(name));
+  if (operand.is(Value::Kind::kList)) return no_overload();
+  return operand.is(Value::Kind::kMap) ? operand.find(std::string_view(name)) : Value::absent();
 }
 
 }  // namespace
@@ -314,8 +314,8 @@ Value Evaluator::map(const Expr& expr) {
     if (key.is(Value::Kind::kDouble) || key.is(Value::Kind::kNull) || key.is(Value::Kind::kList) ||
         key.is(Value::Kind::kMap))
       return Value::error("unsupported key type: " + key.runtime_type()->str());
-    if (!out->insert(key, std::move(value)))
-      return Value::error("Failed with repeated key: " + key_text(key));
+    out->assign(std::move(key),
+                std::move(value));  // the specification forbids a repeated key; Kubernetes does not
   }
   return Value::map(std::shared_ptr<const Map>(std::move(out)));
 }

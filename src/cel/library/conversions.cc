@@ -1,5 +1,6 @@
 #include <fmt/format.h>
 
+#include <array>
 #include <charconv>
 #include <cmath>
 #include <cstdlib>
@@ -50,7 +51,7 @@ Value uint_of_int(Arguments a) {
 }
 Value uint_of_double(Arguments a) {
   const double real = a[0].as_double();
-  if (!(real > -1 && real < 0x1p64)) return Value::error("unsigned integer overflow");
+  if (!(real >= 0 && real < 0x1p64)) return Value::error("unsigned integer overflow");
   return Value::of(static_cast<std::uint64_t>(real));
 }
 Value uint_of_string(Arguments a) {
@@ -81,12 +82,7 @@ Value double_of_string(Arguments a) {
 Value string_of_number(Arguments a) {
   if (a[0].is(Value::Kind::kInt)) return Value::string(std::to_string(a[0].as_int()));
   if (a[0].is(Value::Kind::kUint)) return Value::string(std::to_string(a[0].as_uint()));
-  const double real = a[0].as_double();
-  if (std::isnan(real)) return Value::string("NaN");
-  if (std::isinf(real)) return Value::string(real > 0 ? "+Inf" : "-Inf");
-  return Value::string(fmt::format("{:g}", real) == fmt::format("{}", real) ? fmt::format("{}", real)
-                       : real == std::floor(real) && std::abs(real) < 1e21  ? fmt::format("{:.0f}", real)
-                                                                            : fmt::format("{}", real));
+  return Value::string(format_double(a[0].as_double()));
 }
 Value string_of_bool(Arguments a) {
   return Value::string(a[0].as_bool() ? "true" : "false");
@@ -170,6 +166,17 @@ constexpr FunctionRow kRows[] = {{"int(int): int", same},
                                  {"duration(string): duration", duration_of_string}};
 
 }  // namespace
+
+std::string format_double(double value) {
+  if (std::isnan(value)) return "NaN";
+  if (std::isinf(value)) return value > 0 ? "+Inf" : "-Inf";
+  const double size = std::abs(value);
+  const bool is_plain = size == 0 || (size >= 1e-4 && size < 1e6);
+  std::array<char, 32> text{};
+  const auto end = std::to_chars(text.data(), text.data() + text.size(), value,
+                                 is_plain ? std::chars_format::fixed : std::chars_format::scientific);
+  return {text.data(), end.ptr};
+}
 
 std::span<const FunctionRow> conversion_functions() {
   return kRows;

@@ -14,9 +14,28 @@ namespace {
 
 std::string text_of(const Value& value);
 
+// Inside a list or a map, a value is written as a CEL literal.
+std::string literal_of(const Value& value) {
+  switch (value.kind()) {
+    case Value::Kind::kString:
+      return fmt::format("{:?}", value.as_string());
+    case Value::Kind::kBytes:
+      return fmt::format("b{:?}", value.as_bytes());
+    case Value::Kind::kDouble:
+      return std::isfinite(value.as_double()) ? fmt::format("{:.6f}", value.as_double())
+                                              : fmt::format("\"{}\"", text_of(value));
+    case Value::Kind::kTimestamp:
+      return fmt::format("timestamp(\"{}\")", text_of(value));
+    case Value::Kind::kDuration:
+      return fmt::format("duration(\"{}\")", text_of(value));
+    default:
+      return text_of(value);
+  }
+}
+
 std::string text_of_list(const Value& list) {
   std::string out = "[";
-  for (std::size_t i = 0; i < list.size(); ++i) out.append(i == 0 ? "" : ", ").append(text_of(list.at(i)));
+  for (std::size_t i = 0; i < list.size(); ++i) out.append(i == 0 ? "" : ", ").append(literal_of(list.at(i)));
   return out + "]";
 }
 
@@ -24,20 +43,14 @@ std::string text_of_list(const Value& list) {
 std::string text_of_map(const Value& map) {
   std::vector<std::pair<std::string, std::string>> entries;
   map.for_each_key([&](const Value& key) {
-    entries.emplace_back(text_of(key), text_of(map.find(key)));
+    entries.emplace_back(literal_of(key), literal_of(map.find(key)));
     return true;
   });
   std::sort(entries.begin(), entries.end());
   std::string out = "{";
   for (std::size_t i = 0; i < entries.size(); ++i)
-    out.append(i == 0 ? "" : ", ").append(entries[i].first).append(": ").append(entries[i].second);
+    out.append(i == 0 ? "" : ", ").append(entries[i].first).append(":").append(entries[i].second);
   return out + "}";
-}
-
-std::string text_of_double(double value) {
-  if (std::isnan(value)) return "NaN";
-  if (std::isinf(value)) return value > 0 ? "Infinity" : "-Infinity";
-  return fmt::format("{}", value);
 }
 
 std::string text_of(const Value& value) {
@@ -49,7 +62,7 @@ std::string text_of(const Value& value) {
     case Value::Kind::kUint:
       return std::to_string(value.as_uint());
     case Value::Kind::kDouble:
-      return text_of_double(value.as_double());
+      return format_double(value.as_double());
     case Value::Kind::kTimestamp:
       return format_timestamp(value.as_timestamp());
     case Value::Kind::kDuration:
@@ -90,9 +103,6 @@ std::optional<std::string> in_decimal(const Value& value) {
       return std::to_string(value.as_int());
     case Value::Kind::kUint:
       return std::to_string(value.as_uint());
-    case Value::Kind::kDouble:
-      if (!std::isfinite(value.as_double())) return text_of_double(value.as_double());
-      return std::nullopt;
     default:
       return std::nullopt;
   }
@@ -113,8 +123,15 @@ std::optional<std::string> as_real(const Value& value, int precision, bool expon
     default:
       return std::nullopt;
   }
-  if (!std::isfinite(real)) return text_of_double(real);
-  return exponent ? fmt::format("{:.{}e}", real, precision) : fmt::format("{:.{}f}", real, precision);
+  if (std::isnan(real)) return "NaN";
+  if (std::isinf(real)) return real > 0 ? "∞" : "-∞";
+  if (exponent) return fmt::format("{:.{}e}", real, precision);
+  // Kubernetes writes this clause for the locale en-US.
+  std::string out = fmt::format("{:.{}f}", real, precision);
+  const std::size_t first_digit = out.starts_with('-') ? 1 : 0;
+  for (std::size_t end = std::min(out.find('.'), out.size()); end > first_digit + 3; end -= 3)
+    out.insert(end - 3, ",");
+  return out;
 }
 
 std::optional<std::string> format_clause(char verb, int precision, const Value& value) {

@@ -82,4 +82,7 @@ std::span<const FunctionRow> json_patch_functions();
 // Does a value fit a parameter when it comes to running?
 bool fits(const Type& parameter, const Value& value);
 
+// The shortest digits that identify the value, as Go's %g writes them.
+std::string format_double(double value);
+
 }  // namespace mk::cel

@@ -50,6 +50,12 @@ Value has_value(Arguments a) {
 Value value_of(Arguments a) {
   return a[0].as_optional() != nullptr ? *a[0].as_optional() : Value::error("optional.none() dereference");
 }
+Value first_element(Arguments a) {
+  return a[0].size() == 0 ? Value::none() : Value::optional(a[0].at(0));
+}
+Value last_element(Arguments a) {
+  return a[0].size() == 0 ? Value::none() : Value::optional(a[0].at(a[0].size() - 1));
+}
 Value unwrap(Arguments a) {
   std::vector<Value> out;
   for (std::size_t i = 0; i < a[0].size(); ++i) {
@@ -67,6 +73,8 @@ constexpr FunctionRow kRows[] = {{"optional.of(A): optional<A>", of},
                                  {"optional<A>::value(): A", value_of},
                                  {"optional<A>::or(optional<A>): optional<A>", nullptr},
                                  {"optional<A>::orValue(A): A", nullptr},
+                                 {"list<A>::first(): optional<A>", first_element},
+                                 {"list<A>::last(): optional<A>", last_element},
                                  {"optional.unwrap(list<optional<A>>): list<A>", unwrap, Cost::kElements},
                                  {"list<optional<A>>::unwrapOpt(): list<A>", unwrap, Cost::kElements}};
 

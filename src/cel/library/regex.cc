@@ -8,6 +8,7 @@
 #include <unordered_map>
 
 #include "library/functions.h"
+#include "syntax/lexer.h"
 
 // matches, find, findAll, by libre2.
 namespace mk::cel {
@@ -65,13 +66,17 @@ re2::StringPiece piece(std::string_view text) {
 std::vector<Value> find_up_to(std::string_view text, const re2::RE2& pattern, std::int64_t count_max) {
   std::vector<Value> out;
   const auto whole = piece(text);
-  std::size_t at = 0;
+  std::size_t at = 0, last_end = std::string_view::npos;
   re2::StringPiece found;
-  while (at <= text.size() && (count_max < 0 || static_cast<std::int64_t>(out.size()) < count_max)) {
+  while (count_max < 0 || static_cast<std::int64_t>(out.size()) < count_max) {
     if (!pattern.Match(whole, at, text.size(), re2::RE2::UNANCHORED, &found, 1)) break;
-    out.push_back(Value::string(std::string(found.data(), found.size())));
     const auto end = static_cast<std::size_t>(found.data() - text.data()) + found.size();
-    at = found.empty() ? end + 1 : end;
+    // As in Go, an empty match does not count where another match ends.
+    if (end != last_end) out.push_back(Value::string(std::string(found.data(), found.size())));
+    at = last_end = end;
+    if (!found.empty()) continue;
+    if (at == text.size()) break;
+    next_code_point(text, at);
   }
   return out;
 }

@@ -41,7 +41,8 @@ Value index_in_text(Arguments a) {
   const auto text = decode(a[0].as_string()), part = decode(a[1].as_string());
   const std::int64_t from = a.size() > 2 ? a[2].as_int() : 0;
   if (part.empty()) return Value::integer(from);
-  if (from < 0 || from > static_cast<std::int64_t>(text.size())) return out_of_range(from);
+  if (from < 0) return out_of_range(from);
+  if (from >= static_cast<std::int64_t>(text.size())) return Value::integer(-1);
   const auto found = text.find(part, static_cast<std::size_t>(from));
   return Value::integer(found == std::u32string::npos ? -1 : static_cast<std::int64_t>(found));
 }
@@ -50,8 +51,9 @@ Value last_index_in_text(Arguments a) {
   const auto text = decode(a[0].as_string()), part = decode(a[1].as_string());
   const auto size = static_cast<std::int64_t>(text.size());
   const std::int64_t from = a.size() > 2 ? a[2].as_int() : size;
-  if (from < 0 || from > size) return out_of_range(from);
   if (part.empty()) return Value::integer(from);
+  if (from < 0) return out_of_range(from);
+  if (a.size() > 2 && from >= size) return Value::integer(-1);
   const auto found = text.rfind(part, static_cast<std::size_t>(from));
   return Value::integer(found == std::u32string::npos ? -1 : static_cast<std::int64_t>(found));
 }

@@ -73,7 +73,7 @@ Value seconds(Arguments a) {
   return Value::integer(a[0].as_duration().nanos / 1'000'000'000);
 }
 Value millis(Arguments a) {
-  return Value::integer(a[0].as_duration().nanos % 1'000'000'000 / 1'000'000);
+  return Value::integer(a[0].as_duration().nanos / 1'000'000);
 }
 
 constexpr FunctionRow kRows[] = {{"timestamp::getFullYear(): int", utc_part<Part::kYear>},

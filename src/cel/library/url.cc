@@ -133,7 +133,7 @@ Value url_path(Arguments a) {
 Value query(Arguments a) {
   std::map<std::string, std::vector<Value>> found;
   for (const auto pair : split(UrlBox::of(a[0]).query, '&')) {
-    if (pair.empty()) continue;
+    if (pair.empty() || pair.find(';') != std::string_view::npos) continue;  // Go drops such a pair
     const auto equals = pair.find('=');
     const auto key = url_decode(pair.substr(0, equals), true);
     const auto value =
