@@ -83,6 +83,12 @@ class Authorization(OnSharedCluster):
             "metadata": {"name": account}, "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": account},
             "subjects": [{"kind": "ServiceAccount", "name": account, "namespace": self.namespace}]})
 
+    def test_a_token_request_for_an_earlier_account_of_that_name_is_refused(self):
+        account = self.api.create(self.core + "/serviceaccounts", {"metadata": {"name": "renewed"}})
+        path = f"{self.core}/serviceaccounts/renewed/token"
+        for uid, status in (("an-earlier-one", 409), (account["metadata"]["uid"], 201)):
+            self.assertEqual(self.api.request("POST", path, {"metadata": {"uid": uid}, "spec": {}}).status, status)
+
     def test_a_role_allows_what_it_says_and_no_more(self):
         client = self.client_of("reader")
         self.assertEqual(client.request("GET", self.core + "/configmaps").status, 403)

@@ -52,6 +52,23 @@ class Admission(WithHooks):
         self.assertEqual(made.json["data"], {"good": "1", "more": "x"})
         self.assertIn("seen", str(made.headers))
 
+    def test_reviews_bypass_webhooks_and_policies(self):
+        rules = [{"apiGroups": ["", "authorization.k8s.io"], "apiVersions": ["v1"], "operations": ["CREATE"],
+                  "resources": ["configmaps", "localsubjectaccessreviews"]}]
+        self.register("validating", self.hooks.answer("/deny", lambda _: {"allowed": False}), rules=rules)
+        selector = {"matchLabels": {"kubernetes.io/metadata.name": self.namespace}}
+        for resource, spec in (
+                ("validatingadmissionpolicies", {"matchConstraints": {"resourceRules": rules, "namespaceSelector": selector},
+                                                 "validations": [{"expression": "false", "message": "by the policy"}]}),
+                ("validatingadmissionpolicybindings", {"policyName": self.namespace, "validationActions": ["Deny"]})):
+            self.addCleanup(self.api.request, "DELETE", f"{REGISTRATION}/{resource}/{self.namespace}")
+            self.api.create(f"{REGISTRATION}/{resource}", {"metadata": {"name": self.namespace}, "spec": spec})
+        eventually(lambda: "by the policy" in self.put("a").text, 10, "the policy to apply")
+        path = f"/apis/authorization.k8s.io/v1/namespaces/{self.namespace}/localsubjectaccessreviews"
+        review = self.api.request("POST", path, {
+            "spec": {"user": "someone", "resourceAttributes": {"namespace": self.namespace, "verb": "get", "resource": "pods"}}})
+        self.assertEqual(review.status, 201, review.text)
+
     def test_a_request_gets_504_after_its_own_timeout(self):
         with socket.create_server((fixture.lab.NETWORK + ".1", 0)) as silent:
             self.register("validating", {"url": "https://%s:%d" % silent.getsockname()}, timeoutSeconds=30)

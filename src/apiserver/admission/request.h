@@ -17,4 +17,11 @@ inline bool is_own_write(const WriteContext& context) {
   return context.user.name == kOwnUser;
 }
 
+// Reviews of tokens and of access bypass policies and webhooks too, because webhooks themselves depend on
+// them.
+inline bool is_review(const WriteContext& context) {
+  const std::string& group = context.resource->gvr.group;
+  return group == "authentication.k8s.io" || group == "authorization.k8s.io";
+}
+
 }  // namespace mk::apiserver

@@ -120,6 +120,11 @@ Result<Json> TokenIssuer::issue(const std::string& ns, const std::string& name, 
     return bad_request(
         fmt::format("the namespace of the object ({}) does not match the namespace on the URL ({})", in, ns));
   MK_TRY(validate(request));
+  if (const auto uid = api::str(request, "metadata.uid"); !uid.empty() && uid != account.uid())
+    return Error(
+        Reason::kConflict,
+        fmt::format("the UID in the token request ({}) does not match the UID of the service account ({})",
+                    uid, account.uid()));
 
   Json out = request;
   api::JsonArray audiences = api::list(request, "spec.audiences");

@@ -208,7 +208,7 @@ class ValidatingPolicies : public PolicyPlugin {
 }  // namespace
 
 bool exempt_from_policies(const WriteContext& context) {
-  if (is_own_write(context)) return true;
+  if (is_own_write(context) || is_review(context)) return true;
   const auto& gvr = context.resource->gvr;
   return gvr.group == "admissionregistration.k8s.io" &&
          (gvr.resource.starts_with("validatingadmission") || gvr.resource.starts_with("mutatingadmission"));

@@ -27,7 +27,8 @@ const api::Gvr kValidating{"admissionregistration.k8s.io", "v1", "validatingwebh
 // Webhooks that were asked to judge the objects by which webhooks and policies are made could lock everybody
 // out.
 bool exempt_from_webhooks(const WriteContext& context) {
-  return context.resource->gvr.group == "admissionregistration.k8s.io" || is_own_write(context);
+  return context.resource->gvr.group == "admissionregistration.k8s.io" || is_own_write(context) ||
+         is_review(context);
 }
 
 void annotate(const WriteContext& context, const std::string& key, std::string value) {
