@@ -62,11 +62,11 @@ apiregistration.v1.APIService|An APIService forwards one version of an API group
 apiregistration.v1.APIServiceSpec|
 caBundle|The PEM certificates that verify that server's certificate, in base64.
 group|The API group that the server provides.
-groupPriorityMinimum|Groups with a higher number come earlier in discovery, so their names win in kubectl.
+groupPriorityMinimum|The group's rank in discovery, from 1 to 20000. It has no effect in mk.
 insecureSkipTLSVerify|Whether any certificate of the server is accepted. It cannot be combined with caBundle. Default: false.
 service|The Service of that server. Without it, the API server provides the group itself.
 version|The version that the server provides.
-versionPriority|Within the group, the version with the highest number is preferred. It must be above 0.
+versionPriority|The version's rank in its group, from 1 to 1000. It has no effect in mk.
 admissionregistration.v1.ValidatingAdmissionPolicySpec,admissionregistration.v1.MutatingAdmissionPolicySpec|
 failurePolicy|What happens if an expression cannot be evaluated or the policy is misconfigured: Fail (default) treats that as a violation, and Ignore skips the policy.
 matchConditions|Up to 64 CEL expressions that must all be true for the policy to apply.

@@ -198,7 +198,7 @@ appArmorProfile|The AppArmor profile. By default, unprivileged containers get mk
 runAsGroup|The primary group ID of the processes. Default: the group of the image's user.
 runAsNonRoot|Whether the kubelet refuses to start a container whose user is root or is not numeric. Default: false.
 runAsUser|The user ID of the processes. Default: the image's USER, or else root.
-seLinuxOptions|An SELinux label. mk does not apply it, and records the event SELinuxOptionsIgnored.
+seLinuxOptions|Parts of the SELinux label that replace the defaults. A node without --selinux records the event SELinuxOptionsIgnored instead.
 seccompProfile|The filter for system calls. By default there is none, unless the kubelet has seccomp-default.
 windowsOptions|Settings for Windows containers. They have no effect on mk's nodes.
 core.v1.SecurityContext|
