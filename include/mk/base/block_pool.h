@@ -3,7 +3,7 @@
 #include <cstddef>
 
 // A server's allocator for C++ objects of up to 4 KiB. Its threads build and destroy parsed JSON all the
-// time, and would spend half of their time in glibc's malloc and its lock. docs/performance.md compares the
+// time, and would spend half of their time in glibc's malloc and its lock. bench/README.md compares the
 // libraries that could do this job.
 namespace mk::block_pool {
 
