@@ -146,6 +146,25 @@ TEST_CASE("unreachable nodes are tainted ten seconds apart") {
   CHECK(site.pods() == 3);
 }
 
+TEST_CASE("a node is unreachable one grace period after its last renewal, whenever that was") {
+  Site site({"a", "b"});
+  site.reporting = {"b"};
+  const int renewals = GENERATE(1, 3, 4, 6, 7);
+  for (int i = 0; i < renewals; ++i) {
+    site.pass(10);
+    site.world.server.put(
+        kLeases, *api::parse_yaml("{metadata: {namespace: kube-node-lease, name: a}, spec: {renewTime: '" +
+                                  rt::format_micro_time(site.world.clock.now()) + "'}}"));
+  }
+  const auto readiness = [&site] {
+    return summarize_node(site.world.server.find(kNodes, api::Key("", "a"))).readiness;
+  };
+  site.pass(45);
+  CHECK(readiness() != NodeReadiness::kUnreachable);
+  site.pass(10);
+  CHECK(readiness() == NodeReadiness::kUnreachable);
+}
+
 TEST_CASE("a node with a long Lease may be silent for longer, but not for ever") {
   Site site({"server", "a"});
   site.world.server.put(

@@ -29,12 +29,13 @@ NodeLifecycleController::NodeLifecycleController(Context& context_)
       nodes_(watch(kNodes, self)),
       leases_(watch(api::resources::kLeases,
                     [this](const api::Object& before, const api::Object& after) {
-                      // Only the lease of a node that is thought silent is news; the others are looked at
-                      // when their time comes.
+                      // Every renewal is noted, but only a node that is thought silent needs a
+                      // reconciliation.
                       Keys keys;
                       if (!after || after.ns() != kLeaseNamespace) return keys;
                       const api::Key key("", std::string(after.name()));
                       const auto node = nodes_.get(key);
+                      if (node) (void)last_heard(node);
                       if (api::condition_of(corev1::Node(node).status().conditions(),
                                             corev1::NodeConditionType::kReady)
                               .status() == corev1::ConditionStatus::kUnknown)
@@ -73,7 +74,7 @@ rt::Task<Result<void>> NodeLifecycleController::reconcile(api::Key key) {
     marked = co_await write_silence(node);
     enqueue_after(key, grace);
   } else {
-    // Heartbeats are only noticed here, so a longer grace period must not make the looks rarer.
+    // The Lease may become shorter, and its renewals cause no reconciliation.
     enqueue_after(key, std::min<rt::Duration>(grace - silence, context().options.node_monitor_grace));
   }
   MK_CO_TRY(co_await write_taints(key));
