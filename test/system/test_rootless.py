@@ -225,6 +225,22 @@ class Running(WithOutside):
                                    spec={"hostPID": True, "hostIPC": True, "volumes": volumes[-1:]}))
         self.assertIn("Permission denied", laptop.shell("root", "mount -t tmpfs a /tmp; ! cat /host/etc/shadow 2>&1"))
 
+    def test_logs_terminals_port_forwarding_and_network_policies_work(self):
+        laptop = self.laptop
+        web = fixture.pod("web", ["sh", "-c", "tty; exec httpd -f -p 80 -h /etc"], tty=True, stdin=True)
+        laptop.run_pod(web)
+        laptop.run_pod(fixture.pod("asker", spec={"securityContext": {"runAsUser": 1000}}))
+        eventually(lambda: laptop.mk("kubectl", "logs", "web").strip() == "/dev/pts/0")
+        forwarding = laptop.host.start(laptop.log, *laptop.words(MK, "kubectl", "port-forward", "web", "8097:80"))
+        self.addCleanup(forwarding.kill)
+        eventually(lambda: laptop.curl("http://127.0.0.1:8097/hostname").strip() == "web")
+        address = laptop.mk("kubectl", "get", "pod", "web", "-o", "jsonpath={.status.podIP}")
+        fetch = f"timeout 2 wget -qO- http://{address}/hostname || echo refused"
+        eventually(lambda: laptop.shell("asker", fetch) == "web")
+        laptop.apply({"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "closed"},
+                      "spec": {"podSelector": {"matchLabels": {"app": "web"}}}})
+        eventually(lambda: laptop.shell("asker", fetch) == "refused")
+
     def test_a_pod_with_a_user_namespace_of_its_own_is_refused(self):
         self.laptop.apply(fixture.pod("nested", spec={"hostUsers": False}))
         refusal = "a rootless node cannot run pods with hostUsers: false"
