@@ -39,7 +39,7 @@ void review_kubelet_dir(MigrationPlan& plan) {
            ? std::string(is_link ? " is a link" : " is a mount point") +
                  ", so CSI drivers and device plugins cannot reach mk there; remove it after the migration"
            : " (root-dir) is not used by mk; CSI drivers and device plugins must use /var/lib/kubelet") +
-      ". --data-dir puts mk's files on another disk";
+      ". To keep mk's files on another disk, mount it at /var/lib/mk";
   Remarks& remarks = plan.cluster.remarks;
   if (plugins.empty())
     remarks.notes.push_back(text);
