@@ -1,4 +1,4 @@
-mk_room(controller FLOOR 4 USES base rt api cel pki client
+mk_room(controller FLOOR 4 USES base rt api cel pki client net
   VIEWS_ONLY EXCEPT admissionpolicy helmchart upgradeplan)
 
 # Tests hold what controllers do against the roles that clusters start with.

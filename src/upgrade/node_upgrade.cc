@@ -26,6 +26,7 @@ constexpr auto kTryUpgradeAgain = std::chrono::minutes(1), kScriptMax = std::chr
                kScriptEnd = std::chrono::minutes(1);
 constexpr const char *kScript = "/install.sh", *kSums = "/sha256sums", *kAttempt = "/attempt",
                      *kResult = "/result", *kOutput = "/output", *kReady = "/ready";
+constexpr std::size_t kDigestLength = 64;
 constexpr std::string_view kProgram = "/bin/mk";         // where the script puts it, below its prefix
 constexpr const char* kKeptKey = "/etc/mk/release.pub";  // the install script keeps INSTALL_MK_KEY there
 
@@ -89,6 +90,9 @@ Result<void> get_release(const Release& release) {
   const std::string machine = machine_suffix();
   MK_TRY(download(release.url + kSums, release.folder + kSums));
   MK_ASSIGN(const std::string sums, read_file(release.folder + kSums));
+  // A captive portal's page says nothing about the release, so the node tries again.
+  if (sums.find_first_not_of("0123456789abcdef") != kDigestLength)
+    return Error(Reason::kServiceUnavailable, release.url + kSums + " is not a list of checksums");
   const bool uses_kept_key = release.public_key.empty() && file_exists(kKeptKey);
   if (uses_kept_key || !release.public_key.empty()) {
     MK_ASSIGN(const std::string key,
@@ -188,7 +192,15 @@ rt::Task<> NodeUpgrade::take_turn(api::Object node) {
       done = co_await report(node, api::upgrade_plan_id(*plan), done.error().message());
     if (done.ok() || done.error().is(Reason::kNotFound)) break;
     kLog.warn("cannot upgrade this node yet, will retry", "plan", key.name, "why", done.error().message());
+    if (plan.ok())
+      warn(*plan, "UpgradeDelayed",
+           "node " + std::string(node.name()) + " will retry its upgrade: " + done.error().message());
   }
+}
+
+void NodeUpgrade::warn(const api::Object& plan, std::string reason, std::string message) {
+  if (!events_) events_.emplace(client_, clock_, tasks_, "kubelet", std::string(node_.name()));
+  events_->warning(plan, std::move(reason), std::move(message));
 }
 
 // The right to annotate Nodes must not be enough to apply a plan that was written for other nodes. A refusal
@@ -204,18 +216,20 @@ bool NodeUpgrade::refuses(const api::Object& node, const api::Object& plan) {
       "node " + std::string(node.name()) + " refuses the Plan " + std::string(plan.name()) + ": " + why;
   if (const std::string entry = api::upgrade_plan_id(plan) + why; std::exchange(refused_, entry) != entry) {
     kLog.warn("this node is not upgraded", "plan", plan.name(), "why", why);
-    if (!events_) events_.emplace(client_, clock_, tasks_, "kubelet", std::string(node.name()));
-    events_->warning(plan, "PlanRefused", message);
+    warn(plan, "PlanRefused", message);
   }
   return true;
 }
 
 rt::Task<Result<void>> NodeUpgrade::upgrade(const api::Object& node, const api::Object& plan) {
   const std::string id = api::upgrade_plan_id(plan);
-  const Release release{std::string(plan.text_at("spec.url")), std::string(plan.text_at("spec.version")),
-                        std::string(plan.text_at("spec.publicKey")), folder_};
+  const api::PlannedRelease planned = api::planned_release(plan);
+  const Release release{planned.url, planned.version, std::string(plan.text_at("spec.publicKey")), folder_};
+  const bool is_newer = api::follows_channel(plan) && api::is_newer_release(kVersion, release.version);
   const bool was_told = node.annotation(api::kUpgradeFailed).starts_with(id + ": ");
-  if (release.version == kVersion || was_told || refuses(node, plan)) co_return ok();
+  if (release.version == kVersion || is_newer || was_told || refuses(node, plan)) co_return ok();
+  if (release.version.empty())
+    co_return Error(Reason::kServiceUnavailable, "the controller has not read the Plan's channel");
   const bool came_back = read_file(folder_ + kAttempt).value_or("") == id;
   if (!came_back) {
     kLog.info("upgrading this node", "from", std::string(kVersion), "to", release.version, "url",

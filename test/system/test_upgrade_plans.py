@@ -4,7 +4,9 @@ import functools
 import glob
 import hashlib
 import http.server
+import json
 import os
+import pathlib
 import shutil
 import subprocess
 import threading
@@ -12,6 +14,7 @@ import unittest
 
 from lab import fixture
 from lab.cluster import PORT, Cluster
+from lab.github import GitHub
 from lab.redirector import Redirector
 from lab.wait import eventually
 from test_install import ARCHITECTURE, SCRIPT, Quiet, programs
@@ -32,7 +35,22 @@ esac
 """
 
 
-class UpgradePlans(unittest.TestCase):
+def release_file(version, url):
+    return json.dumps({"version": version, "url": url}).encode()
+
+
+def plan(name, **spec):
+    return {"apiVersion": "upgrade.mk.io/v1", "kind": "Plan", "metadata": {"name": name}, "spec": spec}
+
+
+def events(cluster, reason):
+    found = cluster.api.get(f"/api/v1/namespaces/default/events?fieldSelector=reason%3D{reason}")["items"]
+    return [each["message"] for each in found]
+
+
+class Releases(unittest.TestCase):
+    """Makes releases in the folder `self.releases`, and installs them on hosts."""
+
     def release(self, version, program):
         """Its files, as packaging/build.sh lays them out; `program` writes mk to a path."""
         folder = os.path.join(self.releases, version)
@@ -78,8 +96,8 @@ class UpgradePlans(unittest.TestCase):
         self.addCleanup(server.shutdown)
         return f"http://{fixture.lab.NETWORK}.1:{server.server_address[1]}"
 
-    def install(self, cluster, host, url):
-        """On a machine whose files are its own."""
+    def prepare(self, host):
+        """Gives the host its own files and a service manager."""
         log = os.path.join(host.folder, "mk.log")
         layers = os.path.join(host.folder, "layers")
         for name in ("usr/local", "etc"):
@@ -90,15 +108,18 @@ class UpgradePlans(unittest.TestCase):
         host.run("mkdir", "-p", "/etc/mk")
         for folder in ("/run", "/etc/mk"):  # without the settings of this machine's mk
             host.run("mount", "-t", "tmpfs", "own", folder)
-        host.run("touch", "/etc/mk/mk.yaml")  # it was a server once, which an agent's installation must not wait for
         host.run("mkdir", "-p", "/run/systemd/system", "/usr/local/bin")
         host.run("sh", "-c", f"cat > /usr/local/bin/systemctl << 'END'\n{SYSTEMCTL.replace('LOG', log)}\nEND\n"
                              "chmod 755 /usr/local/bin/systemctl")
+
+    def install_agent(self, cluster, host, url, script=SCRIPT):
         flags = cluster.node_flags(host, os.path.join(host.folder, "data"))
-        said = host.run("env", "INSTALL_MK_URL=" + url, "MK_TOKEN=" + cluster.token(), "sh", SCRIPT, "agent", "--join",
+        said = host.run("env", "INSTALL_MK_URL=" + url, "MK_TOKEN=" + cluster.token(), "sh", script, "agent", "--join",
                         f"https://{cluster.host.address}:{PORT}", *flags)
         self.assertIn("mk runs", said.stdout)
 
+
+class UpgradePlans(Releases):
     def test_a_node_takes_the_release_that_runs_and_goes_back_from_one_that_does_not(self):
         cluster = Cluster(fixture.lab, "planner", agent=False).start()
         self.addCleanup(cluster.host.end)
@@ -108,13 +129,15 @@ class UpgradePlans(unittest.TestCase):
         self.url = self.serve(self.releases)
         host = fixture.lab.host("edge")
         self.addCleanup(host.end)
-        self.install(cluster, host, self.release(self.version, self.program))
+        self.prepare(host)
+        host.run("touch", "/etc/mk/mk.yaml")  # it was a server once, which an agent's installation must not wait for
+        self.install_agent(cluster, host, self.release(self.version, self.program))
         cluster.wait_ready(host.name)
         node = "/api/v1/nodes/" + host.name
         runs = lambda: cluster.api.get(node)["status"]["nodeInfo"]["kubeletVersion"]  # noqa: E731
         said = lambda: cluster.api.get(PLANS + "/all")["status"]["conditions"][0]  # noqa: E731
 
-        bad, good = self.version[:-1] + "8", self.version[:-1] + "9"
+        bad, good, best = (self.version[:-1] + digit for digit in "789")
         spec = {"version": bad, "url": self.release(bad, lambda path: self.broken(path, bad))}
         cluster.api.create(PLANS, {"apiVersion": "upgrade.mk.io/v1", "kind": "Plan", "metadata": {"name": "all"}, "spec": spec})
         eventually(lambda: said()["reason"] == "InsecureURL", 60, "the refusal of http:// without a key")
@@ -132,9 +155,9 @@ class UpgradePlans(unittest.TestCase):
 
         def refusal():
             cluster.api.patch("merge", node, {"metadata": {"annotations": {"upgrade.mk.io/plan": "others"}}})
-            return cluster.api.get("/api/v1/namespaces/default/events?fieldSelector=reason%3DPlanRefused")["items"]
+            return events(cluster, "PlanRefused")
 
-        self.assertIn("its nodeSelector does not select this node", eventually(refusal, 30, "the event")[0]["message"])
+        self.assertIn("its nodeSelector does not select this node", eventually(refusal, 30, "the event")[0])
         self.assertFalse(os.path.exists(os.path.join(host.folder, "data/agent/upgrade")))
         cluster.api.delete(PLANS + "/others")
         # The plan's key takes precedence over the one that the install script has kept.
@@ -168,3 +191,82 @@ class UpgradePlans(unittest.TestCase):
         # The script that looks for the node's word only after the turn has ended still finds it, and keeps the release.
         self.assertEqual(host.run("find", "/usr/local", "-name", "*.before").stdout, "")
         self.assertIn(good, host.run("/usr/local/bin/mk", "version").stdout)
+
+        host.run("rm", "/run/slow")
+        self.release(best, lambda path: self.program(path, best))
+        self.sign(best, key)
+        github = GitHub(self, f"{fixture.lab.NETWORK}.1")
+        files = {path.name: path.read_bytes() for path in pathlib.Path(self.releases, best).iterdir()}
+        github.add(best, {**files, "release.json": release_file(best, github.download_url(best))})
+        cluster.api.patch("merge", PLANS + "/all", {"spec": {"version": None, "url": None,
+                                                             "channel": github.releases_url + "/latest"}})
+        eventually(lambda: said()["message"] == f"1 of 1 nodes run {best}", 60, "the upgrade by the channel")
+        self.assertEqual(runs(), best)
+        eventually(lambda: not os.path.exists(os.path.join(host.folder, "data/agent/upgrade")), 20, "no files are left")
+
+        # A captive portal answers the node, while the controller reaches a channel on a static server.
+        github.portal = b"<html>Please log in</html>"
+        os.mkdir(self.releases + "/stable")
+        pathlib.Path(self.releases, "stable/release.json").write_bytes(release_file("v9.0.0+mk.1", github.url))
+        cluster.api.patch("merge", PLANS + "/all", {"spec": {"channel": self.url + "/stable"}})
+        self.assertIn("is not a list of checksums", eventually(lambda: events(cluster, "UpgradeDelayed"), 30, "the event")[0])
+        self.assertEqual((said()["reason"], runs()), ("InProgress", best))
+
+
+class Channels(unittest.TestCase):
+    """The controller alone, with a clock that the test advances to the next poll."""
+
+    def setUp(self):
+        self.cluster = Cluster(fixture.lab, "follower", agent=False).with_clock().start()
+        self.addCleanup(self.cluster.host.end)
+        self.until_next_poll = 0
+        eventually(lambda: self.cluster.api.request("GET", PLANS).status == 200, 30, "the definition of Plans")
+
+    def poll(self, version, status, message=""):
+        """The clock advances only between polls, because a request that is under way would time out."""
+        self.cluster.clock.advance(self.until_next_poll)
+        self.until_next_poll = 15 * 60 if status == "True" else 60
+
+        def is_polled():
+            found = self.cluster.api.get(PLANS + "/all")["status"]
+            resolved = next(each for each in found["conditions"] if each["type"] == "LatestResolved")
+            assert (found["latestVersion"], resolved["status"]) == (version, status), found
+            assert message in resolved.get("message", ""), found
+            return found
+
+        return eventually(is_polled, 30, "the poll")
+
+    def test_a_channel_is_polled_and_its_faults_are_reported(self):
+        for spec in ({}, {"version": "v1"}, {"url": "https://r"}, {"channel": "https://r", "url": "https://r"}):
+            self.assertIn("set channel, or version and url", self.cluster.api.request("POST", PLANS, plan("all", **spec)).text)
+        github = GitHub(self, f"{fixture.lab.NETWORK}.1")
+        self.cluster.api.create(PLANS, plan("all", channel=github.releases_url + "/latest/download", publicKey="unused"))
+        self.poll("", "False", "/release.json answers 404")
+        first, second = "v1.37.3+mk.8", "v1.37.3+mk.9"
+        earlier = github.add(first, {"release.json": release_file(first, github.download_url(first))})
+        self.assertEqual(self.poll(first, "True")["latestURL"], github.releases_url + "/download/v1.37.3%2Bmk.8")
+        github.add(second, {"release.json": release_file(second, github.download_url(second))})
+        self.poll(second, "True")
+        for github.portal, message in ((b"<html>Please log in</html>", "it is not a JSON object"), (b"<p>" * 9000, "too large")):
+            status = self.poll(second, "False", message)
+            self.assertEqual(status["conditions"][0]["reason"], "NotResolved")
+            self.assertNotIn("log in", json.dumps(status))
+        github.portal, github.latest = None, earlier
+        self.poll(first, "True")
+        self.assertEqual(eventually(lambda: events(self.cluster, "ChannelWentBack"), 10, "the event"),
+                         [f"the channel went back from {second} to {first}; no node is downgraded"])
+        self.assertEqual(len(events(self.cluster, "ResolveFailed")), 2)
+        github.shutdown()
+        github.server_close()
+        self.poll(first, "False", "connect")
+
+    def test_the_definition_of_an_earlier_release_gets_the_new_fields(self):
+        definition = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/plans.upgrade.mk.io"
+        spec = "/spec/versions/0/schema/openAPIV3Schema/properties/spec"
+        self.cluster.api.patch("json", definition, [{"op": "remove", "path": spec + "/x-kubernetes-validations"},
+                                                    {"op": "remove", "path": spec + "/properties/channel"},
+                                                    {"op": "add", "path": spec + "/required", "value": ["url", "version"]}])
+        self.cluster.stop()
+        self.cluster.start()
+        channel = f"http://{fixture.lab.NETWORK}.1:1"
+        eventually(lambda: self.cluster.api.create(PLANS, plan("all", channel=channel)), 30, "a Plan with a channel")

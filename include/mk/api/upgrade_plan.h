@@ -1,6 +1,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 
 #include "mk/api/object.h"
 #include "mk/api/resource.h"
@@ -15,10 +16,26 @@ inline constexpr const char* kUpgradePlan = "upgrade.mk.io/plan";  // annotation
 // And of one that went back to its release: "ID: why", with the plan's id.
 inline constexpr const char* kUpgradeFailed = "upgrade.mk.io/failed";
 
-// Another one after each change of the plan, which is then tried again.
+struct PlannedRelease {
+  std::string version, url;
+};
+
+// As in system-upgrade-controller, spec.version takes precedence over spec.channel.
+bool follows_channel(const Object& plan);
+
+// The release of the spec, or the one that the controller has read from the channel. It is empty until the
+// controller has done so for the present spec.
+PlannedRelease planned_release(const Object& plan);
+
+// Another one after each change of the plan or of its channel's release, which is then tried again.
 std::string upgrade_plan_id(const Object& plan);
 
 // Why no node may install the plan's release, with the next step; "" if nodes may.
 std::string upgrade_plan_refusal(const Object& plan);
+
+// A release is "v1.37.3+mk.2", and its pre-releases are "v1.37.3+mk.2-rc.1" and so on.
+bool is_release_version(std::string_view version);
+// False unless both are versions of releases.
+bool is_newer_release(std::string_view version, std::string_view than);
 
 }  // namespace mk::api

@@ -27,6 +27,7 @@ class NodeUpgrade {
   rt::Task<> follow();
   rt::Task<> confirm();
   rt::Task<> take_turn(api::Object node);
+  void warn(const api::Object& plan, std::string reason, std::string message);
   bool refuses(const api::Object& node, const api::Object& plan);
   rt::Task<Result<void>> upgrade(const api::Object& node, const api::Object& plan);
   rt::Task<std::string> result(rt::Duration patience);

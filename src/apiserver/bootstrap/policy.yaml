@@ -516,7 +516,9 @@ controllers:
     - {apiGroups: [upgrade.mk.io], resources: [plans], verbs: [get, list, watch]}
     - {apiGroups: [upgrade.mk.io], resources: [plans/status], verbs: [update]}
     - {apiGroups: [apiextensions.k8s.io], resources: [customresourcedefinitions], verbs: [create, get]}
+    - {apiGroups: [apiextensions.k8s.io], resources: [customresourcedefinitions], resourceNames: [plans.upgrade.mk.io], verbs: [patch]}
     - {apiGroups: [""], resources: [nodes], verbs: [get, list, patch, watch]}
+    - {apiGroups: ["", events.k8s.io], resources: [events], verbs: [create, patch, update]}
   validatingadmissionpolicy-status-controller:
     - {apiGroups: [admissionregistration.k8s.io], resources: [validatingadmissionpolicies], verbs: [get, list, watch]}
     - {apiGroups: [admissionregistration.k8s.io], resources: [validatingadmissionpolicies/status], verbs: [get, patch, update]}

@@ -3,6 +3,7 @@
 #include <map>
 
 #include "admissionpolicy/policy_types.h"
+#include "kit/defined_resources.h"
 #include "mk/cel/admission.h"
 
 namespace mk::controller {
@@ -12,7 +13,6 @@ using api::Json;
 namespace {
 
 const api::Gvr kPolicies{"admissionregistration.k8s.io", "v1", "validatingadmissionpolicies"};
-const api::Gvr kDefinitions{"apiextensions.k8s.io", "v1", "customresourcedefinitions"};
 
 }  // namespace
 

@@ -16,7 +16,7 @@ const char* const kDefinition = R"(
       storage: true
       subresources: {status: {}}
       additionalPrinterColumns:
-      - {name: Version, type: string, jsonPath: .spec.version}
+      - {name: Version, type: string, jsonPath: .status.latestVersion}
       - {name: Complete, type: string, jsonPath: ".status.conditions[?(@.type=='Complete')].status"}
       - {name: Message, type: string, jsonPath: ".status.conditions[?(@.type=='Complete')].message"}
       schema:
@@ -27,8 +27,15 @@ const char* const kDefinition = R"(
             spec:
               description: The release to install, and the nodes that get it. Servers upgrade before agents.
               type: object
-              required: [url, version]
+              x-kubernetes-validations:
+              - rule: 'has(self.version) ? has(self.url) : has(self.channel) && !has(self.url)'
+                message: set channel, or version and url
               properties:
+                channel:
+                  description: The URL of a release channel, whose current release the nodes install. The
+                    controller reads it every 15 minutes, unless version is set. A channel downgrades no node.
+                  type: string
+                  pattern: ^https?://[^?#]+$
                 url:
                   description: The URL at which the release's files are served. An http:// URL needs publicKey.
                   type: string
@@ -63,6 +70,15 @@ const char* const kDefinition = R"(
             status:
               type: object
               properties:
+                latestVersion:
+                  description: The version to install, from spec.version or from the channel.
+                  type: string
+                latestURL:
+                  description: The URL of the files of latestVersion.
+                  type: string
+                observedGeneration:
+                  description: The generation of the Plan to which latestVersion and latestURL belong.
+                  type: integer
                 conditions:
                   type: array
                   x-kubernetes-list-type: map
@@ -77,5 +93,16 @@ const char* const kDefinition = R"(
                       message: {type: string}
                       lastTransitionTime: {type: string}
 )";
+
+bool lacks_fields(const api::Object& stored, const api::Object& wanted) {
+  const auto fields = [](const api::Object& definition, const std::string& part) -> const api::JsonObject& {
+    return api::object(definition.json().at("spec").at("versions").at(0),
+                       "schema.openAPIV3Schema.properties." + part + ".properties");
+  };
+  for (const char* part : {"spec", "status"})
+    for (const auto& field : fields(wanted, part))
+      if (!fields(stored, part).contains(field.key())) return true;
+  return false;
+}
 
 }  // namespace mk::controller::upgradeplan

@@ -4,12 +4,14 @@
 
 #include <algorithm>
 
+#include "mk/api/conditions.h"
 #include "mk/api/selector.h"
-#include "mk/api/upgrade_plan.h"
 #include "mk/base/strings.h"
 
 namespace mk::controller::upgradeplan {
 namespace {
+
+constexpr const char* kResolved = "LatestResolved";
 
 bool is_server(const api::Object& node) {
   return node.find_label("node-role.kubernetes.io/control-plane").has_value();
@@ -21,7 +23,100 @@ std::string_view failure_of(const api::Object& node, const std::string& plan_id)
   return text.starts_with(plan_id + ": ") ? text.substr(plan_id.size() + 2) : std::string_view();
 }
 
+// Earlier releases read only the version and the URL of a plan's spec.
+bool can_follow_channel(std::string_view version) {
+  return api::is_newer_release(version, "v1.37.3+mk.1");
+}
+
+// The selected nodes, by what the plan does with them.
+struct Census {
+  std::size_t all = 0, done = 0;
+  std::vector<std::string> busy, away, newer, unable;
+  std::vector<api::Key> waiting;
+  std::vector<api::Key> turn_over;  // also nodes that are not selected
+  std::string failed;
+};
+
+Census take_census(const api::Object& plan, const api::LabelSelector& selector,
+                   const std::vector<api::Object>& nodes) {
+  const std::string wanted = api::planned_release(plan).version, id = api::upgrade_plan_id(plan);
+  const bool by_channel = api::follows_channel(plan), refused = !api::upgrade_plan_refusal(plan).empty();
+  const bool servers_ready = std::all_of(nodes.begin(), nodes.end(), [](const api::Object& node) {
+    return !is_server(node) || node_ready(node);
+  });
+  Census out;
+  for (const auto& node : nodes) {
+    const std::string_view version = corev1::Node(node).status().node_info().kubelet_version();
+    const bool has_turn = node.annotation(api::kUpgradePlan) == plan.name();
+    const bool is_newer = by_channel && api::is_newer_release(version, wanted);
+    const bool is_there = (version == wanted || is_newer) && node_ready(node);
+    const bool is_unable = by_channel && !version.empty() && !can_follow_channel(version);
+    const auto why = failure_of(node, id);
+    const bool counts = selector.matches(node);
+    if (has_turn && (!counts || is_there || is_unable || !why.empty() || refused))
+      out.turn_over.push_back(node.key());
+    if (!counts) continue;
+    ++out.all;
+    if (is_there && is_newer)
+      out.newer.emplace_back(node.name());
+    else if (is_there)
+      ++out.done;
+    else if (is_unable)
+      out.unable.emplace_back(node.name());
+    else if (!why.empty())
+      out.failed =
+          fmt::format("{} went back to {}: {}; change the plan to try again", node.name(), version, why);
+    else if (has_turn)
+      out.busy.emplace_back(node.name());
+    else if (node_ready(node) && (servers_ready || !is_server(node)))
+      out.waiting.push_back(node.key());
+    else
+      out.away.emplace_back(node.name());
+  }
+  return out;
+}
+
+bool is_finished(const Census& census) {
+  return census.done + census.newer.size() == census.all;
+}
+
+// The condition of a plan that gives no node its turn.
+std::optional<Condition> obstacle(const api::Object& plan, const Census& census) {
+  if (const auto refusal = api::upgrade_plan_refusal(plan); !refusal.empty() && !is_finished(census))
+    return Condition("Complete", "False", "InsecureURL", refusal);
+  if (!census.failed.empty()) return Condition("Complete", "False", "WentBack", census.failed);
+  if (const auto why = resolve_failure(plan))
+    return Condition("Complete", "False", "NotResolved", "cannot read the channel: " + *why);
+  if (census.unable.empty()) return std::nullopt;
+  return Condition("Complete", "False", "ChannelUnsupported",
+                   "these nodes run a release that cannot follow a channel: " + join(census.unable, ", ") +
+                       "; upgrade them with version and url, or exclude them with nodeSelector");
+}
+
 }  // namespace
+
+api::Object with_release(const api::Object& plan, const Result<api::PlannedRelease>& release,
+                         rt::WallTime now) {
+  const api::PlannedRelease latest = release.ok() ? *release : api::planned_release(plan);
+  // Complete is the first condition, where scripts written for earlier releases read it.
+  const bool is_new = api::find_condition(plan.json(), "Complete") == nullptr;
+  const api::Object ordered = is_new ? with_condition(plan, Progress().complete, now) : plan;
+  const api::Object changed = ordered.with([&](api::Json& json) {
+    api::set(json, "status.latestVersion", api::text(latest.version));
+    api::set(json, "status.latestURL", api::text(latest.url));
+    api::set(json, "status.observedGeneration", api::num(plan.json(), "metadata.generation"));
+  });
+  if (!release.ok())
+    return with_condition(changed, {kResolved, "False", "Error", release.error().message()}, now);
+  return with_condition(changed, {kResolved, "True", api::follows_channel(plan) ? "Channel" : "Version", ""},
+                        now);
+}
+
+std::optional<std::string> resolve_failure(const api::Object& plan) {
+  const api::Json* const resolved = api::find_condition(plan.json(), kResolved);
+  if (resolved == nullptr || api::str(*resolved, "status") != "False") return std::nullopt;
+  return std::string(api::str(*resolved, "message"));
+}
 
 Progress next_step(const api::Object& plan, std::vector<api::Object> nodes) {
   Progress out;
@@ -34,53 +129,26 @@ Progress next_step(const api::Object& plan, std::vector<api::Object> nodes) {
   std::sort(nodes.begin(), nodes.end(), [](const api::Object& a, const api::Object& b) {
     return std::pair(!is_server(a), a.name()) < std::pair(!is_server(b), b.name());
   });
-  const std::string version(plan.text_at("spec.version")), id = api::upgrade_plan_id(plan);
-  const std::string refusal = api::upgrade_plan_refusal(plan);
-  const bool servers_ready = std::all_of(nodes.begin(), nodes.end(), [](const api::Object& node) {
-    return !is_server(node) || node_ready(node);
-  });
-  std::size_t all = 0, done = 0;
-  std::vector<std::string> busy, away;
-  std::vector<const api::Object*> waiting;
-  std::string failed;
-  for (const auto& node : nodes) {
-    const bool has_turn = node.annotation(api::kUpgradePlan) == plan.name();
-    const bool is_there =
-        corev1::Node(node).status().node_info().kubelet_version() == version && node_ready(node);
-    const auto why = failure_of(node, id);
-    const bool counts = selector->matches(node);
-    all += counts;
-    done += counts && is_there;
-    if (has_turn && (!counts || is_there || !why.empty() || !refusal.empty())) out.end.push_back(node.key());
-    if (!counts || is_there) continue;
-    if (!why.empty())
-      failed = fmt::format("{} went back to {}: {}; change the plan to try again", node.name(),
-                           corev1::Node(node).status().node_info().kubelet_version(), why);
-    else if (has_turn)
-      busy.emplace_back(node.name());
-    else if (node_ready(node) && (servers_ready || !is_server(node)))
-      waiting.push_back(&node);
-    else
-      away.emplace_back(node.name());
-  }
-  if (!refusal.empty() && done < all) {
-    out.complete = {"Complete", "False", "InsecureURL", refusal};
+  Census census = take_census(plan, *selector, nodes);
+  out.end = census.turn_over;
+  if (auto stopped = obstacle(plan, census)) {
+    out.complete = std::move(*stopped);
     return out;
   }
   const auto at_once = static_cast<std::size_t>(api::num(plan.json(), "spec.concurrency", 1));
-  for (const auto* node : waiting) {
-    if (!failed.empty() || busy.size() >= at_once) break;
-    out.begin.push_back(node->key());
-    busy.emplace_back(node->name());
+  for (const auto& node : census.waiting) {
+    if (census.busy.size() >= at_once) break;
+    out.begin.push_back(node);
+    census.busy.push_back(node.name);
   }
-  std::string message = fmt::format("{} of {} nodes run {}", done, all, version);
-  if (!busy.empty()) message += "; now: " + join(busy, ", ");
-  if (!away.empty()) message += "; waiting for servers and nodes to be Ready: " + join(away, ", ");
-  if (!failed.empty())
-    out.complete = {"Complete", "False", "WentBack", failed};
-  else
-    out.complete = {"Complete", done == all ? "True" : "False", done == all ? "AllNodes" : "InProgress",
-                    message};
+  std::string message =
+      fmt::format("{} of {} nodes run {}", census.done, census.all, api::planned_release(plan).version);
+  if (!census.newer.empty()) message += "; newer, and not downgraded: " + join(census.newer, ", ");
+  if (!census.busy.empty()) message += "; now: " + join(census.busy, ", ");
+  if (!census.away.empty())
+    message += "; waiting for servers and nodes to be Ready: " + join(census.away, ", ");
+  const bool finished = is_finished(census);
+  out.complete = {"Complete", finished ? "True" : "False", finished ? "AllNodes" : "InProgress", message};
   return out;
 }
 

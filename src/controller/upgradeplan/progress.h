@@ -1,9 +1,10 @@
 #pragma once
 
+#include <optional>
 #include <vector>
 
 #include "kit/objects.h"
-#include "mk/api/object.h"
+#include "mk/api/upgrade_plan.h"
 
 namespace mk::controller::upgradeplan {
 
@@ -14,8 +15,15 @@ struct Progress {
   Condition complete{"Complete", "False", "", ""};
 };
 
+// The plan with this release in its status, and the condition LatestResolved. After an error the status keeps
+// the channel's last release.
+api::Object with_release(const api::Object& plan, const Result<api::PlannedRelease>& release,
+                         rt::WallTime now);
+// Why the channel could not be read the last time.
+std::optional<std::string> resolve_failure(const api::Object& plan);
+
 // Servers come first, and one that is not Ready keeps the others from being upgraded: most of them must be
-// there. A node that went back to its release ends the plan.
+// there. A node that went back to its release ends the plan, and a channel that cannot be read pauses it.
 Progress next_step(const api::Object& plan, std::vector<api::Object> nodes);
 
 }  // namespace mk::controller::upgradeplan

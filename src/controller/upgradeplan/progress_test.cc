@@ -3,8 +3,11 @@
 #include <fmt/core.h>
 #include <catch2/catch.hpp>
 
+#include "kit/own_kinds.h"
+#include "upgradeplan/definition.h"
+
 using namespace mk;
-using controller::upgradeplan::next_step;
+using namespace controller::upgradeplan;
 
 namespace {
 
@@ -51,6 +54,17 @@ auto step(const api::Object& of, const std::vector<Node>& nodes) {
   objects.reserve(nodes.size());
   for (const auto& node : nodes) objects.push_back(node.object());
   return next_step(of, std::move(objects));
+}
+
+constexpr const char *kSecond = "v1.37.3+mk.2", *kThird = "v1.37.3+mk.3", *kFourth = "v1.37.3+mk.4";
+
+api::Object follower(const std::string& channel = "https://r/stable") {
+  return parsed("{metadata: {name: all, uid: u, generation: 1}, spec: {channel: '" + channel + "'}}");
+}
+
+api::Object resolved(const api::Object& of, const std::string& version,
+                     const std::string& url = "https://r") {
+  return with_release(of, api::PlannedRelease{version, url}, {});
 }
 
 }  // namespace
@@ -103,4 +117,54 @@ TEST_CASE("a plan without TLS needs a key", "[upgradeplan]") {
   CHECK(refused.complete.reason == "InsecureURL");
   CHECK(step(by_http(""), {{"a", kNew}}).complete.status == "True");
   CHECK(names(step(by_http("publicKey: k"), {{"a"}}).begin) == Names{"a"});
+}
+
+TEST_CASE("a channel upgrades older nodes and downgrades none", "[upgradeplan]") {
+  const auto third = resolved(follower(), kThird);
+  CHECK(names(step(third, {{"a", kFourth}, {"b", kSecond}}).begin) == Names{"b"});
+  const auto last = step(third, {{"a", kFourth, true, false, kTurn}, {"b", kThird}});
+  CHECK((last.begin.empty() && names(last.end) == Names{"a"} && last.complete.status == "True"));
+  CHECK(last.complete.message == "1 of 2 nodes run v1.37.3+mk.3; newer, and not downgraded: a");
+  CHECK(step(third, {{"a", kFourth, false, false, kTurn}, {"b", kSecond}}).begin.empty());
+  // A version in the spec does downgrade, and takes precedence.
+  CHECK(names(step(plan("channel: https://r/stable"), {{"a", kFourth}}).begin) == Names{"a"});
+}
+
+TEST_CASE("a channel that cannot be read pauses the plan and keeps its release", "[upgradeplan]") {
+  const Error away(Reason::kServiceUnavailable, "no route");
+  const auto paused = with_release(resolved(follower(), kThird), away, {});
+  CHECK(api::planned_release(paused).version == kThird);
+  const auto waits = step(paused, {{"a", kThird, true, false, kTurn}, {"b", kSecond}});
+  CHECK((waits.begin.empty() && names(waits.end) == Names{"a"}));
+  CHECK(waits.complete.message == "cannot read the channel: no route");
+  CHECK(names(step(resolved(paused, kThird), {{"b", kSecond}}).begin) == Names{"b"});
+  // The release of another channel is not kept.
+  const auto edited = paused.with([](api::Json& json) { api::set(json, "metadata.generation", 2); });
+  CHECK(api::planned_release(edited).version.empty());
+  CHECK(api::planned_release(with_release(edited, away, {})).version.empty());
+}
+
+TEST_CASE("the next release of a channel is tried after a node went back", "[upgradeplan]") {
+  const std::vector<Node> nodes = {
+      {"a", kSecond, true, false, "upgrade.mk.io/failed: 'u/1/v1.37.3+mk.3: no'"}};
+  CHECK(step(resolved(follower(), kThird), nodes).complete.reason == "WentBack");
+  CHECK(names(step(resolved(follower(), kFourth), nodes).begin) == Names{"a"});
+}
+
+TEST_CASE("a channel needs TLS or a key, and nodes that know channels", "[upgradeplan]") {
+  CHECK(step(resolved(follower("http://r"), kThird), {{"a", kSecond}}).complete.reason == "InsecureURL");
+  CHECK(step(resolved(follower(), kThird, "http://r"), {{"a", kSecond}}).complete.reason == "InsecureURL");
+  const auto old = step(resolved(follower(), kThird), {{"a", kSecond}, {"s", "v1.37.3+mk.1", true, true}});
+  CHECK((old.begin.empty() && old.complete.reason == "ChannelUnsupported"));
+}
+
+TEST_CASE("only the definition of an earlier release is replaced", "[upgradeplan]") {
+  const api::Object ours = controller::read_definitions(kDefinition).front();
+  const api::Object later = ours.with([](api::Json& json) {
+    api::set(json.at("spec").at("versions").at(0),
+             "schema.openAPIV3Schema.properties.spec.properties.window.type", "object");
+  });
+  CHECK(lacks_fields(ours, later));
+  CHECK_FALSE(lacks_fields(later, ours));
+  CHECK_FALSE(lacks_fields(ours, ours));
 }

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "kit/controller.h"
+#include "upgradeplan/channel.h"
 
 namespace mk::controller {
 
@@ -12,11 +13,14 @@ class UpgradePlanController : public Controller {
 
  private:
   rt::Task<> begin();
+  rt::Task<Result<void>> update_definition(api::Object wanted);
   rt::Task<Result<void>> reconcile(api::Key key) override;
+  void report_channel(const api::Object& plan, const Result<api::PlannedRelease>& answer);
   rt::Task<Result<void>> set_turn(api::Key node, api::Json plan);
 
   client::Informer plans_;
   client::Informer& nodes_;
+  upgradeplan::Channels channels_;
 };
 
 }  // namespace mk::controller
