@@ -1,0 +1,124 @@
+"""A cluster of the previous release is upgraded by a Plan and rolled back as the manual says, while its pods run.
+
+    sudo MK_OTHER_RELEASE=/path/to/mk test/system/run.py previous_release
+
+That program must name a commit of this repository, whose install script the test uses.
+"""
+
+import os
+import re
+import shutil
+import subprocess
+import types
+
+from lab import fixture
+from lab.cluster import Cluster, must_be_ready
+from lab.fixture import SEES, for_machines, pod, seen
+from lab.wait import eventually
+from test_install import PACKAGING
+from test_upgrade_plans import PLANS, Releases, plan
+
+OTHER = os.environ.get("MK_OTHER_RELEASE")
+# The manual's step before a rollback, by the process IDs in the names of the host's sockets.
+STOP = """systemctl stop mk
+for socket in /run/mk/dns-*/*.sock /run/mk/gateway-*/*.sock; do
+  pid=${socket##*/}
+  [ ! -e "$socket" ] || kill -KILL "${pid%%-*}"
+done"""
+
+
+def version_and_commit(program):
+    said = subprocess.run([program, "version"], capture_output=True, text=True, check=True).stdout
+    return re.match(r"mk (\S+) \(commit (\w+)", said).groups()
+
+
+@for_machines(OTHER, "another release, named by MK_OTHER_RELEASE")
+class PreviousRelease(Releases):
+    def setUp(self):
+        self.cluster = Cluster(fixture.lab, "shop")
+        self.hosts = [self.cluster.host, fixture.lab.host("till")]
+        for host in self.hosts:
+            self.addCleanup(host.end)
+            self.prepare(host)
+        self.releases = os.path.join(self.cluster.host.folder, "releases")
+        os.mkdir(self.releases)
+        self.url = self.serve(self.releases)
+        self.old, commit = version_and_commit(OTHER)
+        self.old_url = self.release(self.old, lambda path: shutil.copy(OTHER, path))
+        self.old_script = os.path.join(self.releases, "install.sh")
+        with open(self.old_script, "wb") as out:
+            subprocess.run(["git", "show", f"{commit}:packaging/install.sh"], cwd=PACKAGING, stdout=out, check=True)
+
+    def install_previous_release(self):
+        server, agent = self.hosts
+        server.run("env", "INSTALL_MK_URL=" + self.old_url, "sh", self.old_script, *self.cluster.server_words()[1:], timeout=120)
+        self.cluster.server = types.SimpleNamespace(running=lambda: True)  # the service manager owns the process
+        self.cluster.wait_started()
+        self.install_agent(self.cluster, agent, self.old_url, self.old_script)
+        for host in self.hosts:
+            self.cluster.wait_ready(host.name)
+            host.run(OTHER, "images", "import", fixture.lab.images(), "--data-dir", host.folder + "/data",
+                     "--config", "/nonexistent")
+
+    def start_pod(self, name, host):
+        self.cluster.api.create(self.core + "/pods", pod(name, SEES, spec={"nodeName": host.name}))
+        self.cluster.api.create(self.core + "/services", {"metadata": {"name": name},
+                                                          "spec": {"selector": {"app": name}, "ports": [{"port": 8080}]}})
+        eventually(lambda: must_be_ready(self.cluster.pod(self.space, name)), 60, f"pod {name}")
+
+    def identity(self, name):
+        """What changes when a pod or its container is replaced."""
+        status = self.cluster.pod(self.space, name)["status"]
+        [container] = status["containerStatuses"]
+        started = self.cluster.exec(self.space, name, "cut", "-d", " ", "-f", "22", "/proc/1/stat").stdout
+        return status["podIP"], container["containerID"], container["restartCount"], started
+
+    def check(self, version, generation):
+        """The earlier pods are untouched, and exchange requests with a new pod on the other node through Services and DNS."""
+        def runs(host):
+            return self.cluster.api.get("/api/v1/nodes/" + host.name)["status"]["nodeInfo"]["kubeletVersion"] == version
+
+        def ask(client, service):
+            said = self.cluster.exec(self.space, client, "timeout", "5", "wget", "-qO-", f"http://{service}:8080/cgi-bin/who")
+            return seen(said.stdout) == self.identities[client][0]
+
+        for host in self.hosts:
+            eventually(lambda: runs(host) and self.cluster.is_ready(host.name), 60, f"{version} on {host.name}")
+        for name, before in self.identities.items():
+            self.assertEqual(eventually(lambda: self.identity(name), 30, f"a command in {name}"), before, name)
+        for host in self.hosts:
+            name = f"{host.name}-{generation}"
+            self.start_pod(name, host)
+            self.identities[name] = self.identity(name)
+        for client in self.identities:
+            for host in self.hosts:
+                if not client.startswith(host.name):
+                    for service in (f"{host.name}-first", f"{host.name}-{generation}"):
+                        eventually(lambda: ask(client, service), 30, f"{service} answers {client}")
+
+    def test_pods_keep_running_through_an_upgrade_by_a_plan_and_a_rollback(self):
+        self.install_previous_release()
+        self.space, self.identities = self.cluster.namespace(), {}
+        self.core = f"/api/v1/namespaces/{self.space}"
+        self.check(self.old, "first")
+
+        new, _ = version_and_commit(fixture.lab.mk)
+        self.assertNotEqual(new, self.old, "raise the version in include/mk/base/version.h")
+        url = self.release(new, self.program)
+        key, public = self.keys("release")
+        self.sign(new, key)
+        self.cluster.api.create(PLANS, plan("all", version=new, url=url, publicKey=public))
+        complete = lambda: self.cluster.api.get(PLANS + "/all")["status"]["conditions"][0]  # noqa: E731
+        eventually(lambda: complete()["status"] == "True" or complete()["reason"] == "WentBack", 180, "the end of the Plan")
+        self.assertEqual(complete()["message"], f"2 of 2 nodes run {new}")
+        self.check(new, "upgraded")
+        self.cluster.api.create(PLANS + "?dryRun=All", plan("next", channel="https://releases.example/stable"))
+
+        self.cluster.api.delete(PLANS + "/all")
+        for host in reversed(self.hosts):
+            eventually(lambda: not os.path.exists(host.folder + "/data/agent/upgrade"), 60, "the end of the install script")
+            host.run("sh", "-c", STOP)
+            host.run("env", "INSTALL_MK_URL=" + self.old_url, "sh", self.old_script, timeout=120)
+        self.check(self.old, "back")
+        self.cluster.api.delete(self.core + "/pods")
+        eventually(lambda: not self.cluster.pods(self.space), 60, "the previous release removes the pods of both")
