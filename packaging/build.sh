@@ -1,23 +1,28 @@
 #!/usr/bin/env bash
 # packaging/build.sh URL [FOLDER [ARCHITECTURE...]]: the files of a release, to be put where URL says: static executables, a
 # symbol file, a Debian package, an RPM and a bill of materials for each architecture (amd64, arm64, arm), the install script that
-# gets them from there, the SELinux policy module, and checksums, signed if MK_SIGNING_KEY names the file of a private key.
+# gets them from there, release.json for channels, the SELinux policy module, and checksums, signed if MK_SIGNING_KEY names the
+# file of a private key.
 # FOLDER (build/dist) may hold the files of other architectures already; they stay. Builds on Debian 12 or 13, x86-64.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source packaging/package_tree.sh
 
 [ $# -gt 0 ] || { echo "usage: $0 URL [FOLDER [amd64|arm64|arm ...]]" >&2; exit 2; }
 url=${1%/}
+# The install script and release.json contain it without quoting.
+[[ $url != *[\"\'\`\$\\\&\|\}]* ]] || { echo "$0: write the special characters of $url as %XX" >&2; exit 2; }
 folder=${2:-build/dist}
 architectures=("${@:3}")
 [ "${#architectures[@]}" -gt 0 ] || architectures=(amd64 arm64 arm)
 size_max=45000000
 
-# check FILE: it needs nothing of the machine it will run on, and has its size.
+# check FILE: it needs nothing of the machine it will run on, says nothing of this one, and has its size.
 check() {
   local size
   size=$(stat -c %s "$1")
   ! readelf -lW "$1" | grep -q INTERP || { echo "$1 is not static" >&2; return 1; }
+  ! grep -qF -e "$PWD/src/" -e "$PWD/build/" "$1" || { echo "$1 contains the path of this checkout" >&2; return 1; }
   [ "$size" -lt "$size_max" ] || { echo "$1 has $size bytes, of $size_max" >&2; return 1; }
 }
 
@@ -30,6 +35,8 @@ scripts/install_packages.sh build release
 mkdir -p "$folder"
 sed "s|@URL@|$url|g" packaging/install.sh > "$folder/install.sh"
 chmod 755 "$folder/install.sh"
+printf '{"version": "v%s", "url": "%s"}\n' "$(package_version)" "$url" > "$folder/release.json"
+rm -f "$folder/sha256sums.sig"
 install -m 644 packaging/mk.cil "$folder/"
 for architecture in "${architectures[@]}"; do
   debian=${architecture/%arm/armhf}

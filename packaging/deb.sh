@@ -15,10 +15,10 @@ mkdir "$tree/DEBIAN"
 
 cat > "$tree/DEBIAN/control" << END
 Package: mk
-Version: $version
+Version: $(sortable_version)
 Architecture: ${architecture/%arm/armhf}
 Maintainer: ${DEBFULLNAME:-mk} <${DEBEMAIL:-root@localhost}>
-Installed-Size: $(du -sk "$tree" | cut -f 1)
+Installed-Size: $(find "$tree/usr" -type f -printf '%s\n' | awk '{ kib += int(($1 + 1023) / 1024) } END { print kib }')
 Section: admin
 Priority: optional
 Recommends: ca-certificates, kmod
@@ -65,4 +65,5 @@ rm -rf /var/lib/mk /etc/mk /run/mk /var/log/pods /var/log/containers
 echo "mk: a data directory other than /var/lib/mk is not deleted, and still holds the cluster's keys and Secrets"
 END
 chmod 755 "$tree"/DEBIAN/{preinst,postinst,prerm,postrm} "$tree"
+set_times "$tree"
 dpkg-deb --root-owner-group --build "$tree" "$folder/mk_${version}_${architecture/%arm/armhf}.deb" > /dev/null

@@ -1,8 +1,23 @@
 # What the Debian package and the RPM have in common: their files, and the steps of their scripts. Sourced from the repository's root.
 # shellcheck shell=bash
 
+# The same commit gives the same bytes, whoever builds it and when.
+umask 022
+export LC_ALL=C
+SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2> /dev/null || echo 1)}
+export SOURCE_DATE_EPOCH
+
 package_version() {
   sed -n 's/.*kVersion = "v\(.*\)".*/\1/p' include/mk/base/version.h
+}
+
+# dpkg and rpm sort a version with "~" before its release. File names keep the "-", because GitHub renames files with "~".
+sortable_version() {
+  package_version | tr - '~'
+}
+
+set_times() {
+  find "$1" -exec touch --no-dereference --date "@$SOURCE_DATE_EPOCH" {} +
 }
 
 # lay_out FOLDER ARCHITECTURE TREE: the install script lays out the release's files, so that a package brings the same service.

@@ -15,11 +15,12 @@ esac
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 lay_out "$folder" "$2" "$work/tree"
+set_times "$work/tree"
 
 # A scriptlet's first argument is the number of versions that will be installed afterwards. rpm expands each single "%".
 cat > "$work/mk.spec" << END
 Name: mk
-Version: $(package_version)
+Version: $(sortable_version)
 Release: ${3:-1}
 Summary: Kubernetes cluster in one executable
 License: Apache-2.0
@@ -60,5 +61,6 @@ $(stop_service_and_pods | sed 's/%/%%/g')
 END
 # The programs go in as the release has them, unstripped by rpm. Every rpm reads gzip.
 rpmbuild -bb --quiet --target "$target-linux" --define "_topdir $work" --define "_rpmdir $folder" \
-  --define '_rpmfilename %%{NAME}-%%{VERSION}-%%{RELEASE}.%%{ARCH}.rpm' --define '__os_install_post %{nil}' \
+  --define "_rpmfilename mk-$(package_version)-%%{RELEASE}.%%{ARCH}.rpm" --define '__os_install_post %{nil}' \
+  --define 'use_source_date_epoch_as_buildtime 1' --define 'clamp_mtime_to_source_date_epoch 1' \
   --define '_build_id_links none' --define '_binary_payload w6.gzdio' --define '_buildhost localhost' "$work/mk.spec" > /dev/null

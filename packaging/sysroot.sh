@@ -15,6 +15,7 @@ work=$PWD/build/packages-$architecture
 sysroot=$PWD/build/sysroot-$architecture
 new=$sysroot.new
 flags="-Os -ffunction-sections -fdata-sections -fPIE -fstack-protector-strong -D_FORTIFY_SOURCE=3"
+flags+=" -ffile-prefix-map=$PWD/="
 case $architecture in  # as scripts/cmake/hardening.cmake
   amd64) flags+=" -fstack-clash-protection -fcf-protection=full" ;;
   arm64) flags+=" -fstack-clash-protection -mbranch-protection=standard" ;;

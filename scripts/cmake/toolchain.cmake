@@ -88,6 +88,15 @@ set_property(GLOBAL PROPERTY JOB_POOLS heavy=1)
 if(MK_STATIC)  # static.cmake
   set(CMAKE_FIND_LIBRARY_SUFFIXES .a)
   add_link_options(${MK_STATIC_LINK} -Wl,--pack-dyn-relocs=relr)
+  # The file names in assertions must depend neither on the checkout's place nor on ccache. ccache makes paths relative to the
+  # build directory, and a precompiled header puts that directory before them. clang removes the longest prefix that matches.
+  add_compile_options(-ffile-prefix-map=${CMAKE_BINARY_DIR}/=)
+  foreach(folder ${CMAKE_SOURCE_DIR} ${CMAKE_SYSROOT})
+    cmake_path(RELATIVE_PATH folder BASE_DIRECTORY ${CMAKE_BINARY_DIR} OUTPUT_VARIABLE relative)
+    foreach(prefix ${folder} ${relative} ${CMAKE_BINARY_DIR}/${relative})
+      add_compile_options(-ffile-prefix-map=${prefix}/=)
+    endforeach()
+  endforeach()
 endif()
 find_package(Threads REQUIRED)
 find_package(OpenSSL 3 REQUIRED)

@@ -10,6 +10,7 @@ import shutil
 import subprocess
 import tempfile
 import threading
+import time
 import unittest
 
 from lab import fixture
@@ -40,7 +41,7 @@ class Release(unittest.TestCase):
         self.release, self.root = folder.name + "/release", folder.name + "/root"
         os.mkdir(self.release)
         self.name = "mk-linux-" + ARCHITECTURE
-        shutil.copy(fixture.lab.mk, f"{self.release}/{self.name}")
+        shutil.copy("/bin/true", f"{self.release}/{self.name}")  # most tests never run it, and mk is large
         for name, path in programs():
             shutil.copy(path, f"{self.release}/{name}-linux-{ARCHITECTURE}")
         self.publish()
@@ -56,6 +57,10 @@ class Release(unittest.TestCase):
             for path in glob.glob(self.release + "/*-linux-*"):
                 with open(path, "rb") as file:
                     out.write(f"{hashlib.sha256(file.read()).hexdigest()}  {os.path.basename(path)}\n")
+
+    def publish_mk(self):
+        shutil.copy(fixture.lab.mk, f"{self.release}/{self.name}")
+        self.publish()
 
     def install(self, *words, check=True, **variables):
         env = {**os.environ, "INSTALL_MK_URL": self.url, "INSTALL_MK_ROOT": self.root, **variables}
@@ -116,6 +121,7 @@ class Exemptions(Release):
 
 class Install(Release):
     def test_an_installation_runs_what_was_asked_for(self):
+        self.publish_mk()
         token = "a token's $(sad) \"end\""
         self.install("agent", "--join", "https://10.0.0.1:6443", "--token", token)
         version = subprocess.run([self.root + "/usr/local/bin/mk", "version"], capture_output=True, text=True, check=True)
@@ -212,6 +218,7 @@ class Install(Release):
                 self.assertEqual(said.stdout, expected)
 
     def test_a_machine_without_runc_and_iptables_runs_pods(self):
+        self.publish_mk()
         self.install()
         cluster = Cluster(fixture.lab, "bare")
         self.addCleanup(cluster.host.end)
@@ -285,6 +292,7 @@ class Package(Release):
         self.host.run("sh", "-c", "mount -t tmpfs layers /mnt && mkdir /mnt/upper /mnt/work /mnt/root && "
                                   "mount -t overlay machine -o lowerdir=/,upperdir=/mnt/upper,workdir=/mnt/work /mnt/root && "
                                   "rm -rf /mnt/root/etc/mk /mnt/root/var/lib/mk")  # of an mk that this machine may have
+        self.host.run("rm", "-f", "/mnt/root/var/lib/man-db/auto-update")  # dpkg would index all manual pages
         [package] = glob.glob(self.release + "/mk_*.deb")
         self.host.run("cp", package, "/mnt/root/mk.deb")
         self.inside("printf '#!/bin/sh\\necho \"systemctl $*\" >> /called\\n' > /usr/bin/systemctl; chmod 755 /usr/bin/systemctl")
@@ -340,6 +348,20 @@ class Package(Release):
     def test_it_does_not_mix_with_an_installation_by_the_script(self):
         self.inside("mkdir -p /etc/systemd/system; touch /etc/systemd/system/mk.service")
         self.assertIn("refused", self.inside("dpkg -i /mk.deb || echo refused"))
+
+
+class Reproducible(Release):
+    def test_packages_depend_on_no_directory_time_or_setting_of_the_user(self):
+        packages = []
+        for name, settings in (("first", "umask 022; export TZ=UTC"), ("second/deeper", "umask 077; export TZ=XYZ-13")):
+            folder = f"{self.root}/{name}"
+            shutil.copytree(self.release, folder)
+            subprocess.run(["sh", "-ec", f'{settings}; "$0/deb.sh" "$1" "$2"; "$0/rpm.sh" "$1" "$2"', PACKAGING, folder,
+                            ARCHITECTURE], check=True)
+            packages.append(subprocess.check_output("sha256sum *.deb *.rpm", shell=True, cwd=folder))
+            ended = int(time.time())
+            eventually(lambda: int(time.time()) > ended, 2, "another second for the next build")
+        self.assertEqual(*packages)
 
 
 class Quiet(http.server.SimpleHTTPRequestHandler):
