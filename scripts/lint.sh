@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The usual linters on files that are newer than these checks: clang-tidy (.clang-tidy), flake8 and shellcheck, tests
-# included; mypy on Python outside tests. Needs a configured build/dev, for clang-tidy's flags. Exit code 1: offences.
+# included; mypy on Python outside tests; actionlint on the workflows. Needs a configured build/dev, for clang-tidy's flags.
+# Exit code 1: offences.
 #
 # clang-tidy takes minutes for all of them, so it reads only what this clone has changed since origin's main branch. With
 # MK_LINT=all, as in .ci/run, or without an origin, it reads all.
@@ -9,6 +10,7 @@ cd "$(dirname "$0")/.."
 source scripts/huge_pages.sh
 
 FIRST=68344e721987f112f8721fb3d6ad9a1ec6c2a6fc  # files of this commit are left as they are
+ACTIONLINT=actionlint-1.7.12
 
 git cat-file -e "$FIRST" 2> /dev/null ||
   { echo "lint: this clone lacks the history that tells new files; git fetch --unshallow brings it" >&2; exit 1; }
@@ -37,6 +39,22 @@ check() {
   if "$@"; then echo "lint: $name: $count files"; else echo "lint: $name: offences, see above"; failed=1; fi
 }
 
+# Debian has no actionlint. Without micromamba the one on PATH is used; its absence fails only with CI=true, like a skipped test.
+check_workflows() {
+  local folder=$PWD/build/$ACTIONLINT workflows=(.github/workflows/*.yml)
+  if [ ! -x "$folder/bin/actionlint" ] && command -v micromamba > /dev/null; then
+    rm -rf "$folder"
+    micromamba create --quiet --yes --prefix "$folder" --override-channels --channel conda-forge "${ACTIONLINT/-/=}" > /dev/null || true
+  fi
+  local PATH=$folder/bin:$PATH
+  if command -v actionlint > /dev/null; then
+    check actionlint "${#workflows[@]}" actionlint "${workflows[@]}"
+  else
+    echo "lint: actionlint: SKIPPED; put it on PATH, or install micromamba, with which this script installs conda-forge's"
+    [ "${CI:-}" != true ] || failed=1
+  fi
+}
+
 mapfile -t cpp < <(new_files 'src/*.cc' 'test/*.cc' | changed_files)
 mapfile -t python < <(new_files '*.py')
 mapfile -t typed < <(new_files '*.py' ':!test/' ':!*_test.py')
@@ -45,6 +63,7 @@ check clang-tidy "${#cpp[@]}" /usr/bin/python3 scripts/tidy_cpp.py "${cpp[@]}"
 check flake8 "${#python[@]}" /usr/bin/python3 -m flake8 --max-line-length 130 --extend-ignore E203,W503 "${python[@]}"
 check mypy "${#typed[@]}" mypy --strict --cache-dir build/mypy "${typed[@]}"
 check shellcheck "${#shell[@]}" shellcheck --severity warning "${shell[@]}"
+check_workflows
 /usr/bin/python3 scripts/tidy.py || failed=1
 /usr/bin/python3 scripts/field_paths.py || failed=1
 /usr/bin/python3 scripts/reference.py --check || failed=1

@@ -20,6 +20,7 @@ DEBIAN = {
     "etcd": "etcd-server",
     "etcdctl": "etcd-client",
     "pebble": "pebble",
+    "skopeo": "skopeo",
 }
 CONDA_FORGE = {
     "coredns": "coredns=1.8.4",
