@@ -1,46 +1,63 @@
 #!/usr/bin/env bash
-# Installs what is missing, builds, and runs all tests: unit tests, system tests with the real binary, and the linters.
+# Installs what is missing, builds, and runs all tests: system tests with the real binary, unit tests, and the linters.
 #
-#   scripts/test.sh [--long]      more storms in the unit tests, and the system tests that take long
+#   scripts/test.sh --fast      the unit tests and a short set of system tests, without the linters
+#   scripts/test.sh --long      more storms in the unit tests, and the system tests that take long
 #
 # The last line is "N passed, N failed". A test that could not run here says why, and has failed if CI=true is in the
-# environment. Fuzzing is by hand: scripts/fuzz.sh.
+# environment. scripts/qualify.py runs what a release needs besides.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-case "$*" in
-  "" | --long) ;;
-  *) echo "usage: $0 [--long]" >&2; exit 2 ;;
+mode=$*
+case $mode in
+  "") selection=() ;;
+  --fast) selection=(test_guestbook test_workloads test_dns_service test_ingress.Ingress test_pod_streams test_released_data) ;;
+  --long) selection=(--long) ;;
+  *) echo "usage: $0 [--fast | --long]" >&2; exit 2 ;;
 esac
 source scripts/install_packages.sh
 source scripts/unit_tests.sh
 
-install_missing build unit run guestbook test lint
-scripts/build.sh dev mk unit_tests linktests
+install_missing build unit run guestbook test
+[ "$mode" = --fast ] || install_missing lint
+scripts/build.sh dev mk
 
-# Beside the tests, which mostly wait.
-nice -n 19 scripts/lint.sh > build/lint.log 2>&1 &
-linting=$!
-
-echo "==> unit tests"
-[ "$*" != --long ] || export MK_SEEDS=200
-run_unit_tests dev
+# The system tests wait for much of their time, so the unit tests are compiled beside them. The linters follow, because
+# clang-tidy reads the tests' precompiled header.
+(source scripts/huge_pages.sh; exec nice -n 19 cmake --build build/dev --target unit_tests linktests) > build/unit-build.log 2>&1 &
+building=$!
+if [ "$mode" != --fast ]; then
+  (tail --pid "$building" -f /dev/null; exec nice -n 19 scripts/lint.sh) > build/lint.log 2>&1 &
+  linting=$!
+fi
 
 echo "==> system tests"
-mkdir -p build
-set -o pipefail
-/usr/bin/python3 test/system/run.py --mk build/dev/mk "$@" 2>&1 | tee build/system-tests.log || true
+/usr/bin/python3 test/system/run.py --mk build/dev/mk "${selection[@]}" 2>&1 | tee build/system-tests.log || true
 last=$(tail -n 1 build/system-tests.log)
 system_passed=$(sed -n 's/^\([0-9]*\) passed.*/\1/p' <<< "$last")
 system_failed=$(sed -n 's/^.* passed, \([0-9]*\) failed.*/\1/p' <<< "$last")
-echo "==> linters, on files newer than them"
-lint_failed=0
-wait "$linting" || lint_failed=1
-cat build/lint.log
 skipped=$(sed -n 's/^.*, \([0-9]*\) skipped$/\1/p' <<< "$last")
 if [ -z "$system_passed" ]; then
   echo "the system tests did not come to their end"
   system_passed=0
   system_failed=1
+fi
+
+echo "==> unit tests"
+[ "$mode" != --long ] || export MK_SEEDS=200
+if wait "$building"; then
+  run_unit_tests dev
+else
+  tail -n 60 build/unit-build.log
+  echo "the unit tests do not build; see build/unit-build.log"
+  UNIT_FAILED=1
+fi
+
+lint_failed=0
+if [ "$mode" != --fast ]; then
+  echo "==> linters, on files newer than them"
+  wait "$linting" || lint_failed=1
+  cat build/lint.log
 fi
 
 # Said again, last: whoever reads the output of a CI service often sees only its end.

@@ -14,7 +14,7 @@ run_unit_tests asan
 
 echo "==> generated scenarios under ASan and UBSan"
 log=build/asan/generated.log status=0
-/usr/bin/python3 test/system/run.py --mk build/asan/mk --jobs 1 test_generated.Scenarios 2>&1 | tee "$log" || status=$?
+/usr/bin/python3 test/system/run.py --mk build/asan/mk --jobs 1 --long test_generated.Scenarios 2>&1 | tee "$log" || status=$?
 read -r passed failed < <(tail -n 1 "$log" | sed -n 's/^\([0-9]*\) passed, \([0-9]*\) failed.*/\1 \2/p') || true
 # A runner that did not reach its last line has failed.
 if [ -z "$failed" ] || { [ "$status" -ne 0 ] && [ "$failed" -eq 0 ]; }; then failed=1; fi

@@ -39,7 +39,7 @@ run_unit_test_program() {
 run_unit_tests() {
   local build=build/$1 program log skipped programs=() running=() others
   others=$(jobs -rp)  # of whoever calls
-  for program in "$build"/{src,test}/*/{apiserver,quorum,kubelet,networkpolicy,sim,proxy}_test "$build"/{src,test}/*/*_test; do
+  for program in "$build"/test/sim/sim_test "$build"/src/*/{apiserver,kubelet,networkpolicy,proxy,quorum}_test "$build"/{src,test}/*/*_test; do
     [[ ! -x $program || " ${programs[*]} " == *" $program "* ]] || programs+=("$program")
   done
   for program in "${programs[@]}"; do

@@ -25,6 +25,7 @@ class Scenarios(unittest.TestCase):
         cls.trial = Trial(fixture.lab)
         cls.addClassCleanup(cls.trial.close)
 
+    @fixture.long  # CI runs it under the sanitizers
     def test_a_careless_user_violates_no_invariant(self):
         for seed in SEEDS:
             steps = self.trial.steps(seed)
