@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs the system tests: the real binary with real runc, overlayfs, iptables and network namespaces.
 
-  sudo test/system/run.py [--mk build/dev/mk] [--jobs N] [--long] [--keep] [WORD ...]
+  sudo test/system/run.py [--mk build/dev/mk] [--jobs N] [--long | --only-long] [--skip WORD] [--keep] [WORD ...]
 
 A test runs if its name contains a WORD. Everything happens inside namespaces of this run's own: when it ends, however
 it ends, nothing is left. The last line is "N passed, N failed" with ", N skipped" where something could not be tested
@@ -39,6 +39,8 @@ def parse():
     parser.add_argument("--mk", default=os.path.join(ROOT, "build", "dev", "mk"))
     parser.add_argument("--jobs", type=int, default=JOBS, help=f"laboratories at work at the same time, {JOBS}")
     parser.add_argument("--long", action="store_true", help="the long tests too")
+    parser.add_argument("--only-long", action="store_true", help="only the long tests")
+    parser.add_argument("--skip", action="append", default=[], metavar="WORD", help="not the tests whose name contains it")
     parser.add_argument("--keep", action="store_true", help="keep the run's folders, until the next run")
     for name in ("--inside", "--queue", "--reports"):  # of a laboratory: its folder, and what it has from the runner
         parser.add_argument(name, type=str if name == "--inside" else int, help=argparse.SUPPRESS)
@@ -64,7 +66,9 @@ def load(arguments):
                 continue
             method = getattr(test, test._testMethodName)  # noqa: SLF001
             why = getattr(test, "left_out", None) or getattr(method, "left_out", None)
-            if why is None or (why == fixture.LONG and arguments.long):
+            if any(word in test.id() for word in arguments.skip) or (arguments.only_long and why != fixture.LONG):
+                continue
+            if why is None or (why == fixture.LONG and (arguments.long or arguments.only_long)):
                 classes.setdefault((module, type(test)), []).append(test)
             else:
                 left_out[why] += 1
@@ -138,7 +142,7 @@ def keep_logs(started):
 
 
 def run_outside(arguments, classes, score):
-    words = [os.path.abspath(__file__), "--mk", arguments.mk, *(["--long"] if arguments.long else []), *arguments.words]
+    words = [os.path.abspath(__file__), *sys.argv[1:]]
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # through every "finally"
     with laboratories(min(arguments.jobs, len(classes)), words, range(len(classes)), arguments.keep) as started:
         for each, report in follow(started):

@@ -1,0 +1,112 @@
+"""The steps of scripts/qualify.py: everything that a release needs and .ci/run does not do."""
+
+import dataclasses
+import os
+import platform
+import shlex
+from collections.abc import Callable
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[1]
+ARCHITECTURES = ("amd64", "arm64", "arm")
+RELEASE_URL = "http://10.0.2.100/release"  # where the virtual machines find it
+DEV = "scripts/build.sh dev mk"
+SYSTEM = "/usr/bin/python3 test/system/run.py"
+# Tests that the local kernel may leave out.
+KERNEL_TESTS = {"wireguard": "test_encryption test_external_ip", "apparmor": "test_app_armor", "nfs": "test_nfs.",
+                "cgroup-v2": "test_node_resources", "quotas": "test_volume_quotas"}
+
+
+def needs_nothing() -> str:
+    return ""
+
+
+def needs_root() -> str:
+    return "" if os.geteuid() == 0 else "it needs root"
+
+
+def needs_build_host() -> str:
+    is_debian = platform.freedesktop_os_release().get("VERSION_CODENAME") in ("bookworm", "trixie")
+    return needs_root() if is_debian and platform.machine() == "x86_64" else "it needs Debian 12 or 13 on x86-64"
+
+
+@dataclasses.dataclass(frozen=True)
+class Step:
+    name: str
+    minutes: int  # expected on two processors with an empty compiler cache, but with the dev build in it
+    command: str  # for bash -e, in the repository's root
+    after: tuple[str, ...] = ()  # the steps whose files it uses
+    obstacle: Callable[[], str] = needs_root  # why this machine cannot run it
+
+    @property
+    def limit_seconds(self) -> float:
+        return 60 * (3 * self.minutes + 15)
+
+
+def steps(folder: Path, previous: str, minutes: int) -> list[Step]:
+    """`folder` is the commit's own, `previous` is the previous release's commit, and `minutes` bounds each open-ended step."""
+    return [*tests(folder, previous, minutes), *releases(folder), *machines(folder)]
+
+
+def tests(folder: Path, previous: str, minutes: int) -> list[Step]:
+    clone = shlex.quote(str(folder / "previous"))
+    other = f"MK_OTHER_RELEASE={clone}/build/dev/mk"
+    asan = "scripts/build.sh asan mk"
+    fuzz_seconds = max(1, 2 * 60 * minutes // len(list(ROOT.glob("src/**/*_fuzz.cc"))))  # two targets run at a time
+    return [
+        Step("previous", 6, f"rm -rf {clone}; git clone --quiet --no-checkout . {clone}; cd {clone}; "
+                            f"git checkout --quiet --detach {previous}; {DEV}", obstacle=needs_nothing),
+        Step("upgrade", 4, f"{DEV}; {other} {SYSTEM} test_previous_release test_rolling_upgrade UpgradedStorage", ("previous",)),
+        Step("long-unit", 20, f"{DEV} unit_tests; build/dev/src/gateway/gateway_test '[long]'; source scripts/unit_tests.sh; "
+                              'export MK_SEEDS=200 UNIT_SECONDS=3600; run_unit_tests dev; '
+                              'echo "$UNIT_PASSED passed, $UNIT_FAILED failed"; [ "$UNIT_FAILED" -eq 0 ]'),
+        Step("long-system", 20, f"{DEV}; {other} {SYSTEM} --only-long --skip test_differential --skip test_pairs "
+                                "--skip test_ingress_generated --skip test_generated", ("previous",)),
+        Step("differential", 12, f"{DEV}; test/system/differential/run.py"),
+        Step("pairs", 20, f"{DEV}; {SYSTEM} --only-long test_pairs"),
+        Step("generated", minutes + 12, f"{asan}; test/system/generated/run.py --mk build/asan/mk --minutes {minutes} 1000"),
+        Step("history", minutes + 4, f"{DEV}; {other} test/system/history/run.py --minutes {minutes} 1000", ("previous",)),
+        Step("routing", minutes + 1, f"{DEV}; MK_ROUTING_MINUTES={minutes} {SYSTEM} --only-long test_ingress_generated"),
+        Step("slow-start-asan", 5, f"{asan}; {SYSTEM} --long --mk build/asan/mk test_slow_start"),
+        Step("threads", 20, "scripts/test_threads.sh"),
+        Step("fuzz", minutes + 20, f"FUZZ_JOBS=2 scripts/fuzz.sh {fuzz_seconds}", obstacle=needs_nothing),
+        Step("unjoined", 20, "scripts/install_packages.sh build unit; cmake --preset dev -B build/unjoined -DMK_JOIN=OFF; "
+                             "cmake --build build/unjoined --target mk unit_tests linktests", obstacle=needs_nothing),
+        Step("coverage", 35, "scripts/coverage.sh"),
+    ]
+
+
+def releases(folder: Path) -> list[Step]:
+    dist, root = (shlex.quote(str(folder / name)) for name in ("dist", "root"))
+    after = ("release",)
+    return [
+        Step("release", 45, f"rm -rf {dist}; packaging/build.sh {RELEASE_URL} {dist}", obstacle=needs_build_host),
+        Step("bundled-runtime", 3, f"rm -rf {root}; INSTALL_MK_URL={dist} INSTALL_MK_ROOT={root} sh {dist}/install.sh; "
+                                   f"MK_PREFER_BUNDLED_BIN=true {SYSTEM} --mk {root}/usr/local/bin/mk test_pod_ test_workloads",
+             after),
+        *(Step(f"reproducible-{each}", 16, f"packaging/compare_builds.sh {dist} {each}", after) for each in ARCHITECTURES),
+        *(Step(f"board-{each}", 3, f"test/machines/boards.py --release {dist} {each}", after) for each in ARCHITECTURES),
+    ]
+
+
+def machines(folder: Path) -> list[Step]:
+    def with_release(name: str, minutes: int, script: str, words: str = "") -> Step:
+        command = f"test/machines/{script} --release {shlex.quote(str(folder / 'dist'))} {words}"
+        return Step(name, minutes, command.strip(), ("release",))
+
+    traits = sorted(each.stem for each in ROOT.glob("test/machines/traits/*.sh") if each.stem != "laptop")
+    return [
+        *(with_release(f"vm-{system}", 25 if system == "reduced-kernel" else 12, "first_hour.py", f"--system {system}")
+          for system in ("debian-11", "debian-12", "openrc", *traits)),
+        with_release("vm-debian-13-package", 12, "first_hour.py", "--system debian-13 --package"),
+        with_release("vm-clone", 10, "first_hour.py", "--clone"),
+        with_release("vm-laptop", 20, "laptop.py"),
+        with_release("vm-stories", 45, "stories.py"),
+        with_release("vm-damage", 8, "damage.py"),
+        Step("vm-devices", 10, f"{DEV}; test/machines/devices.py", obstacle=needs_build_host),
+        *(Step(f"kernel-{name}", 15, f"{DEV}; test/machines/kernel.py {words}", obstacle=needs_build_host)
+          for name, words in KERNEL_TESTS.items()),
+        Step("kernel-unit", 10, "scripts/build.sh dev kubelet_test; test/machines/kernel.py --unit "
+                                "build/dev/src/kubelet/kubelet_test -- '-#' '[#wireguard_test],[#relay_test]'",
+             obstacle=needs_build_host),
+    ]
