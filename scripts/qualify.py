@@ -14,6 +14,7 @@ import fnmatch
 import json
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -26,6 +27,7 @@ from qualify_steps import ROOT, Step
 LAST_UNTAGGED_RELEASE = "42f3913b"
 PASSED, FAILED, TIMED_OUT, CANNOT_RUN, NOT_RUN = "passed", "FAILED", "TIMED OUT", "CANNOT RUN", "not run"
 CLEANUP_SECONDS = 60
+HOST_LOGS = ROOT / "build" / "system-test-logs"  # of failed system tests; the next failure would replace them
 PR_SET_CHILD_SUBREAPER = 36
 INTERRUPTS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
@@ -149,11 +151,14 @@ class Qualification:
             log.replace(self.folder / f"{step.name}.attempt-{before.attempts}.log")
         print(f"==> {step.name}: about {step.minutes} min, log {log}", flush=True)
         self.record(step, Result(NOT_RUN, "interrupted", attempts=before.attempts))
+        shutil.rmtree(HOST_LOGS, ignore_errors=True)
         began = time.monotonic()
         result = judge(execute(step, log), log.read_text(encoding="utf-8", errors="replace"))
         if clean_commit() != self.commit:
             sys.exit(f"the checkout changed during the step {step.name}, whose result is discarded")
         result.seconds, result.command, result.attempts = time.monotonic() - began, step.command, before.attempts + 1
+        if HOST_LOGS.exists():
+            HOST_LOGS.replace(self.folder / f"{step.name}.attempt-{result.attempts}.hosts")
         self.record(step, result)
         print(f"    {result.outcome} {result.detail}", flush=True)
 

@@ -18,7 +18,7 @@ class Short(Step):
 
 def steps(folder, previous, minutes):
     return [Step("build", 1, f"echo {previous} {minutes} >> build/runs; echo '3 passed, 0 failed'"),
-            Step("breaks", 1, "test -e build/mended; echo reached"),
+            Step("breaks", 1, "test -e build/mended || ! mkdir build/system-test-logs || exit; echo reached"),
             Step("follows", 1, "true", ("breaks",)),
             Step("skips", 1, "echo '3 passed, 0 failed, 1 skipped'"),
             Step("empty", 1, "echo '0 passed, 0 failed'"),
@@ -67,6 +67,7 @@ class Runner(unittest.TestCase):
         self.assertEqual(self.outcomes(1, "--skip", "waits", "--skip", "edits"), {
             "build": "passed", "breaks": "FAILED", "follows": "CANNOT RUN", "skips": "CANNOT RUN", "empty": "CANNOT RUN",
             "foreign": "CANNOT RUN", "hangs": "TIMED OUT", "waits": "not run", "edits": "not run"})
+        self.assertTrue((self.root / f"build/qualify/{self.head}/breaks.attempt-1.hosts").is_dir())
         (self.root / "build/mended").touch()
         self.assertEqual(self.outcomes(1, "b*")["breaks"], "FAILED")
         said = self.qualify(0, "--retry", "follows")
