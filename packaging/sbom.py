@@ -80,6 +80,7 @@ def main() -> None:
     for name, inputs in read.items():
         # The programs were linked while the sysroot had another name.
         inside = {re.sub(rf"^.*/sysroot-{debian}(\.new)?/", "/", os.path.normpath(each)) for each in inputs}
+        inside |= {"/usr" + path for path in inside}  # clang finds the C++ library through the link /lib
         sources = {contents[path] for path in inside if path in contents}
         used |= sources
         files.append(describe(folder / f"{name}-linux-{architecture}", "application"))
