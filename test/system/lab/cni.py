@@ -23,7 +23,7 @@ def make_room(host, resolv_conf):
     host.run("sh", "-c", f"mkdir -p {room} && mount -t tmpfs t {room} && mkdir {room}/upper {room}/work && "
                          f"mount -t overlay o -o lowerdir=/etc,upperdir={room}/upper,workdir={room}/work /etc && "
                          f"mount --bind {resolv_conf} $(realpath /etc/resolv.conf) && mount -t tmpfs t /opt && "
-                         "mount --make-rshared /")
+                         f"rm -rf {CONFIGURATION} && mount --make-rshared /")  # Podman's package has a network there
 
 
 def cluster(lab, name, flags=FLAGS, **more):
