@@ -21,6 +21,7 @@ DEBIAN = {
     "etcdctl": "etcd-client",
     "pebble": "pebble",
     "skopeo": "skopeo",
+    "podman": "podman",
 }
 CONDA_FORGE = {
     "coredns": "coredns=1.8.4",
