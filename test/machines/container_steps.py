@@ -5,7 +5,7 @@ import shlex
 from lab import IMAGE, REGISTRY, ROOT, Story, apply_guestbook, apply_pod, as_user, wait_for
 from machine import Machine
 
-# The user has no other mk than a client on the host.
+# On the host, mk serves only as kubectl.
 DOWNLOAD = ("mkdir -p bin; curl -sfo bin/kubectl http://10.0.2.100/release/mk-linux-amd64; chmod +x bin/kubectl; "
             "docker image inspect localhost/mk > /dev/null 2>&1 || "
             "curl -sf http://10.0.2.100/release/mk-image-amd64.tar | docker load; docker version --format '{{.Server.Version}}'")
@@ -34,8 +34,9 @@ def pull(name: str) -> str:
 
 
 def stop(name: str) -> str:
-    """The container must end by itself before Docker kills it."""
-    return f"time docker stop {name}; docker logs --tail 8 {name}; [ $(docker inspect -f '{{{{.State.ExitCode}}}}' {name}) = 0 ]"
+    """The container must end by itself. An emulated machine may need more than Docker's ten seconds."""
+    return (f"docker stop --time 60 {name}; docker logs {name} 2>&1 | grep 'stopping a pod'; "
+            f"[ $(docker inspect -f '{{{{.State.ExitCode}}}}' {name}) = 0 ]")
 
 
 def pods_are_inside(name: str) -> str:
@@ -59,7 +60,7 @@ def tell_of_container(machine: Machine, story: Story) -> None:
                               + wait_for("curl -sf -m 10 -d entry=hello http://127.0.0.1:30080/cgi-bin/add", 60)
                               + f"; {ENTRIES} | grep hello",
         "its limits are in the container's cgroup": pods_are_inside("mk"),
-        "docker stop ends the pods in time": f"{NODE_ADDRESS} > address; {stop('mk')}",
+        "docker stop ends the pods": f"{NODE_ADDRESS} > address; {stop('mk')}",
         "another container takes the address": f"docker run --detach --name other --entrypoint sleep {IMAGE} 10000",
         "the guestbook answers after docker start": f"docker start mk; {wait_for(ENTRIES + ' | grep hello', 200)}; "
                                                     f"echo $(cat address) $({NODE_ADDRESS}); "

@@ -13,12 +13,14 @@ from collections.abc import Callable
 from pathlib import Path
 
 import container_steps
+import rootless_steps
 from lab import ROOT, Story, as_user, enter_namespaces, make_machine
 from machine import Machine
 
 SYSTEM = "laptop"
 PARTS: dict[str, Callable[[Machine, Story], None]] = {
-    "container": container_steps.tell_of_container, "compose": container_steps.tell_of_compose}
+    "rootless": rootless_steps.tell_of_rootless, "container": container_steps.tell_of_container,
+    "compose": container_steps.tell_of_compose}
 
 
 def boot(machine: Machine) -> str:
