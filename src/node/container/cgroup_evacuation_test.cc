@@ -11,7 +11,7 @@ using namespace mk::node;
 
 TEST_CASE("an evacuation moves the visible processes and enables all controllers") {
   const TempDir dir;
-  const std::string group = dir.path();
+  const std::string& group = dir.path();
   REQUIRE(make_dirs(group + "/init").ok());
   REQUIRE(write_file(group + "/cgroup.procs", "42\n0\n").ok());
   REQUIRE(write_file(group + "/cgroup.controllers", "cpu memory pids\n").ok());
