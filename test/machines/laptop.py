@@ -20,7 +20,7 @@ from machine import Machine
 SYSTEM = "laptop"
 PARTS: dict[str, Callable[[Machine, Story], None]] = {
     "rootless": rootless_steps.tell_of_rootless, "container": container_steps.tell_of_container,
-    "compose": container_steps.tell_of_compose}
+    "compose": container_steps.tell_of_compose, "podman": container_steps.tell_of_podman}
 
 
 def boot(machine: Machine) -> str:
