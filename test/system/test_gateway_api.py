@@ -85,7 +85,8 @@ class GatewayApi(OnGateways):
         refused("httproutes", route(matches=[{}] * 65), "at most 64")
         refused("grpcroutes", route(matches=[{"method": {"type": "Exact"}}]), "must be named")
         refused("grpcroutes", route(matches=[{"method": {"service": "a/b"}}]), "gRPC service name")
-        refused("tlsroutes", {**route(backendRefs=[{"name": "a", "port": 1}]), "hostnames": ["10.0.0.1"]}, "must not be an IP address")
+        refused("tlsroutes", {**route(backendRefs=[{"name": "a", "port": 1}]), "hostnames": ["10.0.0.1"]},
+                "must not be an IP address")
         refused("tcproutes", route(backendRefs=[]), "at least 1")
         listeners = [{"name": name, **http} for name in ("a", "b")]
         refused("listenersets", {"parentRef": {"name": "front"}, "listeners": listeners}, "must differ")
