@@ -7,8 +7,8 @@
 namespace mk::kubelet {
 
 // Copies the entries of the directory `from` into the empty directory `to`, as `cp -a` does: with owners,
-// modes, times, extended attributes and hard links. Follows no link below `from`. Nobody else may change
-// either tree meanwhile. Blocking.
+// modes, times, extended attributes and hard links. It follows no link below `from`. The caller must keep
+// other processes from changing either tree meanwhile. Blocking.
 Result<void> copy_tree(const std::string& from, const std::string& to);
 
 }  // namespace mk::kubelet
