@@ -2,15 +2,15 @@
 
 import json
 import pathlib
+import sys
 import tempfile
 import textwrap
 import unittest
 
-from lab import laboratory  # noqa: F401  (it puts scripts/ on the path)
-
-import api_record
-import gateway_api
-import kubernetes_api
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "scripts"))
+import api_record  # noqa: E402
+import gateway_api  # noqa: E402
+import kubernetes_api  # noqa: E402
 
 META = """
     type APIGroup struct{}
