@@ -18,6 +18,14 @@ constexpr std::string_view kExcluded = "node.kubernetes.io/exclude-from-external
 
 }  // namespace
 
+std::vector<std::string_view> given_source_ranges(corev1::Service service) {
+  if (const auto list = service.spec().load_balancer_source_ranges(); !list.empty())
+    return {list.begin(), list.end()};
+  const auto text =
+      trim(service.metadata().annotations()["service.beta.kubernetes.io/load-balancer-source-ranges"]);
+  return text.empty() ? std::vector<std::string_view>() : split(text, ',');
+}
+
 std::vector<std::string> load_balancer_ips(const Object& service) {
   std::vector<std::string> out;
   for (const auto ingress : corev1::Service(service).status().load_balancer().ingress())

@@ -12,6 +12,7 @@
 #include "json_output.h"
 #include "mk/base/files.h"
 #include "mk/base/user_namespace.h"
+#include "mk/base/wait_status.h"
 #include "mk/cmd/main.h"
 #include "mk/instance/runtime_options.h"
 #include "mk/node/container.h"
@@ -62,7 +63,7 @@ class ContainerInit {
     for (;;) {
       int status = 0;
       for (pid_t ended = 0; (ended = ::waitpid(-1, &status, WNOHANG)) > 0;)
-        if (ended == child) return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+        if (ended == child) return exit_code_of(status);
       siginfo_t info{};
       const int signal = ::sigwaitinfo(&signals_, &info);
       // A terminal sends its signals to the child too, except for the hangup.

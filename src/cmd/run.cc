@@ -12,6 +12,7 @@
 #include "admin.h"
 #include "mk/base/files.h"
 #include "mk/base/real_path.h"
+#include "mk/base/wait_status.h"
 #include "mk/cmd/verbs.h"
 #include "protections.h"
 #include "throwaway_server.h"
@@ -98,7 +99,7 @@ int wait_for_program(pid_t program, const sigset_t& signals) {
     if (signal > 0 && signal != SIGCHLD && (info.si_code != SI_KERNEL || signal == SIGHUP))
       ::kill(program, signal);
   }
-  return WIFSIGNALED(status) ? kSignalBase + WTERMSIG(status) : WEXITSTATUS(status);
+  return exit_code_of(status);
 }
 
 int run_in_cluster(const RunFlags& flags, std::vector<std::string> program) {

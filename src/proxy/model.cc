@@ -51,18 +51,9 @@ std::vector<std::string> load_balancer_ips(IpFamily family, const api::Object& s
   return out;
 }
 
-// The older form of spec.loadBalancerSourceRanges is an annotation with CIDRs between commas.
-std::vector<std::string_view> given_source_ranges(corev1::Service service) {
-  if (const auto list = service.spec().load_balancer_source_ranges(); !list.empty())
-    return {list.begin(), list.end()};
-  const auto text =
-      trim(service.metadata().annotations()["service.beta.kubernetes.io/load-balancer-source-ranges"]);
-  return text.empty() ? std::vector<std::string_view>() : split(text, ',');
-}
-
 // A range list that holds none of the family lets nobody in, which is not the same as an absent one.
 std::vector<std::string> source_ranges(IpFamily family, corev1::Service service) {
-  const auto list = given_source_ranges(service);
+  const auto list = api::given_source_ranges(service);
   const std::string any = words_of(family).any;
   auto ranges = accepted(family, list, is_range_of);
   if (!list.empty() && ranges.empty()) ranges.push_back(any + "/" + std::to_string(words_of(family).bits));

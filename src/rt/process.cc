@@ -15,6 +15,7 @@
 #include <initializer_list>
 
 #include "mk/base/strings.h"
+#include "mk/base/wait_status.h"
 
 extern char** environ;
 
@@ -127,7 +128,7 @@ int wait_for(pid_t pid) {
   int status = 0;
   while (::waitpid(pid, &status, 0) < 0 && errno == EINTR) {
   }
-  return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+  return exit_code_of(status);
 }
 
 std::string first_folders, last_folders;

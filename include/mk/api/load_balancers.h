@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "mk/api/object.h"
+#include "mk/api/views/corev1.h"
 
 // Services of type LoadBalancer, and the nodes that take in their traffic, as k3s' ServiceLB chooses them.
 namespace mk::api {
@@ -15,6 +16,10 @@ inline constexpr char kPoolAddresses[] = "PoolAddresses";
 std::vector<std::string> pool_addresses(const Object& service);
 
 std::vector<std::string> load_balancer_ips(const Object& service);  // or host names, whoever gave them
+
+// The items of spec.loadBalancerSourceRanges, or else of its older form, an annotation with CIDRs between
+// commas. They are not validated, and they point into `service`.
+std::vector<std::string_view> given_source_ranges(corev1::Service service);
 
 // The message of this condition lists the nodes' addresses that serve a Service but are not in its status.
 inline constexpr char kInternalAddresses[] = "InternalAddresses";

@@ -20,6 +20,7 @@
 #include "mk/base/log.h"
 #include "mk/base/unique_fd.h"
 #include "mk/base/user_namespace.h"
+#include "mk/base/wait_status.h"
 #include "rootless/child_process.h"
 #include "rootless/delegated_cgroup.h"
 #include "rootless/launcher_socket.h"
@@ -94,7 +95,7 @@ class Launcher {
     for (;;) {
       if (int status = 0; ::waitpid(child_, &status, WNOHANG) == child_) {
         child_ = -1;
-        return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+        return exit_code_of(status);
       }
       const bool has_network = check_network();
       std::array<pollfd, 2> watched{{{signals.get(), POLLIN, 0}, {socket_.get(), POLLIN, 0}}};

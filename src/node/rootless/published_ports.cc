@@ -33,9 +33,7 @@ std::vector<PublishedPort> published_ports(const api::Object& service, const std
   const auto spec = api::corev1::Service(service).spec();
   const std::string frontend = frontend_address(service);
   // The relay hides the client's address, so source ranges could not keep other machines out.
-  const bool has_source_ranges =
-      !spec.load_balancer_source_ranges().empty() ||
-      !service.annotation("service.beta.kubernetes.io/load-balancer-source-ranges").empty();
+  const bool has_source_ranges = !api::given_source_ranges(api::corev1::Service(service)).empty();
   const auto addresses = host_addresses(has_source_ranges ? "" : bind_address);
   std::vector<PublishedPort> out;
   for (const auto port : spec.ports()) {
