@@ -7,6 +7,12 @@ from lab import fixture
 from pairs import trial
 from pairs.catalog import CHOICES
 
+ADDRESS_FACTORS = {"bind-address", "advertise-address", "node-ip", "flannel-iface", "virtual-ip", "ranges", "uplink"}
+
+
+def may_conflict(pair):
+    return "hotspot-in-pod-range" in trial.names(pair) or {choice.factor for choice in pair} <= ADDRESS_FACTORS
+
 
 class Pairs(unittest.TestCase):
     def setUp(self):
@@ -36,4 +42,4 @@ class Pairs(unittest.TestCase):
 
         results = list(trial.cover(2, int(os.environ.get("MK_SEED", "1")), attempt))
         self.assertFalse(failures, "\n\n".join(failures))
-        self.assertGreater(sum(len(combination) == trial.PACKED for combination, _ in results), 10)
+        self.assertEqual([refusal for combination, refusal in results if refusal and not may_conflict(combination)], [])
