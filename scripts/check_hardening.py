@@ -14,10 +14,12 @@ PARTS = {
     "mk": r"_ZNK?2mk", "OpenSSL": r"(SSL|EVP|X509)_", "curl": r"[Cc]url_", "SQLite": r"sqlite3", "nghttp2": r"nghttp2_",
     "libarchive": r"archive_", "zstd": r"ZSTD_", "libyaml": r"yaml_", "RE2": r"_ZNK?3re2",
 }
+# On ARM, a call to a distant function goes through a thunk, which the linker names after that function.
+THUNK = r"(__[A-Za-z0-9]+Thunk_)?"
 # A pattern for an instruction that only code with that protection has.
 CALLS = {
-    "stack protector": r"<__stack_chk_fail(_local)?>",
-    "FORTIFY": r"<__[a-z]+_chk>",
+    "stack protector": rf"<{THUNK}__stack_chk_fail(_local)?>",
+    "FORTIFY": rf"<{THUNK}__[a-z]+_chk>",
     "C++ library assertions": r"glibcxx_assert_fail",
 }
 INSTRUCTIONS: dict[str, dict[str, str]] = {
