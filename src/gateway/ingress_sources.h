@@ -46,7 +46,7 @@ class IngressSources {
  private:
   struct Source {
     std::unique_ptr<client::Informer> informer;
-    bool is_absent = false;  // its kind is not defined
+    bool is_absent = false;  // its kind is not established
   };
 
   void add_source(const std::string& kind, const api::Gvr& resource, const std::string& ns,

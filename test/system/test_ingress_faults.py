@@ -4,6 +4,7 @@ The exceptions are injected with MK_FAILPOINTS, which only development builds re
 """
 
 import base64
+import pathlib
 
 from lab.cluster import tail
 from lab.wait import eventually
@@ -31,6 +32,33 @@ class LargeObjects(OnOwnGateway):
         self.answers("http://wiki.example/", headers={"Authorization": b"Basic " + base64.b64encode(b"ren\xe9:winter")})
         self.answers("http://huge.example/1", 403)
         self.sees_event("huge", "LimitExceeded", "8 MiB")
+
+
+class KindInConflict(OnOwnGateway):
+    def test_a_kind_is_followed_once_it_is_established(self):
+        definitions = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+        routes = definitions + "/ingressroutes.traefik.io"
+        spec = self.api.get(routes)["spec"]
+        self.api.delete(routes)
+        eventually(lambda: self.api.request("GET", routes).status == 404, 20, "the deletion")
+        self.api.create(definitions, {"metadata": {"name": "rivals.traefik.io"},
+                                      "spec": {**spec, "names": {"kind": "IngressRoute", "plural": "rivals"}}})
+        eventually(lambda: self.api.get("/apis/traefik.io/v1alpha1/rivals"), 20, "the rival's kind")
+        self.api.create(definitions, {"metadata": {"name": "ingressroutes.traefik.io"}, "spec": spec})
+        self.cluster.stop()
+        log = pathlib.Path(self.cluster.log)
+        before = log.stat().st_size
+        self.cluster.start()
+        type(self).api = self.cluster.api
+        self.ingress("shop")
+        self.answers("http://shop.example/")
+
+        self.api.delete(definitions + "/rivals.traefik.io")
+        eventually(lambda: self.api.get("/apis/traefik.io/v1alpha1/ingressroutes"), 20, "the kind")
+        self.traefik_object("IngressRoute", "wiki", {"routes": [
+            {"kind": "Rule", "match": "Host(`wiki.example`)", "services": [{"name": "one", "port": 80}]}]})
+        self.answers("http://wiki.example/")
+        self.assertNotIn("list failed", log.read_bytes()[before:].decode())
 
 
 class FaultyObjects(OnOwnGateway):
