@@ -27,10 +27,8 @@ if [ $# -gt 0 ]; then targets=("$@"); else mapfile -t targets < <(all_targets); 
 build_targets() {
   install_missing build sanitizers
   echo "==> building ${#targets[@]} fuzz targets (build/fuzz; many minutes when cold)"
-  if [ ! -e build/fuzz/build.ninja ]; then
-    cmake --preset asan -B build/fuzz -DMK_FUZZ=ON > build/fuzz-configure.log 2>&1 ||
-      { tail -n 30 build/fuzz-configure.log >&2; return 1; }
-  fi
+  cmake --preset asan -B build/fuzz -DMK_FUZZ=ON > build/fuzz-configure.log 2>&1 ||
+    { tail -n 30 build/fuzz-configure.log >&2; return 1; }
   cmake --build build/fuzz --target "${targets[@]/%/_fuzz}"
 }
 

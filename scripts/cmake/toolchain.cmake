@@ -50,7 +50,9 @@ if(MK_FUZZ)
     message(FATAL_ERROR "MK_FUZZ needs clang: use a preset with clang, such as asan")
   endif()
   set(MK_SANITIZE "address,undefined" CACHE STRING "sanitizers, as -fsanitize= takes them" FORCE)
-  add_compile_options(-fsanitize=fuzzer-no-link)
+  # libFuzzer reads all counters after each input, so a target drops the functions that it cannot reach.
+  add_compile_options(-fsanitize=fuzzer-no-link -ffunction-sections -fdata-sections)
+  add_link_options(-Wl,--gc-sections)
 endif()
 
 set(MK_SANITIZE "" CACHE STRING "sanitizers, as -fsanitize= takes them")

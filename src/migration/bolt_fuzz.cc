@@ -21,7 +21,6 @@ mk::migration::Bolt::Visit visit_to_depth(const mk::migration::Bolt& bolt, int d
 }  // namespace
 
 // A database file of etcd or containerd, whose values are protobuf messages.
-// Fuzzes: bolt.cc message.cc
 MK_FUZZ_TARGET(bolt, input) {
   const mk::UniqueFd file(::memfd_create("bolt", MFD_CLOEXEC));
   MK_ASSERT(::write(file.get(), input.data(), input.size()) == static_cast<ssize_t>(input.size()));

@@ -1,4 +1,3 @@
-// Fuzzes: proxy_header.cc
 #include "proxy_header.h"
 
 #include "fuzz/target.h"

@@ -2,7 +2,6 @@
 #include "mk/base/assert.h"
 #include "s3_xml.h"
 
-// Fuzzes: s3_xml.cc
 MK_FUZZ_TARGET(s3_xml, input) {
   MK_ASSERT(mk::snapshots::xml_element(input, "Message").size() <= input.size());
   for (const auto& item : mk::snapshots::listed_items(input, "folder/"))

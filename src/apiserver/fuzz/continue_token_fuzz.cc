@@ -1,4 +1,3 @@
-// Fuzzes: registry/position.cc
 #include "fuzz/target.h"
 #include "mk/base/assert.h"
 #include "mk/base/strings.h"

@@ -4,7 +4,6 @@
 #include "mk/base/strings.h"
 
 // A page of a pod behind the API's proxy. Moving its links must only insert the prefix.
-// Fuzzes: http/html_links.cc
 MK_FUZZ_TARGET(html_links, input) {
   const std::string prefix = "/api/v1/namespaces/a/pods/b/proxy";
   const std::string moved = mk::apiserver::move_links(input, prefix);

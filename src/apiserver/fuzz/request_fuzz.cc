@@ -1,4 +1,3 @@
-// Fuzzes: requests/request_info.cc http/negotiate.cc
 #include <algorithm>
 
 #include "fuzz/target.h"

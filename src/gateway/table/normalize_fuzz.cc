@@ -1,4 +1,3 @@
-// Fuzzes: normalize.cc
 #include "table/normalize.h"
 
 #include "fuzz/target.h"

@@ -1,4 +1,3 @@
-// Fuzzes: cdi/spec.cc view/pod_view.cc
 #include "cdi/spec.h"
 #include "fuzz/target.h"
 #include "mk/base/assert.h"

@@ -1,5 +1,3 @@
-// Fuzzes: images/unpack.cc files/fs.cc images/tar_reader.cc files/digest.cc files/open_below.cc
-// Fuzzes: images/tar_protocol.cc images/archive_decoders.cc images/disk_reserve.cc
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <sys/stat.h>

@@ -1,4 +1,3 @@
-// Fuzzes: images/manifest.cc files/digest.cc
 #include "images/manifest.h"
 
 #include "files/digest.h"

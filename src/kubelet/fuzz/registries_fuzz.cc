@@ -1,4 +1,3 @@
-// Fuzzes: images/registries.cc images/rewrite.cc images/reference.cc files/digest.cc
 #include "fuzz/target.h"
 #include "images/reference.h"
 #include "images/registries.h"
