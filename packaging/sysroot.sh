@@ -152,8 +152,9 @@ sed -i 's|/libyajl_s\.a$|/libyajl.a|' "$new/contents"
 build_program crun crun --disable-{systemd,criu,dl}
 build_program iptables iptables/xtables-nft-multi --disable-connlabel
 # These libraries go without the tables that exceptions need, which take 1 MB: no exception passes through them.
+# objcopy invalidates .llvm_addrsig, and the linker would warn about each object that has it.
 for library in crypto ssl sqlite3 zstd nghttp2 archive lzma bz2 z yaml curl; do
-  llvm-objcopy-19 --remove-section=.eh_frame "$libraries/lib$library.a"
+  llvm-objcopy-19 --remove-section=.eh_frame --remove-section=.llvm_addrsig "$libraries/lib$library.a"
 done
 cp "$work/wanted" "$new/packages"
 rm -rf "$sysroot"
