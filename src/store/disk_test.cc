@@ -1,5 +1,9 @@
 #include <catch2/catch.hpp>
 
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <csignal>
 #include <thread>
 
 #include "mk/base/files.h"
@@ -80,6 +84,25 @@ TEST_CASE("A real disk says which path failed and why") {
   const auto written = full.value()->write(0, "x");
   CHECK(written.error().is(Reason::kServiceUnavailable));
   CHECK(written.error().message() == "write /dev/full: No space left on device; free some space");
+}
+
+TEST_CASE("A lock ends with its file, also while a child has a copy of the descriptor") {
+  const TempDir temp;
+  auto disk = make_real_disk();
+  const auto open = [&] { return disk->open(temp.path() + "/f", Disk::Open::kCreate).value(); };
+  auto first = open();
+  REQUIRE(first->lock());
+  const pid_t child = ::fork();
+  REQUIRE(child >= 0);
+  if (child == 0) {
+    ::pause();
+    ::_exit(0);
+  }
+  CHECK_FALSE(open()->lock());
+  first.reset();
+  CHECK(open()->lock());
+  ::kill(child, SIGKILL);
+  ::waitpid(child, nullptr, 0);
 }
 
 TEST_CASE("Writes past the page cache and through it make one file") {

@@ -38,6 +38,8 @@ class RealFile : public File {
  public:
   RealFile(int fd, std::string path) : fd_(fd), path_(std::move(path)) {}
   ~RealFile() override {
+    // Closing is not enough: a child of another thread shares the lock until it calls exec.
+    if (is_locked_) set_lock(F_UNLCK);
     ::close(fd_);
     end_bypass();
   }
@@ -107,15 +109,9 @@ class RealFile : public File {
     return true;
   }
 
-  // The bytes that SQLite locks for a writer that wants to be alone (sqlite.org/fileformat2.html#lockbyte);
-  // of the open file, so that it holds against this process too.
   bool lock() override {
-    struct flock range {};
-    range.l_type = F_WRLCK;
-    range.l_whence = SEEK_SET;
-    range.l_start = 1 << 30;
-    range.l_len = 512;
-    return ::fcntl(fd_, F_OFD_SETLK, &range) == 0;
+    is_locked_ = set_lock(F_WRLCK);
+    return is_locked_;
   }
 
   // fdatasync and not fsync: it writes a changed size, but no time stamps.
@@ -130,6 +126,17 @@ class RealFile : public File {
   struct Free {
     void operator()(char* memory) const { std::free(memory); }
   };
+
+  // The bytes that SQLite locks for a writer that wants to be alone (sqlite.org/fileformat2.html#lockbyte);
+  // of the open file, so that it holds against this process too.
+  bool set_lock(short type) const {
+    struct flock range {};
+    range.l_type = type;
+    range.l_whence = SEEK_SET;
+    range.l_start = 1 << 30;
+    range.l_len = 512;
+    return ::fcntl(fd_, F_OFD_SETLK, &range) == 0;
+  }
 
   // Begins to write what is only in the cache, when what was begun before is written: a large file would else
   // leave all of itself to its sync, and every other sync would wait behind that. An error is told here, as
@@ -149,6 +156,7 @@ class RealFile : public File {
 
   const int fd_;
   const std::string path_;
+  bool is_locked_ = false;
   std::size_t cached_ = 0;  // written to the cache, and not on its way to the disk
   int direct_ = -1;         // the same file; what it writes must come from aligned memory
   std::unique_ptr<char, Free> buffer_;

@@ -49,7 +49,8 @@ class Doctor(unittest.TestCase):
             return self.cluster.host.run(fixture.lab.mk, *words, *self.cluster.node_flags(self.cluster.host, self.cluster.data),
                                          check=False)
 
-        run("snapshot", "save")
+        saved = run("snapshot", "save")
+        self.assertEqual(saved.returncode, 0, saved.stderr)
         for verb, field in (("members", "version"), ("snapshot list", "created"), ("images list", "names"), ("check", "status")):
             self.assertTrue(json.loads(run(*verb.split(), "-o", "json").stdout)["items"][0][field], verb)
         self.assertEqual(run("members", "-o", "xml").returncode, 2)
