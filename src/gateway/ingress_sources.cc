@@ -6,7 +6,6 @@
 #include "mk/api/pods.h"
 #include "mk/api/resource.h"
 #include "mk/api/secrets.h"
-#include "mk/api/views/apiextensionsv1.h"
 #include "mk/base/strings.h"
 #include "mk/rt/backoff.h"
 
@@ -41,11 +40,6 @@ api::Object traefik_definition(const TraefikKind& kind) {
           R"("},"versions":[{"name":"v1alpha1","served":true,"storage":true,"schema":{"openAPIV3Schema":{"type":"object",)" +
           R"("properties":{"spec":{"type":"object","x-kubernetes-preserve-unknown-fields":true}}}}}]}})")
           .value());
-}
-
-bool is_established(const api::Object& definition) {
-  return api::is_true(api::apiextensionsv1::CustomResourceDefinition(definition).status().conditions(),
-                      api::apiextensionsv1::CustomResourceDefinitionConditionType::kEstablished);
 }
 
 client::ListOptions named(const std::string& name) {
@@ -86,7 +80,7 @@ rt::Task<> IngressSources::follow_when_defined(Source& source) {
   const api::Gvr resource = source.informer->resource();
   for (rt::Backoff retry(std::chrono::milliseconds(250), std::chrono::minutes(1));;) {
     auto found = co_await client_.get(kCrds, api::Key("", resource.qualified()));
-    if (found.ok() && is_established(*found)) break;
+    if (found.ok() && !api::defined_resources(*found).empty()) break;
     source.is_absent = found.ok() || found.error().is(Reason::kNotFound);
     co_await clock_.sleep_for(retry.next());
   }
