@@ -78,21 +78,23 @@ def tests(folder: Path, previous: str, minutes: int) -> list[Step]:
 
 def releases(folder: Path) -> list[Step]:
     dist, root = (shlex.quote(str(folder / name)) for name in ("dist", "root"))
-    after = ("release",)
     return [
-        Step("release", 45, f"rm -rf {dist}; packaging/build.sh {RELEASE_URL} {dist}", obstacle=needs_build_host),
+        *(Step(f"release-{each}", 15, f"packaging/build.sh {RELEASE_URL} {dist} {each}", obstacle=needs_build_host)
+          for each in ARCHITECTURES),
         Step("bundled-runtime", 3, f"rm -rf {root}; INSTALL_MK_URL={dist} INSTALL_MK_ROOT={root} sh {dist}/install.sh; "
                                    f"MK_PREFER_BUNDLED_BIN=true {SYSTEM} --mk {root}/usr/local/bin/mk test_pod_ test_workloads",
-             after),
-        *(Step(f"reproducible-{each}", 16, f"packaging/compare_builds.sh {dist} {each}", after) for each in ARCHITECTURES),
-        *(Step(f"board-{each}", 3, f"test/machines/boards.py --release {dist} {each}", after) for each in ARCHITECTURES),
+             ("release-amd64",)),
+        *(Step(f"reproducible-{each}", 16, f"packaging/compare_builds.sh {dist} {each}", (f"release-{each}",))
+          for each in ARCHITECTURES),
+        *(Step(f"board-{each}", 3, f"test/machines/boards.py --release {dist} {each}", (f"release-{each}",))
+          for each in ARCHITECTURES),
     ]
 
 
 def machines(folder: Path) -> list[Step]:
     def with_release(name: str, minutes: int, script: str, words: str = "") -> Step:
         command = f"test/machines/{script} --release {shlex.quote(str(folder / 'dist'))} {words}"
-        return Step(name, minutes, command.strip(), ("release",))
+        return Step(name, minutes, command.strip(), ("release-amd64",))
 
     traits = sorted(each.stem for each in ROOT.glob("test/machines/traits/*.sh") if each.stem != "laptop")
     return [
