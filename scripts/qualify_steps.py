@@ -57,20 +57,20 @@ def tests(folder: Path, previous: str, minutes: int) -> list[Step]:
         Step("previous", 6, f"rm -rf {clone}; git clone --quiet --no-checkout . {clone}; cd {clone}; "
                             f"git checkout --quiet --detach {previous}; {DEV}", obstacle=needs_nothing),
         Step("upgrade", 4, f"{DEV}; {other} {SYSTEM} test_previous_release test_rolling_upgrade UpgradedStorage", ("previous",)),
-        Step("long-unit", 20, f"{DEV} unit_tests; build/dev/src/gateway/gateway_test '[long]'; source scripts/unit_tests.sh; "
+        Step("long-unit", 16, f"{DEV} unit_tests; build/dev/src/gateway/gateway_test '[long]'; source scripts/unit_tests.sh; "
                               'export MK_SEEDS=200 UNIT_SECONDS=3600; run_unit_tests dev; '
                               'echo "$UNIT_PASSED passed, $UNIT_FAILED failed"; [ "$UNIT_FAILED" -eq 0 ]'),
-        Step("long-system", 20, f"{DEV}; {other} {SYSTEM} --only-long --skip test_differential --skip test_pairs "
+        Step("long-system", 10, f"{DEV}; {other} {SYSTEM} --only-long --skip test_differential --skip test_pairs "
                                 "--skip test_ingress_generated --skip test_generated", ("previous",)),
-        Step("differential", 12, f"{DEV}; test/system/differential/run.py"),
-        Step("pairs", 20, f"{DEV}; {SYSTEM} --only-long test_pairs"),
+        Step("differential", 8, f"{DEV}; test/system/differential/run.py"),
+        Step("pairs", 6, f"{DEV}; {SYSTEM} --only-long test_pairs"),
         Step("generated", minutes + 12, f"{asan}; test/system/generated/run.py --mk build/asan/mk --minutes {minutes} 1000"),
         Step("history", minutes + 4, f"{DEV}; {other} test/system/history/run.py --minutes {minutes} 1000", ("previous",)),
         Step("routing", minutes + 1, f"{DEV}; MK_ROUTING_MINUTES={minutes} {SYSTEM} --only-long test_ingress_generated"),
         Step("slow-start-asan", 5, f"{asan}; {SYSTEM} --long --mk build/asan/mk test_slow_start"),
-        Step("threads", 20, "scripts/test_threads.sh"),
-        Step("fuzz", minutes + 20, f"FUZZ_JOBS=2 scripts/fuzz.sh {fuzz_seconds}", obstacle=needs_nothing),
-        Step("unjoined", 20, "scripts/install_packages.sh build unit; cmake --preset dev -B build/unjoined -DMK_JOIN=OFF; "
+        Step("threads", 16, "scripts/test_threads.sh"),
+        Step("fuzz", minutes + 25, f"FUZZ_JOBS=2 scripts/fuzz.sh {fuzz_seconds}", obstacle=needs_nothing),
+        Step("unjoined", 35, "scripts/install_packages.sh build unit; cmake --preset dev -B build/unjoined -DMK_JOIN=OFF; "
                              "cmake --build build/unjoined --target mk unit_tests linktests", obstacle=needs_nothing),
         Step("coverage", 35, "scripts/coverage.sh"),
     ]
@@ -98,17 +98,17 @@ def machines(folder: Path) -> list[Step]:
 
     traits = sorted(each.stem for each in ROOT.glob("test/machines/traits/*.sh") if each.stem != "laptop")
     return [
-        *(with_release(f"vm-{system}", 25 if system == "reduced-kernel" else 12, "first_hour.py", f"--system {system}")
-          for system in ("debian-11", "debian-12", "openrc", *traits)),
+        *(with_release(f"vm-{system}", 21 if system in ("reduced-kernel", "selinux") else 12, "first_hour.py",
+                       f"--system {system}") for system in ("debian-11", "debian-12", "openrc", *traits)),
         with_release("vm-debian-13-package", 12, "first_hour.py", "--system debian-13 --package"),
-        with_release("vm-clone", 10, "first_hour.py", "--clone"),
+        with_release("vm-clone", 8, "first_hour.py", "--clone"),
         with_release("vm-laptop", 20, "laptop.py"),
-        with_release("vm-stories", 45, "stories.py"),
-        with_release("vm-damage", 8, "damage.py"),
-        Step("vm-devices", 10, f"{DEV}; test/machines/devices.py", obstacle=needs_build_host),
-        *(Step(f"kernel-{name}", 15, f"{DEV}; test/machines/kernel.py {words}", obstacle=needs_build_host)
-          for name, words in KERNEL_TESTS.items()),
-        Step("kernel-unit", 10, "scripts/build.sh dev kubelet_test; test/machines/kernel.py --unit "
+        with_release("vm-stories", 41, "stories.py"),
+        with_release("vm-damage", 5, "damage.py"),
+        Step("vm-devices", 5, f"{DEV}; test/machines/devices.py", obstacle=needs_build_host),
+        *(Step(f"kernel-{name}", 25 if name == "wireguard" else 5, f"{DEV}; test/machines/kernel.py {words}",
+               obstacle=needs_build_host) for name, words in KERNEL_TESTS.items()),
+        Step("kernel-unit", 5, "scripts/build.sh dev kubelet_test; test/machines/kernel.py --unit "
                                 "build/dev/src/kubelet/kubelet_test -- '-#' '[#wireguard_test],[#relay_test]'",
              obstacle=needs_build_host),
     ]
