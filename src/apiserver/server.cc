@@ -33,6 +33,7 @@
 #include "local_client/local_client.h"
 #include "mk/base/ids.h"
 #include "mk/base/log.h"
+#include "mk/base/strings.h"
 #include "mk/pki/jwt.h"
 #include "mk/rt/blocking.h"
 #include "mk/rt/compute.h"

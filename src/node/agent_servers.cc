@@ -7,6 +7,7 @@
 #include "mk/base/ip.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/client/agent_client.h"
 #include "mk/client/https_client.h"
 #include "mk/rt/backoff.h"
 

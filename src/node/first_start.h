@@ -1,5 +1,6 @@
 #pragma once
 
+#include "mk/base/result.h"
 #include "mk/instance/options.h"
 #include "mk/rt/clock.h"
 

@@ -11,6 +11,7 @@
 #include "mk/api/resource.h"
 #include "mk/base/assert.h"
 #include "mk/base/fault.h"
+#include "mk/base/strings.h"
 #include "mk/base/utf8.h"
 #include "mk/store/packing.h"
 
@@ -195,7 +196,7 @@ api::Object at_revision(const api::Object& object, store::Revision revision) {
   return api::Object(SharedBytes(std::move(out)));
 }
 
-store::Revision revision_of(const Object& object) {
+store::Revision revision_of(const api::Object& object) {
   return parse_int(object.resource_version()).value_or(0);
 }
 

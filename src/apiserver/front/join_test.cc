@@ -1,6 +1,7 @@
 #include <fmt/format.h>
 
 #include "front/refusal_log.h"
+#include "mk/api/resource.h"
 #include "mk/apiserver/node_names.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"

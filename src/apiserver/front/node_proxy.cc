@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "auth/removed_nodes.h"
+#include "backends/addresses.h"
 #include "errors/errors.h"
 #include "http/relay.h"
 #include "mk/api/nodes.h"

@@ -2,6 +2,7 @@
 
 #include "kit/selector_index.h"
 #include "mk/client/fake_client.h"
+#include "mk/rt/loop.h"
 
 using namespace mk;
 using api::resources::kPods;
