@@ -70,8 +70,9 @@ def tests(folder: Path, previous: str, minutes: int) -> list[Step]:
         Step("slow-start-asan", 5, f"{asan}; {SYSTEM} --long --mk build/asan/mk test_slow_start"),
         Step("threads", 16, "scripts/test_threads.sh"),
         Step("fuzz", minutes + 25, f"FUZZ_JOBS=2 scripts/fuzz.sh {fuzz_seconds}", obstacle=needs_nothing),
-        Step("unjoined", 35, "scripts/install_packages.sh build unit; cmake --preset dev -B build/unjoined -DMK_JOIN=OFF; "
-                             "cmake --build build/unjoined --target mk unit_tests linktests", obstacle=needs_nothing),
+        Step("unjoined", 30, "scripts/install_packages.sh build unit; cmake --preset dev -B build/unjoined -DMK_JOIN=OFF; "
+                             "cmake --build build/unjoined --target mk unit_tests linktests -- -k 0",
+             obstacle=needs_nothing),
         Step("coverage", 35, "scripts/coverage.sh"),
     ]
 
