@@ -265,8 +265,9 @@ class Surviving(unittest.TestCase):
             raise unittest.SkipTest(f"needs {count + spare} open files, this machine allows {hard}")
         resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
         self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, (soft, hard))
-        cluster = Cluster(fixture.lab, "crowd", agent=False).start()
+        cluster = Cluster(fixture.lab, "crowd", agent=False).with_clock().start()
         self.addCleanup(cluster.host.end)
+        cluster.clock.stop()  # on a busy machine, the handshakes take longer than the server's idle timeout
         context, kept = tls_context(cluster), []
         before = memory_of(cluster)
         try:

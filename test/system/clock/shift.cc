@@ -1,5 +1,6 @@
 // Loaded into a process (LD_PRELOAD), adds seconds to what it takes for the time: to the time of day the first number
-// in the file MK_CLOCK_OFFSET, to what measures intervals the second.
+// in the file MK_CLOCK_OFFSET, to what measures intervals the second. A third number other than 0 stops the interval
+// clock at that second.
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <sys/mman.h>
@@ -13,7 +14,7 @@
 namespace {
 
 struct Offsets {
-  std::int64_t of_day, interval;
+  std::int64_t of_day, interval, stopped_at;
 };
 
 // A process that sleeps looks at its clock this often, so that it sees when time has jumped.
@@ -21,7 +22,7 @@ constexpr long kLookNanoseconds = 50'000'000;
 
 const volatile Offsets& offsets() {
   static const volatile Offsets* const shared = [] {
-    static const volatile Offsets none{0, 0};
+    static const volatile Offsets none{0, 0, 0};
     const char* path = std::getenv("MK_CLOCK_OFFSET");
     const int fd = path == nullptr ? -1 : ::open(path, O_RDONLY | O_CLOEXEC);
     void* map = fd < 0 ? MAP_FAILED : ::mmap(nullptr, sizeof none, PROT_READ, MAP_SHARED, fd, 0);
@@ -38,7 +39,10 @@ extern "C" int clock_gettime(clockid_t clock, timespec* out) {
   const int result = real(clock, out);
   if (result != 0) return result;
   if (clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE) out->tv_sec += offsets().of_day;
-  if (clock == CLOCK_MONOTONIC || clock == CLOCK_MONOTONIC_COARSE) out->tv_sec += offsets().interval;
+  if (clock == CLOCK_MONOTONIC || clock == CLOCK_MONOTONIC_COARSE) {
+    out->tv_sec += offsets().interval;
+    if (const std::int64_t second = offsets().stopped_at; second != 0) *out = {static_cast<time_t>(second), 0};
+  }
   return result;
 }
 
