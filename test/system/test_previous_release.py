@@ -10,9 +10,10 @@ import re
 import shutil
 import subprocess
 import types
+import unittest
 
 from lab import fixture
-from lab.cluster import Cluster, must_be_ready
+from lab.cluster import Cluster, must_be_ready, tail
 from lab.fixture import SEES, for_machines, pod, seen
 from lab.wait import eventually
 from test_install import PACKAGING
@@ -122,3 +123,39 @@ class PreviousRelease(Releases):
         self.check(self.old, "back")
         self.cluster.api.delete(self.core + "/pods")
         eventually(lambda: not self.cluster.pods(self.space), 60, "the previous release removes the pods of both")
+
+
+@for_machines(OTHER, "another release, named by MK_OTHER_RELEASE")
+class RemovedByPreviousRelease(unittest.TestCase):
+    """A server of 42f3913b answers a removed agent with a plain 401, which an expired certificate also gets."""
+
+    def setUp(self):
+        self.cluster = Cluster(fixture.lab, "older", agent=False)
+        self.addCleanup(self.cluster.host.end)
+        self.cluster.mk = OTHER
+        self.agent = self.cluster.start().join("newer")
+        self.addCleanup(self.agent.host.end)
+        body = pod("stays", ["sleep", "7654321"], spec={"nodeName": self.agent.host.name, "terminationGracePeriodSeconds": 1})
+        eventually(lambda: self.cluster.api.create("/api/v1/namespaces/default/pods", body))
+        eventually(lambda: must_be_ready(self.cluster.pod("default", "stays")), 40, "the pod")
+        self.assertTrue(self.pod_runs())
+        self.cluster.api.delete("/mk/v1/nodes/" + self.agent.host.name)
+        eventually(lambda: "Unauthorized" in tail(self.agent.log), 30, "the rejection of the agent")
+
+    def pod_runs(self):
+        return self.agent.host.run("pgrep", "-xf", "sleep 7654321", check=False).returncode == 0
+
+    def assert_agent_stops_its_pod(self):
+        self.assertEqual(self.agent.process.wait(60), 1)
+        self.assertFalse(self.pod_runs(), tail(self.agent.log))
+
+    def test_the_agent_stops_its_pods_when_it_restarts(self):
+        self.agent.process.stop()
+        self.agent.start()
+        self.assert_agent_stops_its_pod()
+
+    def test_the_agent_stops_its_pods_when_the_server_is_upgraded(self):
+        self.cluster.stop()
+        self.cluster.mk = fixture.lab.mk
+        self.cluster.start()
+        self.assert_agent_stops_its_pod()

@@ -197,6 +197,9 @@ def start_former_servers(servers):
 
 def reinstall_agent(fleet, agent):
     wait_for(lambda: attempt(fleet, "DELETE", f"/mk/v1/nodes/{agent}") in (200, 404), 30, f"the removal of {agent}")
+    if any(each.previous_release for each in fleet.api_members):  # such a server names the removal only at an agent's start
+        agent.hold("restart")
+        agent.release("restart")
     wait_pods_stopped(agent)
     agent.power_off("not installed")
     shutil.rmtree(agent.data)
