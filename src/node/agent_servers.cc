@@ -9,7 +9,6 @@
 #include "mk/base/strings.h"
 #include "mk/client/agent_client.h"
 #include "mk/client/https_client.h"
-#include "mk/rt/backoff.h"
 
 namespace mk::node {
 
@@ -18,7 +17,9 @@ namespace {
 constexpr Log kLog("node");
 
 constexpr const char* kSliceSelector = "metadata.name=kubernetes";
-// The pause between two watches doubles, because some agents can never reach a server's own address.
+// The pause between two watches is a share of the time since the last one that worked. The agent soon finds a
+// server that returns from a short outage, and rarely tries an address that it can never reach.
+constexpr int kOutagePerPause = 8;
 constexpr rt::Duration kStandbyPauseMin = std::chrono::seconds(1), kStandbyPauseMax = std::chrono::minutes(5);
 
 constexpr std::int64_t kStandbyWatchSeconds = 6 * 3600;  // each new watch costs a TLS handshake
@@ -101,33 +102,40 @@ void AgentServers::learn(const api::Object& slice) {
 }
 
 void AgentServers::choose_standbys(const api::Object& slice) {
-  const auto ready = urls_of(slice.json(), Listed::kReady);
-  ready_ = std::set<std::string>(ready.begin(), ready.end());
-  ready_changed_.notify_all();
-  for (const auto& url : ready_)
+  listed_ = urls_of(slice.json(), Listed::kAll);
+  ready_ = urls_of(slice.json(), Listed::kReady);
+  servers_changed_.notify_all();
+  for (const auto& url : listed_)
     if (is_standby(url) && standbys_.insert(url).second)
       group_.spawn("watch the servers through one of them", keep_standby(url));
 }
 
-// The server in use is included, as the agent may leave it without a change of the endpoints.
+// The server in use is included, as the agent may leave it without a change of the endpoints. A server that
+// is not ready is included, as it may recover after the server in use has become silent.
 bool AgentServers::is_standby(const std::string& url) const {
-  return ready_.size() > 1 && ready_.contains(url);
+  return listed_.size() > 1 && std::ranges::binary_search(listed_, url);
 }
 
 rt::Task<> AgentServers::keep_standby(std::string url) {
-  while (is_standby(url)) co_await rt::race(watch_always(url), until_unwanted(url));
+  while (is_standby(url)) co_await rt::race(watch_always(url), until_changed(url));
   standbys_.erase(url);
 }
 
-rt::Task<> AgentServers::until_unwanted(std::string url) {
-  while (is_standby(url)) co_await ready_changed_.wait();
+// Ends when the server is no standby any more, or has become ready, which also ends a long pause.
+rt::Task<> AgentServers::until_changed(std::string url) {
+  while (is_standby(url)) {
+    const bool was_ready = std::ranges::binary_search(ready_, url);
+    co_await servers_changed_.wait();
+    if (!was_ready && std::ranges::binary_search(ready_, url)) co_return;
+  }
 }
 
 rt::Task<> AgentServers::watch_always(std::string url) {
   rt::Clock& clock = *process_.clock;
-  for (rt::Backoff retry(kStandbyPauseMin, kStandbyPauseMax);;) {
-    if (co_await watch_through(url)) retry.reset();
-    co_await clock.sleep_for(retry.next());
+  for (rt::MonoTime worked = clock.mono();;) {
+    if (co_await watch_through(url)) worked = clock.mono();
+    const rt::Duration outage = clock.mono() - worked;
+    co_await clock.sleep_for(std::clamp(outage / kOutagePerPause, kStandbyPauseMin, kStandbyPauseMax));
   }
 }
 

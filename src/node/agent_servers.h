@@ -39,7 +39,7 @@ class AgentServers {
   void choose_standbys(const api::Object& slice);
   bool is_standby(const std::string& url) const;
   rt::Task<> keep_standby(std::string url);
-  rt::Task<> until_unwanted(std::string url);
+  rt::Task<> until_changed(std::string url);
   rt::Task<> watch_always(std::string url);
   rt::Task<bool> watch_through(std::string url);
   void compare(const std::string& url, const api::Object& slice);
@@ -50,9 +50,9 @@ class AgentServers {
   const std::string file_, given_url_;
   int heartbeat_seconds_ = 0;
   Told told_;
-  std::set<std::string> ready_;     // according to the server in use
-  std::set<std::string> standbys_;  // the servers that have a keep_standby() task
-  rt::Event ready_changed_;
+  std::vector<std::string> listed_, ready_;  // sorted, and according to the server in use
+  std::set<std::string> standbys_;           // the servers that have a keep_standby() task
+  rt::Event servers_changed_;
   std::unique_ptr<client::Informer> slices_;
   rt::Group group_;
 };

@@ -9,11 +9,13 @@ import unittest
 from contextlib import closing
 
 from lab import fixture
-from lab.cluster import PORT, Cluster, tail
+from lab.cluster import PORT, Cluster, is_ready, tail
+from lab.fixture import pod
 from lab.servers import MAPS, join, leader_of, roles, servers
 from lab.wait import eventually
 from lab.witness import Site, Witness
 
+ENDPOINTS = "/api/v1/namespaces/default/endpoints/kubernetes"
 SECRETS = "/api/v1/namespaces/default/secrets"
 SEALED = b"\0mke\1"
 
@@ -107,7 +109,7 @@ class TwoServers(unittest.TestCase):
         eventually(lambda: mk(first, "doctor").returncode == 0)
         self.assertIn("no problem found", witness.host.run(witness.mk, "doctor", *witness.settings).stdout)
         self.assertIn("cannot be made the leader", mk(first, "members", "lead", entry["id"], check=False).stderr)
-        [subset] = first.api.get("/api/v1/namespaces/default/endpoints/kubernetes")["subsets"]
+        [subset] = first.api.get(ENDPOINTS)["subsets"]
         self.assertEqual(len(subset["addresses"] + subset.get("notReadyAddresses", [])), 2)
         mk(first, "certificate", "rotate-ca")
         self.assertIn("witness", mk(first, "certificate", "retire-ca", check=False).stderr)
@@ -130,6 +132,21 @@ class TwoServers(unittest.TestCase):
         self.assertEqual(witness.server.wait(), 1)
         self.assertIn("was removed from the cluster", tail(witness.log))
         create(second, "alone")
+
+    def test_an_agent_leaves_a_silent_server_for_one_that_was_not_ready(self):
+        first, second = self.first, self.second
+        self.add_witness()
+        second.kill()
+        eventually(lambda: len(first.api.get(ENDPOINTS)["subsets"][0]["notReadyAddresses"]) == 1, 30, "one server not ready")
+        agent = first.join("worker", ["--heartbeat-seconds", "120"])
+        self.addCleanup(agent.host.end)
+        space = first.namespace()
+        # This is the agent's last request before its heartbeat. A later one would time out and reveal the silence.
+        eventually(lambda: first.api.get("/api/v1/nodes/" + agent.host.name)["status"].get("images"), 30, "its images")
+        first.host.unplug()
+        second.start()
+        eventually(lambda: second.api.request("POST", f"/api/v1/namespaces/{space}/pods", pod("p")).status in (201, 409))
+        eventually(lambda: is_ready(second.pod(space, "p")), 25, "a pod on the agent")
 
 
 class Refusals(unittest.TestCase):
