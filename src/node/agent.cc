@@ -143,9 +143,12 @@ rt::Task<Result<void>> AgentRole::join_servers() {
   // Of several servers another one answers: a silent one is not waited for long.
   connection.connect_timeout = std::chrono::seconds(3);
   connection.request_timeout = std::chrono::seconds(15);
-  auto kubelet_address = [this] { return worker_ ? worker_->kubelet_address() : std::string(kNoNetwork); };
-  tunnels_ = std::make_unique<KubeletTunnels>(process_, connection, std::move(kubelet_address),
-                                              options_.kubelet_port, options_.heartbeat_seconds);
+  KubeletTunnels::Kubelet kubelet;
+  kubelet.runs = [this] { return worker_ && worker_->runs(); };
+  kubelet.address = [this] { return worker_ ? worker_->kubelet_address() : std::string(kNoNetwork); };
+  kubelet.port = options_.kubelet_port;
+  tunnels_ =
+      std::make_unique<KubeletTunnels>(process_, connection, std::move(kubelet), options_.heartbeat_seconds);
   // The Lease keeps a connection of its own, so that no watch or large response delays a heartbeat.
   connection.multiplexed = [](const net::Request& request) {
     return !request.target.starts_with("/apis/coordination.k8s.io/");

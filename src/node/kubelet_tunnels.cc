@@ -9,6 +9,7 @@ constexpr Log kLog("node");
 // Until a server is asked anew: one that needs no tunnel, and one that did not answer.
 constexpr int kNotNeededHeartbeats = 90;  // each offer costs a TLS handshake
 constexpr rt::Duration kAfterFailure = std::chrono::seconds(10);
+constexpr rt::Duration kKubeletPoll = std::chrono::seconds(1);
 
 }  // namespace
 
@@ -28,6 +29,8 @@ rt::Task<> KubeletTunnels::offer_always(std::string url) {
 
 // Until the server has used it. Returns how long to wait before the next.
 rt::Task<rt::Duration> KubeletTunnels::offer(std::string url) {
+  // A server that finds the kubelet's port closed would keep a needless tunnel.
+  if (!kubelet_.runs()) co_return kKubeletPoll;
   net::ClientOptions connection = connection_;
   connection.base_url = url;
   const auto server = net::make_http_client(process_.loop, *process_.clock, std::move(connection));
@@ -36,7 +39,8 @@ rt::Task<rt::Duration> KubeletTunnels::offer(std::string url) {
   request.headers.set("Upgrade", "mk-tunnel");
   auto opened = co_await (*server)->upgrade(std::move(request));
   if (!opened.ok()) {
-    // kNotFound: the first offer may precede the registration of the Node.
+    if (opened.error().is(Reason::kConflict)) kLog.debug("a server needs no tunnel", "server", url);
+    // kNotFound: this server may not have seen the new Node yet.
     const bool busy = opened.error().is(Reason::kServiceUnavailable) || opened.error().is(Reason::kTimeout) ||
                       opened.error().is(Reason::kNotFound);
     co_return busy ? kAfterFailure
@@ -51,7 +55,7 @@ rt::Task<rt::Duration> KubeletTunnels::offer(std::string url) {
 }
 
 rt::Task<> KubeletTunnels::lead_to_kubelet(std::shared_ptr<net::RawStream> stream) {
-  auto kubelet = co_await net::connect_tcp(*process_.clock, kubelet_address_(), kubelet_port_, kAfterFailure);
+  auto kubelet = co_await net::connect_tcp(*process_.clock, kubelet_.address(), kubelet_.port, kAfterFailure);
   if (kubelet.ok()) {
     co_await net::join_streams(std::move(stream), std::move(kubelet).value());
     co_return;

@@ -16,13 +16,18 @@ namespace mk::node {
 // what the server sends through it goes to the kubelet. A server that needs none says so.
 class KubeletTunnels {
  public:
+  struct Kubelet {
+    std::function<bool()> runs;
+    std::function<std::string()> address;
+    int port = 0;
+  };
+
   // `connection`: how servers are spoken to; its URL is not used.
-  KubeletTunnels(instance::Process& process, net::ClientOptions connection,
-                 std::function<std::string()> kubelet_address, int kubelet_port, int heartbeat_seconds)
+  KubeletTunnels(instance::Process& process, net::ClientOptions connection, Kubelet kubelet,
+                 int heartbeat_seconds)
       : process_(process),
         connection_(std::move(connection)),
-        kubelet_address_(std::move(kubelet_address)),
-        kubelet_port_(kubelet_port),
+        kubelet_(std::move(kubelet)),
         heartbeat_seconds_(heartbeat_seconds) {}
 
   void set_servers(const std::vector<std::string>& urls);
@@ -39,8 +44,8 @@ class KubeletTunnels {
 
   instance::Process& process_;
   net::ClientOptions connection_;
-  const std::function<std::string()> kubelet_address_;
-  const int kubelet_port_, heartbeat_seconds_;
+  const Kubelet kubelet_;
+  const int heartbeat_seconds_;
   std::set<std::string> servers_, offered_;  // URLs: that there are, and that have a task
   rt::Group group_{process_.loop.executor()};
 };

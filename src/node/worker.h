@@ -56,6 +56,7 @@ class Worker {
   // does goes on. An error is one of the settings', and only where the process does nothing else.
   rt::Task<Result<void>> start();
   rt::Task<> stop();
+  bool runs() const { return works_; }
   // Where the kubelet's metrics are, for those who look after its certificates.
   MetricSet& kubelet_metrics() { return kubelet_metrics_; }
   // Where this machine can connect to its kubelet.

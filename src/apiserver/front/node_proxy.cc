@@ -137,7 +137,8 @@ rt::Task<> NodeProxy::accept_tunnel(Call& call) {
     co_await answer_error(call, not_found(api::resources::kNodes, node));
     co_return;
   }
-  if (!tunnels_.has(node) && co_await reaches(node)) {
+  if (!tunnels_.is_intact(node) && co_await reaches(node)) {
+    tunnels_.forget(node);
     co_await answer_error(call, Error(Reason::kConflict, "this server reaches node " + node + " without"));
     co_return;
   }

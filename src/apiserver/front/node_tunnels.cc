@@ -32,13 +32,25 @@ rt::Task<> NodeTunnels::keep(std::string name, std::shared_ptr<net::RawStream> s
 
 // Also when its request is cancelled.
 NodeTunnels::Place::~Place() {
-  if (node_.waiting.remove(tunnel_) > 0) node_.last = tunnels_.clock_.mono();
+  if (node_.waiting.remove(tunnel_) == 0) return;
+  node_.last = tunnels_.clock_.mono();
+  node_.broken = true;
 }
 
 bool NodeTunnels::has(const std::string& node) const {
   const auto found = nodes_.find(node);
   if (found == nodes_.end()) return false;
   return !found->second->waiting.empty() || clock_.mono() - found->second->last < kNextComes;
+}
+
+bool NodeTunnels::is_intact(const std::string& node) const {
+  if (!has(node)) return false;
+  const Node& known = *nodes_.at(node);
+  return !known.waiting.empty() || !known.broken;
+}
+
+void NodeTunnels::forget(const std::string& node) {
+  if (!is_intact(node)) nodes_.erase(node);
 }
 
 rt::Task<Result<int>> NodeTunnels::connect(std::string name) {
@@ -51,6 +63,7 @@ rt::Task<Result<int>> NodeTunnels::connect(std::string name) {
   const auto tunnel = node->waiting.front();
   node->waiting.pop_front();
   node->last = clock_.mono();
+  node->broken = false;
   tunnel->used_by = std::move(connection.stream);
   tunnel->taken.notify_all();
   co_return connection.socket;

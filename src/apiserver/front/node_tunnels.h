@@ -21,6 +21,10 @@ class NodeTunnels {
   rt::Task<> keep(std::string node, std::shared_ptr<net::RawStream> stream);
   // The node has one open, or used to a moment ago.
   bool has(const std::string& node) const;
+  // The node has one open, or is replacing one that this server has used.
+  bool is_intact(const std::string& node) const;
+  // Stops waiting for the replacement of a broken tunnel.
+  void forget(const std::string& node);
   // A socket that leads to the node's kubelet. Waits for a tunnel while there is none.
   rt::Task<Result<int>> connect(std::string node);
 
@@ -32,6 +36,7 @@ class NodeTunnels {
   struct Node {
     std::list<std::shared_ptr<Tunnel>> waiting;
     rt::MonoTime last{};  // when one was there
+    bool broken = false;  // the last one was closed before its use
     rt::Event arrived;
   };
   class Place {  // of a tunnel that waits
