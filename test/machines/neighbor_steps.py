@@ -24,9 +24,16 @@ def works(machine: Machine, story: Story, beside: str) -> None:
         f"{{ {wait_for(GUESTBOOK, 60)}; }}"))
 
 
+def await_reload(command: str) -> str:
+    """`command` may end with a reload of firewalld, which can outlast firewall-cmd's D-Bus timeout on an emulated machine."""
+    return (f"{{ {command} > /tmp/reload 2>&1 || {{ cat /tmp/reload; grep -q 'Did not receive a reply' /tmp/reload && "
+            f"{{ {wait_for('firewall-cmd --state', 60)}; }}; }}; }}")
+
+
 def follow_the_doctor(machine: Machine, story: Story, named: str) -> None:
     story.step(f"mk doctor names {named}, and its command is run", lambda: machine.run(
-        f"{NETWORK_FINDINGS} > /tmp/said; cat /tmp/said; grep -q '{named}' /tmp/said && sh -c \"$(tail -n 1 /tmp/said)\""))
+        f"{NETWORK_FINDINGS} > /tmp/said; cat /tmp/said; grep -q '{named}' /tmp/said && "
+        + await_reload('sh -c "$(tail -n 1 /tmp/said)"')))
 
 
 def without_repairs(machine: Machine, story: Story) -> None:
@@ -43,7 +50,8 @@ def tell_of_firewalld(machine: Machine, story: Story) -> None:
     follow_the_doctor(machine, story, "firewalld")
     works(machine, story, "in the zone trusted")
     story.step("the exemptions are restored", lambda: machine.run(
-        "rm /etc/firewalld/zones/trusted.xml && firewall-cmd --reload && /usr/local/lib/mk/exempt-interfaces add"))
+        f"rm /etc/firewalld/zones/trusted.xml && {await_reload('firewall-cmd --reload')} && "
+        "/usr/local/lib/mk/exempt-interfaces add"))
     without_repairs(machine, story)
 
 
