@@ -17,6 +17,7 @@ from lab.cluster import Cluster, must_be_ready, tail
 from lab.fixture import SEES, for_machines, pod, seen
 from lab.wait import eventually
 from test_install import PACKAGING
+from test_removed_nodes import start_pod
 from test_upgrade_plans import PLANS, Releases, plan
 
 OTHER = os.environ.get("MK_OTHER_RELEASE")
@@ -135,15 +136,10 @@ class RemovedByPreviousRelease(unittest.TestCase):
         self.cluster.mk = OTHER
         self.agent = self.cluster.start().join("newer")
         self.addCleanup(self.agent.host.end)
-        body = pod("stays", ["sleep", "7654321"], spec={"nodeName": self.agent.host.name, "terminationGracePeriodSeconds": 1})
-        eventually(lambda: self.cluster.api.create("/api/v1/namespaces/default/pods", body))
-        eventually(lambda: must_be_ready(self.cluster.pod("default", "stays")), 40, "the pod")
+        self.pod_runs = start_pod(self.cluster, self.agent.host)
         self.assertTrue(self.pod_runs())
         self.cluster.api.delete("/mk/v1/nodes/" + self.agent.host.name)
         eventually(lambda: "Unauthorized" in tail(self.agent.log), 30, "the rejection of the agent")
-
-    def pod_runs(self):
-        return self.agent.host.run("pgrep", "-xf", "sleep 7654321", check=False).returncode == 0
 
     def assert_agent_stops_its_pod(self):
         self.assertEqual(self.agent.process.wait(60), 1)

@@ -9,21 +9,22 @@ from lab.wait import eventually
 PODS = "/api/v1/namespaces/default/pods"
 
 
-class RemovedNodes(unittest.TestCase):
-    def start_pod(self, cluster, host):
-        """Returns a function that tells whether its container runs."""
-        body = fixture.pod("on-" + host.name, command=["sleep", "7654321"])
-        body["spec"].update(nodeName=host.name, terminationGracePeriodSeconds=1)
-        eventually(lambda: cluster.api.create(PODS, body))
-        eventually(lambda: must_be_ready(cluster.pod("default", "on-" + host.name)), 40, "the pod")
-        return lambda: host.run("pgrep", "-xf", "sleep 7654321", check=False).returncode == 0
+def start_pod(cluster, host):
+    """Returns a function that tells whether its container runs."""
+    body = fixture.pod("on-" + host.name, command=["sleep", "7654321"])
+    body["spec"].update(nodeName=host.name, terminationGracePeriodSeconds=1)
+    eventually(lambda: cluster.api.create(PODS, body))
+    eventually(lambda: must_be_ready(cluster.pod("default", "on-" + host.name)), 40, "the pod")
+    return lambda: host.run("pgrep", "-xf", "sleep 7654321", check=False).returncode == 0
 
+
+class RemovedNodes(unittest.TestCase):
     def test_a_removed_agent_stops_its_pods(self):
         cluster = Cluster(fixture.lab, "stays", agent=False).start()
         self.addCleanup(cluster.host.end)
         agent = cluster.join("goes")
         self.addCleanup(agent.host.end)
-        runs = self.start_pod(cluster, agent.host)
+        runs = start_pod(cluster, agent.host)
         agent.process.stop()
         cluster.api.delete("/mk/v1/nodes/" + agent.host.name)
         self.assertTrue(runs())
@@ -36,7 +37,7 @@ class RemovedNodes(unittest.TestCase):
         self.addCleanup(cluster.host.end)
         agent = cluster.join("connected")
         self.addCleanup(agent.host.end)
-        runs = self.start_pod(cluster, agent.host)
+        runs = start_pod(cluster, agent.host)
         cluster.api.delete("/mk/v1/nodes/" + agent.host.name)
         self.assertEqual(agent.process.wait(60), 1)
         self.assertFalse(runs(), tail(agent.log))
@@ -46,7 +47,7 @@ class RemovedNodes(unittest.TestCase):
         self.addCleanup(cluster.host.end)
         agent = cluster.join("former")
         self.addCleanup(agent.host.end)
-        runs = self.start_pod(cluster, agent.host)
+        runs = start_pod(cluster, agent.host)
         successor = Agent(cluster, fixture.lab.host("successor"), ["--node-name", agent.host.name])
         self.addCleanup(successor.host.end)
         agent.process.pause()  # so that it cannot create its Node again
@@ -65,7 +66,7 @@ class RemovedNodes(unittest.TestCase):
         self.addCleanup(second.host.end)
         second.agent = True
         second.start().with_node()
-        runs = self.start_pod(first, second.host)
+        runs = start_pod(first, second.host)
         [gone] = [each["id"] for each in servers.servers(first) if each["apiAddress"].startswith(second.host.address + ":")]
         self.assertTrue(runs())
         eventually(lambda: first.api.delete("/mk/v1/servers/" + gone))

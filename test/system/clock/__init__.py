@@ -18,6 +18,7 @@ class Clock:
         """`folder` is a host's. The hosts of a laboratory share the library."""
         self.library = build_preload(os.path.dirname(folder), os.path.join(HERE, "shift.cc"))
         self.path = os.path.join(folder, "clock.offset")
+        self._stopped = False
         with open(self.path, "wb") as out:
             out.write(OFFSETS.pack(seconds, 0) + STOPPED_AT.pack(0))
         with open(self.path, "r+b") as opened:
@@ -32,11 +33,13 @@ class Clock:
 
     def advance(self, seconds):
         """So much time passes at once: whatever waits no longer than that has waited enough."""
+        assert not self._stopped, "a stopped clock cannot advance"
         self._offsets[:] = OFFSETS.pack(*(each + seconds for each in OFFSETS.unpack(self._offsets[:])))
 
     def stop(self):
         """Stops the interval clock for good, so that no later timeout expires however slow the machine is. The clock first
         jumps an hour ahead, because a timed wait for a condition variable spins once the kernel's clock has passed it."""
+        self._stopped = True
         second = int(time.monotonic()) + OFFSETS.unpack(self._offsets[:])[1] + 3600
         with open(self.path, "r+b") as opened:
             os.pwrite(opened.fileno(), STOPPED_AT.pack(second), OFFSETS.size)
