@@ -5,7 +5,10 @@
 That program must name a commit of this repository, whose install script the test uses.
 """
 
+import base64
+import glob
 import os
+import random
 import re
 import shutil
 import subprocess
@@ -15,6 +18,7 @@ import unittest
 from lab import fixture
 from lab.cluster import Cluster, must_be_ready, tail
 from lab.fixture import SEES, for_machines, pod, seen
+from lab.servers import MAPS, three
 from lab.wait import eventually
 from test_install import PACKAGING
 from test_removed_nodes import start_pod
@@ -155,3 +159,26 @@ class RemovedByPreviousRelease(unittest.TestCase):
         self.cluster.mk = fixture.lab.mk
         self.cluster.start()
         self.assert_agent_stops_its_pod()
+
+
+@for_machines(OTHER, "another release, named by MK_OTHER_RELEASE")
+class LedByPreviousRelease(unittest.TestCase):
+    def test_a_server_without_its_state_recovers_when_the_others_are_upgraded(self):
+        *older, newer = three(fixture.lab, self.addCleanup, "mixed", lambda each: setattr(each, "mk", OTHER))
+        older[0].api.create(MAPS, {"metadata": {"name": "kept"}})
+        # Enough data to make the servers compact their logs, which could otherwise replace the state.
+        for number in range(24):
+            data = {"k": base64.b64encode(random.Random(number).randbytes(700_000)).decode()}
+            older[0].api.create(MAPS, {"metadata": {"name": f"large{number}"}, "binaryData": data})
+        newer.stop()
+        newer.mk = fixture.lab.mk
+        for path in glob.glob(newer.data + "/server/db/state.db*"):
+            os.remove(path)
+        newer.begin()
+        eventually(lambda: "has its log but no state" in tail(newer.log), 30, "the start without a state")
+        eventually(lambda: any("dropped a malformed message" in tail(each.log) for each in older), 30, "the leader's warning")
+        for each in older:
+            each.stop()
+            each.mk = fixture.lab.mk
+            each.start()
+        eventually(lambda: newer.api.get(MAPS + "/kept"), 60, "the state on the damaged server")

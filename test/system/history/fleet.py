@@ -94,11 +94,22 @@ class Fleet:
 
     def wait_working(self, server):
         def works():
+            if server.awaits_state():
+                self.upgrade_leader()
             if server.role == "witness":
                 return self.entry(server)["countsForQuorum"] and server.has_started()
             return server.api.request("GET", "/readyz", timeout=3).status == 200
 
         wait_for(lambda: works() and not (server.files / "db-rebuilding").exists(), 60, f"{server} to work with a whole store")
+
+    def upgrade_leader(self):
+        """A leader of the previous release does not send its state to a server that has kept its log."""
+        leader = self.leader()
+        if leader and leader.previous_release:
+            self.withdraw_promises()
+            leader.hold("upgrade", orderly=True)
+            leader.mk = self.lab.mk
+            leader.release("upgrade")
 
     def any_server(self):
         """A server that must serve, or else the most promising one."""

@@ -80,7 +80,13 @@ class Machine(Cluster):
         self.server.find()
 
     def has_started(self):
-        return b": mk started" in Path(self.log).read_bytes()[self._log_size:]
+        return b": mk started" in self._log_of_process()
+
+    def awaits_state(self):
+        return b"has its log but no state" in self._log_of_process() and not self.has_started()
+
+    def _log_of_process(self):
+        return Path(self.log).read_bytes()[self._log_size:]
 
     def configure(self, through=None, token=None):
         self.flags = list(FLAGS) if self.role == "server" else []
