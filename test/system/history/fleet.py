@@ -107,9 +107,7 @@ class Fleet:
         leader = self.leader()
         if leader and leader.previous_release:
             self.withdraw_promises()
-            leader.hold("upgrade", orderly=True)
-            leader.mk = self.lab.mk
-            leader.release("upgrade")
+            leader.restart_with(self.lab.mk)
 
     def any_server(self):
         """A server that must serve, or else the most promising one."""

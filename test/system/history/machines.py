@@ -111,6 +111,11 @@ class Machine(Cluster):
     def command(self, *words, check=True):
         return self.host.run(self.mk, *words, "--data-dir", self.data, "--config", "/nonexistent", check=check)
 
+    def restart_with(self, mk):
+        self.hold("upgrade", orderly=True)
+        self.mk = mk
+        self.release("upgrade")
+
     def hold(self, reason, orderly=False):
         with self._lock:
             self.holds.add(reason)

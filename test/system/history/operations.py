@@ -64,9 +64,7 @@ def write_much(trial, _, step):
 
 @action(OPERATIONS, "switch release")
 def switch_release(trial, server, step):
-    server.hold("upgrade", orderly=True)
-    server.mk = trial.fleet.lab.mk if server.previous_release else trial.fleet.previous_release
-    server.release("upgrade")
+    server.restart_with(trial.fleet.lab.mk if server.previous_release else trial.fleet.previous_release)
     yield f"{server} restarts with {'the previous' if server.previous_release else 'this'} release"
 
 
