@@ -38,6 +38,9 @@ def version_and_commit(program):
     return re.match(r"mk (\S+) \(commit (\w+)", said).groups()
 
 
+IS_FIRST_OF_1_37 = OTHER and version_and_commit(OTHER)[0] == "v1.37.3+mk.1"
+
+
 @for_machines(OTHER, "another release, named by MK_OTHER_RELEASE")
 class PreviousRelease(Releases):
     def setUp(self):
@@ -130,7 +133,7 @@ class PreviousRelease(Releases):
         eventually(lambda: not self.cluster.pods(self.space), 60, "the previous release removes the pods of both")
 
 
-@for_machines(OTHER, "another release, named by MK_OTHER_RELEASE")
+@for_machines(IS_FIRST_OF_1_37, "the release v1.37.3+mk.1, named by MK_OTHER_RELEASE")
 class RemovedByPreviousRelease(unittest.TestCase):
     """A server of 42f3913b answers a removed agent with a plain 401, which an expired certificate also gets."""
 
@@ -161,7 +164,7 @@ class RemovedByPreviousRelease(unittest.TestCase):
         self.assert_agent_stops_its_pod()
 
 
-@for_machines(OTHER, "another release, named by MK_OTHER_RELEASE")
+@for_machines(IS_FIRST_OF_1_37, "the release v1.37.3+mk.1, named by MK_OTHER_RELEASE")
 class LedByPreviousRelease(unittest.TestCase):
     def test_a_server_without_its_state_recovers_when_the_others_are_upgraded(self):
         *older, newer = three(fixture.lab, self.addCleanup, "mixed", lambda each: setattr(each, "mk", OTHER))
