@@ -157,6 +157,15 @@ class Changing(Kubectl):
         del body["metadata"]["uid"]
         self.says("replaced", "replace", "--force", "-f", self.file("d.json", json.dumps(body)))
 
+    def test_an_exported_object_is_created_again(self):
+        self.kubectl("create", "configmap", "a", "--from-literal=k=v")
+        exported = self.kubectl("get", "configmap", "a", "-o", "yaml").stdout
+        self.says("replaced", "replace", "--force", "-f", "-", stdin=exported)
+        for verb in ("create", "apply"):
+            self.assertEqual(self.of("configmap", "a", ".data.k"), "v")
+            self.kubectl("delete", "configmap", "a")
+            self.says("created", verb, "-f", "-", stdin=exported)
+
 
 class Applying(Kubectl):
     MANIFEST = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\ndata: {k: '1'}\n"

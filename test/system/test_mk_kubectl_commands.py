@@ -24,7 +24,15 @@ class Creating(Mk, real.Creating):
 
 
 class Changing(Mk, real.Changing):
-    pass
+    def test_an_object_that_a_forced_replacement_cannot_create_is_saved(self):
+        self.kubectl("create", "secret", "generic", "s", "--from-literal=k=v")
+        invalid = self.kubectl("get", "secret", "s", "-o", "json").stdout.replace('"k"', '"not a key"')
+        with mock.patch.dict(os.environ, TMPDIR=self.folder):
+            said = self.kubectl("replace", "--force", "-f", "-", stdin=invalid, check=False).stderr
+        path = said.split('has been stored to "')[1].split('"')[0]
+        self.assertEqual(os.stat(path).st_mode & 0o777, 0o600)
+        with open(path, encoding="utf-8") as saved:
+            self.assertEqual(json.load(saved)["data"], {"not a key": "dg=="})
 
 
 class Applying(Mk, real.Applying):

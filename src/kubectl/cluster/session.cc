@@ -138,6 +138,11 @@ Result<Json> Session::send(std::string method, std::string target, const Json& b
   return api::parse_json(response.body);
 }
 
+Result<Json> Session::create(std::string collection, Json object) {
+  api::erase(object, "metadata.resourceVersion");
+  return send("POST", std::move(collection), object);
+}
+
 Result<Json> Session::list(const std::string& target, const std::string& accept) {
   if (chunk_size_ <= 0) return get(target, accept);
   const std::string first =

@@ -60,6 +60,8 @@ class Session {
   Result<api::Json> get(const std::string& target, const std::string& accept = "application/json");
   Result<api::Json> send(std::string method, std::string target, const api::Json& body,
                          std::string content_type = "application/json");
+  // Posts an object to a collection. As in kubectl, the resourceVersion of an exported object is dropped.
+  Result<api::Json> create(std::string collection, api::Json object);
   // Like get(), but a list or a Table is read in pages of Globals::chunk_size.
   Result<api::Json> list(const std::string& target, const std::string& accept = "application/json");
   Result<std::string> get_text(const std::string& target);

@@ -177,7 +177,7 @@ class Applier {
   Result<void> create(const Document& document, const Target& target) {
     const Json object = with_last_applied(document.object);
     if (flags_.write.client_only()) return report(object, "created");
-    auto made = session_.send("POST", target.collection() + flags_.write.validated_query(), object);
+    auto made = session_.create(target.collection() + flags_.write.validated_query(), object);
     if (!made) return in_context(made.error(), fmt::format("error when creating \"{}\"", document.source));
     return report(*made, "created");
   }
@@ -214,15 +214,14 @@ class Applier {
   }
 
   // --force: if the server refuses the new object too, the old one is restored.
-  Result<Json> recreate(const Document& document, const Target& target, Json live) {
+  Result<Json> recreate(const Document& document, const Target& target, const Json& live) {
     MK_TRY(flags_.deletion.delete_and_wait(session_, target));
     const std::string path = target.collection() + flags_.write.validated_query();
-    auto made = session_.send("POST", path, with_last_applied(document.object));
+    auto made = session_.create(path, with_last_applied(document.object));
     if (made.ok()) return made;
-    api::erase(live, "metadata.resourceVersion");
-    if (const auto restored = session_.send("POST", path, live); !restored.ok())
-      return usage_error("{} was deleted and could not be restored: {}\n{}", target.label(),
-                         restored.error().message(), made.error().message());
+    if (const auto restored = session_.create(path, live); !restored.ok())
+      return usage_error("{} was deleted and could not be restored: {}\n{}\n{}", target.label(),
+                         restored.error().message(), made.error().message(), save_lost_object(live));
     return made;
   }
 

@@ -160,7 +160,7 @@ Result<int> create_from_files(Invocation& call, const FileFlags& files, const Wr
       continue;
     }
     target->name.clear();
-    auto made = (*session)->send("POST", target->path() + flags.validated_query(), document.object);
+    auto made = (*session)->create(target->path() + flags.validated_query(), document.object);
     if (made.ok()) {
       MK_TRY(flags.report(call.io, *made, "created"));
       continue;
@@ -202,7 +202,9 @@ Result<Json> replace_by_force(Invocation& call, Session& session, const Target& 
   if (gone.ok() && flags.printer.output.empty())
     call.io.out << fmt::format("{} \"{}\" deleted{}\n", singular_name(*target.resource), target.name,
                                target.ns.empty() ? "" : fmt::format(" from {} namespace", target.ns));
-  return session.send("POST", target.collection() + flags.validated_query(), object);
+  auto made = session.create(target.collection() + flags.validated_query(), object);
+  if (!made.ok() && gone.ok()) call.io.err << save_lost_object(object) << "\n";
+  return made;
 }
 
 }  // namespace

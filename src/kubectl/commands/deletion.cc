@@ -1,6 +1,12 @@
 #include "commands/deletion.h"
 
+#include <cstdlib>
+
+#include <fmt/format.h>
+
 #include "cli/duration.h"
+#include "mk/base/files.h"
+#include "mk/base/ids.h"
 
 namespace mk::kubectl {
 
@@ -37,6 +43,15 @@ Result<void> DeletionFlags::delete_and_wait(Session& session, const Target& targ
   if (limit.count() == 0) limit = std::chrono::minutes(5);
   MK_TRY(session.send("DELETE", target.path(), options(false)));
   return wait_until_gone(session, target, "", deadline_after(session, limit));
+}
+
+std::string save_lost_object(const api::Json& object) {
+  const char* folder = std::getenv("TMPDIR");
+  const std::string path = fmt::format(
+      "{}/kubectl-replace-{}.json", folder != nullptr && *folder != '\0' ? folder : "/tmp", random_token(10));
+  const auto saved = write_file(path, api::to_json(object) + "\n", 0600);
+  return saved.ok() ? "A copy of the object has been stored to \"" + path + "\""
+                    : "No copy of the object could be stored: " + saved.error().message();
 }
 
 }  // namespace mk::kubectl

@@ -18,4 +18,8 @@ struct DeletionFlags {
   Result<void> delete_and_wait(Session& session, const Target& target) const;
 };
 
+// Writes an object that was deleted and could not be created again to a private file, because the input may
+// have been a pipe. Returns a sentence that names the file.
+std::string save_lost_object(const api::Json& object);
+
 }  // namespace mk::kubectl

@@ -26,7 +26,7 @@ Result<Json> after_apply(Session& session, const Document& document, const Targe
   if (server_side)
     return session.send("PATCH", target.path() + query + (force_conflicts ? "&force=true" : "&force=false"),
                         document.object, "application/apply-patch+yaml");
-  if (live.is_null()) return session.send("POST", target.collection() + query, document.object);
+  if (live.is_null()) return session.create(target.collection() + query, document.object);
   // The last-applied annotation would repeat every change, and it would show the values of a Secret.
   Json wanted = with_last_applied(document.object);
   wanted.as_object()["metadata"].as_object()["annotations"].as_object().erase(kLastApplied);

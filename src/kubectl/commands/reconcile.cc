@@ -172,7 +172,7 @@ Result<Json> write_reconciled(Session& session, const Target& target, const Reco
   if (operation == "update") return session.send("PUT", target.path(), result.object);
   if (operation == "recreate") MK_TRY(session.send("DELETE", target.path(), Json(JsonObject())));
   if (operation == "create" && !target.ns.empty()) MK_TRY(make_namespace(session, target.ns));
-  return session.send("POST", target.collection(), result.object);
+  return session.create(target.collection(), result.object);
 }
 
 void tell(std::ostream& err, const char* title, const JsonArray& entries, bool rules) {
