@@ -5,6 +5,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/client/connection.h"
 #include "mk/client/https_client.h"
 #include "mk/kubectl/kubectl.h"
 #include "mk/rt/loop.h"
@@ -14,7 +15,7 @@ namespace {
 
 rt::Task<Result<api::Json>> ask(rt::Loop& loop, rt::Clock& clock, pki::Kubeconfig config, Question question) {
   if (!question.server.empty()) config.server = question.server;
-  net::ClientOptions options = connection_of(config);
+  MK_CO_ASSIGN(net::ClientOptions options, client::connection_of(clock, config));
   options.request_timeout = std::chrono::seconds(question.patience_seconds);
   MK_CO_ASSIGN(auto http, net::make_http_client(loop, clock, std::move(options)));
   net::Request request(question.method, question.path);
@@ -50,17 +51,6 @@ Error with_place(const Error& error, const std::string& place) {
 }
 
 }  // namespace
-
-net::ClientOptions connection_of(const pki::Kubeconfig& config) {
-  net::ClientOptions options;
-  options.base_url = config.server;
-  options.ca_pem = config.insecure ? "" : config.ca_pem;
-  options.client_certificate = {config.client_certificate_pem, config.client_key_pem};
-  options.token = config.token;
-  options.server_name = config.tls_server_name;
-  options.insecure = config.insecure;
-  return options;
-}
 
 AdminFlags::AdminFlags() {
   flags().text("kubeconfig", kubeconfig_,

@@ -28,9 +28,6 @@ class AdminFlags : public NodeFlags {
   std::string kubeconfig_;
 };
 
-// How to reach the server of a kubeconfig, with its credentials.
-net::ClientOptions connection_of(const pki::Kubeconfig& config);
-
 // Asks a server as the administrator whose kubeconfig this is. An answer that is no success is the Error it
 // describes, which also says who was asked, and how to ask another.
 Result<api::Json> ask_server(const std::string& kubeconfig, Question question);

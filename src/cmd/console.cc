@@ -10,6 +10,7 @@
 #include "mk/base/files.h"
 #include "mk/base/ids.h"
 #include "mk/base/temp_dir.h"
+#include "mk/client/connection.h"
 #include "mk/cmd/verbs.h"
 #include "mk/kubectl/kubectl.h"
 #include "mk/rt/fd.h"
@@ -55,7 +56,8 @@ Result<void> run(const RenewingClient::Read& read, int port) {
   MK_ASSIGN(const pki::Kubeconfig config, read());
   rt::Loop loop;
   const auto clock = rt::make_real_clock();
-  MK_ASSIGN(auto client, net::make_http_client(loop, *clock, connection_of(config)));
+  MK_ASSIGN(auto connection, client::connection_of(*clock, config));
+  MK_ASSIGN(auto client, net::make_http_client(loop, *clock, std::move(connection)));
   RenewingClient api(std::move(client), read);
   MK_ASSIGN(const auto door, console::open_door(loop, *clock, api, port, random_token(32)));
   std::printf("the console of %s:\n\n  %s\n\n", config.server.c_str(), door->address().c_str());

@@ -129,6 +129,15 @@ rt::Task<Result<std::shared_ptr<Stream>>> open_http2_connection(std::weak_ptr<Po
   co_return connection->release_stream();
 }
 
+Headers credentials_for(const Request& request, const ClientOptions& options) {
+  Headers out;
+  if (!options.token.empty() && !request.headers.has("Authorization"))
+    out.add("Authorization", "Bearer " + options.token);
+  for (const auto& [name, value] : options.headers.all())
+    if (!request.headers.has(name)) out.add(name, value);
+  return out;
+}
+
 // nullptr: the request needs a connection of HTTP/1.1.
 rt::Task<Result<std::unique_ptr<BodyReader>>> open_multiplexed(std::shared_ptr<Pool> pool,
                                                                std::shared_ptr<const Request> request) {
@@ -139,8 +148,8 @@ rt::Task<Result<std::unique_ptr<BodyReader>>> open_multiplexed(std::shared_ptr<P
   std::ranges::replace_if(
       whole.target, [](char c) { return c == ' ' || c == '\r' || c == '\n'; }, '+');
   if (!whole.headers.has("Host")) whole.headers.add("Host", pool->host());
-  if (!pool->options.token.empty() && !whole.headers.has("Authorization"))
-    whole.headers.add("Authorization", "Bearer " + pool->options.token);
+  const Headers credentials = credentials_for(*request, pool->options);
+  for (const auto& [name, value] : credentials.all()) whole.headers.add(name, value);
   co_return co_await pool->multiplexer->open(pool, std::move(whole), pool->quiet_seconds);
 }
 
@@ -171,8 +180,8 @@ rt::Task<Result<ConnectionPtr>> exchange_heads(std::shared_ptr<Pool> pool,
       connection = std::move(*opened);
     }
     if (heartbeat > 0) connection->stream().set_keep_alive(kQuietKeepAliveSeconds + heartbeat / 2);
-    auto done =
-        co_await connection->send(*request, request_head(*request, pool->host(), pool->options.token));
+    auto done = co_await connection->send(
+        *request, request_head(*request, pool->host(), credentials_for(*request, pool->options)));
     // A server that refuses a body answers and closes before it has read it all: the answer may be there.
     auto head = co_await connection->read_head(is_head);
     if (head.ok()) co_return connection;

@@ -19,7 +19,7 @@ std::string& read_buffer() {
   return buffer;
 }
 
-std::string request_head(const Request& request, const std::string& host, const std::string& token) {
+std::string request_head(const Request& request, const std::string& host, const Headers& more) {
   std::string out;
   out.reserve(kUsualHead + request.target.size());
   out.append(request.method).append(" ");
@@ -28,8 +28,7 @@ std::string request_head(const Request& request, const std::string& host, const 
       target, out.end(), [](char c) { return c == ' ' || c == '\r' || c == '\n'; }, '+');
   out.append(" HTTP/1.1\r\n");
   if (!request.headers.has("Host")) out.append("Host: ").append(host).append("\r\n");
-  if (!token.empty() && !request.headers.has("Authorization"))
-    out.append("Authorization: Bearer ").append(token).append("\r\n");
+  append_fields(out, more);
   append_fields(out, request.headers);
   const bool upgrades = request.headers.has("Upgrade");
   const bool may_have_body = request.method == "POST" || request.method == "PUT" || request.method == "PATCH";

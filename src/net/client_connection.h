@@ -61,6 +61,6 @@ class ClientConnection {
 
 // Where input lands first. Nobody holds on to it across an await.
 std::string& read_buffer();
-std::string request_head(const Request& request, const std::string& host, const std::string& token);
+std::string request_head(const Request& request, const std::string& host, const Headers& more = {});
 
 }  // namespace mk::net

@@ -23,7 +23,7 @@ class Http1Call final : public ForwardedCall {
       request.headers.set("Transfer-Encoding", "chunked");
       request.body = chunk(request.body);
     }
-    auto begun = co_await connection_->send(request, request_head(request, "", ""));
+    auto begun = co_await connection_->send(request, request_head(request, ""));
     sent_ = !follows;
     if (follows) await_nobody();
     co_return begun;
@@ -34,7 +34,7 @@ class Http1Call final : public ForwardedCall {
     is_head_ = request.method == "HEAD";
     chunked_ = wanted_ = answered_ = false;
     await_server();
-    rest_ = connection_->send_now(request_head(request, "", "") + request.body);
+    rest_ = connection_->send_now(request_head(request, "") + request.body);
     sent_ = rest_.empty();
     return true;
   }

@@ -17,6 +17,11 @@ namespace {
 
 constexpr std::size_t kTunnelHeadMax = 16 << 10;
 
+std::string proxy_scheme(const std::string& url) {
+  const auto mark = url.find("://");
+  return mark == std::string::npos ? "http" : to_lower(url.substr(0, mark));
+}
+
 // Nothing follows the proxy's response until the client has begun TLS, so no byte of the tunnel is read here.
 rt::Task<Result<int>> open_tunnel(rt::Clock& clock, Url proxy, std::string target,
                                   std::string authorization) {
@@ -45,31 +50,36 @@ rt::Task<Result<int>> open_tunnel(rt::Clock& clock, Url proxy, std::string targe
 
 Result<void> use_proxy_of_environment(rt::Clock& clock, ClientOptions& options) {
   MK_ASSIGN(const Url server, parse_url(options.base_url));
-  std::string written = proxy_for(options.base_url, [](const char* name) {
+  const std::string url = proxy_for(options.base_url, [](const char* name) {
     const char* value = std::getenv(name);
     return std::string(value == nullptr ? "" : value);
   });
-  if (written.empty()) return ok();
-  if (const auto mark = written.find("://"); mark != std::string::npos) {
-    if (const std::string scheme = to_lower(written.substr(0, mark)); scheme != "http") {
-      Log("net").warn("connecting without the proxy, which is no HTTP proxy", "scheme", scheme, "host",
-                      server.host);
-      return ok();
-    }
-    written.erase(0, mark + 3);
+  if (url.empty()) return ok();
+  if (const std::string scheme = proxy_scheme(url); scheme != "http") {
+    Log("net").warn("connecting without the proxy, which is no HTTP proxy", "scheme", scheme, "host",
+                    server.host);
+    return ok();
   }
+  if (use_proxy(clock, options, url).ok()) return ok();
+  return Error(Reason::kInvalid, "HTTPS_PROXY is not a URL such as http://proxy.example:3128");
+}
+
+Result<void> use_proxy(rt::Clock& clock, ClientOptions& options, std::string url) {
+  MK_ASSIGN(const Url server, parse_url(options.base_url));
+  if (const std::string scheme = proxy_scheme(url); scheme != "http")
+    return Error(Reason::kInvalid, "the scheme " + scheme + " is not supported; use an http:// proxy");
+  if (const auto mark = url.find("://"); mark != std::string::npos) url.erase(0, mark + 3);
   std::string authorization;
-  if (const auto at = written.rfind('@'); at != std::string::npos) {
-    const std::string login = written.substr(0, at);
+  if (const auto at = url.rfind('@'); at != std::string::npos) {
+    const std::string login = url.substr(0, at);
     authorization = "Proxy-Authorization: Basic " +
                     base64_encode(url_decode(login, false).value_or(login) +
                                   (login.find(':') == std::string::npos ? ":" : "")) +
                     "\r\n";
-    written.erase(0, at + 1);
+    url.erase(0, at + 1);
   }
-  const auto proxy = parse_url("http://" + written);
-  if (!proxy.ok())
-    return Error(Reason::kInvalid, "HTTPS_PROXY is not a URL such as http://proxy.example:3128");
+  const auto proxy = parse_url("http://" + url);
+  if (!proxy.ok()) return Error(Reason::kInvalid, "it is not a URL such as http://proxy.example:3128");
   options.dial = [&clock, proxy = *proxy, target = endpoint_text(server.host, server.port), authorization] {
     return open_tunnel(clock, proxy, target, authorization);
   };

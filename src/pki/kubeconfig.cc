@@ -77,7 +77,17 @@ Result<std::string> data_or_file(const YAML::Node& node, const std::string& name
   return content;
 }
 
+// A value of the wrong type throws, so that a mistyped restriction is never dropped.
+template <class T>
+T typed_value(const YAML::Node& node, const char* key) {
+  const auto value = node[key];
+  return value && !value.IsNull() ? value.as<T>() : T();
+}
+
 Result<void> read_user(const YAML::Node& user, const std::string& base_dir, Kubeconfig& out) {
+  out.as = {typed_value<std::string>(user, "as"), typed_value<std::string>(user, "as-uid"),
+            typed_value<decltype(out.as.groups)>(user, "as-groups"),
+            typed_value<decltype(out.as.extra)>(user, "as-user-extra")};
   MK_ASSIGN(out.client_certificate_pem, data_or_file(user, "client-certificate", base_dir));
   MK_ASSIGN(out.client_key_pem, data_or_file(user, "client-key", base_dir));
   if (out.client_certificate_pem.empty() != out.client_key_pem.empty())
@@ -106,6 +116,7 @@ Result<Kubeconfig> read_config(const YAML::Node& root, std::string_view context,
   out.server = text_of(cluster, "server");
   if (out.server.empty()) return missing("cluster \"" + text_of(chosen, "cluster") + "\" has no server");
   out.tls_server_name = text_of(cluster, "tls-server-name");
+  out.proxy_url = typed_value<std::string>(cluster, "proxy-url");
   out.insecure = text_of(cluster, "insecure-skip-tls-verify") == "true";
   MK_ASSIGN(out.ca_pem, data_or_file(cluster, "certificate-authority", base_dir));
   const std::string user_name = text_of(chosen, "user");

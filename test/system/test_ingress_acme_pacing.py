@@ -4,13 +4,12 @@ the server here is a mock that never issues a certificate."""
 import base64
 import http.server
 import json
-import select
-import socket
 import ssl
 import subprocess
 import threading
 import time
 
+from lab.connect_proxy import relay_tunnel
 from lab.gateway import certificate_secret
 from lab.laboratory import Laboratory
 from lab.wait import BUSY, eventually
@@ -64,12 +63,7 @@ class Proxy(Quiet):
         host, port = self.path.split(":")
         if self.headers["Proxy-Authorization"] != basic("ada", "win@ter")["Authorization"] or host != "proxied.example":
             return self.send_error(403)
-        with socket.create_connection((self.server.server_address[0], int(port))) as far:
-            self.send_response(200)
-            self.end_headers()
-            other = {far: self.connection, self.connection: far}
-            while data := (source := select.select(list(other), [], [])[0][0]).recv(65536):
-                other[source].sendall(data)
+        return relay_tunnel(self, (self.server.server_address[0], int(port)))
 
 
 class Server(http.server.ThreadingHTTPServer):

@@ -6,6 +6,8 @@ import subprocess
 from unittest import mock
 
 from lab import fixture
+from lab.cluster import PORT
+from lab.connect_proxy import ConnectProxy
 from lab.fixture import OnSharedCluster
 from lab.wait import eventually
 
@@ -245,6 +247,29 @@ class Cluster(Kubectl):
         self.says("reconciled", "auth", "reconcile", "-f", path)
         self.kubectl("auth", "reconcile", "-f", self.file("role.yaml", role.replace("[get]", "[list]")))
         self.assertEqual(self.of("role", "r", ".rules[*].verbs"), '["get"] ["list"]')
+
+    def with_kubeconfig(self, *words, user=None, cluster=None):
+        """Runs a command with further fields in the administrator's kubeconfig."""
+        config = json.loads(self.kubectl("config", "view", "--raw", "-o", "json").stdout)
+        config["users"][0]["user"].update(user or {})
+        config["clusters"][0]["cluster"].update(cluster or {})
+        return self.kubectl("--kubeconfig", self.file("config", json.dumps(config)), *words, check=False)
+
+    def test_a_kubeconfig_impersonates(self):
+        user = {"as": "jane", "as-uid": "7", "as-groups": ["a", "b"], "as-user-extra": {"x.io/site": ["1", "2"]}}
+        seen = json.loads(self.with_kubeconfig("auth", "whoami", "-o", "json", user=user).stdout)["status"]["userInfo"]
+        self.assertEqual(seen, {"username": "jane", "uid": "7", "groups": ["a", "b", "system:authenticated"],
+                                "extra": {"x.io/site": ["1", "2"]}})
+        self.assertIn('User "joe" cannot list', self.with_kubeconfig("get", "secrets", "--as=joe", user=user).stderr)
+        self.assertIn("without impersonating a user", self.with_kubeconfig("get", "pods", user={"as-groups": ["a"]}).stderr)
+        self.assertEqual(self.with_kubeconfig("get", "pods", user={"as": ["jane"]}).returncode, 1)
+
+    def test_a_kubeconfig_names_a_proxy(self):
+        with ConnectProxy(self.cluster.host.address, PORT) as proxy:
+            cluster = {"proxy-url": proxy.url}
+            self.assertEqual(self.with_kubeconfig("get", "pods", cluster=cluster).returncode, 0)
+            self.assertGreater(proxy.tunnels, 0)
+        self.assertEqual(self.with_kubeconfig("get", "pods", cluster=cluster).returncode, 1)
 
     def test_requests_are_denied(self):
         from test_api_resources import certificate_request

@@ -35,6 +35,7 @@ struct ClientOptions {
   bool insecure = false;            // no verification: only to fetch /cacerts or probe a pod
   pki::KeyPair client_certificate;  // empty: none
   std::string token;                // bearer
+  Headers headers;                  // added to each request that has no header of the same name
   std::string server_name;          // TLS name to expect, if not the host of base_url
   // How connections are made, if not over the network to base_url: a connected socket for each, which is the
   // client's from then on.

@@ -9,4 +9,7 @@ namespace mk::net {
 // outlive the client.
 Result<void> use_proxy_of_environment(rt::Clock& clock, ClientOptions& options);
 
+// The same for the proxy at this URL. kInvalid: it is no plain HTTP proxy.
+Result<void> use_proxy(rt::Clock& clock, ClientOptions& options, std::string url);
+
 }  // namespace mk::net

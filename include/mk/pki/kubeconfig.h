@@ -1,11 +1,20 @@
 #pragma once
 
+#include <map>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "mk/base/result.h"
 
 namespace mk::pki {
+
+// A user's as, as-uid, as-groups and as-user-extra.
+struct Impersonation {
+  std::string user, uid;
+  std::vector<std::string> groups;
+  std::map<std::string, std::vector<std::string>> extra;
+};
 
 // One cluster, user and context of a kubeconfig file. PEM in the clear here; base64 in the file.
 struct Kubeconfig {
@@ -15,7 +24,10 @@ struct Kubeconfig {
   std::string tls_server_name;  // the name to expect in the server's certificate, if not the host of `server`
   std::string ns;               // the context's namespace
   bool insecure = false;        // insecure-skip-tls-verify
+  std::string proxy_url;
+  Impersonation as;
 };
+// For the files that mk generates, which have neither a proxy nor an impersonation.
 std::string write_kubeconfig(const Kubeconfig& config);
 // The current context (or the named one), with files it points to read in. kInvalid says what is missing.
 // Input is YAML or JSON. Relative paths in it start at `base_dir`, the folder of the kubeconfig file.

@@ -5,6 +5,7 @@
 #include "configuration/fields.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
+#include "mk/client/connection.h"
 #include "mk/pki/certificate.h"
 
 namespace mk::apiserver {
@@ -42,13 +43,7 @@ Result<std::unique_ptr<ReviewService>> ReviewService::make(rt::Loop& loop, rt::C
                                                            Options options) {
   const pki::Kubeconfig& service = options.service;
   MK_ASSIGN(const net::Url url, net::parse_url(service.server));
-  net::ClientOptions client;
-  client.base_url = service.server;
-  client.ca_pem = service.ca_pem;
-  client.insecure = service.insecure;
-  client.client_certificate = {service.client_certificate_pem, service.client_key_pem};
-  client.token = service.token;
-  client.server_name = service.tls_server_name;
+  MK_ASSIGN(net::ClientOptions client, mk::client::connection_of(clock, service));
   client.request_timeout = options.one_answer;
   client.body_max = 1 << 20;
   MK_ASSIGN(auto connected, net::make_http_client(loop, clock, std::move(client)));

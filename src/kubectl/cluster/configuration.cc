@@ -46,6 +46,8 @@ Result<void> override_fields(const Globals& globals, pki::Kubeconfig& config) {
   if (!globals.token.empty()) config.token = globals.token;
   if (!globals.tls_server_name.empty()) config.tls_server_name = globals.tls_server_name;
   if (globals.insecure) config.insecure = true;
+  if (!globals.as.empty()) config.as.user = globals.as;
+  if (!globals.as_groups.empty()) config.as.groups = globals.as_groups;
   const auto read_into = [](const std::string& path, std::string& target) -> Result<void> {
     if (path.empty()) return ok();
     MK_ASSIGN(target, read_file(path));

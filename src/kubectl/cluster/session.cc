@@ -7,6 +7,7 @@
 #include "mk/base/strings.h"
 #include "mk/base/terminal_text.h"
 #include "mk/base/version.h"
+#include "mk/client/connection.h"
 #include "mk/client/https_client.h"
 #include "mk/client/request_text.h"
 
@@ -58,33 +59,22 @@ Result<std::unique_ptr<Session>> Session::open(const Globals& globals, std::ostr
   MK_ASSIGN(const pki::Kubeconfig config, load_configuration(globals));
   auto session = std::make_unique<Session>();
   session->warnings_ = &warnings;
-  net::ClientOptions options;
-  options.base_url = config.server;
-  if (options.base_url.find("://") == std::string::npos) options.base_url = "http://" + options.base_url;
+  MK_ASSIGN(net::ClientOptions options, client::connection_of(*session->clock_, config));
   MK_ASSIGN(const net::Url url, net::parse_url(options.base_url));
   session->server_ = url.host.find(':') == std::string::npos ? fmt::format("{}:{}", url.host, url.port)
                                                              : fmt::format("[{}]:{}", url.host, url.port);
-  options.ca_pem = config.insecure ? "" : config.ca_pem;
-  options.insecure = config.insecure;
-  options.client_certificate = {config.client_certificate_pem, config.client_key_pem};
-  options.token = config.token;
-  options.server_name = config.tls_server_name;
   MK_ASSIGN(const rt::Duration limit, parse_duration(globals.request_timeout));
   options.request_timeout = limit.count() > 0 ? limit : std::chrono::hours(24);
   MK_ASSIGN(session->http_, net::make_http_client(session->loop_, *session->clock_, options));
   session->ns_given_ = !globals.ns.empty();
   session->ns_ = session->ns_given_ ? globals.ns : config.ns.empty() ? "default" : config.ns;
-  session->as_ = globals.as;
   session->chunk_size_ = globals.chunk_size;
-  session->as_groups_ = globals.as_groups;
   return session;
 }
 
 net::Request Session::request(std::string method, std::string target) const {
   net::Request out(std::move(method), std::move(target));
   out.headers.add("User-Agent", fmt::format("kubectl/{} (mk)", kKubernetesVersion));
-  if (!as_.empty()) out.headers.add("Impersonate-User", as_);
-  for (const auto& group : as_groups_) out.headers.add("Impersonate-Group", group);
   return out;
 }
 

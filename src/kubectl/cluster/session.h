@@ -79,7 +79,7 @@ class Session {
   bool ns_given() const { return ns_given_; }    // by --namespace
   const std::string& server() const { return server_; }
   std::size_t warnings() const { return told_.size(); }                // different ones that the server sent
-  net::Request request(std::string method, std::string target) const;  // with impersonation headers
+  net::Request request(std::string method, std::string target) const;  // with kubectl's User-Agent
   Error explain(Error error) const;  // adds kubectl's words to a transport error
 
   net::HttpClient& http() { return *http_; }
@@ -97,8 +97,7 @@ class Session {
   std::unique_ptr<rt::Clock> clock_ = rt::make_real_clock();
   std::unique_ptr<net::HttpClient> http_;
   std::unique_ptr<Discovery> discovery_;
-  std::string ns_, server_, as_;
-  std::vector<std::string> as_groups_;
+  std::string ns_, server_;
   bool ns_given_ = false;
   std::int64_t chunk_size_ = 0;
 };
