@@ -43,6 +43,10 @@ class AdmissionPolicies(OnSharedCluster):
                                    content_type="application/merge-patch+json")
         self.assertEqual(changed.status, 422)
 
+    def test_a_request_without_a_subresource_lacks_that_field(self):
+        self.policy("r", [{"expression": "has(request.subResource)", "message": "only subresources"}])
+        self.assertIn("only subresources", self.put("a", n="1").json["message"])
+
     def test_a_policy_is_heard_before_the_store(self):
         self.put("a", n="1")
         self.policy("s", [{"expression": "request.userInfo.username == 'nobody'", "message": "not you"}])

@@ -52,6 +52,19 @@ class Admission(WithHooks):
         self.assertEqual(made.json["data"], {"good": "1", "more": "x"})
         self.assertIn("seen", str(made.headers))
 
+    def test_a_request_has_no_empty_fields_and_a_namespace_is_its_own(self):
+        self.register("validating", self.hooks.answer("/judge", lambda _: {"allowed": True}), ["CREATE", "UPDATE"],
+                      ["configmaps", "namespaces", "persistentvolumes"])
+        self.put("a", x="1")
+        self.api.patch("merge", self.core, {"metadata": {"labels": {"a": "b"}}})
+        volume = {"capacity": {"storage": "1"}, "accessModes": ["ReadWriteOnce"], "hostPath": {"path": "/a"}}
+        self.api.create("/api/v1/persistentvolumes?dryRun=All", {"metadata": {"name": "a"}, "spec": volume})
+        optional = ("name", "namespace", "subResource", "requestSubResource")
+        seen = {request["kind"]["kind"]: {key: request[key] for key in optional if key in request}
+                for _, request in self.hooks.asked if request.get("name") in ("a", self.namespace)}
+        self.assertEqual(seen, {"ConfigMap": {"name": "a", "namespace": self.namespace}, "PersistentVolume": {"name": "a"},
+                                "Namespace": {"name": self.namespace, "namespace": self.namespace}})
+
     def test_reviews_bypass_webhooks_and_policies(self):
         rules = [{"apiGroups": ["", "authorization.k8s.io"], "apiVersions": ["v1"], "operations": ["CREATE"],
                   "resources": ["configmaps", "localsubjectaccessreviews"]}]

@@ -1,5 +1,6 @@
 #include "admission/request.h"
 
+#include "mk/api/resource.h"
 #include "mk/base/ids.h"
 
 namespace mk::apiserver {
@@ -9,10 +10,16 @@ using api::JsonObject;
 
 namespace {
 
+// Kubernetes omits empty strings, and webhooks and CEL can tell an absent field from an empty one.
+void set_unless_empty(JsonObject& object, std::string_view key, const std::string& value) {
+  if (!value.empty()) object[key] = value;
+}
+
 Json user_json(const UserInfo& user) {
-  JsonObject out{{"username", user.name}};
-  if (!user.uid.empty()) out["uid"] = user.uid;
-  out["groups"] = api::texts(user.groups);
+  JsonObject out;
+  set_unless_empty(out, "username", user.name);
+  set_unless_empty(out, "uid", user.uid);
+  if (!user.groups.empty()) out["groups"] = api::texts(user.groups);
   JsonObject extra;
   for (const auto& [key, values] : user.extra) extra[key] = api::texts(values);
   if (!extra.empty()) out["extra"] = std::move(extra);
@@ -52,19 +59,22 @@ std::string name_of(const WriteContext& context, const Json* object) {
 }
 
 Json admission_request(const WriteContext& context, const api::ResourceInfo& seen, const Json* object) {
-  return JsonObject{{"uid", new_uid()},
-                    {"kind", kind_json(seen, object)},
-                    {"resource", resource_json(seen)},
-                    {"requestKind", kind_json(*context.resource, object)},
-                    {"requestResource", resource_json(*context.resource)},
-                    {"subResource", context.subresource},
-                    {"requestSubResource", context.subresource},
-                    {"name", name_of(context, object)},
-                    {"namespace", context.ns},
-                    {"operation", context.operation},
-                    {"userInfo", user_json(context.user)},
-                    {"dryRun", context.dry_run},
-                    {"options", options_json(context)}};
+  JsonObject out{{"uid", new_uid()},
+                 {"kind", kind_json(seen, object)},
+                 {"resource", resource_json(seen)},
+                 {"requestKind", kind_json(*context.resource, object)},
+                 {"requestResource", resource_json(*context.resource)},
+                 {"operation", context.operation},
+                 {"userInfo", user_json(context.user)},
+                 {"dryRun", context.dry_run},
+                 {"options", options_json(context)}};
+  const std::string name = name_of(context, object);
+  set_unless_empty(out, "subResource", context.subresource);
+  set_unless_empty(out, "requestSubResource", context.subresource);
+  set_unless_empty(out, "name", name);
+  set_unless_empty(out, "namespace",
+                   context.resource->gvr == api::resources::kNamespaces ? name : context.ns);
+  return out;
 }
 
 }  // namespace mk::apiserver
