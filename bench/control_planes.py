@@ -71,7 +71,7 @@ class Mk(ControlPlane):
         for number in self._servers:
             suffix = str(number or "")
             joining = f" --join https://127.0.0.1:{PORT} --token-file data/server/server-token" if number else ""
-            self._run(self.mk, f"server --config /nonexistent --data-dir {self.folder}/data{suffix} --disable-agent "
+            self._run(self.mk, f"server --config /dev/null --data-dir {self.folder}/data{suffix} --disable-agent "
                                f"--write-kubeconfig {self.folder}/kubeconfig{suffix} --cluster-cidr {POD_RANGE} "
                                f"--node-name s{number} --https-listen-port {PORT + number} --peer-port {2380 + number}"
                                + joining + ("" if scheduler else " --disable-scheduler"))

@@ -73,6 +73,10 @@ void check_component_tls(std::string_view flag, const std::vector<std::string>& 
   }
 }
 
+bool has_settings(const std::string& config_file) {
+  return file_exists(config_file) || file_exists(config_file + ".d");
+}
+
 }  // namespace
 
 bool is_refused_flag(std::string_view name) {
@@ -105,9 +109,17 @@ std::string unapplied_protections_file(const instance::Options& options) {
 
 Result<instance::Options> check_protections(const NodeFlags& flags, bool is_server) {
   instance::Options options = flags.options();
-  const Messages unapplied = unapplied_protections(flags, is_server);
+  Messages unapplied = unapplied_protections(flags, is_server);
+  const std::string& config = flags.config_file();
+  if (flags.flags().is_named("config") && !has_settings(config))
+    unapplied.push_back(
+        cannot_apply("--config " + config, "the file does not exist; correct the path, or create it"));
   const bool used = file_exists(is_server ? options.paths().store() : options.paths().membership());
   if (!used && !unapplied.empty()) return Error(Reason::kInvalid, join(unapplied, "\n"));
+  if (const std::string other = config.substr(0, config.rfind('.')) + ".yml";
+      !file_exists(config) && file_exists(other))
+    unapplied.push_back(
+        fmt::format("mk does not read the settings in {}; rename that file to {}", other, config));
   for (const std::string& message : unapplied)
     kLog.error("a security setting is not enforced", "why", message);
   options.unapplied_protections = join(unapplied, "\n");

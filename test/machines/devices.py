@@ -43,7 +43,7 @@ class Server:
         shutil.rmtree(folder, ignore_errors=True)
         folder.mkdir(parents=True)
         subprocess.run(["ip", "address", "add", SERVER + "/32", "dev", "lo"], check=True)
-        self.flags = ["--data-dir", str(folder / "data"), "--config", str(folder / "config.yaml")]
+        self.flags = ["--data-dir", str(folder / "data"), "--config", "/dev/null"]
         with open(folder / "log", "wb") as log:
             subprocess.Popen([self.mk, "server", *self.flags, "--disable-agent", "--node-ip", SERVER, "--advertise-address",
                               SERVER, "--write-kubeconfig", str(folder / "kubeconfig")], stdout=log, stderr=log)

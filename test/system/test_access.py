@@ -98,7 +98,7 @@ class Doors(unittest.TestCase):
     def mk(self, *words, check=True):
         cluster = self.cluster
         return cluster.host.run(cluster.lab.mk, *words, "--data-dir", cluster.data, "--write-kubeconfig",
-                                cluster.kubeconfig + ".local", "--config", "/nonexistent", check=check)
+                                cluster.kubeconfig + ".local", "--config", "/dev/null", check=check)
 
     def ask(self, path, token):
         nobody = self.cluster.client(self.cluster.credentials().nobody())
@@ -262,7 +262,7 @@ class Secrets(unittest.TestCase):
         host = fixture.lab.host("short")
         self.addCleanup(host.end)
         begun = host.run(fixture.lab.mk, "server", "--token", "a", "--data-dir", os.path.join(host.folder, "data"),
-                         "--config", "/nonexistent", "--profile", "cis", check=False)
+                         "--config", "/dev/null", "--profile", "cis", check=False)
         self.assertEqual(begun.returncode, 1)
         self.assertIn("--token is too short", begun.stderr)
 

@@ -24,7 +24,7 @@ def maps(cluster):
 
 
 def mk(cluster, *words, check=True):
-    return cluster.host.run(fixture.lab.mk, *words, "--config", "/nonexistent", "--node-ip", cluster.host.address,
+    return cluster.host.run(fixture.lab.mk, *words, "--config", "/dev/null", "--node-ip", cluster.host.address,
                             "--write-kubeconfig", cluster.kubeconfig + ".local", check=check)
 
 
@@ -166,7 +166,7 @@ class Damage(unittest.TestCase):
             return mk(cluster, "server", "--cluster-reset", "--data-dir", cluster.data, *flags, check=False)
 
         def doctor(cluster):
-            return cluster.host.run(fixture.lab.mk, "doctor", "--data-dir", cluster.data, "--config", "/nonexistent",
+            return cluster.host.run(fixture.lab.mk, "doctor", "--data-dir", cluster.data, "--config", "/dev/null",
                                     check=False).stdout
         self.assertIn("would lose every change after log entry", reset(damaged[0]).stderr)
         for cluster in clusters:

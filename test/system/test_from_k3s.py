@@ -255,7 +255,7 @@ class FromK3s(unittest.TestCase):
         return answer.json["status"]["userInfo"]["username"] if answer.status == 201 else None
 
     def test_secrets_are_encrypted_again(self):
-        status = lambda: self.cluster.host.run(fixture.lab.mk, "secrets-encrypt", "status", "--config", "/none",  # noqa: E731
+        status = lambda: self.cluster.host.run(fixture.lab.mk, "secrets-encrypt", "status", "--config", "/dev/null",  # noqa: E731
                                                "--data-dir", self.cluster.data).stdout
         eventually(lambda: re.search("enabled(.|\n)*all as this says", status()), 20, "encrypted Secrets")
         with open(self.cluster.log, encoding="utf-8") as log:
@@ -431,7 +431,7 @@ class OtherStates(unittest.TestCase):
         refused = self.machine.take(check=False)
         self.assertEqual(refused.returncode, 1)
         self.assertRegex(refused.stderr, "neither .*state.db nor")
-        started = self.cluster.host.run(fixture.lab.mk, "server", "--data-dir", self.k3s.data, "--config", "/none", check=False)
+        started = self.cluster.host.run(fixture.lab.mk, "server", "--data-dir", self.k3s.data, "--config", "/dev/null", check=False)
         self.assertRegex(started.stderr + started.stdout, "mk migrate --from k3s")
 
 
@@ -448,7 +448,7 @@ class Habits(unittest.TestCase):
         cls.addClassCleanup(cls.cluster.host.end)
 
     def mk(self, *words, check=True):
-        return self.cluster.host.run(fixture.lab.mk, *words, "--config", "/nonexistent", "--data-dir", self.cluster.data,
+        return self.cluster.host.run(fixture.lab.mk, *words, "--config", "/dev/null", "--data-dir", self.cluster.data,
                                      check=check)
 
     def test_a_server_runs_with_them_and_says_which_have_no_effect(self):

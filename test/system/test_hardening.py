@@ -89,7 +89,7 @@ class Hardened(fixture.PodsOnSharedCluster):
 
     def test_a_server_does_not_start_with_protection_that_it_lacks(self):
         data = f"{self.cluster.host.folder}/refused"
-        ended = self.cluster.host.run(fixture.lab.mk, "server", "--config", "/nonexistent", "--data-dir", data,
+        ended = self.cluster.host.run(fixture.lab.mk, "server", "--config", "/dev/null", "--data-dir", data,
                                       "--kube-apiserver-arg", "encryption-provider-config=/keys.yaml", check=False)
         self.assertEqual(ended.returncode, 2)
         self.assertIn("use --secrets-encryption", ended.stderr)

@@ -256,7 +256,7 @@ class DualStack(Nodes):
 
     def test_the_tools_for_machines_and_clusters_know_ipv6(self):
         words = [fixture.lab.mk, "check", "--data-dir", self.agent.host.folder + "/check", "--root-cgroup",
-                 self.agent.host.cgroup, "--config", "/nonexistent", *ranges(PODS, SERVICES)]
+                 self.agent.host.cgroup, "--config", "/dev/null", *ranges(PODS, SERVICES)]
         told = self.agent.host.run(*words, check=False).stdout
         self.assertIn("IPv6 rules      all rule types that Services use are supported\n", told)
         self.assertIn(f"address will be {' and '.join(self.agent.host.addresses)}\n", told)
@@ -426,7 +426,7 @@ class Refusals(unittest.TestCase):
                 ((*ranges(PODS, SERVICES), "--node-ip", "fd99::99"), "has no IPv4 address"),
                 ((*ranges(PODS, SERVICES), "--cluster-dns", "fd99::a,x"), "--cluster-dns x")):
             done = host.run(fixture.lab.mk, "server", "--data-dir", os.path.join(host.folder, "data"), "--root-cgroup",
-                            host.cgroup, "--config", os.path.join(host.folder, "none.yaml"), "--https-listen-port",
+                            host.cgroup, "--config", "/dev/null", "--https-listen-port",
                             str(PORT), *flags, check=False)
             self.assertEqual(done.returncode, 1, done.stderr)
             self.assertIn(said, done.stdout + done.stderr)

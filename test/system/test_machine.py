@@ -292,7 +292,7 @@ class TestLateNetwork(unittest.TestCase):
         self.addCleanup(host.end)
         host.run("ip", "addr", "flush", "dev", "eth0")
         kubeconfig, clock = host.folder + "/kubeconfig", Clock(host.folder)
-        host.start(host.folder + "/mk.log", mk, "server", "--data-dir", host.folder + "/data", "--config", "/nonexistent",
+        host.start(host.folder + "/mk.log", mk, "server", "--data-dir", host.folder + "/data", "--config", "/dev/null",
                    "--root-cgroup", host.cgroup, "--write-kubeconfig", kubeconfig,
                    "--resolv-conf", fixture.lab.resolv_conf, environment=clock.environment())
 

@@ -249,17 +249,17 @@ class Island(unittest.TestCase):
         self.addCleanup(host.end)
         host.run("ip", "addr", "flush", "dev", "eth0")
         mk, kubeconfig, data = fixture.lab.mk, host.folder + "/kubeconfig", host.folder + "/data"
-        server = host.start(host.folder + "/mk.log", mk, "server", "--data-dir", data, "--config", "/nonexistent",
+        server = host.start(host.folder + "/mk.log", mk, "server", "--data-dir", data, "--config", "/dev/null",
                             "--root-cgroup", host.cgroup, "--write-kubeconfig", kubeconfig,
                             "--resolv-conf", fixture.lab.resolv_conf, *flags)
         kubectl = lambda *words, **more: host.run(mk, "kubectl", "--kubeconfig", kubeconfig, *words, **more)  # noqa: E731
         eventually(lambda: "Ready" in kubectl("get", "nodes").stdout.split(), 60, "the node")
-        host.run(mk, "images", "import", fixture.lab.images(), "--data-dir", data, "--config", "/nonexistent")
+        host.run(mk, "images", "import", fixture.lab.images(), "--data-dir", data, "--config", "/dev/null")
         kubectl("run", "p", "--image", TOOLS, "--image-pull-policy", "Never", "--", "/bin/serve")
         reach = "nc -w 5 kubernetes.default.svc.cluster.local 443 < /dev/null && echo there"
         eventually(lambda: "there" in kubectl("exec", "p", "--", "sh", "-c", reach).stdout, 60, "the API from a pod")
         self.assertEqual(server.stop(), 0)
-        host.run(mk, "cleanup", "--data-dir", data, "--root-cgroup", host.cgroup, "--config", "/nonexistent")
+        host.run(mk, "cleanup", "--data-dir", data, "--root-cgroup", host.cgroup, "--config", "/dev/null")
         self.assertNotIn(services, host.run("ip", "addr").stdout)
 
 

@@ -251,7 +251,7 @@ class MissingTools(unittest.TestCase):
                               (["--cluster-cidr", "nonsense"], "cluster-cidr"), (["--service-cidr", "10.42.0.0/16"], "overlap")):
             with self.subTest(words=words):
                 done = run(fixture.lab.mk, "server", "--disable-agent", "--data-dir", fixture.lab.folder + "/flags",
-                           "--config", "/nonexistent", *words, check=False, timeout=20)
+                           "--config", "/dev/null", *words, check=False, timeout=20)
                 self.assertNotEqual(done.returncode, 0)
                 self.assertIn(wanted, done.stderr + done.stdout)
 

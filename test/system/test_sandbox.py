@@ -340,7 +340,7 @@ class SandboxWithoutRoot(unittest.TestCase):
 
     def start(self, *words):
         process = self.host.start(os.path.join(self.host.folder, "mk.log"), *self.as_user, self.mk, *words,
-                                  "--data-dir", self.folder + "/data", "--config", "/nonexistent")
+                                  "--data-dir", self.folder + "/data", "--config", "/dev/null")
         self.addCleanup(process.kill)  # unlike the host's end, this waits, so nothing writes while the folder is removed
         return process.find()
 

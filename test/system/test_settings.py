@@ -67,6 +67,28 @@ class FixedSettings(OnSite):
         eventually(lambda: "WeakToken" not in self.site.doctor(), 10, "the new token")
 
 
+class ConfigurationFile(OnSite):
+    def start_with(self, config):
+        flags = [f"--{key}={value}" for key, value in self.settings.items()]
+        open(self.site.log, "wb").close()
+        self.site.server = self.host.start(self.site.log, *self.site.words("server", "--disable-agent", "--config", config, *flags))
+        return self.site.outcome()
+
+    def test_a_missing_file_creates_no_cluster_and_is_reported_in_an_existing_one(self):
+        mistyped = self.host.folder + "/shpo.yaml"
+        self.assertIn("shpo.yaml cannot be applied", self.start_with(mistyped))
+        self.assertFalse(os.path.exists(self.settings["data-dir"] + "/server/cluster-id"))
+        self.settings["disable-agent"] = "true"
+        self.site.start()
+        self.site.server.stop()
+        os.rename(self.site.config, self.host.folder + "/shpo.yml")
+        self.site.configure()
+        self.assertEqual(self.start_with(mistyped), "")
+        said = self.site.mk("doctor", check=False).stdout
+        self.assertIn("shpo.yaml cannot be applied", said)
+        self.assertIn("shpo.yml; rename that file", said)
+
+
 class DataDirectory(OnSite):
     def test_a_missing_disk_yields_no_new_cluster_until_the_operator_asks_for_one(self):
         data = self.settings["data-dir"]

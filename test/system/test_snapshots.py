@@ -20,7 +20,7 @@ SECRETS = "/api/v1/namespaces/default/secrets"
 
 def run(cluster, *words, check=True):
     """`mk WORDS` beside the server."""
-    return cluster.host.run(fixture.lab.mk, *words, "--data-dir", cluster.data, "--config", "/nonexistent",
+    return cluster.host.run(fixture.lab.mk, *words, "--data-dir", cluster.data, "--config", "/dev/null",
                             "--write-kubeconfig", cluster.kubeconfig + ".local", "--node-name", cluster.host.name,
                             "--node-ip", cluster.host.address, check=check)
 

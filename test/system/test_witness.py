@@ -21,7 +21,7 @@ SEALED = b"\0mke\1"
 
 
 def mk(server, *words, **options):
-    return server.host.run(server.mk, *words, "--data-dir", server.data, "--config", "/nonexistent", **options)
+    return server.host.run(server.mk, *words, "--data-dir", server.data, "--config", "/dev/null", **options)
 
 
 def create(server, name):

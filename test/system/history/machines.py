@@ -101,7 +101,7 @@ class Machine(Cluster):
         if self.role == "agent":
             return [self.mk, "agent", *self.node_flags(self.host, self.data), "--gateway", "off", *self.flags]
         if self.role == "witness":
-            return [self.mk, "server", "--witness", "--data-dir", self.data, "--config", "/nonexistent", *self.flags]
+            return [self.mk, "server", "--witness", "--data-dir", self.data, "--config", "/dev/null", *self.flags]
         return super().server_words()
 
     def environment(self):
@@ -109,7 +109,7 @@ class Machine(Cluster):
         return dict(self.clock.environment(), LD_PRELOAD=f"{self.clock.library} {disk}", MK_DISK_FAULT=str(self.disk_fault))
 
     def command(self, *words, check=True):
-        return self.host.run(self.mk, *words, "--data-dir", self.data, "--config", "/nonexistent", check=check)
+        return self.host.run(self.mk, *words, "--data-dir", self.data, "--config", "/dev/null", check=check)
 
     def restart_with(self, mk):
         self.hold("upgrade", orderly=True)

@@ -32,6 +32,7 @@ class Host:
         self._leg, self._mac = f"lan{number}", f"02:00:00:00:01:{number:02x}"  # a reboot keeps the MAC address
         self._processes = []
         os.makedirs(self.folder, exist_ok=True)
+        open(os.path.join(self.folder, "config.yaml"), "a", encoding="utf-8").close()  # a new node needs the file that it is given
         self._boot(lab)
 
     def _boot(self, lab, plugged=True):
