@@ -67,6 +67,20 @@ rt::Task<Result<std::vector<std::string>>> ServerSettings::range_mismatches() {
   co_return out;
 }
 
+rt::Task<std::vector<doctor::Finding>> ServerSettings::invalid_ranges() {
+  std::vector<doctor::Finding> out;
+  if (options_.flannel_backend == kubelet::kNetworkPlugins) co_return out;
+  client::ListOptions cached;
+  cached.resource_version = "0";
+  const auto nodes = co_await admin_->list(api::resources::kNodes, "", cached);
+  if (!nodes.ok()) co_return out;
+  for (const auto& [name, problem] : api::invalid_pod_ranges(nodes->items, network_.cluster))
+    out.push_back({"node " + name, problem + ", so no other node reaches its pods",
+                   "mk kubectl delete node " + name + "    # it gets a valid range when it registers again",
+                   "InvalidPodRange"});
+  co_return out;
+}
+
 rt::Task<> ServerSettings::store(client::Client& admin) {
   admin_ = &admin;
   if (const std::string ignored = ignored_network_flag(options_); !ignored.empty())
@@ -80,6 +94,7 @@ rt::Task<> ServerSettings::store(client::Client& admin) {
     for (const std::string& text : *mismatches)
       kSettingsLog.error("a setting was changed after the first start; change it back", "why", text);
     if (!mismatches->empty()) co_return;
+    recalled_.were_stored = true;  // from here on, a mismatch is not the fault of a setting
   }
   if (const auto stored = instance::store_settings(options_, recalled_); !stored.ok())
     kSettingsLog.warn("cannot store the cluster's settings", "error", stored.error().message());
@@ -109,6 +124,10 @@ rt::Task<std::vector<doctor::Finding>> ServerSettings::findings() {
       out.push_back({"cluster", fmt::format("the {} token is short enough to be guessed", kind),
                      fmt::format("mk token rotate {}", kind), "WeakToken"});
   if (admin_ == nullptr) co_return out;
+  if (recalled_.were_stored) {
+    std::ranges::move(co_await invalid_ranges(), std::back_inserter(out));
+    co_return out;
+  }
   const auto mismatches = co_await range_mismatches();
   for (const std::string& text : mismatches.value_or(std::vector<std::string>()))
     out.push_back({machine, text,

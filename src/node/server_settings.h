@@ -29,6 +29,7 @@ class ServerSettings {
 
  private:
   rt::Task<Result<std::vector<std::string>>> range_mismatches();
+  rt::Task<std::vector<doctor::Finding>> invalid_ranges();
 
   instance::Options& options_;
   const instance::NetworkSettings& network_;

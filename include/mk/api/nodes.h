@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -19,5 +20,10 @@ std::vector<std::string> node_addresses(const Object& node, std::string_view typ
 
 // Where a Node's pods have their addresses: a range of each of the cluster's families.
 std::vector<IpRange> pod_ranges(corev1::Node node);
+
+// The Nodes whose pod ranges no other node may route, by name, each with the reason: a range is outside
+// `cluster`, or overlaps with that of an older Node. Ranges of a family that `cluster` lacks are not judged.
+std::map<std::string, std::string> invalid_pod_ranges(const std::vector<Object>& nodes,
+                                                      const std::vector<IpRange>& cluster);
 
 }  // namespace mk::api

@@ -243,6 +243,10 @@ class NodeWrite {
     if (const auto labels = forbidden_label_changes(*object_, old_); !labels.empty())
       return refuse("is not allowed to {} the following labels: {}", old_ == nullptr ? "set" : "modify",
                     join(labels, ", "));
+    // Kubernetes allows this, but every other node of mk routes the range.
+    if (old_ == nullptr ? !api::list(*object_, "spec.podCIDRs").empty()
+                        : !same(*object_, *old_, "spec.podCIDRs"))
+      return refuse("node \"{}\" is not allowed to set its pod CIDR, which the servers assign", node_);
     if (old_ == nullptr) return ok();
     if (!same(*object_, *old_, "metadata.ownerReferences"))
       return refuse("node \"{}\" is not allowed to modify ownerReferences", node_);

@@ -330,7 +330,11 @@ rt::Task<Result<void>> NodeAgent::set_up_network() {
   const auto pods = api::pod_ranges(node_);
   if (pods.empty()) co_return ok();
   const std::string& wanted = context_.options.pod_network;
-  auto peers = make_peers(nodes_.all(), context_.options.node_name);
+  std::vector<api::Object> nodes = nodes_.all();
+  const auto invalid = api::invalid_pod_ranges(nodes, context_.options.cluster_cidr);
+  std::erase_if(nodes,
+                [&invalid](const api::Object& node) { return invalid.contains(std::string(node.name())); });
+  auto peers = make_peers(nodes, context_.options.node_name);
   const Encryption encryption = encryption_among(peers, wanted);
   if (pods != configured_ || encryption != encryption_) {
     PodNetworkConfig config;

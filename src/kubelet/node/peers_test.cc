@@ -1,5 +1,6 @@
 #include <catch2/catch.hpp>
 
+#include "mk/api/nodes.h"
 #include "node/node_object.h"
 
 using namespace mk;
@@ -58,4 +59,28 @@ TEST_CASE("a peer's external address comes first if the peer has the flag and is
                                 {"d", "203.0.113.4", false, true, false}};
   CHECK(peers_that(&PeerNode::prefers_external, all, "a") == "c");
   CHECK(peers_that(&PeerNode::prefers_external, all, "d") == "abc");
+}
+
+TEST_CASE("a pod range outside the cluster's, or inside that of an older node, is invalid") {
+  std::vector<api::Object> nodes;
+  const auto add = [&nodes](const std::string& name, int day, const std::string& ranges) {
+    nodes.emplace_back(api::parse_yaml("{metadata: {name: " + name + ", creationTimestamp: '2026-01-0" +
+                                       std::to_string(day) + "T00:00:00Z'}, spec: {podCIDRs: [" + ranges +
+                                       "]}}")
+                           .value());
+  };
+  add("part", 3, "10.42.1.8/29");
+  add("first", 1, "10.42.1.0/24, 'fd42::/64'");
+  add("lan", 2, "10.99.0.0/25");
+  add("wider", 2, "10.42.0.0/15");
+  add("around", 4, "10.42.0.0/23");
+  add("second", 5, "10.42.0.0/24, 'fd42::/64'");
+  add("later", 6, "10.42.0.0/24");
+  add("none", 7, "");
+  const auto invalid = api::invalid_pod_ranges(nodes, ip_ranges("10.42.0.0/16"));
+  std::string names;
+  for (const auto& [name, problem] : invalid) names += name + " ";
+  CHECK(names == "around lan part second wider ");
+  CHECK(invalid.at("part") == "its pod range 10.42.1.8/29 overlaps with that of node first");
+  CHECK(invalid.at("lan") == "its pod range 10.99.0.0/25 is outside 10.42.0.0/16");
 }
