@@ -5,7 +5,8 @@
 # architectures change. `contents` says which source package each file is from: "SOURCE VERSION /PATH".
 #
 # The compiled libraries are those of Debian 13, because only that release builds them with stack-clash and branch
-# protection. curl, crun and iptables are compiled here with the same protections, from the source packages of Debian 12.
+# protection. curl, crun and iptables are compiled here with the same protections, from Debian's source packages: curl
+# and iptables from Debian 12, and crun from Debian 13.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/install_packages.sh
@@ -31,11 +32,11 @@ configure_apt() {
   {
     debian_source "$release" "deb deb-src" bookworm bookworm-updates
     echo
-    debian_source "$release" deb trixie trixie-updates
+    debian_source "$release" "deb deb-src" trixie trixie-updates
     echo
     debian_source "$release-security" "deb deb-src" bookworm-security
     echo
-    debian_source "$release-security" deb trixie-security
+    debian_source "$release-security" "deb deb-src" trixie-security
   } > "$work/sources/debian.sources"
   {
     # Boost has only headers, and stays at the version that CI's unit tests use. test/machines/boards.py boots the others.
@@ -65,7 +66,9 @@ packages() {
 }
 
 version_of() {
-  apt-cache showsrc --only-source "$1" | sed -n 's/^Version: //p' | sort -V | tail -n 1
+  local release=bookworm
+  [ "$1" != crun ] || release=trixie
+  apt-cache madison "$1" | awk -F ' *[|] *' -v from=" $release[-/].* Sources$" '$3 ~ from { print $2 }' | sort -V | tail -n 1
 }
 
 # source_of PACKAGE: unpacks its source, and says where.

@@ -36,6 +36,12 @@ class DeviceLayer:
         return out.getvalue()
 
 
+class LinkLayer(DeviceLayer):
+    def __init__(self, path, target):
+        self.entry = tarfile.TarInfo(path)
+        self.entry.type, self.entry.linkname = tarfile.SYMTYPE, target
+
+
 def import_image(cluster, name, layers=(), **config):
     """Imports the test image with more layers or settings, and returns its reference."""
     reference, path = f"registry.example/test/{name}:v1", os.path.join(cluster.host.folder, name + ".tar")
@@ -59,6 +65,10 @@ class Isolation(PodsOnSharedCluster):
         spec = {"volumes": [{"name": "shared", "emptyDir": {}}],
                 "initContainers": [container(["mknod", "/shared/env", "c", "1", "3"], name="init", volumeMounts=mounts)]}
         self.assert_refused(pod("volume", env=[{"name": "A", "valueFrom": source}], spec=spec), "env is not a regular file")
+
+    def test_an_image_whose_dev_is_a_link_is_refused(self):
+        image = import_image(self.cluster, "linked", [LinkLayer("dev", "/tmp")])
+        self.assert_refused(pod("image", image=image), "/dev of the image is a symbolic link")
 
     def test_an_image_user_out_of_range_is_refused(self):
         image = import_image(self.cluster, "wraps", User="4294967296")

@@ -74,6 +74,11 @@ Result<void> check_mount_point(std::string_view mount_path, std::string_view sou
 Result<void> check_mount_points(const std::string& rootfs, const std::vector<Mount>& mounts) {
   const UniqueFd root(::open(rootfs.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
   if (!root) return sys_error("open", rootfs);
+  // crun before 1.28 follows a link at /dev, and creates device nodes outside the container (CVE-2026-47766).
+  for (const char* name : {"dev", "proc", "sys"})
+    if (!link_in_rootfs(root.get(), "", name).empty())
+      return Error(Reason::kInvalid,
+                   fmt::format("/{} of the image is a symbolic link; it must be a directory", name));
   for (const auto& mount : mounts) {
     if (!mount.type.empty()) continue;
     MK_TRY(check_mount_point(mount.container_path, mount.host_path));

@@ -15,7 +15,7 @@ namespace mk::kubelet {
 Result<void> check_mount_point(std::string_view mount_path, std::string_view source);
 
 // The same for all bind mounts of a container, also after following the links of its root file system.
-// Blocking.
+// It also refuses an image whose /dev, /proc or /sys is a link. Blocking.
 Result<void> check_mount_points(const std::string& rootfs, const std::vector<Mount>& mounts);
 
 }  // namespace mk::kubelet
