@@ -320,9 +320,9 @@ void Server::add_virtual_resources() {
 
 rt::Task<Result<void>> Server::start() {
   if (!options_.audit.log_path.empty() || !options_.audit.policy_file.empty()) {
-    MK_CO_ASSIGN(auditor_, Auditor::open(options_.audit, loop_.executor(), clock_));
+    MK_CO_ASSIGN(auditor_, as_setting(Auditor::open(options_.audit, loop_.executor(), clock_)));
   }
-  MK_CO_TRY(delegated_.load(options_.access));
+  MK_CO_TRY(as_setting(delegated_.load(options_.access)));
   std::unique_ptr<RemoteJudge> images;
   if (const auto& admission = options_.access.admission; admission.enabled.contains("ImagePolicyWebhook")) {
     MK_CO_ASSIGN(images, make_image_policy_webhook(loop_, clock_, group_, *admission.image_policy));

@@ -87,7 +87,7 @@ rt::Task<Result<std::string>> fetch_ca(Process& process, std::string url, pki::J
   if (answer.status != 200)
     co_return Error(Reason::kServiceUnavailable, url + " is not an mk server (it has no /cacerts)");
   if (token.ca_hash.empty())
-    co_return Error(Reason::kInvalid,
+    co_return Error(Failure::kBadSetting,
                     "the token has no CA hash, so the server cannot be verified; use the complete token "
                     "(K10...), which the server keeps in its file node-token");
   answer.body = pki::pinned_cas(answer.body, token.ca_hash);
@@ -171,7 +171,7 @@ Result<std::string> node_password(const Options& options) {
 }
 
 rt::Task<Result<TokenClient>> connect_by_token(Process& process, const Options& options) {
-  MK_CO_ASSIGN(const auto token, pki::parse_join_token(options.token));
+  MK_CO_ASSIGN(const auto token, as_setting(pki::parse_join_token(options.token)));
   TokenClient out;
   MK_CO_ASSIGN(out.ca_pem, co_await fetch_ca(process, options.join, token));
   net::ClientOptions secure;
@@ -191,7 +191,7 @@ rt::Task<Result<Membership>> join_cluster(Process& process, const Options& optio
   if (auto known = known_membership(options, applicant.node_name)) co_return std::move(*known);
   if (options.token.empty())
     co_return Error(
-        Reason::kInvalid,
+        Failure::kBadSetting,
         "an agent that joins needs a token: `mk token create` on a server prints one for --token-file");
   for (;;) {
     auto joined = co_await apply_by_token(process, options, applicant);

@@ -26,7 +26,7 @@ Result<void> write_admin_kubeconfigs(const instance::Options& options, const ins
   };
   const auto& path = options.write_kubeconfig;
   const auto mode = instance::parse_file_mode(options.write_kubeconfig_mode);
-  if (!mode) return Error(Reason::kInvalid, "--write-kubeconfig-mode must be octal, like 600");
+  if (!mode) return Error(Failure::kBadSetting, "--write-kubeconfig-mode must be octal, like 600");
   MK_TRY(instance::keep_file(options.paths().admin_kubeconfig(), kubeconfig_of(files.admin), 0600));
   MK_TRY(make_dirs(path.substr(0, path.rfind('/'))));
   MK_TRY(instance::keep_file(path, kubeconfig_of(options.cis() ? files.rbac_admin : files.admin), *mode));

@@ -124,7 +124,7 @@ rt::Task<Result<void>> AgentRole::start() {
 rt::Task<Result<void>> AgentRole::join_servers() {
   if (options_.join.empty())
     co_return Error(
-        Reason::kInvalid,
+        Failure::kBadSetting,
         "an agent needs --join https://SERVER:6443 and --token-file; `mk token create` on a server "
         "prints the token");
   MK_CO_TRY(close_folders(options_));
@@ -202,9 +202,9 @@ Result<std::vector<std::string>> AgentRole::own_addresses(const instance::Member
   MK_ASSIGN(auto own,
             instance::node_addresses(options_, instance::families_of(membership.cluster.cluster_cidr)));
   if (own.empty() && !options_.node_ip.empty())
-    return Error(Reason::kInvalid, "--node-ip " + join(options_.node_ip, ",") +
-                                       " is of no family that this cluster's pods have: " +
-                                       ranges_text(membership.cluster.cluster_cidr));
+    return Error(Failure::kBadSetting, "--node-ip " + join(options_.node_ip, ",") +
+                                           " is of no family that this cluster's pods have: " +
+                                           ranges_text(membership.cluster.cluster_cidr));
   if (own.empty()) {
     kLog.warn("this machine has no network yet", "flannel-iface", options_.flannel_iface);
     own.emplace_back(kNoNetwork);

@@ -23,7 +23,7 @@ Result<std::string> component_address(const std::vector<std::string>& arguments,
     if (argument.name != "bind-address") continue;
     address = argument.value;
     if (!instance::is_address(address))
-      return Error(Reason::kInvalid,
+      return Error(Failure::kBadSetting,
                    "the bind-address of the controllers or the scheduler must be an IP address, not \"" +
                        address + "\"");
   }

@@ -34,7 +34,7 @@ bool is_admin_kubeconfig(const std::string& path) {
   return user.ok() && (user->common_name == "system:admin" || user->common_name == "mk-admin");
 }
 
-// Not kInvalid: the service starts mk again, which succeeds once the disk is mounted.
+// Not kBadSetting: the service starts mk again, which succeeds once the disk is mounted.
 Result<void> check_no_earlier_cluster(const instance::Options& options) {
   const instance::DataDirectory paths = options.paths();
   if (file_exists(paths.cluster_id()) || file_exists(paths.store()) ||
@@ -80,7 +80,7 @@ rt::Task<Result<void>> choose_family(rt::Clock& clock, instance::Options& option
   if (!lacks_family(options, family)) co_return ok();
   if (!may_choose_ipv6(options)) {
     if (options.flannel_iface.empty() && !instance::primary_address(family).empty()) co_return ok();
-    // Not kInvalid: the service starts mk again, and the address may have arrived by then.
+    // Not kBadSetting: the service starts mk again, and the address may have arrived by then.
     co_return Error(Reason::kServiceUnavailable,
                     fmt::format("this machine has no {} address, which --service-cidr {} needs", name,
                                 ranges_text(given.service)));
@@ -107,7 +107,8 @@ Result<void> check_ranges(const instance::Options& options, const instance::Netw
       conflicts.push_back(std::move(each));
   for (const RangeConflict& each : conflicts)
     if (each.hides_device)
-      return Error(Reason::kInvalid, each.text + "; choose another range, or remove that device's address");
+      return Error(Failure::kBadSetting,
+                   each.text + "; choose another range, or remove that device's address");
   return ok();
 }
 
@@ -133,12 +134,12 @@ Result<void> check_bind_address(const instance::Options& options, const instance
   const std::string& advertised = options.advertise_address;
   if (advertised != address && instance::reaches_itself_at(advertised))
     return Error(
-        Reason::kInvalid,
+        Failure::kBadSetting,
         fmt::format("the API does not listen at --advertise-address {}, because of --bind-address {}",
                     advertised, address));
   if (!instance::fixed_advertised_address(options, family).empty()) return ok();
   return Error(
-      Reason::kInvalid,
+      Failure::kBadSetting,
       fmt::format("pods cannot reach the API at --bind-address {}; with --service-cidr {} it must be an "
                   "{} address of a network device",
                   address, ranges_text(network.service), words_of(family).name));

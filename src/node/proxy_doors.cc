@@ -15,7 +15,8 @@ Result<void> read_address(std::string_view text, std::string& address, int& port
   const std::string host = alone ? std::string(text) : host_of(text);
   const auto number = alone ? port : parse_int(text.substr(text.rfind(':') + 1)).value_or(0);
   if (!instance::is_address(host) || number < 1 || number > 65535)
-    return Error(Reason::kInvalid, std::string(text) + " is not an address like 0.0.0.0 or 0.0.0.0:10249");
+    return Error(Failure::kBadSetting,
+                 std::string(text) + " is not an address like 0.0.0.0 or 0.0.0.0:10249");
   address = host;
   port = static_cast<int>(number);
   return ok();

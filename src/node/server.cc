@@ -163,7 +163,7 @@ Result<void> ServerRole::prepare() {
   MK_ASSIGN(network_, instance::check_network(options_));
   audit_ = {options_.audit_log_path, options_.audit_policy_file, options_.audit_log_maxsize,
             options_.audit_log_maxbackup, options_.audit_log_maxage};
-  MK_TRY(read_api_arguments(options_, audit_, access_));
+  MK_TRY(as_setting(read_api_arguments(options_, audit_, access_)));
   controllers_.cis_profile = options_.cis();
   controllers_.cluster_cidr = network_.cluster;
   controllers_.service_cidr = network_.service;
@@ -171,7 +171,7 @@ Result<void> ServerRole::prepare() {
   controllers_.load_balancer_pool = network_.load_balancer_pool;
   if (options_.flannel_backend == kubelet::kNetworkPlugins) controllers_.node_dns_port = kNodeDnsPort;
   controllers_.has_foreign_proxy = ClusterNetwork::of(options_).has_foreign_proxy;
-  MK_TRY(controller::read_arguments(options_.kube_controller_manager_arg, controllers_));
+  MK_TRY(as_setting(controller::read_arguments(options_.kube_controller_manager_arg, controllers_)));
   for (const auto& argument : options_.kube_scheduler_arg)
     if (Argument(argument).name != "bind-address")
       kLog.warn("this flag of kube-scheduler has no effect in mk", "flag", Argument(argument).name);
@@ -487,7 +487,7 @@ rt::Task<Result<void>> ServerRole::publish_ports() {
 }
 
 rt::Task<Result<void>> ServerRole::start_snapshots() {
-  MK_CO_TRY(snapshots_->start());
+  MK_CO_TRY(as_setting(snapshots_->start()));
   snapshots_->report_to(*admin_);
   api_->add_metrics([this] { return snapshots_->metrics(); });
   co_return ok();

@@ -53,7 +53,7 @@ rt::Task<Result<void>> fetch_secrets(instance::Process& process, instance::Optio
 
 rt::Task<Result<std::string>> request_secrets(instance::Process& process, const instance::Options& options) {
   if (options.token.empty())
-    co_return Error(Reason::kInvalid,
+    co_return Error(Failure::kBadSetting,
                     "a server that joins needs --token; the first server's file server-token holds it");
   for (;;) {
     auto secrets = co_await ask_secrets(process, options);

@@ -116,7 +116,7 @@ rt::Task<> WitnessRole::announce_address() {
 
 rt::Task<Result<void>> WitnessRole::fetch_files() {
   if (options_.join.empty())
-    co_return Error(Reason::kInvalid, "a new witness needs --join and the server token");
+    co_return Error(Failure::kBadSetting, "a new witness needs --join and the server token");
   MK_CO_ASSIGN(const std::string shared, co_await request_secrets(process_, options_));
   MK_CO_ASSIGN(files_, instance::create_witness_files(shared, options_));
   co_return ok();

@@ -222,7 +222,7 @@ Worker::Worker(rt::Loop& loop, rt::Clock& clock, rt::Random& random, rt::Blockin
 Worker::~Worker() = default;
 
 rt::Task<Result<void>> Worker::start() {
-  if (options_.alone) MK_CO_TRY(kubelet::check_options(kubelet_options(options_)));
+  if (options_.alone) MK_CO_TRY(as_setting(kubelet::check_options(kubelet_options(options_))));
   record_kernel_settings();
   interface_ = instance::interface_of(options_.node_ips.front());
   if (const auto& wanted = options_.options.flannel_iface;

@@ -111,7 +111,7 @@ Result<OpenedStore> open_files(Doors& doors, const Options& options, const Store
   const auto noted = files.read_members(files.rebuilding());
   out.start.rebuild_from = noted.index >= known.index ? noted.members : known.members;
   out.start.rebuild_index = std::max(noted.index, known.index);
-  if (out.start.rebuild_from.empty()) return Error(Reason::kGone, files.rebuilding() + " is damaged");
+  if (out.start.rebuild_from.empty()) return Error(Failure::kCorruption, files.rebuilding() + " is damaged");
   kLog.warn(
       "this server has lost its log, and waits for a leader among the other servers; if they cannot elect "
       "one, "

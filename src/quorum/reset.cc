@@ -78,9 +78,9 @@ Result<void> check_resettable(const StoreFiles& files, const Reset& reset) {
   if (is_store_missing(files.disk, files.dir, files.cluster)) return incomplete_store(0);
   if (const auto usable = check_not_ended(files.disk, options_of(files.dir));
       !usable.ok() && !reset.accepts_losses)
-    return Error(Reason::kGone, usable.error().message() +
-                                    ". To create a cluster from its outdated store nevertheless, add "
-                                    "--cluster-reset-accept-losses");
+    return Error(Failure::kCorruption, usable.error().message() +
+                                           ". To create a cluster from its outdated store nevertheless, add "
+                                           "--cluster-reset-accept-losses");
   MK_ASSIGN(const bool rebuilding, files.disk.exists(files.rebuilding()));
   if (!rebuilding) return ok();
   const Index last = salvageable_index(files.disk, files.dir, files.cluster);

@@ -159,7 +159,7 @@ rt::Task<Result<void>> change(instance::Process& process, instance::Options opti
 
 // What these say was found before anything was changed.
 bool changed_nothing(const Error& error) {
-  return error.is(Reason::kConflict) || error.is(Reason::kInvalid) || error.is(Reason::kGone);
+  return error.is(Reason::kConflict) || error.is(Reason::kInvalid) || error.is(Failure::kCorruption);
 }
 
 rt::Task<Result<void>> reset(instance::Process& process, const instance::Options& options) {

@@ -135,7 +135,7 @@ rt::Task<Result<void>> open_or_restore(instance::Process& process, const instanc
   MK_CO_TRY(instance::require_key_files(options.data_dir));
   MK_CO_TRY(check_store_not_lost(options));
   auto opened = open();
-  if (!opened.ok() && opened.error().is(Reason::kGone)) {
+  if (!opened.ok() && opened.error().is(Failure::kCorruption)) {
     opened = co_await restore_or_advise(process, options, opened.error().message());
     if (opened.ok()) opened = open();
   }

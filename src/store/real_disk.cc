@@ -21,7 +21,7 @@ Error system_error(const char* what, const std::string& path) {
   switch (code) {
     case ENOSPC:
     case EDQUOT:
-      return Error(Reason::kServiceUnavailable, text + "; free some space");
+      return Error(Failure::kDiskFull, text + "; free some space");
     case ENOENT:
     case ENOTDIR:
       return Error(Reason::kNotFound, text);

@@ -10,8 +10,7 @@ namespace {
 Error error_of(sqlite3* database, std::string_view what) {
   const int code = sqlite3_errcode(database);
   const std::string text = std::string(what) + ": " + sqlite3_errmsg(database);
-  if (code == SQLITE_FULL)
-    return Error(Reason::kServiceUnavailable, text + "; free some space, nothing was changed");
+  if (code == SQLITE_FULL) return Error(Failure::kDiskFull, text + "; free some space, nothing was changed");
   if (code == SQLITE_BUSY)
     return Error(Reason::kConflict, text + "; it is in use by another mk server: stop that one first");
   if (code == SQLITE_READONLY || code == SQLITE_CANTOPEN || code == SQLITE_PERM)

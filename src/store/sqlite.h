@@ -53,7 +53,7 @@ class Database {
   Result<void> execute(const std::string& sql);
   Statement prepare(std::string_view sql) { return Statement(handle_, sql); }
   sqlite3* handle() { return handle_; }
-  // What the last failure means to a user; kServiceUnavailable for a full disk, kInternalError otherwise.
+  // What the last failure means to a user; kDiskFull for a full disk, kInternalError otherwise.
   Error last_error(std::string_view what) const;
 
  private:

@@ -253,7 +253,7 @@ TEST_CASE("damage: a single server whose log has lost acknowledged writes does n
     harm(world, server, newest_segment(server), how);
     for (int attempt = 0; attempt < 2; ++attempt) {
       REQUIRE(!server.start());
-      CHECK(server.failure()->is(Reason::kGone));
+      CHECK(server.failure()->is(Failure::kCorruption));
       server.kill();
     }
   }

@@ -62,7 +62,7 @@ bool Server::start() {
   auto opened = quorum::open_replicated_store(std::move(doors), std::move(options));
   if (!opened.ok()) {
     failure_ = opened.error();
-    if (opened.error().is(Reason::kGone)) return false;  // the world does not settle without it
+    if (opened.error().is(Failure::kCorruption)) return false;  // the world does not settle without it
     // A full disk, or it was removed from the cluster.
     if (!opened.error().is(Reason::kServiceUnavailable) && !opened.error().is(Reason::kForbidden))
       house_.witness.violate(fmt::format("server {} does not start: {}", id_, opened.error().message()));

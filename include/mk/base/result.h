@@ -22,11 +22,22 @@ struct Cause {
   std::string message;  // without the path
 };
 
+// The failures that start-up and the store decide by. A Reason is only how the API reports them, and several
+// causes share one.
+enum class Failure : unsigned char {
+  kNone,
+  kBadSetting,  // no new start can succeed until the operator changes a setting
+  kDiskFull,
+  kNoQuorum,
+  kCorruption,  // the store cannot be repaired without a loss that the operator must accept
+};
+
 // An error somebody can act on. Crosses rooms; becomes a metav1.Status at the API.
 class [[nodiscard]] Error {
  public:
   // Defined in one place: inline, these are more code than most functions that use them.
   Error(Reason reason, std::string message);
+  Error(Failure failure, std::string message);
   Error(const Error& other);
   Error(Error&& other) noexcept;
   Error& operator=(const Error& other);
@@ -36,6 +47,7 @@ class [[nodiscard]] Error {
   Reason reason() const { return reason_; }
   const std::string& message() const { return message_; }
   bool is(Reason reason) const { return reason_ == reason; }
+  bool is(Failure failure) const { return failure_ == failure; }
 
   // What the error is about: metav1.StatusDetails.
   std::string group, kind, name;
@@ -50,6 +62,7 @@ class [[nodiscard]] Error {
 
  private:
   Reason reason_;
+  Failure failure_ = Failure::kNone;
   std::string message_;
 };
 
@@ -127,6 +140,13 @@ class [[nodiscard]] Result<void> {
 
 inline Result<void> ok() {
   return {};
+}
+
+// For the result of a function that validates settings, but whose module does not know of start-up.
+template <class T>
+Result<T> as_setting(Result<T> result) {
+  if (result.ok() || !result.error().is(Reason::kInvalid)) return result;
+  return Error(Failure::kBadSetting, result.error().message());
 }
 
 }  // namespace mk

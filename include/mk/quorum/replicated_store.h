@@ -55,7 +55,7 @@ struct Status {
   ServerId leader = 0;  // 0: none known
   std::uint64_t term = 0, applied = 0, committed = 0;
   std::uint64_t last_term = 0, last_index = 0;  // of the last entry in its log
-  bool leading = false;      // and every entry of earlier terms is applied: may decide
+  bool leading = false;                         // and every entry of earlier terms is applied: may decide
   bool rebuilding = false;   // it has lost its log, and does not vote until it has caught up
   bool lacks_state = false;  // it has its log and votes, and waits for the leader's state
   std::vector<Member> members;
@@ -110,7 +110,7 @@ class ReplicatedStore : public store::Store {
   virtual void set_failed(std::function<void(Error)> failed) = 0;
 };
 
-// Recovers the log and the state, starts. Errors say what to do. Damage is repaired first; kGone: the
+// Recovers the log and the state, starts. Errors say what to do. Damage is repaired first; kCorruption: the
 // repair would lose acknowledged writes, and nothing was changed (see reset.h).
 Result<std::unique_ptr<ReplicatedStore>> open_replicated_store(Doors doors, Options options);
 

@@ -82,8 +82,8 @@ class Store {
   virtual void set_renew(Renew) {}
 
   // All operations or none. kConflict: an expected revision did not match (the message names the key).
-  // kServiceUnavailable: the disk is full, or no quorum is there; nothing changed. kTimeout: it may have
-  // happened, or may yet. The revision of the last operation otherwise.
+  // Failure::kDiskFull, Failure::kNoQuorum and any other kServiceUnavailable: nothing changed. kTimeout: it
+  // may have happened, or may yet. The revision of the last operation otherwise.
   virtual rt::Task<Result<Revision>> commit(std::vector<Operation> operations, Durability durability) = 0;
 
   // Keys that start with `prefix` and are greater than `after`, as they were at `at` (0: now). kExpired when

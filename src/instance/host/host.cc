@@ -235,7 +235,7 @@ Result<void> give_to_group(const std::string& path, const std::string& group) {
   for (const auto line : split(groups, '\n'))
     if (const auto fields = split(line, ':'); fields.size() > 2 && fields[0] == group)
       number = parse_int(fields[2]);
-  if (!number) return Error(Reason::kInvalid, "--write-kubeconfig-group: there is no group " + group);
+  if (!number) return Error(Failure::kBadSetting, "--write-kubeconfig-group: there is no group " + group);
   if (::chown(path.c_str(), static_cast<uid_t>(-1), static_cast<gid_t>(*number)) == 0) return ok();
   return Error(Reason::kInternalError, "chown " + path + ": " + std::strerror(errno));
 }

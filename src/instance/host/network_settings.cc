@@ -14,7 +14,7 @@ struct Bounds {
 constexpr Bounds kBounds[] = {{8, 28}, {16, 120}};
 
 Result<std::vector<IpRange>> read_ranges(const std::string& flag, const std::vector<std::string>& texts) {
-  const Error bad(Reason::kInvalid,
+  const Error bad(Failure::kBadSetting,
                   flag + " must be a range like 10.42.0.0/16 or fd42::/56, or one of each, not \"" +
                       join(texts, ",") + "\"");
   std::vector<IpRange> out;
@@ -35,7 +35,7 @@ Result<std::vector<std::string>> read_dns(const Options& options, const std::vec
     for (const auto& range : service) out.push_back(range.at(10).str());
   for (const auto& address : out)
     if (!is_address(address) || of_family(service, family_of(address)) == nullptr)
-      return Error(Reason::kInvalid,
+      return Error(Failure::kBadSetting,
                    "--cluster-dns " + address + " is not an address of a family that --service-cidr names");
   return out;
 }
@@ -45,15 +45,15 @@ Result<std::vector<IpSpan>> read_pool(const Options& options, const NetworkSetti
   for (const auto& text : options.load_balancer_pool) {
     const auto span = IpSpan::parse(text);
     if (!span || !span->first.names_one_machine() || !span->last.names_one_machine())
-      return Error(Reason::kInvalid,
+      return Error(Failure::kBadSetting,
                    "--load-balancer-pool must have addresses like 192.168.1.240-192.168.1.250, "
                    "192.168.1.240/29 or fd00::f0, not \"" +
                        text + "\"");
     for (const auto* ranges : {&network.cluster, &network.service})
       for (const auto& range : *ranges)
         if (span->overlaps(range))
-          return Error(Reason::kInvalid, "--load-balancer-pool " + text + " is in " + range.str() +
-                                             ", where pods or Services have their addresses");
+          return Error(Failure::kBadSetting, "--load-balancer-pool " + text + " is in " + range.str() +
+                                                 ", where pods or Services have their addresses");
     out.push_back(*span);
   }
   return out;
@@ -61,7 +61,7 @@ Result<std::vector<IpSpan>> read_pool(const Options& options, const NetworkSetti
 
 Result<IpAddress> read_virtual_ip(const Options& options, const NetworkSettings& network) {
   const auto refusal = [&options](const char* why) {
-    return Error(Reason::kInvalid, "--virtual-ip " + options.virtual_ip + why);
+    return Error(Failure::kBadSetting, "--virtual-ip " + options.virtual_ip + why);
   };
   const auto address = IpAddress::parse(options.virtual_ip);
   if (!address || !address->names_one_machine() || of_family(network.cluster, address->family()) == nullptr)
@@ -144,21 +144,21 @@ std::string local_api_url(const Options& options, int port) {
 Result<NetworkSettings> check_network(const Options& options) {
   NetworkSettings out;
   if (!options.bind_address.empty() && !is_address(options.bind_address))
-    return Error(Reason::kInvalid,
+    return Error(Failure::kBadSetting,
                  "--bind-address must be an IP address, not \"" + options.bind_address + "\"");
   MK_ASSIGN(out.cluster, read_ranges("--cluster-cidr", options.cluster_cidr));
   MK_ASSIGN(out.service, read_ranges("--service-cidr", options.service_cidr));
   for (const auto& service : out.service) {
     const auto* cluster = of_family(out.cluster, service.family());
     if (cluster == nullptr || out.cluster.size() != out.service.size())
-      return Error(Reason::kInvalid,
+      return Error(Failure::kBadSetting,
                    "--cluster-cidr " + ranges_text(out.cluster) + " and --service-cidr " +
                        ranges_text(out.service) +
                        " must have ranges of the same families: pods and Services need both");
     // The Services' range may be a part of the pods', which nodes then do not get.
     if (cluster->overlaps(service) && service.prefix <= cluster->prefix)
-      return Error(Reason::kInvalid, "--cluster-cidr " + cluster->str() + " and --service-cidr " +
-                                         service.str() + " overlap so that no address is left for pods");
+      return Error(Failure::kBadSetting, "--cluster-cidr " + cluster->str() + " and --service-cidr " +
+                                             service.str() + " overlap so that no address is left for pods");
     out.api_addresses.push_back(service.at(1).str());
   }
   MK_ASSIGN(out.cluster_dns, read_dns(options, out.service));
@@ -168,7 +168,7 @@ Result<NetworkSettings> check_network(const Options& options) {
   const auto last =
       dash == std::string::npos ? std::nullopt : parse_int(std::string_view(range).substr(dash + 1));
   if (!first || !last || *first < 1 || *last > 65535 || *first > *last)
-    return Error(Reason::kInvalid,
+    return Error(Failure::kBadSetting,
                  "--service-node-port-range must be like 30000-32767, not \"" + range + "\"");
   out.node_port_first = static_cast<int>(*first);
   out.node_port_last = static_cast<int>(*last);

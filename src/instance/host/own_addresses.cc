@@ -24,7 +24,7 @@ Result<std::vector<std::string>> node_addresses(const Options& options,
   const bool wrong = !std::all_of(given.begin(), given.end(), is_address) || given.size() > 2 ||
                      (given.size() == 2 && family_of(given[0]) == family_of(given[1]));
   if (wrong)
-    return Error(Reason::kInvalid,
+    return Error(Failure::kBadSetting,
                  "--node-ip must be an address of this machine, or one of IPv4 and one of IPv6, "
                  "not \"" +
                      join(given, ",") + "\"");
@@ -72,9 +72,9 @@ Result<OwnAddresses> choose_addresses(const Options& options, const NetworkSetti
   const IpFamily first = network.service.front().family();
   const std::string family = words_of(first).name, &api_address = network.api_addresses.front();
   if (of_family(network.cluster, IpFamily::kV6) != nullptr && !netlink::kernel_has(IpFamily::kV6))
-    return Error(Reason::kInvalid, "this machine's kernel has no IPv6, which --cluster-cidr " +
-                                       ranges_text(network.cluster) +
-                                       " requires; it may be disabled by ipv6.disable=1");
+    return Error(Failure::kBadSetting, "this machine's kernel has no IPv6, which --cluster-cidr " +
+                                           ranges_text(network.cluster) +
+                                           " requires; it may be disabled by ipv6.disable=1");
   // The service starts mk again, and a VPN's address may be there by then.
   if (binds_one_address(options) && !reaches_itself_at(options.bind_address))
     return Error(Reason::kServiceUnavailable,
@@ -83,9 +83,9 @@ Result<OwnAddresses> choose_addresses(const Options& options, const NetworkSetti
   MK_ASSIGN(out.node, node_addresses(options, families_of(network.cluster)));
   const bool has_first = address_of(out.node, first) != nullptr;
   if (!has_first && !options.node_ip.empty())
-    return Error(Reason::kInvalid, "--node-ip " + join(options.node_ip, ",") + " has no " + family +
-                                       " address, which Services of --service-cidr " +
-                                       ranges_text(network.service) + " need");
+    return Error(Failure::kBadSetting, "--node-ip " + join(options.node_ip, ",") + " has no " + family +
+                                           " address, which Services of --service-cidr " +
+                                           ranges_text(network.service) + " need");
   if (has_first) {
     if (!options.is_throwaway) remove_loopback_address();
   } else {
@@ -101,14 +101,14 @@ Result<OwnAddresses> choose_addresses(const Options& options, const NetworkSetti
       options.advertise_address.empty() ? *address_of(out.node, first) : options.advertise_address;
   if (const auto& floating = network.virtual_ip;
       floating && (floating->str() == out.advertised || std::ranges::count(out.node, floating->str()) > 0))
-    return Error(Reason::kInvalid,
+    return Error(Failure::kBadSetting,
                  "--virtual-ip " + options.virtual_ip + " must not be this server's own address");
   if (is_loopback(out.advertised))
-    return Error(Reason::kInvalid, "pods and other machines cannot reach this server at " + out.advertised +
-                                       "; see --node-ip and --advertise-address");
+    return Error(Failure::kBadSetting, "pods and other machines cannot reach this server at " +
+                                           out.advertised + "; see --node-ip and --advertise-address");
   if (is_address(out.advertised) && family_of(out.advertised) != first)
-    return Error(Reason::kInvalid, "--advertise-address " + out.advertised + " must be an " + family +
-                                       " address, as the first range of --service-cidr is");
+    return Error(Failure::kBadSetting, "--advertise-address " + out.advertised + " must be an " + family +
+                                           " address, as the first range of --service-cidr is");
   return out;
 }
 

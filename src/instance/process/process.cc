@@ -44,7 +44,7 @@ rt::Task<> start_and_wait(Process& process, Role& role, int& exit_code) {
   life.spawn("report life", manager.report_life(*process.clock, process.threads));
   if (auto started = co_await role.start(); !started.ok()) {
     std::fprintf(stderr, "%smk: %s\n", journal_prefix(LogLevel::kError), started.error().message().c_str());
-    exit_code = manager.listens() && started.error().is(Reason::kInvalid) ? kBadSetting : kFailed;
+    exit_code = manager.listens() && started.error().is(Failure::kBadSetting) ? kBadSetting : kFailed;
     set_health_note(HealthNote::kFailure, "mk failed to start: " + started.error().message());
     manager.show(started.error().message());
   } else {

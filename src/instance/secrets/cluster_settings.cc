@@ -131,9 +131,10 @@ Result<std::vector<std::string>> apply_stored_settings(const Json& stored, const
     shared.adopt(stored, options);
   }
   if (refused.empty()) return ignored;
-  return Error(Reason::kInvalid, join(refused, "; ") +
-                                     " as the cluster has stored it. Such a setting cannot change after the "
-                                     "first start: remove it, or give it the stored value");
+  return Error(Failure::kBadSetting,
+               join(refused, "; ") +
+                   " as the cluster has stored it. Such a setting cannot change after the "
+                   "first start: remove it, or give it the stored value");
 }
 
 std::vector<std::string> other_settings(const Json& own, const Json& wanted) {
@@ -152,16 +153,16 @@ Result<void> check_settings(const Json& settings, const Options& options) {
     if (text) differing.push_back(std::move(*text));
   }
   if (differing.empty()) return ok();
-  return Error(Reason::kInvalid, "this server's flags are not those of the cluster that it joins: " +
-                                     join(differing, "; ") + ". All servers need the same values");
+  return Error(Failure::kBadSetting, "this server's flags are not those of the cluster that it joins: " +
+                                         join(differing, "; ") + ". All servers need the same values");
 }
 
 Result<void> check_networks(const Json& settings, const Options& options) {
   for (const SharedSetting& shared : shared_settings()) {
     if (!shared.is_fixed(options) || !contradiction(shared, settings, options)) continue;
-    return Error(Reason::kInvalid, std::string("the cluster of the snapshot had another --") +
-                                       shared.setting->name + " (\"" + value_in(settings, shared.key) +
-                                       "\"): remove the setting, or give it that value");
+    return Error(Failure::kBadSetting, std::string("the cluster of the snapshot had another --") +
+                                           shared.setting->name + " (\"" + value_in(settings, shared.key) +
+                                           "\"): remove the setting, or give it that value");
   }
   return ok();
 }

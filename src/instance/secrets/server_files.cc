@@ -125,7 +125,7 @@ pki::CertificateRequest client(std::string name, std::vector<std::string> groups
 // "K10<hash>::server:<password>" and a bare password both name the password.
 Result<std::string> password_of(const std::string& token) {
   if (token.empty()) return std::string();
-  MK_ASSIGN(const auto parsed, pki::parse_join_token(token));
+  MK_ASSIGN(const auto parsed, as_setting(pki::parse_join_token(token)));
   return parsed.password;
 }
 
@@ -253,9 +253,9 @@ Result<void> keep_tokens(const ServerFiles& files, const std::string& data_dir) 
 Result<void> check_new_token(const std::string& what, const std::string& password) {
   constexpr std::size_t kShortest = 12;
   if (password.size() >= kShortest) return ok();
-  return Error(Reason::kInvalid, what + " is too short to be a secret: it needs " +
-                                     std::to_string(kShortest) +
-                                     " characters; without one, a random token is made");
+  return Error(Failure::kBadSetting, what + " is too short to be a secret: it needs " +
+                                         std::to_string(kShortest) +
+                                         " characters; without one, a random token is made");
 }
 
 Result<void> renew_certificates(ServerFiles& files, const Options& options,

@@ -23,7 +23,9 @@ rt::Task<Result<void>> wait_for_quorum(instance::Process& process, quorum::Repli
       else
         Log("node").warn("waiting for the other servers", "why", known.error().message(), "last_resort",
                          doctor::kQuorumCure);
-      instance::set_health_note(instance::HealthNote::kQuorum, known.error().message());
+      // A reset is no cure for a full disk, which mk doctor reports by itself.
+      if (!known.error().is(Failure::kDiskFull))
+        instance::set_health_note(instance::HealthNote::kQuorum, known.error().message());
     }
     co_await process.clock->sleep_for(std::chrono::milliseconds(200));
   }

@@ -252,7 +252,7 @@ Result<Saving> parse_saving(const std::string& flag) {
   if (flag == "all") return Saving::kAll;
   if (flag == "no-secrets") return Saving::kNoSecrets;
   if (flag == "none") return Saving::kNone;
-  return Error(Reason::kInvalid,
+  return Error(Failure::kBadSetting,
                "--offline-state must be auto, all, no-secrets or none, not \"" + flag + "\"");
 }
 

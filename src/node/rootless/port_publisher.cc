@@ -55,7 +55,7 @@ rt::Task<Result<void>> PortPublisher::start(int api_port) {
                       relay.error().message() + "; --https-listen-port selects another port");
     api_relays_.push_back(std::move(relay).value());
     if (api_relays_.back().host_port != api_port)
-      co_return Error(Reason::kInvalid, fmt::format("--https-listen-port {} needs root", api_port));
+      co_return Error(Failure::kBadSetting, fmt::format("--https-listen-port {} needs root", api_port));
   }
   services_.start(tasks_);
   tasks_.spawn("publish ports", follow_services());

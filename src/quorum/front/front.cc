@@ -112,7 +112,7 @@ rt::Task<Result<Revision>> Front::commit(std::vector<Operation> operations, Dura
     }
     if (outcome) co_return std::move(*outcome);
   } while (doors_.clock.mono() < deadline);
-  co_return Error(Reason::kServiceUnavailable, "a leader election is in progress; nothing was written");
+  co_return Error(Failure::kNoQuorum, "a leader election is in progress; nothing was written");
 }
 
 rt::Task<Result<store::Range>> Front::range(std::string prefix, std::string after, std::size_t limit,

@@ -55,7 +55,7 @@ rt::Task<Result<void>> Front::wait_delivered(Index index) {
   const rt::MonoTime deadline = doors_.clock.mono() + kCatchUpMax;
   while (delivered_ < index) {
     if (doors_.clock.mono() >= deadline)
-      co_return Error(Reason::kServiceUnavailable, "this server has not caught up with the leader");
+      co_return Error(Failure::kNoQuorum, "this server has not caught up with the leader");
     co_await doors_.clock.wait_until(news_, deadline);
   }
   co_return ok();

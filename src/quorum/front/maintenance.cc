@@ -93,9 +93,9 @@ Result<void> Maintenance::check_space(const std::vector<store::Operation>& opera
   if (std::none_of(operations.begin(), operations.end(), grows)) return ok();
   MK_ASSIGN(const std::uint64_t free, files_.disk.free_bytes(options_.dir));
   if (free >= kFreeForGrowth) return ok();
-  return Error(Reason::kServiceUnavailable,
-               "the disk is full: only " + std::to_string(free >> 20) + " MiB are free below " +
-                   options_.dir + ": new objects and large updates are refused until there is more");
+  return Error(Failure::kDiskFull, "the disk is full: only " + std::to_string(free >> 20) +
+                                       " MiB are free below " + options_.dir +
+                                       ": new objects and large updates are refused until there is more");
 }
 
 // An entry that the log cannot write ends the process, so a full disk is noticed before the proposal.
@@ -103,9 +103,9 @@ Result<void> Maintenance::check_log_space() const {
   MK_ASSIGN(const std::uint64_t free,
             worker_ ? usable_bytes(files_.disk, log_options_) : files_.disk.free_bytes(options_.dir));
   if (free >= log_options_.reserve) return ok();
-  return Error(Reason::kServiceUnavailable, "the disk is full: only " + std::to_string(free >> 20) +
-                                                " MiB are free below " + options_.dir +
-                                                ": writes are refused until there is more");
+  return Error(Failure::kDiskFull, "the disk is full: only " + std::to_string(free >> 20) +
+                                       " MiB are free below " + options_.dir +
+                                       ": writes are refused until there is more");
 }
 
 rt::Task<> Maintenance::wait_until_writable(Error cause) {

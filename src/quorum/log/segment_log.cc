@@ -182,7 +182,7 @@ class SegmentLog : public Log {
     if (room_checked_) return ok();
     MK_ASSIGN(const std::uint64_t free, free_bytes());
     if (free < options_.reserve / 2)
-      return Error(Reason::kServiceUnavailable,
+      return Error(Failure::kDiskFull,
                    fmt::format("only {} MiB are free below {}: writes are refused until there is more",
                                free >> 20, options_.dir));
     room_checked_ = true;

@@ -45,7 +45,7 @@ rt::Task<Result<void>> Changes::ask_leader(std::shared_ptr<Node> node, ControlRe
   Changes& changes = node->changes();
   const ServerId leader = node->core().leader();
   if (node->closed() || leader == 0 || leader == node->id())
-    co_return Error(Reason::kServiceUnavailable, "the cluster has no leader now");
+    co_return Error(Failure::kNoQuorum, "the cluster has no leader now");
   request.number = (node->id() << 32) ^ ++changes.number_;
   auto outcome = std::make_shared<Pending<void>>();
   changes.asked_.emplace(request.number, Asked{request, outcome, node->clock().mono() + kAnswerLimit});

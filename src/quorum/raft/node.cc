@@ -116,7 +116,7 @@ Result<Raft::Position> Node::propose(SharedBytes command) {
   if (core_.transferee() != 0) return Error(Reason::kServiceUnavailable, "leadership is being transferred");
   if (command.size() > kCommandMax)
     return Error(Reason::kRequestEntityTooLarge, "a change of more than 8 MiB cannot be stored at once");
-  if (!log_->has_space()) return Error(Reason::kServiceUnavailable, "the disk of the store is full");
+  if (!log_->has_space()) return Error(Failure::kDiskFull, "the disk of the store is full");
   const std::size_t in_flight = core_.log().bytes_after(core_.commit_index()) + pending_bytes_;
   if (in_flight + command.size() > options_.in_flight_bytes)
     return Error(Reason::kServiceUnavailable, "too many changes wait for a quorum of servers");

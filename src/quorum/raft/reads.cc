@@ -66,7 +66,7 @@ void Reads::expire(std::deque<Waiting>& list, rt::MonoTime now) {
   while (!list.empty() && list.front().deadline <= now) {
     const Waiting late = std::move(list.front());
     list.pop_front();
-    late.answer(Error(Reason::kServiceUnavailable, "no quorum of servers answered in time"));
+    late.answer(Error(Failure::kNoQuorum, "no quorum of servers answered in time"));
   }
 }
 

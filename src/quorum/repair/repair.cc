@@ -80,9 +80,9 @@ Result<void> copy_checkpoint(const StoreFiles& files) {
 
 Error incomplete_store(Index last) {
   const std::string advice = "Reset a server with an intact store, or restore a snapshot";
-  if (last == 0) return Error(Reason::kGone, "this server has lost its store. " + advice);
+  if (last == 0) return Error(Failure::kCorruption, "this server has lost its store. " + advice);
   return Error(
-      Reason::kGone,
+      Failure::kCorruption,
       fmt::format("this server has lost log entries that other servers may have, so a reset here would "
                   "lose every change after log entry {}. {}. If all servers are damaged, add "
                   "--cluster-reset-accept-losses on the one that names the highest entry",
@@ -131,8 +131,8 @@ Result<void> repair_store(const StoreFiles& files, ServerId self, const std::str
   } else if (accepted != AcceptedLoss::kNone && found.reached() > 0) {
     outcome = fmt::format("The changes after log entry {} are lost.", found.reached());
   } else {
-    if (found.log.last == 0) return Error(Reason::kGone, found.damage);
-    return Error(Reason::kGone,
+    if (found.log.last == 0) return Error(Failure::kCorruption, found.damage);
+    return Error(Failure::kCorruption,
                  fmt::format("{}; the log had at least {} entries", found.damage, found.log.last));
   }
   const std::string aside = files.dir.substr(0, files.dir.rfind('/')) + "/damaged/" + time;
