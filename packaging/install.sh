@@ -521,7 +521,7 @@ if [ "\$what" = --purge ]; then
   fi
   # Another data directory may hold files that are not mk's.
   if [ -e "\$data/server/server-id" ] || [ -e "\$data/agent/node-password" ]; then
-    for name in server server.undone agent storage from-k3s.json from-k3s-expected.json from-k3s-keys.txt; do
+    for name in server server.left server.undone agent storage from-k3s.json from-k3s-expected.json from-k3s-keys.txt; do
       rm -rf "\${data:?}/\$name"
     done
     rmdir "\$data" 2> /dev/null

@@ -47,6 +47,7 @@ constexpr Verb kVerbs[] = {
     {"doctor", "diagnose cluster problems and suggest commands", doctor},
     {"support-bundle", "collect diagnostic data, without secrets", support_bundle},
     {"cleanup", "with mk stopped: kill this node's pods and release their resources", cleanup},
+    {"leave", "with mk stopped: give up this machine's membership, and keep its volumes", leave},
     {"stop-pods", "with mk stopped: terminate this node's pods gracefully", stop_pods},
     {"crictl", "inspect this node's containers with crictl", crictl},
     {"completion", "print a shell completion script", completion, "bash, zsh"},

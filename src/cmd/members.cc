@@ -13,13 +13,12 @@ namespace mk::cmd {
 namespace {
 
 constexpr const char* kServers = "/mk/v1/servers";
-const Usage kUsage{
-    "members",
-    "usage: mk members [list]       lists the servers of the cluster; -o json for scripts\n"
-    "       mk members lead ID      makes the server with that ID the leader\n"
-    "       mk members remove ID    removes the server with that ID from the cluster\n\n"
-    "`mk members` shows the IDs. A removed server can join again with an empty data directory.\n",
-    {"kubeconfig", "data-dir", "config"}};
+const Usage kUsage{"members",
+                   "usage: mk members [list]       lists the servers of the cluster; -o json for scripts\n"
+                   "       mk members lead ID      makes the server with that ID the leader\n"
+                   "       mk members remove ID    removes the server with that ID from the cluster\n\n"
+                   "`mk members` shows the IDs. A removed server can join again after `mk leave`.\n",
+                   {"kubeconfig", "data-dir", "config"}};
 
 std::optional<Question> question_of(const std::vector<std::string>& words) {
   if (words.empty() || words == std::vector<std::string>{"list"}) return Question{"GET", kServers};
@@ -52,9 +51,7 @@ void print(const std::string& kubeconfig, const api::Json& list) {
     if (reachable)
       for (const auto& problem : api::strings(server, "problems")) std::printf("  ^ %s\n", problem.c_str());
     if (api::flag(server, "differs"))
-      std::printf(
-          "  ^ state differs from the other servers: remove it, and rejoin it with an empty data "
-          "directory\n");
+      std::printf("  ^ state differs from the other servers: remove it, and rejoin it after `mk leave`\n");
     for (const auto& flag : api::strings(server, "otherFlags"))
       std::printf("  ^ flag differs from the leader's, whose value applies: %s\n", flag.c_str());
   }

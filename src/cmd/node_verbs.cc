@@ -1,6 +1,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <cstdlib>
 
@@ -19,7 +20,7 @@
 #include "service_settings.h"
 #include "usage.h"
 
-// server, agent, check, stop-pods and cleanup: the verbs that are a node of the cluster.
+// server, agent, check, leave, stop-pods and cleanup: the verbs that are a node of the cluster.
 namespace mk::cmd {
 namespace {
 
@@ -45,6 +46,14 @@ const Usage kCleanup{
     "usage: mk cleanup [flags]\n\n"
     "Kills the pods that a stopped mk has left running, and removes their mounts, interfaces and rules.\n",
     {"data-dir", "root-cgroup", "config"}};
+const Usage kLeave{"leave",
+                   "usage: mk leave [flags]\n\n"
+                   "Prepares a stopped server, witness or agent to join a cluster. A server's directory "
+                   "moves to server.left in\n"
+                   "the data directory, and an agent's credentials are deleted. Volumes and images stay. The "
+                   "cluster is not told:\n"
+                   "`kubectl delete node` or `mk members remove` frees the machine's name there.\n",
+                   {"data-dir", "config"}};
 const Usage kStopPods{
     "stop-pods",
     "usage: mk stop-pods [flags]\n\n"
@@ -123,6 +132,12 @@ int check(std::vector<std::string> arguments) {
 }
 int cleanup(std::vector<std::string> arguments) {
   return run_with_options(kCleanup, std::move(arguments), node::clean_up);
+}
+int leave(std::vector<std::string> arguments) {
+  arguments.insert(arguments.begin(), "leave");
+  arguments = with_service_settings(std::move(arguments));
+  arguments.erase(std::ranges::find(arguments, "leave"));
+  return run_with_options(kLeave, std::move(arguments), node::leave);
 }
 int stop_pods(std::vector<std::string> arguments) {
   return run_with_options(kStopPods, std::move(arguments), node::stop_pods);

@@ -83,7 +83,8 @@ std::vector<std::string> with_service_settings(std::vector<std::string> argument
   }
   const bool elsewhere = own.flags().is_named("data-dir") &&
                          real_path(own.options().data_dir) != real_path(service.options().data_dir);
-  if (role.empty() || role[0] != "server" || elsewhere) return arguments;
+  const bool fits = !role.empty() && (role[0] == "server" || (!verbs.empty() && verbs[0] == "leave"));
+  if (!fits || elsewhere) return arguments;
 
   export_service_variables(assignments);
   std::vector<std::string> out;

@@ -37,7 +37,7 @@ void examine_damage(const Cluster& cluster, Findings& out) {
           {"server " + id,
            "its state is damaged, so it saves no snapshots and may not start again: " + reason(damage),
            servers.size() > 1
-               ? "mk members remove " + id + "    # then let it join with an empty data directory"
+               ? "mk members remove " + id + "    # then follow its log to rejoin it"
                : "mk snapshot list    # save newer objects with kubectl, then stop mk and restore the "
                  "newest"});
     }

@@ -42,10 +42,11 @@ Result<void> check_no_earlier_cluster(const instance::Options& options) {
     return ok();
   return Error(
       Reason::kConflict,
-      fmt::format("the data directory {0} holds no cluster, but {1} is the kubeconfig of an earlier one. "
-                  "Mount the disk of {0}, correct --data-dir, or run `mk snapshot restore`. To create a "
-                  "new, empty cluster instead, delete {1}",
-                  options.data_dir, options.write_kubeconfig));
+      fmt::format(
+          "the data directory {0} holds no cluster, but {1} is the kubeconfig of an earlier one. "
+          "Mount the disk of {0}, correct --data-dir, set --join, or run `mk snapshot restore`. To create a "
+          "new, empty cluster instead, delete {1}",
+          options.data_dir, options.write_kubeconfig));
 }
 
 IpFamily other_family(IpFamily family) {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <set>
 
+#include "mk/base/advice.h"
 #include "mk/base/ip.h"
 #include "mk/base/log.h"
 #include "mk/base/removal.h"
@@ -32,13 +33,10 @@ std::set<std::string> join_addresses(const instance::Options& options,
   return out;
 }
 
-Error replaced_by(const std::string& address, const instance::Options& options) {
-  const std::string host = host_of(address);
+Error replaced_by(const std::string& address) {
   return Error(Reason::kForbidden,
-               fmt::format("this server {} by a reset or a restore, as the server at {} reports. To rejoin, "
-                           "stop mk, move {} away, and start mk with --join https://{} and the server token",
-                           kRemovedFromCluster, host, options.paths().server(),
-                           endpoint_text(host, options.https_listen_port)));
+               fmt::format("this server {} by a reset or a restore, as the server at {} reports. {}",
+                           kRemovedFromCluster, host_of(address), advice::rejoin()));
 }
 
 }  // namespace
@@ -100,7 +98,7 @@ rt::Task<> PeerFinder::ask(std::string address, Source source) {
   auto status = co_await quorum::ask_peer(parts_.loop, parts_.clock, parts_.identity, anyone);
   if (!status.ok()) co_return;
   if (source == Source::kMember && status->replaces(parts_.identity.cluster))
-    parts_.retire(replaced_by(address, parts_.options));
+    parts_.retire(replaced_by(address));
   if (status->cluster != parts_.identity.cluster) co_return;
   parts_.links.try_address(status->self);
   for (const auto& peer : status->connected) parts_.links.try_address(peer);

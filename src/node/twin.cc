@@ -27,11 +27,9 @@ rt::Task<Result<void>> check_no_twin(instance::Process& process, client::Client&
     const std::string renewed(api::str(found->json(), "spec.renewTime"));
     if (first.empty()) first = renewed;
     if (renewed != first)
-      co_return Error(
-          Reason::kConflict,
-          "another machine, " + elsewhere + ", runs as node " + node +
-              " already: was its disk or card cloned? Delete the folder \"agent\" in the data directory of "
-              "this machine, and give it a name of its own with --node-name");
+      co_return Error(Reason::kConflict, "another machine, " + elsewhere + ", runs as node " + node +
+                                             " already: was its disk or card cloned? Run `mk leave` on this "
+                                             "machine, and give it a name of its own with --node-name");
   }
   co_return ok();
 }

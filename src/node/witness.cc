@@ -5,6 +5,7 @@
 
 #include "component_manager.h"
 #include "health/server_reports.h"
+#include "mk/base/advice.h"
 #include "mk/base/files.h"
 #include "mk/base/ip.h"
 #include "mk/base/log.h"
@@ -128,8 +129,8 @@ Result<void> WitnessRole::open_store() {
     return Error(
         Reason::kInternalError,
         fmt::format("this witness has lost its store and its list of servers. Run `mk members remove "
-                    "{}` on a server, delete {}, and join again",
-                    files_.server_id, paths.server()));
+                    "{}` on a server. {}",
+                    files_.server_id, advice::rejoin()));
   quorum::Options store;
   store.log_cache = kLogCache;
   MK_ASSIGN(store_, group_->open_store(std::move(store), *disk_, [] { return false; }));

@@ -191,7 +191,7 @@ rt::Task<> reset_and_tell(instance::Process& process, const instance::Options& o
   std::puts(
       "This server is now the only one of its cluster. Start it as usual, for example with `systemctl start "
       "mk`.\n"
-      "Former servers stop when they reach it, and join again with an empty data directory. Agents "
+      "Former servers stop when they reach it, and join again after `mk leave`. Agents "
       "reconnect automatically.");
 }
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "mk/base/advice.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
@@ -58,14 +59,14 @@ rt::Task<Result<void>> restore_or_advise(instance::Process& process, instance::O
     co_return Error(Reason::kInternalError,
                     damage +
                         ". The cluster has other servers: run `mk members remove` on one "
-                        "of them, and join again with an empty data directory");
+                        "of them. " +
+                        advice::rejoin());
   const auto points = find_restore_points(options);
   if (points.empty())
-    co_return Error(
-        Reason::kInternalError,
-        damage +
-            ". This machine has no snapshot: run `mk snapshot restore` with one from elsewhere, or remove " +
-            options.data_dir + " and " + options.write_kubeconfig + " to start an empty cluster");
+    co_return Error(Reason::kInternalError, damage +
+                                                ". This machine has no snapshot: run `mk snapshot restore` "
+                                                "with one from elsewhere, or run `mk leave` and delete " +
+                                                options.write_kubeconfig + " to start an empty cluster");
   if (!options.auto_restore) {
     const RestorePoint& best = points.front();
     std::string command =
@@ -106,11 +107,10 @@ Result<void> check_store_not_lost(const instance::Options& options) {
   return Error(
       Reason::kInternalError,
       fmt::format("this server has lost its store {} and its list of servers. If the cluster has other "
-                  "servers, run `mk members remove {}` on one of them, move {} away, and start with "
-                  "--join. If this was the only server, run `mk snapshot restore`, or remove {} and {} to "
-                  "start an empty cluster",
-                  paths.store(), trim(read_file(paths.server_id()).value_or("ID")), paths.server(),
-                  options.data_dir, options.write_kubeconfig));
+                  "servers, run `mk members remove {}` on one of them. {}. If this was the only server, run "
+                  "`mk snapshot restore`, or run `mk leave` and delete {} to start an empty cluster",
+                  paths.store(), trim(read_file(paths.server_id()).value_or("ID")), advice::rejoin(),
+                  options.write_kubeconfig));
 }
 
 void mark_store_created(const instance::DataDirectory& paths) {

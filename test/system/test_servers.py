@@ -164,7 +164,7 @@ class RemovedServers(unittest.TestCase):
             self.assertIn("removed from the cluster", tail(gone.log))
             gone.server = gone.host.start(gone.log, *gone.server_words())
             self.assertNotEqual(gone.server.wait(30), 0)
-            self.assertIn("needs an empty data directory", tail(gone.log, 3))
+            self.assertIn("mk leave", tail(gone.log, 3))
             rest[0].api.create(MAPS, {"metadata": {"generateName": "after-"}})
             clusters = rest
 

@@ -22,6 +22,7 @@ int certificate(std::vector<std::string> arguments);
 int check(std::vector<std::string> arguments);
 int doctor(std::vector<std::string> arguments);
 int cleanup(std::vector<std::string> arguments);
+int leave(std::vector<std::string> arguments);
 int stop_pods(std::vector<std::string> arguments);
 int support_bundle(std::vector<std::string> arguments);
 int completion(std::vector<std::string> arguments);

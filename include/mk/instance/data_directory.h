@@ -50,6 +50,7 @@ class DataDirectory {
   std::string migration_record() const { return root_ + "/from-k3s.json"; }
   std::string migration_expectations() const { return root_ + "/from-k3s-expected.json"; }
   std::string migration_keys() const { return root_ + "/from-k3s-keys.txt"; }
+  std::string left_servers() const { return root_ + "/server.left"; }
   std::string undone_server() const { return root_ + "/server.undone"; }
 
  private:

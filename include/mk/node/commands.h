@@ -9,6 +9,8 @@ int run_server(instance::Options options);
 int run_agent(instance::Options options);
 // Stops what a server or agent with this data directory left behind: pods, mounts, interfaces, rules.
 int clean_up(instance::Options options);
+// Sets aside the membership of a stopped server, witness or agent, so that it can join a cluster.
+int leave(instance::Options options);
 // Says whether this machine can run mk, and what to do about what is missing.
 int check(instance::Options options);
 // Ends the pods that a stopped mk has left running, in their grace period: the machine shuts down.

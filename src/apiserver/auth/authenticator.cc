@@ -6,6 +6,7 @@
 #include "auth/bootstrap_tokens.h"
 #include "auth/removed_nodes.h"
 #include "auth/service_account_tokens.h"
+#include "mk/base/advice.h"
 #include "mk/base/log.h"
 #include "mk/base/removal.h"
 #include "mk/base/strings.h"
@@ -26,8 +27,7 @@ Error unauthorized() {
 // Only the holder of the revoked certificate hears this, and stops its pods for it.
 Error node_removed() {
   return Error(Reason::kUnauthorized,
-               std::string("Unauthorized: this machine ") + kRemovedFromCluster +
-                   "; to let it join again, delete the folder \"agent\" in its data directory");
+               std::string("Unauthorized: this machine ") + kRemovedFromCluster + ". " + advice::rejoin());
 }
 
 UserInfo certificate_user(const pki::CertificateInfo& certificate) {

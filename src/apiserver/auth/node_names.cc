@@ -6,6 +6,7 @@
 #include "mk/api/resource.h"
 #include "mk/api/secrets.h"
 #include "mk/api/validation.h"
+#include "mk/base/advice.h"
 #include "mk/base/removal.h"
 #include "mk/base/strings.h"
 #include "mk/pki/certificate.h"
@@ -115,9 +116,8 @@ rt::Task<Result<void>> NodeNames::claim(NodeClaim claim) {
   const std::string hash = pki::sha256_hex(claim.password);
   MK_CO_ASSIGN(const api::Object removed, co_await find(claim.name + kNodeRemovedSuffix));
   if (claim.server == 0 && pki::equal_secrets(api::secret_value(removed, "hash"), hash))
-    co_return Error(Reason::kForbidden, "this machine " + std::string(kRemovedFromCluster) +
-                                            "; to let it join again, delete "
-                                            "the folder \"agent\" in its data directory");
+    co_return Error(Reason::kForbidden,
+                    "this machine " + std::string(kRemovedFromCluster) + ". " + advice::rejoin());
   MK_CO_ASSIGN(const api::Object known, co_await find(claim.name + kNodePasswordSuffix));
   const bool same_machine = pki::equal_secrets(api::secret_value(known, "hash"), hash);
   // A machine that has become a server, or has joined under a new id, records that id.

@@ -126,8 +126,9 @@ Result<void> keep_files(const Shared& shared, const Options& options, bool joins
     // A cluster that was reset has another id and is the same otherwise.
     const bool may_differ = file.changes || (!joins && file.name == kClusterId);
     if (known.ok() && trim(*known) != wanted && !may_differ)
-      return Error(Reason::kConflict, path + " is another cluster's; remove " + options.data_dir +
-                                          " or choose another --data-dir");
+      return Error(Reason::kConflict, path +
+                                          " is another cluster's; run `mk leave`, which sets that cluster "
+                                          "aside and keeps the volumes, and try again");
   }
   MK_TRY(make_dirs(server + "/tls", 0700));
   JsonObject settings = api::object(*shared.settings, "");

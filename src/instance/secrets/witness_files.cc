@@ -1,5 +1,6 @@
 #include "mk/instance/witness_files.h"
 
+#include "mk/base/advice.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "mk/instance/cluster_secrets.h"
@@ -32,20 +33,22 @@ bool is_witness_directory(const DataDirectory& paths) {
 Result<void> check_server_kind(const DataDirectory& paths, bool is_witness) {
   if (is_witness_directory(paths) == is_witness) return ok();
   if (!is_witness)
-    return Error(Reason::kConflict,
-                 paths.server() + " belongs to a witness, which has no keys and runs only with --witness");
+    return Error(
+        Reason::kConflict,
+        paths.server() +
+            " belongs to a witness, which has no keys and runs only with --witness; to make this machine a "
+            "full server, remove the witness with `mk members remove`, and run `mk leave` here");
   if (!file_exists(paths.server_id()) && !file_exists(paths.tls() + "/ca.key")) return ok();
   return Error(Reason::kConflict, paths.server() +
                                       " belongs to a full server; to make this machine a witness, remove the "
-                                      "server with `mk members remove`, and delete that directory");
+                                      "server with `mk members remove`, and run `mk leave` here");
 }
 
 Result<ServerFiles> create_witness_files(const std::string& shared, const Options& options) {
   const DataDirectory paths = options.paths();
   MK_ASSIGN(const ServerFiles cluster, read_authorities_and_id(shared));
   if (const auto known = read_file(paths.cluster_id()); known.ok() && trim(*known) != cluster.cluster_id)
-    return Error(Reason::kConflict,
-                 paths.server() + " belongs to another cluster; delete it to join this one");
+    return Error(Reason::kConflict, paths.server() + " belongs to another cluster. " + advice::rejoin());
   const std::uint64_t known_id = stored_id(paths);
   const std::uint64_t id = known_id != 0 ? known_id : make_server_id() | quorum::kWitnessBit;
   MK_ASSIGN(const auto peer, issue(cluster.peer_ca, quorum::peer_certificate(id)));
@@ -79,8 +82,8 @@ Result<ServerFiles> load_witness_files(const DataDirectory& paths) {
   if (out.cluster_id.empty() || !quorum::is_witness(out.server_id) || !pki::key_matches(out.peer) ||
       !pki::parse_certificate(out.peer_ca.certificate_pem).ok())
     return Error(Reason::kInvalid, "the ids or certificates in " + paths.server() +
-                                       " are damaged; run `mk members remove` on a server, delete that "
-                                       "directory, and join again");
+                                       " are damaged; run `mk members remove` on a server. " +
+                                       advice::rejoin());
   return out;
 }
 

@@ -8,6 +8,7 @@
 
 #include "health/fault_notes.h"
 #include "mk/api/cron.h"
+#include "mk/base/advice.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "mk/base/unique_fd.h"
@@ -84,7 +85,11 @@ std::vector<doctor::Finding> examine_machine(const instance::Options& options) {
     if (auto found = examine_disk(directory)) out.push_back(std::move(*found));
   }
   if (const auto why = instance::read_health_note(data, instance::HealthNote::kFailure); !why.empty()) {
-    out.push_back(machine_finding("Failed", why, "systemctl restart mk    # after you removed the cause"));
+    out.push_back(machine_finding(
+        "Failed", why,
+        why.find(advice::kRejoin) == std::string::npos
+            ? "systemctl restart mk    # after you removed the cause"
+            : advice::kRejoin + std::string("    # after you set --join and a current token")));
   } else if (instance::has_mk_exited(data)) {
     out.push_back(machine_finding("NotRunning", "mk is not running", "systemctl start mk"));
   } else if (const auto changed = changed_start_inputs(data); !changed.empty()) {

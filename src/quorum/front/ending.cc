@@ -1,5 +1,6 @@
 #include "front/ending.h"
 
+#include "mk/base/advice.h"
 #include "mk/base/log.h"
 
 namespace mk::quorum {
@@ -31,6 +32,10 @@ Result<void> check_not_ended(store::Disk& disk, const Options& options) {
   if (!ended) return ok();
   MK_ASSIGN(const auto file, disk.open(path_of(options), store::Disk::Open::kExisting));
   MK_ASSIGN(std::string why, file->read(0, 4096));
+  // Earlier releases stored the advice to empty the data directory, which holds the volumes.
+  for (const char* harmful : {"; to join again it needs an empty", ", empty the data directory here"})
+    if (const auto at = why.find(harmful); at != std::string::npos)
+      why = why.substr(0, at) + ". " + advice::rejoin();
   return Error(Reason::kForbidden, std::move(why));
 }
 

@@ -2,7 +2,9 @@
 
 #include "front/ending.h"
 #include "front/front.h"
+#include "mk/base/advice.h"
 #include "mk/base/log.h"
+#include "mk/base/removal.h"
 
 // What consensus says: roles, snapshots.
 namespace mk::quorum {
@@ -34,8 +36,7 @@ Raft::Handlers Front::handlers() {
   out.removed = [this] {
     if (failure_) return;
     Error why(Reason::kForbidden,
-              "this server was removed from the cluster; to join again it needs an "
-              "empty data directory");
+              std::string("this server ") + kRemovedFromCluster + ". " + advice::rejoin());
     fail(note_end(doors_.disk, options_, std::move(why)));
   };
   return out;

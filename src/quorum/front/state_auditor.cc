@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "mk/base/advice.h"
 #include "mk/base/log.h"
 
 namespace mk::quorum {
@@ -59,8 +60,7 @@ void StateAuditor::differs(const FrontMessage& message) {
               "since log entry " + std::to_string(message.index) +
                   " at the latest, the state of this server differs from the other servers': run `mk members "
                   "remove " +
-                  std::to_string(self_) +
-                  "` on one of them, empty the data directory here, and let it join again"));
+                  std::to_string(self_) + "` on one of them. " + advice::rejoin()));
   }
   if (std::ranges::find(differing_, message.server) != differing_.end()) return;
   kLog.error("a server's state has diverged; that server will exit", "id", message.server, "log entry",

@@ -258,8 +258,7 @@ std::string HttpsPeerLinks::refusal(const net::Exchange& exchange) const {
   if (peer_of(exchange.client_certificate()) == 0)
     return "a peer certificate of this cluster is required; " + exchange.client_certificate_error();
   if (request.headers.get(kClusterHeader) != identity_.cluster)
-    return "this server is of another cluster; if that one was reset, join it again with an empty data "
-           "directory";
+    return "this server is of another cluster; if that one was reset, rejoin it after `mk leave`";
   if (request.headers.get(kToHeader) != std::to_string(identity_.id))
     return "this is server " + std::to_string(identity_.id);
   if (request.path() != kPeerPath || request.headers.get("Upgrade") != kPeerProtocol)

@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "core.h"
+#include "mk/base/advice.h"
 #include "mk/base/assert.h"
 
 namespace mk::quorum {
@@ -65,9 +66,7 @@ Result<Update> Core::receive(std::uint64_t now, ServerId from, Append append) {
     return entry.index > commit_ && log_.term_of(entry.index) != entry.term;
   });
   if (contradiction)
-    return Error(Reason::kInternalError,
-                 "this server's log contradicts its cluster's; its data directory must be emptied and the "
-                 "server joined again");
+    return Error(Reason::kInternalError, "this server's log contradicts its cluster's. " + advice::rejoin());
   entries.erase(entries.begin(), fresh);
   const bool stores = !entries.empty();
   if (stores) {

@@ -1,4 +1,5 @@
 #include "members.h"
+#include "mk/base/advice.h"
 #include "mk/base/log.h"
 #include "node.h"
 
@@ -26,8 +27,8 @@ Result<Core::Start> Node::prepare(Raft::Start start) {
     if (entry.kind == LogEntry::Kind::kMembership) MK_TRY(decode_members(entry.data.view()));
   if (start.applied < log.base_index)
     return Error(Reason::kInternalError,
-                 "log entries after the applied index are missing; restore a snapshot, or empty "
-                 "the data directory and join again");
+                 "log entries after the applied index are missing; restore a snapshot, or rejoin. " +
+                     advice::rejoin());
   Core::Start from;
   from.term = log.term;
   from.vote = log.vote;
@@ -36,8 +37,8 @@ Result<Core::Start> Node::prepare(Raft::Start start) {
   if (from.term < start.applied_term) {
     if (from.term != 0 || !log.entries.empty())
       return Error(Reason::kInternalError,
-                   "the log has lost its term: the disk lost data that it had reported as written; empty the "
-                   "data directory and join again");
+                   "the log has lost its term: the disk lost data that it had reported as written. " +
+                       advice::rejoin());
     from.term = start.applied_term;  // a state that was restored beside an empty log
   }
   if (start.applied == 0 && log.entries.empty()) {
