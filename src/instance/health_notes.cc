@@ -9,9 +9,10 @@
 namespace mk::instance {
 namespace {
 
-constexpr const char* kNoteFiles[] = {"/failure",        "/quorum",       "/snapshot",  "/bucket",
-                                      "/faults",         "/safe-mode",    "/crashes",   "/reset-source",
-                                      "/former-members", "/start-inputs", "/host-ports"};
+constexpr const char* kNoteFiles[] = {"/failure",        "/quorum",       "/snapshot",   "/bucket",
+                                      "/faults",         "/safe-mode",    "/crashes",    "/reset-source",
+                                      "/former-members", "/start-inputs", "/host-ports", "/predecessor",
+                                      "/virtual-ip",     "/other-cluster"};
 
 std::string g_notes_directory;
 
@@ -33,7 +34,8 @@ void open_health_notes(const std::string& data_dir) {
   file.release();  // the lock ends with the process
   g_notes_directory = directory;
   for (const auto note :
-       {HealthNote::kQuorum, HealthNote::kResetSource, HealthNote::kFormerMembers, HealthNote::kHostPorts})
+       {HealthNote::kQuorum, HealthNote::kResetSource, HealthNote::kFormerMembers, HealthNote::kHostPorts,
+        HealthNote::kPredecessor, HealthNote::kVirtualIp, HealthNote::kOtherCluster})
     set_health_note(note, "");
 }
 
@@ -54,6 +56,10 @@ std::string own_health_notes() {
 
 std::string read_health_note(const std::string& data_dir, HealthNote note) {
   return read_file(notes_directory(data_dir) + kNoteFiles[static_cast<int>(note)]).value_or("");
+}
+
+void clear_health_note(const std::string& data_dir, HealthNote note) {
+  ::unlink((notes_directory(data_dir) + kNoteFiles[static_cast<int>(note)]).c_str());
 }
 
 bool has_mk_exited(const std::string& data_dir) {

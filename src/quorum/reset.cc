@@ -138,6 +138,10 @@ Result<StoreSummary> inspect_store(store::Disk& disk, const std::string& dir, co
   return out;
 }
 
+bool was_reset(Revision revision) {
+  return revision >= kRevisionsMaybeSeen;
+}
+
 Error retire_store(store::Disk& disk, const std::string& dir, Error why) {
   return note_end(disk, options_of(dir), std::move(why));
 }

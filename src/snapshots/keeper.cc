@@ -9,6 +9,7 @@
 #include "mk/base/version.h"
 #include "mk/instance/cluster_secrets.h"
 #include "mk/instance/health_notes.h"
+#include "mk/quorum/reset.h"
 #include "mk/store/state_machine.h"
 #include "save_request.h"
 
@@ -36,8 +37,7 @@ Result<void> clear(store::Disk& disk, const std::string& dir) {
 // A file name, also in a bucket and a URL.
 bool is_kind(std::string_view kind) {
   return !kind.empty() && kind.size() <= 100 && kind[0] != '.' &&
-         kind.find_first_not_of("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.") ==
-             std::string_view::npos;
+         kind.find_first_not_of(kNameCharacters) == std::string_view::npos;
 }
 
 }  // namespace
@@ -58,6 +58,9 @@ void SnapshotKeeper::report_to(client::Client& admin) {
   admin_ = &admin;
   uploader_.use_client(admin);
   group_.spawn("upload snapshots", uploader_.run());
+  // A restored cluster is the one that the operator chose, and a server that joined has created none.
+  if (!quorum::was_reset(store_.revision()) && !files_.joined)
+    group_.spawn("look for another cluster's snapshots", uploader_.look_for_predecessor());
   if (file_exists(options_.paths().damaged())) group_.spawn("withdraw a damage report", withdraw_report());
 }
 

@@ -4,13 +4,16 @@
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/instance/health_notes.h"
 #include "mk/instance/host.h"
+#include "mk/instance/network_settings.h"
 #include "mk/snapshots/snapshot_file.h"
 
 namespace mk::snapshots {
 namespace {
 
 constexpr std::string_view kFileScheme = "file://";
+constexpr std::size_t kExaminedMax = 16;  // for a predecessor; each takes two requests to a bucket
 
 bool older(const Snapshot& left, const Snapshot& right) {
   return std::tie(left.created, left.name) < std::tie(right.created, right.name);
@@ -18,9 +21,17 @@ bool older(const Snapshot& left, const Snapshot& right) {
 
 }  // namespace
 
+std::vector<std::string> former_cluster_ids(const instance::DataDirectory& paths) {
+  return instance::parts_of(trim(read_file(paths.former_cluster_ids()).value_or("")));
+}
+
 Places Places::local(const instance::Options& options) {
-  const std::string& folder = options.snapshot_dir;
-  return Places(folder.empty() ? options.paths().snapshots() : folder, std::nullopt);
+  Places out;
+  out.folder_ = options.snapshot_dir.empty() ? options.paths().snapshots() : options.snapshot_dir;
+  out.own_clusters_ = former_cluster_ids(options.paths());
+  if (const auto id = read_file(options.paths().cluster_id()); id.ok())
+    out.own_clusters_.emplace_back(trim(*id));
+  return out;
 }
 
 Result<Places> Places::open(const instance::Options& options, std::shared_ptr<std::atomic<bool>> stop) {
@@ -68,6 +79,14 @@ Result<std::vector<Snapshot>> Places::in_bucket() const {
 
 Result<std::string> Places::upload(const std::string& name) const {
   MK_ASSIGN(const auto file, disk_->open(folder_ + "/" + name, store::Disk::Open::kExisting));
+  // Two clusters with one node name and one schedule choose the same name.
+  MK_ASSIGN(const auto present, in_bucket());
+  if (const auto same = std::ranges::find(present, name, &Snapshot::name); same != present.end()) {
+    MK_ASSIGN(const auto facts, facts_of(*same));
+    if (!is_own(facts))
+      return Error(Reason::kAlreadyExists,
+                   same->location + " belongs to another cluster; give each cluster its own --s3-folder");
+  }
   MK_TRY(bucket_->put(*file, name));
   return bucket_->location(name);
 }
@@ -84,12 +103,42 @@ Bucket Places::bucket_of(const Snapshot& snapshot) const {
   return old && old->location(snapshot.name) == snapshot.location ? *old : *bucket_;
 }
 
-Result<bool> Places::is_from_mk(const Snapshot& snapshot) const {
-  if (snapshot.location.starts_with(kFileScheme)) return snapshot.problem.empty();
-  if (snapshot.size <= kSnapshotMagic.size()) return false;
-  MK_ASSIGN(const std::string end,
-            bucket_of(snapshot).read_from(snapshot.name, snapshot.size - kSnapshotMagic.size()));
-  return end == kSnapshotMagic;
+Result<std::optional<SnapshotFacts>> Places::facts_of(const Snapshot& snapshot) const {
+  const auto read_end = [&](std::uint64_t count) {
+    return bucket_of(snapshot).read_from(snapshot.name, snapshot.size - count);
+  };
+  auto facts = snapshot.location.starts_with(kFileScheme)
+                   ? read_snapshot_facts(*disk_, snapshot.location.substr(kFileScheme.size()))
+                   : read_snapshot_facts(snapshot.size, read_end);
+  if (facts.ok()) return std::optional(std::move(*facts));
+  if (!snapshot.problem.empty() || facts.error().is(Reason::kInvalid)) return std::optional<SnapshotFacts>();
+  return std::move(facts).error();
+}
+
+bool Places::is_own(const std::optional<SnapshotFacts>& facts) const {
+  return facts && std::ranges::count(own_clusters_, facts->cluster) > 0;
+}
+
+Result<std::optional<Snapshot>> Places::find_predecessor(Result<std::vector<Snapshot>> all,
+                                                         const std::string& node) const {
+  if (!all.ok()) return std::move(all).error();
+  std::ranges::sort(*all, older);
+  std::ranges::reverse(*all);
+  const auto has_name = [&node](const Snapshot& each) {
+    return each.name.find("-" + node + "-") != std::string::npos;
+  };
+  std::ranges::stable_partition(*all, has_name);
+  all->resize(std::min(all->size(), kExaminedMax));
+  std::optional<Snapshot> of_other_node;
+  bool has_own = false;
+  for (const Snapshot& each : *all) {
+    MK_ASSIGN(const auto facts, facts_of(each));
+    has_own = has_own || is_own(facts);
+    if (!facts || is_own(facts)) continue;
+    if (facts->node == node) return std::optional(each);
+    if (!of_other_node) of_other_node = each;
+  }
+  return has_own ? std::nullopt : of_other_node;
 }
 
 Result<void> Places::remove(const Snapshot& snapshot) const {
@@ -109,8 +158,8 @@ Result<std::vector<Snapshot>> Places::prune(Result<std::vector<Snapshot>> all, c
   }
   if (keep == 0 || gone.size() <= keep) return std::vector<Snapshot>();
   for (auto each = gone.begin(); each != gone.end();) {
-    MK_ASSIGN(const bool ours, is_from_mk(*each));
-    each = ours ? each + 1 : gone.erase(each);
+    MK_ASSIGN(const auto facts, facts_of(*each));
+    each = is_own(facts) ? each + 1 : gone.erase(each);
   }
   std::sort(gone.begin(), gone.end(), older);
   std::ranges::stable_partition(gone, [&newest](const Snapshot& each) { return each.name != newest; });
@@ -147,6 +196,10 @@ Result<void> delete_snapshot(const instance::Options& options, const std::string
     found = true;
     MK_TRY(places.remove(snapshot));
   }
+  // The server names another one at its next start, if there is any.
+  if (found &&
+      instance::read_health_note(options.data_dir, instance::HealthNote::kPredecessor).ends_with("/" + name))
+    instance::clear_health_note(options.data_dir, instance::HealthNote::kPredecessor);
   if (found) return ok();
   return Error(Reason::kNotFound, "there is no snapshot " + name + "; `mk snapshot list` shows them");
 }

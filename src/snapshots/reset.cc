@@ -1,5 +1,7 @@
 #include "mk/snapshots/reset.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cstdio>
 
@@ -37,6 +39,10 @@ Result<std::string> find_snapshot(const instance::Options& options) {
   if (file_exists(name)) return name;
   const std::string here = Places::local(options).folder() + "/" + name;
   if (file_exists(here)) return here;
+  for (const std::string& left : names_in(options.paths().left_servers()))
+    if (std::string path = fmt::format("{}/{}/snapshots/{}", options.paths().left_servers(), left, name);
+        file_exists(path))
+      return path;
   MK_ASSIGN(const Places places, Places::open(options));
   if (!places.bucket())
     return Error(Reason::kNotFound, "there is no snapshot " + name + ", neither as a path nor in " +
@@ -122,9 +128,19 @@ Result<void> record_replaced(const instance::Options& options, const quorum::Pee
   return instance::write_replaced_clusters(options.paths(), known);
 }
 
+Result<void> record_former_id(const instance::DataDirectory& paths, const std::string& id) {
+  constexpr std::size_t kFormerIdsMax = 32;
+  auto ids = former_cluster_ids(paths);
+  if (ids.size() >= kFormerIdsMax) ids.erase(ids.begin());
+  ids.push_back(id);
+  return write_file(paths.former_cluster_ids(), join(ids, ",") + "\n", 0600);
+}
+
 rt::Task<Result<void>> change(instance::Process& process, instance::Options options,
                               const Unpacked& unpacked) {
   instance::ReplacedClusters replaced = instance::read_replaced_clusters(options.paths());
+  const bool had_store =
+      file_exists(options.paths().store_mark()) || file_exists(options.paths().admin_kubeconfig());
   if (!unpacked.secrets.empty()) MK_CO_TRY(instance::restore_secrets(unpacked.secrets, options));
   MK_CO_TRY(instance::recall_settings(options));
   replaced.add(instance::read_replaced_clusters(options.paths()));  // the snapshot's
@@ -151,6 +167,7 @@ rt::Task<Result<void>> change(instance::Process& process, instance::Options opti
   };
   auto worker = store::make_thread_worker(process.loop, "state");
   MK_CO_TRY(co_await quorum::reset_cluster(process.loop, *disk, std::move(worker), std::move(reset)));
+  if (had_store) MK_CO_TRY(record_former_id(options.paths(), files.cluster_id));
   // From here on the former members are strangers.
   MK_CO_TRY(write_file(options.paths().cluster_id(), random_token(16) + "\n", 0600));
   instance::update_key_copies(options.data_dir);

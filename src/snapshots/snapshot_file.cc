@@ -11,6 +11,7 @@ namespace mk::snapshots {
 namespace {
 
 constexpr std::int64_t kFormat = 1;
+constexpr std::string_view kSnapshotMagic = "mk snap\n";
 constexpr std::size_t kDigest = 32, kLength = 8, kFooter = kDigest + kLength + 8;
 constexpr std::size_t kReadPiece = 256 << 10;
 constexpr std::uint64_t kFactsMax = 1 << 20;
@@ -58,20 +59,8 @@ Result<SnapshotFacts> decode_facts(std::string_view text) {
 }
 
 Result<SnapshotFacts> read_facts(store::File& file) {
-  const Error none(Reason::kInvalid, "it is not a snapshot of mk, or was cut short");
   MK_ASSIGN(const std::uint64_t size, file.size());
-  if (size < kFooter) return none;
-  MK_ASSIGN(const std::string footer, file.read(size - kFooter, kFooter));
-  if (!std::string_view(footer).ends_with(kSnapshotMagic)) return none;
-  std::uint64_t length = 0;
-  for (std::size_t i = kLength; i-- > 0;)
-    length = length << 8 | static_cast<unsigned char>(footer[kDigest + i]);
-  if (length > std::min(kFactsMax, size - kFooter)) return none;
-  MK_ASSIGN(const std::string text, file.read(size - kFooter - length, length));
-  if (pki::sha256(text) != footer.substr(0, kDigest)) return none;
-  MK_ASSIGN(SnapshotFacts facts, decode_facts(text));
-  if (facts.size != size - kFooter - length) return none;
-  return facts;
+  return read_snapshot_facts(size, [&](std::uint64_t count) { return file.read(size - count, count); });
 }
 
 // Shows the first `size` bytes of a file piece by piece.
@@ -189,6 +178,23 @@ Result<void> write_snapshot(store::Disk& disk, const std::string& copy, const st
   (void)disk.remove(copy);
   (void)disk.remove(packed);
   return finished;
+}
+
+Result<SnapshotFacts> read_snapshot_facts(std::uint64_t size, const ReadEnd& read_end) {
+  const Error none(Reason::kInvalid, "it is not a snapshot of mk, or was cut short");
+  if (size < kFooter) return none;
+  MK_ASSIGN(const std::string footer, read_end(kFooter));
+  if (footer.size() != kFooter || !footer.ends_with(kSnapshotMagic)) return none;
+  std::uint64_t length = 0;
+  for (std::size_t i = kLength; i-- > 0;)
+    length = length << 8 | static_cast<unsigned char>(footer[kDigest + i]);
+  if (length > std::min(kFactsMax, size - kFooter)) return none;
+  MK_ASSIGN(const std::string end, read_end(kFooter + length));
+  const std::string_view text = std::string_view(end).substr(0, length);
+  if (pki::sha256(text) != footer.substr(0, kDigest)) return none;
+  MK_ASSIGN(SnapshotFacts facts, decode_facts(text));
+  if (facts.size != size - kFooter - length) return none;
+  return facts;
 }
 
 Result<SnapshotFacts> read_snapshot_facts(store::Disk& disk, const std::string& path) {

@@ -25,11 +25,11 @@ std::string some_state() {
 
 struct Folder {
   std::string path(const std::string& name) const { return dir.path() + "/" + name; }
-  void save(const std::string& name, const std::string& state, bool compressed,
-            std::string created = "2026") {
+  void save(const std::string& name, const std::string& state, bool compressed, std::string created = "2026",
+            const char* cluster = "c") {
     REQUIRE(write_file(path("copy"), state).ok());
     SnapshotFacts facts;
-    facts.cluster = "c";
+    facts.cluster = cluster;
     facts.version = "v9";
     facts.node = "n";
     facts.created = std::move(created);
@@ -40,7 +40,17 @@ struct Folder {
     CHECK(!file_exists(path("copy.gz")));
   }
 
-  TempDir dir;
+  // Of a server of the cluster "c".
+  instance::Options options() const {
+    instance::Options out;
+    out.data_dir = data.path();
+    out.snapshot_dir = dir.path();
+    REQUIRE(make_dirs(out.paths().server()).ok());
+    REQUIRE(write_file(out.paths().cluster_id(), "c\n").ok());
+    return out;
+  }
+
+  TempDir dir, data;
   std::unique_ptr<store::Disk> disk = store::make_real_disk();
 };
 
@@ -148,8 +158,7 @@ TEST_CASE("the cluster's secrets in a snapshot open with its token alone") {
 
 TEST_CASE("pruning keeps the newest of one kind and node, and leaves the others alone") {
   Folder folder;
-  instance::Options options;
-  options.snapshot_dir = folder.dir.path();
+  instance::Options options = folder.options();
   options.node_name = "n";
   options.snapshot_retention = 2;
   for (const char* time : {"1", "2", "3", "4"}) folder.save(std::string("a-n-") + time, "x", false, time);
@@ -165,8 +174,7 @@ TEST_CASE("pruning keeps the newest of one kind and node, and leaves the others 
 
 TEST_CASE("a new snapshot is kept although a clock that was ahead gave the others later times") {
   Folder folder;
-  instance::Options options;
-  options.snapshot_dir = folder.dir.path();
+  instance::Options options = folder.options();
   for (const char* time : {"1", "7", "8"}) folder.save(std::string("a-n-") + time, "x", false, time);
   const auto places = snapshots::Places::local(options);
   const auto gone = places.prune(places.here(), "a-n-", 2, "a-n-1").value();
@@ -176,8 +184,7 @@ TEST_CASE("a new snapshot is kept although a clock that was ahead gave the other
 
 TEST_CASE("a retention of 0 keeps all snapshots, also in a bucket that has no retention of its own") {
   Folder folder;
-  instance::Options options;
-  options.snapshot_dir = folder.dir.path();
+  instance::Options options = folder.options();
   options.node_name = "n";
   options.snapshot_retention = 0;
   for (const char* time : {"1", "2", "3"}) folder.save(std::string("a-n-") + time, "x", false, time);
@@ -190,8 +197,7 @@ TEST_CASE("a retention of 0 keeps all snapshots, also in a bucket that has no re
 
 TEST_CASE("pruning neither counts nor deletes snapshots of k3s") {
   Folder folder;
-  instance::Options options;
-  options.snapshot_dir = folder.dir.path();
+  instance::Options options = folder.options();
   options.node_name = "n";
   options.snapshot_retention = 1;
   REQUIRE(make_dirs(folder.path("lost+found")).ok());
@@ -201,6 +207,23 @@ TEST_CASE("pruning neither counts nor deletes snapshots of k3s") {
   const auto gone = snapshots::prune_snapshots(options, "a").value();
   REQUIRE(gone.size() == 1);
   CHECK(gone[0].name == "a-n-2");
+}
+
+TEST_CASE("pruning takes the snapshots from before a reset, and spares another cluster's of the same node") {
+  Folder folder;
+  instance::Options options = folder.options();
+  options.node_name = "n";
+  options.snapshot_retention = 1;
+  REQUIRE(write_file(options.paths().former_cluster_ids(), "former\n").ok());
+  folder.save("a-n-1", "x", false, "1", "lost");
+  folder.save("a-n-2", "x", false, "2", "lost");
+  folder.save("a-n-3", "x", false, "3", "former");
+  folder.save("a-n-4", "x", false, "4");
+  const auto gone = snapshots::prune_snapshots(options, "a").value();
+  REQUIRE(gone.size() == 1);
+  CHECK(gone[0].name == "a-n-3");
+  const auto places = snapshots::Places::local(options);
+  CHECK(places.find_predecessor(places.here(), "n").value().value().name == "a-n-2");
 }
 
 TEST_CASE("what a snapshot is asked for reaches the server") {

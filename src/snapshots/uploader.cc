@@ -91,6 +91,30 @@ rt::Task<Result<std::string>> SnapshotUploader::upload(instance::Options options
   co_return outcome;
 }
 
+rt::Task<> SnapshotUploader::look_for_predecessor() {
+  for (rt::Backoff retry(kUploadRetryFirst, kUploadRetryMax);;) {
+    instance::Options options = options_;
+    const bool has_settings = !options.s3.on || (co_await read_secret(options.s3)).ok();
+    auto work = [options, has_settings, stop = stopping_]() -> Result<std::optional<Snapshot>> {
+      const Places local = Places::local(options);
+      auto found = local.find_predecessor(local.here(), node_name_of(options));
+      if (found.value_or(std::nullopt) || !options.s3.on) return found.value_or(std::nullopt);
+      if (!has_settings) return Error(Reason::kNotFound, "the bucket's settings are missing");
+      MK_ASSIGN(const Places places, Places::open(options, stop));
+      return places.find_predecessor(places.in_bucket(), node_name_of(options));
+    };
+    const auto found = co_await process_.pool.run(std::move(work));
+    if (found.ok() && *found) {
+      kLog.warn("another cluster has saved snapshots here; if this one was to continue it, see `mk doctor`",
+                "newest", (*found)->location);
+      instance::set_health_note(instance::HealthNote::kPredecessor, (*found)->location);
+    }
+    if (found.ok()) co_return;
+    do co_await process_.clock->sleep_for(retry.next());
+    while (failing_);  // run() reports the bucket's failure, and finds its end
+  }
+}
+
 rt::Task<Result<void>> SnapshotUploader::read_secret(instance::S3Settings& settings) {
   if (!settings.uses_secret()) co_return ok();
   if (admin_ == nullptr) co_return Error(Reason::kServiceUnavailable, "the server is still starting");

@@ -21,6 +21,7 @@ class DataDirectory {
   std::string damaged() const { return root_ + "/server/damaged"; }
   std::string tls() const { return root_ + "/server/tls"; }
   std::string cluster_id() const { return root_ + "/server/cluster-id"; }
+  std::string former_cluster_ids() const { return root_ + "/server/former-cluster-ids"; }
   std::string server_id() const { return root_ + "/server/server-id"; }
   std::string token() const { return root_ + "/server/token"; }
   std::string node_token() const { return root_ + "/server/node-token"; }

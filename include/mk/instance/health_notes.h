@@ -16,7 +16,10 @@ enum class HealthNote {
   kResetSource,
   kFormerMembers,
   kStartInputs,
-  kHostPorts
+  kHostPorts,
+  kPredecessor,
+  kVirtualIp,
+  kOtherCluster
 };
 
 // Call this before threads start. Without it, without root, or beside another mk with this data directory,
@@ -27,6 +30,7 @@ std::string read_own_health_note(HealthNote note);
 std::string own_health_notes();  // their directory, or "" if the process writes none
 
 std::string read_health_note(const std::string& data_dir, HealthNote note);
+void clear_health_note(const std::string& data_dir, HealthNote note);
 bool has_mk_exited(const std::string& data_dir);  // it has run since the boot, and does not run now
 
 }  // namespace mk::instance

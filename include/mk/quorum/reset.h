@@ -43,6 +43,9 @@ bool is_store_missing(store::Disk& disk, const std::string& dir, const std::stri
 // The last log entry that a reset without a snapshot would keep of a damaged store; 0: nothing is left.
 std::uint64_t salvageable_index(store::Disk& disk, const std::string& dir, const std::string& cluster);
 
+// Whether a cluster with this revision has been reset or restored.
+bool was_reset(store::Revision revision);
+
 // Makes the directory that of a whole cluster with one server. Without a snapshot it has all that its log
 // holds, also what was never acknowledged. Its revisions go on far above every one that a client can have
 // seen, and all history is compacted: who watches reads anew. The caller opens the store as another cluster

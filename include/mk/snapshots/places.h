@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "mk/snapshots/bucket.h"
+#include "mk/snapshots/snapshot_file.h"
 #include "mk/snapshots/snapshots.h"
 #include "mk/store/disk.h"
 
@@ -33,21 +34,31 @@ class Places {
   Result<void> download(const std::string& name, store::File& into) const;
   Result<void> remove(const Snapshot& snapshot) const;
   // Of here() or in_bucket(), all but the newest `keep` whose names are the prefix and a number; returns what
-  // went. Files that are not snapshots of mk, such as those of k3s, are neither counted nor deleted. A
+  // went. Only this cluster's snapshots are counted and deleted, not those of k3s or of another cluster. A
   // `keep` of 0 keeps all. The snapshot `newest` stays, although a wrong clock gave others later times.
   Result<std::vector<Snapshot>> prune(Result<std::vector<Snapshot>> all, const std::string& prefix,
                                       std::size_t keep, const std::string& newest = "") const;
+  // Of here() or in_bucket(), the newest snapshot of a cluster that this one may have taken the place of: one
+  // that this node's name has saved, or any while this cluster has saved none there.
+  Result<std::optional<Snapshot>> find_predecessor(Result<std::vector<Snapshot>> all,
+                                                   const std::string& node) const;
 
  private:
-  Places(std::string folder, std::optional<Bucket> bucket)
-      : folder_(std::move(folder)), bucket_(std::move(bucket)) {}
+  Places() = default;
   Bucket bucket_of(const Snapshot& snapshot) const;
-  Result<bool> is_from_mk(const Snapshot& snapshot) const;
+  // nullopt: it is no snapshot that this release can read.
+  Result<std::optional<SnapshotFacts>> facts_of(const Snapshot& snapshot) const;
+  bool is_own(const std::optional<SnapshotFacts>& facts) const;
 
   std::string folder_;
+  std::vector<std::string> own_clusters_;  // the ids that this data directory has had
   std::optional<Bucket> bucket_;
   std::shared_ptr<store::Disk> disk_ = store::make_real_disk();
 };
+
+// The cluster ids that a data directory had before its resets and restores, the newest last. A restore on
+// another machine does not inherit them, because the cluster that saved the snapshot may still run.
+std::vector<std::string> former_cluster_ids(const instance::DataDirectory& paths);
 
 // How many snapshots of a kind the bucket keeps; 0: all.
 std::size_t bucket_retention(const instance::Options& options);

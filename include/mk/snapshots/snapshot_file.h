@@ -10,9 +10,6 @@
 
 namespace mk::snapshots {
 
-// Every snapshot ends with these bytes.
-inline constexpr std::string_view kSnapshotMagic = "mk snap\n";
-
 // What a snapshot says of itself. Format: README.md here.
 struct SnapshotFacts {
   std::string cluster, node;  // id of the cluster; name of the server that saved it
@@ -37,6 +34,9 @@ Result<void> write_snapshot(store::Disk& disk, const std::string& copy, const st
 
 // kInvalid: not a snapshot, cut short, or of a newer mk.
 Result<SnapshotFacts> read_snapshot_facts(store::Disk& disk, const std::string& path);
+// The same for a snapshot of this size that is not a file. `read_end` gives its last `count` bytes.
+using ReadEnd = std::function<Result<std::string>(std::uint64_t count)>;
+Result<SnapshotFacts> read_snapshot_facts(std::uint64_t size, const ReadEnd& read_end);
 
 // Checks every byte and writes the state to the new file `into`, synced; nothing is left there after an
 // error.

@@ -12,6 +12,9 @@
 // bucket. Blocking; none of this needs a running server. Names are KIND-NODE-TIME, time in seconds.
 namespace mk::snapshots {
 
+inline constexpr std::string_view kNameCharacters =
+    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.";
+
 struct Snapshot {
   std::string name;
   std::uint64_t size = 0;

@@ -26,6 +26,9 @@ class SnapshotUploader {
 
   // Uploads a snapshot of the local folder to the bucket of `options`, and returns its location there.
   rt::Task<Result<std::string>> upload(instance::Options options, std::string name);
+  // Reports the snapshots of a cluster that this one may have taken the place of, in the folder or the
+  // bucket.
+  rt::Task<> look_for_predecessor();
   std::string metrics() const { return metrics_.text(); }
 
  private:

@@ -50,6 +50,19 @@ std::optional<doctor::Finding> examine_disk(const std::string& directory) {
   return std::nullopt;
 }
 
+// Anyone who can write to the bucket chooses the name, so only a plain one becomes part of the command.
+doctor::Finding predecessor_finding(const std::string& location) {
+  const std::string name = location.substr(location.rfind('/') + 1);
+  const bool is_plain = name.find_first_not_of(snapshots::kNameCharacters) == std::string::npos;
+  return machine_finding(
+      "OtherClustersSnapshots",
+      "this cluster was created empty beside the snapshots of another one, such as " + location +
+          ". mk never prunes them; if they are obsolete, run `mk snapshot delete`",
+      "systemctl stop mk && mk leave && mk snapshot restore --token-file TOKEN_FILE " +
+          (is_plain ? name : "NAME") +
+          " && systemctl start mk    # to continue that cluster instead, with its server token");
+}
+
 // One scheduled time may pass while the machine is off, so snapshots are old after the second.
 std::optional<doctor::Finding> examine_snapshot_age(const instance::Options& options, std::int64_t now) {
   const auto schedule = api::CronSchedule::parse(options.snapshot_schedule_cron);
@@ -131,6 +144,8 @@ std::vector<doctor::Finding> examine_machine(const instance::Options& options) {
   if (const auto why = instance::read_health_note(data, instance::HealthNote::kSnapshot); !why.empty())
     out.push_back(
         machine_finding("SnapshotFailed", "the last scheduled snapshot failed: " + why, "mk snapshot save"));
+  if (const auto at = instance::read_health_note(data, instance::HealthNote::kPredecessor); !at.empty())
+    out.push_back(predecessor_finding(at));
   if (const auto why = instance::read_health_note(data, instance::HealthNote::kBucket); !why.empty())
     out.push_back(machine_finding("BucketFailing", "snapshots do not reach the S3 bucket: " + why,
                                   "mk snapshot save    # after you removed the cause"));
