@@ -89,7 +89,7 @@ class GatewayImpl final : public Gateway {
         registration_(client, clock, random, options_, [this] { change(); }),
         front_(loop, clock, options_.bind_address),
         group_(loop.executor()),
-        sources_(loop, clock, random, client, group_, options_.cluster_ranges, [this] { change(); }),
+        sources_(loop, clock, random, client, group_, options_, [this] { change(); }),
         statuses_(clock, client, group_, [this] { change(); }) {
     const auto informer = [&](const api::Gvr& resource, const client::ListOptions& filter) {
       auto out = std::make_unique<client::Informer>(client, clock, random, resource, "", filter);

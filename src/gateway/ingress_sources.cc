@@ -51,13 +51,12 @@ client::ListOptions named(const std::string& name) {
 }  // namespace
 
 IngressSources::IngressSources(rt::Loop& loop, rt::Clock& clock, rt::Random& random, client::Client& client,
-                               rt::Group& group, std::vector<IpRange> cluster_ranges,
-                               std::function<void()> changed)
+                               rt::Group& group, const GatewayOptions& options, std::function<void()> changed)
     : clock_(clock),
       random_(random),
       client_(client),
       group_(group),
-      cluster_ranges_(std::move(cluster_ranges)),
+      options_(options),
       changed_(std::move(changed)),
       lookups_(loop, clock, random, client, changed_),
       recorder_(client, clock, group, "gateway", ""),
@@ -139,7 +138,7 @@ rt::Task<> IngressSources::prepare() {
   client::ListOptions issued;
   issued.label_selector = kAcmeCertificates;
   add_source("Secret", api::resources::kSecrets, kSystemNamespace, issued);
-  group_.spawn("issue certificates", issuer_.run());
+  if (options_.orders_certificates) group_.spawn("issue certificates", issuer_.run());
   group_.spawn("gateway warnings", repeat_warnings());
   co_await await_sources();
 }
@@ -171,7 +170,7 @@ Environment IngressSources::environment(const api::Objects& classes, const Clust
   for (const TraefikKind& kind : kTraefikKinds)
     for (const api::Object& each : sources_.at(kind.name).informer->all())
       if (is_our_traefik_object(each, classes)) out.traefik[kind.name].push_back(each);
-  out.cluster_ranges = cluster_ranges_;
+  out.cluster_ranges = options_.cluster_ranges;
   out.node_addresses = facts.node_addresses;
   out.resolve = [this](const std::string& host) { return lookups_.addresses(host); };
   out.acme_certificates = sources_.at("Secret").informer->all();

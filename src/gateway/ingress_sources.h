@@ -9,6 +9,7 @@
 #include "acme/acme_issuer.h"
 #include "finding_reporter.h"
 #include "lookups.h"
+#include "mk/gateway/gateway.h"
 #include "reservation_store.h"
 
 namespace mk::gateway {
@@ -26,7 +27,7 @@ class IngressSources {
  public:
   // `changed` asks for a new table. The tasks run in `group`, which must be stopped before stop().
   IngressSources(rt::Loop& loop, rt::Clock& clock, rt::Random& random, client::Client& client,
-                 rt::Group& group, std::vector<IpRange> cluster_ranges, std::function<void()> changed);
+                 rt::Group& group, const GatewayOptions& options, std::function<void()> changed);
 
   rt::Task<> start();  // ends when own_settings() and has_routes() are known, or after a time limit
   rt::Task<> stop();
@@ -63,7 +64,7 @@ class IngressSources {
   rt::Random& random_;
   client::Client& client_;
   rt::Group& group_;
-  const std::vector<IpRange> cluster_ranges_;
+  const GatewayOptions& options_;
   const std::function<void()> changed_;
   std::map<std::string, Source> sources_;  // by kind
   bool is_prepared_ = false;

@@ -11,6 +11,7 @@
 #include "mk/instance/own_addresses.h"
 #include "mk/instance/settings.h"
 #include "mk/kubelet/kubelet.h"
+#include "mk/net/client.h"
 #include "mk/pki/certificate.h"
 #include "mk/pki/kubeconfig.h"
 #include "range_conflicts.h"
@@ -146,6 +147,19 @@ Result<void> check_bind_address(const instance::Options& options, const instance
                   address, ranges_text(network.service), words_of(family).name));
 }
 
+// A first server that was reinstalled without --join would take the address from its site at the next gap.
+rt::Task<Result<void>> check_virtual_ip_unused(rt::Clock& clock, const instance::Options& options) {
+  if (options.virtual_ip.empty() || file_exists(options.paths().cluster_id())) co_return ok();
+  const auto connected = co_await net::connect_tcp(clock, options.virtual_ip, options.https_listen_port,
+                                                   std::chrono::seconds(1));
+  if (!connected.ok()) co_return ok();
+  co_return Error(
+      Reason::kConflict,
+      fmt::format("a cluster already answers at --virtual-ip {}. To become one of its servers, set --join "
+                  "https://{} and its server token; otherwise choose another address",
+                  options.virtual_ip, endpoint_text(options.virtual_ip, options.https_listen_port)));
+}
+
 }  // namespace
 
 rt::Task<Result<void>> prepare_first_start(rt::Clock& clock, instance::Options& options) {
@@ -153,6 +167,7 @@ rt::Task<Result<void>> prepare_first_start(rt::Clock& clock, instance::Options& 
   MK_CO_TRY(co_await choose_family(clock, options));
   MK_CO_ASSIGN(const instance::NetworkSettings network, instance::check_network(options));
   MK_CO_TRY(check_no_earlier_cluster(options));
+  MK_CO_TRY(co_await check_virtual_ip_unused(clock, options));
   MK_CO_TRY(check_ranges(options, network));
   MK_CO_TRY(check_node_ip(options, network));
   co_return check_bind_address(options, network);

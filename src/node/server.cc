@@ -24,8 +24,10 @@
 #include "mk/base/strings.h"
 #include "mk/base/user_namespace.h"
 #include "mk/base/version.h"
+#include "mk/instance/cluster_copy.h"
 #include "mk/instance/cluster_secrets.h"
 #include "mk/instance/disabled.h"
+#include "mk/instance/health_notes.h"
 #include "mk/instance/host.h"
 #include "mk/instance/join.h"
 #include "mk/instance/key_copies.h"
@@ -320,13 +322,20 @@ rt::Task<> ServerRole::use_addresses() {
   write_join_url(options_, own_, api_->port());
 }
 
+// Also without a quorum, because Ingresses and node ports answer at the address.
 void ServerRole::hold_virtual_ip() {
-  if (!network_.virtual_ip) return;
-  tasks_.spawn("hold the virtual IP", proxy::hold_virtual_ip(*process_.clock, *network_.virtual_ip, [this] {
-                 const auto status = store_->status();
-                 if (status.leader == 0 || !group_->check_serving().ok()) return proxy::Standing::kNoQuorum;
-                 return status.leading ? proxy::Standing::kLeader : proxy::Standing::kFollower;
-               }));
+  if (!network_.virtual_ip || options_.is_copy) return;
+  auto standing = [this] {
+    const auto status = store_->status();
+    if (admin_ == nullptr || status.leader == 0 || !group_->check_serving().ok())
+      return proxy::Standing::kNoQuorum;
+    return status.leading ? proxy::Standing::kLeader : proxy::Standing::kFollower;
+  };
+  auto report = [](const std::string& problem) {
+    instance::set_health_note(instance::HealthNote::kVirtualIp, problem);
+  };
+  tasks_.spawn("hold the virtual IP",
+               proxy::hold_virtual_ip(*process_.clock, *network_.virtual_ip, standing, report));
 }
 
 // DELETE /mk/v1/nodes/NAME: for good, with all that its machine has to get in.
@@ -443,6 +452,10 @@ rt::Task<Result<void>> ServerRole::start_store() {
   is_new_cluster_ =
       !file_exists(options_.paths().cluster_id()) && !file_exists(instance::store_dir(options_));
   MK_CO_TRY(co_await snapshots::open_or_restore(process_, options_, [this] { return prepare(); }));
+  MK_CO_ASSIGN(options_.is_copy, co_await instance::detect_copy(process_, options_, files_));
+  MK_CO_TRY(instance::forget_original_servers(options_.paths()));
+  if (options_.is_copy) kLog.warn(instance::describe_copy(options_.paths()).what);
+  hold_virtual_ip();
   tasks_.spawn("follow the address", follow_addresses(*process_.clock, options_, network_, own_,
                                                       [this] { return use_addresses(); }));
   if (node_) node_->start_without_quorum();
@@ -516,7 +529,6 @@ rt::Task<Result<void>> ServerRole::start_leader_work() {
     return store_->status().leader != 0 ? "" : "no leader: a quorum of servers is unreachable";
   });
   write_join_url(options_, own_, api_->port());
-  hold_virtual_ip();
   MK_CO_TRY(write_admin_kubeconfigs(options_, files_, api_->port()));
   leader_work_ = std::make_unique<LeaderWork>(
       process_.loop.executor(), controllers_thread_.thread, [this] { return make_controllers(); },

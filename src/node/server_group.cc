@@ -7,6 +7,7 @@
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/doctor/doctor.h"
+#include "mk/instance/cluster_copy.h"
 #include "mk/instance/cluster_secrets.h"
 #include "mk/instance/cluster_settings.h"
 #include "mk/quorum/cross_thread_store.h"
@@ -263,6 +264,7 @@ std::size_t ServerGroup::queued(quorum::ServerId to) const {
 
 // Who asks will speak to us over the links, so they are open before it knows how.
 Result<std::string> ServerGroup::secrets() {
+  if (options_.is_copy) return Error(Reason::kForbidden, instance::describe_copy(options_.paths()).what);
   MK_TRY(listen());
   return instance::share_secrets(files_, options_);
 }

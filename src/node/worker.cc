@@ -100,6 +100,7 @@ gateway::GatewayOptions gateway_options(const WorkerOptions& worker) {
   out.bind_address = instance::every_address(worker.cluster.cluster_cidr);
   out.cluster_ranges = worker.cluster.cluster_cidr;
   for (const IpRange& range : worker.cluster.service_cidr) out.cluster_ranges.push_back(range);
+  out.orders_certificates = !worker.options.is_copy;
   out.reserves_hosts = worker.options.cis();
   out.machine_addresses = [virtual_ip = worker.options.virtual_ip] {
     std::vector<std::string> all{virtual_ip};
@@ -346,6 +347,7 @@ proxy::ProxyOptions Worker::proxy_options() {
     out.remote_agent = {host_of(api_host(options_)), options_.options.node_external_ip};
   out.metrics = &proxy_metrics_;
   out.virtual_ip = IpAddress::parse(options_.options.virtual_ip);
+  out.announces = !options_.options.is_copy;
   out.gateway_on_bridge = has_bridge(options_) && gateway_mode(options_) != "off";
   out.see_gateways = [this](const api::GatewayView& view) {
     gateway_->see(view);

@@ -45,6 +45,7 @@ void Claims::set(const Turns& turns, rt::MonoTime now) {
     Claim& claim = claims_[address];
     if (std::exchange(claim.turn, turn) == turn) continue;
     claim.turn_since = now;
+    claim.complaint.clear();
     claim.unanswered = claim.strange = claim.offered = 0;
   }
 }
@@ -52,6 +53,11 @@ void Claims::set(const Turns& turns, rt::MonoTime now) {
 void Claims::look(rt::MonoTime now) {
   for (const auto& heard : lan_.listen()) hear(heard);
   for (auto& [address, claim] : claims_) claim.held ? tend(address, claim, now) : want(address, claim, now);
+}
+
+std::string Claims::complaint(const IpAddress& address) const {
+  const auto found = claims_.find(address);
+  return found == claims_.end() ? "" : found->second.complaint;
 }
 
 void Claims::hear(const Lan::Heard& heard) {

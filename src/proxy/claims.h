@@ -28,6 +28,7 @@ class Claims {
   void keep_only(const std::set<IpAddress>& wanted);  // lets go of all others at once
   void set(const Turns& turns, rt::MonoTime now);
   void look(rt::MonoTime now);
+  std::string complaint(const IpAddress& address) const;  // why it is not held in this turn; "": no problem
   bool empty() const { return claims_.empty(); }
 
  private:

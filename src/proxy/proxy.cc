@@ -284,7 +284,7 @@ void ProxyImpl::rebuild(const api::Key& name) {
   if (takes_address)
     report(service, "the pool address is not announced: it belongs to a server; remove it from the pool");
   // Without ports no rule keeps the node's own servers from answering at the address.
-  announcer_.see(name, takes_address || shown.empty() ? api::Object() : service,
+  announcer_.see(name, takes_address || shown.empty() || !options_.announces ? api::Object() : service,
                  slices_.by_index(kServiceIndex, key));
 }
 

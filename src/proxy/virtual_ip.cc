@@ -19,11 +19,14 @@ void log_virtual_ip(const IpAddress& address, bool failed, const std::string& wh
 
 }  // namespace
 
-rt::Task<> hold_virtual_ip(rt::Clock& clock, IpAddress address, std::function<Standing()> standing) {
+rt::Task<> hold_virtual_ip(rt::Clock& clock, IpAddress address, std::function<Standing()> standing,
+                           std::function<void(const std::string&)> report) {
   const auto lan = make_lan([address](const IpAddress& each) { return each == address; }, kVirtualIpLifetime);
   Claims claims(*lan, clock.mono(), log_virtual_ip);
   try {
-    for (;;) {
+    for (std::string reported;;) {
+      if (const std::string problem = claims.complaint(address); std::exchange(reported, problem) != problem)
+        report(problem);
       claims.set({{address, static_cast<int>(standing())}}, clock.mono());
       claims.look(clock.mono());
       co_await clock.sleep_for(Claims::kEvery);

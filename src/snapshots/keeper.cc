@@ -57,7 +57,7 @@ Result<void> SnapshotKeeper::start() {
 void SnapshotKeeper::report_to(client::Client& admin) {
   admin_ = &admin;
   uploader_.use_client(admin);
-  group_.spawn("upload snapshots", uploader_.run());
+  if (!options_.is_copy) group_.spawn("upload snapshots", uploader_.run());
   // A restored cluster is the one that the operator chose, and a server that joined has created none.
   if (!quorum::was_reset(store_.revision()) && !files_.joined)
     group_.spawn("look for another cluster's snapshots", uploader_.look_for_predecessor());
@@ -88,7 +88,8 @@ rt::Task<> SnapshotKeeper::follow_schedule(api::CronSchedule schedule) {
     if (!saved.ok()) kLog.error("cannot save a snapshot", "error", saved.error().message());
     if (!saved.ok()) instance::set_health_note(instance::HealthNote::kSnapshot, saved.error().message());
     // The uploader reports its own failures.
-    if (saved.ok() && options_.s3.on) (void)co_await uploader_.upload(options_, saved->name);
+    if (saved.ok() && options_.s3.on && !options_.is_copy)
+      (void)co_await uploader_.upload(options_, saved->name);
   }
 }
 
@@ -98,7 +99,7 @@ rt::Task<Result<api::Json>> SnapshotKeeper::operate(apiserver::OperationCall cal
   instance::Options options = options_;
   std::string kind = read_save_request(call.body, options);
   MK_CO_ASSIGN(Snapshot saved, co_await save(std::move(kind), options));
-  if (options.s3.on) {
+  if (options.s3.on && !options_.is_copy) {
     auto sent = co_await uploader_.upload(std::move(options), saved.name);
     if (!sent.ok())
       co_return std::move(sent).error().wrap("the snapshot is at " + saved.location +

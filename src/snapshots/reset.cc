@@ -9,6 +9,7 @@
 #include "mk/base/files.h"
 #include "mk/base/ids.h"
 #include "mk/base/strings.h"
+#include "mk/instance/cluster_copy.h"
 #include "mk/instance/cluster_secrets.h"
 #include "mk/instance/key_copies.h"
 #include "mk/instance/network_settings.h"
@@ -162,7 +163,11 @@ rt::Task<Result<void>> change(instance::Process& process, instance::Options opti
   reset.time = rt::format_time(process.clock->now());
   std::vector<std::string> ids{files.cluster_id};
   if (!unpacked.cluster.empty()) ids.push_back(unpacked.cluster);
-  reset.record_members = [&, self = reset.self](std::vector<quorum::Peer> members) {
+  reset.record_members = [&, self = reset.self](std::vector<quorum::Peer> members) -> Result<void> {
+    std::vector<std::string> hosts;
+    hosts.reserve(members.size());
+    for (const quorum::Peer& member : members) hosts.push_back(host_of(member.address));
+    MK_TRY(instance::record_original_servers(options, std::move(hosts), address));
     return record_replaced(options, self, replaced, {ids, std::move(members)});
   };
   auto worker = store::make_thread_worker(process.loop, "state");
@@ -171,6 +176,7 @@ rt::Task<Result<void>> change(instance::Process& process, instance::Options opti
   // From here on the former members are strangers.
   MK_CO_TRY(write_file(options.paths().cluster_id(), random_token(16) + "\n", 0600));
   instance::update_key_copies(options.data_dir);
+  MK_CO_TRY(co_await instance::detect_copy(process, options, files));
   co_return remove_for_good(options.paths().joined_mark());
 }
 
@@ -203,6 +209,11 @@ rt::Task<> reset_and_tell(instance::Process& process, const instance::Options& o
   if (!done.ok()) {
     std::fprintf(stderr, "mk: the cluster was not reset: %s\n", done.error().message().c_str());
     exit_code = 1;
+    co_return;
+  }
+  if (const auto copy = instance::describe_copy(options.paths()); !copy.what.empty()) {
+    fmt::print("Start this server as usual. Note that {}. To end that, run:\n    {}\n", copy.what,
+               copy.promotion);
     co_return;
   }
   std::puts(

@@ -76,7 +76,8 @@ class FormerServers(unittest.TestCase):
         self.addCleanup(trial.host.end)
         run(trial, "snapshot", "restore", snapshot, "--token", token)
         trial.start()
-        eventually(lambda: "FormerServersRunning" in doctor(trial), 30, "the finding")
+        self.assertIn("RunsAsCopy", doctor(trial))
+        self.assertNotIn("FormerServersRunning", doctor(trial))
         create(second, "still")
         self.assertEqual(roles(second), ["leader", "voter", "voter"])
 

@@ -20,6 +20,7 @@ struct GatewayOptions {
   std::string bind_address = "0.0.0.0";  // of its ports
   std::vector<IpRange> cluster_ranges;   // of pods and Services
   bool reserves_hosts = false;           // the default of the setting reserve-hosts
+  bool orders_certificates = true;       // from an ACME server; those that it has are served anyway
   // The addresses at which this machine answers, or may do so after a failover.
   std::function<std::vector<std::string>()> machine_addresses = [] { return std::vector<std::string>(); };
 };

@@ -17,6 +17,8 @@ class DataDirectory {
   std::string rebuilding_mark() const { return root_ + "/server/db-rebuilding"; }
   std::string store_mark() const { return root_ + "/server/store-created"; }
   std::string reset_mark() const { return root_ + "/server/reset"; }
+  std::string copy_mark() const { return root_ + "/server/copy"; }
+  std::string original_servers() const { return root_ + "/server/original-servers"; }
   std::string joined_mark() const { return root_ + "/server/joined"; }
   std::string damaged() const { return root_ + "/server/damaged"; }
   std::string tls() const { return root_ + "/server/tls"; }

@@ -124,6 +124,7 @@ struct Options {
   std::string profile;  // "" or "cis"
   bool cis() const { return profile == "cis"; }
   std::string unapplied_protections;  // settings that ask for protection and are not in force, one to a line
+  bool is_copy = false;               // of a cluster that still runs (cluster_copy.h)
   // Only `mk run` sets these three. A throwaway server changes nothing outside its data directory.
   bool is_throwaway = false, is_api_only = false;
   int simulated_nodes = 0;

@@ -50,6 +50,7 @@ struct ProxyOptions {
   bool serves = true;
   std::optional<RemoteAgent> remote_agent;
   std::optional<IpAddress> virtual_ip;  // of the API, on a server
+  bool announces = true;                // pool addresses
   bool gateway_on_bridge = false;       // a gateway or a relay listens at this node's bridge addresses
   // Called at the start and after each change, so that other components need no watches of their own.
   std::function<void(const api::GatewayView&)> see_gateways = [](const api::GatewayView&) {};

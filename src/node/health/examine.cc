@@ -12,6 +12,7 @@
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "mk/base/unique_fd.h"
+#include "mk/instance/cluster_copy.h"
 #include "mk/instance/health_notes.h"
 #include "mk/instance/host.h"
 #include "mk/node/health.h"
@@ -121,7 +122,14 @@ std::vector<doctor::Finding> examine_machine(const instance::Options& options) {
   if (const auto why = instance::read_health_note(data, instance::HealthNote::kResetSource); !why.empty())
     out.push_back(machine_finding("BetterResetSource", "a reset here could lose writes: " + why,
                                   "mk doctor    # on that server"));
-  if (const auto at = instance::read_health_note(data, instance::HealthNote::kFormerMembers); !at.empty())
+  if (const auto why = instance::read_health_note(data, instance::HealthNote::kVirtualIp); !why.empty())
+    out.push_back(
+        machine_finding("VirtualIPLost", "this server cannot hold the virtual IP: " + why,
+                        "ip neigh    # then stop the other holder, or choose another --virtual-ip"));
+  if (auto copy = instance::describe_copy(options.paths()); !copy.what.empty())
+    out.push_back({"cluster", std::move(copy.what), std::move(copy.promotion), "RunsAsCopy"});
+  else if (const auto at = instance::read_health_note(data, instance::HealthNote::kFormerMembers);
+           !at.empty())
     out.push_back({"cluster", "servers from before a reset or a restore still run another cluster at " + at,
                    "systemctl stop mk    # on each of them; then rejoin it", "FormerServersRunning"});
   if (const auto why = instance::read_health_note(data, instance::HealthNote::kSafeMode); !why.empty())
