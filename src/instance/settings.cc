@@ -461,7 +461,7 @@ std::vector<Setting> recovery_settings() {
           .as_in_k3s()
           .k3s_variable("K3S_CLUSTER_RESET"),
       Setting("cluster-reset-accept-losses", &Options::cluster_reset_accept_losses,
-              "with cluster-reset: reset this server although it has lost log entries"),
+              "with cluster-reset: reset this server although that loses writes"),
       Setting("cluster-reset-restore-path", &Options::cluster_reset_restore_path,
               "with cluster-reset: the snapshot to restore, as a file or by its name")
           .as_in_k3s(),

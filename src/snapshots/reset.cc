@@ -150,6 +150,8 @@ rt::Task<Result<void>> change(instance::Process& process, instance::Options opti
   if (unpacked.state.empty()) {
     const ResetSurvey survey = co_await survey_members(process, options, files);
     std::fputs(describe_reset_losses(survey).c_str(), stderr);
+    // The store's own refusal says more if it is damaged.
+    if (survey.own.intact && !options.cluster_reset_accept_losses) MK_CO_TRY(check_no_later_member(survey));
   }
   const auto disk = store::make_real_disk();
   quorum::Reset reset;

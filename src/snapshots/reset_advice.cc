@@ -17,6 +17,16 @@ std::string describe_log(const quorum::PeerStatus& status) {
                      status.last_index, status.last_term);
 }
 
+// A witness counts too, although it cannot be reset.
+const quorum::PeerStatus* later_member(const ResetSurvey& survey) {
+  const quorum::PeerStatus& own = survey.own;
+  const auto found = std::ranges::find_if(survey.answers, [&own](const quorum::PeerStatus& each) {
+    return each.cluster == own.cluster && each.intact &&
+           std::tie(each.last_term, each.last_index) > std::tie(own.last_term, own.last_index);
+  });
+  return found == survey.answers.end() ? nullptr : &*found;
+}
+
 rt::Task<> survey_member(instance::Process& process, quorum::PeerIdentity identity, quorum::Peer member,
                          ResetSurvey& survey) {
   auto status = co_await quorum::ask_peer(process.loop, *process.clock, std::move(identity), member);
@@ -49,12 +59,25 @@ std::string describe_reset_losses(const ResetSurvey& survey) {
     out += "Warning: the other servers still have a leader. They stop when this one starts after a reset.\n";
   if (const auto* best = quorum::better_reset_source(survey.own, survey.answers))
     out += fmt::format(
-        "Warning: the best source is the server at {}. A reset here loses its writes after entry {}. To keep "
-        "them, do not start this server: reset that one, and rejoin this one.\n",
+        "Warning: the best source is the server at {}. A reset here loses its writes after entry {}.\n",
         host_of(best->self.address), std::min(survey.own.last_index, best->last_index));
+  else if (const auto* later = later_member(survey))
+    out += fmt::format("Warning: a reset here loses the writes that the member at {} has after entry {}.\n",
+                       host_of(later->self.address), survey.own.last_index);
   else if (!survey.answers.empty())
-    out += "Of the full servers that answer, this one is the best source.\n";
+    out += "Of the members that answer, this one is the best source.\n";
   return out;
+}
+
+Result<void> check_no_later_member(const ResetSurvey& survey) {
+  const auto* later = later_member(survey);
+  if (later == nullptr) return ok();
+  return Error(
+      Reason::kConflict,
+      fmt::format("the member at {} has later writes. Start mk here: if the running members are a quorum, "
+                  "the cluster recovers with all writes. Otherwise reset the best source. To discard those "
+                  "writes, add --cluster-reset-accept-losses",
+                  host_of(later->self.address)));
 }
 
 rt::Task<ResetSurvey> survey_members(instance::Process& process, const instance::Options& options,

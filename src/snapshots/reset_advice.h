@@ -18,6 +18,9 @@ struct ResetSurvey {
 // What a reset of this server loses, and where it would lose least. Empty for the only server of a cluster.
 std::string describe_reset_losses(const ResetSurvey& survey);
 
+// kConflict: a member that answers has writes that a reset of this server would lose.
+Result<void> check_no_later_member(const ResetSurvey& survey);
+
 // Reads this server's store, asks the other members, and changes nothing.
 rt::Task<ResetSurvey> survey_members(instance::Process& process, const instance::Options& options,
                                      const instance::ServerFiles& files);

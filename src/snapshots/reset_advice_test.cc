@@ -2,6 +2,8 @@
 
 #include <catch2/catch.hpp>
 
+#include "mk/quorum/witness.h"
+
 using namespace mk;
 
 TEST_CASE("a reset says what it loses and names the best source") {
@@ -20,4 +22,14 @@ TEST_CASE("a reset says what it loses and names the best source") {
   CHECK_THAT(advice({status("a:1", 60, true, true), status("b:1", 70, true, true)}, {}),
              Catch::Contains("best source is the server at b") && Catch::Contains("after entry 50") &&
                  Catch::Contains("still have a leader"));
+}
+
+TEST_CASE("a reset is refused while a witness has later writes") {
+  const quorum::PeerStatus own{{1, ""}, "c", {}, 3, 103, true, false, {}};
+  quorum::PeerStatus witness{{quorum::kWitnessBit | 1, "w:1"}, "c", {}, 3, 133, true, false, {}};
+  CHECK_THAT(snapshots::check_no_later_member({own, {witness}, {}}).error().message(),
+             Catch::Contains("at w has later"));
+  CHECK_THAT(snapshots::describe_reset_losses({own, {witness}, {}}), !Catch::Contains("best source"));
+  witness.last_index = 103;
+  CHECK(snapshots::check_no_later_member({own, {witness}, {}}).ok());
 }

@@ -31,7 +31,10 @@ class FormerServers(unittest.TestCase):
         behind.stop()
         create(ahead, "late")
         lost.kill()
-        said = run(behind, "server", "--cluster-reset").stderr
+        refused = run(behind, "server", "--cluster-reset", check=False)
+        self.assertEqual(refused.returncode, 1)
+        self.assertIn(f"the member at {ahead.host.address} has later writes", refused.stderr)
+        said = run(behind, "server", "--cluster-reset", "--cluster-reset-accept-losses").stderr
         self.assertIn(f"the best source is the server at {ahead.host.address}", said)
         self.assertIn(f"{lost.host.address} does not answer", said)
         record = os.path.join(behind.data, "server", "replaced-clusters.json")
