@@ -335,6 +335,7 @@ rt::Task<Result<void>> Server::start() {
   // A cluster that was there before is served at once; /readyz tells when what it may lack is in place.
   const bool is_new = !cacher_.get(api::resources::kServices, api::Key("default", "kubernetes"));
   if (is_new) MK_CO_TRY(co_await bootstrap_with_others());
+  if (options_.before_listening) co_await options_.before_listening();
   MK_CO_TRY(listen());
   keep_going();
   if (!is_new) MK_CO_TRY(co_await bootstrap_with_others());

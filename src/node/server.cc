@@ -43,6 +43,7 @@
 #include "mk/rt/server_process.h"
 #include "mk/snapshots/keeper.h"
 #include "mk/snapshots/store_recovery.h"
+#include "revocation_keeper.h"
 #include "rootless_network.h"
 #include "server_address.h"
 #include "server_console.h"
@@ -95,6 +96,7 @@ class ServerRole : public instance::Role {
   rt::Task<Result<void>> start_node();
   rt::Task<Result<void>> start_maintenance();
   rt::Task<> stop_store();
+  rt::Task<> stop_api();
   rt::Task<> stop_sharing();
   std::unique_ptr<controller::Manager> make_controllers();
   std::unique_ptr<scheduler::Scheduler> make_scheduler();
@@ -136,6 +138,7 @@ class ServerRole : public instance::Role {
   std::unique_ptr<snapshots::SnapshotKeeper> snapshots_;
   std::unique_ptr<ServerFlags> flags_;
   TokenKeeper tokens_{process_, files_, options_.data_dir};
+  RevocationKeeper revocations_{process_, options_.paths()};
   AuthorityKeeper authorities_{process_, files_, options_.data_dir, [this] { use_authorities(); }};
   AccountKeyKeeper account_keys_{process_, files_.account_keys, options_.data_dir};
   std::unique_ptr<ServerConsole> console_;  // nullptr: there is none
@@ -260,6 +263,9 @@ apiserver::ServerOptions ServerRole::server_options() {
   out.service_account_keys = files_.account_keys.all();
   out.sealing_secret = files_.encryption_secret;
   out.join_tokens = &tokens_.tokens();
+  out.before_listening = [this] {
+    return revocations_.start(api_->client_as("system:mk", {"system:masters"}));
+  };
   out.servers = group_.get();
   out.operations["snapshots"] = [keeper = snapshots_.get()](apiserver::OperationCall call) {
     return keeper->operate(std::move(call));
@@ -425,7 +431,7 @@ rt::Task<Result<void>> ServerRole::start() {
   return manager_.start({
       {"store", [this] { return start_store(); }, [this] { return stop_store(); }},
       {"encryption", [this] { return start_encryption(); }, [this] { return encryption_->stop(); }},
-      {"API server", [this] { return start_api(); }, [this] { return api_->stop(); }},
+      {"API server", [this] { return start_api(); }, [this] { return stop_api(); }},
       {"host ports", [this] { return publish_ports(); }, [this] { return stop_if_created(rootless_); }},
       {"snapshots", [this] { return start_snapshots(); }, [this] { return snapshots_->stop(); }},
       {"shared settings", [this] { return share_settings(); }, [this] { return stop_sharing(); }},
@@ -491,6 +497,11 @@ rt::Task<Result<void>> ServerRole::start_api() {
   });
   if (is_new_cluster_) MK_CO_TRY(co_await offline::permit_saved_secrets(*admin_));
   co_return ok();
+}
+
+rt::Task<> ServerRole::stop_api() {
+  co_await revocations_.stop();
+  co_await api_->stop();
 }
 
 rt::Task<Result<void>> ServerRole::publish_ports() {

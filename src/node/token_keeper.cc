@@ -15,7 +15,7 @@ using api::JsonObject;
 namespace {
 
 constexpr Log kLog("node");
-constexpr instance::SharedSecret::Name kName{"join-tokens", "mk join tokens"};
+constexpr instance::SharedSecret::Name kName{kJoinTokensSecret, "mk join tokens"};
 constexpr rt::Duration kFirstPause = std::chrono::milliseconds(200), kLongestPause = std::chrono::seconds(30);
 constexpr std::size_t kTokenLength = 32;
 
@@ -67,12 +67,19 @@ rt::Task<Result<void>> TokenKeeper::publish(std::string agent, std::string serve
   const api::Json tokens(std::move(values));
   MK_CO_TRY(co_await secret_->write(tokens, std::move(version)));
   files_.new_token = files_.new_agent_token = false;
+  MK_CO_TRY(remove_tree(instance::DataDirectory(data_dir_).newer_tokens_mark()));
   (void)take(tokens);
   co_return ok();
 }
 
-// False: there are none.
+// A restore has brought back tokens that were rotated since.
+bool TokenKeeper::has_newer_tokens() const {
+  return file_exists(instance::DataDirectory(data_dir_).newer_tokens_mark());
+}
+
+// False: there are none, or they are outdated.
 bool TokenKeeper::take(const api::Json& tokens) {
+  if (has_newer_tokens()) return false;
   const std::string agent(api::str(tokens, "agent")), server(api::str(tokens, "server"));
   if (agent.empty() || server.empty()) return false;
   if (tokens_.known && (agent != tokens_.agent || server != tokens_.server))

@@ -13,6 +13,8 @@
 
 namespace mk::node {
 
+inline constexpr const char* kJoinTokensSecret = "join-tokens";  // in kube-system
+
 // The tokens that agents and servers join with, the same on every server. The truth is a Secret of
 // kube-system, encrypted so that only servers read it; files of each server have a copy, which is all that a
 // start without the others has. Rotation reaches every server at once, and one that was away when it comes
@@ -36,6 +38,7 @@ class TokenKeeper {
   rt::Task<> keep_trying();
   rt::Task<Result<void>> agree();
   rt::Task<Result<void>> publish(std::string agent, std::string server, std::string version);
+  bool has_newer_tokens() const;
   bool take(const api::Json& tokens);
 
   instance::Process& process_;

@@ -16,6 +16,7 @@
 #include "mk/instance/own_addresses.h"
 #include "mk/instance/process.h"
 #include "mk/instance/replaced_clusters.h"
+#include "mk/instance/revocations.h"
 #include "mk/instance/server_files.h"
 #include "mk/pki/token.h"
 #include "mk/quorum/reset.h"
@@ -71,6 +72,7 @@ Result<std::string> password_here(const instance::Options& options) {
 struct Unpacked {
   std::string state, secrets;  // a file; what servers share
   std::string cluster = {};    // the id that the cluster had then
+  std::int64_t revision = 0;
 };
 
 Result<Unpacked> unpack(const instance::Options& options) {
@@ -82,6 +84,7 @@ Result<Unpacked> unpack(const instance::Options& options) {
   MK_ASSIGN(OpenedSnapshot opened, open_snapshot(facts, password));
   out.secrets = std::move(opened.secrets);
   out.cluster = facts.cluster;
+  out.revision = facts.revision;
   if (!opened.authenticated)
     std::fprintf(stderr,
                  "mk: warning: %s is not authenticated. Earlier releases of mk saved snapshots without "
@@ -129,6 +132,29 @@ Result<void> record_replaced(const instance::Options& options, const quorum::Pee
   return instance::write_replaced_clusters(options.paths(), known);
 }
 
+// The next start applies what this server knows to be revoked (node/revocation_keeper.h).
+Result<void> restore_credentials(instance::Options& options, const Unpacked& unpacked) {
+  const instance::DataDirectory paths = options.paths();
+  const auto revoked = instance::read_revocations(paths);
+  const bool keeps_tokens = revoked.ok() && revoked->tokens_revision > unpacked.revision &&
+                            !trim(read_file(paths.token()).value_or("")).empty();
+  MK_TRY(instance::restore_secrets(unpacked.secrets, options,
+                                   keeps_tokens ? instance::Tokens::kPresent : instance::Tokens::kGiven));
+  options.token.clear();  // it has opened the snapshot, and may be a rotated one
+  MK_TRY(keeps_tokens ? write_file(paths.newer_tokens_mark(), "", 0600)
+                      : remove_tree(paths.newer_tokens_mark()));
+  if (revoked.ok()) {
+    std::puts("Removed nodes and rotated or deleted tokens that this server knows of stay revoked.");
+    return write_file(paths.restored_mark(), "", 0600);
+  }
+  std::puts(
+      "This machine has no record of what was revoked after the snapshot was saved, so those credentials "
+      "work again.\n"
+      "Repeat each `mk node remove`, `mk token rotate`, `mk token delete` and `mk certificate rotate-ca` "
+      "since then.");
+  return ok();
+}
+
 Result<void> record_former_id(const instance::DataDirectory& paths, const std::string& id) {
   constexpr std::size_t kFormerIdsMax = 32;
   auto ids = former_cluster_ids(paths);
@@ -142,7 +168,7 @@ rt::Task<Result<void>> change(instance::Process& process, instance::Options opti
   instance::ReplacedClusters replaced = instance::read_replaced_clusters(options.paths());
   const bool had_store =
       file_exists(options.paths().store_mark()) || file_exists(options.paths().admin_kubeconfig());
-  if (!unpacked.secrets.empty()) MK_CO_TRY(instance::restore_secrets(unpacked.secrets, options));
+  if (!unpacked.secrets.empty()) MK_CO_TRY(restore_credentials(options, unpacked));
   MK_CO_TRY(instance::recall_settings(options));
   replaced.add(instance::read_replaced_clusters(options.paths()));  // the snapshot's
   MK_CO_ASSIGN(const instance::ServerFiles files,

@@ -33,6 +33,9 @@ struct StoredNodeClaim {
   bool held = false;         // the Node was deleted with those of other running servers, so its server stays
 };
 api::Key node_claim_key(const std::string& node);
+api::Key node_removal_key(const std::string& node);
+std::string removed_node_of(const api::Object& secret);           // "" unless it records a removal
+std::int64_t refuses_until(const api::JsonObject& removal_data);  // seconds since the epoch
 StoredNodeClaim read_node_claim(const api::Object& secret);
 api::Object with_node_claim(const api::Object& secret, const StoredNodeClaim& claim);
 
@@ -50,12 +53,13 @@ class NodeNames {
   // Deletes the Node and shuts its machine out: no server takes its certificates or its password any more.
   // Not of a server that the cluster has now.
   rt::Task<Result<void>> remove(std::string name, std::vector<std::uint64_t> servers);
+  // Writes one of the two kinds of Secret.
+  rt::Task<Result<void>> keep(std::string name, api::JsonObject data, bool replace, std::string version = "");
 
  private:
   rt::Task<Result<bool>> may_take(api::Object claimed, NodeClaim claim);
   rt::Task<Result<void>> shut_out(std::string name, std::string hash);
   rt::Task<Result<api::Object>> find(std::string name);
-  rt::Task<Result<void>> keep(std::string name, api::JsonObject data, bool replace, std::string version = "");
 
   client::Client& admin_;
   rt::Clock& clock_;

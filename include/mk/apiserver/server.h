@@ -60,8 +60,9 @@ struct ServerOptions : Certificates {
   std::vector<std::string> service_account_keys;  // PEM; the first signs
   std::string sealing_secret;  // the same on all servers; seals the keys that the API keeps in Secrets
   std::string static_dir;      // served to everybody as /static/; "": none
-  const JoinTokens* join_tokens = nullptr;  // outlives the server
-  Servers* servers = nullptr;               // beside this one; none: it stays alone
+  std::function<rt::Task<>()> before_listening;  // the clients of client_as() work by then; may be empty
+  const JoinTokens* join_tokens = nullptr;       // outlives the server
+  Servers* servers = nullptr;                    // beside this one; none: it stays alone
   Operations operations;
   net::Handler console;  // answers what is below /console/, for everybody; none: there is no such path
 };

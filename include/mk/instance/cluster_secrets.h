@@ -8,6 +8,8 @@
 
 namespace mk::instance {
 
+enum class Tokens { kGiven, kPresent };  // which join tokens a data directory has afterwards
+
 // What every server of a cluster shares, as JSON: its CAs with their keys, the keys that sign service
 // accounts and encrypt the store, the join tokens, its id and its networks. Secret: it goes over verified TLS
 // to who knows the server token, and sealed into snapshots.
@@ -32,7 +34,8 @@ Result<void> store_settings(const Options& options, const RecalledSettings& reca
 
 // take_secrets() for a server that a snapshot is restored to. kInvalid: a flag contradicts a fixed setting of
 // the snapshot's cluster.
-Result<void> restore_secrets(const std::string& shared, const Options& options);
+Result<void> restore_secrets(const std::string& shared, const Options& options,
+                             Tokens tokens = Tokens::kGiven);
 
 // In a form that may lie about: opened by who knows the server token, its password alone. Slow on purpose.
 std::string seal_secrets(const std::string& shared, const std::string& password);

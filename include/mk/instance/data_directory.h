@@ -26,6 +26,11 @@ class DataDirectory {
   std::string former_cluster_ids() const { return root_ + "/server/former-cluster-ids"; }
   std::string server_id() const { return root_ + "/server/server-id"; }
   std::string token() const { return root_ + "/server/token"; }
+  std::string previous_token() const { return root_ + "/server/previous-token"; }
+  std::string token_changed_mark() const { return root_ + "/server/token-changed"; }
+  std::string newer_tokens_mark() const { return root_ + "/server/newer-tokens"; }
+  std::string revocations() const { return root_ + "/server/revocations.json"; }
+  std::string restored_mark() const { return root_ + "/server/restored"; }
   std::string node_token() const { return root_ + "/server/node-token"; }
   std::string cluster_settings() const { return root_ + "/server/settings.json"; }
   std::string admin_kubeconfig() const { return root_ + "/server/admin.yaml"; }

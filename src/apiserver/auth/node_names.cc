@@ -63,6 +63,19 @@ api::Key node_claim_key(const std::string& node) {
   return api::Key(kSystem, node + kNodePasswordSuffix);
 }
 
+api::Key node_removal_key(const std::string& node) {
+  return api::Key(kSystem, node + kNodeRemovedSuffix);
+}
+
+std::string removed_node_of(const api::Object& secret) {
+  if (!secret.name().ends_with(kNodeRemovedSuffix)) return "";
+  return std::string(secret.name().substr(0, secret.name().rfind(kNodeRemovedSuffix)));
+}
+
+std::int64_t refuses_until(const JsonObject& removal_data) {
+  return parse_int(base64_decode(api::str(api::Json(removal_data), "until")).value_or("")).value_or(0);
+}
+
 StoredNodeClaim read_node_claim(const api::Object& secret) {
   if (!secret || !secret.name().ends_with(kNodePasswordSuffix)) return {};
   return {std::string(secret.name().substr(0, secret.name().rfind(kNodePasswordSuffix))), owner_of(secret),

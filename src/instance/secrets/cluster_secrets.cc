@@ -105,11 +105,13 @@ std::map<std::string_view, Later> find_later(const Shared& shared, const std::st
 }
 
 // All of them or, when one is another cluster's, none.
-Result<void> keep_files(const Shared& shared, const Options& options, bool joins) {
+Result<void> keep_files(const Shared& shared, const Options& options, bool joins,
+                        Tokens tokens = Tokens::kGiven) {
   MK_TRY(check_server_kind(options.paths(), false));
   const std::string server = options.paths().server();
   std::vector<std::pair<SharedFile, std::string>> missing;
   auto later = find_later(shared, server);
+  if (tokens == Tokens::kPresent) later["token"] = later[kAgentToken] = Later::kPresent;
   for (SharedFile file : kShared) {
     if (later[file.name] == Later::kPresent) continue;
     if (later[file.name] == Later::kGiven) file.changes = true;
@@ -232,10 +234,10 @@ Result<void> store_settings(const Options& options, const RecalledSettings& reca
   return ok();
 }
 
-Result<void> restore_secrets(const std::string& shared, const Options& options) {
+Result<void> restore_secrets(const std::string& shared, const Options& options, Tokens tokens) {
   MK_ASSIGN(const auto parsed, parse_shared(shared));
   MK_TRY(check_networks(*parsed->settings, options));
-  return keep_files(*parsed, options, false);
+  return keep_files(*parsed, options, false, tokens);
 }
 
 std::string seal_secrets(const std::string& shared, const std::string& password) {
@@ -253,7 +255,8 @@ Result<std::string> unseal_secrets(const std::string& sealed, const std::string&
   return Error(
       Reason::kForbidden,
       "the token is not the one that the cluster had when the snapshot was saved; give that one with "
-      "--token (it was in server/token of every server's data directory)");
+      "--token-file. It was in server/token of every server's data directory, and the one before the last "
+      "change is in server/previous-token");
 }
 
 }  // namespace mk::instance
