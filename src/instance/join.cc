@@ -8,7 +8,9 @@
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/client/https_client.h"
+#include "mk/instance/health_notes.h"
 #include "mk/instance/network_settings.h"
+#include "mk/instance/server_files.h"
 #include "mk/net/client.h"
 #include "mk/pki/token.h"
 
@@ -76,20 +78,54 @@ std::optional<Membership> known_membership(const Options& options, const std::st
   return out;
 }
 
-// The server's CA, believed only if it is the one whose hash the token carries.
-rt::Task<Result<std::string>> fetch_ca(Process& process, std::string url, pki::JoinToken token) {
+// Nothing secret may be sent through it.
+Result<std::unique_ptr<net::HttpClient>> connect_unverified(Process& process, const std::string& url) {
+  if (url.starts_with("http://"))
+    return Error(Failure::kBadSetting, "--join " + url + " must begin with https://");
   net::ClientOptions options;
   options.base_url = url;
-  options.insecure = true;  // nothing secret is sent before the hash has been compared
-  MK_CO_ASSIGN(auto http, net::make_http_client(process.loop, *process.clock, std::move(options)));
+  options.insecure = true;
+  options.body_max = 1 << 20;
+  return net::make_http_client(process.loop, *process.clock, std::move(options));
+}
+
+// Each side proves that it has the secret and means this CA, so a server in between can relay neither proof.
+rt::Task<Result<void>> verify_by_secret(net::HttpClient& http, std::string url, std::string ca_pem,
+                                        std::string secret) {
+  const std::string complete =
+      "use the complete token (K10...), which the server keeps in its file node-token";
+  if (!check_new_token("", secret).ok())
+    co_return Error(Failure::kBadSetting,
+                    "a token without a CA hash needs 12 characters to verify the server; " + complete);
+  const std::string nonce = random_token(32);
+  net::Request request("POST", "/v1-mk/proof");
+  request.headers.set("Content-Type", "application/json");
+  request.body = api::to_json(
+      JsonObject{{"nonce", nonce}, {"proof", pki::token_proof(secret, pki::Prover::kClient, ca_pem, nonce)}});
+  MK_CO_ASSIGN(const auto answer, co_await http.request(std::move(request)));
+  if (answer.status >= 500 || answer.status == 429)
+    co_return Error(Reason::kServiceUnavailable, url + " cannot verify the token yet");
+  if (answer.status == 200 &&
+      pki::equal_secrets(answer.body, pki::token_proof(secret, pki::Prover::kServer, ca_pem, nonce)))
+    co_return ok();
+  co_return Error(
+      Reason::kUnauthorized,
+      url + " does not know this token, or runs a release before v1.37.3+mk.3; check the token, or " +
+          complete);
+}
+
+// The server's CA, believed only if the token carries its hash, or if the server proves that it has the
+// token.
+rt::Task<Result<std::string>> fetch_ca(Process& process, std::string url, pki::JoinToken token) {
+  MK_CO_ASSIGN(auto http, connect_unverified(process, url));
   net::Request request("GET", "/cacerts?hash=" + token.ca_hash);
   MK_CO_ASSIGN(auto answer, co_await http->request(std::move(request)));
   if (answer.status != 200)
     co_return Error(Reason::kServiceUnavailable, url + " is not an mk server (it has no /cacerts)");
-  if (token.ca_hash.empty())
-    co_return Error(Failure::kBadSetting,
-                    "the token has no CA hash, so the server cannot be verified; use the complete token "
-                    "(K10...), which the server keeps in its file node-token");
+  if (token.ca_hash.empty()) {
+    MK_CO_TRY(co_await verify_by_secret(*http, url, answer.body, token.password));
+    co_return std::move(answer.body);
+  }
   answer.body = pki::pinned_cas(answer.body, token.ca_hash);
   if (answer.body.empty())
     co_return Error(
@@ -146,7 +182,8 @@ rt::Task<Result<Membership>> apply(const Options& options, net::HttpClient& http
 rt::Task<Result<Membership>> apply_by_token(Process& process, const Options& options, Applicant applicant) {
   MK_CO_ASSIGN(auto server, co_await connect_by_token(process, options));
   std::vector<std::string> hashes = {pki::ca_hash(server.ca_pem)};
-  if (const auto token = pki::parse_join_token(options.token); token.ok() && token->ca_hash != hashes[0])
+  if (const auto token = pki::parse_join_token(options.token);
+      token.ok() && !token->ca_hash.empty() && token->ca_hash != hashes[0])
     hashes.push_back(token->ca_hash);
   co_return co_await apply(options, *server.http, std::move(applicant), std::move(hashes), "");
 }
@@ -185,6 +222,25 @@ rt::Task<Result<TokenClient>> connect_by_token(Process& process, const Options& 
     co_return Error(Reason::kUnauthorized, trial.error().message() + "; add the host of " + options.join +
                                                " to the servers' --tls-san, or correct this machine's clock");
   co_return out;
+}
+
+rt::Task<bool> report_other_cluster(Process& process, const Options& options, std::string ca_pem) {
+  const auto http = connect_unverified(process, options.join);
+  if (!http.ok()) co_return true;
+  const auto answer = co_await (*http)->request(net::Request("GET", "/cacerts?all=true"));
+  if (!answer.ok() || answer->status != 200 || !pki::parse_certificate(answer->body).ok()) co_return false;
+  // Both sides may have several CAs while one is replaced.
+  constexpr std::string_view kEnd = "-----END CERTIFICATE-----";
+  bool is_shared = false;
+  for (std::size_t at = 0, end = 0; (end = ca_pem.find(kEnd, at)) != std::string::npos;
+       at = end + kEnd.size())
+    is_shared = is_shared ||
+                answer->body.find(trim(std::string_view(ca_pem).substr(at, end - at))) != std::string::npos;
+  if (!is_shared && read_own_health_note(HealthNote::kOtherCluster).empty())
+    kLog.error("--join names a server of another cluster, which this machine has not joined; see `mk doctor`",
+               "server", options.join);
+  set_health_note(HealthNote::kOtherCluster, is_shared ? "" : options.join);
+  co_return true;
 }
 
 rt::Task<Result<Membership>> join_cluster(Process& process, const Options& options, Applicant applicant) {

@@ -16,6 +16,7 @@
 #include "mk/base/strings.h"
 #include "mk/client/agent_client.h"
 #include "mk/client/https_client.h"
+#include "mk/instance/health_notes.h"
 #include "mk/instance/host.h"
 #include "mk/instance/join.h"
 #include "mk/instance/network_settings.h"
@@ -83,6 +84,7 @@ class AgentRole : public instance::Role {
   std::unique_ptr<offline::NodeState> state_;
   std::unique_ptr<Worker> worker_;
   ClusterNetwork network_;
+  std::string ca_pem_;                                 // at the start
   std::optional<Reason> last_failure_;                 // of server_answers()
   std::int64_t client_until_ = 0, serving_until_ = 0;  // of the kubelet's certificates
   instance::Membership joined_;                        // until the node starts
@@ -138,7 +140,7 @@ rt::Task<Result<void>> AgentRole::join_servers() {
   MK_CO_ASSIGN(joined_, co_await instance::join_cluster(process_, options_, applicant_));
   net::ClientOptions connection;
   connection.base_url = options_.join;
-  connection.ca_pem = joined_.ca_pem;
+  connection.ca_pem = ca_pem_ = joined_.ca_pem;
   connection.client_certificate = joined_.client;
   // Of several servers another one answers: a silent one is not waited for long.
   connection.connect_timeout = std::chrono::seconds(3);
@@ -191,7 +193,10 @@ rt::Task<Result<void>> AgentRole::start_node(instance::Membership membership) {
 rt::Task<bool> AgentRole::server_answers() {
   net::Request request("GET", "/api/v1/nodes/" + applicant_.node_name);
   const auto answer = co_await servers_->http().request(std::move(request));
+  if (answer.ok()) instance::set_health_note(instance::HealthNote::kOtherCluster, "");
   if (answer.ok() && answer->status < 429) co_return true;
+  if (!answer.ok() && answer.error().is(Reason::kUnauthorized))
+    co_await instance::report_other_cluster(process_, options_, ca_pem_);
   const Error why = answer.ok() ? client::error_from_response(answer->status, answer->body) : answer.error();
   if (std::exchange(last_failure_, why.reason()) != why.reason())
     kLog.warn("no server answers, will retry", "error", why.message());

@@ -1,5 +1,8 @@
 #include "mk/pki/token.h"
 
+#include <openssl/hmac.h>
+#include <openssl/sha.h>
+
 #include <algorithm>
 
 #include "mk/base/strings.h"
@@ -95,6 +98,17 @@ std::string pinned_cas(const std::string& ca_pem, std::string_view hash) {
     if (out.empty()) break;
   }
   return out;
+}
+
+std::string token_proof(std::string_view password, Prover prover, std::string_view ca_pem,
+                        std::string_view nonce) {
+  const std::string text = (prover == Prover::kClient ? "mk join client\n" : "mk join server\n") +
+                           ca_hash(ca_pem) + "\n" + std::string(nonce);
+  std::string out(SHA256_DIGEST_LENGTH, '\0');
+  MK_ASSERT(HMAC(EVP_sha256(), password.data(), static_cast<int>(password.size()),
+                 reinterpret_cast<const unsigned char*>(text.data()), text.size(),
+                 reinterpret_cast<unsigned char*>(out.data()), nullptr) != nullptr);
+  return hex(out);
 }
 
 }  // namespace mk::pki

@@ -32,12 +32,16 @@ struct Membership {
 Result<Membership> read_membership(const Options& options);
 
 // A client of options.join that knows the token's password, and the CA of that server: believed only if it is
-// the one whose hash the token carries.
+// the one whose hash the token carries, or if the server proves that it has the token.
 struct TokenClient {
   std::string ca_pem;
   std::unique_ptr<net::HttpClient> http;
 };
 rt::Task<Result<TokenClient>> connect_by_token(Process& process, const Options& options);
+
+// For a machine that has a cluster with these CAs: reports in the log and to `mk doctor` whether options.join
+// names a server of another one. Returns false if that server did not answer.
+rt::Task<bool> report_other_cluster(Process& process, const Options& options, std::string ca_pem);
 
 // The machine's own secret, which makes its node name its own; made when first asked for.
 Result<std::string> node_password(const Options& options);

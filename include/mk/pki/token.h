@@ -22,4 +22,10 @@ std::string ca_hash(std::string_view ca_pem);
 // the first. The hash is ca_hash(ca_pem) or, as k3s computes it for a chain, the SHA-256 of the root's DER.
 std::string pinned_cas(const std::string& ca_pem, std::string_view hash);
 
+// Shows that the prover has a token's password and means this CA, without revealing the password:
+// HMAC-SHA-256 in hex.
+enum class Prover { kClient, kServer };
+std::string token_proof(std::string_view password, Prover prover, std::string_view ca_pem,
+                        std::string_view nonce);
+
 }  // namespace mk::pki

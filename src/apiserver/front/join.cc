@@ -80,6 +80,14 @@ rt::Task<> Join::handle(Call& call) {
     co_await answer_text(call, 200, "text/plain", authorities(call.query));
     co_return;
   }
+  if (call.info.path == "/v1-mk/proof") {
+    auto proof = prove_token(call);
+    if (proof.ok())
+      co_await answer_text(call, 200, "text/plain", std::move(proof).value());
+    else
+      co_await refuse(call, "a node was refused", std::move(proof).error());
+    co_return;
+  }
   const std::string from = call.exchange->remote_address();
   if (call.info.path == "/v1-mk/server") {
     auto secrets = admit_server(call);
@@ -131,6 +139,23 @@ std::string Join::authorities(const net::Query& query) const {
   for (const auto& older : options_.older_cas)
     if (!pki::pinned_cas(older, query.get("hash")).empty()) return older;
   return options_.ca.certificate_pem;
+}
+
+// The client proves first, so that a stranger gets nothing against which to guess a token offline.
+Result<std::string> Join::prove_token(const Call& call) const {
+  constexpr std::size_t kLongestProof = 1024;
+  if (call.info.method != "POST") return Error(Reason::kMethodNotAllowed, "a token is proved with POST");
+  const JoinTokens& tokens = *options_.join_tokens;
+  if (!tokens.known) return Error(Reason::kServiceUnavailable, "this server is starting");
+  const std::string& text = call.exchange->request().body;
+  const Json body = text.size() > kLongestProof ? Json() : api::parse_json(text, 2).value_or(nullptr);
+  const auto proof = [&](const std::string& token, pki::Prover prover) {
+    return pki::token_proof(token, prover, options_.ca.certificate_pem, api::str(body, "nonce"));
+  };
+  for (const std::string* token : {&tokens.agent, &tokens.server})
+    if (!token->empty() && pki::equal_secrets(api::str(body, "proof"), proof(*token, pki::Prover::kClient)))
+      return proof(*token, pki::Prover::kServer);
+  return Error(Reason::kUnauthorized, "the join token is wrong");
 }
 
 Result<std::string> Join::admit_server(const Call& call) const {

@@ -17,6 +17,7 @@ namespace mk::apiserver {
 //   GET  /cacerts        the CA, whose hash a token carries; ?hash=H: an earlier one that still counts, for
 //   an
 //                        earlier token; ?all=true: all that count
+//   POST /v1-mk/proof    for a client that proves a join token, the server's proof of it (pki::token_proof)
 //   POST /v1-mk/node     certificates for one node, and the cluster's settings
 //   POST /v1-mk/server   what all servers share, the CA's keys among it
 //
@@ -31,7 +32,8 @@ class Join {
       : options_(options), registry_(registry), names_(admin, registry.clock()) {}
 
   static bool handles(const RequestInfo& info) {
-    return info.path == "/cacerts" || info.path == "/v1-mk/node" || info.path == "/v1-mk/server";
+    return info.path == "/cacerts" || info.path == "/v1-mk/proof" || info.path == "/v1-mk/node" ||
+           info.path == "/v1-mk/server";
   }
   // Is it a join, and not a request for the public CA certificates?
   static bool is_join(const RequestInfo& info) { return handles(info) && info.path != "/cacerts"; }
@@ -55,6 +57,7 @@ class Join {
   std::string authorities(const net::Query& query) const;
   // Is it an address of a server, of a Service or of another node?
   bool is_foreign(const IpAddress& address, const std::string& node, const pki::CertificateInfo& own) const;
+  Result<std::string> prove_token(const Call& call) const;
   Result<std::string> admit_server(const Call& call) const;
   Result<std::string> sign(const std::string& csr, const Applicant& applicant, pki::Usage usage) const;
 

@@ -6,6 +6,7 @@
 #include <filesystem>
 
 #include "mk/api/json.h"
+#include "mk/base/advice.h"
 #include "mk/base/files.h"
 #include "mk/base/ids.h"
 #include "mk/base/log.h"
@@ -149,6 +150,36 @@ Result<std::string> choose_token(const std::string& path, const std::string& giv
   return is_new ? given : kept;
 }
 
+// The file keeps the token of the newest snapshot through further changes, until another snapshot is saved.
+Result<void> keep_previous_token(const DataDirectory& paths, const std::string& next) {
+  const std::string present(trim(read_file(paths.token()).value_or("")));
+  if (present.empty() || present == next) return ok();
+  kLog.warn(
+      "the server token has changed; earlier snapshots need the previous one, so save a snapshot and keep "
+      "the new token",
+      "previous", paths.previous_token());
+  if (file_exists(paths.token_changed_mark())) return ok();
+  MK_TRY(write_file(paths.previous_token(), present + "\n", 0600));
+  return write_file(paths.token_changed_mark(), "", 0600);
+}
+
+// A new value of --token replaces the cluster's token, which must not happen with that of another cluster.
+Result<void> check_token_of_this_cluster(const ServerFiles& files, const Options& options) {
+  if (!files.new_token) return ok();
+  MK_ASSIGN(const auto token, pki::parse_join_token(options.token));
+  const auto has_hash = [&token](const std::string& ca) {
+    return !pki::pinned_cas(ca, token.ca_hash).empty();
+  };
+  if (token.ca_hash.empty() || has_hash(files.ca.certificate_pem) ||
+      std::ranges::any_of(files.ca.older, has_hash))
+    return ok();
+  return Error(Failure::kBadSetting,
+               "this server has a cluster of its own, and --token belongs to another cluster. To keep this "
+               "cluster, remove "
+               "--token and --join. To set it aside and join the other one, run `" +
+                   std::string(advice::kRejoin) + "`, which keeps the volumes and images");
+}
+
 std::string join_token(const pki::KeyPair& ca, const char* user, const std::string& password) {
   pki::JoinToken join;
   join.ca_hash = pki::ca_hash(ca.certificate_pem);
@@ -238,6 +269,7 @@ Result<void> keep_file(const std::string& path, const std::string& content, unsi
 
 Result<void> keep_tokens(const ServerFiles& files, const std::string& data_dir) {
   const std::string server = DataDirectory(data_dir).server();
+  MK_TRY(keep_previous_token(DataDirectory(data_dir), files.token));
   MK_TRY(keep_file(server + "/token", files.token + "\n", 0600));
   MK_TRY(keep_file(server + "/agent-token", files.agent_token + "\n", 0600));
   update_key_copies(data_dir);
@@ -332,6 +364,7 @@ Result<ServerFiles> load_server_files(const Options& options, const std::vector<
     return Error(Reason::kInvalid, server + "/server-id does not hold a number; restore it from a backup");
   MK_TRY(renew_certificates(out, options, names, addresses, now));
   MK_ASSIGN(out.token, choose_token(server + "/token", out.token_flag, out.new_token));
+  MK_TRY(check_token_of_this_cluster(out, options));
   MK_ASSIGN(out.agent_token,
             choose_token(server + "/agent-token", out.agent_token_flag, out.new_agent_token));
   // A full disk does not keep an old cluster from starting.

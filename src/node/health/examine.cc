@@ -152,6 +152,18 @@ std::vector<doctor::Finding> examine_machine(const instance::Options& options) {
   if (const auto why = instance::read_health_note(data, instance::HealthNote::kSnapshot); !why.empty())
     out.push_back(
         machine_finding("SnapshotFailed", "the last scheduled snapshot failed: " + why, "mk snapshot save"));
+  if (file_exists(options.paths().token_changed_mark()) &&
+      !snapshots::Places::local(options).here().value_or(std::vector<snapshots::Snapshot>()).empty())
+    out.push_back(machine_finding(
+        "SnapshotsNeedPreviousToken",
+        "the server token has changed since the newest snapshot, which opens only with " +
+            options.paths().previous_token(),
+        "mk snapshot save    # on that machine; then keep the new token outside the cluster"));
+  if (const auto at = instance::read_health_note(data, instance::HealthNote::kOtherCluster); !at.empty())
+    out.push_back(machine_finding(
+        "OtherCluster", "the server at " + at + " belongs to another cluster than this machine",
+        advice::kRejoin +
+            std::string("    # only to leave the present cluster, with a token of the other one")));
   if (const auto at = instance::read_health_note(data, instance::HealthNote::kPredecessor); !at.empty())
     out.push_back(predecessor_finding(at));
   if (const auto why = instance::read_health_note(data, instance::HealthNote::kBucket); !why.empty())
