@@ -221,6 +221,25 @@ TEST_CASE("damage: one of two servers rebuilds from the other") {
   expect_no_loss(world);
 }
 
+TEST_CASE("damage: one of two servers rebuilds from the other beside a learner") {
+  const Quiet quiet;
+  World world(1, {2, Plant::kNone, true});
+  Server& server = *world.leader();
+  auto& learner = world.servers()[3] = std::make_unique<Server>(world.house(), 3, std::vector<quorum::Member>());
+  REQUIRE(learner->start());
+  const auto add = [](Server* leader) -> rt::Task<> { CHECK((co_await leader->store().add(peer_of(3))).ok()); };
+  server.spawn("add", add(&server));
+  world.pass(5s);
+  world.run(50);
+  server.kill();
+  harm(world, server, newest_segment(server), Harm::kRemove);
+  REQUIRE(server.start());
+  REQUIRE(server.store().status().rebuilding);
+  world.pass(20s);
+  CHECK(!server.store().status().rebuilding);
+  expect_no_loss(world);
+}
+
 TEST_CASE("damage: a single server rebuilds its log and then its state from its own files") {
   const Quiet quiet;
   for (std::uint64_t seed = 1; seed <= seeds(); ++seed) {

@@ -43,7 +43,7 @@ Update Core::tick(std::uint64_t now) {
     if (is_voter(members(), options_.id) && !installing_ && !rebuilding()) {
       campaign(true, false);
     } else {
-      if (!knows_term()) ask_for_terms();
+      if (!knows_term() || (rebuilding() && leader_ == 0)) ask_for_terms();
       leader_ = 0;
       restart_timer();
     }
@@ -101,6 +101,7 @@ Update Core::take() {
     memberships_.erase(memberships_.begin());
     if (role_ == Role::kLeader && !is_voter(committed_members(), options_.id)) follow(0);
   }
+  check_invariants();
   return std::exchange(out_, {});
 }
 

@@ -70,6 +70,7 @@ class Core {
   Update receive(std::uint64_t now, ServerId from, const VoteRequest& request);
   Update receive(std::uint64_t now, ServerId from, const VoteResult& result);
   Update receive(std::uint64_t now, ServerId from, const TimeoutNow& timeout);
+  Update receive(std::uint64_t now, ServerId from, const NoVote& answer);
   Result<Update> receive(std::uint64_t now, ServerId from, Append append);
   Update receive(std::uint64_t now, ServerId from, const AppendResult& result);
   // Another server says that this membership is committed. Only a server that is rebuilding needs to know.
@@ -148,6 +149,9 @@ class Core {
   void follow(ServerId leader);
   void send(ServerId to, Message message) { out_.messages.push_back({{to}, std::move(message)}); }
 
+  // core_invariants.cc
+  void check_invariants();
+
   // core_vote.cc
   void campaign(bool pre_vote, bool disrupt);
   void count_vote(ServerId from, bool pre_vote);
@@ -162,7 +166,8 @@ class Core {
   void ask_for_terms();
   void note_term_of(ServerId peer);
   bool knows_term() const;
-  bool may_vote() const;
+  bool may_vote_for(ServerId candidate) const;
+  bool never_had_vote() const;
   void finish_rebuilding();
 
   // core_lead.cc
@@ -183,6 +188,12 @@ class Core {
   std::uint64_t chance_;
   std::uint64_t now_ = 0;
   Update out_;  // of the event at hand
+  struct {
+    Term term = 0;
+    ServerId vote = 0, leader = 0;  // the last ones that were known in that term
+    Index commit = 0, last = 0;
+    bool led = false;
+  } checked_;  // the state after the previous event, for check_invariants()
 
   // Durable.
   Term term_ = 0;
@@ -208,7 +219,7 @@ class Core {
   // While rebuilding.
   std::vector<Member> rebuild_from_;
   Index rebuild_index_ = 0;
-  std::vector<ServerId> told_term_;
+  std::vector<ServerId> told_term_, without_vote_;
   std::uint64_t first_asked_ = 0;  // 0: not yet
   Index rebuild_to_ = 0;           // this term's leader may count on us for entries up to here
 

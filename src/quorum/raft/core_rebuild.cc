@@ -43,9 +43,31 @@ bool Core::knows_term() const {
   return first_asked_ != 0 && now_ > first_asked_ + 2 * kCampaignMaxMs && !majority(rebuild_from_, silent);
 }
 
-// Of two servers, the other one has every committed entry.
-bool Core::may_vote() const {
-  return !rebuilding() || (rebuild_from_.size() == 2 && knows_term());
+Update Core::receive(std::uint64_t now, ServerId from, const NoVote& /*answer*/) {
+  now_ = now;
+  if (rebuilding() && first_asked_ != 0 && std::ranges::count(without_vote_, from) == 0)
+    without_vote_.push_back(from);
+  return take();
+}
+
+bool Core::never_had_vote() const {
+  return !rebuilding() && std::ranges::none_of(memberships_, [this](const Membership& each) {
+    return is_voter(each.members, options_.id);
+  });
+}
+
+// Of two voters, the other one has every committed entry. A learner may have been promoted without this
+// server remembering it, and may have committed entries with this server alone, unless it says that it has no
+// vote.
+bool Core::may_vote_for(ServerId candidate) const {
+  if (!rebuilding()) return true;
+  if (!knows_term()) return false;
+  if (rebuild_from_.size() == 2) return true;
+  const auto is_known = [this](const Member& member) {
+    return member.role == Member::Role::kVoter || std::ranges::count(without_vote_, member.peer.id) > 0;
+  };
+  return count_voters(rebuild_from_) == 2 && is_voter(rebuild_from_, options_.id) &&
+         is_voter(rebuild_from_, candidate) && std::ranges::all_of(rebuild_from_, is_known);
 }
 
 // What earlier leaders committed precedes the first entry of this term.

@@ -128,6 +128,28 @@ TEST_CASE("no vote is given to a shorter log, nor to anybody while a leader is h
   CHECK(granted({9, 9, 9, true, false}));  // the leader wants it so
 }
 
+TEST_CASE("a server that lost its log votes beside a learner only once that has said that it has no vote") {
+  Core::Start lost;
+  lost.rebuild_from = voters(3);
+  lost.rebuild_from[2].role = Member::Role::kLearner;
+  lost.rebuild_index = 1;
+  Tested tested(std::move(lost));
+  (void)tested.core.tick(tested.now += 2 * kElection);
+  for (const ServerId peer : {2, 3}) (void)tested.core.receive(tested.now, peer, VoteResult{4, false, false});
+  const auto grants = [&tested](ServerId candidate) {
+    VoteRequest request;
+    request.term = 5;
+    request.last_term = request.last_index = 4;
+    request.pre_vote = true;
+    return Tested::sent<VoteResult>(tested.core.receive(tested.now += 2 * kElection, candidate, request))
+        .granted;
+  };
+  CHECK_FALSE(grants(2));  // the learner may be a voter by now, and have entries that 2 lacks
+  (void)tested.core.receive(tested.now, 3, NoVote{});
+  CHECK_FALSE(grants(3));
+  CHECK(grants(2));
+}
+
 TEST_CASE("entries that another leader wrote are replaced from the first one that differs on") {
   Tested server(log_of(3, {2, 2, 2}));
   // The hint passes over a term that the leader cannot have.

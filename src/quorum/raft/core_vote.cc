@@ -50,7 +50,8 @@ Update Core::receive(std::uint64_t now, ServerId from, const VoteRequest& reques
   if (!led || request.disrupt) {
     if (request.term > term_ && !request.pre_vote) enter(request.term);
     const Index last = log_.last();
-    granted = may_vote() && request.term >= term_ && (request.pre_vote || vote_ == 0 || vote_ == from) &&
+    granted = may_vote_for(from) && request.term >= term_ &&
+              (request.pre_vote || vote_ == 0 || vote_ == from) &&
               std::tuple(request.last_term, request.last_index) >= std::tuple(log_.term_of(last), last);
   }
   if (granted && !request.pre_vote) {
@@ -58,6 +59,7 @@ Update Core::receive(std::uint64_t now, ServerId from, const VoteRequest& reques
     vote_ = from;
     restart_timer();
   }
+  if (request.term == kTermQuestion.term && !request.pre_vote && never_had_vote()) send(from, NoVote{});
   // A pre-vote is for the term that it asks about; who is further behind hears of ours.
   const Term term = request.pre_vote ? std::max(term_, request.term) : term_;
   send(from, VoteResult{term, granted, request.pre_vote});

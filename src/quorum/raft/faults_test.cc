@@ -283,6 +283,21 @@ TEST_CASE("a state that cannot be copied is not tried again and again, and sent 
   cluster.check();
 }
 
+TEST_CASE("a state that did not fit on the disk is copied anew, because the next copy may be smaller") {
+  SimCluster cluster(19);
+  SimServer& away = left_behind(cluster, 300);
+  SimServer& leader = cluster.await_leader();
+  cluster.start(away);
+  store::SimDisk::Faults small;
+  small.capacity = 4 << 20;
+  away.disk->set_faults(small);
+  CHECK(cluster.run_until(5min, [&] { return cluster.snapshots_made > 1; }));
+  CHECK(cluster.snapshots_installed == 0);
+  away.disk->set_faults({});
+  CHECK(cluster.run_until(5min, [&] { return away.state.index() >= leader.state.index(); }));
+  cluster.check();
+}
+
 TEST_CASE("a state whose transfer is cut goes on where it was, and everything arrives") {
   SimCluster cluster(17);
   SimServer& away = left_behind(cluster, 100);

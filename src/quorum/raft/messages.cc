@@ -98,6 +98,8 @@ void fields(Fields&& f, M&& m, const CommittedMembers*) {
 }
 template <class Fields, class M>
 void fields(Fields&&, M&&, const StateRequest*) {}
+template <class Fields, class M>
+void fields(Fields&&, M&&, const NoVote*) {}
 
 void write(std::string& out, const Append& append) {
   for (const std::uint64_t number : {append.term, append.prev_index, append.prev_term, append.commit})

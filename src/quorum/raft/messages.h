@@ -110,10 +110,14 @@ struct CommittedMembers {
 // A follower that has its log but no state asks the leader for a snapshot.
 struct StateRequest {};
 
+// Release v1.37.3+mk.2 drops this kind too.
+// A further answer to the question for the term: no membership in the sender's log gives it a vote.
+struct NoVote {};
+
 // A kind's position here is its number in a frame.
 using Message = std::variant<VoteRequest, VoteResult, Append, AppendResult, TimeoutNow, Probe, ProbeResult,
                              ReadRequest, ReadResult, ControlRequest, ControlResult, Removed, SnapshotBegin,
-                             SnapshotChunk, SnapshotHave, CommittedMembers, StateRequest>;
+                             SnapshotChunk, SnapshotHave, CommittedMembers, StateRequest, NoVote>;
 
 inline constexpr std::size_t kFrameMax = 16 << 20;
 inline constexpr std::size_t kEntriesMax = 4096;  // of one Append

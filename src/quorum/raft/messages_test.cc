@@ -49,7 +49,8 @@ std::vector<Message> one_of_each() {
           SnapshotChunk{8, 65536, 0xdeadbeef, "bytes"},
           SnapshotHave{8, 65541, true},
           CommittedMembers{12, SharedBytes(std::string("servers"))},
-          StateRequest{}};
+          StateRequest{},
+          NoVote{}};
 }
 
 }  // namespace

@@ -99,6 +99,7 @@ class Node : public std::enable_shared_from_this<Node> {
   void receive(ServerId from, Removed& removed);
   void receive(ServerId from, CommittedMembers& committed);
   void receive(ServerId from, StateRequest& request);
+  void receive(ServerId from, NoVote& answer);
   void receive(ServerId from, VoteResult& it) { carry_out(core_.receive(now_ms(), from, it)); }
   void receive(ServerId from, Probe& it) { reads_.receive(from, it); }
   void receive(ServerId from, ProbeResult& it) { reads_.receive(from, it); }

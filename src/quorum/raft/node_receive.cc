@@ -52,6 +52,10 @@ void Node::receive(ServerId, CommittedMembers& committed) {
     carry_out(core_.learn_members(now_ms(), committed.index, std::move(*members)));
 }
 
+void Node::receive(ServerId from, NoVote& answer) {
+  carry_out(core_.receive(now_ms(), from, answer));
+}
+
 void Node::request_state() {
   const rt::MonoTime now = doors_.clock.mono();
   if (!lacks_state_ || snapshots_in_.installing() || now < next_state_request_) return;

@@ -31,7 +31,9 @@ void SnapshotsIn::receive(ServerId from, const SnapshotBegin& begin) {
   const bool superfluous =
       (begin.index <= node_.core().commit_index() && !node_.lacks_state()) || installing();
   if (superfluous) return node_.send(from, SnapshotHave{begin.id, begin.size});
-  if (incoming_ && incoming_->from == from && incoming_->begin.id == begin.id && !incoming_->broken) {
+  if (incoming_ && incoming_->from == from && incoming_->begin.id == begin.id) {
+    // The silence makes the leader give this copy up. Its next one may be small enough.
+    if (incoming_->broken) return;
     incoming_->begin.term = begin.term;
     return node_.send(from, SnapshotHave{begin.id, incoming_->written});
   }
@@ -94,11 +96,11 @@ void SnapshotsIn::receive(ServerId from, const SnapshotChunk& chunk) {
 }
 
 void SnapshotsIn::written(const std::shared_ptr<Incoming>& incoming, std::uint64_t bytes) {
-  if (incoming != incoming_) return;
+  if (incoming != incoming_ || incoming->broken) return;
   if (incoming->error) {
     kLog.error("cannot receive a snapshot from the leader", "error", incoming->error->message());
     incoming->broken = true;
-    return;
+    return remove_file(incoming);  // it may be what fills the disk
   }
   incoming->written += bytes;
   if (incoming->written == incoming->begin.size)
@@ -120,6 +122,14 @@ void SnapshotsIn::finished(const std::shared_ptr<Incoming>& incoming) {
   incoming_.reset();
 }
 
+void SnapshotsIn::remove_file(const std::shared_ptr<Incoming>& incoming) {
+  const auto remove = [disk = &node_.disk(), path = path(), incoming] {
+    incoming->file.reset();
+    (void)disk->remove(path).ok();
+  };
+  node_.file_worker().submit(remove, [] {});
+}
+
 void SnapshotsIn::install() {
   MK_INVARIANT(incoming_ != nullptr);
   const auto node = node_.shared_from_this();
@@ -135,12 +145,7 @@ rt::Task<> SnapshotsIn::put_in_place(std::shared_ptr<Node> node, std::shared_ptr
   auto members = decode_members(applied->membership.view());
   if (applied->index != begin.index || applied->term != begin.index_term || !members.ok())
     co_return node->fail(Error(Reason::kInternalError, "the leader's snapshot does not match its metadata"));
-  store::Disk* disk = &node->disk();
-  const auto remove = [disk, path, incoming] {
-    incoming->file.reset();
-    (void)disk->remove(path).ok();
-  };
-  node->file_worker().submit(remove, [] {});
+  node->snapshots_in().remove_file(incoming);
   kLog.info("installed a snapshot from the leader", "id", node->id(), "index", begin.index);
   if (node->snapshots_in().restoring_) co_return node->restored(*applied, std::move(*members));
   node->installed(*applied, std::move(*members));

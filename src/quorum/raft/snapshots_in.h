@@ -37,6 +37,7 @@ class SnapshotsIn {
   void open(std::shared_ptr<Incoming> incoming);
   void written(const std::shared_ptr<Incoming>& incoming, std::uint64_t bytes);
   void finished(const std::shared_ptr<Incoming>& incoming);
+  void remove_file(const std::shared_ptr<Incoming>& incoming);
   std::string path() const;
   static rt::Task<> put_in_place(std::shared_ptr<Node> node, std::shared_ptr<Incoming> incoming);
 
