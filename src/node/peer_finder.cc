@@ -6,12 +6,14 @@
 #include <set>
 
 #include "mk/base/advice.h"
+#include "mk/base/files.h"
 #include "mk/base/ip.h"
 #include "mk/base/log.h"
 #include "mk/base/removal.h"
 #include "mk/base/strings.h"
 #include "mk/instance/health_notes.h"
 #include "mk/net/client.h"
+#include "mk/quorum/state_transfer.h"
 #include "mk/quorum/witness.h"
 #include "mk/rt/all.h"
 
@@ -20,6 +22,8 @@ namespace {
 
 constexpr Log kLog("node");
 constexpr auto kSearchPeriod = std::chrono::seconds(2), kFormerMembersPeriod = std::chrono::seconds(10);
+
+constexpr auto kFetchPeriod = std::chrono::seconds(30), kFetchLimit = std::chrono::seconds(1800);
 
 // The host of --join, with each port that a server of this cluster uses for its peers.
 std::set<std::string> join_addresses(const instance::Options& options,
@@ -43,6 +47,11 @@ Error replaced_by(const std::string& address) {
 
 PeerFinder::PeerFinder(Parts parts) : parts_(std::move(parts)), tasks_(parts_.loop.executor()) {
   parts_.links.set_status([this] { return own_status(); });
+  if (quorum::is_witness(parts_.identity.id))
+    parts_.links.set_state([this](net::Exchange& exchange) {
+      return quorum::send_state(parts_.loop, parts_.store, parts_.options.paths().store(),
+                                parts_.identity.cluster, exchange);
+    });
   tasks_.spawn("search for servers", search());
   if (!parts_.replaced.members.empty()) tasks_.spawn("watch former members", watch_former_members());
 }
@@ -66,7 +75,11 @@ rt::Task<> PeerFinder::search() {
     answers_.clear();
     co_await rt::all(questions());
     const bool leaderless = parts_.store.status().leader == 0;
-    note_reset_source(std::exchange(was_leaderless, leaderless) && leaderless);
+    const bool stays_leaderless = std::exchange(was_leaderless, leaderless) && leaderless;
+    note_reset_source(stays_leaderless);
+    if (stays_leaderless) co_await fetch_witness_state();
+    if (!leaderless && std::exchange(may_have_witness_state_, false))
+      (void)remove_tree(parts_.options.paths().witness_state());
     while (parts_.members.size() < 2) co_await members_changed_.wait();
     co_await parts_.clock.sleep_for(kSearchPeriod);
   }
@@ -94,10 +107,17 @@ std::vector<rt::Task<>> PeerFinder::questions() {
 // Only the server at a member's address can retire this one. A snapshot that is restored elsewhere for a test
 // also replaces this cluster's id, and must not stop the real cluster.
 rt::Task<> PeerFinder::ask(std::string address, Source source) {
-  const quorum::Peer anyone{0, address};
+  const auto witness = std::ranges::find_if(parts_.members, [&address](const quorum::Peer& each) {
+    return each.address == address && quorum::is_witness(each.id);
+  });
+  // Any full server may answer at an address, but a witness only under its own name.
+  const quorum::Peer anyone{witness == parts_.members.end() ? 0 : witness->id, address};
   auto status = co_await quorum::ask_peer(parts_.loop, parts_.clock, parts_.identity, anyone);
+  if (!status.ok() && anyone.id != 0)
+    status = co_await quorum::ask_peer(parts_.loop, parts_.clock, parts_.identity, quorum::Peer{0, address});
   if (!status.ok()) co_return;
-  if (source == Source::kMember && status->replaces(parts_.identity.cluster))
+  if (source == Source::kMember && !quorum::is_witness(status->self.id) &&
+      status->replaces(parts_.identity.cluster))
     parts_.retire(replaced_by(address));
   if (status->cluster != parts_.identity.cluster) co_return;
   parts_.links.try_address(status->self);
@@ -116,6 +136,35 @@ void PeerFinder::note_reset_source(bool leaderless) {
                        best->last_index, own.intact ? "an intact" : "a damaged", own.last_index);
   if (std::exchange(reset_source_, note) != note)
     instance::set_health_note(instance::HealthNote::kResetSource, note);
+}
+
+// Only a reset uses the file, so fetching it decides nothing.
+rt::Task<> PeerFinder::fetch_witness_state() {
+  const auto is_intact = [](bool witness) {
+    return [witness](const quorum::PeerStatus& each) {
+      return each.intact && quorum::is_witness(each.self.id) == witness;
+    };
+  };
+  const auto found = std::ranges::find_if(answers_, is_intact(true));
+  if (own_status().intact || quorum::is_witness(parts_.identity.id) || found == answers_.end() ||
+      std::ranges::any_of(answers_, is_intact(false)) || parts_.clock.mono() < next_fetch_)
+    co_return;
+  const quorum::PeerStatus& witness = *found;
+  if (may_have_witness_state_ && fetched_index_ == witness.last_index) co_return;
+  next_fetch_ = parts_.clock.mono() + kFetchPeriod;
+  const auto fetched =
+      co_await rt::with_timeout(parts_.clock, kFetchLimit,
+                                quorum::fetch_state(parts_.loop, parts_.clock, parts_.identity, witness.self,
+                                                    parts_.options.paths().witness_state()));
+  if (!fetched || !fetched->ok()) {
+    kLog.warn("cannot fetch the witness's store, will retry", "error",
+              fetched ? fetched->error().message() : "timed out");
+    co_return;
+  }
+  may_have_witness_state_ = true;
+  fetched_index_ = witness.last_index;
+  kLog.warn(
+      "only the witness answers with an intact store, of which this server now has a copy; see `mk doctor`");
 }
 
 rt::Task<> PeerFinder::watch_former_members() {

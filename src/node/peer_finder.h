@@ -42,12 +42,16 @@ class PeerFinder {
   std::vector<rt::Task<>> questions();
   rt::Task<> ask(std::string address, Source source);
   void note_reset_source(bool leaderless);
+  rt::Task<> fetch_witness_state();
   rt::Task<> watch_former_members();
   rt::Task<> ask_former_member(quorum::Peer member, std::vector<std::string>& running);
 
   const Parts parts_;
   std::vector<quorum::PeerStatus> answers_;  // of the present round
   std::string reset_source_;
+  bool may_have_witness_state_ = true;  // an earlier process may have fetched it
+  std::uint64_t fetched_index_ = 0;
+  rt::MonoTime next_fetch_;
   rt::Event members_changed_;
   rt::Group tasks_;
 };

@@ -162,7 +162,10 @@ void report_idle_flags(const instance::Options& options) {
 
 int run_witness(instance::Options options) {
   if (options.cluster_reset) {
-    std::fputs("mk: a witness cannot be reset, because it has no keys; reset a full server\n", stderr);
+    std::fputs(
+        "mk: a witness cannot be reset, because it has no keys; run `mk doctor` on a full server, which can "
+        "continue with this store\n",
+        stderr);
     return 2;
   }
   if (options.debug) Log::set_level(LogLevel::kDebug);

@@ -31,6 +31,21 @@ Revision last_maybe_seen(Revision known, rt::WallTime now) {
   return known + kRevisionsMaybeSeen + std::abs(nanoseconds % (kRevisionsMaybeSeen * 100));
 }
 
+Result<void> apply_entries(const LogContent& content, Index after, store::StateMachine& machine) {
+  for (const LogEntry& entry : content.entries) {
+    if (entry.index <= after) continue;
+    store::Transition transition;
+    if (entry.kind == LogEntry::Kind::kCommand) {
+      MK_ASSIGN(Command command, decode_command(entry.data.view()));
+      transition = transition_of(entry, command, std::move(command.changes));
+    } else {
+      transition = transition_of(entry, Command(), {});
+    }
+    machine.apply(std::move(transition));
+  }
+  return ok();
+}
+
 // What the log has beyond the state. Where it ends is not known to be committed, but may have been
 // acknowledged by servers that are gone.
 Result<void> apply_log(store::Disk& disk, const Reset& reset, store::StateMachine& machine,
@@ -43,17 +58,7 @@ Result<void> apply_log(store::Disk& disk, const Reset& reset, store::StateMachin
   if (content.base_index > applied.index)
     return Error(Reason::kInternalError,
                  "log entries after the applied index are missing; restore a snapshot");
-  for (const LogEntry& entry : content.entries) {
-    if (entry.index <= applied.index) continue;
-    store::Transition transition;
-    if (entry.kind == LogEntry::Kind::kCommand) {
-      MK_ASSIGN(Command command, decode_command(entry.data.view()));
-      transition = transition_of(entry, command, std::move(command.changes));
-    } else {
-      transition = transition_of(entry, Command(), {});
-    }
-    machine.apply(std::move(transition));
-  }
+  MK_TRY(apply_entries(content, applied.index, machine));
   applied.term = std::max(applied.term, content.term);
   return ok();
 }
@@ -136,6 +141,20 @@ Result<StoreSummary> inspect_store(store::Disk& disk, const std::string& dir, co
   out.last_term = log.content.entries.empty() ? base.term : log.content.entries.back().term;
   out.intact = log.is_complete && !rebuilding;
   return out;
+}
+
+rt::Task<Result<std::string>> complete_state(rt::Loop& loop, store::Disk& disk, std::string dir,
+                                             std::string cluster, std::string into) {
+  store::Applied applied;
+  store::StateMachineOptions options;
+  options.dir = into;
+  MK_CO_ASSIGN(const auto machine,
+               store::open_state_machine(loop, disk, store::make_thread_worker(loop, "export"),
+                                         std::move(options), applied));
+  const Salvage log = salvage_log(disk, StoreFiles{disk, dir, cluster}.log(), applied.index, applied.term);
+  MK_CO_TRY(apply_entries(log.content, applied.index, *machine));
+  MK_CO_ASSIGN(const auto whole, co_await machine->snapshot(into + "/complete.db"));
+  co_return whole.path;
 }
 
 bool was_reset(Revision revision) {

@@ -23,6 +23,7 @@
 #include "mk/snapshots/places.h"
 #include "mk/snapshots/snapshot_file.h"
 #include "mk/snapshots/snapshots.h"
+#include "mk/store/state_machine.h"
 #include "reset_advice.h"
 
 // `mk server --cluster-reset` and `mk snapshot restore`.
@@ -208,6 +209,15 @@ rt::Task<Result<void>> change(instance::Process& process, instance::Options opti
   co_return remove_for_good(options.paths().joined_mark());
 }
 
+bool has_better_witness_state(const instance::Options& options) {
+  const instance::DataDirectory paths = options.paths();
+  if (!file_exists(paths.witness_state())) return false;
+  const auto disk = store::make_real_disk();
+  const auto fetched = store::inspect_state_file(*disk, paths.witness_state());
+  const std::string cluster(trim(read_file(paths.cluster_id()).value_or("")));
+  return fetched.ok() && fetched->index > quorum::salvageable_index(*disk, paths.store(), cluster);
+}
+
 // What these say was found before anything was changed.
 bool changed_nothing(const Error& error) {
   return error.is(Reason::kConflict) || error.is(Reason::kInvalid) || error.is(Failure::kCorruption);
@@ -222,6 +232,15 @@ rt::Task<Result<void>> reset(instance::Process& process, const instance::Options
   } else if (!file_exists(options.paths().cluster_id())) {
     co_return Error(Reason::kNotFound, "there is no cluster below " + options.data_dir +
                                            "; a new machine needs a snapshot to restore");
+  }
+  if (snapshot.empty() && has_better_witness_state(options)) {
+    if (!options.cluster_reset_accept_losses)
+      co_return Error(
+          Reason::kConflict,
+          "this server has lost its store, and has a copy of the witness's. That lacks the writes that "
+          "only the other servers have; if they are lost for good, add --cluster-reset-accept-losses");
+    std::puts("using the copy of the witness's store");
+    unpacked.state = options.paths().witness_state();
   }
   const bool first = !file_exists(mark_of(options));
   MK_CO_TRY(set_mark(options, snapshot.empty() ? kNothing : std::string_view(snapshot)));

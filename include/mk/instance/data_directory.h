@@ -15,6 +15,7 @@ class DataDirectory {
   std::string store() const { return root_ + "/server/db"; }
   std::string store_members() const { return root_ + "/server/db-members"; }
   std::string rebuilding_mark() const { return root_ + "/server/db-rebuilding"; }
+  std::string witness_state() const { return root_ + "/server/witness-state.db"; }
   std::string store_mark() const { return root_ + "/server/store-created"; }
   std::string reset_mark() const { return root_ + "/server/reset"; }
   std::string copy_mark() const { return root_ + "/server/copy"; }

@@ -9,6 +9,10 @@
 #include "mk/rt/loop.h"
 #include "mk/rt/random.h"
 
+namespace mk::net {
+class Exchange;
+}
+
 // The wires between servers: HTTPS with certificates on both sides, then `Upgrade: mk-peer/1` and frames.
 // Each server dials every other; what it has to say goes over the connection that it dialed, so no two dials
 // compete.
@@ -42,6 +46,9 @@ class PeerLinks : public Links {
   virtual void try_address(const Peer& peer) = 0;
   // Gives the answers to ask_peer() of peer_status.h.
   virtual void set_status(std::function<PeerStatus()> status) = 0;
+  // Gives the answers to fetch_state() of state_transfer.h, which only full servers of the cluster get.
+  using SendState = std::function<rt::Task<>(net::Exchange&)>;
+  virtual void set_state(SendState send) = 0;
   // With other certificates, which new connections show and trust. Another address renews all connections.
   virtual Result<void> set_identity(PeerIdentity identity) = 0;
   virtual rt::Task<> stop() = 0;

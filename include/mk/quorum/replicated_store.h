@@ -99,7 +99,7 @@ class ReplicatedStore : public store::Store {
       ServerId to) = 0;  // 0: whoever is best; before a shutdown
 
   // A consistent copy of the state in a file, online. kConflict while another is made, also for a server that
-  // fell behind.
+  // fell behind. A witness needs no leader for it, and copies what it has applied.
   virtual rt::Task<Result<store::SnapshotFile>> save_snapshot(std::string path) = 0;
 
   // An orderly end: what is only in memory goes to the log, leadership to another server. Commits are refused

@@ -43,6 +43,12 @@ bool is_store_missing(store::Disk& disk, const std::string& dir, const std::stri
 // The last log entry that a reset without a snapshot would keep of a damaged store; 0: nothing is left.
 std::uint64_t salvageable_index(store::Disk& disk, const std::string& dir, const std::string& cluster);
 
+// Applies to the file state.db in `into`, a copy of the state of the store in `dir`, all that its log holds
+// beyond it. The store may be open, but must have no leader. Returns the result as a file in `into` for
+// Reset::snapshot.
+rt::Task<Result<std::string>> complete_state(rt::Loop& loop, store::Disk& disk, std::string dir,
+                                             std::string cluster, std::string into);
+
 // Whether a cluster with this revision has been reset or restored.
 bool was_reset(store::Revision revision);
 

@@ -111,7 +111,14 @@ std::vector<doctor::Finding> examine_machine(const instance::Options& options) {
                                   "mk has not restarted since a change of " + join(changed, " and "),
                                   "systemctl restart mk"));
   }
-  if (file_exists(options.paths().rebuilding_mark()))
+  if (file_exists(options.paths().witness_state()))
+    out.push_back(machine_finding(
+        "OnlyWitnessIntact",
+        "this server has lost its store, and of the other members only the witness answers with an intact "
+        "one",
+        "systemctl stop mk && mk server --cluster-reset --cluster-reset-accept-losses && systemctl start mk"
+        "    # continues with the witness's store; only if the other servers are lost"));
+  else if (file_exists(options.paths().rebuilding_mark()))
     out.push_back(machine_finding(
         "StoreRebuilding",
         "this server has lost log entries, and does not vote until a leader has rebuilt its store",

@@ -198,8 +198,10 @@ rt::Task<Result<void>> Front::transfer_leadership(ServerId to) {
 }
 
 rt::Task<Result<store::SnapshotFile>> Front::save_snapshot(std::string path) {
-  MK_CO_TRY(co_await linearize());
-  MK_CO_TRY(co_await settle(revision_));
+  if (!is_witness(options_.id)) {
+    MK_CO_TRY(co_await linearize());
+    MK_CO_TRY(co_await settle(revision_));
+  }
   co_return co_await machine_->snapshot(std::move(path));
 }
 

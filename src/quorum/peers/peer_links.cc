@@ -82,6 +82,7 @@ class HttpsPeerLinks : public PeerLinks {
   std::vector<Peer> connected_peers() const override;
   void try_address(const Peer& peer) override;
   void set_status(std::function<PeerStatus()> status) override { status_ = std::move(status); }
+  void set_state(SendState send) override { send_state_ = std::move(send); }
 
   rt::Task<> stop() override {
     co_await server_->stop();
@@ -149,6 +150,7 @@ class HttpsPeerLinks : public PeerLinks {
   Lost lost_;
   const Lost line_lost_ = [this](ServerId id) { lost(id); };
   std::function<PeerStatus()> status_;
+  SendState send_state_;
   std::unique_ptr<net::HttpServer> server_;
   std::map<ServerId, std::shared_ptr<Line>> wires_;
   // Of set_peers(), with the address it gave; the others in wires_ are callers we did not know.
@@ -274,6 +276,10 @@ rt::Task<> HttpsPeerLinks::accept(std::shared_ptr<net::Exchange> exchange) {
     (void)co_await exchange->respond(std::move(response));
     co_return;
   }
+  if (const net::Request& request = exchange->request();
+      send_state_ && members_.contains(from) && !is_witness(from) && request.method == "GET" &&
+      request.path() == kStatePath && request.headers.get(kClusterHeader) == identity_.cluster)
+    co_return co_await send_state_(*exchange);
   if (const std::string why = refusal(*exchange); !why.empty()) {
     kLog.warn("refused a connection from another server", "from", exchange->remote_address(), "why", why);
     net::Response response(403, "text/plain", why + "\n");

@@ -13,6 +13,7 @@ namespace mk::quorum {
 constexpr const char* kPeerProtocol = "mk-peer/1";
 constexpr const char* kPeerPath = "/mk-peer/v1";
 constexpr const char* kStatusPath = "/mk-peer/v1/status";
+constexpr const char* kStatePath = "/mk-peer/v1/state";
 constexpr const char* kAnyPeerName = "mk-peer";  // in the certificate of every full server
 constexpr const char* kClusterHeader = "Mk-Cluster";
 constexpr const char* kToHeader = "Mk-Peer-To";
