@@ -52,8 +52,15 @@ slices:
 }
 
 TEST_CASE("A node that is silent, broken, full or cordoned is told of", "[doctor]") {
-  CHECK(only(R"(nodes: [{metadata: {name: van}, status: {conditions:
-      [{type: Ready, status: Unknown, lastTransitionTime: "2026-01-01T00:48:00Z"}]}}])") ==
+  const std::string silent = R"(status: {conditions:
+      [{type: Ready, status: Unknown, lastTransitionTime: "2026-01-01T00:48:00Z"}]}}])";
+  CHECK(examine("nodes: [{metadata: {name: van}, " + silent).at(1).reason == "EvictionsSuspended");
+  CHECK(only(R"(nodes: [{metadata: {name: van}, status: {conditions: [{type: Ready, status: "True"}]},
+      spec: {taints: [{key: node.kubernetes.io/out-of-service, effect: NoExecute}]}}])")
+            .ends_with("mk kubectl taint node van node.kubernetes.io/out-of-service-"));
+  CHECK(only("nodes: [{metadata: {name: van}, "
+             "spec: {taints: [{key: node.kubernetes.io/unreachable, effect: NoExecute}]}, " +
+             silent) ==
         "node van: no heartbeat received for 12m: the node is down or cannot reach the servers -> "
         "systemctl status mk    # on that machine");
   CHECK(only(R"(nodes: [{metadata: {name: van}, status: {conditions:

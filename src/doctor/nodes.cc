@@ -1,4 +1,8 @@
 #include "mk/api/node_annotations.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
 #include "mk/base/strings.h"
 #include "rules.h"
 
@@ -19,6 +23,23 @@ Finding not_ready(const Cluster& cluster, const Json& node) {
             "systemctl status mk    # on that machine", "NotReady"};
   return {about("node", node), "it is not ready" + since + ": " + reason(api::str(*ready, "message")),
           "journalctl -u mk -n 50    # on that machine", "NotReady"};
+}
+
+constexpr std::string_view kOutOfService = "node.kubernetes.io/out-of-service";
+
+bool has_no_execute_taint(const Json& node, std::string_view key) {
+  return std::ranges::any_of(api::list(node, "spec.taints"), [key](const Json& taint) {
+    return api::str(taint, "effect") == "NoExecute" && api::str(taint, "key") == key;
+  });
+}
+
+// The control plane taints one silent node in ten seconds, unless it has suspended evictions.
+bool keeps_its_pods(const Cluster& cluster, const Json& node) {
+  const Json* ready = api::find_condition(node, "Ready");
+  return ready != nullptr && api::str(*ready, "status") == "Unknown" &&
+         seconds_since(cluster, *ready, "lastTransitionTime") > 2 * kPatience &&
+         !has_no_execute_taint(node, "node.kubernetes.io/unreachable") &&
+         !has_no_execute_taint(node, kOutOfService);
 }
 
 // The whole message of a condition that is True, or "".
@@ -60,8 +81,19 @@ Findings examine_nodes(const Cluster& cluster) {
         out.push_back(std::move(each));
     if (!api::condition_holds(node, "Ready")) {
       out.push_back(not_ready(cluster, node));
+      if (keeps_its_pods(cluster, node))
+        out.push_back(
+            {about("node", node), "its pods are not replaced, because too many nodes are unreachable",
+             fmt::format(
+                 "mk kubectl taint node {} {}=nodeshutdown:NoExecute    # only if that machine is off",
+                 argument_of(node), kOutOfService),
+             "EvictionsSuspended"});
       continue;  // the rest is as old as its last word
     }
+    if (has_no_execute_taint(node, kOutOfService))
+      out.push_back({about("node", node), "it is Ready, but the taint out-of-service keeps all pods off it",
+                     fmt::format("mk kubectl taint node {} {}-", argument_of(node), kOutOfService),
+                     "OutOfService"});
     if (api::condition_holds(node, "DiskPressure"))
       out.push_back({about("node", node), "its disk is nearly full: pods are evicted and images removed",
                      "df -h /var/lib/mk    # on that machine", "DiskPressure"});

@@ -415,6 +415,7 @@ std::unique_ptr<controller::Manager> ServerRole::make_controllers() {
   manager.helm_charts = !options_.disable_helm_controller;
   manager.helm_job_image = options_.helm_job_image;
   manager.system_default_registry = options_.system_default_registry;
+  manager.has_other_voters = [this] { return group_->has_other_voters(); };
   manager.get_metrics = [this](std::string target) {
     return rt::run_on<Result<std::optional<api::Json>>>(process_.loop, [this, target] {
       return api_->get_aggregated("system:serviceaccount:kube-system:horizontal-pod-autoscaler",

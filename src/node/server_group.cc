@@ -166,7 +166,12 @@ Result<std::unique_ptr<quorum::ReplicatedStore>> ServerGroup::open_store(quorum:
 
 void ServerGroup::attach(quorum::ReplicatedStore& store) {
   store_ = &store;
-  store.set_members_changed([this] {
+  const auto count_voters = [this] {
+    has_other_voters_ = std::ranges::count_if(store_->status().members, std::not_fn(is_learner)) > 1;
+  };
+  count_voters();
+  store.set_members_changed([this, count_voters] {
+    count_voters();
     members_changed_.notify_all();
     if (changed_) changed_();
   });

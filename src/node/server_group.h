@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <map>
 #include <memory>
@@ -64,6 +65,7 @@ class ServerGroup : public apiserver::Servers, public quorum::Links {
   void set_changed(std::function<void()> changed) override { changed_ = std::move(changed); }
   void set_health_changed(std::function<void()> changed) override { *health_changed_ = std::move(changed); }
   Result<void> check_serving() const override;
+  bool has_other_voters() const { return has_other_voters_; }  // any thread may ask
   bool is_member() const;
   bool is_leading() const { return store_->status().leading; }
   std::optional<apiserver::ServerInfo> find(std::uint64_t id) const;
@@ -110,6 +112,7 @@ class ServerGroup : public apiserver::Servers, public quorum::Links {
   const std::shared_ptr<std::function<void()>> health_changed_ = std::make_shared<std::function<void()>>();
   std::map<std::uint64_t, api::Json> flags_;
   rt::Event members_changed_;
+  std::atomic<bool> has_other_voters_ = false;
   rt::Group group_;
 };
 

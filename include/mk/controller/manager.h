@@ -62,6 +62,8 @@ struct ManagerOptions {
   AutoscalerOptions autoscaler;
   AggregatedGet get_metrics;  // custom and external metrics, with the autoscaler's identity
   NodeEvictionOptions node_eviction;
+  // Whether the leader's quorum needs another machine. The controllers' thread calls it.
+  std::function<bool()> has_other_voters = [] { return false; };
   MetricSet* metrics = nullptr;  // where the queues are counted; outlives the manager
 };
 

@@ -23,10 +23,12 @@ struct NodeCounts {
 
 // True when the fault is more likely the control plane's than the nodes'. Kubernetes asks only whether no
 // node is Ready. But a server's own node reports without the network, so it proves nothing when all others
-// are silent. A single silent node is no such pattern, and its pods move as in Kubernetes.
-bool is_cut_off(const NodeCounts& cluster) {
+// are silent. A single silent node is no such pattern, and its pods move as in Kubernetes. A leader
+// whose quorum includes another machine, such as a witness, has shown that its network works.
+bool is_cut_off(const NodeCounts& cluster, bool has_other_voters) {
   if (cluster.all > 0 && cluster.ready == 0) return true;
-  return cluster.unreachable >= 2 && cluster.unreachable == cluster.all - 1 && cluster.reachable_servers == 1;
+  return !has_other_voters && cluster.unreachable >= 2 && cluster.unreachable == cluster.all - 1 &&
+         cluster.reachable_servers == 1;
 }
 
 // A zone without any Ready node is taken as lost, and is evacuated at the normal rate.
@@ -63,7 +65,7 @@ NodeSummary summarize_node(const api::Object& node) {
 }
 
 std::map<std::string, double> eviction_rates(const std::vector<NodeSummary>& nodes,
-                                             const NodeEvictionOptions& options) {
+                                             const NodeEvictionOptions& options, bool has_other_voters) {
   NodeCounts cluster;
   std::map<std::string, NodeCounts> zones;
   for (const auto& node : nodes) {
@@ -73,7 +75,8 @@ std::map<std::string, double> eviction_rates(const std::vector<NodeSummary>& nod
     cluster.add(node);
   }
   std::map<std::string, double> out;
-  for (const auto& [name, zone] : zones) out[name] = is_cut_off(cluster) ? 0 : zone_rate(zone, options);
+  for (const auto& [name, zone] : zones)
+    out[name] = is_cut_off(cluster, has_other_voters) ? 0 : zone_rate(zone, options);
   return out;
 }
 

@@ -25,6 +25,7 @@ NodeSummary summarize_node(const api::Object& node);
 
 // Nodes per second, for every zone that has a node. 0: evictions are suspended.
 std::map<std::string, double> eviction_rates(const std::vector<NodeSummary>& nodes,
-                                             const NodeEvictionOptions& options);
+                                             const NodeEvictionOptions& options,
+                                             bool has_other_voters = false);
 
 }  // namespace mk::controller

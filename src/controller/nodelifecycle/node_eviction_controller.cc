@@ -47,7 +47,8 @@ rt::Task<Result<void>> NodeEvictionController::reconcile(api::Key) {
     if (const auto node = nodes_.get(api::Key("", name)); !node.deleting())
       unhealthy[summary.zone].push_back(node);
   }
-  const auto rates = eviction_rates(summaries, context().options.node_eviction);
+  const auto rates =
+      eviction_rates(summaries, context().options.node_eviction, context().options.has_other_voters());
   std::erase_if(zones_, [&](const auto& zone) { return !rates.contains(zone.first); });
   Result<void> result;
   for (const auto& [zone, rate] : rates) {

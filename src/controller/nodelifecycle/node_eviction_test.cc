@@ -197,3 +197,11 @@ TEST_CASE("a label of a silent node says when its pods are replaced") {
   site.pass(200);
   CHECK(site.pods() == 3);
 }
+
+TEST_CASE("a leader with a quorum of several machines evicts although all other nodes are silent") {
+  std::vector<NodeSummary> nodes(3);
+  nodes[0].control_plane = nodes[1].control_plane = true;
+  nodes[1].readiness = nodes[2].readiness = NodeReadiness::kUnreachable;
+  CHECK(eviction_rates(nodes, {}, false).at("") == 0);
+  CHECK(eviction_rates(nodes, {}, true).at("") == 0.1);
+}
