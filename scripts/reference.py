@@ -35,6 +35,7 @@ MANAGED_KEYS = {
     "mk.io/certificate-expiry": ("`extra` of a SubjectAccessReview", "identifies a certificate, to detect a removed node"),
     "mk.io/exclusive-cpus": ("runtime annotation of a container", "its exclusive CPUs"),
     "mk.io/keep": ("annotation in an OCI index", "`false` lets the node garbage-collect the imported image"),
+    "mk.io/former-pod-networks": ("Node annotation", "the pod ranges that the machine had before; it gets those that are free"),
     "mk.io/local-path": ("PersistentVolume finalizer", "the node has not removed the volume's directory yet"),
     "mk.io/local-path-folder": ("Node annotation", "the base directory of local-path volumes"),
     "mk.io/local-path-node": ("PersistentVolume label", "the node that has the volume's directory"),

@@ -320,6 +320,15 @@ TEST_CASE("node ranges never clash and come back") {
   CHECK_FALSE(wide->take());
 }
 
+TEST_CASE("a node gets its former range if that is free, and no range in which pods still have addresses") {
+  auto set = CidrSet::make(*IpRange::parse("10.42.0.0/22"), 24);
+  const auto at = [](const char* text) { return std::vector{*IpAddress::parse(text)}; };
+  CHECK(set->take(at("10.42.2.0"))->str() == "10.42.2.0/24");
+  CHECK(set->take(at("10.42.2.0"), at("10.42.0.7"))->str() == "10.42.1.0/24");
+  CHECK(set->take(at("10.99.0.0"), at("10.42.0.7"))->str() == "10.42.3.0/24");
+  CHECK_FALSE(set->take(at("10.42.0.0"), at("10.42.0.7")));
+}
+
 TEST_CASE("no node gets a range that overlaps that of the Services") {
   auto set = CidrSet::make(*IpRange::parse("2001:cafe:42::/62"), 64);
   set->exclude(*IpRange::parse("2001:cafe:42:1::/112"));

@@ -1,5 +1,7 @@
 #include "mk/kubelet/kubelet.h"
 
+#include <algorithm>
+
 #include "context/events.h"
 #include "context/object_watcher.h"
 #include "credentials/api_accounts.h"
@@ -90,6 +92,9 @@ class NodeKubelet : public Kubelet {
     auto use_changed = [this] { node_.want_status(); };
     co_await csi_.track_use(std::move(use_changed));
     node_.volumes_in_use = [this] { return csi_.in_use(); };
+    node_.has_former_addresses = [this] {
+      return std::ranges::any_of(pods_.workers(), &PodWorker::has_former_address);
+    };
     node_.start(group_);
     local_paths_.start(group_);
     context_.mounts = &mounts_;

@@ -7,6 +7,10 @@ namespace mk::api {
 // The settings of a node's machine that ask for protection and are not in force, one to a line.
 inline constexpr std::string_view kUnappliedProtections = "mk.io/unapplied-protections";
 
+// Addresses in the pod ranges that a node had before it registered, separated by commas. It gets those that
+// are free.
+inline constexpr std::string_view kFormerPodNetworks = "mk.io/former-pod-networks";
+
 // Any new value makes the node check its pod network. The node removes the annotation when it has done so.
 inline constexpr std::string_view kCheckNetwork = "mk.io/check-network";
 

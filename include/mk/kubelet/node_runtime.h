@@ -87,6 +87,10 @@ class PodNetwork {
   virtual bool ready() const = 0;
   // Why it is not ready.
   virtual std::string missing() const { return "the node has no pod CIDR yet"; }
+  // False: a sandbox with these addresses is of a range that the node no longer has, and must be replaced.
+  virtual bool has_addresses(const std::vector<std::string>& /*addresses*/) const { return true; }
+  // The value of mk.io/former-pod-networks, from the node's disk.
+  virtual std::string former_networks() const { return ""; }
   virtual std::string vtep_mac() const = 0;
   // As PeerNode's; "" with kOff, and where the kernel has no WireGuard.
   virtual std::string public_key() const { return ""; }

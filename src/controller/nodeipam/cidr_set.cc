@@ -1,6 +1,7 @@
 #include "nodeipam/cidr_set.h"
 
 #include <algorithm>
+#include <set>
 
 namespace mk::controller {
 
@@ -25,11 +26,22 @@ void CidrSet::mark(const IpRange& range, bool taken) {
   std::fill_n(taken_.begin() + static_cast<std::ptrdiff_t>(first), count, taken);
 }
 
-std::optional<IpRange> CidrSet::take() {
+std::optional<IpRange> CidrSet::take(const std::vector<IpAddress>& wanted,
+                                     const std::vector<IpAddress>& in_use) {
   for (const IpRange& range : excluded_) occupy(range);
+  std::set<std::size_t> busy;
+  for (const IpAddress& address : in_use)
+    if (whole_.contains(address)) busy.insert(whole_.piece_of(address, piece_prefix_));
+  for (const IpAddress& address : wanted) {
+    if (!whole_.contains(address)) continue;
+    const auto piece = whole_.piece_of(address, piece_prefix_);
+    if (taken_[piece] || busy.contains(piece)) continue;
+    taken_[piece] = true;
+    return whole_.piece(piece, piece_prefix_);
+  }
   for (std::size_t i = 0; i < taken_.size(); ++i) {
     const auto piece = (next_ + i) % taken_.size();
-    if (taken_[piece]) continue;
+    if (taken_[piece] || busy.contains(piece)) continue;
     taken_[piece] = true;
     next_ = (piece + 1) % taken_.size();
     return whole_.piece(piece, piece_prefix_);

@@ -21,8 +21,10 @@ class CidrSet {
   void release(const IpRange& range) { mark(range, false); }
   // Whatever overlaps `range` is never given out, even after a release.
   void exclude(const IpRange& range) { excluded_.push_back(range); }
-  // The next free piece, after the last one given, so that a piece just released rests for a while.
-  std::optional<IpRange> take();
+  // The next free piece, after the last one given, so that a piece just released rests for a while. A free
+  // piece with one of the `wanted` addresses comes first. No piece with an address that is `in_use` is given.
+  std::optional<IpRange> take(const std::vector<IpAddress>& wanted = {},
+                              const std::vector<IpAddress>& in_use = {});
 
  private:
   void mark(const IpRange& range, bool taken);

@@ -3,10 +3,14 @@
 #include <algorithm>
 
 #include "kit/objects.h"
+#include "mk/api/node_annotations.h"
 #include "mk/api/nodes.h"
+#include "mk/base/strings.h"
 
 namespace mk::controller {
 namespace {
+
+constexpr std::size_t kFormerNetworksMax = 100;  // characters; a node has one address of each family
 
 std::vector<CidrSet> cut(const ManagerOptions& options) {
   std::vector<CidrSet> out;
@@ -28,6 +32,7 @@ NodeIpamController::NodeIpamController(Context& context_)
                      node_changed(before, after);
                      return after && lacks_range(after) ? self(before, after) : Keys();
                    })),
+      pods_(context_.informers.indexed(api::resources::kPods, kByNode, node_index)),
       pieces_(cut(context_.options)) {}
 
 bool NodeIpamController::lacks_range(const api::Object& node) const {
@@ -38,6 +43,7 @@ bool NodeIpamController::lacks_range(const api::Object& node) const {
 
 // Runs for every node before the workers start, and for each change after.
 void NodeIpamController::node_changed(const api::Object& before, const api::Object& after) {
+  if (before && departed_ && (!after || after.uid() != before.uid())) departed_->emplace(before.name());
   if (!after || !lacks_range(after)) {
     if (const auto offer = offered_.extract(std::string((after ? after : before).name())))
       for (const auto& range : offer.mapped())
@@ -47,15 +53,55 @@ void NodeIpamController::node_changed(const api::Object& before, const api::Obje
     for (auto& pieces : pieces_) after ? pieces.occupy(range) : pieces.release(range);
 }
 
+std::vector<IpAddress> NodeIpamController::stray_addresses(const std::string& node) const {
+  const api::Object present = nodes_.get(api::Key("", node));
+  const auto ranges = present ? api::pod_ranges(present) : std::vector<IpRange>();
+  std::vector<IpAddress> out;
+  for (const api::Object& object : pods_.by_index(kByNode, node)) {
+    const corev1::Pod pod(object);
+    const auto phase = pod.status().phase();
+    if (pod.spec().host_network() || phase == corev1::PodPhase::kSucceeded ||
+        phase == corev1::PodPhase::kFailed)
+      continue;
+    for (const auto each : pod.status().pod_ips()) {
+      const auto address = IpAddress::parse(each.ip());
+      const IpRange* own = address ? of_family(ranges, address->family()) : nullptr;
+      if (address && (own == nullptr || !own->contains(*address))) out.push_back(*address);
+    }
+  }
+  return out;
+}
+
+std::vector<IpAddress> NodeIpamController::addresses_in_use(const std::string& except) {
+  if (!departed_) {
+    departed_.emplace();
+    for (const api::Object pod : pods_.all())
+      for (std::string& name : node_index(pod))
+        if (const auto node = nodes_.get(api::Key("", name)); !node || lacks_range(node))
+          departed_->insert(std::move(name));
+  }
+  std::vector<IpAddress> out;
+  std::erase_if(*departed_, [&](const std::string& node) {
+    const auto stray = stray_addresses(node);
+    if (node != except) out.insert(out.end(), stray.begin(), stray.end());
+    return stray.empty();
+  });
+  return out;
+}
+
 rt::Task<Result<void>> NodeIpamController::reconcile(api::Key key) {
   const auto node = nodes_.get(key);
   if (!node || node.deleting() || !lacks_range(node)) co_return ok();
   auto ranges = api::pod_ranges(node);
   auto& offer = offered_[key.name];
+  const auto in_use = addresses_in_use(key.name);
+  auto wanted = stray_addresses(key.name);
+  for (const auto text : split(node.annotation(api::kFormerPodNetworks).substr(0, kFormerNetworksMax), ','))
+    if (const auto address = IpAddress::parse(text)) wanted.push_back(*address);
   for (auto& pieces : pieces_) {
     if (of_family(ranges, pieces.family()) != nullptr) continue;
     const auto* earlier = of_family(offer, pieces.family());
-    const auto range = earlier ? std::optional(*earlier) : pieces.take();
+    const auto range = earlier ? std::optional(*earlier) : pieces.take(wanted, in_use);
     if (!range) {
       event(node, "Warning", "CIDRNotAvailable", "Node " + key.name + " status is now: CIDRNotAvailable");
       co_return Error(Reason::kServiceUnavailable,

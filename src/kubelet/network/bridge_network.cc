@@ -177,6 +177,16 @@ Result<void> put_encryption(Netlink& netlink, Plan& plan, const std::string& key
   return ok();
 }
 
+// Of the bridge.
+std::vector<IpRange> own_routes(const Plan& plan) {
+  auto out = plan.pods();
+  for (const auto& ranges : plan.ranges) {
+    out.push_back(ranges.services);
+    if (plan.encryption != Encryption::kOff) out.push_back(ranges.cluster);
+  }
+  return out;
+}
+
 Result<void> put_bridge(Netlink& netlink, const Plan& plan) {
   MK_TRY(netlink.add_bridge(kBridge, plan.mtu));
   const auto bridge = netlink.link(kBridge);
@@ -186,8 +196,17 @@ Result<void> put_bridge(Netlink& netlink, const Plan& plan) {
   MK_TRY(netlink.set_mac(bridge->index, bridge->mac));
   if (plan.has_ipv6()) allow_ipv6(kBridge, true);
   MK_TRY(netlink.set_up(bridge->index));
+  std::vector<IpRange> gateways;
+  for (const IpRange& pods : plan.pods()) gateways.push_back({pods.at(1), pods.prefix});
+  MK_TRY(netlink.set_addresses(bridge->index, gateways));
+  const auto wanted = own_routes(plan);
+  for (const auto family : {IpFamily::kV4, IpFamily::kV6})
+    for (const auto& route : netlink.routes(family, bridge->index))
+      if (route.protocol == RTPROT_STATIC && std::ranges::none_of(wanted, [&route](const IpRange& each) {
+            return each.network() == route.destination;
+          }))
+        MK_TRY(netlink.delete_route(route.destination, bridge->index));
   for (const auto& ranges : plan.ranges) {
-    MK_TRY(netlink.add_address(bridge->index, {ranges.pods.at(1), ranges.pods.prefix}));
     // A host without a default route would refuse to send to a ClusterIP before any rule could redirect it.
     MK_TRY(netlink.put_route(ranges.services, std::nullopt, bridge->index));
     // What no tunnel leads to would go to the router, as it is.
@@ -274,16 +293,6 @@ bool has_routes(Netlink& netlink, int device, const std::vector<IpRange>& wanted
                      [&there](const IpRange& each) { return there.count(each.network()) != 0; });
 }
 
-// Of the bridge.
-std::vector<IpRange> own_routes(const Plan& plan) {
-  auto out = plan.pods();
-  for (const auto& ranges : plan.ranges) {
-    out.push_back(ranges.services);
-    if (plan.encryption != Encryption::kOff) out.push_back(ranges.cluster);
-  }
-  return out;
-}
-
 }  // namespace
 
 BridgeNetwork::BridgeNetwork(rt::BlockingPool& pool, std::string data_dir)
@@ -324,10 +333,19 @@ rt::Task<Result<void>> BridgeNetwork::configure(PodNetworkConfig config) {
   auto plan = co_await pool_.run(std::move(work));
   if (!plan.ok()) co_return std::move(plan).error().wrap("configure the pod network");
   host_firewall_ = plan->host_firewall;
+  pods_ = plan->pods();
   vtep_mac_ = plan->mac;
   public_key_ = plan->public_key;
   ready_ = true;
   co_return ok();
+}
+
+bool BridgeNetwork::has_addresses(const std::vector<std::string>& addresses) const {
+  return std::ranges::all_of(addresses, [this](const std::string& text) {
+    const auto address = IpAddress::parse(text);
+    const IpRange* range = address ? of_family(pods_, address->family()) : nullptr;
+    return range == nullptr || range->contains(*address);
+  });
 }
 
 std::vector<IpRange> BridgeNetwork::Plan::pods() const {

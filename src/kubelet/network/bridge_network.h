@@ -23,6 +23,8 @@ class BridgeNetwork final : public PodNetwork, public PodAttachments {
 
   rt::Task<Result<void>> configure(PodNetworkConfig config) override;
   bool ready() const override { return ready_; }
+  bool has_addresses(const std::vector<std::string>& addresses) const override;
+  std::string former_networks() const override { return shared_->ipam.saved_networks(); }
   std::string vtep_mac() const override { return vtep_mac_; }
   std::string public_key() const override { return public_key_; }
   rt::Task<Result<void>> set_peers(std::vector<PeerNode> peers) override;
@@ -88,6 +90,7 @@ class BridgeNetwork final : public PodNetwork, public PodAttachments {
   std::string data_dir_;
   std::shared_ptr<Shared> shared_;
   bool ready_ = false;
+  std::vector<IpRange> pods_;  // as configured
   std::uint64_t ports_turn_ = 0, looks_ = 0, disturbances_ = 0, host_firewall_ = 0;
   std::string vtep_mac_, public_key_;
 };

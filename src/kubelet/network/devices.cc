@@ -78,8 +78,10 @@ Result<int> start_tunnel(Netlink& netlink, const char* name, const std::vector<I
   if (!made) return Error(Reason::kInternalError, std::string("the device ") + name + " has vanished");
   allow_ipv6(name, of_family(pods, IpFamily::kV6) != nullptr);
   MK_TRY(netlink.set_up(made->index));
-  for (const auto& range : pods)
-    MK_TRY(netlink.add_address(made->index, {range.at(0), words_of(range.family()).bits}));
+  std::vector<IpRange> addresses;
+  addresses.reserve(pods.size());
+  for (const auto& range : pods) addresses.push_back({range.at(0), words_of(range.family()).bits});
+  MK_TRY(netlink.set_addresses(made->index, addresses));
   return made->index;
 }
 

@@ -36,10 +36,17 @@ Result<void> Ipam::load(std::vector<IpRange> ranges, const std::string& boot_id)
   return ok();
 }
 
+std::string Ipam::saved_networks() const {
+  const api::Json json = api::parse_json(read_file(path_).value_or("")).value_or(nullptr);
+  const std::string second(api::str(json, "secondNetwork"));
+  return std::string(api::str(json, "network")) + (second.empty() ? "" : "," + second);
+}
+
 Result<void> Ipam::save() const {
   api::JsonObject out, leases;
   for (const auto& [owner, place] : leases_) leases[owner] = ranges_.front().at(place).str();
   out["network"] = ranges_.front().at(0).str();
+  if (ranges_.size() > 1) out["secondNetwork"] = ranges_[1].at(0).str();
   out["boot"] = boot_id_;
   out["next"] = next_;
   out["leases"] = std::move(leases);

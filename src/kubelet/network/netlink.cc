@@ -11,10 +11,12 @@
 #include <sched.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <memory>
 
 #include "mk/base/strings.h"
+#include "mk/netlink/devices.h"
 
 namespace mk::kubelet {
 namespace {
@@ -54,6 +56,16 @@ LinkInfo read_link_info(const std::string& answer) {
   out.index = header->ifi_index;
   out.is_up = (header->ifi_flags & IFF_UP) != 0;
   return out;
+}
+
+netlink::NetlinkMessage address_message(int type, int flags, int index, const IpRange& address) {
+  netlink::NetlinkMessage message(type, flags);
+  ifaddrmsg body{};
+  body.ifa_family = static_cast<std::uint8_t>(words_of(address.family()).number);
+  body.ifa_prefixlen = static_cast<std::uint8_t>(address.prefix);
+  body.ifa_index = static_cast<unsigned>(index);
+  message.body(body).address(IFA_LOCAL, address.address).address(IFA_ADDRESS, address.address);
+  return message;
 }
 
 }  // namespace
@@ -163,8 +175,8 @@ Result<void> Netlink::add_vxlan(const Vxlan& vxlan) {
   return perform(resize, "set the MTU of " + vxlan.name);
 }
 
-Result<void> Netlink::add_veth(const std::string& name, const std::string& peer, int peer_namespace,
-                               int mtu, int bridge) {
+Result<void> Netlink::add_veth(const std::string& name, const std::string& peer, int peer_namespace, int mtu,
+                               int bridge) {
   Message message(RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL);
   ifinfomsg body{};
   if (bridge != 0) body.ifi_flags = body.ifi_change = IFF_UP;
@@ -229,13 +241,22 @@ Result<void> Netlink::delete_link(const std::string& name) {
   return perform(message, "delete " + name, ENODEV);
 }
 
+Result<void> Netlink::set_addresses(int index, const std::vector<IpRange>& addresses) {
+  const IpRange link_local = *IpRange::parse("fe80::/10");
+  for (const netlink::Device& device : netlink::network_devices()) {
+    if (device.index != index) continue;
+    for (const auto& [present, label] : device.addresses) {
+      if (link_local.contains(present.address) || std::ranges::count(addresses, present) > 0) continue;
+      Message message = address_message(RTM_DELADDR, 0, index, present);
+      MK_TRY(perform(message, "delete address " + present.str(), EADDRNOTAVAIL));
+    }
+  }
+  for (const IpRange& address : addresses) MK_TRY(add_address(index, address));
+  return ok();
+}
+
 Result<void> Netlink::add_address(int index, const IpRange& address, bool apart) {
-  Message message(RTM_NEWADDR, NLM_F_CREATE | NLM_F_EXCL);
-  ifaddrmsg body{};
-  body.ifa_family = static_cast<std::uint8_t>(words_of(address.family()).number);
-  body.ifa_prefixlen = static_cast<std::uint8_t>(address.prefix);
-  body.ifa_index = static_cast<unsigned>(index);
-  message.body(body).address(IFA_LOCAL, address.address).address(IFA_ADDRESS, address.address);
+  Message message = address_message(RTM_NEWADDR, NLM_F_CREATE | NLM_F_EXCL, index, address);
   message.number<std::uint32_t>(IFA_FLAGS, IFA_F_NODAD | (apart ? IFA_F_NOPREFIXROUTE : 0));
   if (address.address.is_v4() && address.prefix < 31)
     message.address(IFA_BROADCAST, address.at(address.size() - 1));

@@ -62,6 +62,8 @@ class Netlink : netlink::NetlinkSocket {
   Result<void> delete_link(const std::string& name);
   // In use at once, without a look whether somebody else has it. `apart`: there is no route to its range.
   Result<void> add_address(int index, const IpRange& address, bool apart = false);
+  // The device has these addresses afterwards, and no others but link-local ones. Of the thread's namespace.
+  Result<void> set_addresses(int index, const std::vector<IpRange>& addresses);
   // `metric`: of several routes to the same range the one with the least is used.
   Result<void> put_route(const IpRange& destination, const std::optional<IpAddress>& via, int index,
                          int metric = 0);

@@ -18,6 +18,10 @@ class NodeNetwork final : public PodNetwork, public PodAttachments {
   rt::Task<Result<void>> configure(PodNetworkConfig config) override;
   bool ready() const override { return chosen_.ready(); }
   std::string missing() const override { return chosen_.missing(); }
+  bool has_addresses(const std::vector<std::string>& addresses) const override {
+    return chosen_.has_addresses(addresses);
+  }
+  std::string former_networks() const override { return chosen_.former_networks(); }
   std::string vtep_mac() const override { return chosen_.vtep_mac(); }
   std::string public_key() const override { return chosen_.public_key(); }
   rt::Task<Result<void>> set_peers(std::vector<PeerNode> peers) override {

@@ -5,7 +5,9 @@
 #include <algorithm>
 
 #include "context/events.h"
+#include "mk/api/any_object.h"
 #include "mk/api/editors/coordinationv1.h"
+#include "mk/api/editors/corev1.h"
 #include "mk/api/node_annotations.h"
 #include "mk/api/nodes.h"
 #include "mk/api/resource.h"
@@ -23,6 +25,8 @@ constexpr auto kLook = std::chrono::seconds(10);  // at what other programs may 
 // An unchanged status is rarely written, because every node receives it.
 constexpr int kHeartbeatsPerStatus = 360;
 constexpr auto kUndecidedMax = std::chrono::seconds(10);
+// The leader removes the server of a deleted Node within 10 s, and the pods of one are deleted after 40 s.
+constexpr auto kRegisterAgainAfter = std::chrono::seconds(15);
 constexpr int kHeartbeatsPerLease = 4;
 constexpr const char* kLeaseNamespace = "kube-node-lease";
 
@@ -58,8 +62,12 @@ NodeAgent::NodeAgent(Context& context, std::function<void()> news_for_pods)
         news_for_pods_();
       if (api::pod_ranges(after) != api::pod_ranges(node_)) want_status();
       node_ = after;
+      register_at_.reset();
       if (context_.options.see_node) context_.options.see_node(after);
     }
+    // A Node that was drained first is meant to go, and its machine may be switched off only later.
+    if (!after && before.name() == context_.options.node_name && !corev1::Node(before).spec().unschedulable())
+      register_at_ = context_.clock.mono() + kRegisterAgainAfter;
     network_monitor_.see_node(before, after);
     network_dirty_ = true;
     changed_.notify_all();
@@ -125,6 +133,10 @@ rt::Task<Result<void>> NodeAgent::register_once(api::Object wanted) {
   if (volumes_in_use) inputs.volumes_in_use = volumes_in_use();
   inputs.now = context_.clock.now();
   api::Object object = with_first_status(context_.options, inputs, wanted);
+  if (const std::string former = context_.runtime.network->former_networks(); !former.empty())
+    object = api::edited(corev1::Node(object), [&former](auto& draft) {
+      draft.metadata().annotations()[api::kFormerPodNetworks].set(former);
+    });
   auto created = co_await context_.client.create(api::resources::kNodes, "", std::move(object), options);
   if (!created.ok()) co_return std::move(created).error();
   node_ = *created;
@@ -181,6 +193,9 @@ std::string NodeAgent::not_ready() const {
   if (!context_.runtime.network->ready() && !(undecided && network_failure_.empty()))
     return "container runtime network not ready: " +
            (network_failure_.empty() ? context_.runtime.network->missing() : network_failure_);
+  if (context_.runtime.network->ready() && configured_.empty()) return "the node has no pod CIDR yet";
+  if (has_former_addresses && has_former_addresses())
+    return "pods with addresses of a former pod CIDR are being recreated";
   return context_.runtime.trial && !proven_ && !undecided ? "the trial container has not ended yet" : "";
 }
 
@@ -200,7 +215,7 @@ rt::Task<> NodeAgent::run_status() {
     if (!result.ok())
       kLog.warn("cannot write the node's status, will retry", "error", result.error().message());
     if (status_due_) continue;
-    const bool retry = !result.ok();
+    const bool retry = !result.ok() || (has_former_addresses && has_former_addresses());
     co_await rt::race(
         status_wanted_.wait(),
         context_.clock.sleep_for(retry ? rt::Duration(std::chrono::seconds(2)) : context_.status_every));
@@ -221,9 +236,9 @@ rt::Task<Result<void>> NodeAgent::write_status() {
   inputs.now = context_.clock.now();
   const auto wanted = make_node_status(context_.options, inputs, node_);
   const auto current = corev1::Node(node_).status();
-  const bool heartbeat =
-      !written_ || context_.clock.mono() - written_at_ >=
-                       std::chrono::seconds(kHeartbeatsPerStatus * context_.options.heartbeat_seconds);
+  const bool heartbeat = !written_ || (register_at_ && context_.clock.mono() >= *register_at_) ||
+                         context_.clock.mono() - written_at_ >=
+                             std::chrono::seconds(kHeartbeatsPerStatus * context_.options.heartbeat_seconds);
   if (!heartbeat && current && !node_status_changed(current, wanted.view())) co_return ok();
   Json change = node_status_patch(current, wanted.view());
   const api::Key key("", context_.options.node_name);
@@ -235,6 +250,7 @@ rt::Task<Result<void>> NodeAgent::write_status() {
     // Somebody deleted the node while its kubelet lives: register again.
     MK_CO_ASSIGN(api::Object again, make_node(context_.options, facts_));
     configured_.clear();
+    written_ = false;
     co_return co_await register_once(std::move(again));
   }
   node_ = *patched;

@@ -34,6 +34,7 @@ class NodeAgent {
 
   std::function<std::map<std::string, DeviceCount>()> offered_devices;  // by resource, for the status
   std::function<std::set<std::string>()> volumes_in_use;
+  std::function<bool()> has_former_addresses;  // of pods that must be recreated in the present range
 
  private:
   rt::Task<Result<void>> register_once(api::Object wanted);
@@ -58,7 +59,8 @@ class NodeAgent {
   std::string lease_owner_;  // the Node's uid when the whole Lease was last written
   rt::Event changed_, status_wanted_;
   rt::MonoTime written_at_, undecided_until_;
-  std::vector<IpRange> configured_;  // of the pod network
+  std::optional<rt::MonoTime> register_at_;  // set while the Node is deleted
+  std::vector<IpRange> configured_;          // of the pod network
   Encryption encryption_ = Encryption::kOff;
   std::string network_failure_, trial_failure_;
   bool proven_ = false;  // a container has run

@@ -37,6 +37,11 @@ std::chrono::seconds grace_after(corev1::Pod pod, std::string_view container, st
 
 }  // namespace
 
+bool PodWorker::has_former_address() const {
+  return snapshot_ && snapshot_->sandbox.ready && !host_network(spec()) &&
+         !context_.runtime.network->has_addresses(snapshot_->sandbox.ips);
+}
+
 rt::Task<PodStage> PodWorker::run_containers() {
   while (!must_stop()) {
     if (co_await sync_resize() == Effect::kChanged) co_await refresh();
@@ -46,6 +51,7 @@ rt::Task<PodStage> PodWorker::run_containers() {
       for (const auto& [id, run] : container.runs)
         if (run.must_restart) inputs.must_restart.insert(id);
     inputs.snapshot = snapshot_ ? &*snapshot_ : nullptr;
+    inputs.has_former_address = has_former_address();
     inputs.started = prober_.started();
     for (const auto& [id, why] : prober_.unhealthy()) inputs.unhealthy.insert(id);
     observe_devices(inputs);

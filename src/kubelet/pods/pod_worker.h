@@ -73,6 +73,7 @@ class PodWorker {
   // Counts against the node's resources: it runs, or may still.
   bool holds_resources() const { return !stopped() && !failure_; }
   const std::optional<PodSnapshot>& snapshot() const { return snapshot_; }
+  bool has_former_address() const;              // of a pod range that the node no longer has
   std::set<std::string> images_in_use() const;  // ids: of containers, volumes, and what the spec names
   const Prober& prober() const { return prober_; }
   const PodPaths& paths() const { return volumes_.paths(); }
