@@ -18,6 +18,7 @@ constexpr Collection kCollections[] = {
     {"replicasets", "/apis/apps/v1/replicasets"},
     {"jobs", "/apis/batch/v1/jobs"},
     {"claims", "/api/v1/persistentvolumeclaims"},
+    {"volumes", "/api/v1/persistentvolumes"},
     {"classes", "/apis/storage.k8s.io/v1/storageclasses"},
     {"services", "/api/v1/services"},
     {"slices", "/apis/discovery.k8s.io/v1/endpointslices"},

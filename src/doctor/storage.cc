@@ -1,4 +1,9 @@
+#include <fmt/format.h>
+
+#include <algorithm>
+
 #include "mk/api/longhorn.h"
+#include "mk/api/volume_matching.h"
 #include "rules.h"
 
 namespace mk::doctor {
@@ -39,10 +44,55 @@ std::string why_unbound(const Cluster& cluster, const Json& claim) {
   return ", because there is no StorageClass " + std::string(api::str(claim, "spec.storageClassName"));
 }
 
+void examine_local_volumes(const Cluster& cluster, Findings& out) {
+  using namespace api::volume;
+  std::map<std::string_view, bool> is_ready;
+  for (const Json& node : items(cluster, "nodes")) {
+    is_ready[api::str(node, "metadata.name")] = api::condition_holds(node, "Ready");
+    // A node's text never becomes part of a command.
+    std::string paths(entry(node, "metadata.annotations", kLocalPathLeftovers).substr(0, 2000));
+    std::ranges::replace(paths, '\n', ' ');
+    if (!paths.empty())
+      out.push_back({about("node", node), "it keeps the data of volumes that no longer exist: " + paths,
+                     "mk kubectl get pv    # copy what you need from those directories on that machine, then "
+                     "delete them",
+                     "VolumeLeftOver"});
+  }
+  for (const Json& volume : items(cluster, "volumes")) {
+    const auto node = entry(volume, "metadata.labels", kLocalPathNode);
+    if (node.empty() || api::str(volume, "status.phase") != "Bound") continue;
+    const auto ns = api::str(volume, "spec.claimRef.namespace"),
+               claim = api::str(volume, "spec.claimRef.name");
+    const std::string subject = fmt::format("volume claim {}/{}", ns, claim);
+    const auto found = is_ready.find(node);
+    if (cluster.lists.contains("nodes") && (found == is_ready.end() || !found->second)) {
+      out.push_back(
+          {subject,
+           fmt::format(
+               "its only copy is on node {}, which is {}. A local volume never moves, so its pods wait. "
+               "If the machine is lost, delete the claim and its pods to start empty elsewhere",
+               node, found == is_ready.end() ? "not in the cluster" : "not Ready"),
+           fmt::format("systemctl start mk    # on {}", node), "VolumeNodeUnavailable"});
+    } else if (entry(volume, "metadata.annotations", kLocalPathData) == kDataMissing) {
+      const auto local = api::str(volume, "spec.local.path");
+      out.push_back(
+          {subject,
+           fmt::format(
+               "its directory {} is missing on node {}, so its pods wait. Mount the disk that has it, or "
+               "copy the data there from the former disk or a backup",
+               local.empty() ? api::str(volume, "spec.hostPath.path") : local, node),
+           fmt::format("mk kubectl annotate --overwrite pv {} {}={}    # only if the data is lost for good",
+                       name_of(volume), kLocalPathData, kDataStartEmpty),
+           "VolumeDataMissing"});
+    }
+  }
+}
+
 }  // namespace
 
 Findings examine_storage(const Cluster& cluster) {
   Findings out;
+  examine_local_volumes(cluster, out);
   for (const Json& each : items(cluster, "deployments")) {
     const api::Object deployment(each);
     if (api::lacks_longhorn_kubelet_directory(deployment))

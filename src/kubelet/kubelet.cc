@@ -47,7 +47,7 @@ class NodeKubelet : public Kubelet {
         services_(client, clock, random, api::resources::kServices, "", client::ListOptions()),
         context_{{{loop, clock, random, pool, client, runtime, options_, events_, objects_, kernel_mounter(),
                    services_}}},
-        local_paths_(context_),
+        local_paths_(context_, [this]() -> const api::Object& { return node_.node(); }),
         plugins_(context_, options_.data_dir + "/plugins_registry"),
         shown_dir_(show_data_dir(options_.shown_dir, options_.data_dir)),
         csi_(context_, plugins_, shown_dir_),

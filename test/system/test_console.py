@@ -381,7 +381,7 @@ class Console(unittest.TestCase):
         page.run(f"location.hash = {self.core + '/pods'!r}")
         page.sees("talks", "Running")
         page.run("location.hash = '/'")  # now of this namespace
-        page.sees("Not checked (no permission to list): servers, health, nodes, heartbeats, classes", "Running")
+        page.sees("Not checked (no permission to list): servers, health, nodes, heartbeats, volumes, classes", "Running")
         page.run("location.hash = '/api/v1/nodes'")
         page.sees('nodes is forbidden: User "system:serviceaccount:')
         page.click("Allow changes")

@@ -314,6 +314,8 @@ class UpgradedStorage(unittest.TestCase):
         eventually(lambda: cluster.api.get("/apis/storage.k8s.io/v1/storageclasses/local-path").get("allowVolumeExpansion"),
                    30, "the upgraded class")
         eventually(lambda: "io~local-volume/pvc-" in cluster.host.run("cat", "/proc/mounts").stdout, 30, "the adopted volume")
+        eventually(lambda: [each["metadata"]["annotations"]["mk.io/local-path-data"]
+                            for each in cluster.api.get(VOLUMES)["items"]] == ["present"] * 2, 30, "the records of the data")
         cluster.api.delete(core + "/pods/p")
         eventually(lambda: not cluster.pods(space), 60, "the pod gone")
         files = glob.glob(cluster.data + "/storage/*/file")

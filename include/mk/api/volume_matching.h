@@ -28,6 +28,17 @@ inline constexpr std::string_view kLocalPathFolder = "mk.io/local-path-folder";
 // Annotation of such a volume, "true": a project quota holds it to its capacity. Of a Node: its kubelet obeys
 // that annotation.
 inline constexpr std::string_view kLocalPathQuota = "mk.io/local-path-quota";
+// Annotation of such a volume: what its node has found. The record is in the API because the node's disk may
+// be replaced. With either of the node's two values no empty directory is created; only an operator sets the
+// third.
+inline constexpr std::string_view kLocalPathData = "mk.io/local-path-data";
+inline constexpr std::string_view kDataPresent = "present", kDataMissing = "missing",
+                                  kDataStartEmpty = "start-empty";
+// Annotation of such a volume, "true": it was deleted while its node was not Ready, so its directory is set
+// aside.
+inline constexpr std::string_view kLocalPathKeep = "mk.io/local-path-keep";
+// Annotation of a Node: directories whose volumes no longer exist, one to a line.
+inline constexpr std::string_view kLocalPathLeftovers = "mk.io/local-path-leftovers";
 
 // The storage class of a claim or a volume; the old annotation goes before the field.
 std::string class_of(const Object& object);

@@ -266,17 +266,25 @@ class NodeWrite {
     return ok();
   }
 
-  // A node reports that it has removed a local volume's directory by removing mk's finalizer.
+  // A node reports whether it has a local volume's directory, and removes mk's finalizer when it has removed
+  // it.
   Result<void> check_volume() {
+    using namespace api::volume;
     if (object_ != nullptr && old_ != nullptr && context_.subresource.empty()) {
       const auto finalizers = api::strings(*object_, "metadata.finalizers");
       auto remaining = api::strings(*old_, "metadata.finalizers");
-      if (finalizers != remaining) std::erase(remaining, api::volume::kLocalPathFinalizer);
-      if (finalizers == remaining && same_except(*object_, *old_, {"metadata.finalizers", "status"}))
+      if (finalizers != remaining) std::erase(remaining, kLocalPathFinalizer);
+      const api::JsonObject& annotations = api::object(*object_, "metadata.annotations");
+      api::JsonObject allowed = api::object(*old_, "metadata.annotations");
+      if (const Json* data = annotations.if_contains(kLocalPathData);
+          data != nullptr && (*data == api::text(kDataPresent) || *data == api::text(kDataMissing)))
+        allowed[kLocalPathData] = *data;
+      if (finalizers == remaining && annotations == allowed &&
+          same_except(*object_, *old_, {"metadata.finalizers", "metadata.annotations", "status"}))
         return ok();
     }
-    return refuse("node \"{}\" may only remove the finalizer {} from a volume", node_,
-                  api::volume::kLocalPathFinalizer);
+    return refuse("node \"{}\" may only remove the finalizer {} from a volume, and report {}", node_,
+                  kLocalPathFinalizer, kLocalPathData);
   }
 
   Result<void> check_token() {

@@ -30,7 +30,7 @@ void add_pod(TestServer& server, const std::string& more = "") {
 
 }  // namespace
 
-TEST_CASE("a node may remove mk's finalizer from its local volume and change nothing else") {
+TEST_CASE("a node may report its local volume and remove mk's finalizer, and change nothing else") {
   TestServer server;
   REQUIRE(server
               .post("/api/v1/persistentvolumes", R"(
@@ -42,12 +42,17 @@ spec: {capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], hostPath: {path: 
   const std::string path = "/api/v1/persistentvolumes/v";
   auto others = api::strings(server.get(path).json(), "metadata.finalizers");
   std::erase(others, "mk.io/local-path");
-  for (const char* change : {"spec: {claimRef: {namespace: b, name: theirs}}", "spec: {claimRef: null}",
-                             "spec: {storageClassName: fast}", "metadata: {labels: {a: b}}",
-                             "metadata: {annotations: {a: b}}", "metadata: {finalizers: []}"}) {
+  for (const char* change :
+       {"spec: {claimRef: {namespace: b, name: theirs}}", "spec: {claimRef: null}",
+        "spec: {storageClassName: fast}", "metadata: {labels: {a: b}}", "metadata: {annotations: {a: b}}",
+        "metadata: {finalizers: []}", "metadata: {annotations: {mk.io/local-path-data: start-empty}}"}) {
     INFO(change);
     CHECK(patch(server, *one, path, change) == 403);
   }
+  const std::string present = "metadata: {annotations: {mk.io/local-path-data: present}}";
+  CHECK(patch(server, *server.node("two"), path, present) == 403);
+  CHECK(patch(server, *one, path, present) == 200);
+  CHECK(patch(server, *one, path, "metadata: {annotations: {mk.io/local-path-data: null}}") == 403);
   CHECK(patch(server, *one, path, "metadata: {finalizers: [" + join(others, ", ") + "]}") == 200);
   CHECK(api::strings(server.get(path).json(), "metadata.finalizers") == others);
 }

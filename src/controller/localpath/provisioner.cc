@@ -32,6 +32,10 @@ std::vector<std::string> node_of_volume(const Object& volume) {
   return {std::string(volume.label(kLocalPathNode))};
 }
 
+bool is_ready_node(const Object& node) {
+  return api::is_true(corev1::Node(node).status().conditions(), corev1::NodeConditionType::kReady);
+}
+
 std::string_view path_of(const Object& volume) {
   const auto spec = corev1::PersistentVolume(volume).spec();
   return spec.host_path() ? spec.host_path().path() : spec.local().path();
@@ -53,7 +57,7 @@ LocalPathProvisioner::LocalPathProvisioner(Context& context_)
       classes_(cache(kClasses)),
       nodes_(watch(api::resources::kNodes, [this](const Object& before, const Object& after) {
         Keys keys;
-        if (after) return keys;
+        if (!before || (after && is_ready_node(after) == is_ready_node(before))) return keys;
         for (const auto& volume : volumes_.by_index(kVolumesByNode, std::string(before.name())))
           keys.push_back(volume.key());
         return keys;
@@ -135,20 +139,34 @@ rt::Task<Result<void>> LocalPathProvisioner::choose_again(Object claim, std::str
   co_return ok();
 }
 
+// A claim is often deleted only to get its pod going on another node. The data may still be wanted, and the
+// unreachable node has the only copy. The policy Retain also stops the kubelet of an earlier release.
+rt::Task<Result<void>> LocalPathProvisioner::keep_directory(Object volume) {
+  const auto kept = api::edited(corev1::PersistentVolume(volume), [](auto& draft) {
+    draft.metadata().annotations()[kLocalPathKeep].set("true");
+    draft.spec().persistent_volume_reclaim_policy().set(corev1::PersistentVolumeReclaimPolicy::kRetain);
+  });
+  auto done = co_await client().update(kVolumes, kept, "", client::WriteOptions());
+  if (!done.ok() && !done.error().is(Reason::kNotFound)) co_return std::move(done).error();
+  co_return ok();
+}
+
 rt::Task<Result<void>> LocalPathProvisioner::reclaim(Object volume) {
+  const corev1::PersistentVolume view(volume);
+  const bool released = view.status().phase() == corev1::PersistentVolumePhase::kReleased;
+  const bool deletes =
+      view.spec().persistent_volume_reclaim_policy() == corev1::PersistentVolumeReclaimPolicy::kDelete;
+  const std::string node(volume.label(kLocalPathNode));
+  const Object holder = nodes_.get(api::Key("", node));
+  if (released && deletes && holder && !is_ready_node(holder)) co_return co_await keep_directory(volume);
   if (volume.deleting()) {
-    const std::string node(volume.label(kLocalPathNode));
     const bool held = has_finalizer(volume, kLocalPathFinalizer);
-    if (!held || nodes_.get(api::Key("", node))) co_return ok();
+    if (!held || holder) co_return ok();
     // The machine has left the cluster: nobody will ever say that the directory is gone.
     event(volume, "Warning", "VolumeDelete", "its node " + node + " is gone; the directory is left there");
     co_return co_await write_finalizer(client(), kVolumes, volume, kLocalPathFinalizer, false);
   }
-  const bool released =
-      corev1::PersistentVolume(volume).status().phase() == corev1::PersistentVolumePhase::kReleased;
-  if (!released || corev1::PersistentVolume(volume).spec().persistent_volume_reclaim_policy() !=
-                       corev1::PersistentVolumeReclaimPolicy::kDelete)
-    co_return ok();
+  if (!released || (!deletes && volume.annotation(kLocalPathKeep).empty())) co_return ok();
   client::DeleteOptions options;
   options.uid = volume.uid();
   options.resource_version = volume.resource_version();

@@ -4,7 +4,10 @@
 #include <fmt/core.h>
 #include <sys/stat.h>
 
+#include <climits>
+#include <cstdio>
 #include <mutex>
+#include <set>
 
 #include "files/fs.h"
 #include "files/open_below.h"
@@ -19,6 +22,8 @@
 namespace mk::kubelet {
 
 namespace {
+
+constexpr const char* kLocalPathRecords = "/local-path/";
 
 // Two pods that start at once must agree on which created a directory, and on its project ID.
 std::mutex local_directory_mutex;
@@ -50,13 +55,13 @@ std::optional<std::int64_t> volume_quota_of(const api::Object& volume) {
 }
 
 LocalDirectory::LocalDirectory(const KubeletOptions& options, const api::Object& volume)
-    : records_(options.data_dir + "/local-path/"),
+    : records_(options.data_dir + kLocalPathRecords),
       volume_(volume.name()),
       node_folder_(options.local_path_folder),
       base_(volume.annotation(api::volume::kLocalPathFolder)),
       path_(path_on_node(volume)),
       name_(path_.substr(path_.rfind('/') + 1)),
-      host_path_(static_cast<bool>(corev1::PersistentVolume(volume).spec().host_path())),
+      reported_(volume.annotation(api::volume::kLocalPathData)),
       quota_(volume_quota_of(volume)) {}
 
 // A record is the state's letter and the path.
@@ -65,9 +70,20 @@ LocalDirectory::State LocalDirectory::state() const {
   return !text.empty() && text.substr(1) == path_ ? static_cast<State>(text[0]) : State::kUnknown;
 }
 
-Result<void> LocalDirectory::record(State state) const {
+Result<void> LocalDirectory::record(State state, const std::string& path) const {
   MK_TRY(make_dirs(records_, 0700));
-  return write_file(records_ + volume_, static_cast<char>(state) + path_, 0600);
+  return write_file(records_ + volume_, static_cast<char>(state) + (path.empty() ? path_ : path), 0600);
+}
+
+bool LocalDirectory::is_lost() const {
+  if (reported_ == api::volume::kDataStartEmpty || file_exists(path_)) return false;
+  const State recorded = state();
+  return !reported_.empty() || recorded == State::kOwned || recorded == State::kFound;
+}
+
+std::string_view LocalDirectory::observe() const {
+  if (file_exists(path_)) return api::volume::kDataPresent;
+  return is_lost() ? api::volume::kDataMissing : std::string_view();
 }
 
 Result<void> LocalDirectory::forget() const {
@@ -140,8 +156,9 @@ Result<void> LocalDirectory::create() const {
   const State before = state();
   const bool used = before == State::kOwned || before == State::kFound;
   const bool exists = file_exists(path_);
-  // Creating it again would hide the data when its disk returns. A hostPath volume asks for just that.
-  if (used && !exists && !host_path_) return missing_directory(path_);
+  if (is_lost())
+    return Error(Reason::kNotFound, missing_directory(path_).message() +
+                                        ". The volume has had data; `mk doctor` shows how to start empty");
   if (base_.empty() && exists && before != State::kCreating) return used ? ok() : record(State::kFound);
   MK_ASSIGN(const UniqueFd parent, open_parent(true));
   struct stat info;
@@ -183,6 +200,39 @@ Result<void> LocalDirectory::remove() const {
     (void)ProjectQuota(directory->get(), volume_).release();
   auto removed = remove_tree(descriptor_path(parent->get()) + "/" + name_);
   return removed.ok() ? ok() : Result<void>(std::move(removed).error().wrap(path_));
+}
+
+// The new name keeps a later volume with the same pathPattern from adopting the data.
+Result<void> LocalDirectory::set_aside() const {
+  const std::string name =
+      ("deleted-" + (name_.starts_with(volume_) ? name_ : volume_ + "_" + name_)).substr(0, NAME_MAX);
+  const std::string aside = path_.substr(0, path_.rfind('/') + 1) + name;
+  const bool is_own = base_.empty() ? below_folder(node_folder_, path_) : state() == State::kOwned;
+  if (is_own && file_exists(path_)) {
+    MK_ASSIGN(const UniqueFd parent, open_parent(false));
+    if (::renameat(parent.get(), name_.c_str(), parent.get(), name.c_str()) != 0)
+      return sys_error("rename", path_);
+  }
+  // A directory on a disk that is not mounted is reported when the disk returns.
+  return record(State::kFound, file_exists(aside) ? aside : path_);
+}
+
+std::vector<std::string> find_leftovers(const std::string& data_dir,
+                                        const std::vector<api::Object>& volumes) {
+  std::set<std::string_view> names, paths;
+  for (const api::Object& volume : volumes) {
+    names.insert(volume.name());
+    paths.insert(path_on_node(volume));
+  }
+  std::set<std::string> out;
+  const std::string records = data_dir + kLocalPathRecords;
+  for (const std::string& name : names_in(records)) {
+    if (names.contains(name)) continue;
+    const std::string text = read_file(records + name).value_or("");
+    if (text.size() > 1 && !paths.contains(text.substr(1)) && file_exists(text.substr(1)))
+      out.insert(text.substr(1));
+  }
+  return {out.begin(), out.end()};
 }
 
 }  // namespace mk::kubelet

@@ -2,6 +2,7 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "context/context.h"
 #include "mk/base/unique_fd.h"
@@ -18,29 +19,37 @@ class LocalDirectory {
  public:
   LocalDirectory(const KubeletOptions& options, const api::Object& volume);
 
-  // Creates the directory at its first use, writable for pods of any user, and enforces its quota.
+  // Creates the directory at its first use, writable for pods of any user, and enforces its quota. kNotFound:
+  // the volume has had a directory, and an empty one would be a substitute.
   Result<void> make() const;
+  // What the annotation mk.io/local-path-data should say now; "" before the first use.
+  std::string_view observe() const;
   // Raises the quota of a directory that exists to the volume's capacity.
   Result<void> grow() const;
   // Removes the directory and its content, or logs why it stays.
   Result<void> remove() const;
+  // Renames the directory instead, and keeps its record, by which find_leftovers() reports it.
+  Result<void> set_aside() const;
   // Removes the record.
   Result<void> forget() const;
 
  private:
   enum class State : char { kUnknown = '?', kCreating = 'c', kOwned = 'o', kFound = 'f' };
   State state() const;
-  Result<void> record(State state) const;
+  bool is_lost() const;
+  Result<void> record(State state, const std::string& path = "") const;
   Result<void> disown_overlapping() const;
   Result<void> create() const;
   Result<UniqueFd> open_parent(bool create) const;
   Result<UniqueFd> open_directory() const;
   Result<void> blame_quota(Result<void> result) const;
 
-  std::string records_, volume_, node_folder_, base_, path_, name_;
-  bool host_path_;
+  std::string records_, volume_, node_folder_, base_, path_, name_, reported_;
   std::optional<std::int64_t> quota_;  // in bytes
 };
+
+// The directories that this node has records of, and that none of these volumes has. Sorted. Blocking.
+std::vector<std::string> find_leftovers(const std::string& data_dir, const std::vector<api::Object>& volumes);
 
 // The size that a local-path PersistentVolume is held to, if any.
 std::optional<std::int64_t> volume_quota_of(const api::Object& volume);

@@ -3,10 +3,13 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <tuple>
 
 #include "context/events.h"
+#include "mk/api/resource.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/log.h"
+#include "mk/base/strings.h"
 #include "view/owned.h"
 #include "volumes/local_directory.h"
 
@@ -35,10 +38,37 @@ bool to_be_removed(const api::Object& volume) {
          !has_finalizer(volume, "kubernetes.io/pv-protection");
 }
 
+// A server of an earlier release refuses the annotation, which is no error.
+rt::Task<Result<void>> report_local_data(Context& context, api::Object volume, std::string_view state) {
+  if (state.empty() || volume.annotation(kLocalPathData) == state) co_return ok();
+  api::Draft<corev1::PersistentVolume> change;
+  change.metadata().annotations()[kLocalPathData].set(state);
+  change.metadata().uid().set(volume.uid());
+  // An outdated view must not overwrite the operator's decision to start empty.
+  if (state == kDataMissing) change.metadata().resource_version().set(volume.resource_version());
+  auto done = co_await context.client.patch(kVolumes, volume.key(), "", client::PatchType::kMerge,
+                                            change.patch(), client::WriteOptions());
+  if (done.ok() || done.error().is(Reason::kForbidden) || done.error().is(Reason::kNotFound)) co_return ok();
+  co_return std::move(done).error().wrap("record the directory of volume " + std::string(volume.name()));
+}
+
 }  // namespace
 
-LocalPaths::LocalPaths(Context& context)
+rt::Task<Result<void>> prepare_local_directory(Context& context, api::Object volume) {
+  auto work = [directory = LocalDirectory(context.options, volume)] {
+    const bool was_there = directory.observe() == kDataPresent;
+    auto made = directory.make();
+    return std::tuple(was_there, std::move(made), directory.observe());
+  };
+  const auto [was_there, made, state] = co_await context.pool.run(std::move(work));
+  if (was_there && context.options.offline()) co_return made;
+  const auto reported = co_await report_local_data(context, std::move(volume), state);
+  co_return made.ok() ? reported : made;
+}
+
+LocalPaths::LocalPaths(Context& context, std::function<const api::Object&()> node)
     : context_(context),
+      node_(std::move(node)),
       volumes_(context.client, context.clock, context.random, kVolumes, "",
                of_node(context.options.node_name)) {
   volumes_.on_change([this](const api::Object&, const api::Object&) {
@@ -57,20 +87,60 @@ rt::Task<> LocalPaths::run() {
   co_await volumes_.wait_synced();
   while (true) {
     dirty_ = false;
+    awaits_operator_ = false;
     bool failed = false;
-    for (const auto& volume : volumes_.all()) {
-      const bool removes = to_be_removed(volume);
-      auto step = removes ? remove(volume) : grow(volume);
-      auto done = co_await std::move(step);
-      if (done.ok()) continue;
+    const auto check = [&failed](const Result<void>& done, const char* message, std::string_view name) {
+      if (done.ok()) return;
       failed = true;
-      kLog.warn(
-          removes ? "cannot remove a local volume, will retry" : "cannot resize a local volume, will retry",
-          "volume", volume.name(), "error", done.error().message());
+      if (!done.error().is(Reason::kConflict))
+        kLog.warn(message, "name", name, "error", done.error().message());
+    };
+    for (const auto& volume : volumes_.all()) {
+      if (to_be_removed(volume)) {
+        check(co_await remove(volume), "cannot remove a local volume, will retry", volume.name());
+        continue;
+      }
+      check(co_await grow(volume), "cannot resize a local volume, will retry", volume.name());
+      check(co_await observe(volume), "cannot report a local volume, will retry", volume.name());
     }
+    check(co_await report_leftovers(), "cannot report leftover volumes, will retry",
+          context_.options.node_name);
     if (failed) co_await context_.clock.sleep_for(kRetry);
-    while (!dirty_ && !failed) co_await changed_.wait();
+    if (!failed && !dirty_ && awaits_operator_)
+      co_await context_.clock.wait_until(changed_, context_.clock.mono() + 2 * kRetry);
+    while (!dirty_ && !failed && !awaits_operator_) co_await changed_.wait();
   }
+}
+
+rt::Task<Result<void>> LocalPaths::observe(api::Object volume) {
+  if (context_.options.offline()) co_return ok();
+  auto work = [directory = LocalDirectory(context_.options, volume)] { return directory.observe(); };
+  const std::string_view state = co_await context_.pool.run(std::move(work));
+  awaits_operator_ = awaits_operator_ || state == kDataMissing;
+  co_return co_await report_local_data(context_, std::move(volume), state);
+}
+
+rt::Task<Result<void>> LocalPaths::report_leftovers() {
+  constexpr std::size_t kReportedMax = 20;
+  if (context_.options.offline()) {
+    awaits_operator_ = true;  // the saved state may lack volumes
+    co_return ok();
+  }
+  auto work = [data = context_.options.data_dir, volumes = std::vector<api::Object>(volumes_.all())] {
+    return find_leftovers(data, volumes);
+  };
+  auto paths = co_await context_.pool.run(std::move(work));
+  awaits_operator_ = awaits_operator_ || !paths.empty();
+  paths.resize(std::min(paths.size(), kReportedMax));
+  const std::string text = join(paths, "\n");
+  if (node_().annotation(kLocalPathLeftovers) == text) co_return ok();
+  api::Draft<corev1::Node> change;
+  const auto annotation = change.metadata().annotations()[kLocalPathLeftovers];
+  text.empty() ? annotation.set_null() : annotation.set(text);
+  MK_CO_TRY(co_await context_.client.patch(api::resources::kNodes, api::Key("", context_.options.node_name),
+                                           "", client::PatchType::kMerge, change.patch(),
+                                           client::WriteOptions()));
+  co_return ok();
 }
 
 rt::Task<Result<void>> LocalPaths::grow(api::Object volume) {
@@ -90,7 +160,9 @@ rt::Task<Result<void>> LocalPaths::remove(api::Object volume) {
   quotas_.erase(std::string(volume.name()));
   const bool data_too = corev1::PersistentVolume(volume).spec().persistent_volume_reclaim_policy() ==
                         corev1::PersistentVolumeReclaimPolicy::kDelete;
-  auto work = [directory = LocalDirectory(context_.options, volume), data_too]() -> Result<void> {
+  auto work = [directory = LocalDirectory(context_.options, volume), data_too,
+               keeps = !volume.annotation(kLocalPathKeep).empty()]() -> Result<void> {
+    if (keeps) return directory.set_aside();
     if (data_too) MK_TRY(directory.remove());
     return directory.forget();
   };

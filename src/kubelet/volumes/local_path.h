@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <map>
 #include <string>
 
@@ -12,22 +13,31 @@ namespace mk::kubelet {
 // The node's side of mk's local-path volumes. The API's side makes and deletes the PersistentVolumes; their
 // directories are made when they are first mounted, and removed here once a volume is being deleted and no
 // claim has it any more. Only then is the finalizer taken off that holds the volume object. Quotas follow
-// their volumes' capacity.
+// their volumes' capacity. Each volume says whether its directory is there, and the Node names the
+// directories that have no volume.
 class LocalPaths {
  public:
-  explicit LocalPaths(Context& context);
+  LocalPaths(Context& context, std::function<const api::Object&()> node);
   void start(rt::Group& group);
 
  private:
   rt::Task<> run();
   rt::Task<Result<void>> remove(api::Object volume);
   rt::Task<Result<void>> grow(api::Object volume);
+  rt::Task<Result<void>> observe(api::Object volume);
+  rt::Task<Result<void>> report_leftovers();
 
   Context& context_;
+  std::function<const api::Object&()> node_;
   client::Informer volumes_;
   rt::Event changed_;
   std::map<std::string, std::int64_t> quotas_;  // the sizes that grow() has applied, by volume
   bool dirty_ = false;
+  bool awaits_operator_ = false;  // a directory is missing or left over, which no event would tell the end of
 };
+
+// Makes the volume's directory ready for a pod. A new directory is on record in the API before the pod can
+// write.
+rt::Task<Result<void>> prepare_local_directory(Context& context, api::Object volume);
 
 }  // namespace mk::kubelet

@@ -23,10 +23,12 @@ struct Disks {
     options.local_path_folder = dir.path() + "/storage";
     REQUIRE(make_dirs(second).ok());
   }
-  LocalDirectory volume(const char* name, const std::string& path, const std::string& base = "") const {
+  LocalDirectory volume(const char* name, const std::string& path, const std::string& base = "",
+                        const char* data = "") const {
     api::Json json = api::JsonObject();
     api::set(json, "metadata.name", name);
-    api::set(json, "metadata.annotations", api::JsonObject{{"mk.io/local-path-folder", base}});
+    api::set(json, "metadata.annotations",
+             api::JsonObject{{"mk.io/local-path-folder", base}, {"mk.io/local-path-data", data}});
     api::set(json, "spec.local.path", api::text(path));
     return LocalDirectory(options, api::Object(json));
   }
@@ -171,4 +173,33 @@ TEST_CASE("the path of a local-path volume follows no link below its base direct
   for (const char* below : {"/ns", "/ns/new", "/../outside/new", "/..", "/", "x/new"})
     CHECK_FALSE(disks.volume("w", disks.second + below, disks.second).make().ok());
   CHECK(names_in(outside) == std::vector<std::string>{"claim"});
+}
+
+TEST_CASE("a volume that has had data gets an empty directory on another disk only at the operator's word") {
+  const Disks disks;
+  const std::string path = disks.options.local_path_folder + "/pvc-1_ns_name";
+  CHECK(disks.volume("v", path).observe().empty());
+  for (const char* data : {"present", "missing"}) {
+    CHECK_FALSE(disks.volume("v", path, "", data).make().ok());
+    CHECK(disks.volume("v", path, "", data).observe() == "missing");
+  }
+  CHECK(disks.volume("v", path, "", "start-empty").observe().empty());
+  REQUIRE(disks.volume("v", path, "", "start-empty").make().ok());
+  CHECK(disks.volume("v", path).observe() == "present");
+}
+
+TEST_CASE(
+    "a directory that is set aside keeps its data under another name, and is reported until it is gone") {
+  const Disks disks;
+  const auto volume = disks.volume("v", disks.second + "/ns/claim", disks.second);
+  REQUIRE(volume.make().ok());
+  REQUIRE(write_file(disks.second + "/ns/claim/data", "").ok());
+  const std::string aside = disks.second + "/ns/deleted-v_claim";
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    REQUIRE(volume.set_aside().ok());
+    CHECK(find_leftovers(disks.options.data_dir, {}) == std::vector{aside});
+  }
+  CHECK(file_exists(aside + "/data"));
+  REQUIRE(remove_tree(aside).ok());
+  CHECK(find_leftovers(disks.options.data_dir, {}).empty());
 }

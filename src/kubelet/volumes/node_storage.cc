@@ -12,6 +12,7 @@
 #include "volumes/file_systems.h"
 #include "volumes/host_path.h"
 #include "volumes/local_directory.h"
+#include "volumes/local_path.h"
 #include "volumes/loop_device.h"
 #include "volumes/ownership.h"
 #include "volumes/volume.h"
@@ -119,10 +120,7 @@ rt::Task<Result<void>> set_up_node_storage(PodSite& site, Volume& volume, Volume
     co_return ok();
   }
   if (!source.persistent.label(kLocalPathNode).empty()) {
-    auto make = [directory = LocalDirectory(site.context.options, source.persistent)] {
-      return directory.make();
-    };
-    MK_CO_TRY(co_await site.context.pool.run(std::move(make)));
+    MK_CO_TRY(co_await prepare_local_directory(site.context, source.persistent));
     volume.has_quota = volume_quota_of(source.persistent).has_value();
   }
   // Other hostPath volumes belong to the host. A directory of local-path was created for its claim.
