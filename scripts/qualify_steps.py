@@ -66,6 +66,7 @@ def tests(folder: Path, previous: str, minutes: int) -> list[Step]:
         Step("pairs", 6, f"{DEV}; {SYSTEM} --only-long test_pairs"),
         Step("generated", minutes + 12, f"{asan}; test/system/generated/run.py --mk build/asan/mk --minutes {minutes} 1000"),
         Step("history", minutes + 4, f"{DEV}; {other} test/system/history/run.py --minutes {minutes} 1000", ("previous",)),
+        Step("life", minutes + 6, f"{DEV}; test/system/life/run.py --minutes {minutes} 1000"),
         Step("routing", minutes + 1, f"{DEV}; MK_ROUTING_MINUTES={minutes} {SYSTEM} --only-long test_ingress_generated"),
         Step("slow-start-asan", 5, f"{asan}; {SYSTEM} --long --mk build/asan/mk test_slow_start"),
         Step("threads", 16, "scripts/test_threads.sh"),
