@@ -1,4 +1,4 @@
-"""Snapshots in SeaweedFS, with the commands of docs/backup.md."""
+"""Snapshots in SeaweedFS, with the commands of docs/backup.md and docs/recovery.md."""
 
 import json
 import os
@@ -72,7 +72,7 @@ class ObjectStore(unittest.TestCase):
         lost.kill()
 
         write(new, "config.yaml", config)
-        listing, restore = section_blocks("backup.md", "Restoring on a new machine")
+        listing, restore = section_blocks("recovery.md", "Restoring on a new machine")
         self.assertIn(f"s3://{BUCKET}/shop/{name}", shell(new, listing).stdout)
         shell(new, restore, SNAPSHOT=name)
         api = new.start().client(lost.credentials())
@@ -89,7 +89,7 @@ class ObjectStore(unittest.TestCase):
         cluster.api.create(MAPS, {"metadata": {"name": "later"}})
         cluster.stop()
         shutil.rmtree(cluster.data + "/server/snapshots")
-        listing, restore = section_blocks("backup.md", "Restoring on an existing server")
+        listing, restore = section_blocks("recovery.md", "Restoring on an existing server")
         self.assertIn(name, shell(cluster, listing).stdout)
         shell(cluster, restore, SNAPSHOT=name)
         cluster.start().api.expect(404, "GET", MAPS + "/later")

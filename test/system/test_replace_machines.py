@@ -1,4 +1,4 @@
-"""`kubectl delete node` frees a name and removes a server, with the commands of docs/servers.md."""
+"""`kubectl delete node` frees a name and removes a server, with the commands of docs/recovery.md."""
 
 import pathlib
 import shutil
@@ -61,7 +61,7 @@ class ReplaceMachines(unittest.TestCase):
         lost.begin()
         wait_logged("another server has the address", lost)
         self.assertEqual({each["id"] for each in servers(first)}, before)
-        delete, verify = section_blocks("servers.md", "Replacing a server")
+        delete, verify = section_blocks("recovery.md", "Replacing a machine")
         shell(first, delete, NODE=lost.host.name)
         lost.wait_started(60).wait_ready(lost.host.name)
         eventually(lambda: roles(first) == ["leader", "voter", "voter"], 30, "three voters")
@@ -82,13 +82,12 @@ class ReplaceMachines(unittest.TestCase):
         second.kill()
         first.wait_diagnosis("QuorumLost")
         first.kill()
-        shell(first, *section_blocks("servers.md", "Recovering from a lost quorum"))
+        shell(first, *section_blocks("recovery.md", "Recovering from a lost quorum"))
         first.start().api.create(MAPS, {"metadata": {"name": "writable"}})
         self.assertEqual(roles(first), ["leader"])
 
-        [move] = section_blocks("servers.md", "Rejoining a server")
         former = claim(first, third.host.name)["server"]
-        shell(third, move.replace("/var/lib/mk", third.data))
+        shell(third, *section_blocks("recovery.md", "Rejoining a machine"))
         third.start()
         eventually(lambda: roles(first) == ["leader", "voter"], 30, "two voters")
         eventually(lambda: claim(first, third.host.name)["server"] != former, 30, "the claim of the new member")
