@@ -80,6 +80,16 @@ class Service(unittest.TestCase):
         self.expect(b"STATUS=--cluster-cidr must be")
         self.assertEqual(eventually(lambda: self.cluster.server.exit_code, 20, "the server's end"), 78)
 
+    def test_a_damaged_file_does_not_end_the_restarts(self):
+        self.cluster.agent = False
+        self.start()
+        self.cluster.wait_started().stop()
+        os.remove(self.cluster.data + "/server/key-copies")
+        with open(self.cluster.data + "/server/server-id", "w", encoding="ascii") as out:
+            out.write("rubbish")
+        self.start()
+        self.assertEqual(eventually(lambda: self.cluster.server.exit_code, 20, "the server's end"), 1)
+
     def restarted(self, name):
         found = self.cluster.pod(self.space, name)
         return is_ready(found) and found["status"]["containerStatuses"][0]["restartCount"] == 1

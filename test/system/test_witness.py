@@ -3,6 +3,7 @@
 import base64
 import os
 import random
+import shutil
 import sqlite3
 import stat
 import unittest
@@ -11,6 +12,7 @@ from contextlib import closing
 from lab import fixture
 from lab.cluster import PORT, Cluster, is_ready, tail
 from lab.fixture import pod
+from lab.manual import section_blocks, shell
 from lab.servers import MAPS, join, leader_of, roles, servers
 from lab.wait import eventually
 from lab.witness import Site, Witness
@@ -69,6 +71,36 @@ class TwoServers(unittest.TestCase):
             rows = database.execute("SELECT value FROM changes WHERE CAST(key AS TEXT) LIKE 'secrets/default/%'").fetchall()
         self.assertEqual(len(rows), len(names))
         return [value[at:at + 32] for (value,) in rows for at in range(500, 2500, 500)]
+
+    def test_a_server_continues_with_the_store_of_the_witness_which_only_servers_get(self):
+        self.add_witness()
+        first = self.first
+        create(first, "kept")
+        self.second.kill()
+        create(first, "acknowledged-by-the-witness")
+        first.kill()
+        shutil.rmtree(first.data + "/server/db")
+        first.begin()
+        first.wait_diagnosis("OnlyWitnessIntact", 90)
+        self.assertEqual(stat.S_IMODE(os.stat(first.data + "/server").st_mode), 0o700)
+
+        def ask(holder=None, cluster=None):
+            tls = holder and ["--cert", holder + ".crt", "--key", holder + ".key"] or []
+            with open(first.data + "/server/cluster-id", encoding="ascii") as known:
+                header = f"Mk-Cluster: {cluster or known.read().strip()}"
+            return first.host.run("curl", "-sk", "-o/dev/null", "-w%{http_code}", "-H", header, *tls,
+                                  f"https://{self.witness.host.at(2380)}/mk-peer/v1/state", check=False).stdout
+
+        own = first.data + "/server/tls/"
+        self.assertEqual([ask(own + "peer"), ask(), ask(own + "admin"), ask(self.witness.data + "/server/tls/peer"),
+                          ask(own + "peer", "another")], ["200"] + ["403"] * 4)
+
+        first.stop()
+        self.assertIn("--cluster-reset-accept-losses", shell(first, "mk server --cluster-reset", check=False).stderr)
+        shell(first, *section_blocks("recovery.md", "Continuing with the store of the witness"))
+        first.start()
+        for name in ("kept", "acknowledged-by-the-witness"):
+            first.api.get(f"{MAPS}/{name}")
 
     def test_the_witness_keeps_no_secret_and_no_key_but_its_own(self):
         pieces = self.store_secrets(["kept", "deleted"])
