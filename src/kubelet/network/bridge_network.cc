@@ -571,6 +571,10 @@ rt::Task<Result<std::vector<std::string>>> BridgeNetwork::attach(std::string san
 }
 
 // The device goes with the pod's namespace; deleting it here would block for the kernel's grace period.
+bool BridgeNetwork::connects(const std::string& sandbox_id) const {
+  return !has_lost_link(sandbox_id);
+}
+
 rt::Task<Result<void>> BridgeNetwork::detach(std::string sandbox_id) {
   auto work = [shared = shared_, sandbox_id]() -> Result<void> {
     // A connection that was open when its program died can keep the pod's namespace for minutes, and it

@@ -35,6 +35,7 @@ class BridgeNetwork final : public PodNetwork, public PodAttachments {
 
   rt::Task<Result<std::vector<std::string>>> attach(std::string sandbox_id, int pid, SandboxConfig) override;
   rt::Task<Result<void>> detach(std::string sandbox_id) override;
+  bool connects(const std::string& sandbox_id) const override;
   rt::Task<Result<void>> set_host_ports(std::vector<HostPort> ports) override;
 
   struct Ranges {  // of one family

@@ -122,6 +122,24 @@ TEST_CASE("pods reach each other, on one node and over the VXLAN", "[root]") {
   one.leave();
 }
 
+TEST_CASE("a sandbox whose stop was interrupted is not adopted without its network", "[root]") {
+  if (skip_without_network()) return;
+  const Namespace one, two;
+  connect(one, two);
+  NetNode net(one, "10.42.1.0/24", "192.168.77.1");
+  TestNode& node = *net.node;
+  const auto intact = node.sandbox({}), detached = node.sandbox({}), recorded = node.sandbox({});
+  REQUIRE(run(net.loop, net.network.detach(detached.id)).ok());
+  const auto record = node.dir + "/run/pods/" + recorded.id + "/sandbox.json";
+  auto json = *api::parse_json(*read_file(record));
+  api::set(json, "networked", false);
+  REQUIRE(write_file(record, api::to_json(json)).ok());
+  node.make_runtime();
+  CHECK(run(node.loop, node.runtime->pod(intact.pod_uid))->sandbox.ready);
+  CHECK_FALSE(run(node.loop, node.runtime->pod(detached.pod_uid))->sandbox.ready);
+  CHECK_FALSE(run(node.loop, node.runtime->pod(recorded.pod_uid))->sandbox.ready);
+}
+
 TEST_CASE("nodes on one network are sent to without VXLAN where that is wanted", "[root]") {
   if (skip_without_network()) return;
   const Namespace one, two;

@@ -57,7 +57,7 @@ rt::Task<Result<void>> NodeNetwork::tear_down() {
 }
 
 bool NodeNetwork::connects(const std::string& sandbox_id) const {
-  return cni_.connects(sandbox_id) == with_plugins_;
+  return cni_.connects(sandbox_id) == with_plugins_ && (with_plugins_ || own_.connects(sandbox_id));
 }
 
 rt::Task<Result<std::vector<std::string>>> NodeNetwork::attach(std::string sandbox_id, int pid,

@@ -1,6 +1,9 @@
 #include "network/pod_link.h"
 
 #include <fcntl.h>
+#include <net/if.h>
+
+#include <cerrno>
 
 #include "files/digest.h"
 #include "network/devices.h"
@@ -66,6 +69,13 @@ Result<void> connect_pod(const BridgeNetwork::Plan& plan, const std::vector<IpAd
 Result<void> disconnect_pod(Netlink& netlink, const std::string& sandbox_id) {
   MK_TRY(netlink.delete_link(kFirstReleaseNaming.name_for(sandbox_id)));
   return netlink.delete_link(kLinkNaming.name_for(sandbox_id));
+}
+
+bool has_lost_link(const std::string& sandbox_id) {
+  const auto is_absent = [&sandbox_id](const LinkNaming& naming) {
+    return ::if_nametoindex(naming.name_for(sandbox_id).c_str()) == 0 && errno == ENODEV;
+  };
+  return is_absent(kLinkNaming) && is_absent(kFirstReleaseNaming);
 }
 
 Result<bool> repair_pod_links(Netlink& netlink, int bridge) {

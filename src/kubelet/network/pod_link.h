@@ -16,6 +16,7 @@ bool is_pod_link(std::string_view name);
 Result<void> connect_pod(const BridgeNetwork::Plan& plan, const std::vector<IpAddress>& addresses,
                          const std::string& sandbox_id, const std::string& namespace_path);
 Result<void> disconnect_pod(Netlink& netlink, const std::string& sandbox_id);
+bool has_lost_link(const std::string& sandbox_id);  // false if the kernel cannot be asked
 
 // Attaches the links that another program has detached from the bridge or set down. True if there was one.
 Result<bool> repair_pod_links(Netlink& netlink, int bridge);

@@ -95,8 +95,10 @@ rt::Task<> RuncRuntime::adopt(std::string folder) {
     std::vector<std::string> request = {"list"};  // the events it brings fill in the states
     auto listed = co_await sandbox->link->request(std::move(request));
     if (listed.ok()) report_protocol_version(sandbox->status.id, *listed);
-    // A crash while it was made left a record without the supervisor's pid, or without an address.
-    const bool whole = sandbox->supervisor != 0 && (!sandbox->networked || is_connected(*sandbox));
+    // A crash while it was made or stopped left it without the supervisor's pid, or without its network.
+    const bool needs_network = !sandbox->config.host_network && network_ != nullptr;
+    const bool whole =
+        sandbox->supervisor != 0 && (sandbox->networked ? is_connected(*sandbox) : !needs_network);
     sandbox->status.ready = listed.ok() && whole;
     std::vector<Container> unknown;
     for (const auto& [id, container] : sandbox->containers)
