@@ -39,7 +39,6 @@
 #include "mk/proxy/virtual_ip.h"
 #include "mk/quorum/replicated_store.h"
 #include "mk/quorum/witness.h"
-#include "mk/rt/backoff.h"
 #include "mk/rt/group.h"
 #include "mk/rt/server_process.h"
 #include "mk/snapshots/keeper.h"
@@ -109,7 +108,6 @@ class ServerRole : public instance::Role {
   rt::Task<Result<api::Json>> operate_on_nodes(apiserver::OperationCall call);
   rt::Task<Result<api::Json>> operate_on_health(apiserver::OperationCall call);
   std::vector<std::uint64_t> server_ids() const;
-  rt::Task<> check_join_address();
   rt::Task<> keep_certificates();
   Result<void> use_certificates();
   void use_authorities();
@@ -361,14 +359,6 @@ rt::Task<Result<api::Json>> ServerRole::operate_on_health(apiserver::OperationCa
   co_return co_await report_health(process_, options_, std::move(findings), std::move(call));
 }
 
-// A server that has a cluster does not join, whatever --join says. One of several has evidently joined.
-rt::Task<> ServerRole::check_join_address() {
-  for (rt::Backoff retry(std::chrono::seconds(5), std::chrono::hours(1)); server_ids().size() == 1;) {
-    if (co_await instance::report_other_cluster(process_, options_, files_.ca.trusted())) co_return;
-    co_await process_.clock->sleep_for(retry.next());
-  }
-}
-
 // Certificates end while mk runs, and clocks are corrected.
 rt::Task<> ServerRole::keep_certificates() {
   for (;;) {
@@ -579,7 +569,9 @@ rt::Task<Result<void>> ServerRole::start_node() {
 }
 
 rt::Task<Result<void>> ServerRole::start_maintenance() {
-  if (!options_.join.empty()) tasks_.spawn("check --join", check_join_address());
+  if (!options_.join.empty())
+    tasks_.spawn("check --join",
+                 check_join_address(process_, options_, files_, [this] { return server_ids().size() == 1; }));
   tasks_.spawn("keep certificates", keep_certificates());
   authorities_.start(*admin_, [this] { return store_->status().leading; });
   MK_CO_TRY(apply_manifests(*admin_));

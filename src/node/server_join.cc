@@ -7,6 +7,7 @@
 #include "mk/instance/cluster_secrets.h"
 #include "mk/instance/join.h"
 #include "mk/net/client.h"
+#include "mk/rt/backoff.h"
 
 namespace mk::node {
 
@@ -80,6 +81,14 @@ rt::Task<Result<void>> ask_to_be_added(instance::Process& process, const instanc
       kLog.warn("cannot join the cluster yet, will retry", "server", options.join, "error",
                 added.error().message());
     co_await process.clock->sleep_for(kRetryAfter);
+  }
+}
+
+rt::Task<> check_join_address(instance::Process& process, const instance::Options& options,
+                              const instance::ServerFiles& files, std::function<bool()> is_alone) {
+  for (rt::Backoff retry(std::chrono::seconds(5), std::chrono::hours(1)); is_alone();) {
+    if (co_await instance::report_other_cluster(process, options, files.ca.trusted())) co_return;
+    co_await process.clock->sleep_for(retry.next());
   }
 }
 

@@ -431,7 +431,8 @@ class OtherStates(unittest.TestCase):
         refused = self.machine.take(check=False)
         self.assertEqual(refused.returncode, 1)
         self.assertRegex(refused.stderr, "neither .*state.db nor")
-        started = self.cluster.host.run(fixture.lab.mk, "server", "--data-dir", self.k3s.data, "--config", "/dev/null", check=False)
+        started = self.cluster.host.run(fixture.lab.mk, "server", "--data-dir", self.k3s.data, "--config", "/dev/null",
+                                        check=False)
         self.assertRegex(started.stderr + started.stdout, "mk migrate --from k3s")
 
 

@@ -71,7 +71,8 @@ class ConfigurationFile(OnSite):
     def start_with(self, config):
         flags = [f"--{key}={value}" for key, value in self.settings.items()]
         open(self.site.log, "wb").close()
-        self.site.server = self.host.start(self.site.log, *self.site.words("server", "--disable-agent", "--config", config, *flags))
+        words = self.site.words("server", "--disable-agent", "--config", config, *flags)
+        self.site.server = self.host.start(self.site.log, *words)
         return self.site.outcome()
 
     def test_a_missing_file_creates_no_cluster_and_is_reported_in_an_existing_one(self):

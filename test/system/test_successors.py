@@ -34,8 +34,8 @@ def save(cluster):
 
 
 def findings(machine):
-    done = machine.host.run(fixture.lab.mk, "doctor", "--data-dir", machine.data, "--config", f"{machine.host.folder}/config.yaml",
-                            "-o", "json", check=False)
+    done = machine.host.run(fixture.lab.mk, "doctor", "--data-dir", machine.data,
+                            "--config", f"{machine.host.folder}/config.yaml", "-o", "json", check=False)
     return {each["reason"]: each for each in json.loads(done.stdout)["items"]}
 
 

@@ -87,30 +87,8 @@ std::optional<doctor::Finding> examine_snapshot_age(const instance::Options& opt
                          "mk snapshot save");
 }
 
-}  // namespace
-
-std::vector<doctor::Finding> examine_machine(const instance::Options& options) {
-  std::vector<doctor::Finding> out;
+void examine_membership(const instance::Options& options, std::vector<doctor::Finding>& out) {
   const std::string& data = options.data_dir;
-  std::set<dev_t> devices;
-  for (const std::string& directory : {data, options.paths().server(), options.paths().agent()}) {
-    struct stat info {};
-    if (::stat(directory.c_str(), &info) == 0 && !devices.insert(info.st_dev).second) continue;
-    if (auto found = examine_disk(directory)) out.push_back(std::move(*found));
-  }
-  if (const auto why = instance::read_health_note(data, instance::HealthNote::kFailure); !why.empty()) {
-    out.push_back(machine_finding(
-        "Failed", why,
-        why.find(advice::kRejoin) == std::string::npos
-            ? "systemctl restart mk    # after you removed the cause"
-            : advice::kRejoin + std::string("    # after you set --join and a current token")));
-  } else if (instance::has_mk_exited(data)) {
-    out.push_back(machine_finding("NotRunning", "mk is not running", "systemctl start mk"));
-  } else if (const auto changed = changed_start_inputs(data); !changed.empty()) {
-    out.push_back(machine_finding("RestartDue",
-                                  "mk has not restarted since a change of " + join(changed, " and "),
-                                  "systemctl restart mk"));
-  }
   if (file_exists(options.paths().witness_state()))
     out.push_back(machine_finding(
         "OnlyWitnessIntact",
@@ -139,6 +117,57 @@ std::vector<doctor::Finding> examine_machine(const instance::Options& options) {
            !at.empty())
     out.push_back({"cluster", "servers from before a reset or a restore still run another cluster at " + at,
                    "systemctl stop mk    # on each of them; then rejoin it", "FormerServersRunning"});
+  if (const auto at = instance::read_health_note(data, instance::HealthNote::kOtherCluster); !at.empty())
+    out.push_back(machine_finding(
+        "OtherCluster", "the server at " + at + " belongs to another cluster than this machine",
+        advice::kRejoin +
+            std::string("    # only to leave the present cluster, with a token of the other one")));
+}
+
+void examine_backups(const instance::Options& options, std::vector<doctor::Finding>& out) {
+  const std::string& data = options.data_dir;
+  if (const auto why = instance::read_health_note(data, instance::HealthNote::kSnapshot); !why.empty())
+    out.push_back(
+        machine_finding("SnapshotFailed", "the last scheduled snapshot failed: " + why, "mk snapshot save"));
+  if (file_exists(options.paths().token_changed_mark()) &&
+      !snapshots::Places::local(options).here().value_or(std::vector<snapshots::Snapshot>()).empty())
+    out.push_back(machine_finding(
+        "SnapshotsNeedPreviousToken",
+        "the server token has changed since the newest snapshot, which opens only with " +
+            options.paths().previous_token(),
+        "mk snapshot save    # on that machine; then keep the new token outside the cluster"));
+  if (const auto at = instance::read_health_note(data, instance::HealthNote::kPredecessor); !at.empty())
+    out.push_back(predecessor_finding(at));
+  if (const auto why = instance::read_health_note(data, instance::HealthNote::kBucket); !why.empty())
+    out.push_back(machine_finding("BucketFailing", "snapshots do not reach the S3 bucket: " + why,
+                                  "mk snapshot save    # after you removed the cause"));
+}
+
+}  // namespace
+
+std::vector<doctor::Finding> examine_machine(const instance::Options& options) {
+  std::vector<doctor::Finding> out;
+  const std::string& data = options.data_dir;
+  std::set<dev_t> devices;
+  for (const std::string& directory : {data, options.paths().server(), options.paths().agent()}) {
+    struct stat info {};
+    if (::stat(directory.c_str(), &info) == 0 && !devices.insert(info.st_dev).second) continue;
+    if (auto found = examine_disk(directory)) out.push_back(std::move(*found));
+  }
+  if (const auto why = instance::read_health_note(data, instance::HealthNote::kFailure); !why.empty()) {
+    out.push_back(machine_finding(
+        "Failed", why,
+        why.find(advice::kRejoin) == std::string::npos
+            ? "systemctl restart mk    # after you removed the cause"
+            : advice::kRejoin + std::string("    # after you set --join and a current token")));
+  } else if (instance::has_mk_exited(data)) {
+    out.push_back(machine_finding("NotRunning", "mk is not running", "systemctl start mk"));
+  } else if (const auto changed = changed_start_inputs(data); !changed.empty()) {
+    out.push_back(machine_finding("RestartDue",
+                                  "mk has not restarted since a change of " + join(changed, " and "),
+                                  "systemctl restart mk"));
+  }
+  examine_membership(options, out);
   if (const auto why = instance::read_health_note(data, instance::HealthNote::kSafeMode); !why.empty())
     out.push_back(machine_finding("SafeMode", why,
                                   "systemctl restart mk    # after you deleted or corrected that object"));
@@ -156,26 +185,7 @@ std::vector<doctor::Finding> examine_machine(const instance::Options& options) {
         "StoreDamaged", "damaged store files were set aside at " + name + ": " + std::string(trim(why)),
         "rm -r " + directory + "    # once the server works and you have checked its disk"));
   }
-  if (const auto why = instance::read_health_note(data, instance::HealthNote::kSnapshot); !why.empty())
-    out.push_back(
-        machine_finding("SnapshotFailed", "the last scheduled snapshot failed: " + why, "mk snapshot save"));
-  if (file_exists(options.paths().token_changed_mark()) &&
-      !snapshots::Places::local(options).here().value_or(std::vector<snapshots::Snapshot>()).empty())
-    out.push_back(machine_finding(
-        "SnapshotsNeedPreviousToken",
-        "the server token has changed since the newest snapshot, which opens only with " +
-            options.paths().previous_token(),
-        "mk snapshot save    # on that machine; then keep the new token outside the cluster"));
-  if (const auto at = instance::read_health_note(data, instance::HealthNote::kOtherCluster); !at.empty())
-    out.push_back(machine_finding(
-        "OtherCluster", "the server at " + at + " belongs to another cluster than this machine",
-        advice::kRejoin +
-            std::string("    # only to leave the present cluster, with a token of the other one")));
-  if (const auto at = instance::read_health_note(data, instance::HealthNote::kPredecessor); !at.empty())
-    out.push_back(predecessor_finding(at));
-  if (const auto why = instance::read_health_note(data, instance::HealthNote::kBucket); !why.empty())
-    out.push_back(machine_finding("BucketFailing", "snapshots do not reach the S3 bucket: " + why,
-                                  "mk snapshot save    # after you removed the cause"));
+  examine_backups(options, out);
   return out;
 }
 

@@ -51,7 +51,8 @@ class Operator:
     def _read_messages(self, machine, findings):
         """The messages of a machine on which mk does not start."""
         site = self.site
-        text = "\n".join([*machine.own_log().splitlines()[-4:], *(each["what"] for each in findings if each["reason"] == "Failed")])
+        failures = [each["what"] for each in findings if each["reason"] == "Failed"]
+        text = "\n".join(machine.own_log().splitlines()[-4:] + failures)
         if command := re.search(r"`(mk members remove \d+)`", text):
             self._run(site.working_server(), command[1])
         if command := re.search(rf"`(kubectl delete node {machine})`", text):
