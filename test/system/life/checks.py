@@ -4,10 +4,13 @@ import collections
 import contextlib
 import ipaddress
 import re
+import time
 
 from lab.servers import MAPS
+from lab.wait import BUSY
 from life.site import CORE, NO_ANSWER, POOL_ADDRESS, VIRTUAL_IP, Violation, fetch
 
+STALE_ENDPOINTS_SECONDS = 15 * BUSY  # from the beginning of a restore until the nodes have reported their pods
 DEFAULT_OBJECTS = ("/apis/storage.k8s.io/v1/storageclasses", "/apis/networking.k8s.io/v1/ingressclasses",
                    "/apis/node.k8s.io/v1/runtimeclasses", "/apis/scheduling.k8s.io/v1/priorityclasses",
                    "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", "/apis/networking.k8s.io/v1/servicecidrs",
@@ -36,6 +39,8 @@ def _check_substitutes(site):
         name = site.volume_name(node)
         answer = node.powered and name in site.volumes and fetch(node.address, port, "/cgi-bin/db")
         if answer and answer[0] != f"db-{node}-0":
+            if time.monotonic() < site.restored_at + STALE_ENDPOINTS_SECONDS:
+                continue
             raise Violation("no address has two holders", f"the Service db-{node} answers from the pod {answer[0]}")
         # After a restore, the pod of a volume that the snapshot lacks may run a little longer.
         if answer and not any(each.records <= set(answer) for each in site.volumes.values() if each.machine is node):

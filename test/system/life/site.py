@@ -85,6 +85,7 @@ class Site:
         self.lost_servers = []  # gone for good; the owner has new machines for them when the cluster works again
         self.is_cluster_lost = False  # all servers have lost their disks
         self.credentials = None
+        self.restored_at = float("-inf")
         self._numbers, self._ending, self._writing = itertools.count(1), threading.Event(), threading.Lock()
         self._threads = [threading.Thread(target=each) for each in (self._supervise, self._write)]
 
@@ -231,3 +232,4 @@ class Site:
         """Call this while no server of the site runs."""
         with self.without_writes():
             self.writes &= snapshot.writes
+        self.restored_at = time.monotonic()
