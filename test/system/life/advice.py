@@ -25,7 +25,7 @@ class Operator:
             findings = machine.findings()
             found += findings
             with contextlib.suppress(*NO_ANSWER):  # the advice needs a server that does not work yet
-                if not machine.has_started():
+                if not machine.has_started() or "cannot start the node" in machine.own_log()[-600:]:
                     self._read_messages(machine, findings)
                 for each in findings:
                     self._read_finding(machine, each)
@@ -49,7 +49,7 @@ class Operator:
         return not failure
 
     def _read_messages(self, machine, findings):
-        """The messages of a machine on which mk does not start."""
+        """The messages of a machine on which mk or its node does not start."""
         site = self.site
         failures = [each["what"] for each in findings if each["reason"] == "Failed"]
         text = "\n".join(machine.own_log().splitlines()[-4:] + failures)
