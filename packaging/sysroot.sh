@@ -68,7 +68,7 @@ packages() {
 version_of() {
   local release=bookworm
   [ "$1" != crun ] || release=trixie
-  apt-cache madison "$1" | awk -F ' *[|] *' -v from=" $release[-/].* Sources$" '$3 ~ from { print $2 }' | sort -V | tail -n 1
+  apt-cache madison "$1" | awk -F ' *[|] *' -v from=" ${release}[-/].* Sources$" '$3 ~ from { print $2 }' | sort -V | tail -n 1
 }
 
 # source_of PACKAGE: unpacks its source, and says where.
