@@ -41,7 +41,7 @@ MANAGED_KEYS = {
     "mk.io/local-path-data": ("PersistentVolume annotation",
                               "`present` or `missing`, as the node has found the directory; set `start-empty` to accept a loss"),
     "mk.io/local-path-keep": ("PersistentVolume annotation", "the node sets the directory aside instead of deleting it"),
-    "mk.io/local-path-leftovers": ("Node annotation", "directories whose volumes no longer exist"),
+    "mk.io/local-path-leftovers": ("Node annotation", "directories of the node that belong to no PersistentVolume"),
     "mk.io/local-path-node": ("PersistentVolume label", "the node that has the volume's directory"),
     "mk.io/local-path-quota": ("PersistentVolume and Node annotation",
                                "a project quota holds the volume to its capacity; the node's kubelet obeys that"),

@@ -283,7 +283,7 @@ TEST_CASE("a state that cannot be copied is not tried again and again, and sent 
   cluster.check();
 }
 
-TEST_CASE("a state that did not fit on the disk is copied anew, because the next copy may be smaller") {
+TEST_CASE("the leader sends a new snapshot after a follower's disk was too small for one") {
   SimCluster cluster(19);
   SimServer& away = left_behind(cluster, 300);
   SimServer& leader = cluster.await_leader();
