@@ -32,10 +32,6 @@ std::vector<std::string> node_of_volume(const Object& volume) {
   return {std::string(volume.label(kLocalPathNode))};
 }
 
-bool is_ready_node(const Object& node) {
-  return api::is_true(corev1::Node(node).status().conditions(), corev1::NodeConditionType::kReady);
-}
-
 std::string_view path_of(const Object& volume) {
   const auto spec = corev1::PersistentVolume(volume).spec();
   return spec.host_path() ? spec.host_path().path() : spec.local().path();
@@ -57,7 +53,7 @@ LocalPathProvisioner::LocalPathProvisioner(Context& context_)
       classes_(cache(kClasses)),
       nodes_(watch(api::resources::kNodes, [this](const Object& before, const Object& after) {
         Keys keys;
-        if (!before || (after && is_ready_node(after) == is_ready_node(before))) return keys;
+        if (!before || (after && node_ready(after) == node_ready(before))) return keys;
         for (const auto& volume : volumes_.by_index(kVolumesByNode, std::string(before.name())))
           keys.push_back(volume.key());
         return keys;
@@ -158,7 +154,7 @@ rt::Task<Result<void>> LocalPathProvisioner::reclaim(Object volume) {
       view.spec().persistent_volume_reclaim_policy() == corev1::PersistentVolumeReclaimPolicy::kDelete;
   const std::string node(volume.label(kLocalPathNode));
   const Object holder = nodes_.get(api::Key("", node));
-  if (released && deletes && holder && !is_ready_node(holder)) co_return co_await keep_directory(volume);
+  if (released && deletes && holder && !node_ready(holder)) co_return co_await keep_directory(volume);
   if (volume.deleting()) {
     const bool held = has_finalizer(volume, kLocalPathFinalizer);
     if (!held || holder) co_return ok();
