@@ -208,7 +208,8 @@ void Server::build() {
   admission_->set_remote(make_webhooks(world, ask, &admission_measures_));
   admission_->set_measures(admission_measures_);
   metrics_.add_source([this] { return admission_measures_.text(); });
-  registry_ = std::make_unique<Registry>(cacher_, *strategies_, *admission_, clock_, &evaluators_);
+  registry_ = std::make_unique<Registry>(cacher_, *strategies_, *admission_, clock_, &evaluators_,
+                                         options_.list_limits);
   definitions_ = std::make_unique<Definitions>(cacher_, table_, ask);
   nodes_ = std::make_unique<NodeProxy>(loop_, clock_, cacher_, options_);
   const auto kubelets = [this](const std::string& node) { return nodes_->kubelet_of(node); };

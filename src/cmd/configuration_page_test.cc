@@ -2,6 +2,7 @@
 #include <cstdlib>
 
 #include "k3s_flags.h"
+#include "mk/api/list_limits.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "node_flags.h"
@@ -11,9 +12,10 @@ using namespace mk;
 namespace {
 
 // `MK_WRITE_DOCS=1 build/dev/src/cmd/cmd_test "[docs]"` writes the tables into the pages.
-void check_page(const std::string& name, const std::string& table) {
+void check_page(const std::string& name, const std::string& table, const std::string& what = "flags") {
   const std::string path = std::string(MK_DOCS) + "/" + name;
-  const std::string begin = "<!-- flags: written by cmd_test -->\n", end = "<!-- end of flags -->\n";
+  const std::string begin = "<!-- " + what + ": written by cmd_test -->\n",
+                    end = "<!-- end of " + what + " -->\n";
   auto page = read_file(path);
   REQUIRE(page.ok());
   const auto from = page->find(begin), to = page->find(end);
@@ -36,6 +38,16 @@ TEST_CASE("docs/configuration.md lists every flag as the program has it", "[docs
 
 TEST_CASE("docs/from-k3s.md says of every flag of k3s what the program does with it", "[docs]") {
   check_page("from-k3s.md", cmd::k3s_flags_table());
+}
+
+TEST_CASE("docs/overload.md lists the limits of lists and maps", "[docs]") {
+  std::map<std::size_t, std::vector<std::string>> by_limit;
+  for (const auto& [field, entries] : api::default_list_limits())
+    by_limit[entries].push_back(field == "*" ? "all others" : "`" + std::string(field) + "`");
+  std::string table = "| limit | fields |\n|---|---|\n";
+  for (const auto& [limit, fields] : by_limit)
+    table += "| " + std::to_string(limit) + " | " + join(fields, ", ") + " |\n";
+  check_page("overload.md", table, "limits");
 }
 
 TEST_CASE("the install script keeps every secret setting out of the service's arguments") {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "mk/api/list_limits.h"
 #include "mk/api/quantity.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
@@ -33,6 +34,11 @@ Result<void> check_gateway(Options& options) {
 
 Result<void> check_devices(Options& options) {
   return kubelet::check_device_settings(options.device);
+}
+
+Result<void> check_list_limits(Options& options) {
+  auto limits = api::ListLimits::parse(options.list_limit);
+  return limits.ok() ? ok() : std::move(limits).error().wrap("--list-limit");
 }
 
 Result<void> parse_memory_limit(Options& options) {
@@ -279,6 +285,12 @@ std::vector<Setting> component_settings() {
               "memory that the server's process may use, for example 512Mi; near it the API answers 429 "
               "(default: the limit of its cgroup, or the machine's memory)")
           .checked(parse_memory_limit),
+      Setting(
+          "list-limit", &Options::list_limit,
+          "raise the limit of a list or map in API objects, for example PodSpec.volumes=2000; may be given "
+          "several times")
+          .repeated()
+          .checked(check_list_limits),
       Setting("console", &Options::console,
               "serve the web console at /console/ of the Kubernetes API; users must sign in"),
       Setting("disable-helm-controller", &Options::disable_helm_controller, "install no HelmChart objects")

@@ -241,6 +241,7 @@ apiserver::ServerOptions ServerRole::server_options() {
   out.bind_address = options_.bind_address;
   out.port = options_.https_listen_port;
   out.memory_limit = options_.memory_limit;
+  out.list_limits = api::ListLimits::parse(options_.list_limit).value();  // the settings have checked it
   out.memory_meter = make_memory_meter();
   out.advertise_address = own_.advertised;
   out.cluster_cidr = network_.cluster;

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "mk/api/list_limits.h"
 #include "mk/apiserver/access.h"
 #include "mk/apiserver/operations.h"
 #include "mk/apiserver/servers.h"
@@ -53,6 +54,7 @@ struct ServerOptions : Certificates {
   std::string version;                        // "v1.37.3+mk.1"
   std::size_t memory_limit = 1 << 30;         // bytes, for the whole process
   std::shared_ptr<MemoryMeter> memory_meter;  // nullptr: buffers are bounded, but no load is shed
+  api::ListLimits list_limits;
   AuditOptions audit;
   AccessOptions access;
   std::function<Result<AccessOptions>()> read_access;  // anew, when its files have changed; none: never

@@ -47,8 +47,9 @@ struct Options {
       host_bind_address;  // of a rootless server: bind_address if it was given, which concerns the host
   bool witness = false;   // only a voter of the store; implies disable_agent
   bool disable_scheduler = false;
-  std::size_t memory_limit = 0;          // bytes; 0: that of the cgroup or the machine
-  std::string memory_limit_text;         // as given
+  std::size_t memory_limit = 0;   // bytes; 0: that of the cgroup or the machine
+  std::string memory_limit_text;  // as given
+  std::vector<std::string> list_limit;
   bool console = false;                  // pages for browsers at /console/ of the API
   bool disable_helm_controller = false;  // HelmChart objects are left to somebody else
   std::string helm_job_image;            // "": the built-in one, from system_default_registry

@@ -165,12 +165,13 @@ class AllocationGuard {
 }  // namespace
 
 Registry::Registry(Cacher& cacher, StrategySet& strategies, AdmissionChain& admission, rt::Clock& clock,
-                   rt::BlockingPool* evaluators)
+                   rt::BlockingPool* evaluators, api::ListLimits limits)
     : cacher_(cacher),
       strategies_(strategies),
       admission_(admission),
       clock_(clock),
       evaluators_(evaluators),
+      limits_(std::move(limits)),
       quotas_(cacher, clock) {}
 
 rt::Task<Result<store::Revision>> Registry::commit(const WriteContext& context, ObjectChange change) {
@@ -228,7 +229,15 @@ rt::Task<Result<Written>> Registry::create(WriteContext& context, Json object) {
   }
 }
 
+// What the server's own components write derives from objects that were accepted, so it is never refused.
+Result<void> Registry::check_limits(const WriteContext& context, const Json& object, const Json* old) const {
+  if (!context.is_external || context.resource->extension != nullptr) return ok();
+  auto cause = limits_.check(type_of(*context.resource), object, old, context.subresource == "status");
+  return cause ? invalid(context, object, {std::move(*cause)}) : ok();
+}
+
 rt::Task<Result<void>> Registry::prepare_new(WriteContext& context, const api::Type& type, Json& object) {
+  MK_CO_TRY(check_limits(context, object, nullptr));
   Strategy& strategy = strategies_.of(*context.resource);
   context.operation = "CREATE";
   context.sent_without_labels = api::object(object, "metadata.labels").empty();
@@ -370,6 +379,7 @@ rt::Task<Result<void>> Registry::prepare_changed(WriteContext& context, const ap
   const Json& old = current.json();
   MK_CO_TRY(check_uid(context, object, current));
   MK_CO_TRY(check_revision(context, object, current));
+  MK_CO_TRY(check_limits(context, object, &old));
   keep_metadata(object, old);
   drop_repeated_owners(context, object);
   apply_defaults(*context.resource, type, object);

@@ -7,6 +7,7 @@
 
 #include "admission/admission.h"
 #include "cacher/cacher.h"
+#include "mk/api/list_limits.h"
 #include "mk/api/schema.h"
 #include "mk/client/client.h"
 #include "mk/rt/blocking.h"
@@ -44,7 +45,7 @@ class Registry {
  public:
   // `evaluators` runs the costly CEL rules of custom resources; nullptr: the caller's thread.
   Registry(Cacher& cacher, StrategySet& strategies, AdmissionChain& admission, rt::Clock& clock,
-           rt::BlockingPool* evaluators = nullptr);
+           rt::BlockingPool* evaluators = nullptr, api::ListLimits limits = {});
 
   Result<api::Object> get(const api::ResourceInfo& resource, const api::Key& key) const;
 
@@ -80,6 +81,7 @@ class Registry {
                                       store::Revision replaced = store::Operation::kAbsent);
   rt::Task<Result<Written>> replace_unreadable(WriteContext& context, api::Object placeholder,
                                                api::Json object);
+  Result<void> check_limits(const WriteContext& context, const api::Json& object, const api::Json* old) const;
   rt::Task<Result<void>> prepare_new(WriteContext& context, const api::Type& type, api::Json& object);
   rt::Task<Result<void>> prepare_changed(WriteContext& context, const api::Type& type,
                                          const api::Object& current, api::Json& object, bool track);
@@ -100,6 +102,7 @@ class Registry {
   AdmissionChain& admission_;
   rt::Clock& clock_;
   rt::BlockingPool* const evaluators_;
+  const api::ListLimits limits_;
   QuotaLedger quotas_;
 };
 

@@ -28,6 +28,7 @@ struct WriteContext {
   std::string operation;    // "CREATE", "UPDATE", "DELETE", "CONNECT"
   std::string field_manager;
   FieldValidation validation = FieldValidation::kStrict;
+  bool is_external = false;  // it came over HTTP
   bool dry_run = false;
   bool force = false;                         // apply
   bool patches = false;                       // the request is a PATCH
