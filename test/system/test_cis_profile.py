@@ -100,7 +100,7 @@ class Api(unittest.TestCase):
         claims = json.loads(base64.urlsafe_b64decode(token.split(".")[1] + "=="))
         self.assertEqual(claims["exp"] - claims["iat"], 3607)
 
-    def test_a_request_that_takes_too_long_gets_504_and_is_finished(self):
+    def test_a_request_that_takes_too_long_gets_504(self):
         hooks = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations"
         with socket.create_server((f"{fixture.lab.NETWORK}.1", 0)) as silent:
             self.api.create(hooks, {"metadata": {"name": "silent"}, "webhooks": [{
@@ -112,7 +112,7 @@ class Api(unittest.TestCase):
                 slow = {"metadata": {"name": name, "labels": {"slow": "yes"}}}
                 answer = self.cluster.client().request("POST", self.core + "/configmaps" + query, slow, timeout=30)
                 self.assertEqual((answer.status, answer.json["reason"]), (504, "Timeout"))
-        eventually(lambda: self.api.request("GET", self.core + "/configmaps/slow").status == 200)
+        self.api.expect(404, "GET", self.core + "/configmaps/slow")
 
     def test_an_unknown_profile_is_refused(self):
         done = self.cluster.host.run(fixture.lab.mk, "server", "--profile", "cis-1.5", check=False)

@@ -82,6 +82,16 @@ class Admission(WithHooks):
             "spec": {"user": "someone", "resourceAttributes": {"namespace": self.namespace, "verb": "get", "resource": "pods"}}})
         self.assertEqual(review.status, 201, review.text)
 
+    def test_a_write_ends_with_its_deadline(self):
+        with socket.create_server((fixture.lab.NETWORK + ".1", 0)) as silent:
+            self.register("mutating", {"url": "https://%s:%d" % silent.getsockname()}, timeoutSeconds=30, failurePolicy="Ignore")
+            self.register("validating", self.hooks.answer("/judge", lambda _: {"allowed": True}))
+            late = self.api.request("POST", self.core + "/configmaps?timeout=100ms", {"metadata": {"name": "late"}})
+            self.assertEqual(late.status, 504)
+        self.assertEqual(self.put("next").status, 201)  # the closed socket fails the first webhook of both at once
+        self.assertEqual([request["name"] for _, request in self.hooks.asked], ["next"])
+        self.assertEqual(self.api.request("GET", self.core + "/configmaps/late").status, 404)
+
     def test_a_request_gets_504_after_its_own_timeout(self):
         with socket.create_server((fixture.lab.NETWORK + ".1", 0)) as silent:
             self.register("validating", {"url": "https://%s:%d" % silent.getsockname()}, timeoutSeconds=30)

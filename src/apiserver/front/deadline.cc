@@ -6,10 +6,6 @@
 namespace mk::apiserver {
 namespace {
 
-Error request_timed_out() {
-  return Error(Reason::kTimeout, "Timeout: request did not complete within the allotted timeout");
-}
-
 template <class T>
 rt::Task<Result<T>> discard_response() {
   co_return request_timed_out();
@@ -70,6 +66,7 @@ rt::Task<> answer_at_deadline(rt::Clock& clock, rt::Duration limit, Call& late, 
 }  // namespace
 
 rt::Task<> answer_within(rt::Clock& clock, rt::Duration limit, Call& call, rt::Task<> handler) {
+  call.deadline = Deadline(clock, limit);
   Call late(call.exchange, call.info);
   late.audit_id = call.audit_id;
   const auto guarded = std::make_shared<DeadlineExchange>(call.exchange);

@@ -39,6 +39,7 @@ struct Call {
   ResourceRef resource;
   Accepted accepted;
   std::string audit_id;
+  Deadline deadline;
   AuditAnnotations* annotations = nullptr;  // nullptr: this call is not written down
   std::vector<std::string> warnings;
   // For metrics: as answered, and how much of a body (before it is packed).

@@ -127,6 +127,7 @@ Result<void> read_patch(const Call& call, ResourceRequest& out) {
 Result<WriteContext> write_context_of(const Call& call) {
   WriteContext context = context_of(call.info, call.resource, call.user);
   context.is_external = true;
+  context.deadline = call.deadline;
   context.warnings = call.warnings;
   context.annotations = call.annotations;
   std::vector<Cause> causes;

@@ -175,6 +175,7 @@ Registry::Registry(Cacher& cacher, StrategySet& strategies, AdmissionChain& admi
       quotas_(cacher, clock) {}
 
 rt::Task<Result<store::Revision>> Registry::commit(const WriteContext& context, ObjectChange change) {
+  if (context.deadline.has_passed()) co_return request_timed_out();
   if (quotas_.applies_to(context, change)) co_return co_await quotas_.commit(context, std::move(change));
   std::vector<store::Operation> operations = std::move(change.companions);
   const store::Revision companions = std::ssize(operations);

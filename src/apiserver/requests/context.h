@@ -8,6 +8,7 @@
 #include "cacher/cacher.h"
 #include "mk/api/schema.h"
 #include "mk/rt/clock.h"
+#include "requests/deadline.h"
 #include "requests/request_info.h"
 #include "requests/user.h"
 #include "resources/resource_ref.h"
@@ -39,7 +40,8 @@ struct WriteContext {
   // What the request's text says twice, and that text if it is JSON: problems are told in its order.
   api::FieldProblems repeated;
   std::string_view document;
-  std::string now;                          // metav1.Time of this request
+  std::string now;  // metav1.Time of this request
+  Deadline deadline;
   AuditAnnotations* annotations = nullptr;  // nullptr: this request is not written down
   // Asked before an apply or update makes an object that is not there: that takes the right to create.
   std::function<Result<void>()> may_create;

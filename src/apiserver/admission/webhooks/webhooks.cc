@@ -108,7 +108,8 @@ rt::Task<Result<Verdict>> Webhooks::call(const Question& question, const WriteCo
   request.get_object()["object"] = question.object;
   request.get_object()["oldObject"] = question.old;
   const Json review = admission_review(hook.review_version, std::move(request));
-  auto answer = co_await ask_(hook.backend, review, hook.timeout);
+  MK_CO_ASSIGN(const rt::Duration timeout, context.deadline.cut(hook.timeout));
+  auto answer = co_await ask_(hook.backend, review, timeout);
   if (!answer.ok()) co_return std::move(answer).error().wrap("failed to call webhook");
   auto verdict = read_verdict(hook.policy.name, review, *answer, may_change);
   if (!verdict.ok()) co_return std::move(verdict).error().wrap("received invalid webhook response");
@@ -125,6 +126,7 @@ rt::Task<Result<std::optional<Verdict>>> Webhooks::judge(const Question& questio
     const bool rejected = verdict.ok() ? verdict->refusal.has_value() : policy.fails_closed;
     measures_->webhook(policy.name, context, may_change ? Step::kAdmit : Step::kValidate, start, rejected);
   }
+  if (context.deadline.has_passed()) co_return request_timed_out();  // whatever its failurePolicy says
   if (verdict.ok()) {
     for (auto& warning : verdict->warnings) context.warnings.push_back(std::move(warning));
     for (auto& [key, value] : verdict->annotations) annotate(context, key, std::move(value));
