@@ -9,10 +9,10 @@
 namespace mk::instance {
 namespace {
 
-constexpr const char* kNoteFiles[] = {"/failure",        "/quorum",       "/snapshot",   "/bucket",
-                                      "/faults",         "/safe-mode",    "/crashes",    "/reset-source",
-                                      "/former-members", "/start-inputs", "/host-ports", "/predecessor",
-                                      "/virtual-ip",     "/other-cluster"};
+constexpr const char* kNoteFiles[] = {"/failure",        "/quorum",        "/snapshot",   "/bucket",
+                                      "/faults",         "/safe-mode",     "/crashes",    "/reset-source",
+                                      "/former-members", "/start-inputs",  "/host-ports", "/predecessor",
+                                      "/virtual-ip",     "/other-cluster", "/problems"};
 
 std::string g_notes_directory;
 

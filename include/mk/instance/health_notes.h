@@ -19,7 +19,8 @@ enum class HealthNote {
   kHostPorts,
   kPredecessor,
   kVirtualIp,
-  kOtherCluster
+  kOtherCluster,
+  kProblems
 };
 
 // Call this before threads start. Without it, without root, or beside another mk with this data directory,

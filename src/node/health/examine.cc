@@ -174,6 +174,10 @@ std::vector<doctor::Finding> examine_machine(const instance::Options& options) {
   if (const auto why = instance::read_health_note(data, instance::HealthNote::kHostPorts); !why.empty())
     out.push_back(machine_finding("PortNotPublished", why,
                                   "mk kubectl get events -A --field-selector reason=PortNotPublished"));
+  for (doctor::Finding& problem : lasting_problems(data)) {
+    if (problem.about.empty()) problem.about = "machine " + instance::host_name();
+    out.push_back(std::move(problem));
+  }
   for (std::string& fault : recent_faults(data))
     out.push_back(machine_finding("InternalError", std::move(fault),
                                   "mk support-bundle    # and report this bug of mk"));

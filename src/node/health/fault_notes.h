@@ -3,6 +3,8 @@
 #include <string>
 #include <vector>
 
+#include "mk/doctor/doctor.h"
+
 // Carries the contained faults (mk/base/fault.h) of a server or agent to `mk doctor`.
 namespace mk::node {
 
@@ -11,5 +13,7 @@ void publish_faults();
 
 // One sentence for each fault that the mk of this data directory has had in the last hour.
 std::vector<std::string> recent_faults(const std::string& data_dir);
+// What the components report through mk/base/problems.h. publish_faults() publishes these too.
+std::vector<doctor::Finding> lasting_problems(const std::string& data_dir);
 
 }  // namespace mk::node

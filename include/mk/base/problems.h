@@ -1,0 +1,33 @@
+#pragma once
+
+#include <functional>
+#include <string>
+#include <vector>
+
+// Problems that last until their cause is removed. The log and `mk doctor` show them.
+namespace mk {
+
+struct LastingProblem {
+  std::string about;  // "namespace shop"; "" for this machine
+  std::string reason, what, cure;
+  bool operator==(const LastingProblem&) const = default;
+};
+
+// The problems of one component, by a key of its choice. They end with it. One thread uses an instance.
+class ProblemReporter {
+ public:
+  ProblemReporter() = default;
+  ~ProblemReporter();
+  ProblemReporter(const ProblemReporter&) = delete;
+  ProblemReporter& operator=(const ProblemReporter&) = delete;
+
+  void report(const std::string& key, LastingProblem problem) const;
+  void resolve(const std::string& key) const;
+};
+
+// After each change the observer gets all problems of the process. It runs on the reporter's thread, one
+// call at a time.
+using ProblemObserver = std::function<void(const std::vector<LastingProblem>&)>;
+void observe_problems(ProblemObserver observer);
+
+}  // namespace mk
