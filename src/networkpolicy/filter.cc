@@ -94,74 +94,82 @@ void Filter::match_peer(const Peer& peer, Direction direction, Sets& sets,
   if (peer.has_any(local_.addresses)) out.emplace_back(family_).in_range(other, node);
 }
 
-Filter::Rules Filter::make_rules(const std::vector<Rule>& rules, Direction direction, Sets& sets) const {
+// One rule for each port, which accepts what `peer` matches there.
+std::vector<FilterRule> Filter::match_ports(const FilterRule& peer, const std::vector<Port>& ports,
+                                            Sets& sets) const {
   std::vector<FilterRule> out;
-  const auto add_port = [&](FilterRule& rule, const Port& port) {
-    rule.protocol(port.protocol);
+  if (ports.empty()) out.push_back(FilterRule(peer).accept());
+  for (const Port& port : ports) {
+    FilterRule& rule = out.emplace_back(peer).protocol(port.protocol);
     if (port.name.empty()) {
       rule.destination_ports(port.first, port.last);
-      return;
+    } else {
+      const std::string set = "ports-" + std::to_string(port.protocol) + "-" + port.name;
+      sets.try_emplace(set, Members{std::nullopt, port});
+      rule.in_set({PacketField::kDestination, PacketField::kDestinationPort}, set);
     }
-    const std::string set = "ports-" + std::to_string(port.protocol) + "-" + port.name;
-    sets.try_emplace(set, Members{std::nullopt, port});
-    rule.in_set({PacketField::kDestination, PacketField::kDestinationPort}, set);
-  };
+    rule.accept();
+  }
+  return out;
+}
+
+// Several peers jump to one chain of their ports, so that the rules are the sum of both and not the product.
+Filter::RuleChains Filter::make_chains(const api::Key& key, const std::vector<Rule>& rules,
+                                       Direction direction, Sets& sets) const {
+  RuleChains out;
+  const std::string own = chain_name("policy", direction, key);
+  std::vector<FilterRule> accepted;
   for (const auto& rule : rules) {
     std::vector<FilterRule> peers;
     if (rule.anybody) peers.emplace_back(family_);
+    const std::vector<int> of_gateway = direction == kOut ? gateway_ports(rule.ports) : std::vector<int>();
     for (const auto& peer : rule.peers) {
       match_peer(peer, direction, sets, peers);
-      if (direction == kIn || !peer.pods || !may_select_gateway(*peer.pods)) continue;
-      for (const int port : gateway_ports(rule.ports))
-        out.push_back(match_members(peer, Role::kGatewayListener, direction, sets)
-                          .protocol(IPPROTO_TCP)
-                          .destination_ports(port, port)
-                          .accept());
+      if (!peer.pods || !may_select_gateway(*peer.pods)) continue;
+      for (const int port : of_gateway)
+        accepted.push_back(match_members(peer, Role::kGatewayListener, direction, sets)
+                               .protocol(IPPROTO_TCP)
+                               .destination_ports(port, port)
+                               .accept());
     }
-    for (const auto& peer : peers) {
-      if (rule.ports.empty()) out.push_back(FilterRule(peer).accept());
-      for (const auto& port : rule.ports) {
-        FilterRule whole(peer);
-        add_port(whole, port);
-        out.push_back(std::move(whole.accept()));
-      }
+    if (peers.size() > 1 && rule.ports.size() > 1) {
+      const std::string ports = own + "/" + std::to_string(out.size());
+      out[ports] =
+          std::make_shared<const std::vector<FilterRule>>(match_ports(FilterRule(family_), rule.ports, sets));
+      for (auto& peer : peers) accepted.push_back(std::move(peer.jump(ports)));
+      continue;
     }
+    for (const auto& peer : peers)
+      std::ranges::move(match_ports(peer, rule.ports, sets), std::back_inserter(accepted));
   }
-  return std::make_shared<const std::vector<FilterRule>>(std::move(out));
+  if (!accepted.empty()) out[own] = std::make_shared<const std::vector<FilterRule>>(std::move(accepted));
+  return out;
 }
 
 void Filter::put_policy(const api::Key& key, const Policy& policy) {
   Terms terms;
   terms.pods = policy.pods;
-  if (policy.ingress) terms.rules[kIn] = make_rules(*policy.ingress, kIn, terms.sets);
-  if (policy.egress) terms.rules[kOut] = make_rules(*policy.egress, kOut, terms.sets);
+  for (const Direction direction : {kIn, kOut}) {
+    const auto& rules = direction == kIn ? policy.ingress : policy.egress;
+    terms.isolates[direction] = rules.has_value();
+    if (rules) terms.chains[direction] = make_chains(key, *rules, direction, terms.sets);
+  }
   policies_[key] = std::move(terms);
-  each_pod_of(key.ns, [this](const api::Key& pod, Known& known) { select(pod, known); });
   plan_changed_ = true;
 }
 
 void Filter::remove_policy(const api::Key& key) {
   policies_.erase(key);
-  each_pod_of(key.ns, [this](const api::Key& pod, Known& known) { select(pod, known); });
   plan_changed_ = true;
 }
 
-template <class F>
-void Filter::each_pod_of(const std::string& ns, F work) {
-  for (auto at = pods_.lower_bound(api::Key(ns, "")); at != pods_.end() && at->first.ns == ns; ++at)
-    work(at->first, at->second);
-}
-
-// Which policies select this pod.
-void Filter::select(const api::Key& key, Known& known) const {
-  for (const int direction : {kIn, kOut}) known.policies[direction].clear();
-  if (!known.pod.local || !known.pod.address) return;
+// Calls `visit` with the key and the terms of each policy that selects the pod.
+template <class Visit>
+void Filter::each_policy_of(const api::Key& key, const Pod& pod, Visit visit) const {
+  if (!pod.local || !holds_address(key, pod)) return;
   for (auto at = policies_.lower_bound(api::Key(key.ns, "")); at != policies_.end() && at->first.ns == key.ns;
-       ++at) {
-    if (!at->second.pods.matches(known.pod.labels)) continue;
-    for (const int direction : {kIn, kOut})
-      if (at->second.rules[direction]) known.policies[direction].push_back(at->first);
-  }
+       ++at)
+    if (at->second.pods.matches(pod.labels)) visit(at->first, at->second);
 }
 
 void Filter::put_namespace(const std::string& name, api::JsonObject labels) {
@@ -172,38 +180,91 @@ void Filter::remove_namespace(const std::string& name) {
 }
 
 void Filter::change_namespace(const std::string& name, std::optional<api::JsonObject> labels) {
-  each_pod_of(name, [this](const api::Key& key, const Known& known) { count(key, known.pod, false); });
+  const auto count_all = [&](bool present) {
+    for (auto at = pods_.lower_bound(api::Key(name, "")); at != pods_.end() && at->first.ns == name; ++at)
+      if (holds_address(at->first, at->second)) count(at->first, at->second, present);
+  };
+  count_all(false);
   if (labels)
     namespaces_[name] = std::move(*labels);
   else
     namespaces_.erase(name);
-  each_pod_of(name, [this](const api::Key& key, const Known& known) { count(key, known.pod, true); });
+  count_all(true);
+}
+
+bool Filter::holds_address(const api::Key& key, const Pod& pod) const {
+  return pod.address && claims_.at(*pod.address).holder == key;
+}
+
+// This node knows its own pods. Of another node's pod it has only that node's word, which is good for the
+// range that the servers have assigned to the node. CNI plugins may use other ranges.
+int Filter::credibility(const Pod& pod) const {
+  if (pod.local) return 2;
+  const auto ranges = pod_ranges_.find(pod.node);
+  const auto has_it = [&pod](const IpRange& range) { return range.contains(*pod.address); };
+  return pod.role != Role::kPod ||
+         (ranges != pod_ranges_.end() && std::ranges::any_of(ranges->second, has_it));
+}
+
+void Filter::set_holder(Claims& claims, std::optional<api::Key> holder) {
+  if (claims.holder == holder) return;
+  for (const bool present : {false, true}) {
+    const std::optional<api::Key>& key = present ? holder : claims.holder;
+    if (!key) continue;
+    const Pod& pod = pods_.at(*key);
+    count(*key, pod, present);
+    plan_changed_ |= pod.local;
+  }
+  claims.holder = std::move(holder);
+}
+
+// Among equally credible pods the last one has the address, because a node reuses those of ended pods.
+void Filter::elect_holder(Claims& claims) {
+  const auto credibility_of = [this](const api::Key& key) { return credibility(pods_.at(key)); };
+  set_holder(claims, *std::ranges::max_element(claims.pods.rbegin(), claims.pods.rend(), {}, credibility_of));
+}
+
+void Filter::put_node(const std::string& name, std::vector<IpRange> pod_ranges) {
+  if (pod_ranges.empty()) {
+    pod_ranges_.erase(name);
+  } else {
+    pod_ranges_[name] = std::move(pod_ranges);
+  }
+  for (const IpAddress& address : contested_) elect_holder(claims_.at(address));
 }
 
 void Filter::put_pod(const api::Key& key, Pod pod) {
-  if (const Pod* before = this->pod(key); before != nullptr && *before == pod) return;
-  remove_pod(key);
-  if (pod.address) {
-    // Whoever had it before is gone, though its object may be there still.
-    if (const auto before = owners_.find(*pod.address); before != owners_.end())
-      remove_pod(api::Key(before->second));
-    owners_[*pod.address] = key;
+  const Pod* before = this->pod(key);
+  if (before != nullptr && *before == pod) return;
+  const bool keeps_claim = before != nullptr && before->uid == pod.uid && before->address == pod.address;
+  if (!keeps_claim) remove_pod(key);
+  if (pod.local) local_pods_.insert(key);
+  if (!pod.address) {
+    pods_[key] = std::move(pod);
+    return;
   }
-  count(key, pod, true);
-  Known& known = pods_[key];
-  known.pod = std::move(pod);
-  select(key, known);
-  if (known.pod.local) local_pods_.insert(key);
-  plan_changed_ |= known.pod.local;
+  Claims& claims = claims_[*pod.address];
+  if (claims.holder == key) set_holder(claims, std::nullopt);
+  if (!keeps_claim) claims.pods.push_back(key);
+  if (claims.pods.size() > 1) contested_.insert(*pod.address);
+  pods_[key] = std::move(pod);
+  elect_holder(claims);
 }
 
 void Filter::remove_pod(const api::Key& key) {
   const auto at = pods_.find(key);
   if (at == pods_.end()) return;
-  const Pod& pod = at->second.pod;
-  count(key, pod, false);
-  if (pod.address) owners_.erase(*pod.address);
-  plan_changed_ |= pod.local;
+  if (const auto address = at->second.address) {
+    Claims& claims = claims_.at(*address);
+    std::erase(claims.pods, key);
+    if (claims.pods.size() <= 1) contested_.erase(*address);
+    if (claims.pods.empty()) {
+      set_holder(claims, std::nullopt);
+      claims_.erase(*address);
+    } else {
+      elect_holder(claims);
+    }
+  }
   local_pods_.erase(key);
   pods_.erase(at);
 }
@@ -220,12 +281,16 @@ void Filter::put_gateways(const api::GatewayView& view, const std::string& own_n
 
 const Pod* Filter::pod(const api::Key& key) const {
   const auto at = pods_.find(key);
-  return at == pods_.end() ? nullptr : &at->second.pod;
+  return at == pods_.end() ? nullptr : &at->second;
 }
 
-bool Filter::isolates(const api::Key& pod) const {
-  const auto at = pods_.find(pod);
-  return at != pods_.end() && (!at->second.policies[kIn].empty() || !at->second.policies[kOut].empty());
+bool Filter::isolates(const api::Key& key) const {
+  bool out = false;
+  if (const Pod* known = pod(key))
+    each_policy_of(key, *known, [&out](const api::Key&, const Terms& terms) {
+      out |= terms.isolates[kIn] || terms.isolates[kOut];
+    });
+  return out;
 }
 
 // The elements that a pod gives to a set.
@@ -267,21 +332,25 @@ void Filter::count(const api::Key& key, const Pod& pod, bool present) {
 Filter::Plan Filter::make_plan() const {
   Plan out;
   for (const auto& key : local_pods_) {
-    const Known& known = pods_.at(key);
-    for (const int direction : {kIn, kOut}) {
-      if (known.policies[direction].empty()) continue;
-      std::vector<FilterRule> rules;
-      for (const auto& name : known.policies[direction]) {
-        const Terms& terms = policies_.at(name);
+    const Pod& pod = pods_.at(key);
+    std::optional<std::vector<FilterRule>> rules[2];
+    each_policy_of(key, pod, [&](const api::Key& name, const Terms& terms) {
+      for (const int direction : {kIn, kOut}) {
+        if (terms.isolates[direction] && !rules[direction]) rules[direction].emplace();
+        if (terms.chains[direction].empty()) continue;
         const std::string chain = chain_name("policy", direction, name);
-        out.chains[chain] = terms.rules[direction];
+        rules[direction]->push_back(std::move(FilterRule(family_).jump(chain)));
+        if (out.chains.contains(chain)) continue;
+        out.chains.insert(terms.chains[direction].begin(), terms.chains[direction].end());
         out.sets.insert(terms.sets.begin(), terms.sets.end());
-        rules.push_back(std::move(FilterRule(family_).jump(chain)));
       }
-      rules.push_back(std::move(FilterRule(family_).drop()));
+    });
+    for (const int direction : {kIn, kOut}) {
+      if (!rules[direction]) continue;
+      rules[direction]->push_back(std::move(FilterRule(family_).drop()));
       const std::string chain = chain_name("pod", direction, key);
-      out.chains[chain] = std::make_shared<const std::vector<FilterRule>>(std::move(rules));
-      out.chain_of[direction][netlink::filter_key(*known.pod.address)] = chain;
+      out.chains[chain] = std::make_shared<const std::vector<FilterRule>>(std::move(*rules[direction]));
+      out.chain_of[direction][netlink::filter_key(*pod.address)] = chain;
     }
   }
   return out;
@@ -294,8 +363,9 @@ void Filter::add_sets(FilterChanges& out, const Plan& after) const {
     if (!members.peer) fields.push_back(PacketField::kDestinationPort);
     out.add_set(name, fields);
     std::vector<std::string> all;
-    for (const auto& [key, known] : pods_)
-      for (auto& element : keys_of(members, key, known.pod)) all.push_back(std::move(element));
+    for (const auto& [key, pod] : pods_)
+      for (auto& element : keys_of(members, key, pod))
+        if (holds_address(key, pod)) all.push_back(std::move(element));
     out.add_elements(name, all);
   }
 }

@@ -25,6 +25,7 @@ struct Pod {
   std::vector<Port> ports;  // those with names
   bool local = false;
   Role role = Role::kPod;
+  std::string node;
   std::vector<IpAddress> aliases;  // an ipBlock with one of these admits a kGatewaySource
   bool operator==(const Pod&) const = default;
 };
@@ -47,6 +48,7 @@ class Filter {
   void remove_namespace(const std::string& name);
   void put_pod(const api::Key& key, Pod pod);
   void remove_pod(const api::Key& key);
+  void put_node(const std::string& name, std::vector<IpRange> pod_ranges);  // none: it is gone
   void put_gateways(const api::GatewayView& view, const std::string& own_node);
 
   const Pod* pod(const api::Key& key) const;
@@ -68,18 +70,22 @@ class Filter {
     Role role = Role::kPod;
   };
   using Sets = std::map<std::string, Members>;
-  struct Terms {  // a policy as rules
+  using RuleChains = std::map<std::string, Rules>;
+  // A policy as rules, by direction.
+  struct Terms {
     api::LabelSelector pods;
-    Rules rules[2];  // by direction; nullptr where it does not speak of it
-    Sets sets;       // that the rules name
+    bool isolates[2] = {};
+    RuleChains chains[2];  // its own and those that it jumps to; none if it allows nothing
+    Sets sets;             // that the rules name
   };
-  struct Known {
-    Pod pod;
-    std::vector<api::Key> policies[2];  // that select it; of this node's pods alone
+  // Several pods may name one address: a pod that has not ended yet, or one of a node that lies.
+  struct Claims {
+    std::vector<api::Key> pods;  // in the order of their claims
+    std::optional<api::Key> holder;
   };
   struct Plan {
     Sets sets;
-    std::map<std::string, Rules> chains;
+    RuleChains chains;
     std::map<std::string, std::string> chain_of[2];  // by the pod's address
   };
 
@@ -87,11 +93,17 @@ class Filter {
   void match_peer(const Peer& peer, Direction direction, Sets& sets,
                   std::vector<netlink::FilterRule>& out) const;
   void write_node_chain(netlink::FilterChanges& out) const;
-  Rules make_rules(const std::vector<Rule>& rules, Direction direction, Sets& sets) const;
+  std::vector<netlink::FilterRule> match_ports(const netlink::FilterRule& peer,
+                                               const std::vector<Port>& ports, Sets& sets) const;
+  RuleChains make_chains(const api::Key& key, const std::vector<Rule>& rules, Direction direction,
+                         Sets& sets) const;
   std::vector<std::string> keys_of(const Members& members, const api::Key& key, const Pod& pod) const;
-  void select(const api::Key& key, Known& known) const;
-  template <class F>
-  void each_pod_of(const std::string& ns, F work);
+  template <class Visit>
+  void each_policy_of(const api::Key& key, const Pod& pod, Visit visit) const;
+  bool holds_address(const api::Key& key, const Pod& pod) const;
+  int credibility(const Pod& pod) const;
+  void set_holder(Claims& claims, std::optional<api::Key> holder);
+  void elect_holder(Claims& claims);
   void change_namespace(const std::string& name, std::optional<api::JsonObject> labels);
   void count(const api::Key& key, const Pod& pod, bool present);
   Plan make_plan() const;
@@ -102,9 +114,11 @@ class Filter {
   LocalServers local_;
   std::set<api::Key> gateways_;  // their keys in pods_
   std::map<std::string, api::JsonObject> namespaces_;
-  std::map<api::Key, Known> pods_;  // ordered: a namespace is a range
+  std::map<api::Key, Pod> pods_;  // ordered: a namespace is a range
   std::set<api::Key> local_pods_;
-  std::map<IpAddress, api::Key> owners_;
+  std::map<IpAddress, Claims> claims_;
+  std::set<IpAddress> contested_;
+  std::map<std::string, std::vector<IpRange>> pod_ranges_;  // by node
   std::map<api::Key, Terms> policies_;
 
   Plan written_;

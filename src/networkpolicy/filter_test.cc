@@ -78,6 +78,28 @@ TEST_CASE("an address belongs to the pod that has it last", "[networkpolicy]") {
   CHECK(filter.pod(api::Key("shop", "new"))->address == IpAddress::parse("10.42.0.5"));
 }
 
+TEST_CASE("what another node reports takes no address from a pod whose node has it", "[networkpolicy]") {
+  Filter filter(IpFamily::kV4);
+  filter.put_policy({"shop", "in"}, policy("{podSelector: {}, policyTypes: [Ingress], ingress: [{from: "
+                                           "[{podSelector: {matchLabels: {app: b}}}]}]}"));
+  const auto on = [](const char* node, Pod pod) {
+    pod.node = node;
+    return pod;
+  };
+  filter.put_pod({"shop", "here"}, on("own", pod_at("10.42.0.5", "a", true)));
+  filter.put_pod({"shop", "there"}, on("honest", pod_at("10.42.1.5", "b", false)));
+  filter.put_node("honest", ip_ranges("10.42.1.0/24"));
+  netlink::FilterChanges all(IpFamily::kV4, "test");
+  filter.write_everything(all);
+  for (const char* address : {"10.42.0.5", "10.42.1.5"}) {
+    filter.put_pod({"other", "lie"}, on("liar", pod_at(address, "c", false)));
+    CHECK(changes_of(filter) == 0);
+    filter.remove_pod({"other", "lie"});
+    CHECK(changes_of(filter) == 0);
+  }
+  CHECK(filter.isolates({"shop", "here"}));
+}
+
 TEST_CASE("policies are read with what is left out in them", "[networkpolicy]") {
   const Policy both = policy(
       "{podSelector: {}, policyTypes: [Ingress, Egress], ingress: [{}], egress: [{to: [{ipBlock: {cidr: "

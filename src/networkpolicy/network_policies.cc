@@ -3,11 +3,13 @@
 #include <algorithm>
 
 #include "filter.h"
+#include "mk/api/nodes.h"
 #include "mk/api/pods.h"
 #include "mk/base/fault.h"
 #include "mk/base/log.h"
 #include "mk/client/event_recorder.h"
 #include "mk/client/informer.h"
+#include "mk/client/namespace_shares.h"
 #include "mk/netlink/firewall.h"
 #include "mk/rt/event.h"
 #include "mk/rt/group.h"
@@ -43,7 +45,8 @@ Pod read_pod(IpFamily family, api::corev1::Pod pod, const std::string& node) {
   Pod out;
   out.uid = pod.metadata().uid();
   out.labels = api::to_json_object(pod.metadata().labels());
-  out.local = spec.node_name() == node;
+  out.node = spec.node_name();
+  out.local = out.node == node;
   for (const auto container : spec.containers()) read_ports(container, out.ports);
   for (const auto container : spec.init_containers())
     if (api::is_sidecar(container)) read_ports(container, out.ports);
@@ -78,7 +81,7 @@ class NetworkPoliciesImpl final : public NetworkPolicies {
  private:
   void touch();
   void see_policy(const api::Object& before, const api::Object& after);
-  void put_policy(const api::Object& object);
+  std::vector<api::Key> put_policy(const api::Object& object);
   void see_pod(const api::Object& before, const api::Object& after);
   void see_namespace(const api::Object& before, const api::Object& after);
   rt::Task<Result<void>> apply();
@@ -93,11 +96,12 @@ class NetworkPoliciesImpl final : public NetworkPolicies {
   client::Client& client_;
   std::string node_name_;
   client::Informer policies_;
-  client::Informer pods_, namespaces_;  // started with the first policy
-  bool reading_ = false;                // these two are
-  std::vector<Filter> filters_;         // of each family
-  bool has_table_ = true;               // maybe
-  bool everything_ = true;              // what the kernel holds is not known
+  client::Informer pods_, namespaces_, nodes_;  // started with the first policy
+  bool reading_ = false;                        // these three are
+  client::NamespaceShares shares_{"networkpolicies", "the rules for NetworkPolicies", kPolicyShare};
+  std::vector<Filter> filters_;  // of each family
+  bool has_table_ = true;        // maybe
+  bool everything_ = true;       // what the kernel holds is not known
   // Changes are numbered: the newest, the newest that was tried, and that is in force.
   std::uint64_t seen_ = 1, tried_ = 0, written_ = 0;
   std::string failure_;
@@ -117,6 +121,7 @@ NetworkPoliciesImpl::NetworkPoliciesImpl(rt::Loop& loop, rt::Clock& clock, rt::R
       policies_(client, clock, random, api::Gvr{"networking.k8s.io", "v1", "networkpolicies"}, "", {}),
       pods_(client, clock, random, api::Gvr{"", "v1", "pods"}, "", {}),
       namespaces_(client, clock, random, api::Gvr{"", "v1", "namespaces"}, "", {}),
+      nodes_(client, clock, random, api::Gvr{"", "v1", "nodes"}, "", {}),
       group_(loop.executor()) {
   for (const auto family : families) filters_.emplace_back(family, local);
   policies_.on_change(
@@ -124,6 +129,12 @@ NetworkPoliciesImpl::NetworkPoliciesImpl(rt::Loop& loop, rt::Clock& clock, rt::R
   pods_.on_change([this](const api::Object& before, const api::Object& after) { see_pod(before, after); });
   namespaces_.on_change(
       [this](const api::Object& before, const api::Object& after) { see_namespace(before, after); });
+  nodes_.on_change([this](const api::Object& before, const api::Object& after) {
+    const auto ranges = api::pod_ranges(after);
+    if (ranges == api::pod_ranges(before)) return;
+    for (Filter& filter : filters_) filter.put_node(std::string((after ? after : before).name()), ranges);
+    touch();
+  });
 }
 
 rt::Task<> NetworkPoliciesImpl::start() {
@@ -139,25 +150,31 @@ void NetworkPoliciesImpl::touch() {
 }
 
 void NetworkPoliciesImpl::see_policy(const api::Object& before, const api::Object& after) {
-  if (after) {
-    put_policy(after);
-  } else {
+  if (!after)
     for (Filter& filter : filters_) filter.remove_policy(before.key());
-  }
+  for (const api::Key& other : after ? put_policy(after) : shares_.erase(before.key()))
+    put_policy(policies_.get(other));
   touch();
 }
 
-void NetworkPoliciesImpl::put_policy(const api::Object& object) {
-  const auto put = contain("networkpolicy", "NetworkPolicy " + object.key().str(), [&]() -> Result<void> {
+// Returns the other policies that have begun or ceased to fit into the namespace's share.
+std::vector<api::Key> NetworkPoliciesImpl::put_policy(const api::Object& object) {
+  const api::Key key = object.key();
+  std::optional<std::vector<api::Key>> others;
+  const auto put = contain("networkpolicy", "NetworkPolicy " + key.str(), [&]() -> Result<void> {
     MK_ASSIGN(const Policy policy, read_policy(object));
-    for (Filter& filter : filters_) filter.put_policy(object.key(), policy);
+    others = shares_.put(object, policy.cost);
+    if (!shares_.fits(key)) return Error(Reason::kInvalid, shares_.refusal());
+    for (Filter& filter : filters_) filter.put_policy(key, policy);
     return ok();
   });
-  if (put.ok()) return;
-  for (Filter& filter : filters_) filter.put_policy(object.key(), read_closed_policy(object));
-  if (!events_) events_.emplace(client_, clock_, group_, "network-policies", node_name_);
-  events_->warning(object, put.error().is(Reason::kInvalid) ? "LimitExceeded" : "InternalError",
-                   "This NetworkPolicy isolates its pods but allows nothing: " + put.error().message());
+  if (!put.ok()) {
+    for (Filter& filter : filters_) filter.put_policy(key, read_closed_policy(object));
+    if (!events_) events_.emplace(client_, clock_, group_, "network-policies", node_name_);
+    events_->warning(object, put.error().is(Reason::kInvalid) ? "LimitExceeded" : "InternalError",
+                     "This NetworkPolicy isolates its pods but allows nothing: " + put.error().message());
+  }
+  return others ? std::move(*others) : shares_.erase(key);
 }
 
 void NetworkPoliciesImpl::see_pod(const api::Object& before, const api::Object& after) {
@@ -218,6 +235,7 @@ rt::Task<Result<void>> NetworkPoliciesImpl::admit(api::Object pod, std::vector<s
 
 rt::Task<> NetworkPoliciesImpl::read_cluster() {
   if (!std::exchange(reading_, true)) {
+    nodes_.start(group_);  // not awaited: Nodes only decide between pods that name the same address
     pods_.start(group_);
     namespaces_.start(group_);
   }

@@ -184,22 +184,36 @@ TEST_CASE("a policy keeps a pod from addresses, except some", "[networkpolicy][r
 TEST_CASE("a thousand exceptions are enforced, and a policy beyond the bound closes its pods",
           "[networkpolicy][root]") {
   if (skipped()) return;
-  std::string except = "10.42.1.5/32", ports = "{port: 8080}";
+  std::string except = "10.42.1.5/32", peers = "{ipBlock: {cidr: 10.42.1.5/32}}";
   for (int i = 0; i < 1000; ++i)
     except += ", 10.43." + std::to_string(i / 4) + "." + std::to_string(i % 4 * 8) + "/32";
-  for (int port = 10000; port < 30000; ++port) ports += ", {port: " + std::to_string(port) + "}";
+  for (int i = 0; i < 4096; ++i) peers += ", {ipBlock: {cidr: 'fd00::" + std::to_string(i) + "/128'}}";
   Node node;
   node.policy("out",
               "{podSelector: {matchLabels: {app: shop}}, policyTypes: [Egress], egress: [{to: [{ipBlock: "
               "{cidr: 10.42.0.0/15, except: [" +
                   except + "]}}]}]}");
-  node.policy("huge",
-              "{podSelector: {matchLabels: {app: shop}}, policyTypes: [Ingress], ingress: [{ports: [" +
-                  ports + "]}]}");
+  node.policy("huge", "{podSelector: {matchLabels: {app: shop}}, policyTypes: [Ingress], ingress: [{from: [" +
+                          peers + "]}]}");
   node.run([&]() -> rt::Task<> {
     CHECK(co_await node.soon(node.shop_pod, "10.42.1.5", 8080, "timeout") == "timeout");
     CHECK(call(node.shop_pod, "10.42.0.11") == "web 10.42.0.12");
     CHECK(call(node.far_pod, "10.42.0.12") == "timeout");
+  });
+}
+
+TEST_CASE("several peers share one chain of ports", "[networkpolicy][root]") {
+  if (skipped()) return;
+  Node node;
+  node.policy("in",
+              "{podSelector: {matchLabels: {app: web}}, policyTypes: [Ingress], ingress: [{from: [{ipBlock: "
+              "{cidr: 10.42.1.0/24}}, {ipBlock: {cidr: 10.9.0.0/24}}], ports: [{port: 1}, {port: http}]}, "
+              "{ports: [{port: 9090}], from: [{podSelector: {}}]}]}");
+  node.run([&]() -> rt::Task<> {
+    CHECK(co_await node.soon(node.shop_pod, "10.42.0.11", 8080, "timeout") == "timeout");
+    CHECK(call(node.far_pod, "10.42.0.11") == "web 10.42.1.5");
+    CHECK(call(node.far_pod, "10.42.0.11", 9090) == "timeout");
+    CHECK(call(node.shop_pod, "10.42.0.11", 9090) == "admin 10.42.0.12");
   });
 }
 

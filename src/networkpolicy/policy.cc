@@ -12,7 +12,7 @@ namespace {
 
 namespace networkingv1 = api::networkingv1;
 
-constexpr std::size_t kExceptionsPerRule = 16, kPeersMax = 4096, kPairsMax = 16384, kPodSetsMax = 512;
+constexpr std::size_t kExceptionsPerRule = 16, kPeersMax = 4096, kPodSetsMax = 512;
 
 // The API server lets no malformed selector in; should one be there, it selects nothing.
 api::LabelSelector selector_of(api::metav1::LabelSelector selector) {
@@ -76,16 +76,16 @@ Rule read_rule(api::List<networkingv1::NetworkPolicyPeer> peers,
   return out;
 }
 
-// Each pair of a peer and a port becomes up to two rules. Each distinct selector and named port becomes a
-// set with up to one element for each pod of the cluster.
-Result<void> check_size(const Policy& policy) {
-  std::size_t peers = 0, pairs = 0;
+// Each distinct selector and named port becomes a set with up to one element for each pod of the cluster.
+Result<std::size_t> cost_of(const Policy& policy) {
+  constexpr std::size_t kPolicyCost = 32, kSetCost = 8;  // a policy has a jump for each pod that it selects
+  std::size_t peers = 0, others = 0;
   std::set<std::string> pod_sets;
   for (const auto* rules : {&policy.ingress, &policy.egress}) {
     if (!*rules) continue;
     for (const Rule& rule : **rules) {
       peers += rule.peers.size();
-      pairs += std::max<std::size_t>(rule.peers.size(), 1) * std::max<std::size_t>(rule.ports.size(), 1);
+      others += std::max<std::size_t>(rule.ports.size(), 1);
       for (const Peer& peer : rule.peers)
         if (peer.pods) pod_sets.insert(peer.str());
       for (const Port& port : rule.ports)
@@ -96,9 +96,8 @@ Result<void> check_size(const Policy& policy) {
     return Error(Reason::kInvalid, "it has more than " + std::to_string(limit) + " " + what);
   };
   if (peers > kPeersMax) return beyond(kPeersMax, "peers");
-  if (pairs > kPairsMax) return beyond(kPairsMax, "pairs of a peer and a port");
   if (pod_sets.size() > kPodSetsMax) return beyond(kPodSetsMax, "distinct selectors and named ports");
-  return ok();
+  return others == 0 ? 0 : kPolicyCost + peers + others + kSetCost * pod_sets.size();
 }
 
 }  // namespace
@@ -140,7 +139,7 @@ Result<Policy> read_policy(const api::Object& object) {
     for (const auto rule : spec.ingress()) out.ingress->push_back(read_rule(rule.from(), rule.ports(), ns));
   if (out.egress)
     for (const auto rule : spec.egress()) out.egress->push_back(read_rule(rule.to(), rule.ports(), ns));
-  MK_TRY(check_size(out));
+  MK_ASSIGN(out.cost, cost_of(out));
   return out;
 }
 

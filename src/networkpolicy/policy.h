@@ -45,7 +45,10 @@ struct Policy {
   api::LabelSelector pods;
   // What may reach the pods, and what they may reach; absent where the policy does not speak of it.
   std::optional<std::vector<Rule>> ingress, egress;
+  std::size_t cost = 0;  // about the number of its rules in the kernel
 };
+
+inline constexpr std::size_t kPolicyShare = 64'000;  // of the costs of one namespace
 
 // kInvalid: the policy needs too many rules or sets (docs/overload.md).
 Result<Policy> read_policy(const api::Object& object);

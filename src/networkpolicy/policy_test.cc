@@ -28,10 +28,12 @@ TEST_CASE("a policy with too many rules or sets is refused, and its closed form 
   const auto selectors = [](int count) {
     return "from: " + repeated(count, "{podSelector: {matchLabels: {a: v", "}}}");
   };
-  CHECK(read_policy(with_ingress(selectors(128) + ", ports: " + repeated(128, "{port: ", "}"))).ok());
+  const auto cost = [&](int count) {
+    return read_policy(with_ingress(selectors(count) + ", ports: " + repeated(count, "{port: ", "}")))->cost;
+  };
+  CHECK(cost(500) <= 10 * cost(50));
   for (const std::string& rule :
-       {selectors(128) + ", ports: " + repeated(129, "{port: ", "}"), selectors(513),
-        "from: " + repeated(4097, "{ipBlock: {cidr: 'fd00::", "/128'}}")})
+       {selectors(513), "from: " + repeated(4097, "{ipBlock: {cidr: 'fd00::", "/128'}}")})
     CHECK(read_policy(with_ingress(rule)).error().is(Reason::kInvalid));
   const Policy closed = read_closed_policy(with_ingress(selectors(1)));
   CHECK(closed.pods.str() == "a=b");
