@@ -1,6 +1,7 @@
 #include "zone_feed.h"
 
 #include "mk/api/endpoints.h"
+#include "mk/api/views/corev1.h"
 #include "mk/api/views/discoveryv1.h"
 #include "mk/base/fault.h"
 #include "updates.h"
@@ -11,6 +12,12 @@ namespace {
 constexpr const char* kServiceIndex = "service";
 constexpr const char* kDnsService = "kube-system/kube-dns";
 constexpr std::size_t kBatchBytes = 64 << 10;
+
+std::size_t records_of(api::discoveryv1::EndpointSlice slice) {
+  std::size_t addresses = 0;
+  for (const auto endpoint : slice.endpoints()) addresses += endpoint.addresses().size();
+  return slice.ports().size() + std::min(addresses, kSliceAddressesMax);
+}
 
 }  // namespace
 
@@ -65,16 +72,26 @@ void ZoneFeed::on_service(const api::Object& before, const api::Object& after) {
   } else {
     changed_services_.insert(before.key());
   }
+  const std::size_t records = 1 + api::corev1::Service(after).spec().ports().size();
+  for (const api::Key& other :
+       after ? service_shares_.put(after, records) : service_shares_.erase(before.key()))
+    mark_service(services_.get(other), false);
   changed_();
 }
 
+void ZoneFeed::mark_slice(const api::Object& slice) {
+  if (!slice) return;
+  const api::Key service = api::service_of_slice(slice);
+  changed_slices_.emplace(service, slice.name());
+  if (service.str() == kDnsService) state_changed_ = true;
+}
+
 void ZoneFeed::on_slice(const api::Object& before, const api::Object& after) {
-  for (const api::Object* slice : {&before, &after}) {
-    if (!*slice) continue;
-    const api::Key service = api::service_of_slice(*slice);
-    changed_slices_.emplace(service, slice->name());
-    if (service.str() == kDnsService) state_changed_ = true;
-  }
+  mark_slice(before);
+  mark_slice(after);
+  for (const api::Key& other :
+       after ? slice_shares_.put(after, records_of(after)) : slice_shares_.erase(before.key()))
+    mark_slice(slices_.get(other));
   changed_();
 }
 
@@ -88,6 +105,10 @@ void ZoneFeed::rewind() {
 
 std::optional<Service> ZoneFeed::translate_service(const api::Object& object) {
   const api::Key key = object.key();
+  if (!service_shares_.fits(key)) {
+    files_.warn(object, "LimitExceeded", "This Service has no DNS records: " + service_shares_.refusal());
+    return std::nullopt;
+  }
   auto read = contain("dns", "Service " + key.str(), [&] { return read_service(object); });
   if (read.ok()) return std::move(*read);
   failed_services_.insert(key);
@@ -96,6 +117,10 @@ std::optional<Service> ZoneFeed::translate_service(const api::Object& object) {
 }
 
 std::optional<Slice> ZoneFeed::translate_slice(const api::Object& object) {
+  if (!slice_shares_.fits(object.key())) {
+    files_.warn(object, "LimitExceeded", "This EndpointSlice has no DNS records: " + slice_shares_.refusal());
+    return std::nullopt;
+  }
   bool is_cut = false;
   auto read =
       contain("dns", "EndpointSlice " + object.key().str(), [&] { return read_slice(object, &is_cut); });

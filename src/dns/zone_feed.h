@@ -6,6 +6,7 @@
 
 #include "file_feed.h"
 #include "mk/client/informer.h"
+#include "mk/client/namespace_shares.h"
 #include "zone.h"
 
 namespace mk::dns {
@@ -35,12 +36,17 @@ class ZoneFeed {
   void on_service(const api::Object& before, const api::Object& after);
   void on_slice(const api::Object& before, const api::Object& after);
   void mark_service(const api::Object& service, bool was_known);
+  void mark_slice(const api::Object& slice);
   rt::Task<> report_sync();
   // nullopt: the object has no records, and gets an event.
   std::optional<Service> translate_service(const api::Object& object);
   std::optional<Slice> translate_slice(const api::Object& object);
 
+  static constexpr std::size_t kRecordShare = 100'000;  // ports and addresses
+
   client::Informer services_, slices_;
+  client::NamespaceShares service_shares_{"services", "DNS records", kRecordShare},
+      slice_shares_{"endpointslices", "DNS records", kRecordShare};
   std::function<void()> changed_;
   FileFeed files_;
   bool state_changed_ = false;

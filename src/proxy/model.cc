@@ -99,23 +99,30 @@ void merge(std::map<std::string, Endpoint>& found, Endpoint endpoint) {
     it->second = std::move(endpoint);
 }
 
-std::vector<Endpoint> read_endpoints(IpFamily family, const std::vector<api::Object>& slices,
-                                     std::string_view port_name, const std::string& protocol,
-                                     const Locality& here) {
-  std::map<std::string, Endpoint> found;
+// By the name and the protocol of a Service's port: the slices that have it, each with its number there.
+using SlicePorts = std::map<std::pair<std::string_view, std::string>,
+                            std::vector<std::pair<discoveryv1::EndpointSlice, int>>>;
+
+SlicePorts index_ports(IpFamily family, const std::vector<api::Object>& slices) {
+  SlicePorts out;
   for (const discoveryv1::EndpointSlice slice : slices) {
     if (const auto type = slice.address_type();
         (type.empty() ? "IPv4" : type.text()) != words_of(family).name)
       continue;
-    for (const auto port : slice.ports()) {
-      const auto number = port.port().value_or(0);
-      if (port.name() != port_name || protocol_name(port.protocol()) != protocol) continue;
-      if (number < 1 || number > 65535) continue;
-      for (const auto endpoint : slice.endpoints()) {
-        const auto address = endpoint.addresses().front();  // the others mean nothing
-        if (!is_of(family, address)) continue;
-        merge(found, read_endpoint(endpoint, address, static_cast<int>(number), here));
-      }
+    for (const auto port : slice.ports())
+      if (const auto number = port.port().value_or(0); number >= 1 && number <= 65535)
+        out[{port.name(), protocol_name(port.protocol())}].emplace_back(slice, static_cast<int>(number));
+  }
+  return out;
+}
+
+std::vector<Endpoint> read_endpoints(IpFamily family, const SlicePorts::mapped_type& slices,
+                                     const Locality& here) {
+  std::map<std::string, Endpoint> found;
+  for (const auto& [slice, number] : slices) {
+    for (const auto endpoint : slice.endpoints()) {
+      const auto address = endpoint.addresses().front();  // the others mean nothing
+      if (is_of(family, address)) merge(found, read_endpoint(endpoint, address, number, here));
     }
   }
   std::vector<Endpoint> out;
@@ -151,6 +158,7 @@ std::vector<ServicePort> read_service(IpFamily family, const api::Object& servic
   if (!service || spec.type() == corev1::ServiceType::kExternalName) return ports;
   const ServicePort common = read_common(family, service);
   if (common.cluster_ip.empty()) return ports;
+  SlicePorts slice_ports = index_ports(family, slices);
   std::size_t entries = 0;
   for (const auto item : spec.ports()) {
     ServicePort port = common;
@@ -162,9 +170,8 @@ std::vector<ServicePort> read_service(IpFamily family, const api::Object& servic
     if (!is_plain(port.name)) continue;
     if (port.port < 1 || port.port > 65535 || port.node_port < 0 || port.node_port > 65535) continue;
     if (port.protocol != "tcp" && port.protocol != "udp" && port.protocol != "sctp") continue;
-    port.endpoints = read_endpoints(family, slices, name, port.protocol, here);
-    entries += 1 + port.external_ips.size() + port.load_balancer_ips.size() + port.source_ranges.size() +
-               port.endpoints.size();
+    port.endpoints = read_endpoints(family, slice_ports[{name, port.protocol}], here);
+    entries += port.entries();
     if (entries > kServiceEntriesMax) {
       if (is_cut != nullptr) *is_cut = true;
       break;

@@ -42,10 +42,15 @@ struct ServicePort {
   int affinity_seconds = 0;           // 0: none
   bool internal_local = false, external_local = false;
   std::vector<Endpoint> endpoints;  // sorted, each target once
+
+  // Each needs up to six rules.
+  std::size_t entries() const {
+    return 1 + external_ips.size() + load_balancer_ips.size() + source_ranges.size() + endpoints.size();
+  }
 };
 
-// Each port of a Service counts its addresses, source ranges and endpoints. An entry needs up to six rules.
-inline constexpr std::size_t kServiceEntriesMax = 50'000;
+// The entries of one Service in one family, and those of all Services of a namespace.
+inline constexpr std::size_t kServiceEntriesMax = 50'000, kServiceShare = 100'000;
 
 // The ports of a Service that rules are made for: none for headless ones, ExternalName, or without an address
 // of the family. The ports from the first one beyond kServiceEntriesMax on are missing, and `is_cut` is set.

@@ -15,6 +15,7 @@
 #include "mk/base/strings.h"
 #include "mk/client/event_recorder.h"
 #include "mk/client/informer.h"
+#include "mk/client/namespace_shares.h"
 #include "mk/firewall/iptables.h"
 #include "mk/netlink/firewall.h"
 #include "mk/rt/backoff.h"
@@ -82,6 +83,7 @@ class ProxyImpl : public Proxy {
   void report(const api::Object& service, const std::string& message,
               const char* reason = "FrontendReserved");
   void translate(const api::Key& key, const std::function<void()>& work);
+  bool charge(const api::Key& key, const std::vector<std::vector<ServicePort>>& by_family);
   void rebuild(const api::Key& name);
   bool has_work() const;
   rt::Task<Result<void>> apply();
@@ -102,6 +104,7 @@ class ProxyImpl : public Proxy {
   rt::Group group_;
   std::unique_ptr<client::EventRecorder> events_;  // made for the first event
   std::set<std::string> dirty_{kGatewayKey};       // Services to look at again
+  client::NamespaceShares shares_{"services", "Service rules", kServiceShare};
   ProgrammingTimes programming_times_;
   HealthPorts health_ports_;
   Announcer announcer_;
@@ -206,7 +209,8 @@ std::unique_ptr<FamilyRules> ProxyImpl::make_rules_of(IpFamily family) {
   auto read_again = [this, family](const std::string& key) {
     translate(key_of_service(key), [&] {
       for (const auto& rules : families_)
-        if (rules->family() == family) rules->put(key, read(family, key));
+        if (rules->family() == family)
+          rules->put(key, shares_.fits(key_of_service(key)) ? read(family, key) : std::vector<ServicePort>());
     });
   };
   return std::make_unique<FamilyRules>(family, pool_, options_, std::move(read_again));
@@ -262,14 +266,31 @@ void ProxyImpl::translate(const api::Key& key, const std::function<void()>& work
     report(service, "This Service is not served: " + done.error().message(), "InternalError");
 }
 
+// Returns whether the Service fits into the share of its namespace. The family with more entries counts.
+bool ProxyImpl::charge(const api::Key& key, const std::vector<std::vector<ServicePort>>& by_family) {
+  std::size_t cost = 0;
+  for (const auto& ports : by_family) {
+    std::size_t entries = 0;
+    for (const ServicePort& port : ports) entries += port.entries();
+    cost = std::max(cost, entries);
+  }
+  const api::Object service = services_.get(key);
+  for (const api::Key& other : service ? shares_.put(service, cost) : shares_.erase(key)) touch(other.str());
+  if (shares_.fits(key)) return true;
+  if (options_.serves) report(service, "This Service is not served: " + shares_.refusal(), "LimitExceeded");
+  return false;
+}
+
 // One Service's rules anew, from the caches.
 void ProxyImpl::rebuild(const api::Key& name) {
   const std::string key = name.str();
+  std::vector<std::vector<ServicePort>> by_family;
+  for (const auto& rules : families_) by_family.push_back(read(rules->family(), key));
+  if (!charge(name, by_family)) by_family.assign(families_.size(), {});
   std::vector<ServicePort> shown;
-  for (const auto& rules : families_) {
-    auto ports = read(rules->family(), key);
-    if (shown.empty()) shown = ports;  // the same pods whatever the family
-    rules->put(key, std::move(ports));
+  for (std::size_t i = 0; i < families_.size(); ++i) {
+    if (shown.empty()) shown = by_family[i];  // the same pods whatever the family
+    families_[i]->put(key, std::move(by_family[i]));
   }
   const api::Object service = services_.get(name);
   const auto health_port = static_cast<int>(api::corev1::Service(service).spec().health_check_node_port());
@@ -289,11 +310,14 @@ void ProxyImpl::rebuild(const api::Key& name) {
 }
 
 rt::Task<Result<void>> ProxyImpl::apply() {
-  const auto keys = std::exchange(dirty_, {});
-  for (const auto& key : keys)
+  bool has_gateway = false;
+  while (!dirty_.empty()) {  // a Service may displace others from its namespace's share
+    const std::string key = std::move(dirty_.extract(dirty_.begin()).value());
+    has_gateway |= key == kGatewayKey;
     if (const api::Key name = key_of_service(key); !name.ns.empty() && !name.name.empty())
       translate(name, [&] { rebuild(name); });
-  if (keys.contains(kGatewayKey))
+  }
+  if (has_gateway)
     options_.see_gateways(
         {api::gateway_endpoints(slices_.by_index(kServiceIndex, kGatewayKey)), gateway_listeners_});
   announcer_.before_rules();
