@@ -227,7 +227,25 @@ void SchedulerImpl::pod_waits(const api::Object& before, const PodPtr& pod) {
   nominate(pod, is_same ? nomination_of(pod->uid) : pod->nominated_node);
 }
 
+// The terms of a placed pod cost time whenever a pod of any namespace is scheduled. A pod that begins to fit
+// needs no wake-up, because it is retried after each refusal.
+void SchedulerImpl::charge_terms(const api::Object& before, const api::Object& after) {
+  if (!after || api::has_ended(after)) {
+    term_shares_.erase((after ? after : before).key());
+  } else if (before.uid() != after.uid()) {
+    const auto spec = corev1::Pod(after).spec();
+    const auto terms_of = [](auto affinity) {
+      return affinity.required_during_scheduling_ignored_during_execution().size() +
+             affinity.preferred_during_scheduling_ignored_during_execution().size();
+    };
+    term_shares_.put(after, spec.topology_spread_constraints().size() +
+                                terms_of(spec.affinity().pod_affinity()) +
+                                terms_of(spec.affinity().pod_anti_affinity()));
+  }
+}
+
 void SchedulerImpl::pod_changed(const api::Object& before, const api::Object& after) {
+  charge_terms(before, after);
   // A pod of the same name under another uid: the old one is gone.
   if (before && (!after || before.uid() != after.uid()) && !api::has_ended(before)) pod_gone(before);
   if (!after) return;
@@ -276,6 +294,7 @@ rt::Task<> SchedulerImpl::schedule_loop() {
 
 void SchedulerImpl::attempt(const PodPtr& pod) {
   measures_.begin(pod->uid);
+  if (!term_shares_.fits(pod->key)) return group_.spawn("refused", refused(pod, term_shares_.refusal()));
   auto decision = schedule_one_.decide(pod, nominated_);
   measures_.decided(pod->uid);
   if (!decision.node.empty()) {

@@ -9,6 +9,7 @@
 #include "mk/api/resource.h"
 #include "mk/client/event_recorder.h"
 #include "mk/client/informer.h"
+#include "mk/client/namespace_shares.h"
 #include "mk/rt/group.h"
 #include "mk/scheduler/scheduler.h"
 #include "preemption/preemption.h"
@@ -30,6 +31,7 @@ class SchedulerImpl : public Scheduler {
  private:
   void wire();
   void node_changed(const api::Object& before, const api::Object& after);
+  void charge_terms(const api::Object& before, const api::Object& after);
   void pod_changed(const api::Object& before, const api::Object& after);
   void pod_gone(const api::Object& pod);
   void pod_placed(const api::Object& after);
@@ -64,6 +66,7 @@ class SchedulerImpl : public Scheduler {
   DeviceBook devices_;
   Plugins plugins_;
   TraitsPool traits_;
+  client::NamespaceShares term_shares_{"pods", "pod affinity terms and spread constraints", 30'000};
   Cache cache_;
   SchedulingQueue queue_;
   ScheduleOne schedule_one_;

@@ -5,7 +5,9 @@
 
 namespace mk::scheduler {
 namespace {
-// After this many new results, those that were not used meanwhile are evicted.
+// After this many new results, those that were not used meanwhile are evicted. A result with
+// a long query counts as several.
+constexpr std::size_t kCounterBytes = 512, kTopologyBytes = 16 << 10;
 constexpr std::size_t kNewCountersMax = 2048, kNewTopologiesMax = 64;
 }  // namespace
 
@@ -75,10 +77,11 @@ bool PodCounts::selects(const CountQuery& query, const PodTraits& pod) const {
 
 std::shared_ptr<const Topology> PodCounts::topology(const std::string& key, const NodeFilter& filter) {
   if (new_topologies_ >= kNewTopologiesMax) evict_unused();
-  CachedTopology& cached = topologies_[std::to_string(key.size()) + ':' + key + filter.id()];
+  const std::string id = std::to_string(key.size()) + ':' + key + filter.id();
+  CachedTopology& cached = topologies_[id];
   cached.used = true;
   if (cached.topology) return cached.topology;
-  ++new_topologies_;
+  new_topologies_ += 1 + id.size() / kTopologyBytes;
   cached.topology = std::make_shared<Topology>(key, filter);
   for (const auto* node : view_.nodes()) cached.topology->add(*node);
   visits_ += view_.nodes().size();
@@ -95,7 +98,7 @@ CountsPtr PodCounts::count(const CountQuery& query) {
   Counter& counter = counters_[id];
   counter.used = true;
   if (counter.pods) return counter.pods;
-  ++new_counters_;
+  new_counters_ += 1 + id.size() / kCounterBytes;
   counter.query = query;
   counter.pods = std::make_shared<DomainCounts>(std::move(domains));
   counter_index_.add_selector(counter, query.selectors.front());

@@ -43,10 +43,12 @@ class InterPodAffinity : public Plugin {
       if (term.forbids) made.refusing.push_back(std::move(term.pods));
     const auto& required = pod.traits->required_affinity;
     std::set<std::string> keys;
-    for (const auto& term : required)
-      if (keys.insert(term.topology_key).second)
-        made.wanted.push_back(
-            {view.count({{required.begin(), required.end()}, true, term.topology_key, {}})});
+    for (const auto& term : required) {
+      if (!keys.insert(term.topology_key).second) continue;
+      made.wanted.push_back({view.count({{required.begin(), required.end()}, true, term.topology_key, {}})});
+      // No node has this key. Going on would copy all terms for each of them.
+      if (made.wanted.back().pods->topology().domains() == 0) break;
+    }
     made.wants_itself = all_select(required, pod, view);
     for (const auto& term : pod.traits->required_anti) made.unwanted.push_back({count_selected(term, view)});
     if (made.refusing.empty() && made.wanted.empty() && made.unwanted.empty()) return Status::skip();

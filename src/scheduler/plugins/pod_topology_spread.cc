@@ -70,6 +70,8 @@ class PodTopologySpread : public Plugin {
       hard.constraint = &constraint;
       hard.pods = count_spread(constraint, pod, view);
       hard.self = constraint.pods.selector.matches(pod.traits->labels) ? 1 : 0;
+      // No node passes this constraint. Going on would copy the keys of all constraints for each of them.
+      if (hard.pods->topology().domains() == 0) break;
       if (constraint.min_domains > static_cast<std::int64_t>(hard.pods->topology().domains())) continue;
       hard.least = hard.pods->smallest(0);
       hard.second_least = hard.pods->smallest(1);
@@ -108,9 +110,11 @@ class PodTopologySpread : public Plugin {
                const NodeList& nodes) override {
     const bool is_default = pod.traits->spread.empty();
     auto all = is_default ? default_spread(pod, view) : std::vector<SoftSpread>();
-    for (const auto& each : pod.traits->spread)
-      if (!each.hard)
-        all.push_back({count_spread(each, pod, view), each.max_skew, each.topology_key == kHostname});
+    for (const auto& each : pod.traits->spread) {
+      if (each.hard) continue;
+      all.push_back({count_spread(each, pod, view), each.max_skew, each.topology_key == kHostname});
+      if (all.front().pods->topology().domains() == 0) return {};  // no node is ranked
+    }
     if (all.empty()) return {};
     std::vector<double> sums(nodes.size(), 0.5);  // so that the conversion below rounds
     for (const auto& soft : all) {
