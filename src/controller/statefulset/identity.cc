@@ -78,19 +78,21 @@ api::Object with_identity(const api::Object& set, const api::Object& pod, std::i
   return wanted.finish();
 }
 
-std::vector<api::Object> make_claims(const api::Object& set, std::int64_t ordinal) {
-  std::vector<api::Object> claims;
-  for (const auto claim_template : appsv1::StatefulSet(set).spec().volume_claim_templates()) {
-    api::Draft<corev1::PersistentVolumeClaim> claim(claim_template);
-    claim.set_kind();
-    claim.metadata().name().set(claim_name(set, claim_template, ordinal));
-    claim.metadata().ns().set(set.ns());
-    for (const auto& [key, value] : appsv1::StatefulSet(set).spec().selector().match_labels())
-      claim.metadata().labels()[key].set(value);
-    claim.status().erase();
-    claims.push_back(claim.finish());
-  }
-  return claims;
+api::Key claim_key(const api::Object& set, corev1::PersistentVolumeClaim claim_template,
+                   std::int64_t ordinal) {
+  return {std::string(set.ns()), claim_name(set, claim_template, ordinal)};
+}
+
+api::Object make_claim(const api::Object& set, corev1::PersistentVolumeClaim claim_template,
+                       std::int64_t ordinal) {
+  api::Draft<corev1::PersistentVolumeClaim> claim(claim_template);
+  claim.set_kind();
+  claim.metadata().name().set(claim_name(set, claim_template, ordinal));
+  claim.metadata().ns().set(set.ns());
+  for (const auto& [key, value] : appsv1::StatefulSet(set).spec().selector().match_labels())
+    claim.metadata().labels()[key].set(value);
+  claim.status().erase();
+  return claim.finish();
 }
 
 api::Object with_retention(const api::Object& set, const api::Object& pod, bool condemned,

@@ -25,7 +25,10 @@ api::Object make_pod(const api::Object& set, corev1::PodTemplateSpec pod_templat
 api::Object with_identity(const api::Object& set, const api::Object& pod, std::int64_t ordinal);
 
 // The claims of an ordinal, as they are created.
-std::vector<api::Object> make_claims(const api::Object& set, std::int64_t ordinal);
+api::Object make_claim(const api::Object& set, corev1::PersistentVolumeClaim claim_template,
+                       std::int64_t ordinal);
+api::Key claim_key(const api::Object& set, corev1::PersistentVolumeClaim claim_template,
+                   std::int64_t ordinal);
 // spec.persistentVolumeClaimRetentionPolicy: the claim with the owner that decides when it goes (the set, or
 // the pod that scaling down removes), or no object when it is right already. `condemned`: the pod is to go.
 api::Object with_retention(const api::Object& set, const api::Object& pod, bool condemned,

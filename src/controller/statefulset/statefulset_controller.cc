@@ -135,10 +135,11 @@ rt::Task<Result<void>> StatefulSetController::keep_identities(api::Object set, V
 // Claims exist before their pod does, and have the owners that the retention policy wants.
 rt::Task<Result<void>> StatefulSetController::keep_claims(api::Object set, std::int64_t ordinal,
                                                           api::Object pod, bool condemned) {
-  for (auto& fresh : statefulset::make_claims(set, ordinal)) {
-    const auto present = claims_.get(fresh.key());
+  for (const auto claim_template : appsv1::StatefulSet(set).spec().volume_claim_templates()) {
+    const auto present = claims_.get(statefulset::claim_key(set, claim_template, ordinal));
     if (!present) {
       if (condemned) continue;
+      api::Object fresh = statefulset::make_claim(set, claim_template, ordinal);
       if (auto owned = statefulset::with_retention(set, api::Object(), false, fresh))
         fresh = std::move(owned);
       const std::string ns(set.ns()), name(fresh.name());

@@ -128,7 +128,9 @@ TEST_CASE("a pod of a StatefulSet has name, labels, host name and claims of its 
   CHECK(api::str(pod.json(), "spec.subdomain") == "svc");
   CHECK(api::to_json(api::list(pod.json(), "spec.volumes")) ==
         R"([{"name":"data","persistentVolumeClaim":{"claimName":"data-web-3"}}])");
-  const auto claims = statefulset::make_claims(object, 3);
+  std::vector<api::Object> claims;
+  for (const auto each : appsv1::StatefulSet(object).spec().volume_claim_templates())
+    claims.push_back(statefulset::make_claim(object, each, 3));
   REQUIRE(claims.size() == 1);
   CHECK(api::str(claims[0].json(), "metadata.name") == "data-web-3");
   CHECK(api::str(claims[0].json(), "metadata.labels.app") == "web");

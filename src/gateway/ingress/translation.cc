@@ -333,8 +333,9 @@ bool Translation::add_certificate(std::string_view ns, const api::Key& secret,
   if (!found) return false;
   found->ns = ns;
   if (!hosts.empty()) {
-    const bool names_more = std::ranges::any_of(
-        found->hosts, [&](const std::string& own) { return std::ranges::count(hosts, own) == 0; });
+    const std::set<std::string_view> named(hosts.begin(), hosts.end());
+    const bool names_more =
+        std::ranges::any_of(found->hosts, [&named](const std::string& own) { return !named.contains(own); });
     if (names_more && !certificates_.contains(secret) && budget.keep(*found)) {
       certificates_.insert(secret);
       by_own_names.emplace_back(*found).for_http = false;

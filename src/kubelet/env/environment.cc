@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <set>
 
 #include "env/env_file.h"
 #include "mk/base/strings.h"
@@ -14,6 +15,9 @@ namespace {
 
 // Linux starts no program whose arguments and environment have more than 6 MiB together.
 constexpr std::size_t kExecMebibytes = 8;
+constexpr std::size_t kVariableBytes = 48;  // besides its text, which bounds the number of short variables
+
+using ValuesByObject = std::map<std::string, ObjectValues>;
 
 std::string upper_name(std::string_view name) {
   std::string out(name);
@@ -24,10 +28,14 @@ std::string upper_name(std::string_view name) {
   return out;
 }
 
+bool has_variables(corev1::ServiceSpec spec) {
+  return !spec.cluster_ip().empty() && spec.cluster_ip() != "None" && !spec.ports().empty();
+}
+
 void add_service(Variables& out, corev1::Service service) {
   const auto ip = service.spec().cluster_ip();
   const auto ports = service.spec().ports();
-  if (ip.empty() || ip == "None" || ports.empty()) return;
+  if (!has_variables(service.spec())) return;
   const std::string prefix = upper_name(service.metadata().name());
   const auto host = ip.find(':') == std::string_view::npos ? std::string(ip) : fmt::format("[{}]", ip);
   out[prefix + "_SERVICE_HOST"] = ip;
@@ -49,18 +57,24 @@ void add_service(Variables& out, corev1::Service service) {
   }
 }
 
-void add_services(Variables& out, const EnvironmentInputs& in) {
+Result<void> add_services(Variables& out, const EnvironmentInputs& in) {
+  constexpr std::size_t kPortBytes = 256;  // of its five variables
+  ByteBudget budget("the variables of the namespace's Services (enableServiceLinks)", kExecMebibytes);
   const corev1::Pod pod = in.downward.pod;
   const bool links = pod.spec().enable_service_links().value_or(true);
   const auto ns = pod.metadata().ns();
   const api::Object* kubernetes = nullptr;
   for (const auto& service : in.services) {
-    if (service.ns() == "default" && service.name() == "kubernetes")
+    if (service.ns() == "default" && service.name() == "kubernetes") {
       kubernetes = &service;
-    else if (links && service.ns() == ns)
+    } else if (links && service.ns() == ns) {
+      const auto spec = corev1::Service(service).spec();
+      if (has_variables(spec)) MK_TRY(budget.take(kPortBytes * spec.ports().size()));
       add_service(out, service);
+    }
   }
   if (kubernetes != nullptr) add_service(out, *kubernetes);
+  return ok();
 }
 
 // `ref` names a ConfigMap or a Secret.
@@ -73,7 +87,7 @@ Result<void> add_all_keys(Variables& out, auto ref, std::string_view kind, std::
     return Error(Reason::kInvalid, fmt::format("{} \"{}\" not found", kind, ref.name()));
   }
   for (const auto& [key, value] : object_data(found->second)) {
-    MK_TRY(budget.take(prefix.size() + key.size() + value.size()));
+    MK_TRY(budget.take(kVariableBytes + prefix.size() + key.size() + value.size()));
     out[std::string(prefix) + key] = value;
   }
   return ok();
@@ -89,7 +103,8 @@ Result<void> add_env_from(Variables& out, corev1::Container container, const Env
 }
 
 // The value of one key of a ConfigMap or Secret; nullopt: optional and not there.
-Result<std::optional<std::string>> key_value(auto ref, std::string_view kind, const EnvironmentInputs& in) {
+Result<std::optional<std::string>> key_value(auto ref, std::string_view kind, const EnvironmentInputs& in,
+                                             ValuesByObject& values) {
   const std::string name(ref.name()), key(ref.key());
   const bool optional = ref.optional().is_true();
   const auto found = in.objects.find(fmt::format("{}s/{}", kind, name));
@@ -97,7 +112,7 @@ Result<std::optional<std::string>> key_value(auto ref, std::string_view kind, co
     if (optional) return std::optional<std::string>();
     return Error(Reason::kInvalid, fmt::format("{} \"{}\" not found", kind, name));
   }
-  auto value = object_value(found->second, key);
+  auto value = values.try_emplace(found->first, found->second).first->second.find(key);
   if (!value) {
     if (optional) return std::optional<std::string>();
     const auto& object = found->second;
@@ -122,9 +137,9 @@ Result<std::optional<std::string>> file_value(corev1::FileKeySelector ref, const
 }
 
 Result<std::optional<std::string>> value_from(corev1::EnvVarSource source, corev1::Container container,
-                                              const EnvironmentInputs& in) {
-  if (const auto ref = source.config_map_key_ref()) return key_value(ref, "configmap", in);
-  if (const auto ref = source.secret_key_ref()) return key_value(ref, "secret", in);
+                                              const EnvironmentInputs& in, ValuesByObject& values) {
+  if (const auto ref = source.config_map_key_ref()) return key_value(ref, "configmap", in, values);
+  if (const auto ref = source.secret_key_ref()) return key_value(ref, "secret", in, values);
   if (const auto ref = source.file_key_ref()) return file_value(ref, in);
   Result<std::string> value = std::string();
   if (const auto ref = source.field_ref())
@@ -174,10 +189,15 @@ api::Object with_kind(const api::Object& object, bool secret) {
   return out.finish();
 }
 
-std::optional<std::string> object_value(const api::Object& object, std::string_view key) {
-  if (const auto data = encoded_data(object); data.contains(key))
-    return base64_decode(data[key]).value_or("");
-  if (const auto data = plain_data(object); data.contains(key)) return std::string(data[key]);
+ObjectValues::ObjectValues(const api::Object& object) {
+  for (const auto& [key, value] : plain_data(object)) plain_.emplace(key, value);
+  for (const auto& [key, value] : encoded_data(object)) encoded_.emplace(key, value);
+}
+
+std::optional<std::string> ObjectValues::find(std::string_view key) const {
+  if (const auto found = encoded_.find(key); found != encoded_.end())
+    return base64_decode(found->second).value_or("");
+  if (const auto found = plain_.find(key); found != plain_.end()) return std::string(found->second);
   return std::nullopt;
 }
 
@@ -191,10 +211,11 @@ std::map<std::string, std::string> object_data(const api::Object& object) {
 
 std::vector<std::string> referenced_objects(corev1::Container container) {
   std::vector<std::string> out;
+  std::set<std::string> seen;
   const auto add = [&](auto ref, std::string_view kind) {
     if (!ref) return;
     std::string key = fmt::format("{}/{}", kind, ref.name());
-    if (std::find(out.begin(), out.end(), key) == out.end()) out.push_back(std::move(key));
+    if (seen.insert(key).second) out.push_back(std::move(key));
   };
   for (const auto source : container.env_from()) {
     add(source.config_map_ref(), "configmaps");
@@ -209,17 +230,18 @@ std::vector<std::string> referenced_objects(corev1::Container container) {
 
 Result<Variables> make_environment(corev1::Container container, const EnvironmentInputs& in) {
   Variables services, out;
-  add_services(services, in);
+  MK_TRY(add_services(services, in));
   ByteBudget budget("the container's environment", kExecMebibytes);
   MK_TRY(add_env_from(out, container, in, budget));
   // Service variables serve "$(...)" references, but never replace what the container defines itself.
   Variables known = services;
+  ValuesByObject values;
   for (const auto& [name, value] : out) known[name] = value;
   for (const auto variable : container.env()) {
     const std::string name(variable.name());
     std::string value;
     if (const auto source = variable.value_from()) {
-      MK_ASSIGN(auto found, value_from(source, container, in));
+      MK_ASSIGN(auto found, value_from(source, container, in, values));
       if (!found) continue;
       MK_TRY(budget.take(found->size()));
       value = std::move(*found);

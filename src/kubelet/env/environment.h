@@ -4,6 +4,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <unordered_map>
 #include <vector>
 
 #include "env/byte_budget.h"
@@ -38,8 +39,15 @@ Result<Variables> make_environment(corev1::Container container, const Environmen
 api::Object with_kind(const api::Object& object, bool secret);
 // A ConfigMap's or Secret's data decoded: text, binaryData and base64 alike.
 std::map<std::string, std::string> object_data(const api::Object& object);
-// One value of it; nullopt if the key is absent.
-std::optional<std::string> object_value(const api::Object& object, std::string_view key);
+// The same for many lookups of single keys. The object must outlive it.
+class ObjectValues {
+ public:
+  explicit ObjectValues(const api::Object& object);
+  std::optional<std::string> find(std::string_view key) const;
+
+ private:
+  std::unordered_map<std::string_view, std::string_view> plain_, encoded_;
+};
 
 // Entrypoint and arguments: `command` replaces the image's both, `args` its arguments alone.
 Result<std::vector<std::string>> make_argv(corev1::Container container, const ImageInfo& image,

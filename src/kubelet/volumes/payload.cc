@@ -29,8 +29,9 @@ Result<void> add_object_files(Payload& out, api::List<corev1::KeyToPath> items, 
     for (const auto& [key, value] : object_data(object)) MK_TRY(put(out, key, value, default_mode, budget));
     return ok();
   }
+  const ObjectValues values(object);
   for (const auto item : items) {
-    auto value = object_value(object, item.key());
+    auto value = values.find(item.key());
     if (!value) {
       if (optional) continue;
       return Error(Reason::kNotFound,

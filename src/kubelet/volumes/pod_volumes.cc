@@ -28,12 +28,13 @@ namespace mk::kubelet {
 namespace {
 
 // Others are left out, as upstream does: a pod does not wait for a Secret that none of its containers sees.
-bool is_used(corev1::Pod pod, std::string_view volume) {
-  const auto names_it = [volume](auto use) { return use.name() == volume; };
-  for (const auto& container : all_containers(pod))
-    if (container.spec.volume_mounts().find_if(names_it) || container.spec.volume_devices().find_if(names_it))
-      return true;
-  return false;
+std::set<std::string_view> used_volumes(corev1::Pod pod) {
+  std::set<std::string_view> out;
+  for (const auto& container : all_containers(pod)) {
+    for (const auto mount : container.spec.volume_mounts()) out.insert(mount.name());
+    for (const auto device : container.spec.volume_devices()) out.insert(device.name());
+  }
+  return out;
 }
 
 }  // namespace
@@ -50,9 +51,10 @@ rt::Task<SetUp> PodVolumes::sync(api::Object pod, std::vector<std::string> pod_i
     MK_CO_ASSIGN(site_.first_user, co_await context.pool.run(std::move(take)));
   }
   SetUp worst = ok();
+  const auto used = used_volumes(pod);
   for (const auto spec : corev1::Pod(pod).spec().volumes()) {
     const std::string name(spec.name());
-    if (!is_used(pod, name)) continue;
+    if (!used.contains(name)) continue;
     Volume& volume = volumes_[name];
     const bool was_there = !volume.path.empty();
     const rt::MonoTime start = context.clock.mono();
