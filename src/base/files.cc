@@ -43,6 +43,10 @@ std::string parent_of(const std::string& path) {
 }  // namespace
 
 Result<std::string> read_file(const std::string& path) {
+  return read_foreign_file(path, SIZE_MAX);
+}
+
+Result<std::string> read_foreign_file(const std::string& path, std::size_t size_max) {
   const UniqueFd fd(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (fd.get() < 0) return errno_error("open", path);
   std::string content;
@@ -53,6 +57,9 @@ Result<std::string> read_file(const std::string& path) {
     if (got < 0) return errno_error("read", path);
     if (got == 0) return content;
     content.append(buffer, static_cast<std::size_t>(got));
+    if (content.size() > size_max)
+      return Error(Reason::kRequestEntityTooLarge,
+                   path + " is larger than the limit of " + std::to_string(size_max) + " bytes");
   }
 }
 

@@ -25,7 +25,7 @@ struct Transfer {
   CURL* handle;
   CurlAnswer answer;
   std::optional<Error> failure;  // of the sink or the body
-  std::uint64_t sent = 0;
+  std::uint64_t sent = 0, received = 0;
 
   int status() const {
     long code = 0;
@@ -38,7 +38,12 @@ std::size_t on_body(char* data, std::size_t, std::size_t size, void* user) {
   auto& transfer = *static_cast<Transfer*>(user);
   const int status = transfer.status();
   if (transfer.request.sink && status >= 200 && status < 300) {
-    auto taken = transfer.request.sink(status, std::string_view(data, size));
+    const CurlSink& sink = *transfer.request.sink;
+    transfer.received += size;
+    auto taken = transfer.received <= sink.size_max
+                     ? sink.write(status, std::string_view(data, size))
+                     : Error(Reason::kRequestEntityTooLarge,
+                             "the download is larger than " + std::to_string(sink.size_max) + " bytes");
     if (taken.ok()) return size;
     transfer.failure = std::move(taken).error();
     return 0;

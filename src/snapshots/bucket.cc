@@ -175,17 +175,19 @@ Result<void> Bucket::upload_parts(store::File& file, std::uint64_t size, const s
 }
 
 Result<void> Bucket::get(const std::string& name, store::File& into) const {
+  constexpr std::uint64_t kSnapshotBytesMax = std::uint64_t{64} << 30;
   std::uint64_t at = 0;
   auto pause = kPauseFirst;
   for (int left = kTries;; --left, pause *= 2) {
     net::CurlRequest get = request("", key(name), {});
     if (at > 0) get.headers.push_back("Range: bytes=" + std::to_string(at) + "-");
-    get.sink = [&, first = true](int status, std::string_view bytes) mutable -> Result<void> {
-      if (std::exchange(first, false) && status != 206) at = 0;
-      MK_TRY(into.write(at, bytes));
-      at += bytes.size();
-      return ok();
-    };
+    get.sink.emplace(kSnapshotBytesMax,
+                     [&, first = true](int status, std::string_view bytes) mutable -> Result<void> {
+                       if (std::exchange(first, false) && status != 206) at = 0;
+                       MK_TRY(into.write(at, bytes));
+                       at += bytes.size();
+                       return ok();
+                     });
     const auto answer = curl_.perform(get);
     if (answer.ok() && (answer->status == 200 || answer->status == 206)) return into.truncate(at);
     if (left == 1 || !may_pass(answer))

@@ -27,6 +27,7 @@ constexpr auto kTryUpgradeAgain = std::chrono::minutes(1), kScriptMax = std::chr
 constexpr const char *kScript = "/install.sh", *kSums = "/sha256sums", *kAttempt = "/attempt",
                      *kResult = "/result", *kOutput = "/output", *kReady = "/ready";
 constexpr std::size_t kDigestLength = 64;
+constexpr std::uint64_t kListBytesMax = 256 << 10, kProgramBytesMax = 256 << 20;
 constexpr std::string_view kProgram = "/bin/mk";         // where the script puts it, below its prefix
 constexpr const char* kKeptKey = "/etc/mk/release.pub";  // the install script keeps INSTALL_MK_KEY there
 
@@ -35,16 +36,18 @@ Error hopeless(std::string why) {
   return Error(Reason::kInvalid, std::move(why));
 }
 
-Result<void> download(const std::string& url, const std::string& path) {
+Result<void> download(const std::string& url, const std::string& path, std::uint64_t size_max) {
   std::ofstream file(path, std::ios::binary | std::ios::trunc);
   net::CurlRequest request;
   request.url = url;
   request.tls.refuse_downgrade = true;
-  request.sink = [&](int, std::string_view bytes) -> Result<void> {
+  request.sink.emplace(size_max, [&](int, std::string_view bytes) -> Result<void> {
     if (file.write(bytes.data(), static_cast<std::streamsize>(bytes.size()))) return ok();
     return Error(Reason::kInternalError, "cannot write " + path);
-  };
-  MK_ASSIGN(const auto answer, net::Curl().perform(request));
+  });
+  auto done = net::Curl().perform(request);
+  if (!done.ok()) return std::move(done).error().wrap("cannot download " + url);
+  const net::CurlAnswer& answer = *done;
   if (answer.status == 404 && url.ends_with(".sig"))
     return hopeless("the release is not signed: " + url + " does not exist");
   if (answer.status != 200)
@@ -88,7 +91,7 @@ Result<void> get_release(const Release& release) {
   MK_TRY(remove_tree(release.folder));
   MK_TRY(make_dirs(release.folder, 0700));
   const std::string machine = machine_suffix();
-  MK_TRY(download(release.url + kSums, release.folder + kSums));
+  MK_TRY(download(release.url + kSums, release.folder + kSums, kListBytesMax));
   MK_ASSIGN(const std::string sums, read_file(release.folder + kSums));
   // A captive portal's page says nothing about the release, so the node tries again.
   if (sums.find_first_not_of("0123456789abcdef") != kDigestLength)
@@ -97,7 +100,7 @@ Result<void> get_release(const Release& release) {
   if (uses_kept_key || !release.public_key.empty()) {
     MK_ASSIGN(const std::string key,
               uses_kept_key ? read_file(kKeptKey) : Result<std::string>(release.public_key));
-    MK_TRY(download(release.url + kSums + ".sig", release.folder + kSums + ".sig"));
+    MK_TRY(download(release.url + kSums + ".sig", release.folder + kSums + ".sig", kListBytesMax));
     MK_ASSIGN(const std::string signature, read_file(release.folder + kSums + ".sig"));
     if (!pki::is_signed(sums, signature, key))
       return hopeless(
@@ -105,7 +108,7 @@ Result<void> get_release(const Release& release) {
           (uses_kept_key ? std::string("this node's key in ") + kKeptKey : "the plan's publicKey"));
   }
   for (const auto& name : {std::string(kScript), "/mk" + machine, "/crun" + machine, "/iptables" + machine}) {
-    MK_TRY(download(release.url + name, release.folder + name));
+    MK_TRY(download(release.url + name, release.folder + name, kProgramBytesMax));
     MK_TRY(verify_download(release, sums, name));
   }
   const std::string program = release.folder + "/mk" + machine;
@@ -235,7 +238,10 @@ rt::Task<Result<void>> NodeUpgrade::upgrade(const api::Object& node, const api::
     kLog.info("upgrading this node", "from", std::string(kVersion), "to", release.version, "url",
               release.url);
     auto get = [release] { return get_release(release); };
-    MK_CO_TRY(co_await pool_.run(std::move(get)));
+    if (auto got = co_await pool_.run(std::move(get)); !got.ok()) {
+      (void)remove_tree(folder_);  // unverified files must not take the store's disk space
+      co_return got;
+    }
     MK_CO_TRY(write_file(folder_ + kAttempt, id, 0600));
     auto start = [folder = folder_] { return start_script(folder); };
     MK_CO_TRY(co_await pool_.run(std::move(start)));

@@ -11,6 +11,8 @@
 namespace mk {
 
 Result<std::string> read_file(const std::string& path);  // kNotFound when it does not exist
+// For a file that another program or a user has written. kRequestEntityTooLarge beyond `size_max` bytes.
+Result<std::string> read_foreign_file(const std::string& path, std::size_t size_max);
 
 // Atomic and durable: temporary file in the same folder, fsync, rename, fsync of the folder. After a power
 // cut the path holds the old content or the new, whole.

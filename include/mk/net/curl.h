@@ -36,6 +36,16 @@ struct AwsSignature {
   std::string access_key, secret_key, region, service;
 };
 
+// Gets the body of a successful (2xx) answer. An error of `write` ends the transfer, and so does a body of
+// more than `size_max` bytes (kRequestEntityTooLarge).
+struct CurlSink {
+  using Write = std::function<Result<void>(int status, std::string_view bytes)>;
+  CurlSink(std::uint64_t size_max_, Write write_) : size_max(size_max_), write(std::move(write_)) {}
+
+  std::uint64_t size_max;
+  Write write;
+};
+
 struct CurlRequest {
   std::string method;  // "": GET, POST with a form, PUT with a body; HEAD
   std::string url;
@@ -46,9 +56,7 @@ struct CurlRequest {
   std::uint64_t body_size = 0;
   CurlTls tls;
   std::optional<AwsSignature> signature;
-  // Gets the body of a successful (2xx) answer; returning an error ends the transfer with it. Without it the
-  // body is kept in the reply.
-  std::function<Result<void>(int status, std::string_view bytes)> sink;
+  std::optional<CurlSink> sink;  // without it the body is kept in the answer
   std::size_t body_max = 4 << 20;
   std::string trust_hint;  // what to do about a certificate that is not trusted
 };

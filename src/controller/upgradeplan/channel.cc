@@ -23,12 +23,13 @@ Result<api::PlannedRelease> download_release_file(const std::string& url,
   net::CurlRequest request;
   request.url = url;
   request.tls.refuse_downgrade = true;
-  request.sink = [&](int, std::string_view bytes) -> Result<void> {
-    if (text.size() + bytes.size() > kReleaseFileMax) return too_large;
+  request.sink.emplace(kReleaseFileMax, [&](int, std::string_view bytes) -> Result<void> {
     text += bytes;
     return ok();
-  };
-  MK_ASSIGN(const auto answer, net::Curl({}, std::move(stop)).perform(request));
+  });
+  auto done = net::Curl({}, std::move(stop)).perform(request);
+  if (!done.ok() && done.error().is(Reason::kRequestEntityTooLarge)) return too_large;
+  MK_ASSIGN(const auto answer, std::move(done));
   if (answer.status != 200)
     return Error(Reason::kServiceUnavailable, url + " answers " + std::to_string(answer.status));
   auto release = parse_release_file(text);

@@ -33,7 +33,7 @@ struct Catalogue {
   std::vector<std::string> problems;
 
   void add(const std::string& path, std::size_t folder) {
-    const auto text = read_file(path);
+    const auto text = read_foreign_file(path, 16 << 20);
     auto file = text.ok() ? parse_spec(*text) : Result<SpecFile>(text.error());
     if (!file.ok()) {
       problems.push_back(path + ": " + file.error().message());

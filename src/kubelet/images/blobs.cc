@@ -90,7 +90,7 @@ Result<void> BlobStore::put(const std::string& digest, std::string_view content)
 }
 
 Result<std::string> BlobStore::read(std::string_view digest) const {
-  return read_file(path(digest));
+  return read_foreign_file(path(digest), 16 << 20);
 }
 
 void BlobStore::remove(std::string_view digest) const {

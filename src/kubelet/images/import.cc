@@ -83,10 +83,9 @@ class Archive {
   Result<std::string> content(const std::string& name) const {
     const auto* path = find(name);
     if (path == nullptr) return Error(Reason::kInvalid, "the archive lacks " + name);
-    struct stat info;
-    if (::stat(path->c_str(), &info) == 0 && static_cast<std::uint64_t>(info.st_size) > kJsonMax)
-      return Error(Reason::kInvalid, name + " is too large");
-    return read_file(*path);
+    auto text = read_foreign_file(*path, kJsonMax);
+    if (text.ok() || !text.error().is(Reason::kRequestEntityTooLarge)) return text;
+    return Error(Reason::kInvalid, name + " is too large");
   }
 
  private:

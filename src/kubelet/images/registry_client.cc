@@ -258,7 +258,8 @@ Result<void> RegistryClient::download(const Descriptor& descriptor, BlobWriter& 
   const std::int64_t have = writer.size();
   if (have > 0) request.headers.push_back("Range: bytes=" + std::to_string(have) + "-");
   bool first = true;
-  request.sink = [&](int status, std::string_view bytes) -> Result<void> {
+  constexpr std::uint64_t kBlobBytesMax = std::uint64_t{256} << 30;  // for a descriptor without a size
+  request.sink.emplace(kBlobBytesMax, [&](int status, std::string_view bytes) -> Result<void> {
     if (std::exchange(first, false) && status != 206 && have > 0) {
       counter.received -= have;
       MK_TRY(writer.restart());
@@ -268,7 +269,7 @@ Result<void> RegistryClient::download(const Descriptor& descriptor, BlobWriter& 
                    endpoint_.host + ": blob " + descriptor.digest + " is longer than its manifest specifies");
     counter.received += static_cast<std::int64_t>(bytes.size());
     return writer.write(bytes);
-  };
+  });
   MK_ASSIGN(const net::CurlAnswer answer, call(request));
   if (answer.status == 416) {  // the partial file is not what the registry has
     counter.received -= have;

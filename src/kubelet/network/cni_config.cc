@@ -57,7 +57,7 @@ std::vector<std::string> files_in(const std::string& folder, const std::vector<s
 }
 
 Result<Json> read_json(const std::string& path) {
-  MK_ASSIGN(const std::string text, read_file(path));
+  MK_ASSIGN(const std::string text, read_foreign_file(path, 1 << 20));
   return api::parse_json(text);
 }
 
@@ -99,7 +99,7 @@ Result<void> add_rate(api::JsonObject& out, const SandboxConfig& pod, const std:
 // What containers read in this resolv.conf.
 api::JsonObject read_resolver(const std::string& path) {
   api::JsonObject out;
-  const std::string text = read_file(path).value_or("");
+  const std::string text = read_foreign_file(path, 1 << 20).value_or("");
   for (const auto line : split(text, '\n')) {
     const auto words = split(line, ' ');
     const char* field = words[0] == "nameserver" ? "servers"

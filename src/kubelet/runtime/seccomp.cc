@@ -159,7 +159,7 @@ Result<Json> chosen_profile(const SecurityContext& security) {
   if (!security.seccomp.starts_with(kLocal))
     return Error(Reason::kInvalid, "unknown seccomp profile \"" + security.seccomp + "\"");
   const std::string path = security.seccomp.substr(kLocal.size());
-  auto text = read_file(path);
+  auto text = read_foreign_file(path, 4 << 20);
   if (!text.ok()) return std::move(text).error().wrap("seccomp profile");
   auto profile = api::parse_json(*text);
   if (!profile.ok()) return std::move(profile).error().wrap("seccomp profile " + path);

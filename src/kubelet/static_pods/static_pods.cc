@@ -67,7 +67,7 @@ rt::Task<> StaticPods::read() {
     for (const auto& name : names_in(dir)) {
       const std::string path = dir + "/" + name;
       if (name.front() == '.' || !readable(path)) continue;
-      if (auto content = read_file(path); content.ok()) out[path] = std::move(*content);
+      if (auto content = read_foreign_file(path, kManifestMax); content.ok()) out[path] = std::move(*content);
     }
     return out;
   };

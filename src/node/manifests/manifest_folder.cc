@@ -52,7 +52,7 @@ Result<std::string> read_manifest_file(const std::string& path) {
   if (const auto size = fs::file_size(path, code); !code && size > kFileMax)
     return Error(Reason::kRequestEntityTooLarge,
                  fmt::format("{} has {} bytes; {} are the limit", path, size, kFileMax));
-  return read_file(path);
+  return read_foreign_file(path, kFileMax);
 }
 
 }  // namespace
