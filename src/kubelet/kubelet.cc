@@ -97,7 +97,6 @@ class NodeKubelet : public Kubelet {
     };
     node_.start(group_);
     local_paths_.start(group_);
-    context_.mounts = &mounts_;
     context_.csi = &csi_;
     csi_.on_driver([this] { pods_.wake_all(); });
     if (auto made = co_await csi_.start(group_); !made.ok())
@@ -227,7 +226,6 @@ class NodeKubelet : public Kubelet {
   EventRecorder events_;
   ObjectWatcher objects_;
   client::Informer services_;
-  rt::BlockingPool mounts_{4};
   PodContext context_;
   LocalPaths local_paths_;
   PluginRegistry plugins_;

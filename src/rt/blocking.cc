@@ -6,6 +6,7 @@
 #include <exception>
 #include <list>
 #include <mutex>
+#include <set>
 #include <thread>
 
 #include "mk/rt/event.h"
@@ -17,6 +18,7 @@ namespace asio = boost::asio;
 namespace {
 
 constexpr auto kIdleMax = std::chrono::seconds(10);
+constexpr std::size_t kHungThreadsMax = 200;  // a 32-bit process has room for their stacks
 
 // What the waiting task and the working thread share.
 struct Job {
@@ -29,63 +31,88 @@ struct Job {
 
 }  // namespace
 
-// Every thread is joined, never detached: what a library keeps per thread is freed before the process ends.
+// Every thread that does not hang is joined: what a library keeps per thread is freed before the process
+// ends.
 struct BlockingPool::State {
   using Threads = std::list<std::thread>;
+  using Clock = std::chrono::steady_clock;
 
   std::mutex mutex;
   std::condition_variable work_ready;
   std::deque<std::shared_ptr<Job>> jobs;
-  Threads threads;  // at work or idle
-  Threads left;     // at their last instruction, to be joined
+  Threads threads;                         // at work or idle
+  Threads left;                            // at their last instruction, to be joined
+  std::multiset<Clock::time_point> begun;  // of the running jobs
   std::size_t idle = 0, threads_max = 1;
-  bool closing = false;
+  std::optional<Clock::duration> patience;
+  bool closing = false, abandoned = false;
 
+  // The time from which another job may begin.
+  Clock::time_point next_turn() const {
+    if (!patience || begun.size() < threads_max) return Clock::time_point::min();
+    return *std::prev(begun.end(), static_cast<std::ptrdiff_t>(threads_max)) + *patience;
+  }
+  // With patience, one more thread waits for that time.
+  bool needs_thread() const {
+    if (idle >= jobs.size()) return false;
+    return threads.size() < threads_max ||
+           (patience && idle == 0 && threads.size() < threads_max + kHungThreadsMax);
+  }
   void start_thread();
   void work_loop(Threads::iterator self);
-  static void finish(std::shared_ptr<Job> job);
+  bool wait_for_job(std::unique_lock<std::mutex>& lock);
 };
 
-void BlockingPool::State::finish(std::shared_ptr<Job> job) {
-  try {
-    job->work();
-  } catch (...) {
-    job->failure = std::current_exception();
-  }
-  job->work = nullptr;  // captured state dies on the thread that used it
-  auto executor = job->executor;
-  asio::post(executor, [job = std::move(job)] {
-    job->finished = true;
-    job->done.notify_all();
-  });
-}
-
-// The caller holds `mutex`, so the new thread sees its own place in the list.
+// The caller holds `mutex`, so the new thread sees its own place in the list. Without a new thread the jobs
+// wait for the others.
 void BlockingPool::State::start_thread() {
   const auto self = threads.emplace(threads.end());
   try {
     *self = std::thread([this, self] { work_loop(self); });
-  } catch (...) {
+    ++idle;
+  } catch (const std::system_error&) {
     threads.erase(self);
-    throw;
+    if (threads.empty()) throw;
+  }
+}
+
+// False: the thread is not needed any more.
+bool BlockingPool::State::wait_for_job(std::unique_lock<std::mutex>& lock) {
+  for (;;) {
+    if (!work_ready.wait_for(lock, kIdleMax, [&] { return closing || !jobs.empty(); }) || jobs.empty())
+      return false;
+    const Clock::time_point turn = next_turn();
+    if (turn <= Clock::now()) return true;
+    work_ready.wait_until(lock, turn);
   }
 }
 
 void BlockingPool::State::work_loop(Threads::iterator self) {
   std::unique_lock lock(mutex);
-  for (;;) {
-    if (jobs.empty()) {
-      ++idle;
-      const bool woken = work_ready.wait_for(lock, kIdleMax, [&] { return closing || !jobs.empty(); });
-      --idle;
-      if (!woken || (closing && jobs.empty())) break;
-    }
+  while (wait_for_job(lock)) {
     auto job = std::move(jobs.front());
     jobs.pop_front();
+    --idle;
+    const auto running = begun.insert(Clock::now());
+    if (needs_thread()) start_thread();
     lock.unlock();
-    finish(std::move(job));
+    try {
+      job->work();
+    } catch (...) {
+      job->failure = std::current_exception();
+    }
+    job->work = nullptr;  // captured state dies on the thread that used it
     lock.lock();
+    work_ready.wait(lock, [this] { return !abandoned; });  // the waiter's loop is gone, and the process ends
+    begun.erase(running);
+    ++idle;
+    auto executor = job->executor;
+    asio::post(executor, [job = std::move(job)] {
+      job->finished = true;
+      job->done.notify_all();
+    });
   }
+  --idle;
   left.splice(left.end(), threads, self);
   work_ready.notify_all();  // the destructor waits for an empty list
 }
@@ -94,11 +121,23 @@ BlockingPool::BlockingPool(std::size_t threads_max) : state_(std::make_unique<St
   state_->threads_max = threads_max;
 }
 
+BlockingPool::BlockingPool(std::size_t threads_max, std::chrono::milliseconds patience)
+    : BlockingPool(threads_max) {
+  state_->patience = patience;
+}
+
 BlockingPool::~BlockingPool() {
   std::unique_lock lock(state_->mutex);
   state_->closing = true;
   state_->work_ready.notify_all();
-  state_->work_ready.wait(lock, [&] { return state_->threads.empty(); });
+  const auto has_ended = [&] { return state_->threads.empty(); };
+  if (!state_->patience) state_->work_ready.wait(lock, has_ended);
+  if (state_->patience && !state_->work_ready.wait_for(lock, *state_->patience, has_ended)) {
+    state_->abandoned = true;
+    state_->jobs.clear();
+    static_cast<void>(state_.release());  // NOLINT(bugprone-unused-return-value): the hung threads use it
+    return;
+  }
   lock.unlock();
   for (auto& thread : state_->left) thread.join();
 }
@@ -112,11 +151,8 @@ Task<> BlockingPool::run_erased(std::function<void()> work) {
     for (auto& thread : state_->left) thread.join();
     state_->left.clear();
     state_->jobs.push_back(job);
-    if (state_->idle < state_->jobs.size() && state_->threads.size() < state_->threads_max) {
-      state_->start_thread();
-    } else {
-      state_->work_ready.notify_one();
-    }
+    if (state_->needs_thread()) state_->start_thread();
+    state_->work_ready.notify_one();
   }
   while (!job->finished) co_await job->done.wait();
   if (job->failure) std::rethrow_exception(job->failure);

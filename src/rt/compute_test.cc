@@ -21,6 +21,29 @@ TEST_CASE("compute uses the pool if there is one") {
   CHECK(used != std::this_thread::get_id());
 }
 
+TEST_CASE("work that hangs does not exhaust a pool with patience") {
+  rt::Loop loop;
+  std::promise<void> release;
+  const std::shared_future<void> released = release.get_future().share();
+  std::atomic<int> running = 0;
+  rt::BlockingPool pool(2, std::chrono::milliseconds(200));
+  const auto body = [&]() -> rt::Task<> {
+    rt::Group hung(loop.executor());
+    for (int i = 0; i < 5; ++i)
+      hung.spawn("hung", pool.run([&running, released] {
+        ++running;
+        released.wait();
+        --running;
+      }));
+    while (running < 5) co_await pool.run([] {});
+    CHECK(co_await pool.run([] { return 7; }) == 7);
+    release.set_value();
+    while (running > 0) co_await rt::yield();
+    co_await hung.stop();
+  };
+  rt::run_until_done(loop, body());
+}
+
 TEST_CASE("cancelling compute waits for running work and drops queued work") {
   rt::Loop loop;
   rt::BlockingPool pool(1);

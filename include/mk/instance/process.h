@@ -19,7 +19,7 @@ struct Process {
   std::list<rt::LoopThread> threads;  // of a server's components; run() joins them
   std::unique_ptr<rt::Clock> clock = rt::make_real_clock();
   std::unique_ptr<rt::Random> random = rt::make_random();
-  rt::BlockingPool pool{16};
+  rt::BlockingPool pool{16, std::chrono::seconds(3)};
   const ServiceManager manager;
 
   std::int64_t now_seconds() const { return rt::unix_seconds(clock->now()); }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -14,6 +15,9 @@ namespace mk::rt {
 class BlockingPool {
  public:
   explicit BlockingPool(std::size_t threads_max);
+  // For work that may hang, as on a network file system. A thread whose work has lasted for `patience` does
+  // not count against `threads_max`, and the destructor abandons it.
+  BlockingPool(std::size_t threads_max, std::chrono::milliseconds patience);
   ~BlockingPool();  // waits for what is running
 
   // Runs `work` on a thread and resumes the caller on its own loop. Cancelling the caller abandons the

@@ -39,7 +39,6 @@ struct Context {
   std::int64_t pod_pids_max = 0;  // 0: no limit
   NodeCapacity reserved = {};     // for the system
   rt::Duration status_every = std::chrono::seconds(10);
-  rt::BlockingPool* mounts = nullptr;    // for file systems whose mounting may take long; nullptr: `pool`
   bool seccomp_default = false;          // RuntimeDefault for containers that name no profile
   net::ServerLimits server_limits = {};  // of the kubelet's API
 };

@@ -12,12 +12,23 @@ namespace mk::kubelet {
 namespace {
 constexpr Log kLog("kubelet");
 constexpr auto kMountRetry = std::chrono::seconds(10);
+constexpr auto kMountPatience = std::chrono::minutes(2);  // as in Kubernetes
 constexpr rt::Backoff kMountBackoff(std::chrono::milliseconds(500), kMountRetry);
 }  // namespace
 
 rt::Task<PodStage> PodWorker::mount_volumes() {
   if (co_await pull_volume_images() != Outcome::kDone) co_return PodStage::kMounting;
-  auto result = co_await volumes_.sync(pod(), pod_ips());
+  SetUp result = ok();
+  const auto set_up = [&]() -> rt::Task<> { result = co_await volumes_.sync(pod(), pod_ips()); };
+  const auto report_delay = [this]() -> rt::Task<> {
+    for (;;) {
+      co_await context_.clock.sleep_for(kMountPatience);
+      context_.events.pod(
+          spec(), "Warning", "FailedMount",
+          "Unable to mount volumes yet: a file system or a driver does not answer, or is slow");
+    }
+  };
+  co_await rt::race(set_up(), report_delay());
   if (result.done()) co_return PodStage::kRunning;
   // The watch wakes the worker when it delivers.
   if (result.state == SetUp::kAwaitsWatch) co_return PodStage::kMounting;

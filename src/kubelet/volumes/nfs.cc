@@ -11,7 +11,7 @@ rt::Task<SetUp> sync_nfs(PodSite& site, Volume& volume, VolumeSource source) {
                       spec.read_only() || source.spec.persistent_volume_claim().read_only()};
   const std::string dir = co_await mount_directory(site, "kubernetes.io~nfs", source);
   auto work = [nfs, options = mount_options(source.persistent), dir] { return mount_nfs(nfs, options, dir); };
-  MK_CO_TRY(co_await mount_pool(site.context).run(std::move(work)));
+  MK_CO_TRY(co_await site.context.pool.run(std::move(work)));
   volume.path = dir;
   volume.remote = true;
   volume.read_only = nfs.read_only;

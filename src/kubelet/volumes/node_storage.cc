@@ -88,12 +88,12 @@ rt::Task<Result<void>> mount_local(PodSite& site, Volume& volume, VolumeSource s
                                   : bind_with_options(path, wanted.options, dir));
     return wanted.options.empty() ? path : dir;
   };
-  MK_CO_ASSIGN(const std::string mounted, co_await mount_pool(site.context).run(std::move(mount)));
+  MK_CO_ASSIGN(const std::string mounted, co_await site.context.pool.run(std::move(mount)));
   if (!volume.read_only) {
     auto own = [paths = site.paths, pod = source.pod, name = volume.persistent, mounted] {
       return own_local_volume(paths, pod, name, mounted);
     };
-    MK_CO_ASSIGN(const auto other_group, co_await mount_pool(site.context).run(std::move(own)));
+    MK_CO_ASSIGN(const auto other_group, co_await site.context.pool.run(std::move(own)));
     if (other_group)
       site.context.events.pod(
           source.pod, "Warning", "AlreadyMountedVolume",
@@ -139,7 +139,7 @@ rt::Task<PluginReply> grow_local(VolumeContext& context, const Volume& volume, s
   auto work = [path, target = volume.path, raw = volume.device] {
     return !raw && is_block_device(path) ? grow_file_system(path, target) : ok();
   };
-  const auto grown = co_await mount_pool(context).run(std::move(work));
+  const auto grown = co_await context.pool.run(std::move(work));
   if (grown.ok()) co_return PluginReply{RpcCode::kOk, std::string()};
   co_return PluginReply{RpcCode::kInternal, grown.error()};
 }

@@ -27,6 +27,9 @@ namespace mk::kubelet {
 
 namespace {
 
+constexpr long kMeasurementsMax = 2;
+constexpr auto kMeasurementTime = std::chrono::seconds(5);
+
 // Others are left out, as upstream does: a pod does not wait for a Secret that none of its containers sees.
 std::set<std::string_view> used_volumes(corev1::Pod pod) {
   std::set<std::string_view> out;
@@ -246,11 +249,17 @@ rt::Task<std::vector<VolumeReport>> PodVolumes::usage(api::Object pod) const {
     const bool claimed = !volume->persistent.empty();
     VolumeReport report{name, claimed ? api::volume::claim_of_volume(pod.name(), spec) : "", {}};
     const bool own = claimed || !spec.empty_dir().medium().text().empty();
-    auto look = [path = volume->path, own] { return volume_use(path, own); };
-    std::optional<VolumeUse> told;
-    if (claimed && context.csi != nullptr)
-      told = co_await context.csi->usage(paths().uid, volume->persistent);
-    report.use = told ? *told : co_await context.pool.run(std::move(look));
+    if (volume->measured.use_count() > kMeasurementsMax) continue;  // its file system hangs
+    auto look = [path = volume->path, own, copy = volume->measured] { return volume_use(path, own); };
+    std::optional<VolumeUse> use;
+    if (claimed && context.csi != nullptr) use = co_await context.csi->usage(paths().uid, volume->persistent);
+    if (!use) {
+      rt::Task<VolumeUse> measuring = context.pool.run(std::move(look));
+      use = claimed ? co_await rt::with_timeout(context.clock, kMeasurementTime, std::move(measuring))
+                    : std::optional(co_await std::move(measuring));
+    }
+    if (!use) continue;
+    report.use = *use;
     out.push_back(std::move(report));
   }
   co_return out;

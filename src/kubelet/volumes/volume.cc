@@ -67,10 +67,6 @@ bool has_started(const std::string& pod_root) {
   return file_exists(pod_root + "/etc/hosts");
 }
 
-rt::BlockingPool& mount_pool(VolumeContext& context) {
-  return context.mounts != nullptr ? *context.mounts : context.pool;
-}
-
 PodPaths::PodPaths(const KubeletOptions& options, corev1::Pod pod)
     : uid(pod.metadata().uid()),
       root(options.data_dir + "/pods/" + uid),

@@ -72,6 +72,8 @@ struct Volume {
   std::map<std::string, VolumeToken> tokens;  // by their place in the volume
   std::map<std::size_t, PodCertificate> certificates;  // by their place among the sources
   std::optional<rt::WallTime> look_again;
+  // A thread that measures its file system holds a copy.
+  std::shared_ptr<int> measured = std::make_shared<int>();
 };
 
 // What a volume is made from.
@@ -108,7 +110,5 @@ std::vector<std::string> mount_options(const api::Object& persistent);
 rt::Task<std::string> mount_directory(PodSite& site, const char* plugin, VolumeSource source);
 // A container of the pod has been created with its volumes, so they must not be initialized again. Blocking.
 bool has_started(const std::string& pod_root);
-// A server that does not answer holds a thread for long; the kubelet's others are not to wait for it.
-rt::BlockingPool& mount_pool(VolumeContext& context);
 
 }  // namespace mk::kubelet

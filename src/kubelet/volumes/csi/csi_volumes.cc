@@ -193,7 +193,7 @@ rt::Task<SetUp> CsiVolumes::set_up(api::Object pod, CsiVolume volume, Mounted& m
   MK_CO_TRY(co_await publish(lock, pod, request, folder));
   if (gid && !driver->mount_group && owns_by_group(request.about(), volume)) {
     auto own = [path = mounted.path, pod] { return apply_fs_group(path, pod); };
-    MK_CO_TRY(co_await (context_.mounts != nullptr ? *context_.mounts : context_.pool).run(std::move(own)));
+    MK_CO_TRY(co_await context_.pool.run(std::move(own)));
   }
   mount.progress = Progress::kReady;
   co_return ok();
