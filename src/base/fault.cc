@@ -10,6 +10,7 @@
 #include "mk/base/crash.h"
 #include "mk/base/log.h"
 #include "mk/base/metrics.h"
+#include "mk/base/quarantine.h"
 #include "mk/base/strings.h"
 #include "mk/base/utf8.h"
 #include "work_table.h"
@@ -21,6 +22,8 @@ constexpr Log kLog("fault");
 constexpr Metric kContainedFaults{"mk_contained_faults_total", "counter",
                                   "Internal errors that failed one request, object, pod or route."};
 constexpr std::size_t kFaultsKept = 64, kFaultTextMax = 512;
+
+struct Quarantined : std::exception {};
 
 struct FaultHistory {
   std::mutex mutex;
@@ -61,7 +64,8 @@ UnitOfWork::~UnitOfWork() {
   detail::work_table().leave(slot_);
 }
 
-void UnitOfWork::check_failpoints() const {
+void UnitOfWork::begin() const {
+  if (is_quarantined(component_, object_)) throw Quarantined();
 #ifdef MK_FAILPOINTS
   static const char* const failpoints = std::getenv("MK_FAILPOINTS");
   if (failpoints == nullptr) return;
@@ -81,6 +85,8 @@ void UnitOfWork::check_failpoints() const {
 }
 
 Error UnitOfWork::fail(const std::exception& fault) const {
+  if (dynamic_cast<const Quarantined*>(&fault) != nullptr)
+    return {Reason::kInternalError, "it is quarantined after a crash of mk; see mk doctor"};
   const std::string object = to_valid_utf8(utf8_head(object_, kFaultTextMax));
   const std::string message = to_valid_utf8(utf8_head(fault.what(), kFaultTextMax));
   if (remember_fault({std::string(component_), object, message, 1, std::time(nullptr)}))

@@ -3,6 +3,7 @@
 #include "mk/api/readable.h"
 #include "mk/base/fault.h"
 #include "mk/base/log.h"
+#include "mk/base/quarantine.h"
 
 namespace mk::client {
 namespace {
@@ -37,6 +38,19 @@ void Informer::on_change(Handler handler) {
 
 void Informer::start(rt::Group& group) {
   group.spawn("informer " + resource_.qualified(), run());
+  if (has_quarantine()) group.spawn("resync " + resource_.qualified(), resync_after_quarantine());
+}
+
+// Handlers that failed for a quarantined object would otherwise wait for its next change.
+rt::Task<> Informer::resync_after_quarantine() {
+  while (has_quarantine()) co_await clock_.sleep_for(std::chrono::seconds(5));
+  std::vector<api::Key> keys;
+  keys.reserve(objects_.size());
+  for (const auto& [key, stored] : objects_) keys.push_back(key);
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    if (const api::Object object = get(keys[i])) notify(object, object);
+    if (i % kYieldEvery == 0) co_await rt::when_idle();
+  }
 }
 
 rt::Task<> Informer::wait_synced() {

@@ -6,6 +6,7 @@
 #include "cluster_network.h"
 #include "component_manager.h"
 #include "health/fault_notes.h"
+#include "health/safe_mode.h"
 #include "kubelet_tunnels.h"
 #include "mk/api/nodes.h"
 #include "mk/api/resource.h"
@@ -52,6 +53,7 @@ class AgentRole : public instance::Role {
   rt::Task<Result<void>> start() override;
   rt::Task<> stop() override {
     co_await tasks_.stop();
+    safe_mode_.forget_crashes();
     co_await manager_.stop();
   }
 
@@ -77,6 +79,7 @@ class AgentRole : public instance::Role {
 
   instance::Process& process_;
   instance::Options options_;
+  const SafeMode safe_mode_{*process_.clock, options_.paths().node_password(), false};
   instance::Applicant applicant_{"", {}};
   std::unique_ptr<AgentServers> servers_;
   std::unique_ptr<KubeletTunnels> tunnels_;
@@ -116,6 +119,7 @@ net::TlsIdentity identity_of(const instance::Membership& membership) {
 }
 
 rt::Task<Result<void>> AgentRole::start() {
+  tasks_.spawn("quarantine", safe_mode_.run([] {}));
   return manager_.start({
       {"membership", [this] { return join_servers(); }, [this] { return leave_servers(); }},
       {"node", [this] { return start_node(std::move(joined_)); },

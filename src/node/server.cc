@@ -115,11 +115,11 @@ class ServerRole : public instance::Role {
   client::Client& controller_client(const std::string& controller);
 
   instance::Process& process_;
-  const SafeMode safe_mode_{*process_.clock};
+  instance::Options options_;
+  const SafeMode safe_mode_{*process_.clock, instance::store_dir(options_), true};
   // The main loop serves the API.
   ComponentThread consensus_{process_, "consensus"}, controllers_thread_{process_, "controllers"},
       scheduler_thread_{process_, "scheduler"}, node_thread_{process_, "node"};
-  instance::Options options_;
   std::string node_name_;
   instance::OwnAddresses own_;
   std::vector<std::string> names_, addresses_;  // of the serving certificate

@@ -1,4 +1,4 @@
-"""A bug that one object triggers costs that object, and safe mode covers the bugs that end the process.
+"""A bug that one object triggers costs that object, and quarantine and safe mode cover the bugs that end the process.
 
 The faults are injected with MK_FAILPOINTS, which only development builds read.
 """
@@ -158,58 +158,101 @@ class Containment(WithGuestbook):
         self.expect_fault("manifests", "bad-file")
 
 
-class SafeMode(WithGuestbook):
-    FAILPOINTS = ("segv:deployment-controller:poison", "segv:kubelet:Pod default/poison", "oom:scheduler:greedy")
+class Crashes(WithGuestbook):
+    FAILPOINTS = ("segv:deployment-controller:poison", "oom:scheduler:greedy",
+                  "segv:proxy:Service team/poison", "segv:kubelet:admission of Pod default/toxic",
+                  "segv:informer:deployments default/venom")
 
-    def crash_until_safe_mode(self, path, body, exit_signal):
-        """Restarts the server as its service manager would. Returns the finding of mk doctor."""
+    def crash(self, path, body, exit_signal=signal.SIGSEGV, times=1):
+        """Restarts the server as its service manager would."""
         cluster = self.cluster
-        self.before = self.containers()
         try:
             cluster.api.create(path, body)
         except (OSError, http.client.HTTPException):
             pass  # the crash was faster than the response
-        for _ in range(3):
+        for _ in range(times):
             self.assertEqual(cluster.server.wait(60), -exit_signal)
             self.assertTrue(self.guestbook_answers())
             cluster.begin()
         cluster.wait_started()
-        [finding] = cluster.findings("SafeMode")
-        self.assertIn(finding, cluster.log_text())
-        self.assertTrue(self.guestbook_answers())
+
+    def finding(self, reason):
+        [finding] = self.cluster.findings(reason)
+        self.assertIn(finding, self.cluster.log_text())
         return finding
 
-    def expect_a_full_start(self, name):
+    def setUp(self):
+        self.before = self.containers()
+
+    def expect_a_rollout(self, name):
+        api = self.cluster.api
+        api.create(APPS + "/deployments", fixture.deployment(name))
+        eventually(lambda: api.get(f"{APPS}/deployments/{name}")["status"].get("readyReplicas") == 1, 60, name)
+
+    def expect_a_full_start(self, seconds=120):
         cluster = self.cluster
-        cluster.clock.advance(120)
-        eventually(lambda: not cluster.findings("SafeMode"))
-        cluster.api.create(APPS + "/deployments", fixture.deployment(name))
-        eventually(lambda: cluster.api.get(f"{APPS}/deployments/{name}")["status"].get("readyReplicas") == 1, 60, name)
+        cluster.clock.advance(seconds)
+        eventually(lambda: not cluster.findings("SafeMode") and not cluster.findings("Quarantine"))
         self.assertEqual(self.containers(), self.before)
         eventually(self.guestbook_answers)
-        self.assertEqual(cluster.stop(), 0)  # which forgets the crashes
-        cluster.start()
 
-    def test_a_controller_that_crashes(self):
-        finding = self.crash_until_safe_mode(APPS + "/deployments", fixture.deployment("poison"), signal.SIGSEGV)
-        self.assertIn(": controllers; in work at the crash: deployment-controller default/poison", finding)
+    def tearDown(self):
+        self.assertEqual(self.cluster.stop(), 0)  # which forgets the crashes
+        self.cluster.start()
+
+    def test_an_object_that_crashes_a_controller_is_quarantined(self):
+        self.crash(APPS + "/deployments", fixture.deployment("poison"))
+        self.assertIn(": deployment-controller default/poison", self.finding("Quarantine"))
+        self.expect_a_rollout("beside-controller")
         self.cluster.mk_kubectl("delete", "deployment", "poison")
-        self.expect_a_full_start("after-controller")
+        self.expect_a_full_start()
 
-    def test_a_kubelet_that_crashes(self):
-        finding = self.crash_until_safe_mode(CORE + "/pods", fixture.pod("poison"), signal.SIGSEGV)
-        self.assertRegex(finding, ": controllers, gateway, node; in work at the crash: kubelet .*Pod default/poison")
-        self.cluster.mk_kubectl("delete", "pod", "poison", "--force", "--grace-period=0")
-        self.expect_a_full_start("after-kubelet")
+    def test_a_pod_that_crashes_an_agent_is_quarantined(self):
+        cluster = self.cluster
+        agent = cluster.join("poisoned")
+        self.addCleanup(agent.host.end)
+        self.addCleanup(lambda: cluster.api.delete("/api/v1/nodes/" + agent.host.name))  # tearDown replaces the client
+        cluster.api.create(CORE + "/pods", fixture.pod("toxic", spec={"nodeName": agent.host.name}))
+        self.assertEqual(agent.process.wait(60), -signal.SIGSEGV)
+        agent.start()
+        cluster.api.create(CORE + "/pods", fixture.pod("harmless", spec={"nodeName": agent.host.name}))
+        eventually(lambda: is_ready(cluster.pod("default", "harmless")), 60)
+        self.assertIn("quarantined", cluster.pod("default", "toxic")["status"]["message"])
+        self.assertIn("Quarantine", agent.host.run(cluster.mk, "doctor", "--data-dir", agent.data, check=False).stdout)
 
-    def test_a_scheduler_that_is_killed_for_its_memory(self):
+    def test_a_pod_for_whose_memory_the_scheduler_is_killed_is_quarantined(self):
         self.cluster.stop()
         self.cluster.limit_memory(400)
         self.cluster.start()
-        finding = self.crash_until_safe_mode(CORE + "/pods", fixture.pod("greedy"), signal.SIGKILL)
-        self.assertIn(": scheduler; in work at the crash: scheduler Pod default/greedy", finding)
+        self.crash(CORE + "/pods", fixture.pod("greedy"), signal.SIGKILL)
+        self.assertIn(": scheduler Pod default/greedy", self.finding("Quarantine"))
+        self.expect_a_rollout("beside-scheduler")
         self.cluster.mk_kubectl("delete", "pod", "greedy")
-        self.expect_a_full_start("after-scheduler")
+        self.expect_a_full_start()
+
+    def test_a_second_crash_quarantines_the_namespace_and_its_objects_return_afterwards(self):
+        cluster, services = self.cluster, "/api/v1/namespaces/team/services"
+        cluster.api.create("/api/v1/namespaces", {"metadata": {"name": "team"}})
+        good = cluster.api.create(services, {"metadata": {"name": "good"}, "spec": {"ports": [{"port": 80}]}})
+        address = good["spec"]["clusterIP"]
+        for name in ("poison-1", "poison-2"):
+            self.crash(services, {"metadata": {"name": name}, "spec": {"ports": [{"port": 80}]}})
+        self.assertIn(": proxy Service team/*", self.finding("Quarantine"))
+        has_rules = lambda: address in cluster.host.run("sh", "-c", "nft list ruleset; iptables-save").stdout  # noqa: E731
+        eventually(lambda: not has_rules())
+        self.expect_a_rollout("beside-proxy")
+        cluster.mk_kubectl("-n", "team", "delete", "service", "poison-1", "poison-2")
+        eventually(lambda: cluster.api.request("GET", services + "/poison-2").status == 404)
+        self.expect_a_rollout("after-deletion")
+        self.expect_a_full_start(240)
+        cluster.clock.hurry(has_rules)
+
+    def test_crashes_that_no_quarantine_prevents_pause_the_controllers(self):
+        self.crash(APPS + "/deployments", fixture.deployment("venom"), times=3)
+        self.assertIn(": controllers; in work at the crash: informer deployments default/venom", self.finding("SafeMode"))
+        self.cluster.mk_kubectl("delete", "deployment", "venom")
+        self.expect_a_full_start()
+        self.expect_a_rollout("after-safe-mode")
 
 
 class CrashReport(unittest.TestCase):

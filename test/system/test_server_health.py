@@ -185,7 +185,7 @@ class LeaderInSafeMode(unittest.TestCase):
     def test_it_hands_over_to_a_server_that_runs_the_controllers(self):
         crashing, *others = three(fixture.lab, self.addCleanup, "m")
         crashing.stop()
-        crashing.environment = lambda: dict(os.environ, MK_FAILPOINTS="segv:deployment-controller:poison")
+        crashing.environment = lambda: dict(os.environ, MK_FAILPOINTS="segv:informer:deployments default/poison")
         crashing.start()
         make_leader(others[0])
         path, poison = "/apis/apps/v1/namespaces/default/deployments", fixture.deployment("poison", 0)

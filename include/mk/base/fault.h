@@ -23,8 +23,9 @@ class UnitOfWork {
   UnitOfWork(const UnitOfWork&) = delete;
   UnitOfWork& operator=(const UnitOfWork&) = delete;
 
-  // Development builds throw or crash here if MK_FAILPOINTS names this unit (CONTRIBUTING.md).
-  void check_failpoints() const;
+  // Throws if the unit is quarantined (mk/base/quarantine.h). Development builds also throw or crash here if
+  // MK_FAILPOINTS names the unit (CONTRIBUTING.md).
+  void begin() const;
   // Counts the fault, logs its first occurrence, and returns the kInternalError for the unit's owner.
   Error fail(const std::exception& fault) const;
 
@@ -64,7 +65,7 @@ auto contain(std::string_view component, std::string_view object, Work&& work) {
   using Value = std::invoke_result_t<Work>;
   const UnitOfWork unit(component, object);
   try {
-    unit.check_failpoints();
+    unit.begin();
     if constexpr (std::is_void_v<Value>) {
       std::forward<Work>(work)();
       return ok();

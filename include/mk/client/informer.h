@@ -32,7 +32,7 @@ class Informer {
   ~Informer();
 
   // Before start(). Handlers run on the loop, one change at a time, in the order of the watch; a re-list
-  // delivers differences only.
+  // delivers differences only. At the end of a quarantine they get each object as `before` and `after`.
   void on_change(Handler handler);
   void add_index(std::string name, IndexFunction function);
   void index_labels();  // for matching()
@@ -77,6 +77,7 @@ class Informer {
   };
 
   rt::Task<> run();
+  rt::Task<> resync_after_quarantine();
   rt::Task<Result<void>> list();
   rt::Task<Error> watch();
   bool go_on_at_once(const Error& ended, rt::Duration lasted);

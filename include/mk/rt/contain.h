@@ -18,7 +18,7 @@ template <class T>
 Task<Contained<T>> contain(std::string component, std::string object, Task<T> task) {
   const UnitOfWork unit(component, object);
   try {
-    unit.check_failpoints();
+    unit.begin();
     if constexpr (std::is_void_v<T>) {
       co_await std::move(task);
       co_return ok();

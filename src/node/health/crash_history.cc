@@ -21,15 +21,65 @@ std::string blamed_part(const std::string& thread, const std::vector<Interrupted
   return component.ends_with("-controller") ? kControllersPart : "";
 }
 
+// A component that misses a change of an informer would act as if the object were gone. Requests and the
+// store are needed to remove the cause.
+bool may_quarantine(const InterruptedUnit& unit) {
+  return unit.component != "informer" && unit.component != "request" && unit.component != "storage";
+}
+
+// All objects of that kind and namespace in that component.
+InterruptedUnit namespace_of(const InterruptedUnit& unit) {
+  return {unit.component, unit.object.substr(0, unit.object.rfind('/') + 1)};
+}
+
+// A second object of a namespace quarantines all of them, but the cluster cannot do without kube-system.
+void add_to_quarantine(std::vector<InterruptedUnit>& quarantined, const InterruptedUnit& unit) {
+  const InterruptedUnit whole = namespace_of(unit);
+  const auto is_part = [&whole](const InterruptedUnit& each) { return namespace_of(each) == whole; };
+  std::erase(quarantined, unit);
+  const bool spreads = !whole.object.empty() && !whole.object.ends_with("kube-system/") &&
+                       std::erase_if(quarantined, is_part) > 0;
+  quarantined.push_back(spreads ? whole : unit);
+}
+
+rt::Duration pause_after(int repetitions) {
+  return std::min(kLongestPause, kFirstPause * (1 << std::min(repetitions, 8)));
+}
+
+api::JsonArray units_json(const std::vector<InterruptedUnit>& units) {
+  api::JsonArray out;
+  for (const auto& unit : units)
+    out.push_back(api::JsonObject{{"component", unit.component}, {"object", unit.object}});
+  return out;
+}
+
+std::vector<InterruptedUnit> units_in(const api::JsonArray& list) {
+  std::vector<InterruptedUnit> out;
+  for (const api::Json& unit : list)
+    out.push_back({std::string(api::str(unit, "component")), std::string(api::str(unit, "object"))});
+  return out;
+}
+
 }  // namespace
 
-void CrashHistory::add_crash(const LastWork& work, rt::MonoTime now) {
-  // A unit that was in work at several crashes is a likelier cause than one that happened to run once.
+void CrashHistory::add_crash(const LastWork& work, rt::MonoTime now, bool may_pause) {
+  // A unit that was in work at several crashes is a likelier cause than one that happened to run once. So is
+  // the neighbor of a quarantined one, if it ran on the thread that crashed.
   std::vector<InterruptedUnit> repeated;
-  std::ranges::copy_if(work.units, std::back_inserter(repeated),
-                       [this](const auto& unit) { return std::ranges::count(suspects, unit) != 0; });
+  std::ranges::copy_if(work.units, std::back_inserter(repeated), [&](const auto& unit) {
+    return std::ranges::count(suspects, unit) != 0 ||
+           (!work.crashed_thread.empty() &&
+            std::ranges::count(quarantined, namespace_of(unit), namespace_of) != 0);
+  });
   suspects = repeated.empty() ? work.units : repeated;
-  if (++crashes < kCrashesForSafeMode) return;
+  ++crashes;
+  if (!quarantined.empty() && now < full_start) ++crashes_in_quarantine;
+  if (!suspects.empty() && may_quarantine(suspects.front())) {
+    add_to_quarantine(quarantined, suspects.front());
+    full_start = now + pause_after(crashes - 1);
+    if (crashes_in_quarantine < kCrashesForSafeMode) return;
+  }
+  if (crashes < kCrashesForSafeMode || !may_pause) return;
 
   const bool was_in_safe_mode = !paused.empty() && now < full_start;
   const std::string part = blamed_part(work.crashed_thread, suspects);
@@ -41,29 +91,33 @@ void CrashHistory::add_crash(const LastWork& work, rt::MonoTime now) {
   } else {
     paused = {part};
   }
-  full_start = now + std::min(kLongestPause, kFirstPause * (1 << std::min(crashes - kCrashesForSafeMode, 8)));
+  full_start = std::max(full_start, now + pause_after(crashes - kCrashesForSafeMode));
 }
 
 std::string CrashHistory::to_json() const {
-  api::JsonArray units;
-  for (const auto& unit : suspects)
-    units.push_back(api::JsonObject{{"component", unit.component}, {"object", unit.object}});
   return api::to_json(api::JsonObject{{"crashes", crashes},
-                                      {"suspects", std::move(units)},
+                                      {"crashesInQuarantine", crashes_in_quarantine},
+                                      {"suspects", units_json(suspects)},
+                                      {"quarantined", units_json(quarantined)},
                                       {"paused", api::texts(paused)},
                                       {"fullStart", full_start.time_since_epoch().count()},
-                                      {"oomKills", oom_kills}});
+                                      {"pid", oom_kills.pid},
+                                      {"oomKills", oom_kills.of_machine},
+                                      {"cgroup", oom_kills.cgroup},
+                                      {"cgroupOomKills", oom_kills.of_cgroup}});
 }
 
 CrashHistory CrashHistory::from_json(std::string_view text) {
   const api::Json saved = api::parse_json(text).value_or(nullptr);
   CrashHistory out;
   out.crashes = static_cast<int>(api::num(saved, "crashes"));
-  for (const api::Json& unit : api::list(saved, "suspects"))
-    out.suspects.push_back({std::string(api::str(unit, "component")), std::string(api::str(unit, "object"))});
+  out.crashes_in_quarantine = static_cast<int>(api::num(saved, "crashesInQuarantine"));
+  out.suspects = units_in(api::list(saved, "suspects"));
+  out.quarantined = units_in(api::list(saved, "quarantined"));
   for (std::string& part : api::strings(saved, "paused")) out.paused.insert(std::move(part));
   out.full_start = rt::MonoTime(rt::Duration(api::num(saved, "fullStart")));
-  out.oom_kills = api::num(saved, "oomKills");
+  out.oom_kills = {api::num(saved, "pid"), api::num(saved, "oomKills"), api::num(saved, "cgroup"),
+                   api::num(saved, "cgroupOomKills")};
   return out;
 }
 

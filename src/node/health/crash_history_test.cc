@@ -28,19 +28,69 @@ TEST_CASE("the third crash pauses the part that crashed") {
   CHECK(after_crashes(2, {true, "controllers", {}}).paused.empty());
   CHECK(after_crashes(3, {true, "controllers", {}}).paused == Parts{"controllers"});
   CHECK(after_crashes(3, {true, "scheduler", {}}).paused == Parts{"scheduler"});
-  CHECK(after_crashes(3, {true, "node", {{"gateway", "Ingress a/b"}}}).paused == Parts{"gateway"});
+  CHECK(after_crashes(3, {true, "scheduler", {{"informer", "pods a/b"}}}).paused == Parts{"scheduler"});
   CHECK(after_crashes(3, {true, "node", {}}).paused == Parts{"controllers", "gateway", "node"});
   CHECK(after_crashes(3, {true, "mk", {{"request", "GET /"}}}).paused == kAllParts);
+}
+
+TEST_CASE("crashes quarantine an object, then its namespace, and pause a part last") {
+  using Units = std::vector<InterruptedUnit>;
+  const auto crash = [](const char* object, const CrashHistory& history) {
+    return after_crashes(1, {true, "node", {{"gateway", object}}}, history);
+  };
+  CrashHistory history = crash("Ingress a/1", {});
+  CHECK(history.quarantined == Units{{"gateway", "Ingress a/1"}});
+  CHECK(history.full_start == kBoot + 2min);
+  history = crash("Ingress b/1", crash("Ingress a/2", history));
+  CHECK(history.quarantined == Units{{"gateway", "Ingress a/"}, {"gateway", "Ingress b/1"}});
+  CHECK(history.paused.empty());
+  CHECK(crash("Ingress c/1", history).paused == Parts{"gateway"});
+  CHECK(crash("Ingress kube-system/2", crash("Ingress kube-system/1", {})).quarantined.size() == 2);
+}
+
+TEST_CASE("a unit that waited at two crashes does not hide a second object of a namespace") {
+  const InterruptedUnit waiting{"kubelet", "status of Pod b/p"};
+  const auto first = after_crashes(1, {true, "node", {{"proxy", "Service a/1"}, waiting}});
+  const auto second = after_crashes(1, {true, "node", {{"proxy", "Service a/2"}, waiting}}, first);
+  CHECK(second.quarantined == std::vector<InterruptedUnit>{{"proxy", "Service a/"}});
+}
+
+TEST_CASE("an object that crashes mk after each quarantine pauses no part") {
+  CrashHistory history;
+  for (int i = 0; i < 10; ++i) {
+    const rt::MonoTime now = std::max(kBoot, history.full_start);
+    history = after_crashes(1, {true, "scheduler", {{"scheduler", "Pod a/b"}}}, history, now);
+    CHECK(history.full_start == now + std::min(32min, 2min * (1 << i)));
+  }
+  CHECK(history.paused.empty());
+  CHECK(history.quarantined == std::vector<InterruptedUnit>{{"scheduler", "Pod a/b"}});
+}
+
+TEST_CASE("an agent pauses no part") {
+  CrashHistory history;
+  for (int i = 0; i < 10; ++i) history.add_crash({true, "mk", {}}, kBoot, false);
+  CHECK(history.paused.empty());
 }
 
 TEST_CASE("an OOM kill is blamed on the unit that was in work each time") {
   const InterruptedUnit cause{"gateway", "Ingress a/b"};
   CrashHistory history;
-  for (const char* pod : {"Pod a/1", "Pod a/2", "Pod a/3"})
+  for (const char* pod : {"Pod a/1", "Pod a/2"})
     history = after_crashes(1, {false, "", {{"kubelet", pod}, cause}}, history);
   CHECK(history.suspects == std::vector{cause});
-  CHECK(history.paused == Parts{"gateway"});
+  CHECK(history.quarantined.back() == cause);
   CHECK(after_crashes(3, {}).paused == kAllParts);
+}
+
+TEST_CASE("only an OOM kill of the process itself counts") {
+  const OomKills before{.pid = 70, .of_machine = 5, .cgroup = 9, .of_cgroup = 1};
+  const std::string log = "3,1,1,-;Out of memory: Killed process 70 (mk) total-vm:1kB\n";
+  CHECK(OomKills{71, 6, 9, 2}.ended(before, ""));
+  CHECK_FALSE(OomKills{71, 6, 9, 1}.ended(before, log));
+  // The service manager has created the cgroup anew.
+  CHECK(OomKills{71, 6, 10, 0}.ended(before, log));
+  CHECK_FALSE(OomKills{71, 6, 10, 0}.ended(before, "Killed process 700 (java)"));
+  CHECK_FALSE(OomKills{71, 5, 10, 0}.ended(before, log));
 }
 
 TEST_CASE("a crash in safe mode pauses everything, and a failed full start doubles the pause") {

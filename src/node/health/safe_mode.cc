@@ -2,6 +2,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/log.h"
+#include "mk/base/quarantine.h"
 #include "mk/base/strings.h"
 #include "mk/instance/health_notes.h"
 
@@ -11,24 +12,14 @@ namespace {
 constexpr Log kLog("node");
 constexpr auto kStableAfter = std::chrono::minutes(5);
 
-// An OOM kill and `kill -9` leave the same trace in the process, so this count of the kernel tells them
-// apart.
-std::int64_t count_oom_kills() {
-  constexpr std::string_view kField = "oom_kill ";
-  const std::string counters = read_file("/proc/vmstat").value_or("");
-  for (const std::string_view line : split(counters, '\n'))
-    if (line.starts_with(kField)) return parse_int(line.substr(kField.size())).value_or(0);
-  return 0;
-}
-
 void save_history(CrashHistory history) {
-  history.oom_kills = count_oom_kills();
+  history.oom_kills = OomKills::read();
   instance::set_health_note(instance::HealthNote::kCrashes, history.to_json());
 }
 
 }  // namespace
 
-SafeMode::SafeMode(rt::Clock& clock) : clock_(clock) {
+SafeMode::SafeMode(rt::Clock& clock, const std::string& identity, bool may_pause) : clock_(clock) {
   const std::string directory = instance::own_health_notes();
   if (directory.empty()) return;
   const auto work = record_work_in(directory + "/work");
@@ -36,21 +27,37 @@ SafeMode::SafeMode(rt::Clock& clock) : clock_(clock) {
     kLog.warn("safe mode is not available", "error", work.error().message());
     return;
   }
-  const std::string saved = instance::read_own_health_note(instance::HealthNote::kCrashes);
+  const std::string saved =
+      file_exists(identity) ? instance::read_own_health_note(instance::HealthNote::kCrashes) : "";
   history_ = CrashHistory::from_json(saved);
-  if (!saved.empty() && (work->crashed || count_oom_kills() > history_.oom_kills))
-    history_.add_crash(*work, clock.mono());
+  if (!saved.empty() && (work->crashed || OomKills::read().ended(history_.oom_kills, read_oom_messages())))
+    history_.add_crash(*work, clock.mono(), may_pause);
   if (history_.full_start <= clock.mono()) history_.paused.clear();
   save_history(history_);
   instance::set_health_note(instance::HealthNote::kSafeMode, "");
   if (!history_.paused.empty()) announce();
+  if (history_.full_start > clock.mono()) begin_quarantine();
+}
+
+std::string SafeMode::end_text() const {
+  return rt::format_time(clock_.now() +
+                         std::chrono::ceil<std::chrono::minutes>(history_.full_start - clock_.mono()));
+}
+
+void SafeMode::begin_quarantine() const {
+  set_quarantine(history_.quarantined);
+  for (const auto& [component, object] : history_.quarantined)
+    problems_.report(component + object,
+                     {"", "Quarantine",
+                      fmt::format("mk crashed, and leaves out this work until {}: {} {}{}", end_text(),
+                                  component, object, object.ends_with('/') ? "*" : ""),
+                      "systemctl restart mk    # after you deleted or corrected that object"});
 }
 
 void SafeMode::announce() const {
-  const auto minutes = std::chrono::ceil<std::chrono::minutes>(history_.full_start - clock_.mono());
-  std::string text = fmt::format(
-      "mk crashed {} times soon after its start, and runs without these parts until {}: {}", history_.crashes,
-      rt::format_time(clock_.now() + minutes), join({history_.paused.begin(), history_.paused.end()}, ", "));
+  std::string text =
+      fmt::format("mk crashed {} times soon after its start, and runs without these parts until {}: {}",
+                  history_.crashes, end_text(), join({history_.paused.begin(), history_.paused.end()}, ", "));
   if (!history_.suspects.empty())
     text += fmt::format("; in work at the crash: {} {}", history_.suspects.front().component,
                         history_.suspects.front().object);
@@ -69,8 +76,10 @@ rt::Task<> SafeMode::run_part(std::string part, rt::Task<> task) const {
 
 rt::Task<> SafeMode::run(std::function<void()> resume) const {
   if (history_.crashes == 0) co_return;
+  if (history_.full_start > clock_.mono()) co_await clock_.sleep_until(history_.full_start);
+  set_quarantine({});
+  for (const auto& [component, object] : history_.quarantined) problems_.resolve(component + object);
   if (!history_.paused.empty()) {
-    co_await clock_.sleep_until(history_.full_start);
     kLog.info("leaving safe mode and starting all parts");
     instance::set_health_note(instance::HealthNote::kSafeMode, "");
     resume();

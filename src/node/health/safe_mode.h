@@ -3,16 +3,19 @@
 #include <functional>
 
 #include "health/crash_history.h"
+#include "mk/base/problems.h"
 #include "mk/rt/clock.h"
 
 namespace mk::node {
 
-// After repeated crashes, a server runs for a while without the parts that crashed, so that the operator can
-// remove the cause through the API. The state is beside the health notes, so a reboot clears it.
+// After a crash, mk quarantines the object that was in work. After repeated crashes, a server runs for a
+// while without the parts that crashed, so that the operator can remove the cause through the API. The state
+// is beside the health notes, so a reboot clears it.
 class SafeMode {
  public:
-  // Examines how the previous process ended. No unit of work may be running.
-  explicit SafeMode(rt::Clock& clock);
+  // Examines how the previous process ended. No unit of work may be running. `identity` is a file that a new
+  // installation lacks, and an agent may not pause parts.
+  SafeMode(rt::Clock& clock, const std::string& identity, bool may_pause);
 
   // The time from which a part may run. Any thread may call these two.
   rt::MonoTime start_of(const std::string& part) const;
@@ -27,9 +30,12 @@ class SafeMode {
 
  private:
   void announce() const;
+  void begin_quarantine() const;
+  std::string end_text() const;
 
   rt::Clock& clock_;
   CrashHistory history_;
+  ProblemReporter problems_;
 };
 
 }  // namespace mk::node
