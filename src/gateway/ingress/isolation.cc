@@ -5,6 +5,7 @@
 #include "ingress/ingress_hosts.h"
 #include "ingress/stream_routes.h"
 #include "mk/base/strings.h"
+#include "table/match_budget.h"
 #include "table/traefik_rule.h"
 
 namespace mk::gateway {
@@ -154,6 +155,8 @@ void isolate_tenants(const RouteOwners& owners, Translation& translation) {
     for (const auto& [tenant, place] : order) tenants.insert(tenant);
   table.note_restrictions();
   if (translation.settings.ranking() != Enforcement::kOff) {
+    MatchBudget budget;  // the review looks up authentication servers, and only reports
+    const MatchBudget::Scope scope(budget);
     const TenantReview review(owners, translation);
     review.report_conflicts();
     for (const Route* route : routes) review.report_route(*route);

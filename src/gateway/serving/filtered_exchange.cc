@@ -83,6 +83,7 @@ rt::Task<Result<void>> FilteredExchange::respond_with_error_page(int status) {
 
 void FilteredExchange::begin_response(int status, net::Headers& headers) {
   if (status_ == 0) status_ = status;
+  const MatchBudget::Scope scope(flow_.matching);
   for (auto change = flow_.response_changes.rbegin(); change != flow_.response_changes.rend(); ++change)
     (*change)(headers);
 }

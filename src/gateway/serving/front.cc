@@ -198,7 +198,12 @@ rt::Task<> Front::answer(ExchangePtr exchange, Door door) {
       !client_uses_https(*exchange, *table_, door))
     return respond(std::move(exchange), redirect_response(request.method == "GET" ? 301 : 308,
                                                           "https://" + asked.host + request.target));
-  way.route = way.table->find(asked);
+  MatchBudget budget;
+  {
+    const MatchBudget::Scope scope(budget);
+    way.route = way.table->find(asked);
+  }
+  if (budget.is_exceeded()) return respond(std::move(exchange), beyond_budget_response());
   if (way.route != nullptr && is_false_auth_server(*way.route, request)) way.route = nullptr;
   if (options.logs_requests || options.metrics_port != 0 || (way.route != nullptr && way.route->needs_flow))
     return answer_with_flow(std::move(exchange), std::move(way));

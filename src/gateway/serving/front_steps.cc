@@ -117,10 +117,12 @@ rt::Task<> Front::answer_with_flow(ExchangePtr exchange, Way way) {
   for (std::size_t at = 0; !verdict && at < route.compiled.size(); ++at) {
     const Step& step = *route.compiled[at];
     if (step.run) {
+      const MatchBudget::Scope scope(flow.matching);
       verdict = step.run(flow);
     } else {
       verdict = co_await step.run_async(flow);
     }
+    if (flow.is_beyond_budget()) verdict = beyond_budget_response();
   }
   if (verdict) {
     co_await respond(filtered, std::move(*verdict));

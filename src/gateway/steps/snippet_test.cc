@@ -131,3 +131,17 @@ TEST_CASE_METHOD(Served, "any other snippet closes its route and names the cause
   CHECK(ask("/").status == 403);
   CHECK_THAT(site.said("a/app"), Contains(name) && Contains(cause));
 }
+
+TEST_CASE_METHOD(Served, "a request has one budget for matching and one for expanded bytes") {
+  std::string locations, lines, path = "/";
+  for (int i = 0; i < 100; ++i)
+    locations += "location ~ \"a[ab]{" + std::to_string(600 + i) + "}c\" { deny all; }";
+  for (int i = 0; i < 1000; ++i) lines += "$args\n";
+  path.append(28'000, 'a');
+  site.ingress("a/app", "h", {"/"},
+               {{"server-snippet", locations + "location = /echo { return 200 \"" + lines + "\"; }"}});
+  CHECK(ask("/short").status == 200);
+  CHECK(ask(path).status == 400);
+  CHECK(ask("/echo?a").status == 200);
+  CHECK(ask("/echo?" + path).status == 400);
+}

@@ -8,7 +8,6 @@ namespace mk::gateway {
 namespace {
 
 constexpr std::int64_t kAttemptsMax = 10;
-constexpr std::size_t kExpandedMax = 256 << 10;  // further variables of one text are empty
 
 struct Variable {
   std::string_view name;
@@ -69,6 +68,11 @@ Result<Step> make_step(const spec::FixedResponse& given) {
   return Step{[body = given.body](Flow&) -> Verdict { return net::Response(200, "text/plain", body); }};
 }
 
+net::Response beyond_budget_response() {
+  return plain_response(400,
+                        "the expressions and variables of this host need too much work for this request");
+}
+
 net::Response plain_response(int status, std::string text) {
   return {status, "text/plain; charset=utf-8", std::move(text) + "\n"};
 }
@@ -93,7 +97,10 @@ Result<std::string> expand_variables(std::string_view text, const Flow* flow) {
     if (variable == std::end(kVariables) || (braces == 1 && !text.substr(end).starts_with('}')))
       return invalid("the variable $" + std::string(name) + " is not supported");
     text.remove_prefix(end + braces);
-    if (flow != nullptr && out.size() < kExpandedMax) out += variable->value(*flow);
+    if (flow == nullptr || flow->expanded > Flow::kExpandedMax) continue;
+    const std::string value = variable->value(*flow);
+    flow->expanded += value.size();
+    out += value;
   }
   return out.append(text);
 }

@@ -8,6 +8,7 @@
 
 #include "mk/net/forward.h"
 #include "steps/problems.h"
+#include "table/match_budget.h"
 #include "table/table.h"
 #include "table/text.h"
 
@@ -65,6 +66,11 @@ struct Flow {
   rt::Duration response_timeout{0};
   std::size_t attempts = 0;                      // 0: the default
   std::vector<std::shared_ptr<void>> held = {};  // released when the request ends
+
+  static constexpr std::size_t kExpandedMax = 256 << 10;
+  mutable std::size_t expanded = 0;  // bytes that variables were replaced with; further ones are empty
+  MatchBudget matching = {};
+  bool is_beyond_budget() const { return expanded > kExpandedMax || matching.is_exceeded(); }
 };
 
 using Verdict = std::optional<net::Response>;  // nullopt: the request goes on
@@ -80,6 +86,7 @@ Result<Step> compile_step(const StepSpec& description);
 // Whether the step counts requests, so that the routes of different objects must not share it.
 bool is_limit_step(const StepSpec& description);
 
+net::Response beyond_budget_response();
 net::Response plain_response(int status, std::string text);
 net::Response redirect_response(int status, std::string location);
 Verdict set_path(Flow& flow, std::string path);  // keeps the query; 400 for a path with a dot segment

@@ -19,7 +19,8 @@ std::optional<std::string> rewritten_target(const SnippetAction& rewrite, const 
   const std::string_view path = flow.request.path();
   std::array<re2::StringPiece, 10> groups;
   const int count = std::min(rewrite.pattern->NumberOfCapturingGroups() + 1, static_cast<int>(groups.size()));
-  if (!rewrite.pattern->Match({path.data(), path.size()}, 0, path.size(), re2::RE2::UNANCHORED, groups.data(),
+  if (!may_match(*rewrite.pattern, path) ||
+      !rewrite.pattern->Match({path.data(), path.size()}, 0, path.size(), re2::RE2::UNANCHORED, groups.data(),
                               count))
     return std::nullopt;
   std::string_view text = rewrite.text;

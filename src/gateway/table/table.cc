@@ -6,7 +6,9 @@
 #include <tuple>
 
 #include "mk/base/strings.h"
+#include "table/match_budget.h"
 #include "table/normalize.h"
+#include "table/text.h"
 #include "table/traefik_rule.h"
 
 namespace mk::gateway {
@@ -17,7 +19,8 @@ std::string_view without_slash(std::string_view path) {
 }
 
 bool fits_pattern(const std::shared_ptr<const re2::RE2>& pattern, std::string_view text) {
-  return pattern && re2::RE2::FullMatch(re2::StringPiece(text.data(), text.size()), *pattern);
+  return pattern && may_match(*pattern, text) &&
+         re2::RE2::FullMatch(re2::StringPiece(text.data(), text.size()), *pattern);
 }
 
 // What is more exact is less.
@@ -36,7 +39,7 @@ bool fits_path(const Route& route, std::string_view path) {
   if (route.type == Route::Path::kPattern) return fits_pattern(route.pattern, path);
   if (route.type == Route::Path::kPatternPrefix) {
     if (fits_pattern(route.pattern, path)) return true;
-    const auto decoded = decode_letters(path);
+    const auto decoded = MatchBudget::allows(path.size()) ? decode_letters(path) : std::nullopt;
     return decoded && fits_pattern(route.pattern, *decoded);
   }
   const std::string_view above = without_slash(route.path);
@@ -46,6 +49,7 @@ bool fits_path(const Route& route, std::string_view path) {
 }
 
 bool fits_value(const Value& wanted, const net::Request& request) {
+  if (wanted.in_query && !MatchBudget::allows(request.query().size())) return false;
   const net::Query query(wanted.in_query ? request.query() : std::string_view());
   if (wanted.in_query ? !query.has(wanted.name) : !request.headers.has(wanted.name)) return false;
   const std::string_view found = wanted.in_query ? query.get(wanted.name) : request.headers.get(wanted.name);

@@ -7,6 +7,7 @@
 #include "mk/api/duration.h"
 #include "mk/base/strings.h"
 #include "table/changes.h"
+#include "table/match_budget.h"
 #include "table/table.h"
 
 namespace mk::gateway {
@@ -89,14 +90,19 @@ Result<std::shared_ptr<const re2::RE2>> compile_pattern(const std::string& text)
   return invalid("\"" + text + "\" is not a regular expression of RE2, which has no lookahead");
 }
 
+bool may_match(const re2::RE2& pattern, std::string_view text) {
+  return MatchBudget::allows(static_cast<std::uint64_t>(pattern.ProgramSize()) * (text.size() + 1));
+}
+
 bool matches_part(const re2::RE2& pattern, std::string_view text) {
-  return pattern.Match({text.data(), text.size()}, 0, text.size(), re2::RE2::UNANCHORED, nullptr, 0);
+  return may_match(pattern, text) &&
+         pattern.Match({text.data(), text.size()}, 0, text.size(), re2::RE2::UNANCHORED, nullptr, 0);
 }
 
 std::string_view matched_prefix(const re2::RE2& pattern, std::string_view text) {
   re2::StringPiece match;
-  const bool found =
-      pattern.Match({text.data(), text.size()}, 0, text.size(), re2::RE2::ANCHOR_START, &match, 1);
+  const bool found = may_match(pattern, text) && pattern.Match({text.data(), text.size()}, 0, text.size(),
+                                                               re2::RE2::ANCHOR_START, &match, 1);
   return text.substr(0, found ? match.size() : 0);
 }
 
@@ -107,7 +113,8 @@ std::optional<std::string> replace_matches(const re2::RE2& pattern, std::string_
   std::size_t copied = 0;
   int count = 0;
   for (std::size_t from = 0; from <= text.size() && count < kMatchesMax; ++count) {
-    if (!pattern.Match({text.data(), text.size()}, from, text.size(), re2::RE2::UNANCHORED, groups.data(),
+    if (!may_match(pattern, text.substr(from)) ||
+        !pattern.Match({text.data(), text.size()}, from, text.size(), re2::RE2::UNANCHORED, groups.data(),
                        static_cast<int>(groups.size())))
       break;
     const auto begin = static_cast<std::size_t>(groups[0].data() - text.data()),

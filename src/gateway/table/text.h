@@ -29,6 +29,9 @@ Result<std::vector<IpRange>> parse_ranges(const std::vector<std::string>& items)
 Result<std::int64_t> parse_milliseconds(const api::Json& value);
 
 Result<std::shared_ptr<const re2::RE2>> compile_pattern(const std::string& text);
+// Charges the MatchBudget for one match, which must not run if the answer is false. The functions below ask
+// it.
+bool may_match(const re2::RE2& pattern, std::string_view text);
 bool matches_part(const re2::RE2& pattern, std::string_view text);
 std::string_view matched_prefix(const re2::RE2& pattern, std::string_view text);  // "": there is none
 // Replaces every match, with Go's $1, ${1} and $name. nullopt: nothing matches. The result is cut at 64 KiB.

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "mk/base/strings.h"
+#include "table/match_budget.h"
 #include "table/normalize.h"
 #include "table/text.h"
 
@@ -201,6 +202,7 @@ bool TraefikRule::matches(const Asked& asked) const {
   const auto fits = [this](std::string_view text) {
     return pattern ? matches_part(*pattern, text) : text == value;
   };
+  if (!MatchBudget::allows(asked.request.target.size())) return false;
   switch (kind) {
     case Kind::kAnd:
       return std::ranges::all_of(operands, holds);
