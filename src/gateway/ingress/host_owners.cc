@@ -36,6 +36,10 @@ void HostOwners::decide(std::vector<HostClaim> claims, std::string_view stored) 
 // the operator reserve nothing.
 const HostClaim* HostOwners::rival_of(const HostClaim& claim) const {
   const auto* found = find_by_host(first_, claim.host);
+  // A Gateway's wildcard covers all names of the equal wildcard of an Ingress, which has another key.
+  if (const auto equal = first_.find("*" + claim.host);
+      equal != first_.end() && (found == nullptr || found->first != claim.host))
+    found = &*equal;
   if (found == nullptr) return nullptr;
   const HostClaim& first = found->second;
   const bool yields = first.host != claim.host && settings_.is_trusted(first.ns);

@@ -4,6 +4,7 @@
 
 #include "mk/api/gateway_service.h"
 #include "mk/base/strings.h"
+#include "table/host_name.h"
 
 namespace mk::gateway {
 namespace {
@@ -120,11 +121,17 @@ void IngressHosts::merge(const api::Object& ingress, const std::set<std::string>
   const auto rules = networkingv1::Ingress(ingress).spec().rules();
   if (is_canary || rules.empty()) return;
   const std::string first_host = to_lower(rules.front().host());
-  for (const std::string& alias : aliases)
-    if (hosts.contains(first_host) && !hosts_.contains(alias) &&
-        translation_.owners.may_serve(ingress.ns(), alias) &&
-        translation_.budget.keep(kAliasBytes + alias.size()))
+  for (const std::string& alias : aliases) {
+    if (!HostName::parse(alias)) {
+      translation_.note(ingress, Finding::Kind::kIgnored,
+                        "mk's gateway ignores the server-alias " + alias +
+                            ": it is not a host name or a wildcard such as *.shop.example");
+    } else if (hosts.contains(first_host) && !hosts_.contains(alias) &&
+               translation_.owners.may_serve(ingress.ns(), alias) &&
+               translation_.budget.keep(kAliasBytes + alias.size())) {
       translation_.table.aliases.try_emplace(alias, first_host);
+    }
+  }
 }
 
 // nginx redirects "/" before it chooses a location, so the host needs no route for that path.

@@ -5,13 +5,14 @@
 #include "ingress/ingress_hosts.h"
 #include "ingress/stream_routes.h"
 #include "mk/base/strings.h"
+#include "table/host_name.h"
 #include "table/match_budget.h"
 #include "table/traefik_rule.h"
 
 namespace mk::gateway {
 namespace {
 
-constexpr std::size_t kClaimBytes = 512, kHostSizeMax = 253;
+constexpr std::size_t kClaimBytes = 512;
 
 // "*.shop.example" for both kinds of wildcards.
 std::string shown_host(const std::string& host) {
@@ -121,9 +122,9 @@ void claim_hosts(const std::vector<api::Object>& ingresses, Translation& transla
   Shares shares(Budget::kTableMax / 2, count_namespaces({&ingresses, &routes, &streams}));
   const auto add = [&](const api::Object& about, const std::vector<std::string>& hosts) {
     const std::string ns(about.ns());
-    for (const std::string& host : std::set(hosts.begin(), hosts.end()))
-      if (!host.empty() && host.size() <= kHostSizeMax && shares.take(ns, kClaimBytes))
-        claims.push_back({about, ns, host});
+    for (const std::string& text : std::set(hosts.begin(), hosts.end()))
+      if (const auto host = HostName::parse(text); host && shares.take(ns, kClaimBytes))
+        claims.push_back({about, ns, host->text()});
   };
   for (const api::Object& each : ingresses) add(each, names_of_ingress(each));
   for (const api::Object& each : routes) add(each, names_of_ingress_route(each));

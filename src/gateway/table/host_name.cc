@@ -1,0 +1,18 @@
+#include "table/host_name.h"
+
+#include "mk/base/strings.h"
+
+namespace mk::gateway {
+
+std::optional<HostName> HostName::parse(std::string_view text) {
+  constexpr std::size_t kSizeMax = 253;
+  std::string lower = to_lower(text);
+  const std::string_view name = std::string_view(lower).substr(lower.starts_with("*.") ? 2 : 0);
+  if (name.empty() || lower.size() > kSizeMax || name.starts_with('.') ||
+      name.find("..") != std::string_view::npos ||
+      name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_.:[]") != std::string_view::npos)
+    return std::nullopt;
+  return HostName(std::move(lower));
+}
+
+}  // namespace mk::gateway
