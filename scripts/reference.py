@@ -51,6 +51,8 @@ MANAGED_KEYS = {
     "mk.io/proxy-protocol": ("annotation of the gateway's EndpointSlices", "the setting `proxy-protocol`, for relays"),
     "mk.io/wanted-ports": ("annotation of the gateway's EndpointSlices", "the ports that spare ones replace, for relays"),
     "mk.io/entry-points": ("annotation of the Service `mk-gateway`", "the ports that the gateway has added for entry points"),
+    "mk.io/web-port-owners": ("annotation of the gateway's EndpointSlices",
+                              "while hosts are reserved, the namespaces whose load balancers may take ports 80 and 443"),
     "mk.io/pool-only": ("Service annotation", "a LoadBalancer gets an address of the pool or none, never those of the nodes"),
     "mk.io/gateway-findings": ("annotation of the gateway's EndpointSlices", "the routes with problems, for `mk doctor`"),
     "mk.io/namespace-isolation": ("annotation of the IngressClass `mk`", "the default of the setting `namespace-isolation`"),

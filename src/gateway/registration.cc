@@ -129,6 +129,7 @@ void Registration::refresh(api::Object service, std::vector<api::Object> slices)
 
 void Registration::add_to(Table& table) {
   proxy_protocol_ = ranges_text(table.edge.proxy_protocol);
+  port_owners_ = join(table.port_owners, ",");
   if (!options_.has_bridge) return;
   const auto own = api::bridge_addresses(node_);
   table.sources = sources_in(options_.cluster_ranges, own);
@@ -187,6 +188,7 @@ api::Object Registration::own_slice(IpFamily family) const {
   annotations[api::kBridgeAddressAnnotation].set(bridge == nullptr ? "" : bridge->str());
   annotations[api::kProxyProtocolAnnotation].set(proxy_protocol_);
   if (!wanted.empty()) annotations[api::kWantedPortsAnnotation].set(join(wanted, ","));
+  if (!port_owners_.empty()) annotations[api::kWebPortOwnersAnnotation].set(port_owners_);
   if (!findings_.empty()) annotations[kFindingsAnnotation].set(findings_);
   return slice.finish();
 }

@@ -50,7 +50,7 @@ class Registration {
   std::vector<api::GatewayEndpoint> endpoints_;
   std::vector<std::string> published_, of_others_;  // addresses of the ready gateways
   std::vector<Binding> bindings_;                   // those that the Service leads to
-  std::string proxy_protocol_, findings_;
+  std::string proxy_protocol_, port_owners_, findings_;
   bool has_published_ = false;
 };
 

@@ -60,6 +60,19 @@ class Namespaces(OnOwnGateway):
         eventually(lambda: b"z-shop.example team" in reservations(), 30, "the released host")
         self.assertEqual(self.answers("http://z-shop.example/login").seen["backend"], "two")
 
+    def test_a_load_balancer_takes_port_80_only_if_it_is_trusted_or_no_host_is_reserved(self):
+        self.settings(reserve_hosts="true")
+        self.ingress("kept")
+        self.answers("http://kept.example/")
+        path = "/api/v1/namespaces/team/services"
+        self.api.create(path, {"metadata": {"name": "lb"}, "spec": {"type": "LoadBalancer", "ports": [{"port": 80}]}})
+        self.addCleanup(self.api.delete, path + "/lb")
+        status = lambda: self.api.get(path + "/lb")["status"]  # noqa: E731
+        eventually(lambda: "reserve-hosts" in status()["conditions"][0]["message"], 30, "the refusal")
+        self.assertEqual(self.answers("http://kept.example/").seen["backend"], "one")
+        self.settings(reserve_hosts="true", trusted_namespaces="team")
+        eventually(lambda: status()["loadBalancer"]["ingress"], 30, "the address of a trusted namespace")
+
     def test_an_external_name_does_not_reach_a_node(self):
         self.settings(namespace_isolation="enforce")
         self.service("node", [], namespace="team", type="ExternalName", externalName=self.host.address, port=6443)

@@ -16,6 +16,8 @@ inline constexpr char kGatewayNamespace[] = "kube-system", kGatewayService[] = "
 inline constexpr char kBridgeAddressAnnotation[] = "mk.io/bridge-address";
 inline constexpr char kProxyProtocolAnnotation[] = "mk.io/proxy-protocol";
 inline constexpr char kWantedPortsAnnotation[] = "mk.io/wanted-ports";  // "web=80", where it has a spare one
+// While hosts are reserved: the only namespaces whose load balancers may take the ports 80 and 443 of nodes.
+inline constexpr char kWebPortOwnersAnnotation[] = "mk.io/web-port-owners";
 // A load balancer with this annotation never gets the nodes' addresses.
 inline constexpr char kPoolOnlyAnnotation[] = "mk.io/pool-only";
 

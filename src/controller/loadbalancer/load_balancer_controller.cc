@@ -5,6 +5,7 @@
 #include "kit/objects.h"
 #include "loadbalancer/pool_addresses.h"
 #include "mk/api/endpoints.h"
+#include "mk/api/gateway_service.h"
 #include "mk/api/load_balancers.h"
 #include "mk/api/overlay_ports.h"
 #include "mk/base/strings.h"
@@ -18,6 +19,7 @@ namespace {
 
 const api::Key kAll("", "all"), kApiService("default", "kubernetes");
 constexpr char kBalanced[] = "load balancers";
+const api::Key kGateway(api::kGatewayNamespace, api::kGatewayService);
 
 // The conditions of a Service that this controller keeps, one or the other: its message names the addresses
 // that it gave, so that it knows them from another controller's.
@@ -66,7 +68,8 @@ LoadBalancerController::LoadBalancerController(Context& context_)
   });
   slices_.on_change([this](const Object& before, const Object& after) {
     for (const Object* slice : {&before, &after}) {
-      if (slice->key() == kApiService || follows_endpoints(services_.get(api::service_of_slice(*slice))))
+      const api::Key service = api::service_of_slice(*slice);
+      if (slice->key() == kApiService || service == kGateway || follows_endpoints(services_.get(service)))
         enqueue_batched(kAll, std::ssize(nodes_));
     }
   });
@@ -76,10 +79,10 @@ LoadBalancerController::LoadBalancerController(Context& context_)
 rt::Task<Result<void>> LoadBalancerController::reconcile(api::Key) {
   const std::vector<Object> services = services_.by_index(kBalanced, "");
   if (services.empty()) co_return ok();
-  std::vector<Object> slices;
+  std::vector<Object> slices = slices_.by_index(kByService, kGateway.str());
   if (Object servers = slices_.get(kApiService)) slices.push_back(std::move(servers));
   for (const Object& service : services) {
-    if (!follows_endpoints(service)) continue;
+    if (!follows_endpoints(service) || service.key() == kGateway) continue;
     for (Object slice : slices_.by_index(kByService, service.key().str())) slices.push_back(std::move(slice));
   }
   std::map<std::string, Assignment> wanted;

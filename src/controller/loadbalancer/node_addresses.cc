@@ -12,6 +12,7 @@
 #include "mk/api/load_balancers.h"
 #include "mk/api/nodes.h"
 #include "mk/api/overlay_ports.h"
+#include "mk/base/strings.h"
 
 namespace mk::controller::loadbalancer {
 
@@ -88,6 +89,16 @@ std::vector<std::string> addresses_for(const Object& service, std::vector<std::s
   return out;
 }
 
+// A load balancer on these ports would answer for the hosts that other namespaces have reserved.
+bool takes_reserved_web_port(const Object& service, const std::vector<std::string>& ports,
+                             const std::vector<Object>& gateway_slices) {
+  const auto is_web = [](const std::string& port) { return port == "TCP/80" || port == "TCP/443"; };
+  return std::ranges::any_of(ports, is_web) && std::ranges::any_of(gateway_slices, [&](const Object& slice) {
+           const std::string_view owners = slice.annotation(api::kWebPortOwnersAnnotation);
+           return !owners.empty() && std::ranges::count(split(owners, ','), service.ns()) == 0;
+         });
+}
+
 // "" when the node has all ports of the Service free.
 std::string holder_of(const Place& place, const std::vector<std::string>& ports) {
   for (const auto& port : ports)
@@ -127,14 +138,26 @@ std::map<std::string, Assignment> assign(std::vector<Object> services, const std
   auto places = usable(nodes);
   keep_server_ports(slices, places);
   keep_overlay_ports(nodes, places);
+  std::vector<Object> gateway_slices;
+  std::ranges::copy_if(slices, std::back_inserter(gateway_slices), [](const Object& slice) {
+    return api::service_of_slice(slice) == api::Key(api::kGatewayNamespace, api::kGatewayService);
+  });
   for (const Object& service : services) {
     const std::string key = service.key().str();
     if (service.annotation(api::kPoolOnlyAnnotation) == "true") {
       out.emplace(key, Assignment{{}, "NoPool", "the servers have no --load-balancer-pool"});
       continue;
     }
-    const api::WantedNodes wanted(service, slices);
     const auto ports = ports_of(service);
+    if (takes_reserved_web_port(service, ports, gateway_slices)) {
+      out.emplace(key,
+                  Assignment{{},
+                             "PortInUse",
+                             "ports 80 and 443 belong to the gateway while its setting reserve-hosts is on; "
+                             "use an Ingress, or list this namespace in trusted-namespaces"});
+      continue;
+    }
+    const api::WantedNodes wanted(service, slices);
     std::vector<Object> serving;
     Assignment made{{}, "NoNode", "no eligible node is ready"};
     if (wanted.local())

@@ -326,6 +326,11 @@ class IngressTranslator {
 void apply_settings(const Settings& settings, Table& out) {
   out.bindings = {{{kHttpPort, false}, "web", settings.http_port},
                   {{kHttpsPort, true}, "websecure", settings.https_port}};
+  if (settings.reservation() == Enforcement::kEnforce) {
+    out.port_owners = {kSystemNamespace};
+    out.port_owners.insert(out.port_owners.end(), settings.trusted_namespaces.begin(),
+                           settings.trusted_namespaces.end());
+  }
   out.options = settings.options;
   out.edge.proxy_protocol = settings.proxy_protocol;
   if (std::ranges::count(out.doors, out.options.metrics_port, &Door::port) > 0) out.options.metrics_port = 0;
