@@ -45,6 +45,7 @@ struct HostSettings {
       upstream_tls;                                    // by namespace: the Ingress with proxy-ssl-secret
   std::map<std::string, api::Object> server_snippets;  // by the namespace and a digest of the text
   std::size_t paths = 0;                               // of all its Ingresses, except canaries
+  std::set<std::string> with_tls;                      // the tenants that name the host in spec.tls
   std::set<std::string> with_app_root;                 // tenants
   std::string refused;  // a protection of the whole host that cannot be enforced
 };

@@ -20,6 +20,13 @@ std::string refusal_for_host(const api::Object& ingress, const Annotations& anno
   return "";
 }
 
+std::map<std::string, bool> tls_hosts(const api::Object& ingress) {
+  std::map<std::string, bool> out;
+  for (const auto tls : networkingv1::Ingress(ingress).spec().tls())
+    for (const auto host : tls.hosts()) out.emplace(to_lower(host), true);
+  return out;
+}
+
 }  // namespace
 
 std::string_view class_of(const api::Object& ingress) {
@@ -103,8 +110,10 @@ void IngressHosts::merge(const api::Object& ingress, const std::set<std::string>
   Policy unused(translation_.steps);
   const auto certificates = read_client_certificates(ingress, annotations, translation_, unused);
   if (translation_.budget.is_exceeded()) return;
+  const std::map<std::string, bool> secured = tls_hosts(ingress);
   for (const std::string& host : hosts) {
     HostSettings& settings = hosts_.at(host);
+    if (!is_canary && find_by_host(secured, host) != nullptr) settings.with_tls.insert(tenant_of(ingress));
     if (has_patterns) settings.with_patterns.insert(tenant_of(ingress));
     if (settings.refused.empty()) settings.refused = refused;
     if (!settings.client_certificates) settings.client_certificates = certificates;

@@ -226,3 +226,22 @@ TEST_CASE("an exception while a request is served answers 500 to that request") 
   CHECK(status(line, "broken") == 500);
   CHECK(status(line, "shop.example") == 200);
 }
+
+TEST_CASE("in the class nginx, the redirect to HTTPS and a default backend belong to a host") {
+  const Tenants::Texts nginx{{"kubernetes.io/ingress.class", "nginx"}};
+  Tenants site;
+  site.ingress("a/front", "shop.example", {"/front"}, nginx);
+  site.tls({"shop.example"}, {"shop.example"});
+  site.give_default_backend();
+  site.ingress("a/login", "shop.example", {"/login"}, nginx);
+  site.ingress("a/wiki", "wiki.example", {"/app"}, nginx);
+  site.give_default_backend();
+  site.ingress("a/root", "wiki.example", {"/"}, nginx);
+  site.translate();
+  CHECK(std::holds_alternative<spec::RedirectScheme>(*site.find("shop.example", "/login")->steps.at(0)));
+  CHECK(site.find("wiki.example", "/app")->steps.empty());
+  CHECK(site.route("shop.example", "/page") == "ingress/a/front");
+  CHECK(site.route("wiki.example", "/page") == "ingress/a/root");
+  CHECK(site.route("unknown.example") == "404");
+  CHECK(site.findings.empty());
+}

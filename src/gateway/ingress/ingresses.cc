@@ -153,9 +153,25 @@ class IngressTranslator {
     for (const auto rule : networkingv1::Ingress(ingress).spec().rules())
       for (const auto path : rule.http().paths())
         if (translation_.budget.read(read_per_path)) add_path(ingress, to_lower(rule.host()), path, all);
-    if (const auto backend = networkingv1::Ingress(ingress).spec().default_backend()) {
-      Policy policy = policy_for({ingress, class_of(ingress), "", "/", backend, HostSettings()}, all);
-      defaults.push_back(conclude(ingress, all, std::move(policy), {}));
+    add_default_backend(ingress, all, read_per_path);
+  }
+
+  // In ingress-nginx, that of an Ingress with rules answers only for the hosts of these rules.
+  void add_default_backend(const Object& ingress, const Annotations& all, std::size_t read_per_host) {
+    const auto spec = networkingv1::Ingress(ingress).spec();
+    if (!spec.default_backend()) return;
+    std::set<std::string> hosts;
+    if (class_of(ingress) == "nginx")
+      for (const auto rule : spec.rules()) hosts.insert(to_lower(rule.host()));
+    if (hosts.empty()) hosts.insert("");
+    for (const std::string& host : hosts) {
+      if (!translation_.budget.read(read_per_host)) return;
+      Annotations annotations = all;
+      const HostSettings none;
+      Policy policy = policy_for({ingress, class_of(ingress), host, "/", spec.default_backend(),
+                                  host.empty() ? none : hosts_.settings(host), hosts_.tenant_of(ingress)},
+                                 annotations);
+      defaults.push_back(conclude(ingress, annotations, std::move(policy), {host}));
     }
   }
 
@@ -322,6 +338,18 @@ class IngressTranslator {
   std::set<std::string> passed_hosts_;
 };
 
+// Moves the default backends of single hosts behind the routes, unless a route takes all paths of that host.
+void add_host_defaults(std::vector<Route>& defaults, std::vector<Route>& routes) {
+  std::set<std::pair<std::string, std::string>> covered;  // tenants and hosts
+  for (const Route& route : routes)
+    if (route.path == "/" && route.type != Route::Path::kExact) covered.emplace(route.tenant, route.host);
+  const auto of_hosts =
+      std::ranges::stable_partition(defaults, [](const Route& each) { return each.host.empty(); });
+  for (Route& route : of_hosts)
+    if (covered.emplace(route.tenant, route.host).second) routes.push_back(std::move(route));
+  defaults.erase(of_hosts.begin(), of_hosts.end());
+}
+
 // A port that a Gateway has stays with it.
 void apply_settings(const Settings& settings, Table& out) {
   out.bindings = {{{kHttpPort, false}, "web", settings.http_port},
@@ -387,6 +415,7 @@ Report add_ingresses(std::vector<Object> ingresses, const World& world, Table& o
   for (const Object& ingress : ingresses) translator.add(ingress);
   add_canaries(translator.canaries, translation);
   add_ingress_routes(translation);
+  add_host_defaults(translator.defaults, out.routes);
   translator.close_tunnels_past_restrictions();
   forbid_duplicates(out.routes);
   sort_routes(out.routes);

@@ -130,6 +130,7 @@ class NginxAnnotations {
   }
 
   bool has_tls() const {
+    if (path_.host_settings.with_tls.contains(path_.tenant)) return true;
     for (const auto tls : networkingv1::Ingress(path_.ingress).spec().tls()) {
       const auto hosts = tls.hosts();
       const auto fits = [this](std::string_view host) { return fits_host(host, path_.host); };

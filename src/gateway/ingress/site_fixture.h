@@ -63,6 +63,12 @@ class Tenants {
     });
     return names.empty() ? "" : certificate(key.str(), names);
   }
+  void give_default_backend() {  // to the newest Ingress
+    ingresses_.back() = ingresses_.back().with([](api::Json& json) {
+      api::set(json, "spec.defaultBackend",
+               api::parse_yaml("{service: {name: web, port: {number: 80}}}").value());
+    });
+  }
   std::string certificate(const std::string& key, const std::vector<std::string>& names) {
     pki::CertificateRequest request;
     request.dns_names = names;
