@@ -7,7 +7,6 @@
 #include <map>
 #include <set>
 
-#include "files/digest.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
@@ -19,6 +18,7 @@
 #include "network/devices.h"
 #include "network/pod_link.h"
 #include "network/self_check.h"
+#include "network/tunnel_address.h"
 #include "network/wireguard.h"
 
 namespace mk::kubelet {
@@ -31,14 +31,6 @@ constexpr int kLookEvery = 6;  // calls of mend(): a look at the rules themselve
 
 using Plan = BridgeNetwork::Plan;
 using Ranges = BridgeNetwork::Ranges;
-
-// Locally administered, and the same after every restart: peers keep it in their tables.
-std::string mac_of(const std::string& node_ip) {
-  const std::string hash = sha256_digest("mk vtep " + node_ip).substr(7);
-  std::string out = "0a";
-  for (std::size_t i = 0; i < 5; ++i) out += ":" + hash.substr(2 * i, 2);
-  return out;
-}
 
 Result<Plan> make_plan(const PodNetworkConfig& config) {
   Plan out;
@@ -67,7 +59,7 @@ Result<Plan> make_plan(const PodNetworkConfig& config) {
                  "no interface of this node has the address " + out.outer.str() + "; set --node-ip");
   MK_ASSIGN(const auto iptables, firewall::find_iptables(out.outer.family()));
   out.random_fully = iptables.random_fully;
-  out.mac = mac_of(out.outer.str());
+  out.mac = vtep_mac_of(out.outer);
   out.relays = config.relays;
   out.mtu = config.mtu;
   out.direct = config.direct;
@@ -367,7 +359,8 @@ rt::Task<Result<void>> BridgeNetwork::set_peers(std::vector<PeerNode> peers) {
       else if (whole && (peer.encrypted || plan.encryption == Encryption::kRequired))
         kLog.warn("a node's pods are unreachable until both nodes can encrypt", "node", peer.name);
       else
-        kLog.warn("node left out of the pod network until its data are complete", "node", peer.name);
+        kLog.warn("node left out of the pod network until its data are complete and valid", "node",
+                  peer.name);
     }
     if (!plan.public_key.empty()) MK_TRY(put_encrypted(plan, encrypted, shared->encrypted, shared->relaying));
     shared->encrypted = std::move(encrypted);

@@ -194,7 +194,8 @@ std::map<std::string, WantedPeer> wanted_peers(const Plan& plan, const std::vect
   std::set<IpRange> taken;  // WireGuard gives a range to one peer: the first, not each in turn
   for (const PeerNode& peer : peers) {
     WantedPeer& each = out[key_bytes(peer.public_key)];
-    each.addresses = tunnel_addresses(peer, plan.outer.family());
+    // A node may name the key of another one, which must still be looked for at its own addresses.
+    std::ranges::copy(tunnel_addresses(peer, plan.outer.family()), std::back_inserter(each.addresses));
     const auto old = std::ranges::find(before, peer.name, &PeerNode::name);
     const bool moved = old != before.end() && (old->nodes != peer.nodes || old->external != peer.external);
     each.is_lost = moved || relaying.is_silent(peer.name);
@@ -268,7 +269,7 @@ Way way_to(const Plan& plan, const PeerNode& peer) {
   if (!plan.public_key.empty() && !key_bytes(peer.public_key).empty() && peer.public_key != plan.public_key)
     return Way::kEncrypted;
   const bool plain = plan.encryption != Encryption::kRequired && !peer.encrypted;
-  return plain && peer.vtep_mac.size() == 17 ? Way::kPlain : Way::kNone;
+  return plain && !peer.vtep_mac.empty() ? Way::kPlain : Way::kNone;
 }
 
 }  // namespace mk::kubelet

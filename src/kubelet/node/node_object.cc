@@ -12,6 +12,7 @@
 #include "mk/base/strings.h"
 #include "mk/base/user_namespace.h"
 #include "mk/client/attachment.h"
+#include "network/tunnel_address.h"
 
 namespace mk::kubelet {
 
@@ -344,6 +345,14 @@ std::string_view relay_among(const std::vector<api::Object>& nodes) {
   return best ? std::get<2>(*best) : "";
 }
 
+std::vector<IpAddress> machine_addresses(const api::Object& node, std::string_view type) {
+  std::vector<IpAddress> out;
+  for (const auto& text : api::node_addresses(node, type))
+    if (const auto address = IpAddress::parse(text); address && address->names_one_machine())
+      out.push_back(*address);
+  return out;
+}
+
 // Nodes with one external address are behind one NAT, where their internal addresses work.
 bool prefers_external(const api::Object& node, const std::vector<std::string>& own_external) {
   const bool is_flannel = node.annotation(kVtepMacAnnotation).empty();
@@ -375,16 +384,16 @@ std::vector<PeerNode> make_peers(const std::vector<api::Object>& nodes, const st
       peer.public_key = flannel_data(node, "wireguard", "PublicKey");
       peer.encrypted = !peer.public_key.empty();
     }
-    for (const auto& text : api::node_addresses(node, "InternalIP"))
-      if (const auto address = IpAddress::parse(text)) peer.nodes.push_back(*address);
-    for (const auto& text : api::node_addresses(node, "ExternalIP"))
-      if (const auto address = IpAddress::parse(text)) peer.external.push_back(*address);
+    peer.nodes = machine_addresses(node, "InternalIP");
+    peer.external = machine_addresses(node, "ExternalIP");
     peer.prefers_external = prefers_external(node, own_external);
     peer.is_relay = node.name() == relay;
     const bool known = !peer.vtep_mac.empty() || !peer.public_key.empty();
+    peer.vtep_mac = parse_vtep_mac(peer.vtep_mac);
     if (!peer.pods.empty() && known && !peer.nodes.empty()) out.push_back(std::move(peer));
   }
   std::sort(out.begin(), out.end(), [](const PeerNode& a, const PeerNode& b) { return a.name < b.name; });
+  settle_shared_macs(out);
   return out;
 }
 

@@ -198,8 +198,9 @@ TEST_CASE("nodes tell each other of their network, those of k3s too") {
   CHECK(encryption_among(peers, "") == Encryption::kOffered);
   CHECK(encryption_among({}, kWireGuard) == Encryption::kRequired);
   // As flannel has them.
-  const auto before = node(JsonObject{{kFlannelType, "vxlan"}, {kFlannelAnnotation, R"({"VtepMAC":"x"})"}});
-  CHECK(make_peers({before}, "n1")[0].vtep_mac == "x");
+  const auto before =
+      node(JsonObject{{kFlannelType, "vxlan"}, {kFlannelAnnotation, R"({"VtepMAC":"02:00:00:00:00:0A"})"}});
+  CHECK(make_peers({before}, "n1")[0].vtep_mac == "02:00:00:00:00:0a");
   auto after = network_annotations(before, kWireGuard, network);
   CHECK(after[kFlannelType] == "wireguard");
   CHECK(after[kFlannelAnnotation] == R"({"PublicKey":"a2V5"})");
@@ -213,11 +214,11 @@ TEST_CASE("nodes tell each other of their network, those of k3s too") {
   // Where IPv6 is the first family, flannel's tunnel for that is the one that mk's leads to.
   Json six = node(JsonObject{{kFlannelType, "vxlan"},
                              {kFlannelAnnotation, R"({"VtepMAC":"x"})"},
-                             {kFlannelV6Annotation, R"({"VtepMAC":"six"})"}})
+                             {kFlannelV6Annotation, R"({"VtepMAC":"02:00:00:00:00:06"})"}})
                  .json();
   api::set(six, "spec.podCIDRs", JsonArray{"fd42::/64", "10.42.4.0/24"});
   const api::Object ipv6_first(std::move(six));
-  CHECK(make_peers({ipv6_first}, "n1")[0].vtep_mac == "six");
+  CHECK(make_peers({ipv6_first}, "n1")[0].vtep_mac == "02:00:00:00:00:06");
   auto told = network_annotations(ipv6_first, "", network);
   CHECK(told[kFlannelV6Annotation] == data);
   CHECK(!told.contains(kFlannelAnnotation));
