@@ -269,7 +269,8 @@ rt::Task<Result<void>> NodeUpgrade::report(const api::Object& node, const std::s
   api::set(change, "metadata.annotations", std::move(annotations));
   auto done = co_await client_.patch(api::resources::kNodes, node.key(), "", client::PatchType::kMerge,
                                      std::move(change), client::WriteOptions());
-  if (!done.ok()) co_return std::move(done).error();
+  // kForbidden: the turn has ended meanwhile.
+  if (!done.ok() && !done.error().is(Reason::kForbidden)) co_return std::move(done).error();
   co_return ok();
 }
 

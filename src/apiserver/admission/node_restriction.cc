@@ -6,6 +6,7 @@
 #include <set>
 
 #include "auth/node_authorizer.h"
+#include "mk/api/upgrade_plan.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/strings.h"
 #include "mk/pki/certificate.h"
@@ -247,11 +248,29 @@ class NodeWrite {
     if (old_ == nullptr ? !api::list(*object_, "spec.podCIDRs").empty()
                         : !same(*object_, *old_, "spec.podCIDRs"))
       return refuse("node \"{}\" is not allowed to set its pod CIDR, which the servers assign", node_);
+    MK_TRY(check_upgrade_turn());
     if (old_ == nullptr) return ok();
     if (!same(*object_, *old_, "metadata.ownerReferences"))
       return refuse("node \"{}\" is not allowed to modify ownerReferences", node_);
     if (!same(*object_, *old_, "spec.taints"))
       return refuse("node \"{}\" is not allowed to modify taints", node_);
+    return ok();
+  }
+
+  // Either annotation stops the upgrade of all other nodes.
+  Result<void> check_upgrade_turn() const {
+    const auto annotation = [](const Json* node, const char* key) {
+      const Json* value =
+          node == nullptr ? nullptr : api::object(*node, "metadata.annotations").if_contains(key);
+      return value == nullptr ? std::string_view() : api::str(*value, "");
+    };
+    const std::string_view turn = annotation(old_, api::kUpgradePlan),
+                           failure = annotation(object_, api::kUpgradeFailed);
+    if (annotation(object_, api::kUpgradePlan) != turn)
+      return refuse("node \"{}\" is not allowed to modify {}, which the servers assign", node_,
+                    api::kUpgradePlan);
+    if (turn.empty() && !failure.empty() && failure != annotation(old_, api::kUpgradeFailed))
+      return refuse("node \"{}\" is not allowed to set {} while it has no turn", node_, api::kUpgradeFailed);
     return ok();
   }
 
