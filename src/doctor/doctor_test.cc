@@ -81,7 +81,9 @@ TEST_CASE("The conditions that mk adds to a node are reported with their whole m
   CHECK(
       with(
           "{type: PodNetworkProblem, status: 'True', message: 'no DNS; to admit the traffic, run: nft x'}") ==
-      "node van: no DNS -> nft x    # on that machine");
+      "node van: no DNS -> mk doctor    # on that machine, for the command that admits the traffic");
+  CHECK(with(R"({type: LimitsIgnored, status: 'True', message: "a\nnode b: c"})") ==
+        "node van: a node b: c -> mk check    # on that machine");
   CHECK_THAT(with("{type: NetworkUnavailable, status: 'True', message: no BGP}"),
              Catch::Contains("reports: no BGP"));
   CHECK(with("{type: PodNetworkProblem, status: Unknown}") == "0 findings");

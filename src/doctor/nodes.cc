@@ -52,21 +52,30 @@ std::string message_if_true(const Json& node, std::string_view type) {
                                       : reason(message);
 }
 
-Finding network_problem(const Json& node, const std::string& message) {
+// Only the node's own machine shows the command that the message may end with.
+void report_network_problem(const Cluster& cluster, const Json& node, const std::string& message,
+                            Findings& out) {
+  const std::string subject = about("node", node);
+  const std::string_view why = api::str(*api::find_condition(node, api::kPodNetworkProblem), "reason");
+  const auto is_same = [&](const Json& finding) {
+    return api::str(finding, "about") == subject && api::str(finding, "reason") == why;
+  };
+  if (std::ranges::any_of(items(cluster, "health"), is_same)) return;
   const std::size_t mark = message.find(api::kRemedyMark);
-  return {about("node", node), message.substr(0, mark),
-          mark == std::string::npos
-              ? "mk doctor --network    # after you removed the cause"
-              : message.substr(mark + api::kRemedyMark.size()) + "    # on that machine",
-          std::string(api::str(*api::find_condition(node, api::kPodNetworkProblem), "reason"))};
+  out.push_back({subject, message.substr(0, mark),
+                 mark == std::string::npos
+                     ? "mk doctor --network    # after you removed the cause"
+                     : "mk doctor    # on that machine, for the command that admits the traffic",
+                 std::string(why)});
 }
 
 }  // namespace
 
 Findings unapplied_protections(const std::string& machine, std::string_view lines) {
+  constexpr std::size_t kFindingsMax = 64;
   Findings out;
   for (const auto line : split(lines, '\n'))
-    if (!line.empty())
+    if (!line.empty() && out.size() < kFindingsMax)
       out.push_back({machine, std::string(line),
                      "systemctl restart mk    # on that machine, after you changed the setting"});
   return out;
@@ -104,7 +113,7 @@ Findings examine_nodes(const Cluster& cluster) {
       out.push_back({about("node", node), "it is low on process IDs: pods are evicted",
                      "mk kubectl describe node " + argument_of(node), "PIDPressure"});
     if (const auto message = message_if_true(node, api::kPodNetworkProblem); !message.empty())
-      out.push_back(network_problem(node, message));
+      report_network_problem(cluster, node, message, out);
     if (const auto message = message_if_true(node, "NetworkUnavailable"); !message.empty())
       out.push_back({about("node", node), "its network plugin reports: " + reason(message),
                      "mk kubectl describe node " + argument_of(node), "NetworkUnavailable"});

@@ -49,7 +49,7 @@ std::optional<Trouble> waiting(const Json& status, std::int64_t pod_age) {
   const std::string told = reason(api::str(status, "state.waiting.message"));
   if (why == "CrashLoopBackOff")
     return Trouble{container(status) + " keeps crashing" + how_it_ended(status),
-                   fmt::format("logs --previous -c {}", api::str(status, "name"))};
+                   "logs --previous -c " + shell_word(api::str(status, "name"))};
   if (why == "ImagePullBackOff" || why == "ErrImagePull" || why == "InvalidImageName" ||
       why == "ErrImageNeverPull")
     return Trouble{fmt::format("cannot pull image {}: {}", api::str(status, "image"), pull_cause(status)),

@@ -1,6 +1,10 @@
 #include "rules.h"
 
+#include <algorithm>
+
 #include "mk/api/table.h"
+#include "mk/base/strings.h"
+#include "mk/base/utf8.h"
 
 namespace mk::doctor {
 
@@ -32,6 +36,14 @@ constexpr Collection kCollections[] = {
     {"damage", "/api/v1/namespaces/kube-system/configmaps?fieldSelector=metadata.name%3Ddamaged-servers"},
 };
 
+// Nodes and users write parts of these texts, and a second line would look like a finding or a command.
+void keep_on_one_line(std::string& text) {
+  constexpr std::size_t kLongest = 4096;
+  text.resize(utf8_head(text, kLongest).size());
+  std::ranges::replace_if(
+      text, [](unsigned char c) { return c < ' '; }, ' ');
+}
+
 }  // namespace
 
 std::span<const Collection> collections() {
@@ -44,7 +56,10 @@ std::vector<Finding> examine(const Cluster& cluster) {
   for (const auto rule :
        {examine_nodes, examine_clocks, examine_requests, examine_storage, examine_workloads, examine_pods,
         examine_services, examine_ingresses, examine_routes, examine_gateway_findings}) {
-    for (Finding& finding : rule(cluster)) out.push_back(std::move(finding));
+    for (Finding& finding : rule(cluster)) {
+      for (std::string* text : {&finding.about, &finding.what, &finding.reason}) keep_on_one_line(*text);
+      out.push_back(std::move(finding));
+    }
   }
   return out;
 }
@@ -69,9 +84,19 @@ std::string about(std::string_view kind, const Json& object) {
   return std::string(kind) + " " + name_of(object);
 }
 
+std::string shell_word(std::string_view text) {
+  constexpr std::string_view kPlain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.:/@";
+  // No quoting keeps a program from reading a leading dash as a flag, and a terminal may act on a control
+  // character while it is pasted.
+  const auto is_control = [](unsigned char c) { return c < ' ' || c == 0x7f; };
+  if (text.starts_with('-') || std::ranges::any_of(text, is_control)) return "NAME";
+  if (!text.empty() && text.find_first_not_of(kPlain) == std::string_view::npos) return std::string(text);
+  return "'" + replace_all(std::string(text), "'", R"('\'')") + "'";
+}
+
 std::string argument_of(const Json& object, std::string_view kind) {
   const auto ns = api::str(object, "metadata.namespace");
-  std::string name(api::str(object, "metadata.name"));
+  std::string name = shell_word(api::str(object, "metadata.name"));
   if (!kind.empty()) name = std::string(kind) + "/" + name;
   return ns.empty() ? name : "-n " + std::string(ns) + " " + name;
 }

@@ -24,6 +24,8 @@ Findings examine_requests(const Cluster& cluster);          // what waits for a 
 // "shop/front", or a name alone; "pod shop/front".
 std::string name_of(const api::Json& object);
 std::string about(std::string_view kind, const api::Json& object);
+// Text of an object as one argument of a command, whatever characters it has.
+std::string shell_word(std::string_view text);
 // "-n shop front", "-n shop job/front", as kubectl takes it.
 std::string argument_of(const api::Json& object, std::string_view kind = {});
 

@@ -92,6 +92,13 @@ void NetworkMonitor::record(NetworkVerdict verdict) {
   } else if (is_failing() && verdict.status == NetworkVerdict::Status::kPassed) {
     Log("kubelet").info("the network check passes again");
   }
+  if (const auto mark = verdict.message.find(api::kRemedyMark); mark == std::string::npos) {
+    problems_.resolve("firewall");
+  } else {
+    problems_.report("firewall",
+                     {"node " + context_.options.node_name, verdict.reason, verdict.message.substr(0, mark),
+                      verdict.message.substr(mark + api::kRemedyMark.size()) + "    # on that machine"});
+  }
   verdict_ = std::move(verdict);
   publish_();
 }

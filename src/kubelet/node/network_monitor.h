@@ -5,6 +5,7 @@
 #include <string>
 
 #include "context/context.h"
+#include "mk/base/problems.h"
 #include "mk/kubelet/network_check.h"
 #include "mk/rt/event.h"
 
@@ -35,6 +36,7 @@ class NetworkMonitor {
   const client::Informer& nodes_;
   std::function<void()> publish_;
   std::optional<NetworkVerdict> verdict_;
+  ProblemReporter problems_;
   rt::Event wake_;
   bool due_ = false;
 };
