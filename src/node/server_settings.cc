@@ -74,10 +74,15 @@ rt::Task<std::vector<doctor::Finding>> ServerSettings::invalid_ranges() {
   cached.resource_version = "0";
   const auto nodes = co_await admin_->list(api::resources::kNodes, "", cached);
   if (!nodes.ok()) co_return out;
-  for (const auto& [name, problem] : api::invalid_pod_ranges(nodes->items, network_.cluster))
-    out.push_back({"node " + name, problem + ", so no other node reaches its pods",
-                   "mk kubectl delete node " + name + "    # it gets a valid range when it registers again",
-                   "InvalidPodRange"});
+  for (const auto& [name, problem] : api::invalid_pod_ranges(nodes->items, network_.cluster)) {
+    const api::Object& node = *std::ranges::find(nodes->items, name, &api::Object::name);
+    const bool is_server = node.find_label("node-role.kubernetes.io/control-plane").has_value();
+    out.push_back(
+        {"node " + name, problem + ", so no other node reaches its pods",
+         "mk kubectl delete node " + name + "    # it gets a valid range when it registers again" +
+             (is_server ? "; with several servers this removes the server, which must then rejoin" : ""),
+         "InvalidPodRange"});
+  }
   co_return out;
 }
 
