@@ -61,7 +61,8 @@ def tests(folder: Path, previous: str, minutes: int) -> list[Step]:
                               'export MK_SEEDS=200 UNIT_SECONDS=3600; run_unit_tests dev; '
                               'echo "$UNIT_PASSED passed, $UNIT_FAILED failed"; [ "$UNIT_FAILED" -eq 0 ]'),
         Step("long-system", 10, f"{DEV}; {other} {SYSTEM} --only-long --skip test_differential --skip test_pairs "
-                                "--skip test_ingress_generated --skip test_generated", ("previous",)),
+                                "--skip test_ingress_generated --skip test_generated --skip test_growth", ("previous",)),
+        Step("growth", 50, "scripts/build.sh release mk; bench/run.py --only growth"),
         Step("differential", 8, f"{DEV}; test/system/differential/run.py"),
         Step("pairs", 6, f"{DEV}; {SYSTEM} --only-long test_pairs"),
         Step("generated", minutes + 12, f"{asan}; test/system/generated/run.py --mk build/asan/mk --minutes {minutes} 1000"),

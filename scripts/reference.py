@@ -75,6 +75,7 @@ MANAGED_KEYS = {
     "upgrade.mk.io/plan": ("Node annotation", "the Plan that the node must apply now"),
 }
 METRICS = {
+    "mk_allocations_total": "allocations of memory; only development builds have it, for the test of growth",
     "mk_contained_faults_total": "[internal errors](troubleshooting.md#internal-errors) by `component`",
     "mk_gateway_request_duration_seconds": "duration of requests by `route`, at the [gateway's port](ingress.md#settings)",
     "mk_gateway_requests_total": "requests by `route` and `code`, at the same port",

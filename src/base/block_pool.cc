@@ -227,7 +227,18 @@ bool reserve(std::size_t bytes, std::size_t expected) {
   return true;
 }
 
+namespace {
+std::atomic<std::uint64_t> g_allocations = 0;
+}  // namespace
+
+std::uint64_t allocations() noexcept {
+  return g_allocations;
+}
+
 void* allocate(std::size_t size) noexcept {
+#ifdef MK_FAILPOINTS
+  ++g_allocations;
+#endif
   if (size > kSizes.back() || range.size == 0) return nullptr;
   const std::size_t size_class = kClassBySteps[(size + kStep - 1) / kStep];
   ThreadCache& cache = own_cache();

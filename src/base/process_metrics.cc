@@ -4,6 +4,7 @@
 #include <ctime>
 #include <filesystem>
 
+#include "mk/base/block_pool.h"
 #include "mk/base/fault.h"
 #include "mk/base/files.h"
 #include "mk/base/metrics.h"
@@ -22,6 +23,7 @@ constexpr Metric kFiles{"process_open_fds", "gauge", "Number of open file descri
 constexpr Metric kFilesMax{"process_max_fds", "gauge", "Maximum number of open file descriptors."};
 // Bytes on their way to the block layer, of all that mk writes; those of its store are told apart by
 // mk_storage_written_bytes_total.
+constexpr Metric kAllocations{"mk_allocations_total", "counter", "Allocations, in development builds."};
 constexpr Metric kWritten{"mk_process_written_bytes_total", "counter",
                           "Bytes that this process had written to disks."};
 
@@ -65,6 +67,8 @@ std::string process_metrics() {
   for (const auto line : split(io, '\n')) {
     if (line.starts_with("write_bytes: ")) out.set(kWritten, "", number(line.substr(13)));
   }
+  if (const auto count = block_pool::allocations(); count > 0)
+    out.set(kAllocations, "", static_cast<double>(count));
   return out.text() + fault_metrics();
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 
 // A server's allocator for C++ objects of up to 4 KiB. Its threads build and destroy parsed JSON all the
 // time, and would spend half of their time in glibc's malloc and its lock. bench/README.md compares the
@@ -14,6 +15,8 @@ bool reserve(std::size_t bytes, std::size_t expected = 0);
 
 // Returns a block that is aligned to 16 bytes, or nullptr if the caller has to use malloc.
 void* allocate(std::size_t size) noexcept;
+// The calls of allocate(), which only development builds count.
+std::uint64_t allocations() noexcept;
 // Any thread may free a block. Returns false for memory that is not the pool's. Aborts on a double free.
 bool try_free(void* block) noexcept;
 

@@ -17,6 +17,7 @@ constexpr ListLimit kListLimits[] = {
     {"PodAntiAffinity.*", 100},
     {"PodSpec.containers", 250},
     {"PodSpec.initContainers", 250},
+    {"PodSpec.ephemeralContainers", 250},
     {"StatefulSetSpec.volumeClaimTemplates", 500},
     {"ObjectMeta.labels", 2'000},
     {"Container.volumeMounts", 2'500},
