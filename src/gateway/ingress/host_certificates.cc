@@ -4,6 +4,7 @@
 #include <array>
 
 #include "ingress/isolation.h"
+#include "table/host_name.h"
 
 namespace mk::gateway {
 namespace {
@@ -23,8 +24,7 @@ HostCertificates::HostCertificates(Translation& translation) : translation_(tran
 
 std::vector<const Certificate*> HostCertificates::candidates(const std::string& host) const {
   std::vector<const Certificate*> out;
-  for (const std::string& name :
-       {host, "*" + host.substr(std::min(host.find('.'), host.size())), std::string()})
+  for (const std::string& name : handshake_names(host))
     if (const auto found = by_name_.find(name); found != by_name_.end())
       out.insert(out.end(), found->second.begin(), found->second.end());
   return out;
@@ -47,7 +47,7 @@ bool HostCertificates::has_for(const std::string& host, std::string_view ns) con
 }
 
 // The first certificate of the host's owner or the operator. A default certificate counts if it is valid for
-// the host.
+// the host. A reserved host gets no foreign one, even if the result is nullptr.
 const Certificate* HostCertificates::preferred(const std::string& host) {
   const std::vector<const Certificate*> all = candidates(host);
   for (const Certificate* each : all) {
@@ -57,6 +57,11 @@ const Certificate* HostCertificates::preferred(const std::string& host) {
     if (is_new) names->second = pki::parse_certificate(each->pair.certificate_pem).value().dns_names;
     if (std::ranges::any_of(names->second, [&](const std::string& name) { return fits_host(name, host); }))
       return each;
+  }
+  if (translation_.settings.reservation() == Enforcement::kEnforce) {
+    const auto own =
+        std::ranges::find_if(all, [&](const Certificate* each) { return !is_foreign(*each, host); });
+    return own == all.end() ? nullptr : *own;
   }
   const auto of_host = std::ranges::find_if(all, [&](const Certificate* each) {
     return !is_default_certificate(*each) && translation_.owners.place_of(each->ns, host) != SIZE_MAX;
@@ -93,7 +98,8 @@ void HostCertificates::prefer_owners() {
   std::vector<Certificate> front;
   front.reserve(promoted.size());
   for (auto& [certificate, names] : promoted)
-    front.push_back({std::move(names), certificate->pair, kHttpsPort, false, certificate->ns});
+    front.push_back({std::move(names), certificate == nullptr ? pki::KeyPair() : certificate->pair,
+                     kHttpsPort, false, certificate == nullptr ? "" : certificate->ns});
   std::vector<Certificate>& certificates = translation_.table.certificates;
   certificates.insert(certificates.begin(), front.begin(), front.end());
 }

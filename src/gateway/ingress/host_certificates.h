@@ -9,7 +9,7 @@
 namespace mk::gateway {
 
 // The certificates that a table has for port 443, by name. The first tenant of a host decides its
-// certificate; that of any other namespace is the last resort. Pure.
+// certificate; that of any other namespace is the last resort, unless hosts are reserved. Pure.
 class HostCertificates {
  public:
   explicit HostCertificates(Translation& translation);

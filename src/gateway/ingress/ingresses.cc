@@ -429,6 +429,7 @@ Report add_ingresses(std::vector<Object> ingresses, const World& world, Table& o
   sort_routes(out.tunnels);
   report_forbidden_routes(owners, translation);
   hosts.share_tls_options();
+  translation.keep_foreign_tls_options_off();
   add_shared_certificates(translation);
   isolate_tenants(owners, translation);
   return std::move(translation.report);

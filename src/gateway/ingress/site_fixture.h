@@ -8,6 +8,7 @@
 #include "gateway_api/cluster_fixture.h"
 #include "ingress/dialects.h"
 #include "ingress/ingresses.h"
+#include "table/host_name.h"
 
 // For tests: Ingresses and Traefik's objects, and the table that the serving process reads from them.
 namespace mk::gateway {
@@ -118,7 +119,7 @@ class Tenants {
   }
   // The PEM that the serving process shows for a host; "" for its self-signed certificate.
   std::string shown(const std::string& host) const {
-    for (const std::string& name : {host, "*" + host.substr(host.find('.')), std::string()})
+    for (const std::string& name : handshake_names(host))
       for (const Certificate& each : table.certificates)
         if (std::ranges::count(each.hosts, name) > 0) return each.pair.certificate_pem;
     return "";

@@ -7,6 +7,7 @@
 #include "mk/gateway/annotations.h"
 #include "mk/net/client.h"
 #include "steps/step.h"
+#include "table/host_name.h"
 
 namespace mk::gateway {
 namespace {
@@ -30,6 +31,12 @@ std::string traefik_id(std::string_view text) {
     if (is_kept || !out.ends_with('-')) out += is_kept ? c : '-';
   }
   return out;
+}
+
+void add_tls_options(net::HostTls& all, const net::HostTls& more) {
+  all.asks_for_certificate |= more.asks_for_certificate;
+  all.policy.requires_tls13 |= more.policy.requires_tls13;
+  if (all.policy.tls12_ciphers.empty()) all.policy.tls12_ciphers = more.policy.tls12_ciphers;
 }
 
 }  // namespace
@@ -383,15 +390,36 @@ Route Translation::conclude(const api::Object& about, Policy policy, const std::
   if (policy.tls.asks_for_certificate || wanted.requires_tls13 || !wanted.tls12_ciphers.empty()) {
     for (const std::string& host : hosts.empty() ? std::vector<std::string>{""} : hosts) {
       if (!owners.may_serve(about.ns(), host)) continue;
-      net::HostTls& all = table.edge.hosts[host];  // the routes of a host share its handshakes
-      all.asks_for_certificate |= policy.tls.asks_for_certificate;
-      all.policy.requires_tls13 |= wanted.requires_tls13;
-      if (all.policy.tls12_ciphers.empty()) all.policy.tls12_ciphers = wanted.tls12_ciphers;
+      add_tls_options(table.edge.hosts[host], policy.tls);  // the routes of a host share its handshakes
+      add_tls_options(tls_options_[host][std::string(about.ns())], policy.tls);
     }
   }
   policy.route.tenant = about.ns();
   budget.keep(policy.route);
   return std::move(policy.route);
+}
+
+// A host without options of its own gets those of a wildcard or of the routes without a host.
+void Translation::keep_foreign_tls_options_off() {
+  if (settings.reservation() != Enforcement::kEnforce || tls_options_.empty()) return;
+  for (const auto& [alias, host] : table.aliases)
+    if (const auto found = tls_options_.find(host); found != tls_options_.end())
+      tls_options_[alias].insert(found->second.begin(), found->second.end());
+  for (const auto& [key, tenants] : owners.by_host()) {
+    const std::string host = key.starts_with('.') ? "*" + key : key;
+    std::optional<net::HostTls> own;
+    bool has_foreign = false;
+    for (const std::string& name : handshake_names(host)) {
+      const auto found = tls_options_.find(name);
+      if (own || found == tls_options_.end()) continue;
+      for (const auto& [ns, options] : found->second) {
+        const bool is_own = owners.may_serve(ns, key);
+        if (is_own) add_tls_options(own ? *own : own.emplace(), options);
+        has_foreign |= !is_own;
+      }
+    }
+    if (has_foreign) table.edge.hosts.try_emplace(host, own.value_or(net::HostTls()));
+  }
 }
 
 void Translation::note(const api::Object& about, Finding::Kind kind, std::string message,

@@ -130,6 +130,7 @@ class Translation {
 
   // Records the policy's findings and TLS options, and returns its route.
   Route conclude(const api::Object& about, Policy policy, const std::vector<std::string>& hosts);
+  void keep_foreign_tls_options_off();  // reserved hosts; call it when all routes are concluded
   void note(const api::Object& about, Finding::Kind kind, std::string message, const char* reason = nullptr);
   // Reports what only the setting namespace-isolation=warn permits. Without a `cure`, the namespace needs
   // trust.
@@ -164,6 +165,7 @@ class Translation {
 
   std::map<std::pair<std::string, std::string>, std::vector<api::Object>> by_id_;  // by kind and id
   std::map<std::pair<std::string, Finding::Kind>, std::set<std::string>> noted_;   // by object
+  std::map<std::string, std::map<std::string, net::HostTls>> tls_options_;         // by host and namespace
   std::set<api::Key> certificates_;                                    // that are in `by_own_names`
   std::set<std::pair<api::Key, std::vector<std::string>>> certified_;  // Secrets and hosts in the table
 };

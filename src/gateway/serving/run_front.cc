@@ -258,7 +258,7 @@ class Answering {
       for (const auto& host : each.hosts) {
         if (each.port != port) continue;
         if (!host.empty()) {
-          wanted.by_host.emplace_back(host, each.pair);
+          wanted.by_host.emplace_back(host, each.pair.certificate_pem.empty() ? own_ : each.pair);
         } else if (wanted.certificate == own_) {
           wanted.certificate = each.pair;
         }

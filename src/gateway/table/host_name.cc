@@ -15,4 +15,13 @@ std::optional<HostName> HostName::parse(std::string_view text) {
   return HostName(std::move(lower));
 }
 
+std::vector<std::string> handshake_names(const std::string& host) {
+  std::vector<std::string> out{host};
+  for (auto dot = host.find('.', host.starts_with("*.") ? 2 : 0); dot != std::string::npos;
+       dot = host.find('.', dot + 1))
+    out.push_back("*" + host.substr(dot));
+  out.emplace_back();
+  return out;
+}
+
 }  // namespace mk::gateway

@@ -3,6 +3,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace mk::gateway {
 
@@ -19,5 +20,9 @@ class HostName {
   explicit HostName(std::string text) : text_(std::move(text)) {}
   std::string text_;
 };
+
+// The names by which a handshake finds the certificate and the options of a host, the most exact one first:
+// the host, all wildcards above it, and "".
+std::vector<std::string> handshake_names(const std::string& host);
 
 }  // namespace mk::gateway
