@@ -44,7 +44,7 @@ class InvariantChecker {
     if (level == Level::kRoot || flag(node, kEmbedded)) check_identity_fields(node, path, level);
     check_pattern(node, path);
     for_each_clause(node, path, [&](const Json& clause, const std::string& here) {
-      if (is_any_of_clause(node, clause) && lists_integer_or_string(node)) return;
+      if (lists_integer_or_string(node) && is_any_of_clause(node, clause)) return;
       const bool first_of_all = &clause == list(node, "allOf").data();
       check_clause(clause, here, first_of_all && lists_integer_or_string(clause));
     });

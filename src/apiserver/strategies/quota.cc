@@ -159,10 +159,12 @@ bool scope_fits(std::string_view scope, std::string_view limit) {
 // Every scope applies to every limit, and no two scopes exclude each other. `shown` is the invalid value.
 void validate_scope_set(const std::vector<std::string>& scopes, const Json& spec, const Json& shown,
                         const Path& path, Report& report) {
-  for (const auto& scope : scopes)
-    for (const auto& limit : api::object(spec, "hard"))
+  for (const auto& limit : api::object(spec, "hard")) {
+    if (!is_standard_quota_resource(limit.key())) continue;  // those are few
+    for (const auto& scope : scopes)
       if (!scope_fits(scope, limit.key()))
         report.invalid(path, shown, "unsupported scope applied to resource");
+  }
   const auto has = [&](std::string_view name) {
     return std::find(scopes.begin(), scopes.end(), name) != scopes.end();
   };

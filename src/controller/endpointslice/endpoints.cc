@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
+#include <map>
 
 #include "kit/objects.h"
 #include "mk/base/ip.h"
@@ -31,28 +32,37 @@ std::string pod_address(const api::Object& pod, std::string_view family) {
 
 namespace {
 
-// Containers that serve: the ordinary ones and sidecars (init containers that always restart).
-std::int64_t named_port(corev1::PodSpec pod, std::string_view name, api::Enum<corev1::Protocol> protocol) {
-  const auto search = [&](corev1::Container container) {
-    return container.ports()
-        .find_if([&](auto port) {
-          return port.name() == name && port.protocol().value_or(corev1::Protocol::kTcp) == protocol;
-        })
-        .container_port();
-  };
-  for (const auto container : pod.containers()) {
-    if (const auto found = search(container)) return found;
+// The named ports of the containers that serve: the ordinary ones and sidecars. The first of a name counts.
+class NamedPorts {
+ public:
+  explicit NamedPorts(corev1::PodSpec pod) {
+    for (const auto container : pod.containers()) add(container);
+    for (const auto container : pod.init_containers())
+      if (api::is_sidecar(container)) add(container);
   }
-  for (const auto container : pod.init_containers()) {
-    if (const auto found = search(container); found != 0 && api::is_sidecar(container)) return found;
-  }
-  return 0;
-}
 
-std::int64_t target_of(corev1::ServicePort service_port, corev1::Pod pod) {
+  std::int64_t find(std::string_view name, api::Enum<corev1::Protocol> protocol) const {
+    const auto found = numbers_.find({name, protocol.value_or(corev1::Protocol::kTcp).text()});
+    return found == numbers_.end() ? 0 : found->second;
+  }
+
+ private:
+  void add(corev1::Container container) {
+    for (const auto port : container.ports())
+      numbers_.try_emplace({port.name(), port.protocol().value_or(corev1::Protocol::kTcp).text()},
+                           port.container_port());
+  }
+
+  std::map<std::pair<std::string_view, std::string_view>, std::int64_t> numbers_;
+};
+
+// `named` is filled at its first use.
+std::int64_t target_of(corev1::ServicePort service_port, corev1::Pod pod, std::optional<NamedPorts>& named) {
   const auto target = service_port.target_port();
-  if (target && !target.integer())
-    return named_port(pod.spec(), target.string(), service_port.protocol().value_or(corev1::Protocol::kTcp));
+  if (target && !target.integer()) {
+    if (!named) named.emplace(pod.spec());
+    return named->find(target.string(), service_port.protocol());
+  }
   const auto number = target.integer().value_or(0);
   return number != 0 ? number : service_port.port();
 }
@@ -61,9 +71,10 @@ std::int64_t target_of(corev1::ServicePort service_port, corev1::Pod pod) {
 
 Ports ports_for(corev1::Service service, const api::Object& pod) {
   Ports ports;
+  std::optional<NamedPorts> named;
   for (const auto service_port : service.spec().ports()) {
     Port port;
-    port.port = target_of(service_port, pod);
+    port.port = target_of(service_port, pod, named);
     if (port.port == 0) continue;
     port.name = service_port.name();
     port.protocol = service_port.protocol().value_or(corev1::Protocol::kTcp).text();

@@ -180,7 +180,8 @@ rt::Task<Result<void>> GarbageCollector::reconcile(api::Key key) {
 }
 
 // An owner not in the graph may be newer than our watch, or of a kind we do not watch: the server knows.
-rt::Task<Result<GarbageCollector::State>> GarbageCollector::state_of(Node dependent, Owner owner) {
+rt::Task<Result<GarbageCollector::State>> GarbageCollector::state_of(const Node& dependent,
+                                                                     const Owner& owner) {
   const auto* found = graph_.find(owner.uid);
   const auto* resource = found ? found->resource : nullptr;
   const auto kind = api::parse_gvk(owner.api_version, owner.kind);
@@ -314,8 +315,9 @@ rt::Task<Result<void>> GarbageCollector::drop_references(Node node, std::vector<
   }
   if (live->uid() != node.uid) co_return ok();
   api::Draft<api::AnyObject> changed(*live);
+  std::ranges::sort(owners);
   const auto is_dropped = [&owners](auto reference) {
-    return std::ranges::find(owners, reference.uid()) != owners.end();
+    return std::ranges::binary_search(owners, reference.uid());
   };
   if (!api::erase_elements(changed.metadata().owner_references(), is_dropped)) co_return ok();
   auto done = co_await client().update(node.resource->gvr, changed.finish(), "", client::WriteOptions());

@@ -30,7 +30,7 @@ class GarbageCollector : public Controller {
 
   rt::Task<Result<void>> reconcile(api::Key key) override;
   rt::Task<Result<void>> collect(gc::Node node);
-  rt::Task<Result<State>> state_of(gc::Node dependent, gc::Owner owner);
+  rt::Task<Result<State>> state_of(const gc::Node& dependent, const gc::Owner& owner);
   rt::Task<Result<void>> finish_foreground(gc::Node node);
   rt::Task<Result<void>> find_unlisted_dependents(gc::Node owner);
   rt::Task<Result<void>> finish_orphan(gc::Node node);
