@@ -58,10 +58,14 @@ doctor::Finding predecessor_finding(const std::string& location) {
   return machine_finding(
       "OtherClustersSnapshots",
       "this cluster was created empty beside the snapshots of another one, such as " + location +
-          ". mk never prunes them; if they are obsolete, run `mk snapshot delete`",
+          ". mk never prunes them; if they are obsolete, run `mk snapshot delete`. If another server of that "
+          "cluster is left, it has newer data than any snapshot, so do not restore: set --join and a current "
+          "token, and run `" +
+          advice::kRejoin + "`",
       "systemctl stop mk && mk leave && mk snapshot restore --token-file TOKEN_FILE " +
           (is_plain ? name : "NAME") +
-          " && systemctl start mk    # to continue that cluster instead, with its server token");
+          " && systemctl start mk    # to continue that cluster, with its server token, if none of its "
+          "servers is left");
 }
 
 // One scheduled time may pass while the machine is off, so snapshots are old after the second.

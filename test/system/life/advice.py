@@ -75,6 +75,8 @@ class Operator:
             self._run(machine, command, lambda: site.set_join(machine))
         elif reason == "OtherClustersSnapshots" and site.is_cluster_lost:
             self._restore(machine, command)
+        elif reason == "OtherClustersSnapshots" and (rejoin := re.search("set --join .*`(.*)`", finding["what"])):
+            self._run(machine, rejoin[1], lambda: site.set_join(machine))
         elif reason == "OnlyWitnessIntact" and site.lost_servers:
             self._run(machine, command)
         elif reason == "QuorumLost" and self._is_majority_lost(machine):
