@@ -2,7 +2,9 @@
 
 #include <fmt/format.h>
 
+#include "mk/api/any_object.h"
 #include "mk/api/editors/corev1.h"
+#include "mk/api/node_annotations.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/rt/contain.h"
@@ -232,7 +234,8 @@ void SchedulerImpl::pod_waits(const api::Object& before, const PodPtr& pod) {
 void SchedulerImpl::charge_terms(const api::Object& before, const api::Object& after) {
   if (!after || api::has_ended(after)) {
     term_shares_.erase((after ? after : before).key());
-  } else if (before.uid() != after.uid()) {
+  } else if (before.uid() != after.uid() &&
+             !api::metadata_of(after).annotations().contains(api::kMirrorAnnotation)) {
     const auto spec = corev1::Pod(after).spec();
     const auto terms_of = [](auto affinity) {
       return affinity.required_during_scheduling_ignored_during_execution().size() +

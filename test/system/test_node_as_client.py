@@ -72,7 +72,8 @@ class Liar:
 
     def mirror_pod(self):
         name, address = "liar-" + next(self.names), self.address()
-        self.write("POST", PODS, {"metadata": {"name": name, "annotations": {"kubernetes.io/config.mirror": "x"}},
+        self.write("POST", PODS, {"metadata": {"name": name, "labels": {"app": self.random.choice(["replica", "other"])},
+                                               "annotations": {"kubernetes.io/config.mirror": "x"}},
                                   "spec": {"nodeName": LIAR, "containers": [fixture.container()]}})
         state = {"waiting": {"reason": "CrashLoopBackOff", "message": self.text()}}
         self.write("PATCH", f"{PODS}/{name}/status", {"status": {
@@ -110,6 +111,9 @@ class NodeAsClient(unittest.TestCase):
         eventually(lambda: self.api.create(PODS, fixture.pod("closed")))
         eventually(lambda: must_be_ready(self.cluster.pod("default", "closed")))
         closed = self.cluster.pod("default", "closed")
+        self.api.create("/apis/apps/v1/namespaces/default/replicasets",
+                        {**fixture.deployment("replica", spec={"nodeName": self.cluster.host.name}), "kind": "ReplicaSet"})
+        eventually(lambda: must_be_ready(self.cluster.pods("default", "app=replica")[0]))
         self.peer = self.add_peer("peer", "honest")
         plan = eventually(lambda: self.api.create(PLANS, {
             "apiVersion": "upgrade.mk.io/v1", "kind": "Plan", "metadata": {"name": "all"}, "spec": {
@@ -145,6 +149,8 @@ class NodeAsClient(unittest.TestCase):
                 "flooding": self.shell("bridge fdb show dev mkvx.1 | grep -e ^00:00:00 -e ^ff: || true"),
                 "chains": re.findall(r"\tchain .*?\n\t}", rules, re.S), "map": re.findall(r"\tmap .*?\n\t}", rules, re.S),
                 "peer": self.peer in rules, "pod": self.cluster.pod("default", "closed")["status"],
+                "replicas": [each["metadata"]["uid"] for each in self.cluster.pods("default", "app=replica")
+                             if each["metadata"].get("ownerReferences")],
                 "turns": [each["metadata"]["name"] for each in self.api.get(NODES)["items"]
                           if "upgrade.mk.io/plan" in each["metadata"]["annotations"]],
                 "plan": self.api.get(PLANS + "/all")["status"]["conditions"][0]["reason"]}

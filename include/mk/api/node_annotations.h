@@ -14,6 +14,9 @@ inline constexpr std::string_view kFormerPodNetworks = "mk.io/former-pod-network
 // Any new value makes the node check its pod network. The node removes the annotation when it has done so.
 inline constexpr std::string_view kCheckNetwork = "mk.io/check-network";
 
+// On the pods that a node creates for its static pods. It chooses their namespace and their labels.
+inline constexpr std::string_view kMirrorAnnotation = "kubernetes.io/config.mirror";
+
 // Conditions that mk adds to those of Kubernetes. Both are True if something is wrong.
 inline constexpr std::string_view kLimitsIgnored = "LimitsIgnored";
 inline constexpr std::string_view kPodNetworkProblem = "PodNetworkProblem";

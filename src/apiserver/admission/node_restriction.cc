@@ -6,6 +6,7 @@
 #include <set>
 
 #include "auth/node_authorizer.h"
+#include "mk/api/node_annotations.h"
 #include "mk/api/upgrade_plan.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/strings.h"
@@ -17,7 +18,6 @@ namespace {
 using api::Json;
 using api::JsonObject;
 
-constexpr std::string_view kMirrorAnnotation = "kubernetes.io/config.mirror";
 constexpr std::string_view kRestrictedDomain = "node-restriction.kubernetes.io";
 
 // Labels in Kubernetes' own domains that a node may give itself.
@@ -115,7 +115,7 @@ std::string_view forbidden_reference(const Json& pod) {
 
 bool is_mirror(const Json& pod) {
   const Json* annotations = api::find(pod, "metadata.annotations");
-  return annotations != nullptr && api::member(*annotations, kMirrorAnnotation) != nullptr;
+  return annotations != nullptr && api::member(*annotations, api::kMirrorAnnotation) != nullptr;
 }
 
 // One write by one node.
@@ -201,7 +201,7 @@ class NodeWrite {
     const Json& pod = *object_;
     if (!is_mirror(pod))
       return refuse("pod does not have \"{}\" annotation, node \"{}\" can only create mirror pods",
-                    kMirrorAnnotation, node_);
+                    api::kMirrorAnnotation, node_);
     if (!runs_here(pod))
       return refuse("node \"{}\" can only create pods with spec.nodeName set to itself", node_);
     if (const auto what = forbidden_reference(pod); !what.empty())

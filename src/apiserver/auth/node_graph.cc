@@ -4,12 +4,11 @@
 #include <set>
 
 #include "auth/node_authorizer.h"
+#include "mk/api/node_annotations.h"
 #include "mk/api/views/corev1.h"
 
 namespace mk::apiserver {
 namespace {
-
-constexpr std::string_view kMirrorAnnotation = "kubernetes.io/config.mirror";
 
 class References {
  public:
@@ -65,7 +64,7 @@ std::set<std::string> references(api::corev1::Pod pod) {
   out.add("pod", pod.metadata().name());
   // A mirror pod is made by the node itself: what it claims to need proves nothing. Admission takes a pod
   // with an empty annotation for a mirror pod too.
-  if (pod.metadata().annotations().contains(kMirrorAnnotation)) return out.keys;
+  if (pod.metadata().annotations().contains(api::kMirrorAnnotation)) return out.keys;
   const auto spec = pod.spec();
   out.add("serviceaccount", spec.service_account_name());
   for (const auto secret : spec.image_pull_secrets()) out.add("secret", secret.name());

@@ -5,6 +5,8 @@
 
 #include "kit/context.h"
 #include "kit/objects.h"
+#include "mk/api/any_object.h"
+#include "mk/api/node_annotations.h"
 
 namespace mk::controller {
 
@@ -17,7 +19,9 @@ ClaimAction claim_action(const Claimant& claimant, const api::Object& candidate,
   }
   if (!matches || !adoptable || claimant.owner.deleting() || candidate.deleting())
     return ClaimAction::kIgnore;
-  return ClaimAction::kAdopt;
+  // A node's pod would take the place of a replica on another node.
+  const bool is_mirror = api::metadata_of(candidate).annotations().contains(api::kMirrorAnnotation);
+  return is_mirror ? ClaimAction::kIgnore : ClaimAction::kAdopt;
 }
 
 std::vector<api::Object> claim_candidates(const client::Informer& cache, const Claimant& claimant) {
