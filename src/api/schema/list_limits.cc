@@ -64,6 +64,7 @@ constexpr ListLimit kListLimits[] = {
     {"EndpointHints.*", 20'000},
     {"LoadBalancerIngress.ports", 20'000},
     {"IngressLoadBalancerIngress.ports", 20'000},
+    {"JSONSchemaProps.x-kubernetes-validations", 25'000},
     {"PolicyRule.*", 50'000},
     {"Device*", 50'000},
     {"ExactDeviceRequest.*", 50'000},
