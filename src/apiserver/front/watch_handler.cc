@@ -1,5 +1,6 @@
 #include "errors/status.h"
 #include "front/resource_handlers.h"
+#include "front/watch_socket.h"
 #include "http/presentation.h"
 #include "mk/api/cbor.h"
 #include "mk/api/protobuf.h"
@@ -9,7 +10,7 @@
 #include "mk/net/heartbeat.h"
 
 // GET ...?watch=true: changes as they happen: one JSON document a line, one protobuf message a frame, or a
-// sequence of CBOR.
+// sequence of CBOR. A client can ask for them through a WebSocket.
 namespace mk::apiserver {
 
 using api::Json;
@@ -178,7 +179,7 @@ void append_item(std::vector<SharedBytes>& chunks, Stream& stream, const Cacher&
 }
 
 // Sends what is there and waits for more, until the watcher is closed.
-rt::Task<> send_changes(Stream stream, const Cacher& cacher) {
+rt::Task<> send_changes(Stream& stream, const Cacher& cacher) {
   CacheWatcher& watcher = *stream.start.watcher;
   for (;;) {
     auto item = co_await watcher.next();
@@ -197,7 +198,16 @@ rt::Task<> send_changes(Stream stream, const Cacher& cacher) {
       if (!more) break;
       append_item(chunks, stream, cacher, *more);
     }
-    if (!(co_await stream.body->write(std::move(chunks))).ok()) co_return;
+    if (!(co_await stream.body->write(std::move(chunks))).ok()) break;
+  }
+}
+
+// `socket` is the stream's body, or nullptr if that is a plain response.
+rt::Task<> send_until_end(Stream stream, WatchSocket* socket, const Cacher& cacher) {
+  if (socket == nullptr) {
+    co_await send_changes(stream, cacher);
+  } else {
+    co_await rt::race(send_changes(stream, cacher), socket->wait_for_close());
   }
   (void)co_await stream.body->finish();
 }
@@ -229,28 +239,40 @@ rt::Task<Result<void>> ResourceHandlers::watch(Call& call) {
   }
   auto start = co_await verbs_.watch(call.info, call.resource, options);
   if (!start.ok() && !start.error().is(Reason::kExpired)) co_return std::move(start).error();
-  call.status = 200;
-  auto body = co_await call.exchange->start(200, answer_headers(call, stream_type(call)));
-  if (!body.ok()) co_return ok();
+  WatchSocket* socket = nullptr;
+  std::unique_ptr<net::BodyWriter> body;
+  if (call.exchange->wants_websocket()) {
+    call.status = 101;
+    auto accepted = co_await WatchSocket::accept(call.exchange, call.accepted.encoding);
+    if (!accepted.ok()) co_return ok();
+    socket = accepted->get();
+    body = std::move(accepted).value();
+  } else {
+    call.status = 200;
+    auto started = co_await call.exchange->start(200, answer_headers(call, stream_type(call)));
+    if (!started.ok()) co_return ok();
+    body = std::move(started).value();
+  }
   if (!start.ok()) {
     // As Kubernetes does it: the stream opens, says that the version is gone, and ends.
     std::vector<SharedBytes> chunks;
     append_error(chunks, Shape(call), start.error());
-    (void)co_await (*body)->write(std::move(chunks));
-    (void)co_await (*body)->finish();
+    (void)co_await body->write(std::move(chunks));
+    (void)co_await body->finish();
     co_return ok();
   }
-  Stream stream(call, frames_, std::move(start).value(), std::move(body).value());
+  Stream stream(call, frames_, std::move(start).value(), std::move(body));
   stream.bookmarks = options.allow_bookmarks;
   const int heartbeat = net::heartbeat_seconds(call.exchange->request());
   stream.reminders_per_bookmark = std::max(1, heartbeat);  // an agent gets one in 60 heartbeats
   if (!(co_await send_initial(stream)).ok()) co_return ok();
   watch_times_.add(stream.start.watcher, time_limit(options, heartbeat));
-  call.exchange->on_client_gone([watcher = std::weak_ptr(stream.start.watcher)] {
-    if (const auto watched = watcher.lock()) watched->close();
-  });
+  if (socket == nullptr)
+    call.exchange->on_client_gone([watcher = std::weak_ptr(stream.start.watcher)] {
+      if (const auto watched = watcher.lock()) watched->close();
+    });
   call.exchange->forget_request();
-  call.afterwards = send_changes(std::move(stream), registry_.cacher());
+  call.afterwards = send_until_end(std::move(stream), socket, registry_.cacher());
   co_return ok();
 }
 
