@@ -1,14 +1,26 @@
 #include "mk/pki/kubeconfig.h"
 
+#include <openssl/pem.h>
 #include <yaml-cpp/yaml.h>
 
 #include <algorithm>
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "openssl.h"
 
 namespace mk::pki {
 namespace {
+
+// The fabric8 client takes every key in PKCS #8 for RSA, so an elliptic key is written as k3s writes it.
+std::string in_sec1_form(const std::string& key_pem) {
+  const Key key = read_private_key(key_pem);
+  if (!key || !EVP_PKEY_is_a(key.get(), "EC")) return key_pem;
+  const Bio bio(BIO_new(BIO_s_mem()));
+  MK_ASSERT(
+      PEM_write_bio_PrivateKey_traditional(bio.get(), key.get(), nullptr, nullptr, 0, nullptr, nullptr) == 1);
+  return bio_text(bio.get());
+}
 
 bool is_plain(std::string_view text) {
   if (text.empty() || !std::isalpha(static_cast<unsigned char>(text[0])) || text.back() == ':') return false;
@@ -147,7 +159,7 @@ std::string write_kubeconfig(const Kubeconfig& config) {
   out += "  user:\n";
   if (!config.client_certificate_pem.empty()) {
     put("client-certificate-data", base64_encode(config.client_certificate_pem));
-    put("client-key-data", base64_encode(config.client_key_pem));
+    put("client-key-data", base64_encode(in_sec1_form(config.client_key_pem)));
   }
   if (!config.token.empty()) put("token", scalar(config.token));
   return out;

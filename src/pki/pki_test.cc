@@ -209,6 +209,16 @@ TEST_CASE("a kubeconfig round trips and awkward values are quoted") {
   CHECK(!pki::parse_kubeconfig(text, "other").ok());
 }
 
+TEST_CASE("a kubeconfig has an elliptic key in the form of SEC 1") {
+  pki::Kubeconfig config;
+  config.server = "https://h:1";
+  config.client_certificate_pem = "CERTIFICATE\n";
+  config.client_key_pem = pki::make_private_key();
+  const auto written = pki::parse_kubeconfig(pki::write_kubeconfig(config)).value().client_key_pem;
+  CHECK(written.starts_with("-----BEGIN EC PRIVATE KEY-----"));
+  CHECK(pki::public_key_pem(written) == pki::public_key_pem(config.client_key_pem));
+}
+
 TEST_CASE("a kubeconfig made by others reads its files") {
   char path[] = "/tmp/mk-pki-XXXXXX";
   const std::string dir = ::mkdtemp(path);
