@@ -13,6 +13,16 @@ from lab.fixture import OnSharedCluster, deployment, pod
 from lab.wait import eventually
 
 
+class NewNamespace(OnSharedCluster):
+    def test_a_pod_waits_for_the_default_service_account_only(self):
+        for index in range(10):
+            name = f"{self.namespace}-{index}"
+            self.api.create("/api/v1/namespaces", {"metadata": {"name": name}})
+            self.addCleanup(self.api.delete, "/api/v1/namespaces/" + name)
+            self.api.create(f"/api/v1/namespaces/{name}/pods?dryRun=All", pod("first"))
+        self.api.expect(403, "POST", self.core + "/pods", pod("other", spec={"serviceAccountName": "missing"}))
+
+
 class Compaction(unittest.TestCase):
     def test_a_compacted_revision_is_gone(self):
         cluster = Cluster(fixture.lab, "compacted", agent=False).with_clock().start()

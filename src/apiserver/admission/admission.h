@@ -24,6 +24,8 @@ class AdmissionPlugin {
   virtual Result<void> validate(const WriteContext& context, const api::Json* object, const api::Json* old) {
     return ok();
   }
+  // Does the new object need another one that a controller is about to create?
+  virtual bool is_premature(const WriteContext& context, const api::Json& object) const { return false; }
 };
 
 // A plugin that evaluates users' expressions, and may wait for another thread to do so. These come after the
@@ -79,6 +81,7 @@ class AdmissionChain {
   // Both let pass what follows from something admitted. The arguments outlive the task.
   rt::Task<Result<void>> mutate(WriteContext& context, api::Json* object, const api::Json* old);
   rt::Task<Result<void>> validate(const WriteContext& context, const api::Json* object, const api::Json* old);
+  bool is_premature(const WriteContext& context, const api::Json& object) const;
   // The plugins alone, which need nobody else.
   Result<void> mutate_here(WriteContext& context, api::Json* object, const api::Json* old);
   Result<void> validate_here(const WriteContext& context, const api::Json* object, const api::Json* old);

@@ -1,3 +1,5 @@
+#include <algorithm>
+
 #include "admission/plugins.h"
 #include "admission/pod_placement.h"
 
@@ -46,6 +48,11 @@ rt::Task<Result<void>> AdmissionChain::mutate_locally(WriteContext& context, api
   MK_CO_TRY(mutate_here(context, object, old));
   for (auto& policies : policies_) MK_CO_TRY(co_await policies->mutate(context, object, old));
   co_return ok();
+}
+
+bool AdmissionChain::is_premature(const WriteContext& context, const api::Json& object) const {
+  return std::ranges::any_of(plugins_,
+                             [&](const auto& plugin) { return plugin->is_premature(context, object); });
 }
 
 Result<void> AdmissionChain::mutate_here(WriteContext& context, api::Json* object, const api::Json* old) {

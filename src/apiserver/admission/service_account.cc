@@ -64,6 +64,17 @@ class ServiceAccountAdmission : public AdmissionPlugin {
     return ok();
   }
 
+  bool is_premature(const WriteContext& context, const Json& pod) const override {
+    if (!creates(context, "pods") ||
+        api::object(pod, "metadata.annotations").contains("kubernetes.io/config.mirror"))
+      return false;
+    const auto name = api::str(pod, "spec.serviceAccountName");
+    if (!name.empty() && name != "default") return false;
+    if (cacher_.get(api::resources::kServiceAccounts, api::Key(context.ns, "default"))) return false;
+    const auto ns = cacher_.get(api::resources::kNamespaces, api::Key("", context.ns));
+    return ns && !ns.deleting();
+  }
+
  private:
   // A static pod's mirror runs without the API server's help.
   static Result<void> check_mirror(const WriteContext& context, const Json& pod) {

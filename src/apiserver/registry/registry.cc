@@ -249,6 +249,9 @@ rt::Task<Result<void>> Registry::prepare_new(WriteContext& context, const api::T
   // What admission adds belongs to nobody, so ownership is noted before it.
   if (!context.field_manager.empty())
     MK_CO_TRY(api::track_update(type, nullptr, object, ownership_options(context, strategy)));
+  // Like Kubernetes, this waits up to two seconds. mk's own components repeat a refused write themselves.
+  for (int waits = 0; waits < 100 && context.is_external && admission_.is_premature(context, object); ++waits)
+    co_await clock_.sleep_for(std::chrono::milliseconds(20));
   MK_CO_TRY(co_await admission_.mutate(context, &object, nullptr));
   strategy.prepare_for_create(context, object);
   apply_defaults(*context.resource, type, object);
