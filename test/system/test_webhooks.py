@@ -65,6 +65,18 @@ class Admission(WithHooks):
         self.assertEqual(seen, {"ConfigMap": {"name": "a", "namespace": self.namespace}, "PersistentVolume": {"name": "a"},
                                 "Namespace": {"name": self.namespace, "namespace": self.namespace}})
 
+    def test_a_new_object_gets_its_identity_after_mutation(self):
+        patch = [{"op": "add", "path": "/metadata/uid", "value": "chosen"}]
+        verdict = {"allowed": True, "patchType": "JSONPatch", "patch": base64.b64encode(json.dumps(patch).encode()).decode()}
+        self.register("mutating", self.hooks.answer("/change", lambda _: verdict))
+        self.register("validating", self.hooks.answer("/judge", lambda _: {"allowed": True}))
+        made = self.api.create(self.core + "/configmaps", {"metadata": {"generateName": "a-"}})["metadata"]
+        seen = [request["object"]["metadata"] for _, request in self.hooks.asked]
+        self.assertEqual([[each.get(key) for key in ("name", "uid", "creationTimestamp")]
+                          for each in seen if "generateName" in each],
+                         [[None, None, None], [made["name"], made["uid"], made["creationTimestamp"]]])
+        self.assertNotEqual(made["uid"], "chosen")
+
     def test_reviews_bypass_webhooks_and_policies(self):
         rules = [{"apiGroups": ["", "authorization.k8s.io"], "apiVersions": ["v1"], "operations": ["CREATE"],
                   "resources": ["configmaps", "localsubjectaccessreviews"]}]

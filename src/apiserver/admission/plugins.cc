@@ -17,6 +17,7 @@ bool updates(const WriteContext& context, std::string_view qualified_resource) {
 Error forbidden_by(const WriteContext& context, const api::Json* object, std::string_view why) {
   std::string name = context.name;
   if (name.empty() && object != nullptr) name = api::str(*object, "metadata.name");
+  if (name.empty() && object != nullptr) name = api::str(*object, "metadata.generateName");
   const auto resource = context.resource->gvr.qualified();
   Error error(Reason::kForbidden, name.empty()
                                       ? fmt::format("{} is forbidden: {}", resource, why)

@@ -242,7 +242,7 @@ rt::Task<Result<void>> Registry::prepare_new(WriteContext& context, const api::T
   Strategy& strategy = strategies_.of(*context.resource);
   context.operation = "CREATE";
   context.sent_without_labels = api::object(object, "metadata.labels").empty();
-  fill_new_metadata(context, object);
+  clear_new_metadata(context, object);
   drop_repeated_owners(context, object);
   apply_defaults(*context.resource, type, object);
   strategy.set_defaults(object);
@@ -253,6 +253,7 @@ rt::Task<Result<void>> Registry::prepare_new(WriteContext& context, const api::T
   for (int waits = 0; waits < 100 && context.is_external && admission_.is_premature(context, object); ++waits)
     co_await clock_.sleep_for(std::chrono::milliseconds(20));
   MK_CO_TRY(co_await admission_.mutate(context, &object, nullptr));
+  fill_new_metadata(context, object);
   strategy.prepare_for_create(context, object);
   apply_defaults(*context.resource, type, object);
   strategy.set_defaults(object);

@@ -70,20 +70,24 @@ bool counts_changes(const api::ResourceInfo& resource) {
   return resource.extension != nullptr || kKinds.contains(resource.gvr.qualified());
 }
 
-void fill_new_metadata(const WriteContext& context, Json& object) {
+void clear_new_metadata(const WriteContext& context, Json& object) {
   drop_empty_fields(object);
   for (const auto field : kServerFields) api::erase(object, "metadata." + std::string(field));
   api::erase(object, "metadata.resourceVersion");
+  if (context.resource->namespaced) {
+    api::set(object, "metadata.namespace", api::text(context.ns));
+  } else {
+    api::erase(object, "metadata.namespace");
+  }
+}
+
+void fill_new_metadata(const WriteContext& context, Json& object) {
+  clear_new_metadata(context, object);
   const std::string prefix(api::str(object, "metadata.generateName"));
   if (api::str(object, "metadata.name").empty() && !prefix.empty()) {
     const std::string name =
         prefix.substr(0, kGeneratedNameMax - kSuffixLength) + random_suffix(kSuffixLength);
     api::set(object, "metadata.name", api::text(name));
-  }
-  if (context.resource->namespaced) {
-    api::set(object, "metadata.namespace", api::text(context.ns));
-  } else {
-    api::erase(object, "metadata.namespace");
   }
   api::set(object, "metadata.uid", api::text(new_uid()));
   api::set(object, "metadata.creationTimestamp", api::text(context.now));

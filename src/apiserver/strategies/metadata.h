@@ -9,7 +9,9 @@ namespace mk::apiserver {
 // Does metadata.generation count the changes of this kind? Elsewhere it stays as its maker wrote it.
 bool counts_changes(const api::ResourceInfo& resource);
 
-// name from generateName, namespace, uid, creationTimestamp; clears what only the server sets.
+// Before mutating admission: sets the namespace, and clears what only the server sets.
+void clear_new_metadata(const WriteContext& context, api::Json& object);
+// After it: the same again, then the name from generateName, uid, creationTimestamp and generation.
 void fill_new_metadata(const WriteContext& context, api::Json& object);
 // Carries uid, creationTimestamp, deletion marks and generation over from the stored object.
 void keep_metadata(api::Json& object, const api::Json& old);
