@@ -166,6 +166,8 @@ rt::Task<Result<void>> EndpointSliceController::write(api::Object service, endpo
 EndpointsController::EndpointsController(Context& context_)
     : ServiceBackends(context_, "endpoint-controller"), endpoints_(cache(api::resources::kEndpoints)) {
   endpoints_.on_change([this](const api::Object& before, const api::Object& after) {
+    // A restore creates the Endpoints before their Service.
+    if (after && !services_.get(after.key())) return enqueue_after(after.key(), std::chrono::minutes(1));
     enqueue_service((after ? after : before).key());
   });
 }

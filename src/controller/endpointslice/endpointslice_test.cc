@@ -78,6 +78,16 @@ TEST_CASE("a Service without a selector keeps its mirrored slice while a finaliz
   CHECK(listed(world).size() == 1);
 }
 
+TEST_CASE("restored Endpoints wait a minute for their Service") {
+  World world;
+  world.put(kEndpoints, R"({metadata: {name: web, namespace: default,
+    labels: {endpoints.kubernetes.io/managed-by: endpoint-controller}}})");
+  world.settle(30s);
+  CHECK(world.server.all(kEndpoints).size() == 1);
+  world.settle(40s);
+  CHECK(world.server.all(kEndpoints).empty());
+}
+
 TEST_CASE("Endpoints that are cut off lose addresses that are not ready first") {
   controller::endpoints::Groups groups;
   auto& all = groups[{}];
