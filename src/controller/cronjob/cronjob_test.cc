@@ -120,6 +120,7 @@ TEST_CASE("which time of a CronJob is due") {
   }
   cronjob::Due out;
   CHECK(cronjob::due(cron("{schedule: x}"), {}, out)->reason == "UnparseableSchedule");
+  CHECK(cronjob::due(cron("{schedule: 0 0 31 2 *}"), {}, out)->reason == "InvalidSchedule");
   CHECK(cronjob::due(cron("{schedule: \"@daily\", timeZone: Mars/Base}"), {}, out)->message ==
         "invalid timeZone: \"Mars/Base\": unknown time zone Mars/Base");
 }

@@ -69,6 +69,9 @@ std::optional<Refusal> due(const api::Object& cron, Seconds now, Due& out, const
     since = std::max(since, now - std::chrono::seconds(*deadline));
 
   out.next = schedule->next(now, zone);
+  if (!out.next)
+    return Refusal{"InvalidSchedule",
+                   fmt::format("invalid schedule: {} : this date never comes", view.spec().schedule())};
   out.start = schedule->last(since, now, zone);
   if (!out.start) return std::nullopt;
   int missed = 0;
