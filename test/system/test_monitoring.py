@@ -39,7 +39,7 @@ WANTED = {
 
 CONTAINERS = """container_cpu_usage_seconds_total container_cpu_cfs_periods_total container_cpu_cfs_throttled_periods_total
     container_memory_working_set_bytes container_memory_rss container_memory_cache container_memory_swap
-    container_memory_usage_bytes container_spec_cpu_quota container_spec_memory_limit_bytes"""
+    container_memory_usage_bytes container_spec_cpu_quota container_spec_memory_limit_bytes container_last_seen"""
 
 
 class Monitoring(OnSharedCluster):

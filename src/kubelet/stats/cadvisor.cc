@@ -126,6 +126,9 @@ std::string cadvisor_metrics(const Sample& sample, int cores) {
                  "Start time of the container since unix epoch in seconds.", sample.at);
   for (const auto& group : groups)
     if (group.container != nullptr) started.add(group.labels, millis(group.container->started_at), kMilli);
+  Family seen(out, "container_last_seen", "gauge", "Last time a container was seen by the exporter",
+              sample.at);
+  for (const auto& group : groups) seen.add(group.labels, rt::unix_seconds(sample.at));
   const auto& files = sample.node.files;
   const std::string root = metric_label("device", files.device) + "," + groups.front().labels;
   Family(out, "container_fs_limit_bytes", "gauge",
