@@ -59,6 +59,18 @@ class ApplyingAlone(Mk, real.Kubectl):
             self.says("unchanged", "apply", "-f", "-", stdin=json.dumps(service))
 
 
+class Logging(Mk, real.Kubectl):
+    def test_the_request_log_has_no_bodies(self):
+        def log(level):
+            return self.kubectl("create", "secret", "generic", f"s{level}", "--from-literal=k=hidden", f"-v={level}").stderr
+
+        self.assertEqual(log(5), "")
+        self.assertRegex(log(6), r'"Response" verb="POST" url="https://\S+/secrets\?\S+" status="201 Created" milliseconds=')
+        most = log(9)
+        self.assertIn("\tContent-Type: application/json\n", most)
+        self.assertNotIn("aGlkZGVu", most)
+
+
 class Cluster(Mk, real.Cluster):
     def test_a_dump_has_objects_and_logs(self):
         self.kubectl("run", "p", f"--image={IMAGE}")

@@ -65,6 +65,8 @@ Result<std::unique_ptr<Session>> Session::open(const Globals& globals, std::ostr
                                                              : fmt::format("[{}]:{}", url.host, url.port);
   MK_ASSIGN(const rt::Duration limit, parse_duration(globals.request_timeout));
   options.request_timeout = limit.count() > 0 ? limit : std::chrono::hours(24);
+  session->request_timeout_ = limit;
+  session->log_ = RequestLog(warnings, globals.verbosity, options.base_url);
   MK_ASSIGN(session->http_, net::make_http_client(session->loop_, *session->clock_, options));
   session->ns_given_ = !globals.ns.empty();
   session->ns_ = session->ns_given_ ? globals.ns : config.ns.empty() ? "default" : config.ns;
@@ -99,13 +101,20 @@ void Session::tell_warnings(const net::Headers& headers) {
       if (value[i] == '\\' && i + 1 < value.size()) ++i;
       text.push_back(value[i]);
     }
-    if (told_.insert(text).second) *warnings_ << "Warning: " << terminal_text(text) << "\n";
+    warn(text);
   }
 }
 
+void Session::warn(const std::string& text) {
+  if (told_.insert(text).second) *warnings_ << "Warning: " << terminal_text(text) << "\n";
+}
+
 Result<net::Response> Session::exchange(net::Request request) {
+  const std::string logged = log_.request(request);
+  const auto start = clock_->mono();
   auto response = wait_for(loop_, http_->request(std::move(request)));
   if (!response) return explain(std::move(response).error());
+  log_.response(logged, response->status, response->headers, clock_->mono() - start);
   tell_warnings(response->headers);
   if (response->status / 100 != 2) return server_error(response->status, response->body);
   return response;
@@ -141,7 +150,9 @@ Result<Json> Session::list(const std::string& target, const std::string& accept)
   const char* field = api::str(whole, "kind") == "Table" ? "rows" : "items";
   api::JsonArray all = api::list(whole, field);
   for (std::string next(api::str(whole, "metadata.continue")); !next.empty();) {
-    MK_ASSIGN(const Json page, get(first + "&continue=" + url_encode(next), accept));
+    std::string further = first;
+    further.insert(first.find('?') + 1, "continue=" + url_encode(next) + "&");
+    MK_ASSIGN(const Json page, get(further, accept));
     for (const auto& item : api::list(page, field)) all.push_back(item);
     next = api::str(page, "metadata.continue");
   }
@@ -165,9 +176,12 @@ Result<std::string> Session::get_text(const std::string& target) {
 Result<LineStream> Session::follow(const std::string& target, const std::string& accept) {
   net::Request out = request("GET", target);
   out.headers.add("Accept", accept);
+  const std::string logged = log_.request(out);
+  const auto start = clock_->mono();
   auto body = wait_for(loop_, http_->stream(std::move(out)));
   if (!body) return explain(std::move(body).error());
   const int status = (*body)->head().status;
+  log_.response(logged, status, (*body)->head().headers, clock_->mono() - start);
   tell_warnings((*body)->head().headers);
   LineStream stream(loop_, *clock_, std::move(*body));
   if (status / 100 == 2) return stream;

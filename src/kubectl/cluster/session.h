@@ -9,6 +9,7 @@
 #include "cli/flags.h"
 #include "cli/io.h"
 #include "cluster/discovery.h"
+#include "cluster/request_log.h"
 #include "mk/api/json.h"
 #include "mk/net/client.h"
 #include "mk/pki/kubeconfig.h"
@@ -22,7 +23,8 @@ struct Globals {
   std::string kubeconfig, context, ns, server, token, as, ca_file, request_timeout = "0", tls_server_name;
   std::string client_certificate, client_key, cluster, user;
   std::vector<std::string> as_groups;
-  std::int64_t chunk_size = 0;  // --chunk-size of the commands that have it; 0: a list is one request
+  std::int64_t chunk_size = 500;  // of a list; 0: a list is one request
+  std::int64_t verbosity = 0;
   bool insecure = false, warnings_as_errors = false;
 };
 
@@ -82,6 +84,10 @@ class Session {
   net::Request request(std::string method, std::string target) const;  // with kubectl's User-Agent
   Error explain(Error error) const;  // adds kubectl's words to a transport error
 
+  void warn(const std::string& text);  // each text once
+  const RequestLog& log() const { return log_; }
+  rt::Duration request_timeout() const { return request_timeout_; }  // zero: none
+
   net::HttpClient& http() { return *http_; }
   rt::Loop& loop() { return loop_; }
   rt::Clock& clock() { return *clock_; }
@@ -100,6 +106,8 @@ class Session {
   std::string ns_, server_;
   bool ns_given_ = false;
   std::int64_t chunk_size_ = 0;
+  rt::Duration request_timeout_{};
+  RequestLog log_;
 };
 
 // "Error from server (NotFound): ...", `The Pod "x" is invalid: ...`; keeps the reason.

@@ -115,7 +115,7 @@ void Invocation::bind_global_flags() {
       .text("request-timeout", 0, globals.request_timeout)
       .boolean("insecure-skip-tls-verify", 0, globals.insecure)
       .boolean("warnings-as-errors", 0, globals.warnings_as_errors)
-      .ignored("v", 'v', true)
+      .number("v", 'v', globals.verbosity)
       .ignored("cache-dir", 0, true)
       .ignored("match-server-version", 0, false)
       .text("cluster", 0, globals.cluster)

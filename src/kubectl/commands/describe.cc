@@ -94,12 +94,12 @@ Result<int> run_describe(Invocation& call) {
     context.now = rt::unix_seconds(session->clock().now());
     // A page without its extras is better than none: they may be forbidden.
     const std::string related = related_path(entry.target);
-    if (!related.empty()) context.related = session->get(related).value_or(nullptr);
+    if (!related.empty()) context.related = session->list(related).value_or(nullptr);
     const auto kind = entry.target.resource->kind;
     if (entry.target.resource->gvr.qualified() == "ingresses.networking.k8s.io")
       context.related = ingress_services(*session, entry);
     if (show_events && kind != "Namespace" && kind != "Secret")
-      context.events = session->get(events_path(entry)).value_or(nullptr);
+      context.events = session->list(events_path(entry)).value_or(nullptr);
     if (!first) call.io.out << "\n\n";
     first = false;
     call.io.out << align_tabs(describe_object(entry.object, context), 0, 2);

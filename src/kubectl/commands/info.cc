@@ -164,6 +164,7 @@ Result<int> run_options(Invocation& call) {
       "The length of time to wait before giving up on a single server request (1s, 2m, 3h); 0 waits on.",
       "If true, the server's certificate will not be checked for validity.",
       "Treat warnings received from the server as errors and exit with a non-zero exit code.",
+      "The level of the log: 6 shows each request, and 7 and 8 add the headers.",
       "The name of the kubeconfig cluster to use.",
       "The name of the kubeconfig user to use."};
   auto flags = call.flags.shown();

@@ -68,7 +68,8 @@ class RecordedServer {
  private:
   rt::Task<> answer(ExchangePtr exchange) {
     const auto& request = exchange->request();
-    const std::string key = request.method + " " + request.target;
+    std::string key = request.method + " " + request.target;
+    if (key.ends_with("limit=500")) key.resize(key.find_last_of("?&"));  // every list has one page
     {
       const std::lock_guard lock(mutex_);
       authorization = request.headers.get("Authorization");

@@ -29,7 +29,6 @@ constexpr FlagRestriction kFlagRestrictions[] = {
     {"", {"profile", "profile-output", "log-flush-frequency", "vmodule"}, kRefused,
      "it configures a Go program"},
     {"", {"disable-compression"}, kRefused, "mk kubectl never asks for compression"},
-    {"", {"v"}, kNoEffect, "mk kubectl writes no debug log"},
     {"", {"cache-dir"}, kNoEffect, "mk kubectl keeps no cache"},
     {"", {"match-server-version"}, kNoEffect, "mk kubectl does not compare versions"},
     // Flags of kubectl that mk lacks.

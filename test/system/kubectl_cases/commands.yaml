@@ -16,7 +16,7 @@
 options:
   objects: cm
   cases:
-  - get cm a --namespace=t --request-timeout=30s --context=x --cluster=c --user=u -o name
+  - get cm a --namespace=t --request-timeout=30s --context=x --cluster=c --user=u --v=0 -o name
   - get cm a -n t --kubeconfig=/dev/null --server=$server --certificate-authority=ca.pem --client-certificate=admin.pem
     --client-key=admin.key --tls-server-name=kubernetes -o name
   - get cm a -n t --kubeconfig=/dev/null -s $server --insecure-skip-tls-verify --client-certificate=admin.pem
