@@ -49,6 +49,18 @@ class ApplyingAlone(Mk, real.Kubectl):
             done = self.kubectl("apply", "-k", self.folder, check=False)
         self.assertRegex(done.stderr, r"\Aerror: building \S+ needs the program kustomize on PATH; install it from \S+\n\Z")
 
+    def test_an_unusable_file_spares_the_others_and_prevents_pruning(self):
+        def config_map(name):
+            return json.dumps({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, "labels": {"set": "a"}}})
+
+        self.kubectl("apply", "-f", "-", stdin=config_map("old"))
+        files = [self.file("old.yaml", config_map("old")[:-1]), self.file("values.yaml", "replicas: 1"),
+                 self.file("new.json", config_map("new"))]
+        done = self.kubectl("apply", "--prune", "-l", "set", "-f", ",".join(files), check=False)
+        self.assertEqual((done.returncode, done.stdout), (1, "configmap/new created\n"))
+        self.assertRegex(done.stderr, r"(?s)error parsing \S+old.yaml.*values.yaml\": error validating data: kind not set")
+        self.api.get(self.core + "/configmaps/old")
+
     def test_one_of_two_ports_with_the_same_number_is_added_changed_and_removed(self):
         """kubectl's patch addresses ports by number alone, so it changes or deletes the wrong one."""
         tcp, udp = [{"name": name.lower(), "port": 53, "protocol": name, "targetPort": 53} for name in ("TCP", "UDP")]

@@ -100,20 +100,28 @@ Result<std::vector<Json>> parse_manifests(std::string_view text) {
   return api::parse_yaml_documents(text);
 }
 
-Result<void> add_text(const std::string& text, const std::string& source, std::vector<Document>& out) {
+struct Reading {
+  const FileFlags& flags;
+  std::vector<Document> documents = {};
+  std::vector<Error> problems = {};
+};
+
+void add_text(const std::string& text, const std::string& source, Reading& out) {
   auto documents = parse_manifests(text);
   if (!documents)
-    return Error(Reason::kBadRequest,
-                 fmt::format("error parsing {}: {}", source, documents.error().message()));
+    return out.problems.push_back(usage_error("error parsing {}: {}", source, documents.error().message()));
   for (auto& document : *documents) {
     if (document.is_null() || (document.is_object() && document.as_object().empty())) continue;
-    if (!document.is_object() || api::str(document, "kind").empty())
-      return Error(Reason::kBadRequest,
-                   fmt::format("error validating \"{}\": Object 'Kind' is missing in '{}'", source,
-                               api::to_json(document)));
-    add_object(std::move(document), source, out);
+    if (document.is_object() && !api::str(document, "kind").empty()) {
+      add_object(std::move(document), source, out.documents);
+    } else if (out.flags.are_manifests) {
+      out.problems.push_back(
+          usage_error("error validating \"{}\": error validating data: kind not set", source));
+    } else {
+      out.problems.push_back(usage_error("unable to decode \"{}\": Object 'Kind' is missing in '{}'", source,
+                                         api::to_json(document)));
+    }
   }
-  return ok();
 }
 
 Result<std::string> download(const std::string& url) {
@@ -130,19 +138,21 @@ Result<std::string> download(const std::string& url) {
   }
 }
 
-Result<void> add_path(const std::string& path, bool recursive, Io& io, std::vector<Document>& out) {
+Result<void> add_path(const std::string& path, Io& io, Reading& out) {
   if (path == "-") {
     const std::string text(std::istreambuf_iterator<char>(io.in), {});
-    return add_text(text, "STDIN", out);
+    add_text(text, "STDIN", out);
+    return ok();
   }
   if (path.starts_with("http://") || path.starts_with("https://")) {
     MK_ASSIGN(const std::string text, download(path));
-    return add_text(text, path, out);
+    add_text(text, path, out);
+    return ok();
   }
   std::vector<std::string> files{path};
   if (is_folder(path)) {
     files.clear();
-    list_manifests(path, recursive, files);
+    list_manifests(path, out.flags.recursive, files);
     if (files.empty())
       return usage_error("error reading [{}]: recognized file extensions are [.json .yaml .yml]", path);
   }
@@ -151,7 +161,7 @@ Result<void> add_path(const std::string& path, bool recursive, Io& io, std::vect
     if (!text.ok() && text.error().is(Reason::kNotFound))
       return usage_error("the path \"{}\" does not exist", file);
     if (!text.ok()) return std::move(text).error();
-    MK_TRY(add_text(*text, file, out));
+    add_text(*text, file, out);
   }
   return ok();
 }
@@ -178,14 +188,19 @@ Result<std::string> run_kustomize(const std::string& folder, const std::vector<s
   return std::move(done.out);
 }
 
-Result<std::vector<Document>> read_documents(const FileFlags& flags, Io& io) {
-  std::vector<Document> out;
+Result<std::vector<Document>> read_documents(const FileFlags& flags, Io& io, std::vector<Error>* left_out) {
+  Reading out{flags};
   for (const auto& folder : flags.kustomize) {
     MK_ASSIGN(const std::string text, run_kustomize(folder));
-    MK_TRY(add_text(text, folder, out));
+    add_text(text, folder, out);
   }
-  for (const auto& path : flags.files) MK_TRY(add_path(path, flags.recursive, io, out));
-  return out;
+  for (const auto& path : flags.files) MK_TRY(add_path(path, io, out));
+  if (out.problems.empty()) return std::move(out.documents);
+  const bool fails = left_out == nullptr || out.documents.empty();
+  if (left_out != nullptr)
+    left_out->insert(left_out->end(), out.problems.begin() + (fails ? 1 : 0), out.problems.end());
+  if (fails) return out.problems.front();
+  return std::move(out.documents);
 }
 
 Result<void> keep_selected(std::vector<Document>& documents, const std::string& labels) {

@@ -30,6 +30,7 @@ struct Document {
 struct FileFlags {
   std::vector<std::string> files, kustomize;
   bool recursive = false;
+  bool are_manifests = false;  // the command stores their content, so its errors speak of validation
   void bind(Flags& flags);
   bool empty() const { return files.empty() && kustomize.empty(); }
 };
@@ -38,8 +39,10 @@ struct FileFlags {
 Result<std::string> run_kustomize(const std::string& folder, const std::vector<std::string>& options = {});
 
 // Reads every document (YAML or JSON) of the files, folders (*.yaml, *.yml, *.json) and "-" (standard input);
-// the items of a List stand for themselves. An error names its file.
-Result<std::vector<Document>> read_documents(const FileFlags& flags, Io& io);
+// the items of a List stand for themselves. An error names its file. With `left_out`, a file that cannot be
+// parsed and a document without a kind are added there, and are an error only if nothing else remains.
+Result<std::vector<Document>> read_documents(const FileFlags& flags, Io& io,
+                                             std::vector<Error>* left_out = nullptr);
 
 // Removes the documents whose labels do not match the selector.
 Result<void> keep_selected(std::vector<Document>& documents, const std::string& labels);

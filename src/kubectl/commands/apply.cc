@@ -253,6 +253,7 @@ Result<void> check_combinations(ApplyFlags& flags) {
 Result<int> run_apply(Invocation& call) {
   ApplyFlags flags;
   flags.files.bind(call.flags);
+  flags.files.are_manifests = true;
   flags.write.bind(call.flags, "");
   call.flags.boolean("server-side", 0, flags.server_side)
       .boolean("force-conflicts", 0, flags.force_conflicts)
@@ -283,7 +284,7 @@ Result<int> run_apply(Invocation& call) {
         "--prune is in alpha and doesn't currently work on objects created by server-side apply");
   MK_TRY(check_combinations(flags));
   MK_ASSIGN(Session * session, call.connect());
-  MK_ASSIGN(auto documents, read_documents(flags.files, call.io));
+  MK_ASSIGN(auto documents, read_documents(flags.files, call.io, &call.left_out));
   MK_TRY(keep_selected(documents, flags.selectors.labels));
   if (documents.empty()) return usage_error("no objects passed to apply");
   Applier applier(call, *session, flags);
@@ -297,7 +298,7 @@ Result<int> run_apply(Invocation& call) {
     if (done.error().is(Reason::kServiceUnavailable)) break;  // the rest would fail the same way
   }
   // After a failure it is not known what belongs to the rest.
-  if (flags.prune && code == 0) MK_TRY(applier.prune());
+  if (flags.prune && code == 0 && call.left_out.empty()) MK_TRY(applier.prune());
   MK_TRY(applier.print_results());
   return code;
 }

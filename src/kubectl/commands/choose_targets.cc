@@ -17,7 +17,7 @@ Result<std::vector<Target>> choose_targets(Invocation& call, Session& session, c
   if (!call.words.empty())
     return usage_error(
         "when paths, URLs, or stdin is provided as input, you may not specify resource arguments as well");
-  MK_ASSIGN(auto documents, read_documents(files, call.io));
+  MK_ASSIGN(auto documents, read_documents(files, call.io, &call.left_out));
   MK_TRY(keep_selected(documents, labels));
   std::vector<Target> out;
   for (auto& document : documents) {
@@ -40,7 +40,7 @@ Result<std::vector<Found>> local_objects(Invocation& call, const FileFlags& file
     return usage_error("cannot specify --local and --dry-run=server - did you mean --dry-run=client?");
   if (!call.words.empty() || files.empty())
     return usage_error("you must specify --filename when --local is set.");
-  MK_ASSIGN(auto documents, read_documents(files, call.io));
+  MK_ASSIGN(auto documents, read_documents(files, call.io, &call.left_out));
   std::vector<Found> out;
   out.reserve(documents.size());
   for (auto& document : documents) out.push_back({Target(), std::move(document.object)});

@@ -141,7 +141,7 @@ void append_content_hash(Json& object) {
 
 Result<int> create_from_files(Invocation& call, const FileFlags& files, const WriteFlags& flags,
                               const std::string& selector) {
-  MK_ASSIGN(auto documents, read_documents(files, call.io));
+  MK_ASSIGN(auto documents, read_documents(files, call.io, &call.left_out));
   MK_TRY(keep_selected(documents, selector));
   if (documents.empty()) return usage_error("no objects passed to create");
   int code = 0;
@@ -182,6 +182,7 @@ Result<int> run_create(Invocation& call) {
   WriteFlags flags;
   std::string raw, selector;
   files.bind(call.flags);
+  files.are_manifests = true;
   flags.bind(call.flags, "kubectl-create");
   call.flags.text("raw", 0, raw).text("selector", 'l', selector);
   MK_TRY(call.parse());
@@ -215,6 +216,7 @@ Result<int> run_replace(Invocation& call) {
   DeletionFlags deletion;
   std::string raw, subresource;
   files.bind(call.flags);
+  files.are_manifests = true;
   flags.bind(call.flags, "kubectl-replace");
   deletion.bind(call.flags);
   call.flags.text("raw", 0, raw).text("subresource", 0, subresource);
@@ -229,7 +231,7 @@ Result<int> run_replace(Invocation& call) {
   if (!raw.empty()) return send_raw(call, "PUT", raw, files, flags.dry_run);
   if (force && flags.dry_run != "none") return usage_error("--dry-run can not be used when --force is set");
   MK_ASSIGN(Session * session, call.connect());
-  MK_ASSIGN(auto documents, read_documents(files, call.io));
+  MK_ASSIGN(auto documents, read_documents(files, call.io, &call.left_out));
   for (auto& document : documents) {
     auto target = target_of(*session, document.object, document.source);
     if (flags.save_config) document.object = with_last_applied(document.object);

@@ -147,6 +147,7 @@ Result<int> run_edit(Invocation& call) {
   MK_TRY(flags.check());
   MK_ASSIGN(Session * session, call.connect());
   MK_ASSIGN(const auto targets, choose_targets(call, *session, files, {}));
+  if (!call.left_out.empty()) return 1;  // nothing is edited unless all files can be
   MK_ASSIGN(const auto found, fetch(*session, targets, {}));
   int code = 0;
   for (const auto& entry : found) {

@@ -100,9 +100,13 @@ Result<int> change_template(Invocation& call, const char* verb,
   MK_ASSIGN(const auto targets, choose_targets(call, *session, files, {}, selectors.labels));
   MK_ASSIGN(const auto found, fetch(*session, targets, selectors));
   for (const auto& entry : found) {
-    MK_ASSIGN(const Json patch, make_patch(entry.target, entry.object));
-    MK_ASSIGN(const Json result, patch_object(*session, entry.target, patch, kStrategic, flags));
-    MK_TRY(flags.report(call.io, result, verb));
+    auto result = make_patch(entry.target, entry.object);
+    if (result.ok()) result = patch_object(*session, entry.target, *result, kStrategic, flags);
+    if (result.ok()) {
+      MK_TRY(flags.report(call.io, *result, verb));
+    } else {
+      call.left_out.push_back(std::move(result).error());
+    }
   }
   return 0;
 }
@@ -173,8 +177,10 @@ Result<int> run_rollout_status(Invocation& call) {
                     std::string(api::str(entry.object, "metadata.resourceVersion")));
     while (watch && !status.done) {
       auto event = watcher.next(time_left(*session, deadline));
-      if (!event && event.error().is(Reason::kTimeout))
-        return usage_error("timed out waiting for the condition");
+      if (!event && event.error().is(Reason::kTimeout)) {
+        call.left_out.push_back(usage_error("timed out waiting for the condition"));
+        break;
+      }
       if (!event) return std::move(event).error();
       if (!*event) return usage_error("the server ended the watch");
       if ((*event)->type == "DELETED") return usage_error("object has been deleted");
@@ -239,6 +245,9 @@ Result<int> run_rollout_undo(Invocation& call) {
   MK_ASSIGN(const auto targets, choose_targets(call, *session, files, {}, selectors.labels));
   MK_ASSIGN(const auto found, fetch(*session, targets, selectors));
   for (const auto& entry : found) {
+    if (const auto& kind = entry.target.resource->kind;
+        kind != "Deployment" && kind != "DaemonSet" && kind != "StatefulSet")
+      return usage_error("no rollbacker has been implemented for \"{}\"", kind);
     if (api::flag(entry.object, "spec.paused"))
       return usage_error(
           "you cannot rollback a paused deployment; resume it first with 'kubectl rollout resume "
