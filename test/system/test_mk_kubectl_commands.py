@@ -24,15 +24,24 @@ class Creating(Mk, real.Creating):
 
 
 class Changing(Mk, real.Changing):
+    def test_a_forced_replacement_deletes_nothing_for_an_invalid_object(self):
+        self.kubectl("create", "secret", "generic", "s", "--from-literal=k=v")
+        before = self.api.get(self.core + "/secrets/s")
+        invalid = json.dumps(before).replace('"k"', '"not a key"')
+        for verb in ("replace", "apply"):
+            self.assertIn("is invalid", self.kubectl(verb, "--force", "-f", "-", stdin=invalid, check=False).stderr)
+            self.assertEqual(self.api.get(self.core + "/secrets/s"), before)
+
     def test_an_object_that_a_forced_replacement_cannot_create_is_saved(self):
         self.kubectl("create", "secret", "generic", "s", "--from-literal=k=v")
-        invalid = self.kubectl("get", "secret", "s", "-o", "json").stdout.replace('"k"', '"not a key"')
+        self.kubectl("create", "quota", "none", "--hard=secrets=0")
+        exported = self.kubectl("get", "secret", "s", "-o", "json").stdout
         with mock.patch.dict(os.environ, TMPDIR=self.folder):
-            said = self.kubectl("replace", "--force", "-f", "-", stdin=invalid, check=False).stderr
+            said = self.kubectl("replace", "--force", "-f", "-", stdin=exported, check=False).stderr
         path = said.split('has been stored to "')[1].split('"')[0]
         self.assertEqual(os.stat(path).st_mode & 0o777, 0o600)
         with open(path, encoding="utf-8") as saved:
-            self.assertEqual(json.load(saved)["data"], {"not a key": "dg=="})
+            self.assertEqual(json.load(saved)["data"], {"k": "dg=="})
 
 
 class Applying(Mk, real.Applying):
@@ -60,6 +69,11 @@ class ApplyingAlone(Mk, real.Kubectl):
         self.assertEqual((done.returncode, done.stdout), (1, "configmap/new created\n"))
         self.assertRegex(done.stderr, r"(?s)error parsing \S+old.yaml.*values.yaml\": error validating data: kind not set")
         self.api.get(self.core + "/configmaps/old")
+
+    def test_a_null_is_absent_from_a_new_object(self):
+        quota = {"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "q"}, "spec": {"hard": {"pods": None}}}
+        self.kubectl("apply", "-f", "-", stdin=json.dumps(quota))
+        self.assertNotIn("pods", self.api.get(self.core + "/resourcequotas/q")["spec"].get("hard", {}))
 
     def test_one_of_two_ports_with_the_same_number_is_added_changed_and_removed(self):
         """kubectl's patch addresses ports by number alone, so it changes or deletes the wrong one."""

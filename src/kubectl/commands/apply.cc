@@ -8,6 +8,7 @@
 #include "cli/duration.h"
 #include "commands/deletion.h"
 #include "mk/base/strings.h"
+#include "patch/server_side_upgrade.h"
 #include "patch/three_way.h"
 
 namespace mk::kubectl {
@@ -17,6 +18,7 @@ using api::Json;
 namespace {
 
 constexpr int kConflictRetries = 5;
+constexpr const char* kApply = "application/apply-patch+yaml";
 
 struct ApplyFlags {
   WriteFlags write;
@@ -53,6 +55,20 @@ Error in_context(const Error& error, const std::string& doing) {
   const auto colon = text.find("): ");
   if (text.substr(0, 17) != "Error from server" || colon == std::string::npos) return error;
   return Error(error.reason(), text.substr(0, colon + 3) + doing + ": " + text.substr(colon + 3));
+}
+
+// The server would take a null quantity for zero.
+void remove_nulls(Json& value) {
+  if (auto* list = value.if_array())
+    for (Json& item : *list) remove_nulls(item);
+  auto* fields = value.if_object();
+  if (fields == nullptr) return;
+  api::JsonObject kept;
+  for (auto& field : *fields) {
+    remove_nulls(field.value());
+    if (!field.value().is_null()) kept[field.key()] = std::move(field.value());
+  }
+  *fields = std::move(kept);
 }
 
 class Applier {
@@ -135,14 +151,47 @@ class Applier {
     return ok();
   }
 
+  Result<Json> send_apply(const Json& object, const Target& target) {
+    const std::string query =
+        flags_.write.validated_query() + (flags_.force_conflicts ? "&force=true" : "&force=false");
+    return session_.send("PATCH", target.path(flags_.subresource) + query, object, kApply);
+  }
+
   Result<void> apply_on_server(const Document& document, const Target& target) {
-    std::string query = flags_.write.validated_query();
-    query += flags_.force_conflicts ? "&force=true" : "&force=false";
-    auto result = session_.send("PATCH", target.path(flags_.subresource) + query, document.object,
-                                "application/apply-patch+yaml");
+    auto result = send_apply(document.object, target);
     if (!result && result.error().is(Reason::kConflict)) return conflict_text(result.error());
     if (!result) return std::move(result).error();
+    if (flags_.subresource.empty() && flags_.write.dry_run == "none") {
+      if (const auto moved = take_over_client_side(document, target, *result); !moved.ok())
+        session_.warn(fmt::format("fields that left the manifest of {} may remain; apply it again: {}",
+                                  target.label(), bare_text(moved.error())));
+    }
     return report(*result, "serverside-applied");
+  }
+
+  Result<void> take_over_client_side(const Document& document, const Target& target, Json& live) {
+    // The annotation gets a manager of its own, so that a return to client-side apply still finds it.
+    if (flags_.write.field_manager == "kubectl" && has_unowned_last_applied(live)) {
+      Json annotated =
+          named(target.resource->gvr.api_version().c_str(), target.resource->kind.c_str(), target.name);
+      api::set(annotated, "metadata.annotations",
+               api::JsonObject{{kLastApplied, api::object(live, "metadata.annotations").at(kLastApplied)}});
+      MK_ASSIGN(live, session_.send("PATCH", target.path() + "?fieldManager=kubectl-last-applied", annotated,
+                                    kApply));
+    }
+    for (int attempt = 0;; ++attempt) {
+      auto managers = upgraded_managed_fields(live, flags_.write.field_manager);
+      if (!managers) return ok();
+      Json patch;
+      api::set(patch, "metadata.managedFields", std::move(*managers));
+      api::set(patch, "metadata.resourceVersion", api::text(api::str(live, "metadata.resourceVersion")));
+      const auto done = session_.send("PATCH", target.path() + flags_.write.query(), patch, kMerge);
+      if (done.ok()) break;
+      if (!done.error().is(Reason::kConflict) || attempt >= kConflictRetries) return done.error();
+      MK_ASSIGN(live, session_.get(target.path()));
+    }
+    MK_ASSIGN(live, send_apply(document.object, target));
+    return ok();
   }
 
   static Error conflict_text(const Error& error) {
@@ -167,7 +216,8 @@ class Applier {
     for (int attempt = 0;; ++attempt) {
       auto live = session_.get(target.path());
       if (!live && !live.error().is(Reason::kNotFound)) return std::move(live).error();
-      auto done = live.ok() ? update(document, target, *live) : create(document, target);
+      auto done =
+          live.ok() ? update(document, target, *live, attempt == kConflictRetries) : create(document, target);
       // Somebody else wrote in between: look again.
       if (done.ok() || !done.error().is(Reason::kConflict) || attempt >= kConflictRetries) return done;
       session_.sleep(std::chrono::milliseconds(200));
@@ -175,14 +225,16 @@ class Applier {
   }
 
   Result<void> create(const Document& document, const Target& target) {
-    const Json object = with_last_applied(document.object);
+    Json object = with_last_applied(document.object);
+    remove_nulls(object);
     if (flags_.write.client_only()) return report(object, "created");
     auto made = session_.create(target.collection() + flags_.write.validated_query(), object);
     if (!made) return in_context(made.error(), fmt::format("error when creating \"{}\"", document.source));
     return report(*made, "created");
   }
 
-  Result<void> update(const Document& document, const Target& target, const Json& live) {
+  Result<void> update(const Document& document, const Target& target, const Json& live,
+                      bool is_last_attempt) {
     const api::Type* type = api::builtin_schema().type(target.resource->gvk());
     const Json original = last_applied_of(live);
     if (original.is_null())
@@ -202,7 +254,8 @@ class Applier {
     }
     auto result = session_.send("PATCH", target.path() + flags_.write.validated_query(), patch,
                                 type ? kStrategic : kMerge);
-    if (!result && flags_.deletion.force && result.error().is(Reason::kInvalid))
+    if (!result && flags_.deletion.force &&
+        (result.error().is(Reason::kInvalid) || (result.error().is(Reason::kConflict) && is_last_attempt)))
       result = recreate(document, target, live);
     if (!result)
       return in_context(
@@ -215,9 +268,12 @@ class Applier {
 
   // --force: if the server refuses the new object too, the old one is restored.
   Result<Json> recreate(const Document& document, const Target& target, const Json& live) {
-    MK_TRY(flags_.deletion.delete_and_wait(session_, target));
+    Json object = with_last_applied(document.object);
+    remove_nulls(object);
     const std::string path = target.collection() + flags_.write.validated_query();
-    auto made = session_.create(path, with_last_applied(document.object));
+    MK_TRY(check_can_create(session_, path, object));
+    MK_TRY(flags_.deletion.delete_and_wait(session_, target));
+    auto made = session_.create(path, std::move(object));
     if (made.ok()) return made;
     if (const auto restored = session_.create(path, live); !restored.ok())
       return usage_error("{} was deleted and could not be restored: {}\n{}\n{}", target.label(),

@@ -139,6 +139,11 @@ void append_content_hash(Json& object) {
   api::set(object, "metadata.name", api::text(name + "-" + hash));
 }
 
+// An exported object has the annotation of its last apply, which must not outlive the edit of that export.
+void update_last_applied(Json& object, const WriteFlags& flags) {
+  if (flags.save_config || !last_applied_of(object).is_null()) object = with_last_applied(object);
+}
+
 Result<int> create_from_files(Invocation& call, const FileFlags& files, const WriteFlags& flags,
                               const std::string& selector) {
   MK_ASSIGN(auto documents, read_documents(files, call.io, &call.left_out));
@@ -149,7 +154,7 @@ Result<int> create_from_files(Invocation& call, const FileFlags& files, const Wr
     auto session = call.connect();
     auto target = session.ok() ? target_of(**session, document.object, document.source)
                                : Result<Target>(session.error());
-    if (flags.save_config) document.object = with_last_applied(document.object);
+    update_last_applied(document.object, flags);
     if (flags.client_only()) {  // A client dry run also works without a server.
       MK_TRY(flags.report(call.io, document.object, "created"));
       continue;
@@ -198,6 +203,7 @@ namespace {
 // replace --force: the old object goes first, for good.
 Result<Json> replace_by_force(Invocation& call, Session& session, const Target& target,
                               const WriteFlags& flags, const DeletionFlags& deletion, const Json& object) {
+  MK_TRY(check_can_create(session, target.collection() + flags.validated_query(), object));
   const auto gone = deletion.delete_and_wait(session, target);
   if (!gone.ok() && !gone.error().is(Reason::kNotFound)) return gone.error();
   if (gone.ok() && flags.printer.output.empty())
@@ -234,7 +240,7 @@ Result<int> run_replace(Invocation& call) {
   MK_ASSIGN(auto documents, read_documents(files, call.io, &call.left_out));
   for (auto& document : documents) {
     auto target = target_of(*session, document.object, document.source);
-    if (flags.save_config) document.object = with_last_applied(document.object);
+    update_last_applied(document.object, flags);
     auto made =
         !target.ok()          ? Result<Json>(std::move(target).error())
         : flags.client_only() ? Result<Json>(document.object)

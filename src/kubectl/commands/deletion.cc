@@ -45,6 +45,15 @@ Result<void> DeletionFlags::delete_and_wait(Session& session, const Target& targ
   return wait_until_gone(session, target, "", deadline_after(session, limit));
 }
 
+Result<void> check_can_create(Session& session, const std::string& path, const api::Json& object) {
+  const auto made = session.create(path + "&dryRun=All", object);
+  if (made.ok() || made.error().is(Reason::kAlreadyExists)) return ok();
+  // The predecessor may hold the address, the port or the share of the quota.
+  for (const char* held : {"already allocated", "exceeded quota"})
+    if (made.error().message().find(held) != std::string::npos) return ok();
+  return made.error();
+}
+
 std::string save_lost_object(const api::Json& object) {
   const char* folder = std::getenv("TMPDIR");
   const std::string path = fmt::format(

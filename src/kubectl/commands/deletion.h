@@ -18,6 +18,10 @@ struct DeletionFlags {
   Result<void> delete_and_wait(Session& session, const Target& target) const;
 };
 
+// Asks the server in a dry run whether it would accept the object once its predecessor is deleted. `path` is
+// the collection with a query.
+Result<void> check_can_create(Session& session, const std::string& path, const api::Json& object);
+
 // Writes an object that was deleted and could not be created again to a private file, because the input may
 // have been a pipe. Returns a sentence that names the file.
 std::string save_lost_object(const api::Json& object);

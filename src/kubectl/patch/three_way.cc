@@ -96,6 +96,14 @@ JsonArray replacement(const std::string& merge_key, const JsonArray& original, c
   return out;
 }
 
+// Removes the fields that the manifest lacks, such as the former source of a volume.
+void retain_keys(const Json& modified, JsonObject& change) {
+  JsonArray keys;
+  for (const auto& entry : modified.get_object())
+    if (!entry.value().is_null()) keys.push_back(api::text(key_of(entry)));
+  change["$retainKeys"] = std::move(keys);
+}
+
 // Lists of objects with a merge key: element by element.
 void diff_keyed_list(const Type* element, const Type::Field& field, const JsonArray& original,
                      const JsonArray& modified, const JsonArray& current, JsonObject& patch) {
@@ -117,6 +125,7 @@ void diff_keyed_list(const Type* element, const Type::Field& field, const JsonAr
     JsonObject change = diff_objects(element, element_by(original, merge_key, key, skip), modified[i], live);
     if (change.empty()) continue;
     change[merge_key] = key;
+    if (field.patch_retain_keys && modified[i].is_object()) retain_keys(modified[i], change);
     changes.push_back(std::move(change));
   }
   for (std::size_t i = 0; i < original.size(); ++i) {
@@ -170,11 +179,7 @@ void diff_field(const Type* type, std::string_view key, const Json& original, co
   if (modified.is_object() && current.is_object()) {
     JsonObject change = diff_objects(child, original, modified, current);
     if (change.empty()) return;
-    if (field && field->patch_retain_keys) {
-      JsonArray keys;
-      for (const auto& entry : modified.get_object()) keys.push_back(api::text(key_of(entry)));
-      change["$retainKeys"] = std::move(keys);
-    }
+    if (field && field->patch_retain_keys) retain_keys(modified, change);
     patch[key] = std::move(change);
     return;
   }

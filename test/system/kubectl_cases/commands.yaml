@@ -152,6 +152,8 @@ apply:
   - -f cm-b.yaml --prune -l app --prune-allowlist=core/v1/ConfigMap --dry-run=client
   - {run: -f cm-changed.yaml --force, before: [apply -f cm-immutable.yaml, "patch cm a -p '{\"immutable\":true}'"]}
   - -f cm.yaml --overwrite=false
+  - -f cm-stale.yaml --force
+  - -f cm-changed.yaml --server-side
   - {run: -f cm-changed.yaml --overwrite=false, before: [apply -f cm.yaml, patch cm a --patch-file=patch.yaml], fails: true,
      differs: *wording}
   - {run: -f cm-changed.yaml --server-side --force-conflicts, before: [], objects: cm}

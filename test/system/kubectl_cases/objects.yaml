@@ -7,6 +7,7 @@ objects:
   cm-immutable: {<<: *cm, immutable: true}
   cm-held: {<<: *cm, metadata: {name: a, labels: {app: a}, finalizers: [example.com/hold]}}
   cm-misspelled: {<<: *cm, dta: {}}
+  cm-stale: {<<: *cm, metadata: {name: a, resourceVersion: "1"}}
   secret: {apiVersion: v1, kind: Secret, metadata: {name: s}, data: {k: dg==}}
   service: &service
     apiVersion: v1
