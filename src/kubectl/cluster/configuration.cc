@@ -47,6 +47,7 @@ Result<void> override_fields(const Globals& globals, pki::Kubeconfig& config) {
   if (!globals.tls_server_name.empty()) config.tls_server_name = globals.tls_server_name;
   if (globals.insecure) config.insecure = true;
   if (!globals.as.empty()) config.as.user = globals.as;
+  if (!globals.as_uid.empty()) config.as.uid = globals.as_uid;
   if (!globals.as_groups.empty()) config.as.groups = globals.as_groups;
   const auto read_into = [](const std::string& path, std::string& target) -> Result<void> {
     if (path.empty()) return ok();
@@ -215,8 +216,9 @@ Result<pki::Kubeconfig> load_configuration(const Globals& globals) {
       config = std::move(*parsed);
       const Json user = user_of(globals, merged);
       const Json* plugin = api::find(user, "user.exec");
-      if (plugin != nullptr && config.token.empty() && globals.token.empty())
-        MK_TRY(ask_credential_plugin(*plugin, config));
+      const bool has_credentials = !config.token.empty() || !config.client_key_pem.empty() ||
+                                   !globals.token.empty() || !globals.client_key.empty();
+      if (plugin != nullptr && !has_credentials) MK_TRY(ask_credential_plugin(*plugin, config));
     } else if (globals.server.empty() || !globals.context.empty()) {
       if (!globals.context.empty() && parsed.error().message().find("in contexts") != std::string::npos)
         return Error(Reason::kInvalid, "context \"" + globals.context + "\" does not exist");

@@ -83,10 +83,18 @@ const ResourceInfo* Discovery::find(std::string_view name) const {
   }
   // A group may be cut short: "deployments.app".
   for (const auto& resource : resources_) {
-    if (!tail.empty() && has_name(resource, head) && resource.gvr.group.substr(0, tail.size()) == tail)
+    if (!tail.empty() && (has_name(resource, head) || has(resource.short_names, head)) &&
+        resource.gvr.group.starts_with(tail))
       return &resource;
   }
   return nullptr;
+}
+
+std::vector<const ResourceInfo*> Discovery::with_short_name(std::string_view name) const {
+  std::vector<const ResourceInfo*> out;
+  for (const auto& resource : resources_)
+    if (has(resource.short_names, name) && preferred(resource)) out.push_back(&resource);
+  return out;
 }
 
 const ResourceInfo* Discovery::find(const api::Gvk& kind) const {

@@ -18,6 +18,7 @@ class Discovery {
   // versions of a group the preferred one counts.
   const api::ResourceInfo* find(std::string_view name) const;
   const api::ResourceInfo* find(const api::Gvk& kind) const;
+  std::vector<const api::ResourceInfo*> with_short_name(std::string_view name) const;
   // The resources of a category ("all").
   std::vector<const api::ResourceInfo*> category(std::string_view name) const;
 

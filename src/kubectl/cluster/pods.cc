@@ -83,7 +83,7 @@ Result<std::string> choose_container(const Json& pod, const std::string& wanted,
   const std::string pod_name(api::str(pod, "metadata.name"));
   if (!wanted.empty()) {
     if (std::find(all.begin(), all.end(), wanted) != all.end()) return wanted;
-    return usage_error("container {} is not valid for pod {}", wanted, pod_name);
+    return usage_error("container {} is not valid for pod {} out of: {}", wanted, pod_name, join(all, ", "));
   }
   const Json* annotations = api::find(pod, "metadata.annotations");
   const Json* chosen =

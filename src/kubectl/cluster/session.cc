@@ -63,7 +63,12 @@ Result<std::unique_ptr<Session>> Session::open(const Globals& globals, std::ostr
   MK_ASSIGN(const net::Url url, net::parse_url(options.base_url));
   session->server_ = url.host.find(':') == std::string::npos ? fmt::format("{}:{}", url.host, url.port)
                                                              : fmt::format("[{}]:{}", url.host, url.port);
-  MK_ASSIGN(const rt::Duration limit, parse_duration(globals.request_timeout));
+  const auto parsed_limit = parse_duration(globals.request_timeout);
+  if (!parsed_limit.ok())
+    return usage_error(
+        "Invalid timeout value \"{}\": write a number of seconds, or a duration such as 1s, 2m or 3h",
+        globals.request_timeout);
+  const rt::Duration limit = *parsed_limit;
   options.request_timeout = limit.count() > 0 ? limit : std::chrono::hours(24);
   session->request_timeout_ = limit;
   session->log_ = RequestLog(warnings, globals.verbosity, options.base_url);

@@ -21,7 +21,7 @@ namespace mk::kubectl {
 // What every command's flags say about the cluster to talk to.
 struct Globals {
   std::string kubeconfig, context, ns, server, token, as, ca_file, request_timeout = "0", tls_server_name;
-  std::string client_certificate, client_key, cluster, user;
+  std::string client_certificate, client_key, cluster, user, as_uid;
   std::vector<std::string> as_groups;
   std::int64_t chunk_size = 500;  // of a list; 0: a list is one request
   std::int64_t verbosity = 0;

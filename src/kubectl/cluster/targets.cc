@@ -1,5 +1,7 @@
 #include "cluster/targets.h"
 
+#include <span>
+
 #include <fmt/format.h>
 
 #include "mk/base/strings.h"
@@ -14,6 +16,10 @@ namespace {
 Result<const ResourceInfo*> find_type(Session& session, std::string_view name) {
   MK_ASSIGN(const Discovery* discovery, session.discovery());
   const ResourceInfo* found = discovery->find(name);
+  if (const auto all = discovery->with_short_name(name); !all.empty() && all.front() == found)
+    for (const ResourceInfo* other : std::span(all).subspan(1))
+      session.warn(fmt::format("short name \"{}\" could also match lower priority resource {}", name,
+                               other->gvr.qualified()));
   if (found != nullptr) return found;
   const auto dot = name.find('.');
   if (dot == std::string_view::npos)
@@ -138,6 +144,20 @@ Result<std::vector<Found>> fetch(Session& session, const std::vector<Target>& ta
       api::set(one.object, "apiVersion", api::text(target.resource->gvr.api_version()));
       out.push_back(std::move(one));
     }
+  }
+  return out;
+}
+
+Result<std::vector<Target>> single_targets(Session& session, const std::vector<Target>& targets,
+                                           const Selectors& selectors) {
+  std::vector<Target> out;
+  for (const auto& target : targets) {
+    if (!target.name.empty()) {
+      out.push_back(target);
+      continue;
+    }
+    MK_ASSIGN(auto found, fetch(session, {target}, selectors));
+    for (auto& entry : found) out.push_back(std::move(entry.target));
   }
   return out;
 }

@@ -75,5 +75,8 @@ struct Found {
 };
 Result<std::vector<Found>> fetch(Session& session, const std::vector<Target>& targets,
                                  const Selectors& selectors);
+// The same without the objects, so a named object need not exist.
+Result<std::vector<Target>> single_targets(Session& session, const std::vector<Target>& targets,
+                                           const Selectors& selectors);
 
 }  // namespace mk::kubectl

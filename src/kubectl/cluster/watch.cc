@@ -54,4 +54,12 @@ Result<std::optional<WatchedEvent>> Watcher::next(std::optional<rt::Duration> li
   }
 }
 
+Result<std::optional<WatchedEvent>> Watcher::next_within_request_timeout() {
+  if (!end_) end_ = deadline_after(session_, session_.request_timeout());
+  auto event = next(time_left(session_, end_));
+  if (event.ok() || !end_ || !event.error().is(Reason::kTimeout)) return event;
+  session_.log().note("Timeout: the watch has reached --request-timeout");
+  return std::optional<WatchedEvent>();
+}
+
 }  // namespace mk::kubectl

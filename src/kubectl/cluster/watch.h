@@ -28,12 +28,16 @@ class Watcher {
   // kTimeout once nothing has come for `limit`.
   Result<std::optional<WatchedEvent>> next(std::optional<rt::Duration> limit);
 
+  // For the flag --watch: nullopt also once --request-timeout has passed since the first call.
+  Result<std::optional<WatchedEvent>> next_within_request_timeout();
+
  private:
   Result<void> open();
   void remember_version(const api::Json& object);
   Session& session_;
   std::string target_, version_, accept_;
   std::optional<LineStream> stream_;
+  std::optional<rt::MonoTime> end_;
   bool progressed_ = false;  // since the watch was opened
 };
 

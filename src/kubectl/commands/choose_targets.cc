@@ -1,6 +1,31 @@
 #include "commands/choose_targets.h"
 
 namespace mk::kubectl {
+namespace {
+
+Result<std::vector<Found>> objects_of_files(Invocation& call, Session& session, const FileFlags& files,
+                                            const std::string& labels) {
+  if (!call.words.empty())
+    return usage_error(
+        "when paths, URLs, or stdin is provided as input, you may not specify resource arguments as well");
+  MK_ASSIGN(auto documents, read_documents(files, call.io, &call.left_out));
+  MK_TRY(keep_selected(documents, labels));
+  std::vector<Found> out;
+  for (auto& document : documents) {
+    auto target = target_of(session, document.object, document.source);
+    if (target.ok()) {
+      out.push_back({std::move(*target), std::move(document.object)});
+    } else {
+      call.left_out.push_back(std::move(target).error());
+    }
+  }
+  if (!out.empty() || call.left_out.empty()) return out;
+  Error error = std::move(call.left_out.back());  // there is nothing to go on with
+  call.left_out.pop_back();
+  return error;
+}
+
+}  // namespace
 
 Result<std::vector<Target>> choose_targets(Invocation& call, Session& session, const FileFlags& files,
                                            TargetRules rules, const std::string& labels) {
@@ -14,24 +39,18 @@ Result<std::vector<Target>> choose_targets(Invocation& call, Session& session, c
       return usage_error("name cannot be provided when a selector is specified");
     return targets;
   }
-  if (!call.words.empty())
-    return usage_error(
-        "when paths, URLs, or stdin is provided as input, you may not specify resource arguments as well");
-  MK_ASSIGN(auto documents, read_documents(files, call.io, &call.left_out));
-  MK_TRY(keep_selected(documents, labels));
+  MK_ASSIGN(auto found, objects_of_files(call, session, files, labels));
   std::vector<Target> out;
-  for (auto& document : documents) {
-    auto target = target_of(session, document.object, document.source);
-    if (target.ok()) {
-      out.push_back(std::move(*target));
-    } else {
-      call.left_out.push_back(std::move(target).error());
-    }
-  }
-  if (!out.empty() || call.left_out.empty()) return out;
-  Error error = std::move(call.left_out.back());  // there is nothing to go on with
-  call.left_out.pop_back();
-  return error;
+  out.reserve(found.size());
+  for (auto& entry : found) out.push_back(std::move(entry.target));
+  return out;
+}
+
+Result<std::vector<Found>> given_objects(Invocation& call, Session& session, const FileFlags& files,
+                                         TargetRules rules) {
+  if (!files.empty()) return objects_of_files(call, session, files, "");
+  MK_ASSIGN(const auto targets, choose_targets(call, session, files, rules));
+  return fetch(session, targets, {});
 }
 
 Result<std::vector<Found>> local_objects(Invocation& call, const FileFlags& files,

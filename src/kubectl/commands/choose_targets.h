@@ -13,6 +13,11 @@ namespace mk::kubectl {
 Result<std::vector<Target>> choose_targets(Invocation& call, Session& session, const FileFlags& files,
                                            TargetRules rules, const std::string& labels = {});
 
+// The objects that words name are read from the server. Those of files are taken as they are, and need not
+// exist.
+Result<std::vector<Found>> given_objects(Invocation& call, Session& session, const FileFlags& files,
+                                         TargetRules rules);
+
 // --local: the objects of the files as they are, without a request to the server.
 Result<std::vector<Found>> local_objects(Invocation& call, const FileFlags& files,
                                          const std::string& dry_run);

@@ -108,6 +108,7 @@ void Invocation::bind_global_flags() {
       .text("token", 0, globals.token)
       .text("as", 0, globals.as)
       .array("as-group", 0, globals.as_groups)
+      .text("as-uid", 0, globals.as_uid)
       .text("certificate-authority", 0, globals.ca_file)
       .text("client-certificate", 0, globals.client_certificate)
       .text("client-key", 0, globals.client_key)

@@ -271,7 +271,7 @@ TEST_CASE("exec gives the command's outputs and its exit code") {
   CHECK(server.requests().find("/pods/p/exec?container=c&stdout=true&command=sh&command=-c&command=exit") !=
         std::string::npos);
   CHECK(server.run({"exec", "p", "-c", "nope", "--", "true"}) == 1);
-  CHECK(server.err == "error: container nope is not valid for pod p\n");
+  CHECK(server.err.starts_with("error: container nope is not valid for pod p out of: "));
   // A server that cannot reach the pod's node is no server that cannot be reached.
   server.answers["GET /api/v1/namespaces/default/pods/p/exec"] = {
       503, R"({"kind":"Status","reason":"ServiceUnavailable","code":503,

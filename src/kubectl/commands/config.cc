@@ -342,8 +342,10 @@ Result<Json> property_value(const Property& property, const std::string& value, 
   }
   if (property.kind != FieldKind::kData) return api::text(value);
   if (raw) return api::text(base64_encode(value));
-  if (!base64_decode(value)) return usage_error("error decoding input value: it is not base64");
-  return api::text(value);
+  std::string unwrapped = value;
+  std::erase_if(unwrapped, [](char c) { return c == '\n' || c == '\r'; });
+  if (!base64_decode(unwrapped)) return usage_error("error decoding input value: it is not base64");
+  return api::text(unwrapped);
 }
 
 }  // namespace

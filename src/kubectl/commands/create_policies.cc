@@ -7,6 +7,7 @@
 #include "commands/commands.h"
 #include "commands/write.h"
 #include "mk/api/quantity.h"
+#include "mk/api/selector.h"
 #include "mk/base/strings.h"
 
 // `create` for disruption budgets and priority classes, and `autoscale`.
@@ -14,6 +15,32 @@ namespace mk::kubectl {
 
 using api::Json;
 using api::JsonArray;
+
+namespace {
+
+Result<Json> selector_object(const std::string& text) {
+  using Op = api::LabelSelector::Op;
+  MK_ASSIGN(const auto selector, api::LabelSelector::parse(text));
+  api::JsonObject labels;
+  JsonArray expressions;
+  for (const auto& [key, op, values] : selector.requirements()) {
+    if (op == Op::kGreater || op == Op::kLess) return usage_error("a label selector cannot compare numbers");
+    if (op == Op::kIn && values.size() == 1 && labels.emplace(key, values[0]).second) continue;
+    const char* name = op == Op::kIn       ? "In"
+                       : op == Op::kNotIn  ? "NotIn"
+                       : op == Op::kExists ? "Exists"
+                                           : "DoesNotExist";
+    api::JsonObject expression{{"key", api::text(key)}, {"operator", name}};
+    if (!values.empty()) expression["values"] = api::texts(values);
+    expressions.push_back(std::move(expression));
+  }
+  api::JsonObject out;
+  if (!labels.empty()) out["matchLabels"] = std::move(labels);
+  if (!expressions.empty()) out["matchExpressions"] = std::move(expressions);
+  return Json(std::move(out));
+}
+
+}  // namespace
 
 Result<int> run_create_disruption_budget(Invocation& call) {
   Creation create(call);
@@ -31,10 +58,10 @@ Result<int> run_create_disruption_budget(Invocation& call) {
   const char* flag = available.empty() ? "max-unavailable" : "min-available";
   const auto number = parse_int(wanted.substr(0, wanted.size() - (wanted.ends_with('%') ? 1 : 0)));
   if (!number || *number < 0) return usage_error("invalid format specified for {}", flag);
-  MK_ASSIGN(auto labels, parse_map(selector));
+  MK_ASSIGN(Json parsed, selector_object(selector));
   Json budget = named("policy/v1", "PodDisruptionBudget", create.name);
   api::set(budget, available.empty() ? "spec.maxUnavailable" : "spec.minAvailable", number_or_text(wanted));
-  api::set(budget, "spec.selector.matchLabels", std::move(labels));
+  api::set(budget, "spec.selector", std::move(parsed));
   api::set(
       budget, "status",
       constant_json(R"({"currentHealthy":0,"desiredHealthy":0,"disruptionsAllowed":0,"expectedPods":0})"));
@@ -120,9 +147,8 @@ Result<int> run_autoscale(Invocation& call) {
   MK_ASSIGN(Session * session, call.connect());
   TargetRules rules;
   rules.names_required = true;
-  MK_ASSIGN(const auto targets, choose_targets(call, *session, files, rules));
-  for (const auto& target : targets) {
-    MK_TRY(session->get(target.path()));
+  MK_ASSIGN(const auto found, given_objects(call, *session, files, rules));
+  for (const auto& [target, object] : found) {
     const auto& below = target.resource->subresources;
     if (std::none_of(below.begin(), below.end(), [](const auto& each) { return each.name == "scale"; }))
       return usage_error(

@@ -208,8 +208,14 @@ class Debugger {
     Json spec;
     MK_ASSIGN(Json container, new_container(name_, Place::kPod, spec));
     if (!flags_.target.empty()) api::set(container, "targetContainerName", api::text(flags_.target));
+    JsonArray order;  // without it, the new container would be the first
+    for (const auto& each : api::list(pod, "spec.ephemeralContainers"))
+      order.push_back(JsonObject{{"name", api::text(api::str(each, "name"))}});
+    order.push_back(JsonObject{{"name", api::text(name_)}});
     Json patch;
-    api::set(patch, "spec.ephemeralContainers", JsonArray{std::move(container)});
+    api::set(patch, "spec",
+             JsonObject{{"$setElementOrder/ephemeralContainers", std::move(order)},
+                        {"ephemeralContainers", JsonArray{std::move(container)}}});
     MK_TRY(session_.send("PATCH", target.path("ephemeralcontainers"), patch, kStrategic));
     return ok();
   }

@@ -72,19 +72,6 @@ void report(Io& io, const DeleteFlags& flags, const Target& target) {
   io.out.flush();
 }
 
-Result<std::vector<Target>> expand(Session& session, std::vector<Target> targets, const DeleteFlags& flags) {
-  std::vector<Target> out;
-  for (auto& target : targets) {
-    if (!target.name.empty()) {
-      out.push_back(std::move(target));
-      continue;
-    }
-    MK_ASSIGN(auto found, fetch(session, {target}, flags.selectors));
-    for (auto& entry : found) out.push_back(std::move(entry.target));
-  }
-  return out;
-}
-
 bool confirmed(Io& io, const std::vector<Target>& targets) {
   io.out << fmt::format("You are about to delete the following {} resource(s):\n", targets.size());
   for (const auto& target : targets) io.out << target.label() << "\n";
@@ -105,6 +92,8 @@ Result<int> delete_targets(Invocation& call, Session& session, const std::vector
   int code = 0;
   std::vector<std::pair<Target, std::string>> going;
   for (const auto& target : targets) {
+    if (!target.resource->namespaced && session.ns_given() && !flags.all_namespaces)
+      session.warn("deleting cluster-scoped resources, not scoped to the provided namespace");
     auto answer = flags.dry_run == "client"
                       ? session.get(target.path())
                       : session.send("DELETE", target.path(), flags.options(flags.dry_run == "server"));
@@ -137,11 +126,11 @@ Result<int> run_delete(Invocation& call) {
   TargetRules rules;
   rules.all_namespaces = flags.all_namespaces;
   rules.names_required = !flags.all && flags.selectors.labels.empty() && flags.selectors.fields.empty();
-  MK_ASSIGN(auto chosen, choose_targets(call, *session, flags.files, rules, flags.selectors.labels));
+  MK_ASSIGN(const auto chosen, choose_targets(call, *session, flags.files, rules, flags.selectors.labels));
   if (flags.force)
     call.io.err << "Warning: Immediate deletion does not wait for confirmation that the running resource has "
                    "been terminated. The resource may continue to run on the cluster indefinitely.\n";
-  MK_ASSIGN(const auto targets, expand(*session, std::move(chosen), flags));
+  MK_ASSIGN(const auto targets, single_targets(*session, chosen, flags.selectors));
   if (targets.empty()) {
     call.io.out << "No resources found\n";
     return 0;

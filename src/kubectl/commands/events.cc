@@ -103,7 +103,7 @@ Result<int> run_events(Invocation& call) {
   if (watch) {
     // Without a version a watch begins with what there is.
     for (Watcher watcher(*session, path, "");;) {
-      MK_ASSIGN(const auto event, watcher.next(std::nullopt));
+      MK_ASSIGN(const auto event, watcher.next_within_request_timeout());
       if (!event) return 0;
       if (event->type == "DELETED" || !shown.wants(event->object)) continue;  // they go after an hour
       if (printer) {

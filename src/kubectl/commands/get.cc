@@ -147,6 +147,11 @@ class Get {
     const bool watching = options_.watch || options_.watch_only;
     if (watching && several_types(targets, {}))
       return usage_error("you may only specify a single resource type");
+    if (watching && targets.size() > 1)
+      return usage_error(
+          "watch is only supported on individual resources and resource collections, but {} resources were "
+          "found",
+          targets.size());
     if (watching) return watch(targets[0], printer.get());
     if (printer) return print_objects(targets, *printer);
     return print_tables(targets);
@@ -252,7 +257,7 @@ class Get {
     if (!options_.watch_only) MK_TRY(show(first, "ADDED", printer, table));
     Watcher watcher(session_, path, std::string(api::str(first, "metadata.resourceVersion")), accept);
     for (;;) {
-      MK_ASSIGN(const auto event, watcher.next(std::nullopt));
+      MK_ASSIGN(const auto event, watcher.next_within_request_timeout());
       if (!event) return 0;
       MK_TRY(show(event->object, event->type, printer, table));
     }

@@ -19,6 +19,8 @@ Result<std::vector<Found>> find_nodes(Invocation& call, Session& session, const 
     words.push_back(word.substr(word.find('/') == std::string::npos ? 0 : word.find('/') + 1));
   if (words.size() == 1 && selectors.labels.empty())
     return usage_error("error: USAGE: {} NODE [flags]", call.path);
+  if (words.size() > 1 && !selectors.labels.empty())
+    return usage_error("error: cannot specify both a node name and a --selector option");
   MK_ASSIGN(const auto targets, resolve_targets(session, words, {}));
   return fetch(session, targets, selectors);
 }

@@ -40,6 +40,16 @@ Result<void> check_policies(const std::string& restart, const std::string& pull)
   return ok();
 }
 
+// Only the registry's host and the tag can have capital letters.
+bool is_image_reference(std::string_view image) {
+  if (image.find_first_not_of("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-+:/@[]") !=
+      image.npos)
+    return false;
+  image.remove_prefix(image.find('/') + 1);
+  const std::string_view path = image.substr(0, image.find_first_of(":@"));
+  return !path.empty() && to_lower(path) == path;
+}
+
 Result<void> annotate_pod(Json& pod, const std::vector<std::string>& words) {
   MK_ASSIGN(const auto pairs, parse_pairs(words));
   JsonObject annotations;
@@ -90,6 +100,8 @@ Result<int> run_run(Invocation& call) {
   if (call.words.empty())
     return usage_error("NAME is required for run\nSee 'kubectl run -h' for help and examples");
   if (image.empty()) return usage_error("required flag(s) \"image\" not set");
+  if (!is_image_reference(image))
+    return usage_error("Invalid image name \"{}\": invalid reference format", image);
   const bool input = attached.remote.input, attaches = attach.empty() ? input : attach == "true";
   if (attached.remote.tty && !input)
     return usage_error("-i/--stdin is required for containers with -t/--tty=true");
@@ -188,6 +200,37 @@ Result<JsonObject> service_selector(const Json& object, const ExposeFlags& flags
   return found;
 }
 
+Result<Json> service_for(const Found& exposed, const ExposeFlags& flags) {
+  constexpr std::size_t kServiceNameMax = 63;
+  const auto& kind = exposed.target.resource->kind;
+  if (kind != "Pod" && kind != "Service" && flags.selector.empty() &&
+      api::find(exposed.object, "spec.selector") == nullptr)
+    return kind == "Deployment" ? usage_error("invalid deployment: no selectors, therefore cannot be exposed")
+                                : usage_error("cannot expose a {}", kind);
+  MK_ASSIGN(auto ports, service_ports(exposed.object, flags));
+  MK_ASSIGN(auto selector, service_selector(exposed.object, flags));
+  Json service(JsonObject{{"apiVersion", "v1"}, {"kind", "Service"}});
+  api::set(service, "metadata.name",
+           api::text(flags.name.empty() ? exposed.target.name.substr(0, kServiceNameMax) : flags.name));
+  if (!api::object(exposed.object, "metadata.labels").empty())
+    api::set(service, "metadata.labels", api::object(exposed.object, "metadata.labels"));
+  api::set(service, "spec.ports", std::move(ports));
+  api::set(service, "spec.selector", std::move(selector));
+  api::set(service, "status.loadBalancer", JsonObject());
+  if (!flags.type.empty()) api::set(service, "spec.type", api::text(flags.type));
+  if (!flags.cluster_ip.empty()) api::set(service, "spec.clusterIP", api::text(flags.cluster_ip));
+  if (!flags.labels.empty()) {
+    MK_ASSIGN(JsonObject labels, parse_map(flags.labels));
+    api::set(service, "metadata.labels", std::move(labels));
+  }
+  if (!flags.external_ip.empty())
+    api::set(service, "spec.externalIPs", JsonArray{api::text(flags.external_ip)});
+  if (flags.type == "LoadBalancer" && !flags.balancer_ip.empty())
+    api::set(service, "spec.loadBalancerIP", api::text(flags.balancer_ip));
+  if (!flags.affinity.empty()) api::set(service, "spec.sessionAffinity", api::text(flags.affinity));
+  return flags.overrides.apply(std::move(service));
+}
+
 }  // namespace
 
 Result<int> run_expose(Invocation& call) {
@@ -209,31 +252,14 @@ Result<int> run_expose(Invocation& call) {
   MK_TRY(call.parse());
   MK_TRY(flags.write.check());
   MK_ASSIGN(Session * session, call.connect());
-  MK_ASSIGN(const auto targets, choose_targets(call, *session, flags.files, {}));
-  MK_ASSIGN(const auto found, fetch(*session, targets, {}));
-  if (found.size() != 1) return usage_error("exactly one resource is expected");
-  MK_ASSIGN(auto ports, service_ports(found[0].object, flags));
-  MK_ASSIGN(auto selector, service_selector(found[0].object, flags));
-  Json service(JsonObject{{"apiVersion", "v1"}, {"kind", "Service"}});
-  api::set(service, "metadata.name", api::text(flags.name.empty() ? found[0].target.name : flags.name));
-  if (!api::object(found[0].object, "metadata.labels").empty())
-    api::set(service, "metadata.labels", api::object(found[0].object, "metadata.labels"));
-  api::set(service, "spec.ports", std::move(ports));
-  api::set(service, "spec.selector", std::move(selector));
-  api::set(service, "status.loadBalancer", JsonObject());
-  if (!flags.type.empty()) api::set(service, "spec.type", api::text(flags.type));
-  if (!flags.cluster_ip.empty()) api::set(service, "spec.clusterIP", api::text(flags.cluster_ip));
-  if (!flags.labels.empty()) {
-    MK_ASSIGN(JsonObject labels, parse_map(flags.labels));
-    api::set(service, "metadata.labels", std::move(labels));
+  TargetRules rules;
+  rules.names_required = true;
+  MK_ASSIGN(const auto found, given_objects(call, *session, flags.files, rules));
+  for (const auto& exposed : found) {
+    MK_ASSIGN(Json service, service_for(exposed, flags));
+    MK_TRY(create_and_report(call, flags.write, std::move(service), "exposed"));
   }
-  if (!flags.external_ip.empty())
-    api::set(service, "spec.externalIPs", JsonArray{api::text(flags.external_ip)});
-  if (flags.type == "LoadBalancer" && !flags.balancer_ip.empty())
-    api::set(service, "spec.loadBalancerIP", api::text(flags.balancer_ip));
-  if (!flags.affinity.empty()) api::set(service, "spec.sessionAffinity", api::text(flags.affinity));
-  MK_ASSIGN(service, flags.overrides.apply(std::move(service)));
-  return create_and_report(call, flags.write, std::move(service), "exposed");
+  return 0;
 }
 
 }  // namespace mk::kubectl

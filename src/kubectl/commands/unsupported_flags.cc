@@ -23,7 +23,6 @@ struct FlagRestriction {
 // clang-format off
 constexpr FlagRestriction kFlagRestrictions[] = {
     // Global flags.
-    {"", {"as-uid"}, kRefused, "mk kubectl impersonates by name; use --as and --as-group"},
     {"", {"username", "password"}, kRefused, "the API server has no basic authentication; use a token or a certificate"},
     {"", {"kuberc"}, kRefused, "mk kubectl reads no preferences file"},
     {"", {"profile", "profile-output", "log-flush-frequency", "vmodule"}, kRefused,

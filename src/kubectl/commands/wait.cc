@@ -132,14 +132,11 @@ Result<int> run_wait(Invocation& call) {
   rules.all_namespaces = all_namespaces;
   MK_ASSIGN(auto targets, choose_targets(call, *session, files, rules, selectors.labels));
   const auto deadline = deadline_after(*session, limit);
-  std::vector<Target> each;
-  for (const auto& target : targets) {
-    if (!target.name.empty()) {
-      each.push_back(target);
-      continue;
-    }
-    MK_ASSIGN(const auto found, fetch(*session, {target}, selectors));
-    for (const auto& entry : found) each.push_back(entry.target);
+  MK_ASSIGN(std::vector<Target> each, single_targets(*session, targets, selectors));
+  while (each.empty() && condition.kind == WaitCondition::Kind::kCreate) {
+    if (session->clock().mono() >= deadline) return usage_error("timed out waiting for the condition");
+    session->sleep(std::chrono::milliseconds(500));
+    MK_ASSIGN(each, single_targets(*session, targets, selectors));
   }
   if (each.empty() && condition.kind != WaitCondition::Kind::kDelete)
     return usage_error("no matching resources found");

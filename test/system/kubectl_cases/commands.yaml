@@ -21,7 +21,7 @@ options:
     --client-key=admin.key --tls-server-name=kubernetes -o name
   - get cm a -n t --kubeconfig=/dev/null -s $server --insecure-skip-tls-verify --client-certificate=admin.pem
     --client-key=admin.key -o name
-  - {run: get cm a --as=jane --as-group=g, fails: true}
+  - {run: get cm a --as=jane --as-group=g --as-uid=7, fails: true}
   - {run: get --raw=/api --kubeconfig=/dev/null -s $server --certificate-authority=ca.pem --token=wrong, fails: true}
   - {run: create -f cm-misspelled.yaml --validate=warn --warnings-as-errors, objects: "", fails: true}
 
@@ -35,6 +35,7 @@ get:
   - cm -l app --chunk-size=1 -o json
   - cm -l app --server-print=false
   - cm none --ignore-not-found
+  - {run: cm a --watch --request-timeout=2s -o name, differs: {errors: kubectl logs the end of the watch}}
   - cm a -o jsonpath={.data}
   - cm a --template={{.data.k}}
   - --raw=/api/v1/namespaces/t/configmaps/a
@@ -42,6 +43,8 @@ get:
   - {run: deployment web --subresource=scale -o json, objects: deployment}
   - {run: events --no-headers, objects: event event-normal}
   - {run: priorityclasses --no-headers, objects: ""}
+  - {run: ev -o name, objects: event}
+  - hpa.autoscal -o name
   - {run: cm a --watch --output-watch-events, lines: 2}
   - {run: "cm a -w --output-watch-events -o 'jsonpath={.type} {.object.data.k}{\"\\n\"}'", lines: 1}
   elsewhere: {watch-only: test_kubectl_flags.Streams.test_watch_only_prints_changes}
@@ -102,7 +105,9 @@ create clusterrole:
 create rolebinding: {typical: "a --role=r --user=u --group=g --serviceaccount=t:s", cases: [a --clusterrole=view]}
 create clusterrolebinding: {typical: "a --clusterrole=view --user=u --group=g --serviceaccount=t:s"}
 create quota: {typical: a --hard=pods=1 --scopes=BestEffort}
-create poddisruptionbudget: {typical: a --selector=a=b --min-available=1, cases: [a --selector=a=b --max-unavailable=50%]}
+create poddisruptionbudget:
+  typical: a --selector=a=b --min-available=1
+  cases: [a --selector=a=b --max-unavailable=50%, "a --selector='a=b,c in (d,e),!f' --min-available=1"]
 create priorityclass: {typical: a --value=7 --global-default --description=d --preemption-policy=Never}
 create token:
   objects: secret
@@ -121,11 +126,14 @@ run:
   - a --image=x --stdin --tty --leave-stdin-open --attach=false --quiet --pod-running-timeout=1s
   - "a --image=x --override-type=strategic --overrides='{\"spec\":{\"hostname\":\"h\"}}'"
   - {run: a --image=x --rm, fails: true}
+  - {run: a --image=InvalidName, fails: true}
+  - a --image=Registry.example:5000/x:Tag
 expose:
   objects: deployment
   typical: deployment web
   with_files: ""
   cases:
+  - {run: -f deployment.yaml, objects: ""}
   - deployment web --name=s --port=81 --target-port=http --protocol=UDP --selector=a=b --labels=k=v --cluster-ip=10.43.0.77
   - deployment web --type=LoadBalancer --load-balancer-ip=192.0.2.1 --external-ip=192.0.2.2 --session-affinity=ClientIP
   - "deployment web --override-type=merge --overrides='{\"spec\":{\"publishNotReadyAddresses\":true}}'"
@@ -134,7 +142,7 @@ autoscale:
   typical: deployment web --max=3 --cpu=50%
   with_files: --max=3 --cpu=50%
   shared_differs: {--allow-missing-template-keys: {errors: after any error kubectl tries again with autoscaling/v1}}
-  cases: [deployment web --name=h --min=2 --max=3 --cpu=500m --memory=70%]
+  cases: [deployment web --name=h --min=2 --max=3 --cpu=500m --memory=70%, {run: -f deployment.yaml --max=2 --cpu=1%, objects: ""}]
 
 apply:
   file: cm-changed
@@ -223,6 +231,7 @@ delete:
   - {run: cm a --dry-run=true, differs: *deprecated}
   - {run: cm a --dry-run=sever, fails: true, differs: *wording}
   - cm --selector=app=b --output=name
+  - {run: node n1 --namespace=t, objects: node}
   - -f cm.yaml -f cm-b.yaml -l app=b
   - cm --all-namespaces --field-selector=metadata.name=a
   - cm none --ignore-not-found
@@ -278,6 +287,7 @@ wait:
   shared_differs: *drops-error
   cases:
   - cm --selector=app=b --for=jsonpath={.data.k}=first
+  - {run: cm --selector=app=none --for=create --timeout=1s, fails: true}
   - cm --all-namespaces --field-selector=metadata.name=a --for=jsonpath={.data.k}
   - {run: "pods --all --for=condition=Ready", objects: pod-guarded}
   - {run: "cm a --for=jsonpath={.data.k}=new --timeout=1s", fails: true}
@@ -368,6 +378,7 @@ drain:
   - {run: n1, fails: true, differs: {errors: kubectl 1.34 repeats the words "cannot delete"}}
   - --selector=pool=a --force --disable-eviction --chunk-size=1
   - n1 --pod-selector=app=none
+  - {run: n1 --selector=app=web --force, fails: true, differs: *wording}
   - {run: n1 --force --grace-period=0, objects: node pod-slow}
   - {run: n1 --force --delete-emptydir-data, objects: node pod-with-data}
   - {run: n1 --ignore-daemonsets, objects: node daemonset pod-of-daemonset}
@@ -420,7 +431,8 @@ config view:
   typical: --kubeconfig=config
   cases: [--kubeconfig=config --minify --raw --merge=false, --kubeconfig=config --flatten]
 config get-contexts: {cases: [--kubeconfig=config --no-headers, --kubeconfig=config --output=name]}
-config set: {cases: [--kubeconfig=config users.u.client-key-data key --set-raw-bytes]}
+config set:
+  cases: [--kubeconfig=config users.u.client-key-data key --set-raw-bytes, "--kubeconfig=config users.u.client-key-data 'a2V5\na2V5'"]
 config set-context: {cases: [--kubeconfig=config --current --cluster=d --user=v --namespace=n]}
 config set-cluster:
   cases:
