@@ -22,7 +22,8 @@ std::string related_path(const Target& target) {
   const std::string ns = url_encode(target.ns);
   if (group == "apps" && kind == "Deployment") return "/apis/apps/v1/namespaces/" + ns + "/replicasets";
   if (group == "apps" && target.resource->namespaced) return "/api/v1/namespaces/" + ns + "/pods";
-  if (group.empty() && kind == "ReplicationController") return "/api/v1/namespaces/" + ns + "/pods";
+  if (group.empty() && (kind == "ReplicationController" || kind == "PersistentVolumeClaim"))
+    return "/api/v1/namespaces/" + ns + "/pods";
   if (group.empty() && kind == "Service")
     return "/apis/discovery.k8s.io/v1/namespaces/" + ns +
            "/endpointslices?labelSelector=" + url_encode("kubernetes.io/service-name=" + target.name);
@@ -50,6 +51,14 @@ Json ingress_services(Session& session, const Found& ingress) {
     out[name] = service.ok() ? api::JsonObject{{"service", *service}, {"slices", *slices}}
                              : api::JsonObject{{"error", api::text(bare_text(service.error()))}};
   }
+  return out;
+}
+
+Json namespace_limits(Session& session, const std::string& name) {
+  api::JsonObject out;
+  for (const char* resource : {"resourcequotas", "limitranges"})
+    if (auto list = session.list("/api/v1/namespaces/" + url_encode(name) + "/" + resource); list.ok())
+      out[resource] = std::move(*list);
   return out;
 }
 
@@ -98,7 +107,10 @@ Result<int> run_describe(Invocation& call) {
     const auto kind = entry.target.resource->kind;
     if (entry.target.resource->gvr.qualified() == "ingresses.networking.k8s.io")
       context.related = ingress_services(*session, entry);
-    if (show_events && kind != "Namespace" && kind != "Secret")
+    if (entry.target.resource->gvr.qualified() == "namespaces")
+      context.related = namespace_limits(*session, entry.target.name);
+    if (show_events && kind != "Namespace" && kind != "Secret" && kind != "ResourceQuota" &&
+        kind != "LimitRange")
       context.events = session->list(events_path(entry)).value_or(nullptr);
     if (!first) call.io.out << "\n\n";
     first = false;

@@ -28,11 +28,15 @@ class Page {
   void lines(int depth, std::string_view name, const std::vector<std::string>& values);
   void head(const api::Json& object, bool namespaced);  // Name, Namespace, Labels, Annotations
   void conditions(const api::Json& object, bool with_reason);
+  void conditions_with_messages(const api::Json& object);
   void events(const api::Json& list);
   void pod_template(const api::Json& pod_template);  // "Pod Template:" of a workload
   void containers(std::string_view title, const api::JsonArray& containers, const api::JsonArray& statuses,
                   int depth);
   void volumes(const api::JsonArray& volumes, int depth);
+
+  // Variables that refer to the metadata of this pod show their values.
+  void set_pod(const api::Json& pod) { pod_ = &pod; }
 
   std::string age(std::string_view time) const;
   std::string take() { return std::move(text_); }
@@ -43,6 +47,7 @@ class Page {
   void environment(const api::JsonArray& variables, int depth);
   std::string text_;
   std::int64_t now_;
+  const api::Json* pod_ = nullptr;
 };
 
 void describe_pod(Page& page, const api::Json& pod);
@@ -52,7 +57,10 @@ void describe_service(Page& page, const api::Json& service, const api::Json& sli
 void describe_ingress(Page& page, const api::Json& ingress, const api::Json& services);
 void describe_node(Page& page, const api::Json& node, const api::Json& pods);
 void describe_config(Page& page, const api::Json& object);  // ConfigMap and Secret
-void describe_namespace(Page& page, const api::Json& object);
+// `related` has the lists "resourcequotas" and "limitranges", if they could be read.
+void describe_namespace(Page& page, const api::Json& object, const api::Json& related);
+void describe_limits(Page& page, const api::Json& object);  // ResourceQuota and LimitRange
+void describe_claim(Page& page, const api::Json& claim, const api::Json& pods);
 void describe_generic(Page& page, const api::Json& object);
 // The sorted tolerations of a pod or a pod template.
 std::vector<std::string> tolerations_of(const api::Json& pod);

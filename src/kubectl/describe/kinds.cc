@@ -57,6 +57,7 @@ std::string selector_text(const Json& workload) {
 }  // namespace
 
 void describe_pod(Page& page, const Json& pod) {
+  page.set_pod(pod);
   page.field(0, "Name", api::str(pod, "metadata.name"));
   page.field(0, "Namespace", api::str(pod, "metadata.namespace"));
   page.field(0, "Priority", number(pod, "spec.priority"));
@@ -358,12 +359,6 @@ void describe_config(Page& page, const Json& object) {
   page.line(0, "");
 }
 
-void describe_namespace(Page& page, const Json& object) {
-  page.head(object, false);
-  page.field(0, "Status", api::str(object, "status.phase"));
-  page.conditions(object, true);
-}
-
 namespace {
 
 // "minReadySeconds" becomes "Min Ready Seconds".
@@ -434,7 +429,11 @@ std::string describe_object(const Json& object, const DescribeContext& context) 
   else if (core && kind.kind == "Node")
     describe_node(page, object, context.related);
   else if (core && kind.kind == "Namespace")
-    describe_namespace(page, object);
+    describe_namespace(page, object, context.related);
+  else if (core && one_of({"ResourceQuota", "LimitRange"}))
+    describe_limits(page, object);
+  else if (core && kind.kind == "PersistentVolumeClaim")
+    describe_claim(page, object, context.related);
   else if (core && one_of({"ConfigMap", "Secret"}))
     describe_config(page, object);
   else if ((kind.group == "apps" && one_of({"Deployment", "ReplicaSet", "StatefulSet", "DaemonSet"})) ||

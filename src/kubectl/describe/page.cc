@@ -53,6 +53,16 @@ std::string capitalized(std::string text) {
   return text;
 }
 
+// Of "metadata.name" or "metadata.labels['app']"; "" for other paths.
+std::string metadata_value(const Json& pod, std::string_view path) {
+  if (!path.starts_with("metadata.")) return "";
+  const auto bracket = path.find("['");
+  if (bracket == path.npos || !path.ends_with("']")) return std::string(api::str(pod, path));
+  const Json* value = api::object(pod, path.substr(0, bracket))
+                          .if_contains(path.substr(bracket + 2, path.size() - bracket - 4));
+  return value != nullptr ? plain_text(*value) : "";
+}
+
 }  // namespace
 
 std::string long_time(std::string_view rfc3339) {
@@ -121,6 +131,18 @@ void Page::conditions(const Json& object, bool with_reason) {
   }
 }
 
+void Page::conditions_with_messages(const Json& object) {
+  const auto& all = api::list(object, "status.conditions");
+  if (all.empty()) return;
+  line(0, "Conditions:");
+  line(1, "Type\tStatus\tLastTransitionTime\tReason\tMessage");
+  line(1, "----\t------\t------------------\t------\t-------");
+  for (const auto& condition : all)
+    line(1, fmt::format("{}\t{}\t{}\t{}\t{}", api::str(condition, "type"), api::str(condition, "status"),
+                        long_time(api::str(condition, "lastTransitionTime")), api::str(condition, "reason"),
+                        api::str(condition, "message")));
+}
+
 void Page::events(const Json& list) {
   if (list.is_null()) return;
   const auto& items = api::list(list, "items");
@@ -177,7 +199,9 @@ void Page::environment(const JsonArray& variables, int depth) {
   for (const auto& variable : variables) {
     std::string value(api::str(variable, "value"));
     if (const Json* ref = api::find(variable, "valueFrom.fieldRef"))
-      value = fmt::format(" ({}:{})", api::str(*ref, "apiVersion", "v1"), api::str(*ref, "fieldPath"));
+      value =
+          fmt::format("{} ({}:{})", pod_ != nullptr ? metadata_value(*pod_, api::str(*ref, "fieldPath")) : "",
+                      api::str(*ref, "apiVersion", "v1"), api::str(*ref, "fieldPath"));
     if (const Json* ref = api::find(variable, "valueFrom.secretKeyRef"))
       value = fmt::format("<set to the key '{}' in secret '{}'>\tOptional: {}", api::str(*ref, "key"),
                           api::str(*ref, "name"), api::flag(*ref, "optional"));

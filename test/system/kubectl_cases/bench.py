@@ -17,7 +17,8 @@ from lab import programs
 NAMESPACE = "t"
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
 COLLECTIONS = {kind: f"{prefix}{f'/namespaces/{NAMESPACE}' if namespaced else ''}/{plural}" for prefix, namespaced, kinds in (
-    ("/api/v1", True, "Pod ConfigMap Secret Service ServiceAccount ResourceQuota Event"), ("/api/v1", False, "Node Namespace"),
+    ("/api/v1", True, "Pod ConfigMap Secret Service ServiceAccount ResourceQuota LimitRange PersistentVolumeClaim Event"),
+    ("/api/v1", False, "Node Namespace"),
     ("/apis/apps/v1", True, "Deployment ReplicaSet DaemonSet"), ("/apis/batch/v1", True, "Job CronJob"),
     ("/apis/networking.k8s.io/v1", True, "Ingress"), ("/apis/discovery.k8s.io/v1", True, "EndpointSlice"),
     ("/apis/policy/v1", True, "PodDisruptionBudget"), ("/apis/autoscaling/v2", True, "HorizontalPodAutoscaler"),

@@ -54,6 +54,9 @@ describe:
   cases:
   - ingress --all-namespaces --chunk-size=1 --show-events=false
   - ingress --selector=app=none
+  - {run: namespace t, objects: quota limits}
+  - {run: "quota,limitrange", objects: quota limits}
+  - {run: pvc c, objects: claim}
   - {run: ingress web, objects: service, before: ["create ingress web --class=c --default-backend=web:80"]}
 events:
   objects: event event-normal

@@ -8,6 +8,17 @@ objects:
   cm-held: {<<: *cm, metadata: {name: a, labels: {app: a}, finalizers: [example.com/hold]}}
   cm-misspelled: {<<: *cm, dta: {}}
   cm-stale: {<<: *cm, metadata: {name: a, resourceVersion: "1"}}
+  quota: {apiVersion: v1, kind: ResourceQuota, metadata: {name: q}, spec: {hard: {pods: 5, services: 2}}}
+  limits:
+    apiVersion: v1
+    kind: LimitRange
+    metadata: {name: l}
+    spec: {limits: [{type: Container, min: {cpu: 10m}, max: {cpu: 1}}]}
+  claim:
+    apiVersion: v1
+    kind: PersistentVolumeClaim
+    metadata: {name: c}
+    spec: {accessModes: [ReadWriteOnce], storageClassName: none, resources: {requests: {storage: 1Mi}}}
   secret: {apiVersion: v1, kind: Secret, metadata: {name: s}, data: {k: dg==}}
   service: &service
     apiVersion: v1
