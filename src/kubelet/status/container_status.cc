@@ -95,9 +95,11 @@ void set_absent(StatusEditor out, corev1::Pod pod, const ContainerRef& container
                          (container.kind == ContainerKind::kInit && initialized(pod) &&
                           pod.spec().restart_policy().value_or(corev1::RestartPolicy::kAlways) !=
                               corev1::RestartPolicy::kAlways);
-  const bool had_last_run =
-      old && !old.state().waiting() && container.kind != ContainerKind::kInit &&
-      !restarts_after(pod, container, lost ? kLostExitCode : static_cast<int>(end.exit_code()));
+  const int exit_code = lost ? kLostExitCode : static_cast<int>(end.exit_code());
+  // An init container that succeeded runs again in a new sandbox.
+  const bool had_last_run = old && !old.state().waiting() &&
+                            (container.kind != ContainerKind::kInit || exit_code != 0) &&
+                            !restarts_after(pod, container, exit_code);
   if ((in.stopped || had_last_run || (runs_once && old.state().terminated())) && (end || lost)) {
     set_remembered_end(out.state(), old);
     out.container_id().set(old.container_id());
