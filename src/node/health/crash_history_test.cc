@@ -87,7 +87,7 @@ TEST_CASE("only an OOM kill of the process itself counts") {
   const std::string log = "3,1,1,-;Out of memory: Killed process 70 (mk) total-vm:1kB\n";
   CHECK(OomKills{71, 6, 9, 2}.ended(before, ""));
   CHECK_FALSE(OomKills{71, 6, 9, 1}.ended(before, log));
-  // The service manager has created the cgroup anew.
+  // The service manager has recreated the cgroup.
   CHECK(OomKills{71, 6, 10, 0}.ended(before, log));
   CHECK_FALSE(OomKills{71, 6, 10, 0}.ended(before, "Killed process 700 (java)"));
   CHECK_FALSE(OomKills{71, 5, 10, 0}.ended(before, log));
