@@ -86,6 +86,11 @@ class ApplyingAlone(Mk, real.Kubectl):
 
 
 class Logging(Mk, real.Kubectl):
+    def test_only_warnings_of_the_server_count_as_errors(self):
+        done = self.kubectl("get", "ev", "--warnings-as-errors", check=False)
+        self.assertIn("could also match", done.stderr)
+        self.assertEqual(done.returncode, 0, done.stderr)
+
     def test_the_request_log_has_no_bodies(self):
         def log(level):
             return self.kubectl("create", "secret", "generic", f"s{level}", "--from-literal=k=hidden", f"-v={level}").stderr

@@ -106,6 +106,7 @@ void Session::tell_warnings(const net::Headers& headers) {
       if (value[i] == '\\' && i + 1 < value.size()) ++i;
       text.push_back(value[i]);
     }
+    of_server_.insert(text);
     warn(text);
   }
 }

@@ -80,7 +80,7 @@ class Session {
   const std::string& ns() const { return ns_; }  // where namespaced commands work
   bool ns_given() const { return ns_given_; }    // by --namespace
   const std::string& server() const { return server_; }
-  std::size_t warnings() const { return told_.size(); }                // different ones that the server sent
+  std::size_t warnings() const { return of_server_.size(); }           // different ones that the server sent
   net::Request request(std::string method, std::string target) const;  // with kubectl's User-Agent
   Error explain(Error error) const;  // adds kubectl's words to a transport error
 
@@ -98,7 +98,7 @@ class Session {
   void tell_warnings(const net::Headers& headers);
 
   std::ostream* warnings_ = nullptr;
-  std::set<std::string> told_;
+  std::set<std::string> told_, of_server_;
   rt::Loop loop_;
   std::unique_ptr<rt::Clock> clock_ = rt::make_real_clock();
   std::unique_ptr<net::HttpClient> http_;
