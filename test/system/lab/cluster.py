@@ -161,12 +161,12 @@ class Cluster:
         return done
 
     def namespace(self, prefix="test"):
-        """A new namespace, usable for pods (its service account is there)."""
+        """A new namespace with the two objects that controllers create in it, so that a test sees no change but its own."""
         self._spaces += 1
         name = f"{prefix}-{self._spaces}"
         self.api.create("/api/v1/namespaces", {"metadata": {"name": name}})
-        path = f"/api/v1/namespaces/{name}/serviceaccounts/default"
-        eventually(lambda: self.api.request("GET", path).status == 200, 20, f"service account of {name}")
+        paths = [f"/api/v1/namespaces/{name}/{each}" for each in ("serviceaccounts/default", "configmaps/kube-root-ca.crt")]
+        eventually(lambda: all(self.api.request("GET", path).status == 200 for path in paths), 20, f"the objects of {name}")
         return name
 
     def pod(self, namespace, name):
