@@ -18,7 +18,7 @@ const Usage kUsage{
     "       mk certificate rotate    renews the certificates at the next start of mk\n"
     "       mk certificate rotate-ca creates new CAs in the running cluster; the earlier CAs stay trusted\n"
     "       mk certificate retire-ca stops trusting the earlier CAs and the client CA of a migrated k3s\n"
-    "       mk certificate rotate-service-account-key\n"
+    "       mk certificate rotate-service-account-key [RS256|ES256]\n"
     "                                signs service account tokens with a new key; earlier tokens stay valid\n"
     "       mk certificate retire-service-account-keys\n"
     "                                makes the tokens of all earlier keys invalid\n\n"
@@ -69,12 +69,12 @@ int rotate_certificates(const std::string& folder) {
   return 0;
 }
 
-Result<api::Json> change_keys(const std::string& kubeconfig, const char* path, bool retire) {
-  return ask_server(kubeconfig, Question{"POST", path, api::to_json(api::JsonObject{{"retire", retire}})});
+Result<api::Json> change_keys(const std::string& kubeconfig, const char* path, const api::JsonObject& body) {
+  return ask_server(kubeconfig, Question{"POST", path, api::to_json(body)});
 }
 
 int replace_authorities(const std::string& kubeconfig, bool retire) {
-  const auto done = change_keys(kubeconfig, "/mk/v1/authorities", retire);
+  const auto done = change_keys(kubeconfig, "/mk/v1/authorities", {{"retire", retire}});
   if (!done.ok()) return fail("certificate", done.error());
   std::puts(
       retire ? "The earlier CAs are retired. Servers close the connections that use their certificates now, "
@@ -93,9 +93,13 @@ int replace_authorities(const std::string& kubeconfig, bool retire) {
   return 0;
 }
 
-int replace_account_keys(const std::string& kubeconfig, bool retire) {
-  const auto done = change_keys(kubeconfig, "/mk/v1/service-account-keys", retire);
+int replace_account_keys(const std::string& kubeconfig, bool retire, const std::string& algorithm = "") {
+  const auto done = change_keys(kubeconfig, "/mk/v1/service-account-keys",
+                                {{"retire", retire}, {"algorithm", api::text(algorithm)}});
   if (!done.ok()) return fail("certificate", done.error());
+  if (!algorithm.empty() && api::str(*done, "algorithm", "ES256") != algorithm)
+    return fail("certificate",
+                Error(Reason::kConflict, "the server has made an ES256 key; upgrade it for " + algorithm));
   if (!retire) {
     std::puts(
         "A new key signs service account tokens. Earlier tokens stay valid until\n"
@@ -126,6 +130,8 @@ int certificate(std::vector<std::string> arguments) {
     if (words[0] == "rotate-service-account-key") return replace_account_keys(flags.kubeconfig(), false);
     if (words[0] == "retire-service-account-keys") return replace_account_keys(flags.kubeconfig(), true);
   }
+  if (read.ok() && !flags.wants_help() && words.size() == 2 && words[0] == "rotate-service-account-key")
+    return replace_account_keys(flags.kubeconfig(), false, words[1]);
   return show_usage(kUsage, flags, read);
 }
 

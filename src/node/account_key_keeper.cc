@@ -79,14 +79,20 @@ rt::Task<Result<api::Json>> AccountKeyKeeper::operate(apiserver::OperationCall c
     co_return Error(Reason::kMethodNotAllowed, "service account keys are changed with POST");
   if (!secret_) co_return Error(Reason::kServiceUnavailable, "this server is starting; try again");
   MK_CO_TRY(co_await check_node_versions(*admin_, "service account keys are changed"));
+  const bool retire = api::flag(call.body, "retire");
+  const auto name = api::str(call.body, "algorithm");
+  const auto algorithm =
+      name.empty() ? pki::signing_algorithm(keys_.signing) : pki::parse_jwt_algorithm(name);
+  if (!algorithm) co_return Error(Reason::kBadRequest, "the algorithm must be RS256 or ES256");
+  std::string key;
+  if (!retire) key = co_await process_.pool.run([made = *algorithm] { return pki::make_signing_key(made); });
   MK_CO_ASSIGN(auto found, co_await secret_->read());
   if (!found.json.is_null()) take(found.json);
-  const bool retire = api::flag(call.body, "retire");
   if (retire && keys_.older.empty())
     co_return Error(Reason::kConflict, "there is no earlier service account key to retire");
   const instance::AccountKeys next =
-      retire ? instance::without_older_keys(keys_) : instance::with_new_key(keys_);
-  api::JsonObject out;
+      retire ? instance::without_older_keys(keys_) : instance::with_new_key(keys_, key);
+  api::JsonObject out{{"algorithm", api::text(pki::to_string(*algorithm))}};
   if (retire) {
     MK_CO_ASSIGN(const auto stale, co_await find_stale_secrets(next));
     out["staleSecrets"] = api::texts(stale);

@@ -3,6 +3,7 @@
 #include <openssl/core_names.h>
 #include <openssl/ec.h>
 #include <openssl/err.h>
+#include <openssl/rsa.h>
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 
@@ -15,6 +16,7 @@ namespace mk::pki {
 namespace {
 
 constexpr std::size_t kHalf = 32;  // bytes of r and of s in an ES256 signature
+constexpr int kRsaBits = 2048;
 
 using DigestContext = Handle<EVP_MD_CTX, EVP_MD_CTX_free>;
 using Signature = Handle<ECDSA_SIG, ECDSA_SIG_free>;
@@ -105,34 +107,71 @@ std::string key_number(EVP_PKEY* key, const char* name, std::size_t size = 0) {
   return base64url_encode(out);
 }
 
-std::string es256(EVP_PKEY* key, std::string_view text) {
+std::string jose_signature(EVP_PKEY* key, std::string_view text) {
   const DigestContext context(EVP_MD_CTX_new());
   MK_ASSERT(EVP_DigestSignInit(context.get(), nullptr, EVP_sha256(), nullptr, key) == 1);
-  std::string der(128, '\0');
-  std::size_t size = der.size();
-  MK_ASSERT(EVP_DigestSign(context.get(), bytes(der), &size, bytes(text), text.size()) == 1);
-  der.resize(size);
-  return base64url_encode(der_to_jose(der));
+  auto size = static_cast<std::size_t>(EVP_PKEY_get_size(key));
+  std::string signature(size, '\0');
+  MK_ASSERT(EVP_DigestSign(context.get(), bytes(signature), &size, bytes(text), text.size()) == 1);
+  signature.resize(size);
+  return base64url_encode(is_rsa(key) ? signature : der_to_jose(signature));
+}
+
+// Null if OpenSSL does not permit that number of primes.
+Key make_rsa_key(int primes) {
+  const Handle<EVP_PKEY_CTX, EVP_PKEY_CTX_free> context(EVP_PKEY_CTX_new_from_name(nullptr, "RSA", nullptr));
+  EVP_PKEY* key = nullptr;
+  if (context && EVP_PKEY_keygen_init(context.get()) == 1 &&
+      EVP_PKEY_CTX_set_rsa_keygen_bits(context.get(), kRsaBits) == 1 &&
+      EVP_PKEY_CTX_set_rsa_keygen_primes(context.get(), primes) == 1)
+    EVP_PKEY_generate(context.get(), &key);
+  ERR_clear_error();
+  return Key(key);
 }
 
 }  // namespace
 
-bool is_signing_key(const std::string& key_pem) {
-  return is_p256(read_private_key(key_pem).get());
+std::string_view to_string(JwtAlgorithm algorithm) {
+  return algorithm == JwtAlgorithm::kRs256 ? "RS256" : "ES256";
+}
+
+std::optional<JwtAlgorithm> parse_jwt_algorithm(std::string_view name) {
+  for (const auto algorithm : {JwtAlgorithm::kRs256, JwtAlgorithm::kEs256})
+    if (name == to_string(algorithm)) return algorithm;
+  return std::nullopt;
+}
+
+std::optional<JwtAlgorithm> signing_algorithm(const std::string& key_pem) {
+  const Key key = read_private_key(key_pem);
+  if (is_p256(key.get())) return JwtAlgorithm::kEs256;
+  if (is_rsa(key.get()) && EVP_PKEY_get_bits(key.get()) >= kRsaBits) return JwtAlgorithm::kRs256;
+  return std::nullopt;
+}
+
+std::string make_signing_key(JwtAlgorithm algorithm) {
+  if (algorithm == JwtAlgorithm::kEs256) return make_private_key();
+  // Three primes (RFC 8017) are found much sooner than two, which a small board notices at its first start.
+  // Verifiers see no difference. OpenSSL's FIPS mode permits only two.
+  Key key = make_rsa_key(3);
+  if (!key) key = make_rsa_key(2);
+  MK_ASSERT(key);
+  return key_to_pem(key.get());
 }
 
 std::string sign_jwt(const std::string& key_pem, std::string_view claims_json) {
+  const auto algorithm = signing_algorithm(key_pem);
+  MK_ASSERT(algorithm.has_value());
   const Key key = read_private_key(key_pem);
-  MK_ASSERT(is_p256(key.get()));
-  std::string text = base64url_encode(R"({"alg":"ES256","kid":")" + key_id(key.get()) + R"(","typ":"JWT"})");
+  std::string text = base64url_encode(R"({"alg":")" + std::string(to_string(*algorithm)) + R"(","kid":")" +
+                                      key_id(key.get()) + R"(","typ":"JWT"})");
   text += "." + base64url_encode(claims_json);
-  return text + "." + es256(key.get(), text);
+  return text + "." + jose_signature(key.get(), text);
 }
 
 std::string sign_es256(const std::string& key_pem, std::string_view text) {
   const Key key = read_private_key(key_pem);
   MK_ASSERT(is_p256(key.get()));
-  return es256(key.get(), text);
+  return jose_signature(key.get(), text);
 }
 
 std::string public_jwk(const std::string& key_pem) {

@@ -156,9 +156,10 @@ TEST_CASE("a broken request is refused") {
 }
 
 TEST_CASE("tokens verify with the right key only") {
-  const auto key = pki::make_private_key(), other = pki::make_private_key();
-  CHECK((pki::is_signing_key(key) && !pki::is_signing_key(pki::public_key_pem(key)) &&
-         !pki::is_signing_key("x")));
+  const auto algorithm = GENERATE(pki::JwtAlgorithm::kEs256, pki::JwtAlgorithm::kRs256);
+  const auto key = pki::make_signing_key(algorithm), other = pki::make_signing_key(algorithm);
+  CHECK(pki::signing_algorithm(key) == algorithm);
+  CHECK((!pki::signing_algorithm(pki::public_key_pem(key)) && !pki::signing_algorithm("x")));
   const auto token = pki::sign_jwt(key, R"({"sub":"system:serviceaccount:a:b"})");
   const auto claims = pki::verify_jwt({other, pki::public_key_pem(key)}, token);
   REQUIRE(claims.ok());
@@ -171,7 +172,7 @@ TEST_CASE("tokens verify with the right key only") {
   CHECK(!pki::verify_jwt({key}, none).ok());
   CHECK(!pki::verify_jwt({key}, "a.b").ok());
   CHECK(!pki::verify_jwt({key}, "").ok());
-  CHECK(pki::jwks_json({key}).find(R"("crv":"P-256")") != std::string::npos);
+  CHECK(pki::jwks_json({key}).find(pki::to_string(algorithm)) != std::string::npos);
 }
 
 TEST_CASE("join tokens in all forms") {

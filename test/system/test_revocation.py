@@ -76,7 +76,13 @@ class Revocation(unittest.TestCase):
         for credentials, status in ((first.credentials().with_token(old), 403), (first.credentials().nobody(), 403)):
             self.assertEqual(first.client(credentials).request("POST", "/mk/v1/service-account-keys", {}).status, status)
 
-        run(second, "certificate", "rotate-service-account-key")
+        def algorithms():
+            return first.api.get("/.well-known/openid-configuration")["id_token_signing_alg_values_supported"]
+
+        self.assertEqual(algorithms(), ["RS256"])
+        self.assertIn("RS256 or ES256", run(second, "certificate", "rotate-service-account-key", "HS256", check=False).stderr)
+        run(second, "certificate", "rotate-service-account-key", "ES256")
+        eventually(lambda: algorithms() == ["ES256", "RS256"], 10, "both algorithms")
         third = self.server(join(first, "keys3"))
         eventually(lambda: sorted(roles(first)) == ["leader", "voter", "voter"], 30, "three voters")
         new = new_token(first)

@@ -21,8 +21,8 @@ struct AccountKeys {
   bool follows(const AccountKeys& other) const;
 };
 
-// A new key signs, and the present one still verifies.
-AccountKeys with_new_key(AccountKeys keys);
+// The new key signs, and the present one still verifies.
+AccountKeys with_new_key(AccountKeys keys, std::string_view signing);
 // Only the signing key verifies.
 AccountKeys without_older_keys(AccountKeys keys);
 
@@ -38,7 +38,8 @@ inline constexpr const char *kAccountKeys = "tls/service-account-keys.json",
 // From the contents of those three files, each empty if the file is absent.
 Result<AccountKeys> read_account_keys(const std::string& description, const std::string& signing,
                                       const std::string& older);
-// Makes the first key if the data directory has none.
+// Makes the first key if the data directory has none. It is an RSA key, because some verifiers know only
+// RS256.
 Result<AccountKeys> load_account_keys(const std::string& data_dir);
 // After a crash, the next load_account_keys() finds either these keys or the previous ones.
 Result<void> keep_account_keys(const AccountKeys& keys, const std::string& data_dir);

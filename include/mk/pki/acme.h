@@ -5,7 +5,7 @@
 
 #include "mk/pki/certificate.h"
 
-// The cryptography of an ACME client (RFC 8555). `key_pem` must pass is_signing_key().
+// The cryptography of an ACME client (RFC 8555). `key_pem` must be a P-256 private key.
 namespace mk::pki {
 
 std::string sign_es256(const std::string& key_pem, std::string_view text);  // in base64url

@@ -1,17 +1,25 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "mk/base/result.h"
 
-// Signed tokens (RFC 7519, ES256), for service accounts. The claims are JSON text: what they mean is the
-// caller's business. Verified is RS256 too, with which clusters that mk takes over have signed theirs.
+// Signed tokens (RFC 7519), for service accounts. The claims are JSON text: what they mean is the caller's
+// business.
 namespace mk::pki {
 
-// Can sign_jwt use it: an unencrypted P-256 private key? Ask before using a key that came from outside.
-bool is_signing_key(const std::string& key_pem);
+enum class JwtAlgorithm { kRs256, kEs256 };
+std::string_view to_string(JwtAlgorithm algorithm);  // "RS256"
+std::optional<JwtAlgorithm> parse_jwt_algorithm(std::string_view name);
+
+// What sign_jwt makes of an unencrypted private key: P-256, or RSA of at least 2048 bits. Nullopt for any
+// other text. Ask before using a key that came from outside.
+std::optional<JwtAlgorithm> signing_algorithm(const std::string& key_pem);
+// An RSA key takes a tenth of a second, and up to seconds on a small board.
+std::string make_signing_key(JwtAlgorithm algorithm);
 // The key id is derived from the public key, so that a rotated key is found by its id.
 std::string sign_jwt(const std::string& key_pem, std::string_view claims_json);
 // The claims of a token signed by one of the keys (private or public PEM); kUnauthorized otherwise.

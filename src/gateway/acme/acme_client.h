@@ -20,7 +20,7 @@ class AcmeClient {
   // Ends when every gateway answers the challenge.
   using Publish = std::function<rt::Task<Result<void>>(std::string token, std::string key_authorization)>;
 
-  // For order(), `account_key` must pass pki::is_signing_key().
+  // For order(), `account_key` must be a P-256 private key.
   AcmeClient(rt::Loop& loop, rt::Clock& clock, AcmeSettings settings, std::string account_key)
       : loop_(loop), clock_(clock), settings_(std::move(settings)), key_(std::move(account_key)) {}
 

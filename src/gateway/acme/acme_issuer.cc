@@ -244,7 +244,7 @@ rt::Task<Result<std::string>> AcmeIssuer::account_key() {
   }
   MK_CO_TRY(found);
   std::string key = api::secret_value(*found, "key");
-  if (!pki::is_signing_key(key))
+  if (pki::signing_algorithm(key) != pki::JwtAlgorithm::kEs256)
     co_return invalid("the Secret kube-system/mk-acme-account has no P-256 key; delete it");
   co_return key;
 }

@@ -37,10 +37,10 @@ bool AccountKeys::follows(const AccountKeys& other) const {
   return std::find(former.begin(), former.end(), hash) != former.end();
 }
 
-AccountKeys with_new_key(AccountKeys keys) {
+AccountKeys with_new_key(AccountKeys keys, std::string_view signing) {
   keys.older.insert(keys.older.begin(), pki::public_key_pem(keys.signing));
   keys.former.push_back(signing_hash(keys));
-  keys.signing = std::string(trim(pki::make_private_key()));
+  keys.signing = std::string(trim(signing));
   keys.changed = true;
   return keys;
 }
@@ -60,8 +60,9 @@ api::Json to_json(const AccountKeys& keys) {
 Result<AccountKeys> parse_account_keys(const api::Json& json) {
   AccountKeys out{std::string(api::str(json, "signing")), api::strings(json, "older"),
                   api::strings(json, "former"), true};
-  if (pki::is_signing_key(out.signing)) return out;
-  return Error(Reason::kInvalid, "the key that signs service account tokens is not a P-256 private key");
+  if (pki::signing_algorithm(out.signing)) return out;
+  return Error(Reason::kInvalid,
+               "the key that signs service account tokens is not an RSA or P-256 private key");
 }
 
 Result<AccountKeys> read_account_keys(const std::string& description, const std::string& signing,
@@ -75,7 +76,8 @@ Result<AccountKeys> load_account_keys(const std::string& data_dir) {
   const std::string server = DataDirectory(data_dir).server() + "/";
   MK_ASSIGN(const std::string description, read_if_present(server + kAccountKeys));
   if (description.empty() && !file_exists(server + kServiceAccountKey))
-    MK_TRY(write_file(server + kServiceAccountKey, pki::make_private_key() + "\n", 0600));
+    MK_TRY(write_file(server + kServiceAccountKey, pki::make_signing_key(pki::JwtAlgorithm::kRs256) + "\n",
+                      0600));
   MK_ASSIGN(const std::string signing, read_if_present(server + kServiceAccountKey));
   MK_ASSIGN(const std::string older, read_if_present(server + kOlderServiceAccountKeys));
   auto keys = read_account_keys(description, signing, older);

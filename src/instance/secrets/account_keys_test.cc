@@ -28,6 +28,10 @@ struct Server {
   instance::Options options;
 };
 
+AccountKeys rotated(AccountKeys keys) {
+  return with_new_key(std::move(keys), pki::make_private_key());
+}
+
 bool verifies(const AccountKeys& keys, const std::string& signing) {
   return pki::verify_jwt(keys.all(), pki::sign_jwt(signing, "{}")).ok();
 }
@@ -36,12 +40,12 @@ bool verifies(const AccountKeys& keys, const std::string& signing) {
 
 TEST_CASE("earlier service account keys verify until they are retired") {
   const auto first = Server().load().account_keys, foreign = Server().load().account_keys;
-  const auto second = with_new_key(first), third = with_new_key(second), retired = without_older_keys(third);
+  const auto second = rotated(first), third = rotated(second), retired = without_older_keys(third);
   CHECK(
       (verifies(third, first.signing) && verifies(third, second.signing) && verifies(third, third.signing)));
   CHECK((!verifies(retired, first.signing) && !verifies(retired, second.signing) &&
          verifies(retired, third.signing)));
-  const std::vector<AccountKeys> states{first, second, third, retired, with_new_key(retired)};
+  const std::vector<AccountKeys> states{first, second, third, retired, rotated(retired)};
   for (std::size_t i = 0; i < states.size(); ++i) {
     for (std::size_t j = 0; j < states.size(); ++j) CHECK(states[i].follows(states[j]) == (i > j));
     CHECK((!states[i].follows(foreign) && !foreign.follows(states[i])));
@@ -50,7 +54,7 @@ TEST_CASE("earlier service account keys verify until they are retired") {
 
 TEST_CASE("a start finds the rotated service account keys after a crash between two files") {
   const Server server;
-  const auto first = server.load().account_keys, second = with_new_key(first);
+  const auto first = server.load().account_keys, second = rotated(first);
   REQUIRE(write_file(server.path(instance::kAccountKeys), api::to_json(to_json(second)), 0600).ok());
   CHECK(server.load().account_keys.all() == second.all());
   CHECK(read_file(server.path(instance::kServiceAccountKey)).value() == second.signing + "\n");
@@ -60,7 +64,7 @@ TEST_CASE("a start finds the rotated service account keys after a crash between 
 
 TEST_CASE("a restore keeps the later service account keys, and a joining server gets them") {
   const Server server, other;
-  const auto first = server.load().account_keys, second = with_new_key(first);
+  const auto first = server.load().account_keys, second = rotated(first);
   const std::string original = instance::share_secrets(server.load(), server.options),
                     rotated = server.keep(second), retired = server.keep(without_older_keys(second));
   const Server restored;
