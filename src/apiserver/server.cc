@@ -25,6 +25,7 @@
 #include "auth/token_issuer.h"
 #include "bootstrap/api_endpoints.h"
 #include "bootstrap/bootstrapper.h"
+#include "bootstrap/cron_time_zones.h"
 #include "compaction.h"
 #include "component_statuses.h"
 #include "flow/flow_status.h"
@@ -149,6 +150,7 @@ class Server : public ApiServer {
   std::unique_ptr<Auditor> auditor_;  // nullptr: there is no audit log
   std::unique_ptr<Front> front_;
   std::map<std::string, std::unique_ptr<client::Client>> clients_;  // by user
+  std::unordered_set<std::string> cron_jobs_in_utc_;
   rt::BlockingPool reader_{1};
   // Separate pools, so that connections, lists and costly CEL expressions do not delay each other.
   rt::BlockingPool handshakes_{worker_count()}, encoders_{worker_count()}, evaluators_{worker_count()};
@@ -333,6 +335,7 @@ rt::Task<Result<void>> Server::start() {
   admission_->set_judge(std::move(images));
   registry_->quotas().start(loop_.executor());
   add_virtual_resources();
+  cron_jobs_in_utc_ = cron_jobs_in_utc(cacher_);
   // A cluster that was there before is served at once; /readyz tells when what it may lack is in place.
   const bool is_new = !cacher_.get(api::resources::kServices, api::Key("default", "kubernetes"));
   if (is_new) MK_CO_TRY(co_await bootstrap_with_others());
@@ -386,6 +389,7 @@ BootstrapOptions Server::bootstrap_options() {
   out.service_cidr = options_.service_cidr;
   out.port = options_.port;
   out.agent_settings = options_.agent_settings;
+  out.cron_jobs_in_utc = cron_jobs_in_utc_;
   // Once a start: whoever deletes the Service to make another one is not hindered.
   if (!in_place_ && options_.creates_dns_service) out.cluster_dns = options_.cluster_dns;
   auto servers = options_.servers != nullptr ? options_.servers->list() : std::vector<ServerInfo>();

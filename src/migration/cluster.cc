@@ -95,6 +95,7 @@ Result<Cluster> read_cluster(K3sStore& from, const AtRest& at_rest, const Cluste
   MK_TRY(each_object(
       from, at_rest, [&](const K3sEntry&, const K3sObject& object) { selection.see(object); }, other));
   selection.settle();
+  bool has_cron_jobs = false;
   const auto convert = [&](const K3sEntry& entry, K3sObject object) {
     const bool runs_here =
         object.is("pods") && !options.node.empty() && object.text("spec.nodeName") == options.node;
@@ -110,7 +111,7 @@ Result<Cluster> read_cluster(K3sStore& from, const AtRest& at_rest, const Cluste
     if (object.title() == "Service default/kubernetes")
       out.api_has_ipv6 = object.text("spec.clusterIP").find(':') != std::string_view::npos;
     if (object.is("runtimeclasses.node.k8s.io")) out.runtime_handlers[object.name()] = object.text("handler");
-    if (object.is("cronjobs.batch")) api::default_to_local_time(object.json);
+    has_cron_jobs = has_cron_jobs || object.is("cronjobs.batch");
     if (object.title() == "ConfigMap kube-system/local-path-config")
       if (const auto* text = api::object(object.json, "data").if_contains("config.json");
           text != nullptr && text->is_string())
@@ -121,6 +122,7 @@ Result<Cluster> read_cluster(K3sStore& from, const AtRest& at_rest, const Cluste
     out.changes.push_back(change_of(object, entry.created, entry.revision));
   };
   MK_TRY(each_object(from, at_rest, convert, [](const std::string&, const std::string&) {}));
+  if (has_cron_jobs) out.create({api::kMigrations, api::cron_jobs_migration()});  // they keep local time
   out.components = selection.components();
   out.served_names = selection.served_names();
   out.remarks.notes = selection.idle();

@@ -220,8 +220,9 @@ TEST_CASE("a CronJob from k3s keeps running in local time") {
   } from;
   const auto cluster = migration::read_cluster(from, migration::AtRest());
   REQUIRE(cluster.ok());
-  REQUIRE(cluster->changes.size() == 1);
+  REQUIRE(cluster->changes.size() == 2);
+  CHECK(cluster->changes[1].key == "migrations//cronjob-time-zones");
   const auto stored = store::unpack(cluster->changes[0].value);
   REQUIRE(stored.ok());
-  CHECK(stored->view().find(R"("mk.io/default-time-zone":"Local")") != std::string_view::npos);
+  CHECK(stored->view().find("annotations") == std::string_view::npos);
 }

@@ -9,17 +9,22 @@
 #include <vector>
 
 #include "mk/api/json.h"
+#include "mk/api/types.h"
 #include "mk/base/result.h"
 
 namespace mk::api {
 
 using Seconds = std::chrono::sys_seconds;  // UTC
 
-// An annotation of CronJobs without spec.timeZone: "Local" for the server's time zone, "UTC" or absent for
-// UTC. The API server sets it on new CronJobs, so those that an earlier release stored keep their times.
+// An annotation of CronJobs without spec.timeZone: "UTC", or "Local" or absent for the leader's time zone.
 inline constexpr char kDefaultTimeZoneAnnotation[] = "mk.io/default-time-zone";
-// Sets it to "Local", unless the CronJob has the annotation or a time zone.
-void default_to_local_time(Json& cron);
+// A store without this entry, which no API shows, is from a release in which the absence of the annotation
+// meant UTC.
+inline const Gvr kMigrations{"", "v1", "migrations"};
+inline constexpr char kCronJobsMigration[] = "cronjob-time-zones";
+inline Json cron_jobs_migration() {
+  return JsonObject{{"metadata", JsonObject{{"name", kCronJobsMigration}}}};
+}
 
 // A time zone of the system's database (/usr/share/zoneinfo, TZif: RFC 8536), or else of the one that comes
 // with mk.

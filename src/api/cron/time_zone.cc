@@ -214,13 +214,6 @@ Result<TimeZone> TimeZone::load(std::string_view name) {
   return zone;
 }
 
-void default_to_local_time(Json& cron) {
-  if (find(cron, "spec.timeZone") != nullptr) return;
-  JsonObject annotations = object(cron, "metadata.annotations");
-  annotations.emplace(kDefaultTimeZoneAnnotation, "Local");
-  set(cron, "metadata.annotations", std::move(annotations));
-}
-
 TimeZone TimeZone::local() {
   const char* variable = std::getenv("TZ");
   std::string_view name = variable != nullptr ? variable : "/etc/localtime";

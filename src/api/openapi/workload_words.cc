@@ -140,7 +140,7 @@ schedule|The times to run, as minute, hour, day of the month, month and day of t
 startingDeadlineSeconds|A run that cannot start within this many seconds of its time is skipped. By default there is no deadline.
 successfulJobsHistoryLimit|The number of successful Jobs that are kept. Default: 3.
 suspend|While this is true, no new Jobs are created. Running Jobs continue. Default: false.
-timeZone|The time zone of the schedule, for example Europe/Berlin. Default: the zone of the leading server if the annotation mk.io/default-time-zone is Local, as in new CronJobs; otherwise UTC.
+timeZone|The time zone of the schedule, for example Europe/Berlin. Default: the zone of the leader, or UTC if the annotation mk.io/default-time-zone is UTC.
 batch.v1.JobTemplateSpec|
 metadata|The labels and annotations that each Job gets.
 spec|The specification of each Job.

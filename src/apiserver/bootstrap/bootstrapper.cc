@@ -1,5 +1,6 @@
 #include "bootstrap/bootstrapper.h"
 
+#include "bootstrap/cron_time_zones.h"
 #include "bootstrap/objects.h"
 #include "bootstrap/policy.h"
 #include "mk/api/endpoints.h"
@@ -244,18 +245,19 @@ rt::Task<Result<void>> put_api_endpoints(Registry& registry, BootstrapOptions op
 
 rt::Task<Result<void>> bootstrap(Registry& registry, BootstrapOptions options, DefaultObjects defaults) {
   // Namespaces first: the rest lives in them.
-  std::vector<rt::Task<Result<void>>> namespaces, rest;
+  std::vector<rt::Task<Result<void>>> first, rest;
   for (auto& object : defaults.objects) {
-    const bool first = api::str(object, "kind") == "Namespace";
-    (first ? namespaces : rest).push_back(ensure(registry, std::move(object)));
+    auto& turn = api::str(object, "kind") == "Namespace" ? first : rest;
+    turn.push_back(ensure(registry, std::move(object)));
   }
   for (auto& object : defaults.policy) rest.push_back(ensure_policy(registry, std::move(object)));
   rest.push_back(put_service_cidr(registry, kubernetes_service_cidr(options)));
   rest.push_back(ensure(registry, kubernetes_service(options)));
   rest.push_back(ensure_dns_service(registry, options.cluster_dns));
   rest.push_back(put_api_endpoints(registry, options));
+  first.push_back(keep_cron_jobs_in_utc(registry.cacher(), options.cron_jobs_in_utc));
   // Side by side, so that they share the store's syncs.
-  MK_CO_TRY(co_await rt::all(std::move(namespaces)));
+  MK_CO_TRY(co_await rt::all(std::move(first)));
   MK_CO_TRY(co_await rt::all(std::move(rest)));
   MK_CO_TRY(co_await repair_claims(registry));
   kLog.info("the cluster's default objects are in place");

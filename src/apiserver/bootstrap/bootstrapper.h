@@ -2,6 +2,7 @@
 
 #include <map>
 #include <set>
+#include <unordered_set>
 
 #include "mk/base/ip.h"
 #include "registry/registry.h"
@@ -16,6 +17,7 @@ struct BootstrapOptions {
   std::set<std::string> peer_ports;  // of the servers; published so that no Service gets rules for them
   std::map<std::string, std::string> agent_settings;  // labels of these endpoints
   std::vector<std::string> cluster_dns;  // addresses of the Service kube-dns; none: it is not made
+  std::unordered_set<std::string> cron_jobs_in_utc;  // see cron_time_zones.h
 };
 
 // What every cluster has and no option changes: bootstrap_objects() and bootstrap_policy(). To read them

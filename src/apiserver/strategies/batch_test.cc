@@ -1,5 +1,6 @@
 // Jobs and CronJobs through the whole registry, which applies defaults before the strategy prepares an
 // object.
+#include "bootstrap/cron_time_zones.h"
 #include "mk/api/cron.h"
 #include "testing/test_api.h"
 
@@ -36,13 +37,32 @@ TEST_CASE("a Job without labels gets those of its pods with the generated ones")
   CHECK(api::object(job("name: own, labels: {app: pi}").json(), "metadata.labels").size() == 1);
 }
 
-TEST_CASE("a new CronJob is marked for local time, and a replacement keeps the mark") {
+TEST_CASE("a CronJob gets no annotation, and a replacement keeps only that for UTC") {
   TestApi api;
-  CHECK(zone_of(api.create(cron("name: a"))) == "Local");
-  CHECK(zone_of(api.update(TestApi::yaml(cron("name: a")))) == "Local");
+  CHECK(zone_of(api.create(cron("name: a"))).empty());
   CHECK(zone_of(api.create(cron("name: b, annotations: {mk.io/default-time-zone: UTC}"))) == "UTC");
   CHECK(zone_of(api.update(TestApi::yaml(cron("name: b")))) == "UTC");
-  CHECK(zone_of(api.create(cron("name: c", "timeZone: Asia/Tokyo, "))).empty());
-  CHECK(zone_of(api.update(TestApi::yaml(cron("name: c")))) == "Local");
+  CHECK(zone_of(api.update(TestApi::yaml(cron("name: b", "timeZone: Asia/Tokyo, ")))).empty());
+  CHECK(zone_of(api.create(cron("name: c, annotations: {mk.io/default-time-zone: Local}"))) == "Local");
+  CHECK(zone_of(api.update(TestApi::yaml(cron("name: c")))).empty());
   CHECK_FALSE(api.try_create(cron("name: d, annotations: {mk.io/default-time-zone: Asia/Tokyo}")).ok());
+}
+
+TEST_CASE("the CronJobs of the earliest releases stay in UTC, and later ones get no annotation") {
+  TestApi api;
+  const auto stored_zone = [&api](const char* name) {
+    return zone_of(api.registry().cacher().get({"batch", "v1", "cronjobs"}, api::Key("default", name)));
+  };
+  api.create(cron("name: old"));
+  api.create(cron("name: zoned", "timeZone: Asia/Tokyo, "));
+  api.create(cron("name: local, annotations: {mk.io/default-time-zone: Local}"));
+  for (const std::string name : {"first", "second"}) {
+    api.restart();
+    const auto found = cron_jobs_in_utc(api.registry().cacher());
+    api.create(cron("name: " + name));  // the server accepts writes before it has annotated the others
+    REQUIRE(api.run(keep_cron_jobs_in_utc(api.registry().cacher(), found)).ok());
+  }
+  CHECK(stored_zone("old") == "UTC");
+  CHECK(stored_zone("local") == "Local");
+  for (const char* name : {"zoned", "first", "second"}) CHECK(stored_zone(name).empty());
 }

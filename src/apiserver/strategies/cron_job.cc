@@ -55,17 +55,12 @@ class CronJobStrategy : public WorkloadStrategy {
     default_to(spec, "jobTemplate.metadata", api::JsonObject());
   }
 
-  void prepare_for_create(const WriteContext& context, Json& cron) const override {
-    WorkloadStrategy::prepare_for_create(context, cron);
-    api::default_to_local_time(cron);
-  }
-
   // A client that replaces the object does not know the annotation, and must not move the schedule.
   void prepare_for_update(const WriteContext& context, Json& cron, const Json& old) const override {
     WorkloadStrategy::prepare_for_update(context, cron, old);
-    if (const Json* zone = default_time_zone(old))
+    if (const Json* zone = default_time_zone(old);
+        zone && *zone == "UTC" && !api::find(cron, "spec.timeZone"))
       ensure_object(cron, "metadata.annotations").as_object().emplace(api::kDefaultTimeZoneAnnotation, *zone);
-    if (api::find(old, "spec.timeZone")) api::default_to_local_time(cron);
   }
 
   void warn(const Json& cron, std::vector<std::string>& warnings) const override {

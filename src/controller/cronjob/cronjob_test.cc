@@ -219,19 +219,21 @@ TEST_CASE("a CronJob whose status was not written takes its Job up again") {
   CHECK(active(world) == 1);
 }
 
-TEST_CASE("a CronJob without a time zone uses the server's only if it is marked so") {
+TEST_CASE("a CronJob without a time zone uses the server's unless it is marked for UTC") {
   const auto tokyo = *api::TimeZone::load("Asia/Tokyo");
   const auto next = [&tokyo](const api::Object& object) {
     cronjob::Due out;
     REQUIRE(!cronjob::due(object, cronjob::seconds_of(*rt::parse_time("2026-01-01T01:00:00Z")), out, tokyo));
     return time(out.next);
   };
-  const auto marked = [](const char* spec) { return cron(spec).with(api::default_to_local_time); };
-  CHECK(next(cron("{schedule: '0 12 * * *'}")) == "2026-01-01T12:00:00Z");
-  CHECK(next(marked("{schedule: '0 12 * * *'}")) == "2026-01-01T03:00:00Z");
-  CHECK(next(marked("{schedule: '0 12 * * *', timeZone: Europe/Berlin}")) == "2026-01-01T11:00:00Z");
-  CHECK(next(marked("{schedule: 'CRON_TZ=Europe/Berlin 0 12 * * *'}")) == "2026-01-01T11:00:00Z");
-  CHECK(next(marked("{schedule: 'TZ=UTC 0 12 * * *'}")) == "2026-01-01T12:00:00Z");
+  const auto in_utc = [](api::Json& json) {
+    api::set(json, "metadata.annotations", api::JsonObject{{api::kDefaultTimeZoneAnnotation, "UTC"}});
+  };
+  CHECK(next(cron("{schedule: '0 12 * * *'}").with(in_utc)) == "2026-01-01T12:00:00Z");
+  CHECK(next(cron("{schedule: '0 12 * * *'}")) == "2026-01-01T03:00:00Z");
+  CHECK(next(cron("{schedule: '0 12 * * *', timeZone: Europe/Berlin}")) == "2026-01-01T11:00:00Z");
+  CHECK(next(cron("{schedule: 'CRON_TZ=Europe/Berlin 0 12 * * *'}")) == "2026-01-01T11:00:00Z");
+  CHECK(next(cron("{schedule: 'TZ=UTC 0 12 * * *'}")) == "2026-01-01T12:00:00Z");
 }
 
 TEST_CASE("a CronJob that replaces does not replace the Job of the same time") {
@@ -266,12 +268,12 @@ TEST_CASE("the controller takes the local time zone from its process") {
   auto json = every_minute(world);
   const auto minute = (rt::unix_seconds(world.clock.now()) / 60 + 31) % 60;
   api::set(json, "spec.schedule", api::text(std::to_string(minute) + " * * * *"));
-  api::set(json, "metadata.uid", "old");
-  api::set(json, "metadata.name", "old");
-  world.server.put(kCronJobs, json);
   api::set(json, "metadata.uid", "new");
   api::set(json, "metadata.name", "new");
-  api::default_to_local_time(json);
+  world.server.put(kCronJobs, json);
+  api::set(json, "metadata.uid", "old");
+  api::set(json, "metadata.name", "old");
+  api::set(json, "metadata.annotations", api::JsonObject{{api::kDefaultTimeZoneAnnotation, "UTC"}});
   world.server.put(kCronJobs, json);
   world.settle(61s);
   REQUIRE(world.server.all(kJobs).size() == 1);

@@ -61,7 +61,7 @@ std::optional<Refusal> due(const api::Object& cron, Seconds now, Due& out, const
     }
     out.zone = std::move(zone).value();
   }
-  const bool is_local = zone_name.empty() && cron.annotation(api::kDefaultTimeZoneAnnotation) == "Local";
+  const bool is_local = zone_name.empty() && cron.annotation(api::kDefaultTimeZoneAnnotation) != "UTC";
   const api::TimeZone& zone = is_local ? local : out.zone;
   auto since = seconds_in(view.status().last_schedule_time())
                    .value_or(seconds_in(view.metadata().creation_timestamp()).value_or(now));

@@ -23,9 +23,6 @@ all kinds:
 # ---------------------------------------------------------------------------------------------------------------------------
 
 core, apps and batch:
-  - reason: mk marks new CronJobs for local time, because those of earlier releases stay in UTC. The manual describes the annotation.
-    place: metadata\.annotations
-    mk: '^("Local"|\{"mk.io/default-time-zone": "Local"\})$'
   - reason: Since 1.35 a bound pod cannot be nominated for a node (ClearingNominatedNodeNameAfterBinding).
     mk: may not be set on pods that are already bound to a node
     place: ^(code|causes)$
