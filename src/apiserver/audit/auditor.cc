@@ -49,6 +49,7 @@ rt::Task<> Auditor::follow(Call& call) {
   AuditedRequest request;
   request.asked = attributes_of(call.info, call.user);
   if (call.impersonator) request.impersonated = std::exchange(request.asked.user, *call.impersonator);
+  request.impersonation_constraint = call.impersonation_constraint;
   request.audit_id = call.audit_id;
   request.uri = sent.target;
   request.user_agent = sent.headers.get("User-Agent");

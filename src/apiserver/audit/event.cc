@@ -52,6 +52,9 @@ AuditEvent::AuditEvent(const AuditedRequest& request, const AuditRule& rule, rt:
   head_["verb"] = api::text(request.asked.verb);
   head_["user"] = user_json(request.asked.user);
   if (request.impersonated) head_["impersonatedUser"] = user_json(*request.impersonated);
+  if (!request.impersonation_constraint.empty())
+    head_["authenticationMetadata"] =
+        api::JsonObject{{"impersonationConstraint", api::text(request.impersonation_constraint)}};
   head_["sourceIPs"] = request.source_addresses;
   if (!request.user_agent.empty()) head_["userAgent"] = api::text(request.user_agent);
   if (about_resource_) head_["objectRef"] = object_reference(request.asked);

@@ -14,6 +14,7 @@ namespace mk::apiserver {
 struct AuditedRequest {
   Attributes asked;                      // its user: who is there, even if it speaks as somebody else
   std::optional<UserInfo> impersonated;  // as whom
+  std::string impersonation_constraint;
   std::string audit_id, uri, user_agent;
   api::JsonArray source_addresses;
 };

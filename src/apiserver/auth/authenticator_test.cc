@@ -252,27 +252,28 @@ TEST_CASE("impersonation") {
   PolicyCluster cluster;
   auto authorizer = make_authorizer(cluster.cacher);
   const UserInfo root = user("root", {"system:masters"}), ann = user("ann");
+  const RequestInfo request = parse_request("GET", "/api/v1/pods");
   net::Headers none, headers, group_only, account;
-  CHECK_FALSE(impersonate(ann, none, *authorizer)->has_value());
+  CHECK_FALSE(impersonate(ann, request, none, *authorizer)->has_value());
   headers.set("Impersonate-User", "bob");
   headers.add("impersonate-group", "dev");
   headers.add("Impersonate-Extra-acme.com%2Fscope", "a");
   headers.add("Impersonate-Uid", "7");
-  auto bob = impersonate(root, headers, *authorizer);
+  auto bob = impersonate(root, request, headers, *authorizer);
   REQUIRE(bob.ok());
-  CHECK((*bob)->name == "bob");
-  CHECK((*bob)->uid == "7");
-  CHECK((*bob)->groups == std::vector<std::string>{"dev", "system:authenticated"});
-  CHECK((*bob)->extra["acme.com/scope"] == std::vector<std::string>{"a"});
-  auto refused = impersonate(ann, headers, *authorizer);
+  CHECK((*bob)->user.name == "bob");
+  CHECK((*bob)->user.uid == "7");
+  CHECK((*bob)->user.groups == std::vector<std::string>{"dev", "system:authenticated"});
+  CHECK((*bob)->user.extra["acme.com/scope"] == std::vector<std::string>{"a"});
+  auto refused = impersonate(ann, request, headers, *authorizer);
   REQUIRE_FALSE(refused.ok());
   CHECK(refused.error().message() ==
         "users \"bob\" is forbidden: User \"ann\" cannot impersonate resource \"users\" in API group \"\" at "
         "the cluster scope");
   group_only.set("Impersonate-Group", "dev");
-  CHECK(impersonate(root, group_only, *authorizer).error().is(Reason::kBadRequest));
+  CHECK(impersonate(root, request, group_only, *authorizer).error().is(Reason::kBadRequest));
   account.set("Impersonate-User", "system:serviceaccount:ns:sa");
-  CHECK((*impersonate(root, account, *authorizer))->in_group("system:serviceaccounts:ns"));
+  CHECK((*impersonate(root, request, account, *authorizer))->user.in_group("system:serviceaccounts:ns"));
   cluster.put(R"(
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -288,8 +289,66 @@ subjects: [{kind: User, name: ann}]
 )");
   net::Headers just_bob;
   just_bob.set("Impersonate-User", "bob");
-  CHECK(impersonate(ann, just_bob, *authorizer).ok());
-  CHECK_FALSE(impersonate(ann, headers, *authorizer).ok());  // not the group
+  CHECK(impersonate(ann, request, just_bob, *authorizer).ok());
+  CHECK_FALSE(impersonate(ann, request, headers, *authorizer).ok());  // not the group
+}
+
+TEST_CASE("constrained impersonation needs a right for the identity and one for the request") {
+  PolicyCluster cluster;
+  auto authorizer = make_authorizer(cluster.cacher);
+  cluster.put(R"(
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: deputy}
+rules:
+- {apiGroups: [authentication.k8s.io], resources: [users], resourceNames: [bob], verbs: ["impersonate:user-info"]}
+- {apiGroups: [authentication.k8s.io], resources: [groups, userextras/scope, userextras/acme.com/scope], verbs: ["impersonate:user-info"]}
+- {apiGroups: [authentication.k8s.io], resources: [serviceaccounts], verbs: ["impersonate:serviceaccount"]}
+- {apiGroups: [authentication.k8s.io], resources: [nodes], verbs: ["impersonate:associated-node"]}
+- {apiGroups: [authentication.k8s.io], resources: [nodes], resourceNames: [n3], verbs: ["impersonate:arbitrary-node"]}
+- apiGroups: [""]
+  resources: [pods]
+  verbs: ["impersonate-on:user-info:list", "impersonate-on:serviceaccount:get", "impersonate-on:associated-node:list",
+          "impersonate-on:arbitrary-node:list"]
+)");
+  cluster.put(R"(
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: deputy}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: deputy}
+subjects: [{kind: ServiceAccount, name: sa, namespace: ns}]
+)");
+  UserInfo deputy = user("system:serviceaccount:ns:sa");
+  deputy.extra["authentication.kubernetes.io/node-name"] = {"n1"};
+  struct Case {
+    const char *path, *user, *header, *value, *wanted;
+  };
+  const char *pods = "/api/v1/pods", *pod = "/api/v1/namespaces/a/pods/b";
+  const Case cases[] = {
+      {pods, "bob", "", "", "impersonate:user-info system:authenticated"},
+      {pods, "bob", "Impersonate-Group", "dev", "impersonate:user-info dev,system:authenticated"},
+      {pods, "bob", "Impersonate-Extra-acme.com%2Fscope", "a", "impersonate:user-info system:authenticated"},
+      {pods, "bob", "Impersonate-Extra-scope", "a", "refused"},
+      {pods, "bob", "Impersonate-Group", "system:masters", "refused"},
+      {pods, "bob", "Impersonate-Uid", "7", "refused"},
+      {pods, "eve", "", "", "refused"},
+      {pod, "bob", "", "", "refused"},
+      {"/api/v1/secrets", "bob", "", "", "refused"},
+      {pod, "system:serviceaccount:a:b", "", "",
+       "impersonate:serviceaccount system:serviceaccounts,system:serviceaccounts:a,system:authenticated"},
+      {pod, "system:serviceaccount:a:b", "Impersonate-Group", "dev", "refused"},
+      {pods, "system:serviceaccount:a:b", "", "", "refused"},
+      {pods, "system:node:n1", "", "", "impersonate:associated-node system:nodes,system:authenticated"},
+      {pods, "system:node:n2", "", "", "refused"},
+      {pods, "system:node:n3", "", "", "impersonate:arbitrary-node system:nodes,system:authenticated"}};
+  for (const Case& each : cases) {
+    INFO(each.path << " as " << each.user << " " << each.header);
+    net::Headers headers;
+    headers.set("Impersonate-User", each.user);
+    if (*each.header != '\0') headers.set(each.header, each.value);
+    const auto got = impersonate(deputy, parse_request("GET", each.path), headers, *authorizer);
+    CHECK((got.ok() ? (*got)->constraint + " " + join((*got)->user.groups, ",") : "refused") == each.wanted);
+  }
 }
 
 TEST_CASE("what a server may choose about tokens and nobody") {

@@ -161,8 +161,10 @@ rt::Task<Result<void>> Front::identify(Call& call) {
   MK_CO_ASSIGN(call.user, std::move(user));
   if (const auto& certificate = exchange.client_certificate())
     parts_.metrics.certificate_shown(certificate->not_after - rt::unix_seconds(parts_.clock.now()));
-  MK_CO_ASSIGN(auto other, impersonate(call.user, exchange.request().headers, parts_.authorizer));
-  if (other) call.impersonator = std::exchange(call.user, std::move(*other));
+  MK_CO_ASSIGN(auto other, impersonate(call.user, call.info, exchange.request().headers, parts_.authorizer));
+  if (!other) co_return ok();
+  call.impersonator = std::exchange(call.user, std::move(other->user));
+  call.impersonation_constraint = std::move(other->constraint);
   co_return ok();
 }
 

@@ -36,6 +36,7 @@ struct Call {
   const net::Query query;  // the options; selectors and `watch` are only in `info`
   UserInfo user;
   std::optional<UserInfo> impersonator;
+  std::string impersonation_constraint;
   ResourceRef resource;
   Accepted accepted;
   std::string audit_id;
