@@ -66,6 +66,14 @@ void read_subject(const X509_NAME* subject, std::string& common_name,
   }
 }
 
+std::vector<std::string> read_uids(const X509_NAME* subject) {
+  std::vector<std::string> out;
+  const Handle<ASN1_OBJECT, ASN1_OBJECT_free> uid(OBJ_txt2obj("1.3.6.1.4.1.57683.2", 1));
+  for (int at = -1; (at = X509_NAME_get_index_by_OBJ(subject, uid.get(), at)) >= 0;)
+    out.push_back(utf8(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at))));
+  return out;
+}
+
 Result<GeneralNames> general_names(const CertificateRequest& request) {
   GeneralNames names(GENERAL_NAMES_new());
   for (const auto& dns : request.dns_names) {

@@ -18,6 +18,7 @@ using Extensions = std::unique_ptr<STACK_OF(X509_EXTENSION), FreeExtensions>;
 Result<void> write_subject(X509_NAME* subject, const CertificateRequest& request);
 void read_subject(const X509_NAME* subject, std::string& common_name,
                   std::vector<std::string>& organizations);
+std::vector<std::string> read_uids(const X509_NAME* subject);
 
 Result<GeneralNames> general_names(const CertificateRequest& request);
 void read_general_names(const GENERAL_NAMES* names, std::vector<std::string>& dns,

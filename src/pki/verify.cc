@@ -83,6 +83,7 @@ Result<CertificateInfo> parse_certificate(const std::string& pem) {
   X509* const leaf = chain.front().get();
   CertificateInfo info;
   read_subject(X509_get_subject_name(leaf), info.common_name, info.organizations);
+  info.uids = read_uids(X509_get_subject_name(leaf));
   const GeneralNames names(
       static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(leaf, NID_subject_alt_name, nullptr, nullptr)));
   read_general_names(names.get(), info.dns_names, info.ip_addresses);

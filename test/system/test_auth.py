@@ -1,6 +1,7 @@
 """Who may do what: anonymous, bearer tokens, client certificates, RBAC, and nodes."""
 
 import base64
+import json
 import os
 import subprocess
 import tempfile
@@ -131,6 +132,24 @@ class Authorization(OnSharedCluster):
         self.assertEqual(kubelet.request("GET", "/pods").status, 403)
         for credentials in (self.cluster.credentials().nobody(), self.cluster.credentials().with_token("bad")):
             self.assertEqual(Client(self.cluster.host.address, KUBELET_PORT, credentials).request("GET", "/metrics").status, 401)
+
+    def test_a_client_certificate_can_name_a_uid(self):
+        folder, tls = self.cluster.host.folder, self.cluster.data + "/server/tls/"
+
+        def review(*uids):
+            with open(folder + "/uid.cnf", "w", encoding="ascii") as out:
+                names = "".join(f"{number}.1.3.6.1.4.1.57683.2 = {uid}\n" for number, uid in enumerate(uids))
+                out.write(f"[req]\nprompt = no\ndistinguished_name = name\n[name]\nCN = ann\n{names}")
+            self.cluster.host.run("openssl", "req", "-x509", "-config", folder + "/uid.cnf", "-newkey", "ed25519", "-noenc",
+                                  "-CA", tls + "ca.crt", "-CAkey", tls + "ca.key", "-addext", "extendedKeyUsage=clientAuth",
+                                  "-keyout", folder + "/uid.key", "-out", folder + "/uid.crt")
+            return json.loads(self.cluster.host.run(
+                "curl", "-s", "--cacert", tls + "ca.crt", "--cert", folder + "/uid.crt", "--key", folder + "/uid.key", "--json",
+                '{"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"}',
+                "https://127.0.0.1:6443/apis/authentication.k8s.io/v1/selfsubjectreviews").stdout)
+
+        self.assertEqual(review("ann-7")["status"]["userInfo"]["uid"], "ann-7")
+        self.assertEqual(review("ann-7", "ann-8")["code"], 401)
 
     def test_the_machines_logs_and_the_kubelets_settings_are_for_those_who_may(self):
         host = self.cluster.host

@@ -33,6 +33,7 @@ struct CertificateRequest {
 struct CertificateInfo {
   std::string common_name;
   std::vector<std::string> organizations;
+  std::vector<std::string> uids;  // Kubernetes' attribute 1.3.6.1.4.1.57683.2 of the subject
   std::vector<std::string> dns_names, ip_addresses;
   bool client_auth = false, server_auth = false, is_ca = false;
   std::int64_t not_before = 0, not_after = 0;

@@ -30,8 +30,14 @@ Error node_removed() {
                std::string("Unauthorized: this machine ") + kRemovedFromCluster + ". " + advice::rejoin());
 }
 
-UserInfo certificate_user(const pki::CertificateInfo& certificate) {
+Result<UserInfo> certificate_user(const pki::CertificateInfo& certificate) {
   UserInfo user;
+  if (!certificate.uids.empty()) {
+    if (certificate.uids.size() > 1 || certificate.uids.front().empty())
+      return Error(Reason::kUnauthorized,
+                   "Unauthorized: a client certificate may have one UID, which must not be empty");
+    user.uid = certificate.uids.front();
+  }
   user.name = certificate.common_name;
   user.groups = certificate.organizations;
   user.extra["authentication.kubernetes.io/credential-id"] = {"X509SHA256=" + certificate.sha256};
