@@ -130,6 +130,7 @@ bool set_definition_condition(Json& definition, std::string_view type, std::stri
   const bool turned = api::str(*found, "status") != status;
   const Json* since = api::find(*found, "lastTransitionTime");
   made["lastTransitionTime"] = turned || since == nullptr ? api::text(now) : *since;
+  if (const Json* observed = api::find(*found, "observedGeneration")) made["observedGeneration"] = *observed;
   if (found->get_object() == made) return false;
   *found = std::move(made);
   api::set(definition, "status.conditions", std::move(conditions));
