@@ -33,16 +33,6 @@ TEST_CASE("volumes of images are pulled as containers' images are") {
   CHECK(api::str(volumes[2], "image.pullPolicy") == "Never");
 }
 
-TEST_CASE("a pod's own resources count the huge pages of its containers") {
-  const Json pod = completed(
-      pod_with("resources: {limits: {cpu: 2, memory: 1Gi}}, containers: [{name: a, image: a, resources: "
-               "{requests: {cpu: 1}}}, {name: b, image: b, resources: {requests: {cpu: 500m}, limits: "
-               "{hugepages-2Mi: 2Mi, cpu: 1}}}]"));
-  CHECK(*api::find(pod, "spec.resources") ==
-        TestCluster::parse("{limits: {cpu: '2', memory: 1Gi, hugepages-2Mi: 2Mi}, requests: {cpu: 1500m, "
-                           "memory: 1Gi, hugepages-2Mi: 2Mi}}"));
-}
-
 TEST_CASE("resources are counted in thousandths") {
   const Json pod = completed(pod_with(
       "containers: [{name: a, image: a, resources: {limits: {cpu: '0.0001'}, requests: {cpu: 50u}}}]"));

@@ -32,31 +32,43 @@ void default_host_ports(Json& spec) {
   }
 }
 
-// A pod that says something of its resources as a whole has the huge pages of its containers, which cannot be
-// overcommitted.
-void default_pod_huge_pages(Json& spec) {
-  Json* resources = edit(spec, "resources");
-  if (resources == nullptr) return;
-  const api::JsonObject requests = api::object(*resources, "requests");
-  if (requests.empty() && api::object(*resources, "limits").empty()) return;
-  for (const auto& [name, amount] : pod_container_limits(spec)) {
-    if (!is_hugepages(name) || requests.contains(name)) continue;
-    if (!api::find(*resources, "limits")) api::set(*resources, "limits", api::JsonObject());
-    edit(*resources, "limits")->as_object().emplace(name, api::text(amount.str()));
+// Huge pages cannot be overcommitted, so a pod has those of its containers.
+void default_pod_huge_pages(const Json& spec, const api::JsonObject& requests, api::JsonObject& limits) {
+  for (const auto& [name, amount] : pod_container_limits(spec))
+    if (is_hugepages(name) && !requests.contains(name)) limits.emplace(name, api::text(amount.str()));
+}
+
+// What the containers ask for, or else the pod's limits.
+void default_pod_requests(const Json& spec, api::JsonObject& requests, const api::JsonObject& limits) {
+  for (const auto& [name, amount] : pod_container_requests(spec))
+    if (name == "cpu" || name == "memory") requests.emplace(name, api::text(amount.str()));
+  for (const auto& limit : limits) requests.emplace(limit.key(), limit.value());
+}
+
+// A resource that every container limits is limited for the pod too, at least to the pod's request.
+void default_pod_limits(const Json& spec, const api::JsonObject& requests, api::JsonObject& limits) {
+  const ResourceList sums = pod_container_limits(spec);
+  for (const auto& [name, request] : read_resources(requests)) {
+    if (limits.contains(name) || !sums.contains(name)) continue;
+    const auto is_limited = [&resource = name](const Json& container) {
+      return api::object(container, "resources.limits").contains(resource);
+    };
+    if (std::ranges::all_of(api::list(spec, "containers"), is_limited) &&
+        std::ranges::all_of(api::list(spec, "initContainers"), is_limited))
+      limits[name] = api::text(std::max(request, sums.at(name)).str());
   }
 }
 
-// Requests of the whole pod that are not given: what its containers ask for, or else the pod's limits.
-void default_pod_requests(Json& spec) {
-  Json* resources = edit(spec, "resources");
-  if (resources == nullptr || api::object(*resources, "limits").empty()) return;
-  if (!api::find(*resources, "requests")) api::set(*resources, "requests", api::JsonObject());
-  auto& requests = edit(*resources, "requests")->as_object();
-  for (const auto& [name, amount] : pod_container_requests(spec)) {
-    const bool supported = name == "cpu" || name == "memory";
-    if (supported && !requests.contains(name)) requests[name] = api::text(amount.str());
-  }
-  default_requests(*resources);
+// It runs after mutating admission, so that injected containers count.
+void default_pod_resources(Json& spec) {
+  api::JsonObject requests = api::object(spec, "resources.requests"),
+                  limits = api::object(spec, "resources.limits");
+  if (requests.empty() && limits.empty()) return;
+  default_pod_huge_pages(spec, requests, limits);
+  default_pod_requests(spec, requests, limits);
+  default_pod_limits(spec, requests, limits);
+  api::set(spec, "resources.requests", std::move(requests));
+  if (!limits.empty()) api::set(spec, "resources.limits", std::move(limits));
 }
 
 void set_gated_condition(Json& pod, std::string_view now) {
@@ -85,8 +97,6 @@ class PodStrategy : public Strategy {
         if (Json* resources = edit(container, "resources")) default_requests(*resources);
       }
     }
-    default_pod_huge_pages(spec);
-    default_pod_requests(spec);
     if (api::flag(spec, "hostNetwork")) default_host_ports(spec);
     drop_init_container_annotations(pod);
     default_pod_status(pod);
@@ -94,6 +104,7 @@ class PodStrategy : public Strategy {
 
   void prepare_for_create(const WriteContext& context, Json& pod) const override {
     set_defaults(pod);  // the class of a pod depends on requests that come from limits
+    default_pod_resources(*edit(pod, "spec"));
     pod.as_object()["status"] = api::JsonObject{{"phase", "Pending"}};
     api::set(pod, "status.qosClass", api::text(qos_class(*api::find(pod, "spec"))));
     drop_stop_signals(*edit(pod, "spec"), Json());
@@ -111,6 +122,8 @@ class PodStrategy : public Strategy {
     if (Json* spec = edit(pod, "spec")) drop_stop_signals(*spec, value_at(old, "spec"));
     if (context.subresource == "ephemeralcontainers") return keep_only_ephemeral_containers(pod, old);
     if (context.subresource == "resize") return keep_only_resize(pod, old);
+    // An older client drops the field.
+    if (!api::find(pod, "spec.resources")) copy_field(pod, old, "spec.resources");
     Strategy::prepare_for_update(context, pod, old);
     if (context.subresource == "status") keep_pod_status_fields(pod, old);
   }

@@ -347,6 +347,38 @@ TEST_CASE("resize reaches init containers and the pod as a whole") {
         Texts{"spec.resources: Forbidden: pod-level resources cannot be removed"});
 }
 
+TEST_CASE("a new pod's own resources get the defaults of Kubernetes 1.37") {
+  const char* limited = "{name: a, image: x, resources: {limits: {cpu: '1', memory: 1Gi}}}";
+  const std::tuple<const char*, std::string, const char*, const char*> cases[] = {
+      {"{}", limited, "{}", "Guaranteed"},
+      {"{limits: {cpu: '2', memory: 2Gi}}", "{name: a, image: x, resources: {requests: {cpu: 500m}}}",
+       "{limits: {cpu: '2', memory: 2Gi}, requests: {cpu: 500m, memory: 2Gi}}", "Burstable"},
+      {"{limits: {cpu: '2', memory: 1Gi}}",
+       "{name: a, image: x, resources: {limits: {hugepages-2Mi: 2Mi, cpu: '1'}}}",
+       "{limits: {cpu: '2', memory: 1Gi, hugepages-2Mi: 2Mi}, requests: {cpu: '1', memory: 1Gi, "
+       "hugepages-2Mi: 2Mi}}",
+       "Burstable"},
+      {"{requests: {cpu: '2'}}", limited,
+       "{limits: {cpu: '2', memory: 1Gi}, requests: {cpu: '2', memory: 1Gi}}", "Guaranteed"},
+      {"{requests: {cpu: '2'}}", std::string(limited) + ", {name: b, image: x}",
+       "{requests: {cpu: '2', memory: 1Gi}}", "Burstable"}};
+  for (const auto& [given, containers, wanted, qos] : cases) {
+    INFO(given << " " << containers);
+    const Json pod =
+        created(std::string("spec: {resources: ") + given + ", containers: [" + containers + "]}");
+    CHECK(*api::find(pod, "spec.resources") == api::parse_yaml(wanted).value());
+    CHECK(api::str(pod, "status.qosClass") == qos);
+  }
+}
+
+TEST_CASE("an update that omits a pod's own resources keeps them") {
+  TestCluster cluster;
+  const Json pod = created("spec: {resources: {limits: {cpu: '2'}}, containers: [{name: a, image: x}]}");
+  const auto updated = cluster.update(TestCluster::patched(pod, "spec: {resources: null}"), pod);
+  REQUIRE(updated.ok());
+  CHECK(api::str(*updated, "spec.resources.limits.cpu") == "2");
+}
+
 TEST_CASE("resize neither renames nor reorders containers") {
   TestCluster cluster;
   const Json pod = created("spec: {containers: [{name: a, image: x}, {name: b, image: x}]}");
