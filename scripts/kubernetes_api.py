@@ -120,7 +120,8 @@ def presence(go: GoSchemas, types: dict[str, Any]) -> dict[str, list[str]]:
 
 
 def enumerations(go: GoSchemas, types: dict[str, Any]) -> dict[str, dict[str, list[str]]]:
-    """The string types that have constants: their values, and the fields that have such a type or a list of it."""
+    """The string types that have constants: their values, and the fields that have such a type or a list of it.
+    "allowed" is what OpenAPI documents list for a type that permits no other values."""
     names = {schema_name(name): name for name in go.types}
     out: dict[str, dict[str, list[str]]] = {}
     for name in sorted(name for name, schema in types.items() if "properties" in schema and name in names):
@@ -128,6 +129,8 @@ def enumerations(go: GoSchemas, types: dict[str, Any]) -> dict[str, dict[str, li
             kind = each.kind.lstrip("*[]")
             if values := sorted(value for value in go.values.get(kind, ()) if value and not value.endswith("-")):  # no prefix
                 out.setdefault(schema_name(kind), {"fields": [], "values": values})["fields"].append(f"{name}.{each.name}")
+                if "enum" in go.types[kind].tags:
+                    out[schema_name(kind)]["allowed"] = sorted(go.values[kind])
     return out
 
 

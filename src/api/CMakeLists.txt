@@ -4,7 +4,7 @@ mk_room(api FLOOR 1 USES base LINK ${MK_LIBYAML_LIBRARY} mk_re2 ZLIB::ZLIB)
 set(facts "${CMAKE_CURRENT_BINARY_DIR}/facts")
 file(MAKE_DIRECTORY "${facts}")
 set(depends "${CMAKE_CURRENT_SOURCE_DIR}/data/time_zones.bin")
-foreach(name schema discovery protobuf presence switched_off)
+foreach(name schema discovery protobuf presence switched_off enumerations)
   add_custom_command(OUTPUT "${facts}/${name}.zst" DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/data/${name}.json"
     COMMAND ${CMAKE_COMMAND} -DIN=${CMAKE_CURRENT_SOURCE_DIR}/data/${name}.json -DOUT=${facts}/${name}.zst
       -P "${CMAKE_SOURCE_DIR}/scripts/cmake/compress.cmake")

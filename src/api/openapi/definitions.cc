@@ -4,11 +4,29 @@
 
 namespace mk::api {
 
+namespace {
+
+void add_enums(JsonObject& types) {
+  const Json enumerations = parse_json(embedded_enumerations()).value();
+  for (const auto& enumeration : enumerations.get_object()) {
+    const Json* allowed = find(enumeration.value(), "allowed");
+    if (allowed == nullptr) continue;
+    for (const std::string& field : strings(enumeration.value(), "fields")) {
+      const auto dot = field.rfind('.');
+      Json& shape = types.at(field.substr(0, dot)).at("properties").at(field.substr(dot + 1));
+      (member(shape, "items") != nullptr ? shape.at("items") : shape).as_object()["enum"] = *allowed;
+    }
+  }
+}
+
+}  // namespace
+
 Definitions::Definitions(const OpenApiExtra& extra) {
   auto parsed = parse_json(embedded_schema());
   MK_ASSERT(parsed.ok() && parsed->is_object());
   builtin_ = std::move(parsed).value();
   describe_types(builtin_);
+  add_enums(builtin_.get_object());
   for (const auto& definition : builtin_.get_object()) add(definition.key(), definition.value());
   for (const auto& [name, definition] : extra.definitions) add(name, definition);
 }

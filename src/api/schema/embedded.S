@@ -32,6 +32,12 @@ mk_api_switched_off_begin:
     .incbin "switched_off.zst"
 mk_api_switched_off_end:
 
+    .global mk_api_enumerations_begin
+    .global mk_api_enumerations_end
+mk_api_enumerations_begin:
+    .incbin "enumerations.zst"
+mk_api_enumerations_end:
+
     .global mk_api_time_zones_begin
     .global mk_api_time_zones_end
 mk_api_time_zones_begin:

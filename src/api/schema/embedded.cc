@@ -9,6 +9,7 @@ extern const char mk_api_discovery_begin[], mk_api_discovery_end[];
 extern const char mk_api_protobuf_begin[], mk_api_protobuf_end[];
 extern const char mk_api_presence_begin[], mk_api_presence_end[];
 extern const char mk_api_switched_off_begin[], mk_api_switched_off_end[];
+extern const char mk_api_enumerations_begin[], mk_api_enumerations_end[];
 extern const char mk_api_time_zones_begin[], mk_api_time_zones_end[];
 }
 
@@ -34,6 +35,10 @@ std::string embedded_discovery() {
 
 std::string embedded_protobuf() {
   return unpacked(bytes(mk_api_protobuf_begin, mk_api_protobuf_end), kTimes);
+}
+
+std::string embedded_enumerations() {
+  return unpacked(bytes(mk_api_enumerations_begin, mk_api_enumerations_end), kTimes);
 }
 
 std::string embedded_presence() {
