@@ -16,7 +16,8 @@ maxPods: 200
 seccompDefault: true
 streamingConnectionIdleTimeout: 1m
 tlsCipherSuites: [TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384]
-shutdownGracePeriod: 30s
+syncFrequency: 30s
+crashLoopBackOff: {maxContainerRestartPeriod: 1s}
 """
 
 
@@ -50,7 +51,13 @@ class Hardened(fixture.PodsOnSharedCluster):
         self.api.create(self.core + "/services", {
             "metadata": {"name": "mqtt"}, "spec": {"type": "NodePort", "ports": [{"port": 1883, "nodePort": 1883}]}})
         with open(self.cluster.log, encoding="utf-8") as log:
-            self.assertIn('kubelet.yaml:7: "shutdownGracePeriod" has no effect', log.read())
+            self.assertIn('kubelet.yaml:7: "syncFrequency" has no effect', log.read())
+
+    def test_a_failing_container_waits_no_longer_than_the_configured_delay(self):
+        self.create(pod("failing", ["false"]))
+        waiting = eventually(lambda: self.read("failing")["status"]["containerStatuses"][0]["state"]["waiting"]["message"], 30,
+                             "the back-off")
+        self.assertIn("back-off 1s restarting", waiting)
 
     def test_a_container_without_a_seccomp_profile_gets_the_default_one(self):
         for name, context, mode in (("plain", {}, "2"), ("unconfined", {"seccompProfile": {"type": "Unconfined"}}, "0")):

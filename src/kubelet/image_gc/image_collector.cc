@@ -45,7 +45,8 @@ ImageCollector::ImageCollector(Context& context, PodManager& pods, const Kubelet
       pods_(pods),
       high_(settings.image_gc_high),
       low_(settings.image_gc_low),
-      age_min_(settings.image_age_min) {
+      age_min_(settings.image_age_min),
+      age_max_(settings.image_age_max) {
   context_.runtime.images->is_needed_by_pod = [this](const std::string& id) {
     const auto workers = pods_.workers();
     return std::any_of(workers.begin(), workers.end(),
@@ -79,6 +80,7 @@ std::set<std::string> ImageCollector::look() {
     // The clock may have been put back.
     age.first_seen = std::min(age.first_seen, now);
     if (in_use.count(image.id) != 0 || age.last_used > now) age.last_used = now;
+    if (in_use.contains(image.id) || known == ages_.end()) age.unused_since = context_.clock.mono();
   }
   ages_ = std::move(ages);
   return in_use;
@@ -92,17 +94,31 @@ rt::Task<std::int64_t> ImageCollector::free_bytes(std::int64_t wanted) {
   std::int64_t freed = 0;
   for (const auto& image : images) {
     if (freed >= wanted) break;
-    auto removed = co_await context_.runtime.images->remove(image.id);
-    if (!removed.ok()) {
-      kLog.warn("cannot remove an unused image", "image", image.id, "error", removed.error().message());
-      continue;
-    }
-    kLog.info("removed an unused image", "image", image.names.empty() ? image.id : image.names.front(),
-              "bytes", image.size);
-    ages_.erase(image.id);
-    freed += image.size;
+    if (co_await remove(image)) freed += image.size;
   }
   co_return freed;
+}
+
+rt::Task<> ImageCollector::remove_old_images() {
+  const auto in_use = look();
+  if (age_max_.count() == 0) co_return;
+  auto images = unused_images(context_.runtime.images->list(), in_use, ages_, context_.clock.now(), age_min_);
+  std::erase_if(images, [this](const ImageInfo& image) {
+    return context_.clock.mono() - ages_.at(image.id).unused_since <= age_max_;
+  });
+  for (const auto& image : images) (void)co_await remove(image);
+}
+
+rt::Task<bool> ImageCollector::remove(ImageInfo image) {
+  auto removed = co_await context_.runtime.images->remove(image.id);
+  if (!removed.ok()) {
+    kLog.warn("cannot remove an unused image", "image", image.id, "error", removed.error().message());
+    co_return false;
+  }
+  kLog.info("removed an unused image", "image", image.names.empty() ? image.id : image.names.front(), "bytes",
+            image.size);
+  ages_.erase(image.id);
+  co_return true;
 }
 
 rt::Task<> ImageCollector::make_room() {
@@ -111,7 +127,7 @@ rt::Task<> ImageCollector::make_room() {
 }
 
 rt::Task<> ImageCollector::collect() {
-  look();
+  co_await remove_old_images();
   co_await context_.runtime.images->discard(UnfinishedPulls::kExpired);
   auto read = [dir = context_.options.data_dir] { return read_signals(dir); };
   const Observations seen = co_await context_.pool.run(std::move(read));

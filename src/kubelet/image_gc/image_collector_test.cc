@@ -73,3 +73,22 @@ TEST_CASE("images that pods have, in containers and volumes, stay when room is m
   once(collector.make_room());
   CHECK(node.images().list().empty());
 }
+
+TEST_CASE("an image that stays unused beyond the maximum age is deleted, whatever the time of day says") {
+  PodsOnNode node;
+  node.images().add("spare");
+  node.create("web", R"({"containers":[{"name":"a","image":"img","imagePullPolicy":"IfNotPresent"}]})");
+  const auto settings = parse_kubelet_arguments({"image-maximum-gc-age=10m", "image-gc-high-threshold=100"});
+  ImageCollector collector(node.context, *node.pods, *settings);
+  const auto collect = [&] { rt::run_until_done(node.loop, collector.collect()); };
+  collect();
+  node.clock.ahead += 1000h;
+  node.advance(9min);
+  collect();
+  CHECK(node.images().find("spare"));
+  node.advance(2min);
+  collect();
+  CHECK_FALSE(node.images().find("spare"));
+  CHECK(node.images().find("img"));
+  CHECK_FALSE(parse_kubelet_arguments({"image-maximum-gc-age=2m"}).ok());
+}

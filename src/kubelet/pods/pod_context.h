@@ -1,5 +1,6 @@
 #pragma once
 
+#include "context/retry.h"
 #include "volumes/volume_context.h"
 
 namespace mk::kubelet {
@@ -18,6 +19,7 @@ struct PodContext : VolumeContext {
   // Called when pods come, go or are resized, and when a container's cgroup was created or rewritten.
   std::function<void()> cgroups_changed = [] {};
   bool verify_pull_credentials = true;  // of pods that use a stored private image
+  rt::Duration restart_delay_max = kLongestRetry;
 };
 
 }  // namespace mk::kubelet

@@ -257,6 +257,20 @@ TEST_CASE("a shutdown runs preStop hooks, and stops sidecars and critical pods l
                                          "stop sandbox"});
 }
 
+TEST_CASE("the node's setting limits the delay between the restarts of a container") {
+  const auto delays = [](rt::Duration longest) {
+    Backoff backoff(longest);
+    std::vector<rt::Duration> out;
+    for (int failure = 0; failure < 3; ++failure) {
+      backoff.next("a", rt::WallTime() + 1h);
+      out.push_back(backoff.delay("a"));
+    }
+    return out;
+  };
+  CHECK(delays(25s) == std::vector<rt::Duration>{10s, 20s, 25s});
+  CHECK(delays(2s) == std::vector<rt::Duration>{2s, 2s, 2s});
+}
+
 TEST_CASE("a sidecar's preStop hook runs while the other containers stop") {
   PodsOnNode node;
   node.containers().ignores_signal.insert("app");

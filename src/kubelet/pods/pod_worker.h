@@ -194,7 +194,7 @@ class PodWorker {
   PodVolumes volumes_;
   Prober prober_;
   ImagePuller puller_;
-  Backoff restarts_;
+  Backoff restarts_{context_.restart_delay_max};
   std::optional<PodSnapshot> snapshot_;
   std::map<std::string, TrackedContainer> containers_;        // by name; an entry stays as long as the worker
   std::map<std::string, ImageNames> images_;                  // by image id

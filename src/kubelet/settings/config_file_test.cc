@@ -80,6 +80,8 @@ TEST_CASE("fields of the kubelet's configuration file that are not applied are r
       {"maxPods: many", "error k:3: \"maxPods\" cannot be applied"},
       {"maxPods: 5\nevictionHard: {memory.available: much}", "error k:4: \"evictionHard\" cannot be applied"},
       {"enableSystemLogHandler: no", "unapplied k:3: \"enableSystemLogHandler\" asks for protection"},
+      {"crashLoopBackOff:\n  maxContainerRestartPeriod: 10m",
+       "error k:4: \"maxContainerRestartPeriod\" cannot be applied"},
       {"kind: Pod", "error k:3: \"kind\" must be KubeletConfiguration"},
       {"---\nmaxPods: 5", "error k:3: a second document"}};
   for (const auto& [fields, beginning] : cases) {

@@ -89,6 +89,13 @@ Result<rt::Duration> parse_status_period(const std::string& text) {
   return period;
 }
 
+Result<rt::Duration> parse_restart_delay(const std::string& text) {
+  MK_ASSIGN(const rt::Duration delay, parse_go_duration(text));
+  if (delay < std::chrono::seconds(1) || delay > std::chrono::minutes(5))
+    return Error(Reason::kInvalid, "the value must be between 1s and 300s");
+  return delay;
+}
+
 Result<void> read_pull_verification(const GivenFlag& given, KubeletSettings& out) {
   if (given.value == "NeverVerify")
     out.verify_pull_credentials = false;
@@ -201,6 +208,8 @@ constexpr KubeletFlag kKubeletFlags[] = {
     member_flag<&Set::image_gc_low, parse_percent>("image-gc-low-threshold", "imageGCLowThresholdPercent"),
     member_flag<&Set::image_age_min, parse_go_duration>("minimum-image-ttl-duration", "imageMinimumGCAge",
                                                         Form::kZeroIsUnset),
+    member_flag<&Set::image_age_max, parse_go_duration>("image-maximum-gc-age", "imageMaximumGCAge",
+                                                        Form::kZeroIsUnset),
     member_flag<&Set::credential_config, parse_text>("image-credential-provider-config"),
     member_flag<&Set::credential_folder, parse_text>("image-credential-provider-bin-dir"),
     {.name = "image-pull-credentials-verification-policy",
@@ -237,6 +246,8 @@ constexpr KubeletFlag kKubeletFlags[] = {
     // The node and its pods
     member_flag<&Set::status_every, parse_status_period>("node-status-update-frequency",
                                                          "nodeStatusUpdateFrequency", Form::kZeroIsUnset),
+    member_flag<&Set::restart_delay_max, parse_restart_delay>(
+        "max-container-restart-period", "crashLoopBackOff.maxContainerRestartPeriod", Form::kZeroIsUnset),
     member_flag<&Set::cluster_dns, parse_nameservers>("cluster-dns", "clusterDNS", Form::kList),
     member_flag<&Set::resolv_conf, parse_text>("resolv-conf", "resolvConf"),
     member_flag<&Set::unsafe_sysctls, parse_names>("allowed-unsafe-sysctls", "allowedUnsafeSysctls",

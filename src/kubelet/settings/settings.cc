@@ -74,6 +74,8 @@ Result<KubeletSettings> parse_flags(const std::vector<std::string>& list,
         "image-credential-provider-config and image-credential-provider-bin-dir must be set together");
   if (out.image_gc_low > out.image_gc_high)
     return Error(Reason::kInvalid, "image-gc-low-threshold must not be above image-gc-high-threshold");
+  if (out.image_age_max.count() > 0 && out.image_age_max <= out.image_age_min)
+    return Error(Reason::kInvalid, "image-maximum-gc-age must be greater than the minimum age of an image");
   return out;
 }
 

@@ -44,8 +44,10 @@ struct KubeletSettings {
   std::chrono::seconds pod_grace_max{0};      // of pods that soft thresholds evict
   int image_gc_high = 85, image_gc_low = 80;  // per cent of the images' file system
   rt::Duration image_age_min = std::chrono::minutes(2);
-  std::int64_t pod_pids_max = 0;                     // processes and threads of one pod; 0: no limit
-  std::vector<std::string> unsafe_sysctls;           // allowed all the same: names, or "net.core.*"
+  rt::Duration image_age_max{0};  // for which an image may stay unused; 0: no limit
+  rt::Duration restart_delay_max = std::chrono::minutes(5);  // of a container that keeps failing
+  std::int64_t pod_pids_max = 0;                             // processes and threads of one pod; 0: no limit
+  std::vector<std::string> unsafe_sysctls;                   // allowed all the same: names, or "net.core.*"
   std::string credential_config, credential_folder;  // of the programs that know registries' credentials
   std::int64_t log_size = 10 << 20;                  // of one file of a container's log
   int log_files = 5;                                 // of one container

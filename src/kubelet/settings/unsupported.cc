@@ -76,10 +76,10 @@ bool is_called(std::string_view pattern, std::string_view name) {
 constexpr std::string_view kUnsupportedFields =
     " cgroupRoot cgroupsPerQOS configMapAndSecretChangeDetectionStrategy containerLogMaxWorkers"
     " containerLogMonitorInterval containerRuntimeEndpoint contentType cpuCFSQuotaPeriod"
-    " cpuManagerReconcilePeriod crashLoopBackOff enableContentionProfiling"
+    " cpuManagerReconcilePeriod enableContentionProfiling"
     " enableControllerAttachDetach enableDebugFlagsHandler enableProfilingHandler enableSystemLogQuery"
     " eventBurst eventRecordQPS failCgroupV1 featureGates fileCheckFrequency"
-    " hairpinMode healthzBindAddress healthzPort httpCheckFrequency imageMaximumGCAge imageServiceEndpoint"
+    " hairpinMode healthzBindAddress healthzPort httpCheckFrequency imageServiceEndpoint"
     " iptablesDropBit iptablesMasqueradeBit kernelMemcgNotification kubeAPIBurst kubeAPIQPS"
     " kubeReservedCgroup kubeletCgroups localStorageCapacityIsolation logging makeIPTablesUtilChains"
     " maxOpenFiles maxParallelImagePulls memoryManagerPolicy memoryReservationPolicy"
