@@ -30,8 +30,8 @@ class Stopping : public instance::OneOff {
       co_return;
     }
     const std::chrono::seconds limit(options_.shutdown_seconds);
-    for (const auto& [sandbox, error] :
-         co_await kubelet::shut_down_pods(process_.loop, *process_.clock, containers, limit))
+    for (const auto& [sandbox, error] : co_await kubelet::shut_down_pods(
+             process_.loop, *process_.clock, containers, limit, options_.kubelet_arg))
       note(sandbox, error);
   }
 };

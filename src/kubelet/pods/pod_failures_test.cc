@@ -257,6 +257,28 @@ TEST_CASE("a shutdown runs preStop hooks, and stops sidecars and critical pods l
                                          "stop sandbox"});
 }
 
+TEST_CASE("a shutdown follows the configured periods, and shortens them to its limit") {
+  const auto [limit, first_ends] = GENERATE(std::pair(80s, 20s), std::pair(20s, 10s));
+  PodsOnNode node;
+  node.containers().ignores_signal.insert("web");
+  node.create("database", R"({"priority":1000,"containers":[{"name":"database","image":"img"}]})");
+  node.create("web", R"({"priority":-5,"containers":[{"name":"web","image":"img"}]})");
+  rt::run_until_done(node.loop, node.pods->stop());
+  node.containers().calls.clear();
+  auto shut_down = [](PodsOnNode& on, rt::Duration within) -> rt::Task<> {
+    std::vector<std::string> arguments{"shutdown-grace-period-by-pod-priority=0=20,1000=20"};
+    const auto errors =
+        co_await shut_down_pods(on.loop, on.clock, on.containers(), within, std::move(arguments));
+    CHECK(errors.empty());
+  };
+  node.group.spawn("shutdown", shut_down(node, limit));
+  node.settle();
+  node.advance(first_ends - 1s);
+  CHECK(node.containers().calls == Calls{"stop web"});
+  node.advance(2s);
+  CHECK(node.containers().calls == Calls{"stop web", "stop sandbox", "stop database", "stop sandbox"});
+}
+
 TEST_CASE("the node's setting limits the delay between the restarts of a container") {
   const auto delays = [](rt::Duration longest) {
     Backoff backoff(longest);

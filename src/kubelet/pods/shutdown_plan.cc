@@ -8,6 +8,7 @@
 #include "mk/kubelet/shutdown.h"
 #include "mk/rt/all.h"
 #include "probes/action.h"
+#include "settings/settings.h"
 #include "view/owned.h"
 #include "view/snapshot.h"
 
@@ -23,10 +24,30 @@ constexpr const char* kSidecarAnnotation = "mk.io/sidecar-position";  // from 1
 constexpr const char* kPreStopAnnotation = "mk.io/pre-stop";
 
 struct PriorityGroup {
-  std::int64_t below;  // the priority of the next group
-  int ends;            // in eighths of the shutdown's time limit
+  std::int64_t below;    // the priority of the next group
+  rt::Duration ends;     // counted from the start of the shutdown
+  rt::Duration longest;  // counted from the start of the group
 };
-constexpr PriorityGroup kPriorityGroups[] = {{1'000'000'000, 6}, {2'000'000'000, 7}, {INT64_MAX, 8}};
+
+// Configured periods shrink in proportion if they exceed the limit, so that the last group keeps its share.
+std::vector<PriorityGroup> priority_groups(const ShutdownPeriods& periods, rt::Duration limit) {
+  if (periods.empty())
+    return {{1'000'000'000, limit / 8 * 6, limit},
+            {2'000'000'000, limit / 8 * 7, limit},
+            {INT64_MAX, limit, limit}};
+  rt::Duration total{0}, ends{0};
+  for (const auto& [priority, period] : periods) total += period;
+  const double share = total > limit ? std::chrono::duration<double>(limit) / total : 1;
+  if (total > limit)
+    Log("kubelet").warn("the kubelet's shutdown periods exceed --shutdown-seconds, and are shortened");
+  std::vector<PriorityGroup> out;
+  for (const auto& [priority, period] : periods) {
+    if (!out.empty()) out.back().below = priority;
+    ends += std::chrono::duration_cast<rt::Duration>(period * share);
+    out.push_back({INT64_MAX, ends, period});
+  }
+  return out;
+}
 
 // Containers of earlier releases lack some annotations.
 std::int64_t annotated_number(const ContainerStatus& container, const char* name, std::int64_t fallback) {
@@ -133,18 +154,20 @@ std::map<std::string, std::string> shutdown_annotations(corev1::Pod pod, corev1:
 }
 
 rt::Task<ShutdownErrors> shut_down_pods(rt::Loop& loop, rt::Clock& clock, ContainerRuntime& containers,
-                                        rt::Duration limit) {
+                                        rt::Duration limit, std::vector<std::string> kubelet_arguments) {
   ShutdownErrors errors;
+  // An invalid setting has kept the node from starting, and must not keep its pods from stopping.
+  const KubeletSettings settings = parse_kubelet_arguments(kubelet_arguments).value_or(KubeletSettings());
   const rt::MonoTime began = clock.mono();
   std::vector<PodShutdown> pods;
   for (auto& pod : co_await containers.snapshot())
     pods.emplace_back(ActionEnvironment{loop, clock, containers}, std::move(pod), errors);
   std::int64_t lowest = INT64_MIN;
-  for (const PriorityGroup& group : kPriorityGroups) {
+  for (const PriorityGroup& group : priority_groups(settings.shutdown_periods, limit)) {
+    const rt::MonoTime ends = std::min(began + group.ends, clock.mono() + group.longest);
     std::vector<rt::Task<>> stops;
     for (PodShutdown& pod : pods)
-      if (pod.priority() >= lowest && pod.priority() < group.below)
-        stops.push_back(pod.run(began + limit / 8 * group.ends));
+      if (pod.priority() >= lowest && pod.priority() < group.below) stops.push_back(pod.run(ends));
     co_await rt::all(std::move(stops));
     lowest = group.below;
   }

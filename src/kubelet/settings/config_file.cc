@@ -19,6 +19,21 @@ bool has_nested_fields(const std::string& name) {
   });
 }
 
+Result<std::string> read_priorities(api::SettingsFile& file, const api::Setting& list) {
+  if (list.kind != api::Setting::Kind::kList) return file.error(list, "must be a list");
+  std::vector<std::string> out;
+  for (const api::Setting& element : list.children) {
+    MK_ASSIGN(const auto entries, file.entries(element));
+    std::map<std::string, std::string> values{{"priority", "0"}, {"shutdownGracePeriodSeconds", "0"}};
+    for (const api::Setting* entry : entries) {
+      if (!values.contains(entry->key)) return file.error(*entry, "is an unknown field");
+      MK_ASSIGN(values[entry->key], file.text(*entry));
+    }
+    out.push_back(values["priority"] + "=" + values["shutdownGracePeriodSeconds"]);
+  }
+  return join(out, ",");
+}
+
 // Gathers the fields of all files.
 class KubeletConfig {
  public:
@@ -87,6 +102,8 @@ class KubeletConfig {
       value = join(elements, ",");
     } else if (field.form == FieldForm::kText || field.form == FieldForm::kZeroIsUnset) {
       MK_ASSIGN(value, file.text(entry));
+    } else if (field.form == FieldForm::kPriorities) {
+      MK_ASSIGN(value, read_priorities(file, entry));
     } else {
       return read_map(file, entry, field);
     }

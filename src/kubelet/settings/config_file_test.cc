@@ -71,7 +71,10 @@ TEST_CASE("the kubelet's drop-in files override single keys") {
 
 TEST_CASE("fields of the kubelet's configuration file that are not applied are reported with their lines") {
   const std::pair<const char*, const char*> cases[] = {
-      {"shutdownGracePeriod: 30s", "k:3: \"shutdownGracePeriod\" has no effect"},
+      {"syncFrequency: 30s", "k:3: \"syncFrequency\" has no effect"},
+      {"shutdownGracePeriodCriticalPods: 5s",
+       "error k:3: \"shutdownGracePeriodCriticalPods\" cannot be applied"},
+      {"shutdownGracePeriodByPodPriority: [{priorty: 1}]", "error k:3: \"priorty\" is an unknown field"},
       {"clusterDomain: a", "k:3: \"clusterDomain\" has no effect: use --cluster-domain"},
       {"authentication:\n  anonymous:\n    enabled: true",
        "k:5: \"enabled\" has no effect: mk supports anonymous-auth=false"},
@@ -101,4 +104,17 @@ TEST_CASE("the kubelet's configuration file sets the CPU manager, swap and OOM k
   CHECK(settings.static_cpus.value_or(StaticCpuPolicy()).full_cores_only);
   const ResourcePolicy& policy = settings.resource_policy;
   CHECK((policy.limited_swap && !policy.oom_group && !policy.cpu_quota));
+}
+
+TEST_CASE("the periods of a shutdown are read in both of Kubernetes' forms") {
+  using std::chrono::seconds;
+  const auto periods = [](const char* fields) {
+    return parse_kubelet_arguments({ConfigFile(fields).argument}).value().shutdown_periods;
+  };
+  CHECK(periods("shutdownGracePeriod: 0s\nshutdownGracePeriodCriticalPods: 0s").empty());
+  CHECK(periods("shutdownGracePeriod: 30s\nshutdownGracePeriodCriticalPods: 10s") ==
+        ShutdownPeriods{{0, seconds(20)}, {2'000'000'000, seconds(10)}});
+  CHECK(periods("shutdownGracePeriodByPodPriority:\n- {priority: 1000, shutdownGracePeriodSeconds: 5}\n"
+                "- {priority: -1, shutdownGracePeriodSeconds: 9}") ==
+        ShutdownPeriods{{-1, seconds(9)}, {1000, seconds(5)}});
 }

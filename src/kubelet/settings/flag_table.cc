@@ -10,6 +10,7 @@
 #include "mk/base/strings.h"
 #include "settings/eviction_settings.h"
 #include "settings/resource_settings.h"
+#include "settings/shutdown_settings.h"
 #include "settings/unsupported.h"
 
 namespace mk::kubelet {
@@ -248,6 +249,11 @@ constexpr KubeletFlag kKubeletFlags[] = {
                                                          "nodeStatusUpdateFrequency", Form::kZeroIsUnset),
     member_flag<&Set::restart_delay_max, parse_restart_delay>(
         "max-container-restart-period", "crashLoopBackOff.maxContainerRestartPeriod", Form::kZeroIsUnset),
+    {"shutdown-grace-period", "shutdownGracePeriod", Form::kZeroIsUnset, read_shutdown_period},
+    {"shutdown-grace-period-critical-pods", "shutdownGracePeriodCriticalPods", Form::kZeroIsUnset,
+     read_critical_shutdown_period},
+    {"shutdown-grace-period-by-pod-priority", "shutdownGracePeriodByPodPriority", Form::kPriorities,
+     read_shutdown_priorities, report_shutdown_priorities},
     member_flag<&Set::cluster_dns, parse_nameservers>("cluster-dns", "clusterDNS", Form::kList),
     member_flag<&Set::resolv_conf, parse_text>("resolv-conf", "resolvConf"),
     member_flag<&Set::unsafe_sysctls, parse_names>("allowed-unsafe-sysctls", "allowedUnsafeSysctls",

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -36,6 +37,10 @@ struct Threshold {
   bool soft = false;      // pods get a grace period
 };
 
+// How long a shutdown waits for the pods from a priority on, by that priority. The first entry also has all
+// pods below it.
+using ShutdownPeriods = std::map<std::int64_t, rt::Duration>;
+
 // The kubelet's settings that follow Kubernetes' flags of the same names, with its defaults. flag_table.cc
 // declares the flags.
 struct KubeletSettings {
@@ -46,6 +51,7 @@ struct KubeletSettings {
   rt::Duration image_age_min = std::chrono::minutes(2);
   rt::Duration image_age_max{0};  // for which an image may stay unused; 0: no limit
   rt::Duration restart_delay_max = std::chrono::minutes(5);  // of a container that keeps failing
+  ShutdownPeriods shutdown_periods;                          // empty: mk's default order
   std::int64_t pod_pids_max = 0;                             // processes and threads of one pod; 0: no limit
   std::vector<std::string> unsafe_sysctls;                   // allowed all the same: names, or "net.core.*"
   std::string credential_config, credential_folder;  // of the programs that know registries' credentials

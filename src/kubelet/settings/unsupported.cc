@@ -87,8 +87,7 @@ constexpr std::string_view kUnsupportedFields =
     " oomScoreAdj podCIDR podLogsDir podsPerCore preloadedImagesVerificationAllowlist providerID"
     " qosReserved registerNode registerWithTaints registryBurst registryPullQPS reservedMemory"
     " rotateCertificates runOnce runtimeRequestTimeout serializeImagePulls"
-    " serverTLSBootstrap showHiddenMetricsForVersion shutdownGracePeriod shutdownGracePeriodByPodPriority"
-    " shutdownGracePeriodCriticalPods staticPodURL staticPodURLHeader syncFrequency"
+    " serverTLSBootstrap showHiddenMetricsForVersion staticPodURL staticPodURLHeader syncFrequency"
     " systemCgroups systemReservedCgroup tlsCertFile tlsPrivateKeyFile topologyManagerPolicy"
     " topologyManagerPolicyOptions topologyManagerScope tracing userNamespaces volumePluginDir"
     " volumeStatsAggPeriod authentication.webhook.cacheTTL authentication.x509 authorization.webhook ";
