@@ -140,6 +140,9 @@ class Doors(OnSharedCluster):
         self.assertEqual([each["name"] for each in mine[0]["containers"]], ["main"])
         self.assertGreater(mine[0]["containers"][0]["memory"]["workingSetBytes"], 0)
         self.assertGreater(summary["node"]["memory"]["usageBytes"], 0)
+        self.assertLessEqual({"startTime", "network", "rlimit"}, set(summary["node"]))
+        self.assertGreaterEqual(mine[0]["ephemeral-storage"]["usedBytes"], mine[0]["containers"][0]["rootfs"]["usedBytes"])
+        self.assertGreater(mine[0]["containers"][0]["logs"]["inodesUsed"], 0)
         with_port = f"/api/v1/nodes/{self.cluster.host.name}:10250/proxy/stats/summary"
         self.assertEqual(self.api.get(with_port)["node"]["nodeName"], self.cluster.host.name)
         for path in ("resource", "cadvisor"):

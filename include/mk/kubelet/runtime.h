@@ -161,6 +161,15 @@ struct DiskTraffic {
   std::int64_t reads = 0, writes = 0, read_bytes = 0, written_bytes = 0;
 };
 
+// Pressure stall information: for how long some, or all, of a group's processes waited for a resource.
+struct StallTimes {
+  double avg10 = 0, avg60 = 0, avg300 = 0;  // per cent of the last 10, 60 and 300 seconds
+  std::int64_t total_us = 0;
+};
+struct Stalls {
+  StallTimes some, full;
+};
+
 // What a group of processes has used, and may. Bytes; -1: this kernel does not say.
 struct Usage {
   std::int64_t cpu_ns = -1, user_ns = -1, system_ns = -1;  // since it began
@@ -175,6 +184,7 @@ struct Usage {
   // Periods in which its cpu limit counted, those in which it had to wait, and how long.
   std::int64_t periods = -1, throttled_periods = -1, throttled_ns = -1;
   std::vector<DiskTraffic> disks;
+  std::optional<Stalls> cpu_stalls, memory_stalls, io_stalls;
 };
 struct Traffic {
   std::int64_t bytes = 0, packets = 0, errors = 0, dropped = 0;
@@ -187,12 +197,14 @@ struct ContainerUsage {
   std::string id, name, image_id, cgroup;
   rt::WallTime started_at;
   Usage usage;
+  std::string writable_layer = {}, log_path = {};
 };
 struct PodUsage {
   std::string uid, ns, name, cgroup;
   Usage usage;
   std::vector<ContainerUsage> containers;  // those that run
   std::vector<InterfaceUsage> interfaces;  // none with the host's network
+  rt::WallTime started_at = {};
 };
 
 constexpr std::size_t kExecOutputMax = 16 << 10;

@@ -22,24 +22,6 @@ void add_files(const std::string& folder, Signal bytes, Signal inodes, Observati
     out[inodes] = {static_cast<std::int64_t>(files.f_favail), static_cast<std::int64_t>(files.f_files)};
 }
 
-// Of /proc/loadavg, whose fourth field is "running/all".
-std::optional<std::int64_t> threads_of(const std::string& loadavg) {
-  const auto slash = loadavg.find('/');
-  if (slash == std::string::npos) return std::nullopt;
-  return parse_int(std::string_view(loadavg).substr(slash + 1, loadavg.find(' ', slash) - slash - 1));
-}
-
-void add_pids(Observations& out) {
-  std::optional<std::int64_t> most;
-  for (const char* path : {"/proc/sys/kernel/pid_max", "/proc/sys/kernel/threads-max"}) {
-    const auto text = read_file(path);
-    const auto limit = text.ok() ? parse_int(trim(*text)) : std::nullopt;
-    if (limit) most = most ? std::min(*most, *limit) : *limit;
-  }
-  const auto threads = threads_of(read_file("/proc/loadavg").value_or(""));
-  if (most && threads) out[Signal::kPids] = {*most - *threads, *most};
-}
-
 bool is_disk(std::string_view resource) {
   return resource == "ephemeral-storage" || resource == "inodes";
 }
@@ -53,7 +35,8 @@ Observations read_signals(const std::string& data_dir) {
   if (total > 0) out[Signal::kMemory] = {total - memory.working_set, total};
   add_files(data_dir, Signal::kNodeFs, Signal::kNodeInodes, out);
   add_files(data_dir + "/layers", Signal::kImageFs, Signal::kImageInodes, out);
-  add_pids(out);
+  if (const auto threads = read_thread_count())
+    out[Signal::kPids] = {threads->limit - threads->now, threads->limit};
   return out;
 }
 

@@ -5,6 +5,7 @@
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "runtime/runtime.h"
+#include "stats/node_usage.h"
 
 // What pods use, from the counters of their cgroups.
 namespace mk::kubelet {
@@ -63,26 +64,6 @@ std::vector<DiskTraffic> disk_use(std::string_view v1_bytes, std::string_view v1
   return out;
 }
 
-// /proc/<pid>/net/dev of a process in the pod's network.
-std::vector<InterfaceUsage> interfaces_of(int process) {
-  std::vector<InterfaceUsage> out;
-  const auto text = read_file("/proc/" + std::to_string(process) + "/net/dev");
-  for (const auto line : split(text.ok() ? std::string_view(*text) : std::string_view(), '\n')) {
-    const auto colon = line.find(':');
-    const auto name = trim(line.substr(0, colon));
-    if (colon == std::string_view::npos || name == "lo") continue;
-    std::vector<std::int64_t> numbers;
-    for (const auto field : split(line.substr(colon + 1), ' '))
-      if (!field.empty()) numbers.push_back(parse_int(field).value_or(0));
-    if (numbers.size() < 12) continue;
-    const auto traffic = [&](std::size_t at) {
-      return Traffic{numbers[at], numbers[at + 1], numbers[at + 2], numbers[at + 3]};
-    };
-    out.push_back({std::string(name), traffic(0), traffic(8)});
-  }
-  return out;
-}
-
 struct UsageWork {
   std::vector<PodUsage> pods;
   std::vector<int> supervisors;  // of the pods; 0: the host's network
@@ -92,7 +73,9 @@ struct UsageWork {
     for (std::size_t i = 0; i < pods.size(); ++i) {
       auto& pod = pods[i];
       pod.usage = cgroups.usage(pod.cgroup);
-      if (supervisors[i] != 0) pod.interfaces = interfaces_of(supervisors[i]);
+      if (supervisors[i] != 0)
+        pod.interfaces =
+            interfaces_of(read_file("/proc/" + std::to_string(supervisors[i]) + "/net/dev").value_or(""));
       for (auto& container : pod.containers) container.usage = cgroups.usage(container.cgroup);
     }
     return std::move(pods);
@@ -169,6 +152,7 @@ Usage Cgroups::usage(const std::string& group) const {
   out.disks = disk_use(read_file(usage_file("blkio", group, "blkio.throttle.io_service_bytes")).value_or(""),
                        read_file(usage_file("blkio", group, "blkio.throttle.io_serviced")).value_or(""),
                        v2_ ? read_file(usage_file("io", group, "io.stat")).value_or("") : "");
+  if (v2_) read_stalls(usage_file("", group, ""), ".pressure", out);
   return out;
 }
 
@@ -180,12 +164,19 @@ rt::Task<std::vector<PodUsage>> RuncRuntime::usage() {
     pod.uid = sandbox->status.pod_uid;
     pod.ns = sandbox->status.pod_ns;
     pod.name = sandbox->status.pod_name;
+    pod.started_at = sandbox->status.created_at;
     pod.cgroup = settings_.cgroups.path(sandbox->config.cgroup_parent);
     for (const auto& [container_id, container] : sandbox->containers) {
       const auto& status = container->status;
       if (status.state == ContainerState::kRunning)
-        pod.containers.push_back(
-            {status.id, status.name, status.image_id, container->cgroup, status.started_at, {}});
+        pod.containers.push_back({status.id,
+                                  status.name,
+                                  status.image_id,
+                                  container->cgroup,
+                                  status.started_at,
+                                  {},
+                                  rootfs_folder(container_id) + "/upper",
+                                  status.log_path});
     }
     work.supervisors.push_back(sandbox->config.host_network ? 0 : sandbox->supervisor);
     work.pods.push_back(std::move(pod));

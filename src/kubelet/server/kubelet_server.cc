@@ -116,6 +116,7 @@ rt::Task<> KubeletServer::handle(std::shared_ptr<net::Exchange> exchange) {
 rt::Task<Result<void>> KubeletServer::route(std::shared_ptr<net::Exchange> exchange) {
   MK_CO_ASSIGN(const Parts parts, path_parts(exchange->request().path()));
   const std::string what = parts.empty() ? "" : parts[0];
+  const net::Query query(exchange->request().query());
   std::optional<net::Response> response;
   if (what == "containerLogs" && parts.size() == 4) co_return co_await serve_logs(exchange, parts);
   if ((what == "exec" || what == "attach") && parts.size() >= 4)
@@ -138,7 +139,8 @@ rt::Task<Result<void>> KubeletServer::route(std::shared_ptr<net::Exchange> excha
   else if (what == "pods" || what == "runningpods")
     response.emplace(200, "application/json", pods_json());
   else if (what == "stats" && parts.size() == 2 && parts[1] == "summary")
-    response.emplace(200, "application/json", co_await stats_text("summary"));
+    response.emplace(200, "application/json",
+                     co_await stats_text(query.flag("only_cpu_and_memory") ? "short summary" : "summary"));
   else if (what == "metrics" && parts.size() == 2 && (parts[1] == "resource" || parts[1] == "cadvisor"))
     response.emplace(200, "text/plain; version=0.0.4; charset=utf-8", co_await stats_text(parts[1]));
   else if (what == "metrics" && parts.size() == 2 && parts[1] == "history")
@@ -291,6 +293,8 @@ rt::Task<std::string> KubeletServer::stats_text(std::string which) {
   sample.at = context_.clock.now();
   rates_.add(sample);
   if (which == "summary" || which == "volumes") sample.volumes = co_await pods_.volume_usage();
+  if (which == "summary")
+    sample.files = co_await container_files_.measure(context_.pool, context_.clock, sample.pods);
   if (which == "volumes") co_return volume_metrics(sample);
   if (which == "resource") co_return resource_metrics(sample);
   for (const auto& image : context_.runtime.images->list())

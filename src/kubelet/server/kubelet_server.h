@@ -50,6 +50,7 @@ class KubeletServer {
   Access access_;
   std::unique_ptr<net::HttpServer> server_;
   CpuRates rates_;
+  ContainerFilesMeter container_files_;
   UsageHistory history_;
   bool remembers_ = false;
   rt::MonoTime history_asked_at_;

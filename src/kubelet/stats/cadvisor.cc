@@ -106,6 +106,22 @@ void add_traffic(const std::vector<Group>& groups, rt::WallTime at, std::string&
   }
 }
 
+void add_stalls(const std::vector<Group>& groups, rt::WallTime at, std::string& out) {
+  for (const auto& [resource, stalls] :
+       {std::pair("cpu", &Usage::cpu_stalls), {"memory", &Usage::memory_stalls}, {"io", &Usage::io_stalls}}) {
+    for (const auto& [state, tasks, times] :
+         {std::tuple("stalled", "all", &Stalls::full), {"waiting", "some", &Stalls::some}}) {
+      const std::string help =
+          fmt::format("Time in which {} tasks of the container waited for {}.", tasks, resource);
+      Family family(out, fmt::format("container_pressure_{}_{}_seconds_total", resource, state), "counter",
+                    help.c_str(), at);
+      for (const auto& group : groups)
+        if (const auto& known = group.usage->*stalls)
+          family.add(group.labels, ((*known).*times).total_us, kMicro);
+    }
+  }
+}
+
 }  // namespace
 
 std::string cadvisor_metrics(const Sample& sample, int cores) {
@@ -138,6 +154,7 @@ std::string cadvisor_metrics(const Sample& sample, int cores) {
          "Number of bytes that are consumed by the container on this filesystem.", sample.at)
       .add(root, files.capacity - files.available);
   add_traffic(groups, sample.at, out);
+  add_stalls(groups, sample.at, out);
   Family(out, "machine_cpu_cores", "gauge", "Number of logical CPU cores.", sample.at).add("", cores);
   Family(out, "machine_memory_bytes", "gauge", "Amount of memory installed on the machine.", sample.at)
       .add("", sample.node.memory_total);

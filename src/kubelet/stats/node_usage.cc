@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cstdlib>
 
 #include "files/block_device.h"
 #include "machine/meminfo.h"
@@ -11,6 +12,16 @@
 #include "mk/base/strings.h"
 
 namespace mk::kubelet {
+namespace {
+
+std::optional<std::int64_t> number_after(std::string_view text, std::string_view mark) {
+  const auto at = text.find(mark);
+  if (at == std::string_view::npos) return std::nullopt;
+  text.remove_prefix(at + mark.size());
+  return parse_int(text.substr(0, text.find_first_of(" \n")));
+}
+
+}  // namespace
 
 // user nice system idle iowait irq softirq steal: all but idle and iowait.
 std::int64_t cpu_ns_of(std::string_view proc_stat, std::int64_t ticks_per_second) {
@@ -54,10 +65,70 @@ std::vector<DiskTraffic> traffic_of(std::string_view diskstats, const std::strin
   return {};
 }
 
+// some avg10=0.00 avg60=0.00 avg300=0.00 total=0
+std::optional<Stalls> stalls_of(std::string_view pressure) {
+  if (!pressure.starts_with("some ")) return std::nullopt;
+  Stalls out;
+  for (const auto line : split(pressure, '\n')) {
+    const auto fields = split(line, ' ');
+    if (fields.size() != 5) continue;
+    const auto value = [&fields](std::size_t at) {
+      return std::string(fields[at].substr(fields[at].find('=') + 1));
+    };
+    const auto average = [&value](std::size_t at) { return std::strtod(value(at).c_str(), nullptr); };
+    (fields[0] == "some" ? out.some : out.full) = {average(1), average(2), average(3),
+                                                   parse_int(value(4)).value_or(0)};
+  }
+  return out;
+}
+
+void read_stalls(const std::string& prefix, const char* suffix, Usage& out) {
+  const auto read = [&](const char* name) {
+    return stalls_of(read_file(prefix + name + suffix).value_or(""));
+  };
+  out.cpu_stalls = read("cpu");
+  out.memory_stalls = read("memory");
+  out.io_stalls = read("io");
+}
+
+std::vector<InterfaceUsage> interfaces_of(std::string_view net_dev) {
+  std::vector<InterfaceUsage> out;
+  for (const auto line : split(net_dev, '\n')) {
+    const auto colon = line.find(':');
+    const auto name = trim(line.substr(0, colon));
+    if (colon == std::string_view::npos || name == "lo") continue;
+    std::vector<std::int64_t> numbers;
+    for (const auto field : split(line.substr(colon + 1), ' '))
+      if (!field.empty()) numbers.push_back(parse_int(field).value_or(0));
+    if (numbers.size() < 12) continue;
+    const auto traffic = [&](std::size_t at) {
+      return Traffic{numbers[at], numbers[at + 1], numbers[at + 2], numbers[at + 3]};
+    };
+    out.push_back({std::string(name), traffic(0), traffic(8)});
+  }
+  return out;
+}
+
+std::optional<ThreadCount> read_thread_count() {
+  std::optional<std::int64_t> most;
+  for (const char* path : {"/proc/sys/kernel/pid_max", "/proc/sys/kernel/threads-max"})
+    if (const auto limit = parse_int(trim(read_file(path).value_or(""))))
+      most = std::min(most.value_or(*limit), *limit);
+  const auto threads = number_after(read_file("/proc/loadavg").value_or(""), "/");  // "running/all"
+  if (!most || !threads) return std::nullopt;
+  return ThreadCount{*threads, *most};
+}
+
 NodeUsage read_node_usage(const std::string& data_dir) {
   NodeUsage out;
   out.usage = memory_of(read_file("/proc/meminfo").value_or(""), out.memory_total);
-  out.usage.cpu_ns = cpu_ns_of(read_file("/proc/stat").value_or(""), ::sysconf(_SC_CLK_TCK));
+  const std::string stat = read_file("/proc/stat").value_or("");
+  out.usage.cpu_ns = cpu_ns_of(stat, ::sysconf(_SC_CLK_TCK));
+  out.booted_at = rt::WallTime(std::chrono::seconds(number_after(stat, "\nbtime ").value_or(0)));
+  read_stalls("/proc/pressure/", "", out.usage);
+  out.interfaces = interfaces_of(read_file("/proc/net/dev").value_or(""));
+  std::erase_if(out.interfaces, [](const InterfaceUsage& each) { return each.name.starts_with("veth"); });
+  out.threads = read_thread_count();
   struct statvfs files;
   if (::statvfs(data_dir.c_str(), &files) == 0) {
     const auto block = static_cast<std::int64_t>(files.f_frsize);

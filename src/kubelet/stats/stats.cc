@@ -17,10 +17,19 @@ void put(JsonObject& out, const char* name, std::int64_t value) {
   if (value >= 0) out[name] = value;
 }
 
+void put_stalls(JsonObject& out, const std::optional<Stalls>& stalls) {
+  const auto times = [](const StallTimes& of) {
+    return JsonObject{
+        {"total", of.total_us}, {"avg10", of.avg10}, {"avg60", of.avg60}, {"avg300", of.avg300}};
+  };
+  if (stalls) out["psi"] = JsonObject{{"full", times(stalls->full)}, {"some", times(stalls->some)}};
+}
+
 Json cpu_json(rt::WallTime at, const Usage& usage, std::int64_t rate) {
   JsonObject out{{"time", text(rt::format_time(at))}};
   put(out, "usageNanoCores", rate);
   put(out, "usageCoreNanoSeconds", usage.cpu_ns);
+  put_stalls(out, usage.cpu_stalls);
   return out;
 }
 
@@ -32,17 +41,33 @@ Json memory_json(rt::WallTime at, const Usage& usage, std::int64_t available) {
   put(out, "rssBytes", usage.rss);
   put(out, "pageFaults", usage.page_faults);
   put(out, "majorPageFaults", usage.major_page_faults);
+  put_stalls(out, usage.memory_stalls);
   return out;
 }
 
-Json files_json(rt::WallTime at, const FileSystemUsage& files) {
-  return JsonObject{{"time", text(rt::format_time(at))},
-                    {"availableBytes", files.available},
-                    {"capacityBytes", files.capacity},
-                    {"usedBytes", files.capacity - files.available},
-                    {"inodesFree", files.inodes_free},
-                    {"inodes", files.inodes},
-                    {"inodesUsed", files.inodes - files.inodes_free}};
+// What the node, a pod and a container have in common.
+JsonObject usage_json(rt::WallTime at, rt::WallTime started_at, const Usage& usage, std::int64_t rate,
+                      std::int64_t memory_limit) {
+  const bool is_limited = memory_limit >= 0 && usage.working_set >= 0;
+  const auto available = is_limited ? std::max<std::int64_t>(0, memory_limit - usage.working_set) : -1;
+  JsonObject out{{"startTime", text(rt::format_time(started_at))},
+                 {"cpu", cpu_json(at, usage, rate)},
+                 {"memory", memory_json(at, usage, available)}};
+  if (usage.io_stalls) {
+    JsonObject io{{"time", text(rt::format_time(at))}};
+    put_stalls(io, usage.io_stalls);
+    out["io"] = std::move(io);
+  }
+  if (usage.swap >= 0)
+    out["swap"] = JsonObject{{"time", text(rt::format_time(at))}, {"swapUsageBytes", usage.swap}};
+  return out;
+}
+
+Json files_json(rt::WallTime at, const FileSystemUsage& files, const DiskUse& used) {
+  return JsonObject{{"time", text(rt::format_time(at))}, {"availableBytes", files.available},
+                    {"capacityBytes", files.capacity},   {"usedBytes", used.bytes},
+                    {"inodesFree", files.inodes_free},   {"inodes", files.inodes},
+                    {"inodesUsed", used.inodes}};
 }
 
 JsonArray volumes_json(rt::WallTime at, const PodUsage& pod, const std::vector<VolumeReport>& volumes) {
@@ -62,17 +87,54 @@ JsonArray volumes_json(rt::WallTime at, const PodUsage& pod, const std::vector<V
   return out;
 }
 
-Json network_json(rt::WallTime at, const PodUsage& pod) {
+// The first interface stands for all if there is no eth0. `all` is not empty.
+Json network_json(rt::WallTime at, const std::vector<InterfaceUsage>& all) {
   JsonArray interfaces;
-  for (const auto& item : pod.interfaces)
+  std::size_t main = 0;
+  for (const auto& item : all) {
+    if (item.name == "eth0") main = interfaces.size();
     interfaces.push_back(JsonObject{{"name", text(item.name)},
                                     {"rxBytes", item.received.bytes},
                                     {"rxErrors", item.received.errors},
                                     {"txBytes", item.sent.bytes},
                                     {"txErrors", item.sent.errors}});
-  JsonObject out = interfaces.front().as_object();
+  }
+  JsonObject out = interfaces[main].as_object();
   out["time"] = text(rt::format_time(at));
   out["interfaces"] = std::move(interfaces);
+  return out;
+}
+
+Json pod_json(const Sample& sample, const CpuRates& rates, const PodUsage& pod) {
+  JsonObject out =
+      usage_json(sample.at, pod.started_at, pod.usage, rates.nano_cores(pod.uid), pod.usage.memory_limit);
+  out["podRef"] = JsonObject{{"name", text(pod.name)}, {"namespace", text(pod.ns)}, {"uid", text(pod.uid)}};
+  DiskUse ephemeral;
+  const auto count = [&ephemeral](const DiskUse& used) {
+    ephemeral = {ephemeral.bytes + used.bytes, ephemeral.inodes + used.inodes};
+    return used;
+  };
+  JsonArray containers;
+  for (const auto& container : pod.containers) {
+    JsonObject one = usage_json(sample.at, container.started_at, container.usage,
+                                rates.nano_cores(container.id), container.usage.memory_limit);
+    one["name"] = text(container.name);
+    if (const auto files = sample.files.find(container.id); files != sample.files.end()) {
+      one["rootfs"] = files_json(sample.at, sample.node.files, count(files->second.rootfs));
+      one["logs"] = files_json(sample.at, sample.node.files, count(files->second.logs));
+    }
+    containers.push_back(std::move(one));
+  }
+  out["containers"] = std::move(containers);
+  if (!pod.interfaces.empty()) out["network"] = network_json(sample.at, pod.interfaces);
+  if (const auto volumes = sample.volumes.find(pod.uid); volumes != sample.volumes.end()) {
+    out["volume"] = volumes_json(sample.at, pod, volumes->second);
+    for (const auto& volume : volumes->second)
+      if (volume.is_ephemeral_storage && volume.use.used >= 0)
+        count({volume.use.used, volume.use.inodes_used});
+    out["ephemeral-storage"] = files_json(sample.at, sample.node.files, ephemeral);
+  }
+  if (pod.usage.processes >= 0) out["process_stats"] = JsonObject{{"process_count", pod.usage.processes}};
   return out;
 }
 
@@ -105,29 +167,20 @@ std::int64_t CpuRates::nano_cores(const std::string& id) const {
 Json summary_of(const Sample& sample, const CpuRates& rates, const std::string& node_name) {
   const auto& node = sample.node;
   JsonArray pods;
-  for (const auto& pod : sample.pods) {
-    JsonArray containers;
-    for (const auto& container : pod.containers)
-      containers.push_back(
-          JsonObject{{"name", text(container.name)},
-                     {"startTime", text(rt::format_time(container.started_at))},
-                     {"cpu", cpu_json(sample.at, container.usage, rates.nano_cores(container.id))},
-                     {"memory", memory_json(sample.at, container.usage, -1)}});
-    JsonObject ref{{"name", text(pod.name)}, {"namespace", text(pod.ns)}, {"uid", text(pod.uid)}};
-    JsonObject whole{{"podRef", std::move(ref)},
-                     {"cpu", cpu_json(sample.at, pod.usage, rates.nano_cores(pod.uid))},
-                     {"memory", memory_json(sample.at, pod.usage, -1)},
-                     {"containers", std::move(containers)}};
-    if (!pod.interfaces.empty()) whole["network"] = network_json(sample.at, pod);
-    if (const auto volumes = sample.volumes.find(pod.uid); volumes != sample.volumes.end())
-      whole["volume"] = volumes_json(sample.at, pod, volumes->second);
-    pods.push_back(std::move(whole));
-  }
-  JsonObject whole{{"nodeName", text(node_name)},
-                   {"cpu", cpu_json(sample.at, node.usage, rates.nano_cores(""))},
-                   {"memory", memory_json(sample.at, node.usage, node.memory_total - node.usage.working_set)},
-                   {"fs", files_json(sample.at, node.files)},
-                   {"runtime", JsonObject{{"imageFs", files_json(sample.at, node.files)}}}};
+  for (const auto& pod : sample.pods) pods.push_back(pod_json(sample, rates, pod));
+  JsonObject whole =
+      usage_json(sample.at, node.booted_at, node.usage, rates.nano_cores(""), node.memory_total);
+  whole["nodeName"] = text(node_name);
+  const Json files =
+      files_json(sample.at, node.files,
+                 {node.files.capacity - node.files.available, node.files.inodes - node.files.inodes_free});
+  whole["fs"] = files;
+  whole["runtime"] = JsonObject{{"imageFs", files}, {"containerFs", files}};
+  if (!node.interfaces.empty()) whole["network"] = network_json(sample.at, node.interfaces);
+  if (node.threads)
+    whole["rlimit"] = JsonObject{{"time", text(rt::format_time(sample.at))},
+                                 {"maxpid", node.threads->limit},
+                                 {"curproc", node.threads->now}};
   return JsonObject{{"node", std::move(whole)}, {"pods", std::move(pods)}};
 }
 

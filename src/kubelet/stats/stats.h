@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "mk/api/json.h"
+#include "stats/container_files.h"
 #include "stats/node_usage.h"
 #include "stats/volume_use.h"
 
@@ -17,6 +18,7 @@ struct Sample {
   std::vector<PodUsage> pods;
   std::map<std::string, std::string> images;                 // names by id
   std::map<std::string, std::vector<VolumeReport>> volumes;  // by the pod's uid
+  std::map<std::string, ContainerFiles> files;               // by the container's id
 };
 
 // Cores in use, in 10^-9: what two looks differ by. Answers from the two latest that are a second apart.

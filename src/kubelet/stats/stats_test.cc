@@ -64,6 +64,31 @@ TEST_CASE("the summary tells what node, pods and containers use") {
   CHECK(api::find(container, "cpu.usageNanoCores") == nullptr);
 }
 
+TEST_CASE("the summary has the disk use of pods, and pressure stall information") {
+  Sample sample = sample_of(0, 9);
+  sample.files["c1"] = {{100, 3}, {20, 2}, {}};
+  sample.volumes["u1"][0] = {"cache", "", {5, 6, 4, -1, -1, 1}, true};
+  Usage& usage = sample.pods[0].containers[0].usage;
+  usage.memory_limit = 50;
+  usage.io_stalls = stalls_of(
+      "some avg10=1.50 avg60=0.25 avg300=0.00 total=2500000\nfull avg10=0.00 avg60=0.00 avg300=0.00 "
+      "total=7\n");
+  usage.cpu_stalls = stalls_of("");
+  const auto summary = summary_of(sample, CpuRates(), "n1");
+  const auto& pod = api::list(summary, "pods")[0];
+  CHECK(api::num(pod, "ephemeral-storage.usedBytes") == 124);
+  CHECK(api::num(pod, "ephemeral-storage.inodesUsed") == 6);
+  const auto& container = api::list(pod, "containers")[0];
+  CHECK(api::num(container, "rootfs.usedBytes") == 100);
+  CHECK(api::num(container, "memory.availableBytes") == 8);
+  CHECK(*api::find(container, "io.psi.some.avg10") == 1.5);
+  CHECK(api::num(container, "io.psi.full.total") == 7);
+  CHECK(api::find(container, "cpu.psi") == nullptr);
+  CHECK_THAT(cadvisor_metrics(sample, 1),
+             Catch::Contains("container_pressure_io_waiting_seconds_total{container=\"main\"") &&
+                 Catch::Contains("} 2.500000 "));
+}
+
 TEST_CASE("metrics carry the names that dashboards ask for") {
   const auto resource = resource_metrics(sample_of(0, 1'500'000'000));
   CHECK(has(resource,

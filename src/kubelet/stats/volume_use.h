@@ -15,6 +15,7 @@ struct VolumeUse {
 struct VolumeReport {
   std::string name, claim;  // the latter "" without one
   VolumeUse use;
+  bool is_ephemeral_storage = false;
 };
 
 // Of a folder on the node. Its own file system is asked; else its files are counted, which takes as long as

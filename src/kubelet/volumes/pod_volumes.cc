@@ -260,6 +260,7 @@ rt::Task<std::vector<VolumeReport>> PodVolumes::usage(api::Object pod) const {
     }
     if (!use) continue;
     report.use = *use;
+    report.is_ephemeral_storage = !own;
     out.push_back(std::move(report));
   }
   co_return out;
