@@ -165,6 +165,7 @@ class NodeKubelet : public Kubelet {
     context_.seccomp_default = settings.seccomp_default;
     context_.verify_pull_credentials = settings.verify_pull_credentials;
     context_.restart_delay_max = settings.restart_delay_max;
+    context_.system_log_query = settings.system_log_query;
     context_.server_limits.tls = settings.tls;
     context_.server_limits.connections_max = 1024;  // the kubelet may share a small machine with a server
     context_.server_limits.buffered_max = 8 << 20;

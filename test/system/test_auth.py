@@ -165,11 +165,13 @@ class Authorization(OnSharedCluster):
             self.assertEqual(self.api.request("GET", f"{node}/logs/{path}").text, long)
         for path in ("out", "none", "../../etc/shadow", "%2e%2e/%2e%2e/etc/shadow", "a%20b%2f..%2f..%2f..%2fetc%2fshadow"):
             self.assertEqual(self.api.request("GET", f"{node}/logs/{path}").status, 404, path)
+        self.assertIn("enable-system-log-query", self.api.request("GET", node + "/logs/?query=mk").text)
         self.assertEqual(self.api.get(node + "/configz")["kubeletconfig"]["kind"], "KubeletConfiguration")
         stranger = self.cluster.credentials().with_token(self.token_of("stranger"))
         for credentials, status in ((stranger, 403), (self.cluster.credentials().nobody(), 401)):
             client = Client(host.address, KUBELET_PORT, credentials)
-            self.assertEqual([client.request("GET", path).status for path in ("/logs/link", "/configz")], [status] * 2)
+            self.assertEqual([client.request("GET", path).status for path in ("/logs/link", "/logs/?query=mk", "/configz")],
+                             [status] * 3)
 
     def test_nobody_grants_what_he_does_not_have(self):
         client = self.client_of("climber")

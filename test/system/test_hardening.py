@@ -18,6 +18,7 @@ streamingConnectionIdleTimeout: 1m
 tlsCipherSuites: [TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384]
 syncFrequency: 30s
 crashLoopBackOff: {maxContainerRestartPeriod: 1s}
+enableSystemLogQuery: true
 """
 
 
@@ -58,6 +59,21 @@ class Hardened(fixture.PodsOnSharedCluster):
         waiting = eventually(lambda: self.read("failing")["status"]["containerStatuses"][0]["state"]["waiting"]["message"], 30,
                              "the back-off")
         self.assertIn("back-off 1s restarting", waiting)
+
+    def test_the_logs_of_services_can_be_queried(self):
+        host = self.cluster.host
+        host.hide("journalctl")
+        for directory in ("/var/log", "/usr/local/sbin"):
+            host.run("mount", "-t", "tmpfs", "logs", directory)
+            self.addCleanup(host.run, "umount", directory)
+        host.run("sh", "-c", "echo opened > /var/log/till.log; ln -s /etc/shadow /var/log/out.log; cd /usr/local/sbin; "
+                             "printf '#!/bin/sh\\necho mk.service\\necho \"$@\"\\n' > journalctl; chmod +x journalctl")
+        logs = f"/api/v1/nodes/{host.name}/proxy/logs/?query="
+        self.assertIn("--lines=5 --output=short-precise --unit=mk", self.api.request("GET", logs + "mk&tailLines=5").text)
+        for query in ("till", "/till.log"):
+            self.assertEqual(self.api.request("GET", logs + query).text, "opened\n")
+        for query, status in (("out", 404), ("/../../etc/shadow", 404), ("till&tailLines=5", 406), ("", 400)):
+            self.assertEqual(self.api.request("GET", logs + query).status, status, query)
 
     def test_a_container_without_a_seccomp_profile_gets_the_default_one(self):
         for name, context, mode in (("plain", {}, "2"), ("unconfined", {"seccompProfile": {"type": "Unconfined"}}, "0")):

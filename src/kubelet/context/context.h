@@ -41,6 +41,7 @@ struct Context {
   rt::Duration status_every = std::chrono::seconds(10);
   bool seccomp_default = false;          // RuntimeDefault for containers that name no profile
   net::ServerLimits server_limits = {};  // of the kubelet's API
+  bool system_log_query = false;
 };
 
 }  // namespace mk::kubelet

@@ -125,13 +125,16 @@ rt::Task<Result<void>> KubeletServer::route(std::shared_ptr<net::Exchange> excha
   if (what == "v2")
     co_return co_await serve_image(context_.pool, exchange, *context_.runtime.images,
                                    {parts.begin() + 1, parts.end()});
-  if (what == "logs") {
-    if (net::Query(exchange->request().query()).has("query"))
+  if (what == "logs" && query.has("query")) {
+    if (!context_.system_log_query)
       co_return Error(Reason::kBadRequest,
-                      "service logs cannot be queried; request a file of /var/log, or use journalctl");
+                      "log queries need --kubelet-arg enable-system-log-query=true on this node");
+    MK_CO_ASSIGN(LogQuery wanted, LogQuery::parse(query));
+    co_return co_await serve_log_query(context_.pool, exchange, kSystemLogs, std::move(wanted));
+  }
+  if (what == "logs")
     co_return co_await serve_system_logs(context_.pool, exchange, kSystemLogs,
                                          join({parts.begin() + 1, parts.end()}, "/"));
-  }
   if (what == "healthz")
     response.emplace(200, "text/plain; charset=utf-8", "ok");
   else if (what == "configz")

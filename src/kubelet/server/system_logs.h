@@ -5,6 +5,7 @@
 
 #include "mk/net/server.h"
 #include "mk/rt/blocking.h"
+#include "server/log_query.h"
 
 namespace mk::kubelet {
 
@@ -12,5 +13,10 @@ namespace mk::kubelet {
 // followed inside `root` only. kNotFound: there is none.
 rt::Task<Result<void>> serve_system_logs(rt::BlockingPool& pool, std::shared_ptr<net::Exchange> exchange,
                                          std::string root, std::string path);
+
+// Answers with the journal of the services. A service that the journal does not know may have a file in
+// `root`.
+rt::Task<Result<void>> serve_log_query(rt::BlockingPool& pool, std::shared_ptr<net::Exchange> exchange,
+                                       std::string root, LogQuery query);
 
 }  // namespace mk::kubelet

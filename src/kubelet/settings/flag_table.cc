@@ -268,6 +268,8 @@ constexpr KubeletFlag kKubeletFlags[] = {
         "streaming-connection-idle-timeout", "streamingConnectionIdleTimeout", Form::kZeroIsUnset),
     {"tls-min-version", "tlsMinVersion", Form::kText, read_tls<&net::TlsPolicy::read_min_version>},
     {"tls-cipher-suites", "tlsCipherSuites", Form::kList, read_tls<&net::TlsPolicy::read_cipher_suites>},
+    member_flag<&Set::system_log_query, parse_bool>("enable-system-log-query", "enableSystemLogQuery",
+                                                    Form::kSwitch),
     protection_flag("tls-curve-preferences", "tlsCurvePreferences", Form::kList, with_curves),
     protection_flag("enable-server", "enableServer", Form::kSwitch, without_server),
     protection_flag("enable-debugging-handlers", "enableDebuggingHandlers", Form::kSwitch, without_handlers),

@@ -68,6 +68,7 @@ struct KubeletSettings {
   rt::Duration status_every = std::chrono::seconds(10);  // looks at what the node's status says
   std::vector<std::string> cluster_dns;                  // empty: the cluster's
   std::string resolv_conf;                               // "": the node's own
+  bool system_log_query = false;                         // /logs/ takes the parameter "query"
   bool fail_on_swap = false;                             // refuse to run with swap, as the user asks
   bool protect_kernel_defaults = false;                  // see check_kernel_defaults()
   bool seccomp_default = false;                          // RuntimeDefault for containers that name no profile

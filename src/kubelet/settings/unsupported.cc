@@ -77,7 +77,7 @@ constexpr std::string_view kUnsupportedFields =
     " cgroupRoot cgroupsPerQOS configMapAndSecretChangeDetectionStrategy containerLogMaxWorkers"
     " containerLogMonitorInterval containerRuntimeEndpoint contentType cpuCFSQuotaPeriod"
     " cpuManagerReconcilePeriod enableContentionProfiling"
-    " enableControllerAttachDetach enableDebugFlagsHandler enableProfilingHandler enableSystemLogQuery"
+    " enableControllerAttachDetach enableDebugFlagsHandler enableProfilingHandler"
     " eventBurst eventRecordQPS failCgroupV1 featureGates fileCheckFrequency"
     " hairpinMode healthzBindAddress healthzPort httpCheckFrequency imageServiceEndpoint"
     " iptablesDropBit iptablesMasqueradeBit kernelMemcgNotification kubeAPIBurst kubeAPIQPS"
