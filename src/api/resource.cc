@@ -2,38 +2,13 @@
 
 #include <algorithm>
 
+#include "mk/api/discovered_resources.h"
 #include "mk/api/json.h"
 #include "mk/base/assert.h"
 #include "schema/embedded.h"
 
 namespace mk::api {
 namespace {
-
-// The core group's list has subresources as entries of their own ("pods/log"), behind their resource.
-void add_core(const Json& document, std::vector<ResourceInfo>& out) {
-  for (const auto& entry : list(document, "core.resources")) {
-    const std::string name(str(entry, "name"));
-    const auto slash = name.find('/');
-    if (slash == std::string::npos) {
-      auto& resource = out.emplace_back();
-      resource.gvr = {"", "v1", name};
-      resource.kind = str(entry, "kind");
-      resource.singular = str(entry, "singularName");
-      resource.namespaced = flag(entry, "namespaced");
-      resource.verbs = strings(entry, "verbs");
-      resource.short_names = strings(entry, "shortNames");
-      resource.categories = strings(entry, "categories");
-      continue;
-    }
-    const auto owner = std::find_if(out.begin(), out.end(), [&](const ResourceInfo& r) {
-      return r.gvr.resource == name.substr(0, slash);
-    });
-    MK_ASSERT(owner != out.end());
-    const Gvk kind{std::string(str(entry, "group")), std::string(str(entry, "version", "v1")),
-                   std::string(str(entry, "kind"))};
-    owner->subresources.push_back({name.substr(slash + 1), kind, strings(entry, "verbs")});
-  }
-}
 
 // A response kind without group and version is of the resource's own.
 Gvk response_kind(const Json& entry, const Gvr& gvr) {
@@ -62,8 +37,7 @@ void add_resource(const Json& entry, std::string_view group, std::string_view ve
 std::vector<ResourceInfo> load() {
   auto document = parse_json(embedded_discovery());
   MK_ASSERT(document.ok());
-  std::vector<ResourceInfo> out;
-  add_core(*document, out);
+  std::vector<ResourceInfo> out = discovered_resources(document->at("core"), "v1");
   for (const auto& group : list(*document, "apis.items")) {
     for (const auto& version : list(group, "versions")) {
       for (const auto& entry : list(version, "resources")) {

@@ -30,7 +30,7 @@
 #include "component_statuses.h"
 #include "flow/flow_status.h"
 #include "front/front.h"
-#include "local_client/aggregated_get.h"
+#include "local_client/aggregated_client.h"
 #include "local_client/local_client.h"
 #include "mk/base/ids.h"
 #include "mk/base/log.h"
@@ -92,6 +92,10 @@ class Server : public ApiServer {
   void set_advertise_address(std::string address) override;
   void set_service_account_keys(std::vector<std::string> keys) override;
   client::Client& client_as(const std::string& user, const std::vector<std::string>& groups) override;
+  client::Client& aggregated_client_as(const std::string& user,
+                                       const std::vector<std::string>& groups) override {
+    return aggregated_client(user, groups).objects();
+  }
   rt::Task<Result<std::optional<api::Json>>> get_aggregated(const std::string& user,
                                                             const std::vector<std::string>& groups,
                                                             std::string target) override;
@@ -111,6 +115,7 @@ class Server : public ApiServer {
   rt::Task<Result<void>> put_in_place();
   rt::Task<Result<void>> bootstrap_with_others();
   BootstrapOptions bootstrap_options();
+  AggregatedClient& aggregated_client(const std::string& user, const std::vector<std::string>& groups);
   std::vector<std::string> issuers() const;
   rt::Task<Result<Json>> issue_token(WriteContext& context, Json request) const;
   rt::Task<Result<Json>> review_any_token(Json review) const;
@@ -150,6 +155,7 @@ class Server : public ApiServer {
   std::unique_ptr<Auditor> auditor_;  // nullptr: there is no audit log
   std::unique_ptr<Front> front_;
   std::map<std::string, std::unique_ptr<client::Client>> clients_;  // by user
+  std::map<std::string, AggregatedClient> aggregated_clients_;
   std::unordered_set<std::string> cron_jobs_in_utc_;
   rt::BlockingPool reader_{1};
   // Separate pools, so that connections, lists and costly CEL expressions do not delay each other.
@@ -553,8 +559,13 @@ UserInfo in_process_user(const std::string& name, const std::vector<std::string>
 rt::Task<Result<std::optional<api::Json>>> Server::get_aggregated(const std::string& user,
                                                                   const std::vector<std::string>& groups,
                                                                   std::string target) {
-  return aggregated_get({table_, *verbs_, *authorizer_, auditor_.get()}, *aggregator_,
-                        in_process_user(user, groups), std::move(target));
+  return aggregated_client(user, groups).get(std::move(target));
+}
+
+AggregatedClient& Server::aggregated_client(const std::string& user, const std::vector<std::string>& groups) {
+  const LocalServer self{table_, *verbs_, *authorizer_, auditor_.get()};
+  return aggregated_clients_.try_emplace(user, self, *aggregator_, clock_, in_process_user(user, groups))
+      .first->second;
 }
 
 client::Client& Server::client_as(const std::string& user, const std::vector<std::string>& groups) {

@@ -8,6 +8,7 @@
 #include "component_manager.h"
 #include "component_thread.h"
 #include "components.h"
+#include "controller_accounts.h"
 #include "deleted_nodes.h"
 #include "encryption/encryption.h"
 #include "first_start.h"
@@ -112,7 +113,6 @@ class ServerRole : public instance::Role {
   Result<void> use_certificates();
   void use_authorities();
   apiserver::Certificates certificates() const;
-  client::Client& controller_client(const std::string& controller);
 
   instance::Process& process_;
   instance::Options options_;
@@ -293,17 +293,6 @@ apiserver::ServerOptions ServerRole::server_options() {
   return out;
 }
 
-// Kubernetes runs each controller as a service account of kube-system, so that RBAC limits what each may do.
-client::Client& ServerRole::controller_client(const std::string& controller) {
-  // What they share, the informers, reads as the manager itself.
-  const bool shared = controller == "kube-controller-manager";
-  client::Client& own =
-      shared ? api_->client_as("system:kube-controller-manager", {})
-             : api_->client_as("system:serviceaccount:kube-system:" + controller,
-                               {"system:serviceaccounts", "system:serviceaccounts:kube-system"});
-  return components_.measured(controllers_thread_.client(own), components_.controllers());
-}
-
 std::vector<std::uint64_t> ServerRole::server_ids() const {
   std::vector<std::uint64_t> out;
   for (const auto& server : group_->list()) out.push_back(server.id);
@@ -407,14 +396,11 @@ std::unique_ptr<controller::Manager> ServerRole::make_controllers() {
   manager.helm_job_image = options_.helm_job_image;
   manager.system_default_registry = options_.system_default_registry;
   manager.has_other_voters = [this] { return group_->has_other_voters(); };
-  manager.get_metrics = [this](std::string target) {
-    return rt::run_on<Result<std::optional<api::Json>>>(process_.loop, [this, target] {
-      return api_->get_aggregated("system:serviceaccount:kube-system:horizontal-pod-autoscaler",
-                                  {"system:serviceaccounts", "system:serviceaccounts:kube-system"}, target);
-    });
-  };
-  controller::ClientFor client_for = [this](const std::string& name) -> client::Client& {
-    return controller_client(name);
+  const ControllerAccounts accounts(*api_, process_.loop, controllers_thread_);
+  manager.aggregated_access = [accounts](const std::string& name) { return accounts.aggregated(name); };
+  manager.get_metrics = accounts.aggregated("horizontal-pod-autoscaler").get;
+  controller::ClientFor client_for = [this, accounts](const std::string& name) -> client::Client& {
+    return components_.measured(accounts.client(name), components_.controllers());
   };
   return controller::make_manager(controllers_thread_.loop(), *process_.clock, *controllers_thread_.random,
                                   std::move(client_for), std::move(manager));

@@ -88,6 +88,9 @@ class ApiServer {
   virtual void set_service_account_keys(std::vector<std::string> keys) = 0;
   // The in-process way in for parts of mk, as that user; lives as long as the server. After start().
   virtual client::Client& client_as(const std::string& user, const std::vector<std::string>& groups) = 0;
+  // The same for the objects of aggregated API servers. Lists and watches may have only their metadata.
+  virtual client::Client& aggregated_client_as(const std::string& user,
+                                               const std::vector<std::string>& groups) = 0;
   // An in-process GET from an aggregated API server, authorized and audited as that user's request. `target`
   // is a path with its query; nullopt: no APIService claims it. After start().
   virtual rt::Task<Result<std::optional<api::Json>>> get_aggregated(const std::string& user,

@@ -38,6 +38,12 @@ struct NodeEvictionOptions {
 // A GET of a path with its query from an aggregated API server; nullopt: no APIService claims the path.
 using AggregatedGet = std::function<rt::Task<Result<std::optional<api::Json>>>(std::string target)>;
 
+// One controller's access to aggregated API servers.
+struct AggregatedAccess {
+  AggregatedGet get;
+  client::Client* objects = nullptr;  // its lists and watches may have only metadata
+};
+
 struct ManagerOptions {
   std::vector<IpRange> cluster_cidr = ip_ranges("10.42.0.0/16");  // one of each family that pods have
   std::vector<IpRange> service_cidr = ip_ranges("10.43.0.0/16");
@@ -61,6 +67,8 @@ struct ManagerOptions {
       std::chrono::hours(24 * 365);  // and no longer, whatever a request asks for
   AutoscalerOptions autoscaler;
   AggregatedGet get_metrics;  // custom and external metrics, with the autoscaler's identity
+  // By a controller's name. Only make_manager() calls it. Empty: aggregated APIs are left out.
+  std::function<AggregatedAccess(const std::string& controller)> aggregated_access;
   NodeEvictionOptions node_eviction;
   // Whether the leader's quorum needs another machine. The controllers' thread calls it.
   std::function<bool()> has_other_voters = [] { return false; };

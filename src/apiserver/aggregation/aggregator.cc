@@ -5,12 +5,11 @@
 #include <algorithm>
 
 #include "aggregation/front_proxy.h"
-#include "aggregation/remote_resources.h"
 #include "http/relay.h"
+#include "mk/api/discovered_resources.h"
 #include "mk/base/log.h"
 #include "mk/base/metrics.h"
 #include "mk/base/strings.h"
-#include "mk/client/https_client.h"
 
 namespace mk::apiserver {
 
@@ -23,7 +22,6 @@ constexpr Log kLog("apiserver");
 const api::Gvr kApiServices{"apiregistration.k8s.io", "v1", "apiservices"};
 constexpr auto kLook = std::chrono::seconds(30), kLookAgain = std::chrono::seconds(1);
 constexpr auto kPatience = std::chrono::seconds(5);
-constexpr auto kGetTimeout = std::chrono::seconds(30);  // a metrics adapter queries its own source first
 
 // "example.com/v1" of "/apis/example.com/v1/..." and of "/openapi/v3/apis/example.com/v1"; "" for all others.
 std::string_view group_version_of(std::string_view path) {
@@ -37,21 +35,12 @@ std::string_view group_version_of(std::string_view path) {
   return "";
 }
 
-net::Headers identity_headers(const UserInfo& user) {
-  net::Headers out;
+void add_identity(const UserInfo& user, net::Headers& out) {
   out.add("X-Remote-User", user.name);
   if (!user.uid.empty()) out.add("X-Remote-Uid", user.uid);
   for (const auto& group : user.groups) out.add("X-Remote-Group", group);
   for (const auto& [key, values] : user.extra)
     for (const auto& value : values) out.add("X-Remote-Extra-" + url_encode(key), value);
-  return out;
-}
-
-net::Request get_as(const UserInfo& user, std::string target) {
-  net::Request request("GET", std::move(target));
-  request.headers = identity_headers(user);
-  request.headers.set("Accept", "application/json");
-  return request;
 }
 
 // True: it says something new.
@@ -135,7 +124,9 @@ rt::Task<> Aggregator::handle(Call& call) {
     co_await answer_error(call, std::move(client).error());
     co_return;
   }
-  Relay relay(**client, forwarded_target(call.info), "", identity_headers(call.user));
+  net::Headers headers;
+  add_identity(call.user, headers);
+  Relay relay(**client, forwarded_target(call.info), "", std::move(headers));
   if (call.exchange->request().headers.has("Upgrade")) {
     co_await relay_upgrade(call, std::move(relay));
   } else {
@@ -143,20 +134,17 @@ rt::Task<> Aggregator::handle(Call& call) {
   }
 }
 
-rt::Task<Result<Json>> Aggregator::get(const RequestInfo& info, const UserInfo& user) {
+Result<std::shared_ptr<net::HttpClient>> Aggregator::connect(const RequestInfo& info, const UserInfo& user,
+                                                             net::Request& request) {
   const Remote* remote = find(info.path);
   if (remote == nullptr || !remote->available)
-    co_return Error(Reason::kServiceUnavailable,
-                    fmt::format("the API {} is not available; `kubectl get apiservices` shows the cause",
-                                group_version_of(info.path)));
-  MK_CO_ASSIGN(const pki::KeyPair self, identity());
-  MK_CO_ASSIGN(const auto connection, backends_.connect(remote->backend, self));
-  net::Request request = get_as(user, forwarded_target(info));
-  auto answer = co_await rt::with_timeout(*clock_, kGetTimeout, connection->request(std::move(request)));
-  if (!answer) co_return Error(Reason::kTimeout, "no answer to GET " + info.path + " within 30 seconds");
-  if (!answer->ok()) co_return std::move(*answer).error();
-  if ((*answer)->status != 200) co_return client::error_from_response((*answer)->status, (*answer)->body);
-  co_return api::parse_json((*answer)->body);
+    return Error(Reason::kServiceUnavailable,
+                 fmt::format("the API {} is not available; `kubectl get apiservices` shows the cause",
+                             group_version_of(info.path)));
+  MK_ASSIGN(const pki::KeyPair self, identity());
+  request.target = forwarded_target(info);
+  add_identity(user, request.headers);
+  return backends_.connect(remote->backend, self);
 }
 
 rt::Task<> Aggregator::keep_looking(Registry& registry, rt::Clock& clock) {
@@ -189,7 +177,9 @@ rt::Task<bool> Aggregator::look_at(std::string version) {
 
 rt::Task<Result<Json>> Aggregator::read(std::shared_ptr<net::HttpClient> client, std::string target,
                                         std::string what) {
-  net::Request request = get_as(own_user(), std::move(target));
+  net::Request request("GET", std::move(target));
+  add_identity(own_user(), request.headers);
+  request.headers.set("Accept", "application/json");
   auto answer = co_await rt::with_timeout(*clock_, kPatience, client->request(std::move(request)));
   if (!answer) co_return Error(Reason::kTimeout, what + ": context deadline exceeded");
   if (!answer->ok()) co_return std::move(*answer).error().wrap(what);
@@ -204,7 +194,8 @@ rt::Task<Result<Aggregator::Offer>> Aggregator::ask(Backend backend, std::string
   const std::string what = fmt::format("failing or missing response from {}apis/{}", backend.url, version);
   MK_CO_ASSIGN(const Json list, co_await read(client, "/apis/" + version, what));
   Offer offer;
-  offer.resources = remote_resources(list);
+  for (auto& resource : api::discovered_resources(list, version))
+    offer.resources.push_back(std::make_shared<const api::ResourceInfo>(std::move(resource)));
   // Not every server describes what it has.
   if (const auto index = co_await read(client, "/openapi/v3", what); index.ok()) {
     const Json* entry = api::object(*index, "paths").if_contains("apis/" + version);

@@ -26,8 +26,10 @@ class Aggregator {
   // Is this path another server's? Costs nothing while there are none.
   bool handles(const RequestInfo& info) const;
   rt::Task<> handle(Call& call);
-  // The JSON that the other server answers to an in-process GET, which the caller has authorized.
-  rt::Task<Result<api::Json>> get(const RequestInfo& info, const UserInfo& user);
+  // For an in-process request, which the caller has authorized: the connection to send it on. The request
+  // gets its forwarded target and the user's identity.
+  Result<std::shared_ptr<net::HttpClient>> connect(const RequestInfo& info, const UserInfo& user,
+                                                   net::Request& request);
 
   // aggregator_unavailable_apiservice: which of them do not answer.
   std::string metrics() const;

@@ -16,18 +16,23 @@ using gc::Owner;
 namespace {
 constexpr std::size_t kYieldEvery = 128;  // objects; about a millisecond
 constexpr auto kFirstListTimeout = std::chrono::seconds(30);
+constexpr auto kAggregatedWatchTime = std::chrono::minutes(10);
 }  // namespace
 
 GarbageCollector::GarbageCollector(Context& context_)
-    : Controller(context_, "generic-garbage-collector"), defined_(cache(kDefinitions)) {
-  defined_.on_change([this](const api::ResourceInfo& resource, bool served) {
+    : Controller(context_, "generic-garbage-collector"),
+      defined_(cache(kDefinitions)),
+      aggregated_(context_, name()) {
+  const auto changed = [this](const api::ResourceInfo& resource, bool served) {
     if (!started_) return;
     turns_.erase(&resource);
     unlisted_.erase(&resource);
     if (!served) return;
     begin_following(resource);
     for (const auto& uid : std::exchange(unresolved_, {})) enqueue(api::Key("", uid));
-  });
+  };
+  defined_.on_change(changed);
+  aggregated_.on_change(changed);
 }
 
 void GarbageCollector::start() {
@@ -35,14 +40,16 @@ void GarbageCollector::start() {
   for (const auto& resource : api::builtin_resources()) {
     // Events own nothing, are owned by nothing, and are many.
     if (resource.gvr.resource == "events") continue;
-    if (!resource.has_verb("list") || !resource.has_verb("watch") || !resource.has_verb("delete")) continue;
+    if (!resource.has_verb("list") || !resource.has_verb("delete")) continue;
     begin_following(resource);
   }
   for (const auto* resource : defined_.all()) begin_following(*resource);
+  for (const auto* resource : aggregated_.all()) begin_following(*resource);
   context().group.spawn("garbage collector", begin());
 }
 
 void GarbageCollector::begin_following(const api::ResourceInfo& resource) {
+  if (!resource.has_verb("watch")) return;
   turns_[&resource] = ++last_turn_;
   ++unsynced_;
   unlisted_.insert(&resource);
@@ -90,12 +97,12 @@ rt::Task<> GarbageCollector::follow(const api::ResourceInfo* resource, std::uint
       unlisted_.insert(resource);
       log().warn(
           "the garbage collector cannot list a resource and continues without it; check its conversion "
-          "webhook",
+          "webhook or its APIService",
           "resource", resource->gvr.qualified(), "error", version.error().message());
     }
     if (version.ok()) {
       retry.reset();
-      const auto error = co_await watch_from(resource, *version);
+      const auto error = co_await watch_for_a_while(resource, *version);
       log().debug("watch ended", "resource", resource->gvr.qualified(), "why", error.message());
       if (followed(resource, turn)) unlisted_.insert(resource);
     }
@@ -110,7 +117,7 @@ rt::Task<Result<std::string>> GarbageCollector::list(const api::ResourceInfo* re
   std::unordered_set<std::string> vanished = uids_[resource];
   std::size_t observed = 0;
   // Whole: the API shares the objects of its cache, and would read every page but the first from the disk.
-  MK_CO_ASSIGN(auto all, co_await client().list(resource->gvr, "", client::ListOptions()));
+  MK_CO_ASSIGN(auto all, co_await client_for(resource).list(resource->gvr, "", client::ListOptions()));
   for (auto& item : all.items) {
     const api::Object object = std::exchange(item, {});  // a handle keeps what it has opened
     observe(*resource, object, false);
@@ -124,17 +131,27 @@ rt::Task<Result<std::string>> GarbageCollector::list(const api::ResourceInfo* re
   co_return all.resource_version;
 }
 
+// Another server can vanish without closing its connection.
+rt::Task<Error> GarbageCollector::watch_for_a_while(const api::ResourceInfo* resource, std::string version) {
+  if (!aggregated_.contains(*resource)) co_return co_await watch_from(resource, std::move(version));
+  const auto error =
+      co_await rt::with_timeout(clock(), kAggregatedWatchTime, watch_from(resource, std::move(version)));
+  co_return error.value_or(Error(Reason::kTimeout, "the resource is listed again"));
+}
+
 rt::Task<Error> GarbageCollector::watch_from(const api::ResourceInfo* resource, std::string version) {
   while (true) {
     client::WatchOptions options;
     options.resource_version = version;
-    auto watch = co_await client().watch(resource->gvr, "", std::move(options));
+    auto watch = co_await client_for(resource).watch(resource->gvr, "", std::move(options));
     if (!watch.ok()) co_return std::move(watch).error();
     bool ended = false;
     while (!ended) {
       auto event = co_await (*watch)->next();
       if (!event.ok()) {
-        if (!event.error().is(Reason::kGone)) co_return std::move(event).error();
+        // The pause before the next list keeps another server that ends each watch from causing a busy loop.
+        if (!event.error().is(Reason::kGone) || aggregated_.contains(*resource))
+          co_return std::move(event).error();
         ended = true;  // in the ordinary way: go on from where it stopped
         continue;
       }
@@ -187,6 +204,7 @@ rt::Task<Result<GarbageCollector::State>> GarbageCollector::state_of(const Node&
   const auto kind = api::parse_gvk(owner.api_version, owner.kind);
   if (!resource) resource = api::find_builtin(kind);
   if (!resource) resource = defined_.find(kind);
+  if (!resource) resource = aggregated_.find(kind);
   // A cluster-scoped object cannot belong to a namespaced one, so such a reference never resolves.
   if (resource && resource->namespaced && dependent.key.ns.empty()) co_return State::kSolid;
   if (found) {
@@ -200,7 +218,7 @@ rt::Task<Result<GarbageCollector::State>> GarbageCollector::state_of(const Node&
     co_return State::kSolid;
   }
   api::Key key(resource->namespaced ? dependent.key.ns : "", owner.name);
-  auto live = co_await client().get(resource->gvr, std::move(key));
+  auto live = co_await client_for(resource).get(resource->gvr, std::move(key));
   if (live.ok()) {
     const Node node = gc::node_of(*resource, *live);
     if (node.uid != owner.uid) co_return State::kAbsent;
@@ -212,7 +230,7 @@ rt::Task<Result<GarbageCollector::State>> GarbageCollector::state_of(const Node&
 
 rt::Task<Result<void>> GarbageCollector::collect(Node stale) {
   // The latest word on its owners: what is deleted is gone for good.
-  auto live = co_await client().get(stale.resource->gvr, stale.key);
+  auto live = co_await client_for(stale.resource).get(stale.resource->gvr, stale.key);
   if (!live.ok()) {
     if (live.error().is(Reason::kNotFound)) co_return ok();
     co_return std::move(live).error();
@@ -259,9 +277,11 @@ rt::Task<Result<void>> GarbageCollector::finish_foreground(Node node) {
 // A dependent that kept its reference would be deleted once its resource can be listed again. A list of one
 // namespace often succeeds where that of the cluster fails, because it has nothing to convert.
 rt::Task<Result<void>> GarbageCollector::find_unlisted_dependents(Node owner) {
+  if (auto complete = aggregated_.check_complete(); !complete.ok())
+    co_return std::move(complete).error().wrap(owner.key.str() + " keeps its finalizer \"orphan\"");
   for (const auto* resource : std::vector(unlisted_.begin(), unlisted_.end())) {
     if (!owner.key.ns.empty() && !resource->namespaced) continue;
-    auto listed = co_await client().list(resource->gvr, owner.key.ns, client::ListOptions());
+    auto listed = co_await client_for(resource).list(resource->gvr, owner.key.ns, client::ListOptions());
     if (!listed.ok()) {
       if (listed.error().is(Reason::kNotFound)) continue;
       co_return std::move(listed).error().wrap(owner.key.str() + " keeps its finalizer \"orphan\" until " +
@@ -297,18 +317,19 @@ rt::Task<Result<void>> GarbageCollector::unblock_cycle(Node node) {
   }
   const auto blocks = [](const Owner& owner) { return owner.blocks; };
   if (!circle || std::none_of(node.owners.begin(), node.owners.end(), blocks)) co_return ok();
-  auto live = co_await client().get(node.resource->gvr, node.key);
+  auto live = co_await client_for(node.resource).get(node.resource->gvr, node.key);
   if (!live.ok() || live->uid() != node.uid) co_return ok();
   api::Draft<api::AnyObject> changed(*live);
   changed.metadata().owner_references().for_each(
       [](auto, auto owner) { owner.block_owner_deletion().set(false); });
-  auto done = co_await client().update(node.resource->gvr, changed.finish(), "", client::WriteOptions());
+  auto done = co_await client_for(node.resource)
+                  .update(node.resource->gvr, changed.finish(), "", client::WriteOptions());
   if (done.ok() || done.error().is(Reason::kNotFound)) co_return ok();
   co_return std::move(done).error();
 }
 
 rt::Task<Result<void>> GarbageCollector::drop_references(Node node, std::vector<std::string> owners) {
-  auto live = co_await client().get(node.resource->gvr, node.key);
+  auto live = co_await client_for(node.resource).get(node.resource->gvr, node.key);
   if (!live.ok()) {
     if (live.error().is(Reason::kNotFound)) co_return ok();
     co_return std::move(live).error();
@@ -320,19 +341,20 @@ rt::Task<Result<void>> GarbageCollector::drop_references(Node node, std::vector<
     return std::ranges::binary_search(owners, reference.uid());
   };
   if (!api::erase_elements(changed.metadata().owner_references(), is_dropped)) co_return ok();
-  auto done = co_await client().update(node.resource->gvr, changed.finish(), "", client::WriteOptions());
+  auto done = co_await client_for(node.resource)
+                  .update(node.resource->gvr, changed.finish(), "", client::WriteOptions());
   if (done.ok() || done.error().is(Reason::kNotFound)) co_return ok();
   co_return std::move(done).error();
 }
 
 rt::Task<Result<void>> GarbageCollector::drop_finalizer(Node node, std::string finalizer) {
-  auto live = co_await client().get(node.resource->gvr, node.key);
+  auto live = co_await client_for(node.resource).get(node.resource->gvr, node.key);
   if (!live.ok()) {
     if (live.error().is(Reason::kNotFound)) co_return ok();
     co_return std::move(live).error();
   }
   if (live->uid() != node.uid) co_return ok();
-  co_return co_await write_finalizer(client(), node.resource->gvr, *live, finalizer, false);
+  co_return co_await write_finalizer(client_for(node.resource), node.resource->gvr, *live, finalizer, false);
 }
 
 // The object may have gained an owner, or been orphaned, since `version`: the conflict brings it back.
@@ -341,7 +363,7 @@ rt::Task<Result<void>> GarbageCollector::remove(Node node, std::string version, 
   options.uid = node.uid;
   options.resource_version = std::move(version);
   options.propagation = std::move(propagation);
-  auto gone = co_await client().remove(node.resource->gvr, node.key, std::move(options));
+  auto gone = co_await client_for(node.resource).remove(node.resource->gvr, node.key, std::move(options));
   if (gone.ok() || gone.error().is(Reason::kNotFound)) co_return ok();
   co_return std::move(gone).error();
 }

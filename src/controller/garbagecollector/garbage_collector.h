@@ -1,13 +1,15 @@
 #pragma once
 
 #include "garbagecollector/graph.h"
+#include "kit/aggregated_resources.h"
 #include "kit/controller.h"
 #include "kit/defined_resources.h"
 
 namespace mk::controller {
 
 // Deletes objects whose owners are gone; carries out foreground deletion (dependents first) and orphaning.
-// Keys are uids. Watches every resource itself, built in or defined, keeping a few words of each object.
+// Keys are uids. Watches every resource itself, built in, defined or aggregated, keeping a few words of each
+// object.
 class GarbageCollector : public Controller {
  public:
   explicit GarbageCollector(Context& context);
@@ -16,6 +18,9 @@ class GarbageCollector : public Controller {
  private:
   enum class State { kSolid, kWaiting, kAbsent };
 
+  client::Client& client_for(const api::ResourceInfo* resource) {
+    return aggregated_.client_for(*resource, client());
+  }
   rt::Task<> begin();
   rt::Task<> wait_synced();
   void begin_following(const api::ResourceInfo& resource);
@@ -24,6 +29,7 @@ class GarbageCollector : public Controller {
   bool followed(const api::ResourceInfo* resource, std::uint64_t turn) const;
   void forget_all(const api::ResourceInfo* resource);
   rt::Task<Result<std::string>> list(const api::ResourceInfo* resource);
+  rt::Task<Error> watch_for_a_while(const api::ResourceInfo* resource, std::string version);
   rt::Task<Error> watch_from(const api::ResourceInfo* resource, std::string version);
   void observe(const api::ResourceInfo& resource, const api::Object& object, bool gone);
   void look_at(const std::vector<std::string>& uids);
@@ -41,6 +47,7 @@ class GarbageCollector : public Controller {
 
   gc::Graph graph_;
   DefinedResources defined_;
+  AggregatedResources aggregated_;
   std::unordered_map<const api::ResourceInfo*, std::uint64_t> turns_;  // of the resources that are followed
   std::uint64_t last_turn_ = 0;
   bool started_ = false;

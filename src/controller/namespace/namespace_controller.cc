@@ -9,7 +9,8 @@ using api::resources::kNamespaces;
 NamespaceController::NamespaceController(Context& context_)
     : Controller(context_, "namespace-controller"),
       namespaces_(watch(kNamespaces, self)),
-      defined_(cache(kDefinitions)) {}
+      defined_(cache(kDefinitions)),
+      aggregated_(context_, name()) {}
 
 rt::Task<Result<void>> NamespaceController::reconcile(api::Key key) {
   const auto ns = namespaces_.get(key);
@@ -26,13 +27,19 @@ rt::Task<Result<void>> NamespaceController::reconcile(api::Key key) {
   MK_CO_TRY(co_await publish(key, remains));
   if (!remains.any()) co_return co_await finalize(key);
   // Pods take their grace; anything else waits for somebody's finalizer. Both are watched by looking again.
-  enqueue_after(key, std::chrono::seconds(remains.failures.empty() && !remains.pods_blocked ? 1 : 5));
+  enqueue_after(
+      key,
+      std::chrono::seconds(
+          remains.failures.empty() && remains.discovery_failure.empty() && !remains.pods_blocked ? 1 : 5));
   co_return ok();
 }
 
 rt::Task<> NamespaceController::empty_all(std::string ns, Remains& remains) {
   std::vector<const api::ResourceInfo*> resources = defined_.all();
   for (const auto& resource : api::builtin_resources()) resources.push_back(&resource);
+  for (const auto* resource : aggregated_.all()) resources.push_back(resource);
+  if (const auto complete = aggregated_.check_complete(); !complete.ok())
+    remains.discovery_failure = complete.error().message();
   for (const auto* resource : resources) {
     if (!resource->namespaced || resource->gvr == api::resources::kPods) continue;
     // Events come twice, under two groups; one is enough.
@@ -41,32 +48,34 @@ rt::Task<> NamespaceController::empty_all(std::string ns, Remains& remains) {
   }
 }
 
-rt::Task<> NamespaceController::empty(api::ResourceInfo resource, std::string ns, Remains& remains) {
+rt::Task<> NamespaceController::empty(const api::ResourceInfo& resource, std::string ns, Remains& remains) {
+  client::Client& server = aggregated_.client_for(resource, client());
   client::DeleteOptions options;
   options.propagation = "Background";
   if (resource.has_verb("deletecollection")) {
-    auto done = co_await client().remove_collection(resource.gvr, ns, client::ListOptions(), options);
+    auto done = co_await server.remove_collection(resource.gvr, ns, client::ListOptions(), options);
     if (!done.ok() && !done.error().is(Reason::kMethodNotAllowed) && !done.error().is(Reason::kNotFound)) {
       remains.failures.push_back(done.error().message());
       co_return;
     }
   } else {
-    auto items = co_await client().list(resource.gvr, ns, client::ListOptions());
+    auto items = co_await server.list(resource.gvr, ns, client::ListOptions());
     if (!items.ok()) {
       if (!items.error().is(Reason::kNotFound)) remains.failures.push_back(items.error().message());
       co_return;
     }
     for (const auto& item : items->items) {
-      auto gone = co_await client().remove(resource.gvr, item.key(), options);
+      auto gone = co_await server.remove(resource.gvr, item.key(), options);
       if (!gone.ok() && !gone.error().is(Reason::kNotFound))
         remains.failures.push_back(gone.error().message());
     }
   }
-  co_await count_rest(resource, ns, remains);
+  co_await count_rest(server, resource, ns, remains);
 }
 
-rt::Task<> NamespaceController::count_rest(api::ResourceInfo resource, std::string ns, Remains& remains) {
-  auto rest = co_await client().list(resource.gvr, ns, client::ListOptions());
+rt::Task<> NamespaceController::count_rest(client::Client& server, const api::ResourceInfo& resource,
+                                           std::string ns, Remains& remains) {
+  auto rest = co_await server.list(resource.gvr, ns, client::ListOptions());
   if (!rest.ok()) {
     if (!rest.error().is(Reason::kNotFound)) remains.failures.push_back(rest.error().message());
     co_return;

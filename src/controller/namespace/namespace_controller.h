@@ -1,5 +1,6 @@
 #pragma once
 
+#include "kit/aggregated_resources.h"
 #include "kit/controller.h"
 #include "kit/defined_resources.h"
 #include "namespace/namespace_status.h"
@@ -16,8 +17,9 @@ class NamespaceController : public Controller {
 
   rt::Task<Result<void>> reconcile(api::Key key) override;
   // Deletes every object of a resource in the namespace and adds what is left to `remains`.
-  rt::Task<> empty(api::ResourceInfo resource, std::string ns, Remains& remains);
-  rt::Task<> count_rest(api::ResourceInfo resource, std::string ns, Remains& remains);
+  rt::Task<> empty(const api::ResourceInfo& resource, std::string ns, Remains& remains);
+  rt::Task<> count_rest(client::Client& server, const api::ResourceInfo& resource, std::string ns,
+                        Remains& remains);
   rt::Task<Result<void>> publish(api::Key key, Remains remains);
   rt::Task<Result<void>> finalize(api::Key key);
 
@@ -25,6 +27,7 @@ class NamespaceController : public Controller {
 
   client::Informer& namespaces_;
   DefinedResources defined_;
+  AggregatedResources aggregated_;
 };
 
 }  // namespace mk::controller

@@ -10,6 +10,14 @@
 namespace mk::controller::nslifecycle {
 namespace {
 
+Condition discovery_failure(const Remains& remains) {
+  constexpr const char* kType = "NamespaceDeletionDiscoveryFailure";
+  if (remains.discovery_failure.empty())
+    return Condition(kType, "False", "ResourcesDiscovered", "All resources successfully discovered");
+  return Condition(kType, "True", "DiscoveryFailed",
+                   "Discovery failed for some groups: " + remains.discovery_failure);
+}
+
 Condition content_remaining(const Remains& remains) {
   if (remains.instances.empty()) {
     return Condition("NamespaceContentRemaining", "False", "ContentRemoved",
@@ -52,14 +60,12 @@ Condition content_failure(const Remains& remains) {
 }  // namespace
 
 api::Object with_conditions(corev1::Namespace ns, const Remains& remains, rt::WallTime now) {
-  const Condition discovery("NamespaceDeletionDiscoveryFailure", "False", "ResourcesDiscovered",
-                            "All resources successfully discovered");
   const Condition parsing("NamespaceDeletionGroupVersionParsingFailure", "False", "ParsedGroupVersions",
                           "All legacy kube types successfully parsed");
   api::Draft<corev1::Namespace> draft(ns);
   bool changed = false;
-  for (const auto& condition : {discovery, parsing, content_failure(remains), content_remaining(remains),
-                                finalizers_remaining(remains)}) {
+  for (const auto& condition : {discovery_failure(remains), parsing, content_failure(remains),
+                                content_remaining(remains), finalizers_remaining(remains)}) {
     changed = set_condition(draft.status().conditions(), condition, now) || changed;
   }
   return changed ? draft.finish() : api::Object();

@@ -14,9 +14,10 @@ struct Remains {
   std::map<std::string, int> instances;   // by resource ("pods", "deployments.apps")
   std::map<std::string, int> finalizers;  // instances that carry each
   std::vector<std::string> failures;      // of deleting or listing
+  std::string discovery_failure;          // why some resources are not known
   bool pods_blocked = false;  // pods stay although nothing terminates any more: a finalizer holds them
 
-  bool any() const { return !instances.empty() || !failures.empty(); }
+  bool any() const { return !instances.empty() || !failures.empty() || !discovery_failure.empty(); }
 };
 
 // The namespace with the five NamespaceDeletion... conditions; foreign ones stay where they are. Empty if it
