@@ -4,16 +4,18 @@
 #include <string>
 
 #include <set>
-#include "mk/api/quantity.h"
+#include "mk/api/pod_amounts.h"
 #include "strategies/fields.h"
 
 // Resource lists: of containers, pods, quotas, claims.
 namespace mk::apiserver {
 
-using ResourceList = std::map<std::string, api::Quantity, std::less<>>;
+using api::pod_amounts;
+using api::pod_container_limits;
+using api::pod_container_requests;
+using api::read_resources;
+using api::ResourceList;
 
-// The quantities of a JSON map; what does not parse is left out (decoding has refused it already).
-ResourceList read_resources(const api::JsonObject& list);
 api::Quantity read_quantity(const api::Json* value);
 
 bool is_native_resource(std::string_view name);    // no domain, or one of kubernetes.io
@@ -45,11 +47,5 @@ void validate_claim_references(const api::Json& resources, const std::set<std::s
 
 // BestEffort, Burstable or Guaranteed.
 std::string_view qos_class(const api::Json& pod_spec);
-// What the containers of a pod ask for together, as the scheduler counts it (sidecars, init containers).
-ResourceList pod_container_requests(const api::Json& pod_spec);
-ResourceList pod_container_limits(const api::Json& pod_spec);
-// What a whole pod asks for ("requests") or may take ("limits"): its containers, what is set for the pod as
-// such instead, and its overhead.
-ResourceList pod_amounts(const api::Json& pod_spec, std::string_view field);
 
 }  // namespace mk::apiserver
