@@ -15,8 +15,8 @@ using api::Json;
 
 Result<WaitCondition> WaitCondition::parse(const std::string& text) {
   WaitCondition out;
-  if (text == "delete") return out.kind = Kind::kDelete, out;
-  if (text == "create") return out.kind = Kind::kCreate, out;
+  if (to_lower(text) == "delete") return out.kind = Kind::kDelete, out;
+  if (to_lower(text) == "create") return out.kind = Kind::kCreate, out;
   if (text.substr(0, 10) == "condition=") {
     const std::string rest = text.substr(10);
     const auto equals = rest.find('=');
@@ -106,16 +106,50 @@ Result<void> wait_until(Session& session, const Target& target, const WaitCondit
   }
 }
 
+// Creation comes first, because the other conditions need the object.
+Result<std::vector<WaitCondition>> parse_conditions(const std::vector<std::string>& texts) {
+  if (texts.empty()) return usage_error("unrecognized condition: \"\"");
+  std::vector<WaitCondition> out;
+  for (const auto& text : texts) {
+    MK_ASSIGN(WaitCondition condition, WaitCondition::parse(text));
+    out.insert(condition.kind == WaitCondition::Kind::kCreate ? out.begin() : out.end(),
+               std::move(condition));
+  }
+  return out;
+}
+
+// Like kubectl, it prints a line for each condition, and none for an object that was gone from the start.
+Result<void> wait_for_each(Session& session, const Target& target,
+                           const std::vector<WaitCondition>& conditions, const Deadline& deadline,
+                           ObjectPrinter* printer, Io& io) {
+  for (const auto& condition : conditions) {
+    const bool deletion = condition.kind == WaitCondition::Kind::kDelete;
+    if (deletion) {
+      const auto live = session.get(target.path());
+      if (!live.ok()) return live.error().is(Reason::kNotFound) ? ok() : live.error();
+      MK_TRY(wait_until_gone(session, target, std::string(api::str(*live, "metadata.uid")), deadline));
+    } else {
+      MK_TRY(wait_until(session, target, condition, deadline));
+    }
+    if (printer == nullptr) io.out << target.label() << " condition met\n" << std::flush;
+    if (printer == nullptr || deletion) continue;
+    MK_ASSIGN(const Json object, session.get(target.path()));
+    MK_TRY(printer->print(object, io.out));
+  }
+  return ok();
+}
+
 }  // namespace
 
 Result<int> run_wait(Invocation& call) {
   FileFlags files;
   Selectors selectors;
-  std::string condition_text, timeout = "30s";
+  std::vector<std::string> condition_texts;
+  std::string timeout = "30s";
   bool all = false, all_namespaces = false;
   files.bind(call.flags);
   selectors.bind(call.flags);
-  call.flags.text("for", 0, condition_text)
+  call.flags.array("for", 0, condition_texts)
       .text("timeout", 0, timeout)
       .boolean("all", 0, all)
       .boolean("all-namespaces", 'A', all_namespaces);
@@ -123,7 +157,7 @@ Result<int> run_wait(Invocation& call) {
   options.bind(call.flags);
   MK_TRY(call.parse());
   MK_ASSIGN(const auto printer, make_printer(options));
-  MK_ASSIGN(const WaitCondition condition, WaitCondition::parse(condition_text));
+  MK_ASSIGN(const auto conditions, parse_conditions(condition_texts));
   MK_ASSIGN(auto limit, parse_duration(timeout));
   if (limit.count() < 0) limit = std::chrono::hours(24 * 7);  // negative: a week
   if (limit.count() == 0) limit = rt::Duration(1);            // look once
@@ -133,28 +167,17 @@ Result<int> run_wait(Invocation& call) {
   MK_ASSIGN(auto targets, choose_targets(call, *session, files, rules, selectors.labels));
   const auto deadline = deadline_after(*session, limit);
   MK_ASSIGN(std::vector<Target> each, single_targets(*session, targets, selectors));
-  while (each.empty() && condition.kind == WaitCondition::Kind::kCreate) {
+  while (each.empty() && conditions.front().kind == WaitCondition::Kind::kCreate) {
     if (session->clock().mono() >= deadline) return usage_error("timed out waiting for the condition");
     session->sleep(std::chrono::milliseconds(500));
     MK_ASSIGN(each, single_targets(*session, targets, selectors));
   }
-  if (each.empty() && condition.kind != WaitCondition::Kind::kDelete)
+  if (each.empty() && std::ranges::count(conditions, WaitCondition::Kind::kDelete, &WaitCondition::kind) == 0)
     return usage_error("no matching resources found");
   int code = 0;
   for (const auto& target : each) {
-    const bool deletion = condition.kind == WaitCondition::Kind::kDelete;
-    auto done = deletion ? wait_until_gone(*session, target, "", deadline)
-                         : wait_until(*session, target, condition, deadline);
-    if (done.ok() && printer) {
-      if (deletion) continue;
-      MK_ASSIGN(const Json object, session->get(target.path()));
-      MK_TRY(printer->print(object, call.io.out));
-      continue;
-    }
-    if (done.ok()) {
-      call.io.out << target.label() << (deletion ? " deleted" : " condition met") << std::endl;
-      continue;
-    }
+    const auto done = wait_for_each(*session, target, conditions, deadline, printer.get(), call.io);
+    if (done.ok()) continue;
     call.io.err << error_text(done.error()) << "\n";
     code = 1;
   }

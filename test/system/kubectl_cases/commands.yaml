@@ -294,6 +294,10 @@ wait:
   - cm --all-namespaces --field-selector=metadata.name=a --for=jsonpath={.data.k}
   - {run: "pods --all --for=condition=Ready", objects: pod-guarded}
   - {run: "cm a --for=jsonpath={.data.k}=new --timeout=1s", fails: true}
+  - cm none --for=DELETE
+  # kubectl 1.34 takes only the last condition.
+  - {run: "cm a --for=jsonpath={.data.k}=new --for=jsonpath={.data.k}=old --timeout=1s",
+     reference: "cm a --for=jsonpath={.data.k}=new --timeout=1s", fails: true}
 
 set env:
   objects: deployment cm
