@@ -1,12 +1,11 @@
 #include <fmt/format.h>
 
-#include <set>
-
 #include "commands/commands.h"
 #include "commands/write.h"
 
 #include "cli/duration.h"
 #include "commands/deletion.h"
+#include "commands/prune.h"
 #include "mk/base/strings.h"
 #include "patch/server_side_upgrade.h"
 #include "patch/three_way.h"
@@ -29,24 +28,6 @@ struct ApplyFlags {
   std::vector<std::string> pruned_kinds;
   bool server_side = false, force_conflicts = false, prune = false, all = false, overwrite = true;
 };
-
-// What --prune looks at unless --prune-allowlist says otherwise.
-constexpr const char* kPrunedKinds[] = {"core/v1/ConfigMap",
-                                        "core/v1/Endpoints",
-                                        "core/v1/PersistentVolumeClaim",
-                                        "core/v1/Pod",
-                                        "core/v1/ReplicationController",
-                                        "core/v1/Secret",
-                                        "core/v1/Service",
-                                        "batch/v1/Job",
-                                        "batch/v1/CronJob",
-                                        "networking.k8s.io/v1/Ingress",
-                                        "apps/v1/DaemonSet",
-                                        "apps/v1/Deployment",
-                                        "apps/v1/ReplicaSet",
-                                        "apps/v1/StatefulSet",
-                                        "core/v1/Namespace",
-                                        "core/v1/PersistentVolume"};
 
 // The server's words with what was being done in front of them: "Error from server (X): error when creating
 // ...".
@@ -90,23 +71,10 @@ class Applier {
 
   // Deletes what was applied once, fits the selector, and is not among what has been applied now.
   Result<void> prune() {
-    MK_ASSIGN(const Discovery* discovery, session_.discovery());
-    std::vector<std::string> kinds = flags_.pruned_kinds;
-    if (kinds.empty()) kinds.assign(std::begin(kPrunedKinds), std::end(kPrunedKinds));
-    for (const auto& text : kinds) {
-      const auto parts = split(text, '/');
-      if (parts.size() != 3)
-        return usage_error("invalid GroupVersionKind format: {}, please follow <group/version/kind>", text);
-      const api::Gvk kind{parts[0] == "core" ? "" : std::string(parts[0]), std::string(parts[1]),
-                          std::string(parts[2])};
-      Target target;
-      target.resource = discovery->find(kind);
-      if (target.resource == nullptr) return usage_error("no matches for kind \"{}\"", text);
-      if (!target.resource->namespaced) MK_TRY(prune_from(target));
-      for (const auto& ns : namespaces_) {
-        target.ns = ns;
-        if (target.resource->namespaced) MK_TRY(prune_from(target));
-      }
+    MK_ASSIGN(const auto found, pruning_.find(session_, flags_.pruned_kinds, flags_.selectors));
+    for (const auto& entry : found) {
+      if (!flags_.write.client_only()) MK_TRY(remove(entry));
+      MK_TRY(report(entry.object, "pruned"));
     }
     return ok();
   }
@@ -123,27 +91,21 @@ class Applier {
   }
 
  private:
-  Result<void> prune_from(const Target& all) {
-    MK_ASSIGN(const auto found, fetch(session_, {all}, flags_.selectors));
-    for (const auto& entry : found) {
-      const std::string uid(api::str(entry.object, "metadata.uid"));
-      if (last_applied_of(entry.object).is_null() || applied_.count(uid) > 0) continue;
-      if (!flags_.write.client_only()) {
-        const bool dry = flags_.write.dry_run == "server";
-        MK_TRY(session_.send("DELETE", entry.target.path(), flags_.deletion.options(dry)));
-        if (flags_.deletion.wait && !dry) {
-          MK_ASSIGN(const auto limit, parse_duration(flags_.deletion.timeout));
-          MK_TRY(wait_until_gone(session_, entry.target, uid, deadline_after(session_, limit)));
-        }
-      }
-      MK_TRY(report(entry.object, "pruned"));
-    }
-    return ok();
+  // The object may have gone with its owner, or been replaced, since it was listed.
+  Result<void> remove(const Found& entry) {
+    const bool dry = flags_.write.dry_run == "server";
+    const std::string uid(api::str(entry.object, "metadata.uid"));
+    Json options = flags_.deletion.options(dry);
+    api::set(options, "preconditions.uid", api::text(uid));
+    if (const auto gone = session_.send("DELETE", entry.target.path(), options); !gone.ok())
+      return gone.error().is(Reason::kNotFound) ? ok() : gone.error();
+    if (!flags_.deletion.wait || dry) return ok();
+    MK_ASSIGN(const auto limit, parse_duration(flags_.deletion.timeout));
+    return wait_until_gone(session_, entry.target, uid, deadline_after(session_, limit));
   }
 
   Result<void> report(const Json& object, std::string_view verb) {
-    applied_.emplace(api::str(object, "metadata.uid"));
-    if (const auto ns = api::str(object, "metadata.namespace"); !ns.empty()) namespaces_.emplace(ns);
+    pruning_.keep(object);
     const auto& printer = flags_.write.printer;
     if ((printer.output.empty() && printer.template_text.empty()) || printer.output == "name")
       return flags_.write.report(call_.io, object, verb);
@@ -284,8 +246,8 @@ class Applier {
   Invocation& call_;
   Session& session_;
   const ApplyFlags& flags_;
-  api::JsonArray results_;                      // of -o json and the like
-  std::set<std::string> applied_, namespaces_;  // uids, and where those objects are
+  api::JsonArray results_;  // of -o json and the like
+  Pruning pruning_;
 };
 
 Result<void> check_combinations(ApplyFlags& flags) {

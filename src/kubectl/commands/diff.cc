@@ -4,6 +4,7 @@
 #include <cstdlib>
 
 #include "commands/commands.h"
+#include "commands/prune.h"
 #include "commands/write.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
@@ -109,14 +110,17 @@ namespace {
 
 Result<int> diff_files(Invocation& call) {
   FileFlags files;
-  std::string selector;
+  Selectors selectors;
   WriteFlags flags;
-  bool server_side = false, force_conflicts = false;
+  std::vector<std::string> pruned_kinds;
+  bool server_side = false, force_conflicts = false, prune = false;
   files.bind(call.flags);
   flags.bind(call.flags, "");
   call.flags.boolean("server-side", 0, server_side)
       .boolean("force-conflicts", 0, force_conflicts)
-      .text("selector", 'l', selector);
+      .boolean("prune", 0, prune)
+      .array("prune-allowlist", 0, pruned_kinds)
+      .text("selector", 'l', selectors.labels);
   MK_TRY(call.parse());
   flags.dry_run = "server";
   MK_TRY(flags.check());
@@ -126,8 +130,9 @@ Result<int> diff_files(Invocation& call) {
   if (files.empty()) return usage_error("must specify one of -f and -k");
   MK_ASSIGN(Session * session, call.connect());
   MK_ASSIGN(auto documents, read_documents(files, call.io));
-  MK_TRY(keep_selected(documents, selector));
+  MK_TRY(keep_selected(documents, selectors.labels));
   Comparison comparison(flags.printer.show_managed_fields);
+  Pruning pruning;
   for (auto& document : documents) {
     MK_ASSIGN(const Target target, target_of(*session, document.object, document.source));
     if (target.name.empty()) return usage_error(document.source + ": resource name may not be empty");
@@ -136,7 +141,12 @@ Result<int> diff_files(Invocation& call) {
     Json before = live.ok() ? std::move(*live) : Json();
     MK_ASSIGN(Json after,
               after_apply(*session, document, target, before, flags, server_side, force_conflicts));
+    pruning.keep(after);
     MK_TRY(comparison.add(target, std::move(before), std::move(after)));
+  }
+  if (prune) {
+    MK_ASSIGN(auto found, pruning.find(*session, pruned_kinds, selectors));
+    for (auto& entry : found) MK_TRY(comparison.add(entry.target, std::move(entry.object), Json()));
   }
   return comparison.print(call.io);
 }

@@ -36,7 +36,6 @@ constexpr FlagRestriction kFlagRestrictions[] = {
     {"edit", {"output-patch"}, kRefused, "use kubectl diff to see a change"},
     {"apply", {"openapi-patch"}, kRefused, "mk kubectl computes patches from its built-in schema"},
     {"apply", {"applyset"}, kRefused, "use --prune with --selector"},
-    {"diff", {"prune", "prune-allowlist"}, kRefused, "use kubectl apply --prune --dry-run=server"},
     {"diff", {"concurrency"}, kRefused, "mk kubectl compares one object at a time"},
     {"run", {"filename", "kustomize", "recursive"}, kRefused, "kubectl run reads no files; use kubectl create"},
     {"run", {"cascade", "force", "grace-period", "timeout", "wait"}, kRefused,

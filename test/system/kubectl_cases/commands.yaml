@@ -205,6 +205,8 @@ diff:
   - {run: -f cm-changed.yaml --server-side --force-conflicts --field-manager=me --show-managed-fields=false, fails: true}
   - {run: -f cm-changed.yaml --server-side, before: [], objects: cm, fails: true, differs: *wording}
   - {run: -f none.yaml, fails: true}
+  - {run: -f cm-b.yaml --prune --prune-allowlist=core/v1/ConfigMap, fails: true}
+  - -f cm.yaml --prune --selector=app
 replace:
   objects: cm
   file: cm-changed
