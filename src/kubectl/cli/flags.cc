@@ -114,7 +114,9 @@ std::vector<Flags::Shown> Flags::shown() const {
   return out;
 }
 
-Result<void> Flags::apply(const Flag& flag, const std::string& value) const {
+Result<void> Flags::apply(const Flag& flag, const std::string& value, Parsed& out) const {
+  out.flags +=
+      fmt::format(" --{}={}", flag.name, flag.name == std::string_view("token") ? "CLASSIFIED" : value);
   if (flag.support == FlagSupport::kRefused)
     return usage(fmt::format("--{} is not supported: {}", flag.name, flag.reason));
   auto done = flag.set(value);
@@ -125,33 +127,35 @@ Result<void> Flags::apply(const Flag& flag, const std::string& value) const {
       fmt::format("invalid argument \"{}\" for \"{}\" flag: {}", value, spelling, done.error().message()));
 }
 
-Result<void> Flags::parse_long(const std::vector<std::string>& arguments, std::size_t& at) const {
+Result<void> Flags::parse_long(const std::vector<std::string>& arguments, std::size_t& at,
+                               Parsed& out) const {
   const std::string& word = arguments[at];
   const auto equals = word.find('=');
   const std::string name = word.substr(2, equals == std::string::npos ? equals : equals - 2);
   const Flag* flag = find(name);
   if (flag == nullptr) return usage("unknown flag: --" + name);
-  if (equals != std::string::npos) return apply(*flag, word.substr(equals + 1));
-  if (flag->implied) return apply(*flag, flag->implied);
+  if (equals != std::string::npos) return apply(*flag, word.substr(equals + 1), out);
+  if (flag->implied) return apply(*flag, flag->implied, out);
   if (at + 1 >= arguments.size()) return usage("flag needs an argument: --" + name);
-  return apply(*flag, arguments[++at]);
+  return apply(*flag, arguments[++at], out);
 }
 
-Result<void> Flags::parse_short(const std::vector<std::string>& arguments, std::size_t& at) const {
+Result<void> Flags::parse_short(const std::vector<std::string>& arguments, std::size_t& at,
+                                Parsed& out) const {
   const std::string word = arguments[at];
   for (std::size_t i = 1; i < word.size(); ++i) {
     const Flag* flag = find(word[i]);
     if (flag == nullptr) return usage(fmt::format("unknown shorthand flag: '{}' in {}", word[i], word));
     const std::string rest = word.substr(i + 1);
-    if (!rest.empty() && rest[0] == '=') return apply(*flag, rest.substr(1));
+    if (!rest.empty() && rest[0] == '=') return apply(*flag, rest.substr(1), out);
     if (flag->implied) {
-      MK_TRY(apply(*flag, flag->implied));
+      MK_TRY(apply(*flag, flag->implied, out));
       continue;
     }
-    if (!rest.empty()) return apply(*flag, rest);
+    if (!rest.empty()) return apply(*flag, rest, out);
     if (at + 1 >= arguments.size())
       return usage(fmt::format("flag needs an argument: '{}' in {}", word[i], word));
-    return apply(*flag, arguments[++at]);
+    return apply(*flag, arguments[++at], out);
   }
   return ok();
 }
@@ -174,9 +178,9 @@ Result<Flags::Parsed> Flags::parse_until_positional(const std::vector<std::strin
     if (word.size() < 2 || word[0] != '-') {
       out.positional.push_back(word);
     } else if (word[1] == '-') {
-      MK_TRY(parse_long(arguments, at));
+      MK_TRY(parse_long(arguments, at, out));
     } else {
-      MK_TRY(parse_short(arguments, at));
+      MK_TRY(parse_short(arguments, at, out));
     }
   }
   return out;

@@ -53,6 +53,7 @@ class Flags {
   struct Parsed {
     std::vector<std::string> positional;
     std::optional<std::size_t> dash;  // how many of them stood before "--"
+    std::string flags;                // " --name=value" for each that was given, without the value of a token
   };
   // "unknown flag: --x", "flag needs an argument: --x", `invalid argument "x" for "-n, --namespace" flag:
   // ...`
@@ -76,9 +77,9 @@ class Flags {
   };
   const Flag* find(std::string_view name) const;
   const Flag* find(char shorthand) const;
-  Result<void> apply(const Flag& flag, const std::string& value) const;
-  Result<void> parse_long(const std::vector<std::string>& arguments, std::size_t& at) const;
-  Result<void> parse_short(const std::vector<std::string>& arguments, std::size_t& at) const;
+  Result<void> apply(const Flag& flag, const std::string& value, Parsed& out) const;
+  Result<void> parse_long(const std::vector<std::string>& arguments, std::size_t& at, Parsed& out) const;
+  Result<void> parse_short(const std::vector<std::string>& arguments, std::size_t& at, Parsed& out) const;
   Flags& add(Flag flag);
 
   std::vector<Flag> flags_;

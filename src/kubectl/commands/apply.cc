@@ -66,6 +66,7 @@ class Applier {
     if (target.name.empty())
       return usage_error("error when retrieving current configuration of {}: resource name may not be empty",
                          document.source);
+    flags_.write.record_in(document.object);
     return flags_.server_side ? apply_on_server(document, target) : apply_here(document, target);
   }
 
@@ -272,7 +273,7 @@ Result<int> run_apply(Invocation& call) {
   ApplyFlags flags;
   flags.files.bind(call.flags);
   flags.files.are_manifests = true;
-  flags.write.bind(call.flags, "");
+  flags.write.bind(call, "");
   call.flags.boolean("server-side", 0, flags.server_side)
       .boolean("force-conflicts", 0, flags.force_conflicts)
       .boolean("prune", 0, flags.prune)

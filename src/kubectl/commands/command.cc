@@ -131,6 +131,7 @@ Result<void> Invocation::parse() {
   if (!parsed) return usage_error("{}\nSee 'kubectl {} --help' for usage.", parsed.error().message(), path);
   words = std::move(parsed->positional);
   dash = parsed->dash;
+  command_line = "kubectl " + path + (words.empty() ? "" : " " + join(words, " ")) + parsed->flags;
   return ok();
 }
 

@@ -32,6 +32,7 @@ class Invocation {
   Flags flags;
   std::vector<std::string> words;
   std::optional<std::size_t> dash;
+  std::string command_line;     // in the form of --record
   std::vector<Error> left_out;  // told when the rest is done; the exit code is 1 then
   bool only_flags = false;      // parse() fails: somebody wants to know what `flags` has, see flags_of()
 

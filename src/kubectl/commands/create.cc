@@ -140,8 +140,9 @@ void append_content_hash(Json& object) {
 }
 
 // An exported object has the annotation of its last apply, which must not outlive the edit of that export.
-void update_last_applied(Json& object, const WriteFlags& flags) {
+void update_annotations(Json& object, const WriteFlags& flags) {
   if (flags.save_config || !last_applied_of(object).is_null()) object = with_last_applied(object);
+  flags.record_in(object);
 }
 
 Result<int> create_from_files(Invocation& call, const FileFlags& files, const WriteFlags& flags,
@@ -154,7 +155,7 @@ Result<int> create_from_files(Invocation& call, const FileFlags& files, const Wr
     auto session = call.connect();
     auto target = session.ok() ? target_of(**session, document.object, document.source)
                                : Result<Target>(session.error());
-    update_last_applied(document.object, flags);
+    update_annotations(document.object, flags);
     if (flags.client_only()) {  // A client dry run also works without a server.
       MK_TRY(flags.report(call.io, document.object, "created"));
       continue;
@@ -188,7 +189,7 @@ Result<int> run_create(Invocation& call) {
   std::string raw, selector;
   files.bind(call.flags);
   files.are_manifests = true;
-  flags.bind(call.flags, "kubectl-create");
+  flags.bind(call, "kubectl-create");
   call.flags.text("raw", 0, raw).text("selector", 'l', selector);
   MK_TRY(call.parse());
   MK_TRY(flags.check());
@@ -223,7 +224,7 @@ Result<int> run_replace(Invocation& call) {
   std::string raw, subresource;
   files.bind(call.flags);
   files.are_manifests = true;
-  flags.bind(call.flags, "kubectl-replace");
+  flags.bind(call, "kubectl-replace");
   deletion.bind(call.flags);
   call.flags.text("raw", 0, raw).text("subresource", 0, subresource);
   MK_TRY(call.parse());
@@ -240,7 +241,7 @@ Result<int> run_replace(Invocation& call) {
   MK_ASSIGN(auto documents, read_documents(files, call.io, &call.left_out));
   for (auto& document : documents) {
     auto target = target_of(*session, document.object, document.source);
-    update_last_applied(document.object, flags);
+    update_annotations(document.object, flags);
     auto made =
         !target.ok()          ? Result<Json>(std::move(target).error())
         : flags.client_only() ? Result<Json>(document.object)

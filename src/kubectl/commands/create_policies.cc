@@ -117,7 +117,7 @@ Result<int> run_autoscale(Invocation& call) {
   std::int64_t least = -1, most = -1, percent = -1;
   std::string name, cpu, memory;
   files.bind(call.flags);
-  flags.bind(call.flags, "kubectl-autoscale");
+  flags.bind(call, "kubectl-autoscale");
   call.flags.number("min", 0, least)
       .number("max", 0, most)
       .number("cpu-percent", 0, percent)

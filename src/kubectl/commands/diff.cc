@@ -115,7 +115,7 @@ Result<int> diff_files(Invocation& call) {
   std::vector<std::string> pruned_kinds;
   bool server_side = false, force_conflicts = false, prune = false;
   files.bind(call.flags);
-  flags.bind(call.flags, "");
+  flags.bind(call, "");
   call.flags.boolean("server-side", 0, server_side)
       .boolean("force-conflicts", 0, force_conflicts)
       .boolean("prune", 0, prune)

@@ -103,11 +103,12 @@ class Editing {
     if (flags_.save_config) after = with_last_applied(after);
     const api::Type* type =
         manifests_ || subresource_ == "scale" ? nullptr : api::builtin_schema().type(target.resource->gvk());
-    const Json patch = manifests_ ? last_applied_patch(after) : three_way_patch(type, before, after, before);
+    Json patch = manifests_ ? last_applied_patch(after) : three_way_patch(type, before, after, before);
     if (patch.as_object().empty()) {
       call_.io.err << "Edit cancelled, no changes made.\n";
       return ok();
     }
+    flags_.record_in(patch);
     MK_ASSIGN(const Json saved, session_.send("PATCH", target.path(subresource_) + flags_.validated_query(),
                                               patch, type ? kStrategic : kMerge));
     return flags_.report(call_.io, manifests_ ? after : saved, "edited");
@@ -140,7 +141,7 @@ Result<int> run_edit(Invocation& call) {
   FileFlags files;
   WriteFlags flags;
   files.bind(call.flags);
-  flags.bind(call.flags, manifests ? "kubectl-client-side-apply" : "kubectl-edit");
+  flags.bind(call, manifests ? "kubectl-client-side-apply" : "kubectl-edit");
   std::string subresource;
   if (!manifests) call.flags.text("subresource", 0, subresource);
   MK_TRY(call.parse());
@@ -201,7 +202,7 @@ Result<int> run_set_last_applied(Invocation& call) {
   WriteFlags flags;
   bool create = false;
   files.bind(call.flags);
-  flags.bind(call.flags, "kubectl");
+  flags.bind(call, "kubectl");
   call.flags.boolean("create-annotation", 0, create);
   MK_TRY(call.parse());
   MK_TRY(flags.check());

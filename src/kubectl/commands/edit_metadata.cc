@@ -128,7 +128,7 @@ Result<int> edit_metadata(Invocation& call, const MetadataEdit& edit) {
   MetadataFlags flags;
   flags.files.bind(call.flags);
   flags.selectors.bind(call.flags);
-  flags.write.bind(call.flags, "kubectl-" + call.path);
+  flags.write.bind(call, "kubectl-" + call.path);
   call.flags.boolean("all", 0, flags.all)
       .boolean("all-namespaces", 'A', flags.all_namespaces)
       .boolean("overwrite", 0, flags.overwrite)
@@ -180,7 +180,7 @@ Result<int> run_patch(Invocation& call) {
   std::string type = "strategic", patch_text, patch_file, subresource;
   bool local = false;
   files.bind(call.flags);
-  flags.bind(call.flags, "kubectl-patch");
+  flags.bind(call, "kubectl-patch");
   flags.marks_dry_run = false;
   call.flags.text("type", 0, type)
       .text("patch", 'p', patch_text)
@@ -229,7 +229,7 @@ Result<int> run_scale(Invocation& call) {
   std::string timeout = "0s", version;
   bool all = false;
   files.bind(call.flags);
-  flags.bind(call.flags, "kubectl");
+  flags.bind(call, "kubectl");
   call.flags.number("replicas", 0, replicas)
       .number("current-replicas", 0, current)
       .boolean("all", 0, all)

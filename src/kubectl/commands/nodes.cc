@@ -39,7 +39,7 @@ Result<void> set_schedulable(Invocation& call, Session& session, const Found& no
 Result<int> cordon(Invocation& call, bool unschedulable) {
   WriteFlags flags;
   Selectors selectors;
-  flags.bind(call.flags, "kubectl");
+  flags.bind(call, "kubectl");
   call.flags.text("selector", 'l', selectors.labels);
   MK_TRY(call.parse());
   MK_TRY(flags.check());
@@ -162,7 +162,7 @@ Result<int> run_uncordon(Invocation& call) {
 
 Result<int> run_drain(Invocation& call) {
   DrainFlags flags;
-  flags.write.bind(call.flags, "kubectl");
+  flags.write.bind(call, "kubectl");
   call.flags.text("selector", 'l', flags.selectors.labels)
       .text("pod-selector", 0, flags.pod_selector)
       .text("timeout", 0, flags.timeout)
@@ -195,7 +195,7 @@ Result<int> run_taint(Invocation& call) {
   WriteFlags flags;
   Selectors selectors;
   bool overwrite = false, all = false;
-  flags.bind(call.flags, "kubectl-taint");
+  flags.bind(call, "kubectl-taint");
   flags.marks_dry_run = false;
   call.flags.text("selector", 'l', selectors.labels)
       .boolean("overwrite", 0, overwrite)

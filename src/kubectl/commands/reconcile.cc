@@ -187,7 +187,7 @@ Result<int> run_auth_reconcile(Invocation& call) {
   WriteFlags flags;
   bool remove_permissions = false, remove_subjects = false;
   files.bind(call.flags);
-  flags.bind(call.flags, "kubectl-auth");
+  flags.bind(call, "kubectl-auth");
   call.flags.boolean("remove-extra-permissions", 0, remove_permissions)
       .boolean("remove-extra-subjects", 0, remove_subjects);
   MK_TRY(call.parse());

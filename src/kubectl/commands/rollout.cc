@@ -91,7 +91,7 @@ Result<int> change_template(Invocation& call, const char* verb,
   FileFlags files;
   WriteFlags flags;
   files.bind(call.flags);
-  flags.bind(call.flags, "kubectl-rollout");
+  flags.bind(call, "kubectl-rollout");
   Selectors selectors;
   call.flags.text("selector", 'l', selectors.labels);
   MK_TRY(call.parse());
@@ -235,7 +235,7 @@ Result<int> run_rollout_undo(Invocation& call) {
   WriteFlags flags;
   std::int64_t wanted = 0;
   files.bind(call.flags);
-  flags.bind(call.flags, "kubectl");
+  flags.bind(call, "kubectl");
   Selectors selectors;
   call.flags.text("selector", 'l', selectors.labels);
   call.flags.number("to-revision", 0, wanted);

@@ -76,7 +76,7 @@ Result<int> run_run(Invocation& call) {
   bool command = false, privileged = false, expose = false;
   AttachedRun attached;
   Overrides overrides;
-  flags.bind(call.flags, "kubectl-run");
+  flags.bind(call, "kubectl-run");
   overrides.bind(call.flags);
   call.flags.text("image", 0, image)
       .text("restart", 0, restart)
@@ -235,7 +235,7 @@ Result<Json> service_for(const Found& exposed, const ExposeFlags& flags) {
 
 Result<int> run_expose(Invocation& call) {
   ExposeFlags flags;
-  flags.write.bind(call.flags, "kubectl-expose");
+  flags.write.bind(call, "kubectl-expose");
   flags.files.bind(call.flags);
   flags.overrides.bind(call.flags);
   call.flags.text("name", 0, flags.name)

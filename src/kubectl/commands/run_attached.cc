@@ -162,6 +162,7 @@ Result<int> run_attached(Invocation& call, const WriteFlags& flags, Json pod, At
   check_terminal(options.remote, call.io);
   MK_ASSIGN(Session * session, call.connect());
   MK_ASSIGN(Target target, target_of(*session, pod));
+  flags.record_in(pod);
   MK_ASSIGN(const Json made, session->send("POST", target.collection() + flags.validated_query(), pod));
   const std::string container(api::str(api::list(made, "spec.containers")[0], "name"));
   AttachedPod attached(call, *session, target, container, options);

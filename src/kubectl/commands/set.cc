@@ -32,9 +32,10 @@ struct SetFlags {
   bool all = false, local = false;
   bool always = false;  // tells of objects that have the value already, too
 
-  explicit SetFlags(Flags& flags) {
+  explicit SetFlags(Invocation& call) {
+    Flags& flags = call.flags;
     files.bind(flags);
-    write.bind(flags, "kubectl-set");
+    write.bind(call, "kubectl-set");
     flags.text("selector", 'l', selectors.labels).boolean("all", 0, all).boolean("local", 0, local);
   }
   Result<void> check() const {
@@ -136,7 +137,7 @@ std::vector<std::string> take_settings(std::vector<std::string>& words) {
 }  // namespace
 
 Result<int> run_set_image(Invocation& call) {
-  SetFlags flags(call.flags);
+  SetFlags flags(call);
   MK_TRY(call.parse());
   MK_TRY(flags.check());
   MK_ASSIGN(const auto images, parse_pairs(take_settings(call.words)));
@@ -155,7 +156,7 @@ Result<int> run_set_image(Invocation& call) {
 }
 
 Result<int> run_set_resources(Invocation& call) {
-  SetFlags flags(call.flags);
+  SetFlags flags(call);
   std::string limits, requests;
   call.flags.text("limits", 0, limits)
       .text("requests", 0, requests)
@@ -193,7 +194,7 @@ Result<int> run_set_resources(Invocation& call) {
 }
 
 Result<int> run_set_service_account(Invocation& call) {
-  SetFlags flags(call.flags);
+  SetFlags flags(call);
   flags.always = true;
   MK_TRY(call.parse());
   MK_TRY(flags.check());
@@ -208,7 +209,7 @@ Result<int> run_set_service_account(Invocation& call) {
 }
 
 Result<int> run_set_selector(Invocation& call) {
-  SetFlags flags(call.flags);
+  SetFlags flags(call);
   call.flags.text("resource-version", 0, flags.resource_version);
   flags.always = true;
   MK_TRY(call.parse());
@@ -225,7 +226,7 @@ Result<int> run_set_selector(Invocation& call) {
 }
 
 Result<int> run_set_subject(Invocation& call) {
-  SetFlags flags(call.flags);
+  SetFlags flags(call);
   std::vector<std::string> users, groups, accounts;
   call.flags.array("user", 0, users).array("group", 0, groups).array("serviceaccount", 0, accounts);
   MK_TRY(call.parse());
@@ -411,7 +412,7 @@ Result<void> list_variables(Invocation& call, const Json& object, const Json& co
 }  // namespace
 
 Result<int> run_set_env(Invocation& call) {
-  SetFlags flags(call.flags);
+  SetFlags flags(call);
   EnvironmentFlags options;
   options.bind(call.flags);
   call.flags.text("containers", 'c', flags.containers);

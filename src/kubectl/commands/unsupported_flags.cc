@@ -30,6 +30,8 @@ constexpr FlagRestriction kFlagRestrictions[] = {
     {"", {"disable-compression"}, kRefused, "mk kubectl never asks for compression"},
     {"", {"cache-dir"}, kNoEffect, "mk kubectl keeps no cache"},
     {"", {"match-server-version"}, kNoEffect, "mk kubectl does not compare versions"},
+    // kubectl hides this deprecated flag.
+    {"*", {"record"}, kUnlisted, ""},
     // Flags of kubectl that mk lacks.
     {"create", {"edit"}, kRefused, "edit the file first, or use kubectl edit afterwards"},
     {"create,edit,apply edit-last-applied", {"windows-line-endings"}, kRefused, "mk runs on Linux only"},
@@ -58,7 +60,8 @@ constexpr FlagRestriction kFlagRestrictions[] = {
     {"kustomize", {"helm-api-versions", "helm-command", "helm-debug", "helm-kube-version"}, kRefused,
      "run kustomize build itself to configure Helm"},
     // Scripts written for earlier releases pass these flags, so mk warns instead of refusing them.
-    {"*", {"record"}, kNoEffect, "set the annotation kubernetes.io/change-cause instead"},
+    {"create *,set env,set subject,rollout *,cordon,uncordon,drain,taint,auth reconcile,diff,apply set-last-applied", {"record"}, kNoEffect,
+     "set the annotation kubernetes.io/change-cause instead"},
     {"api-resources", {"cached"}, kNoEffect, "mk kubectl keeps no cache"},
     {"cp", {"retries"}, kNoEffect, "mk kubectl does not resume an interrupted copy"},
     {"proxy", {"keepalive"}, kNoEffect, "the proxy uses the default keep-alive period"},

@@ -50,14 +50,23 @@ void bind_dry_run(Flags& flags, std::string& target) {
   });
 }
 
-void WriteFlags::bind(Flags& flags, std::string manager) {
+void WriteFlags::bind(Invocation& call, std::string manager) {
+  Flags& flags = call.flags;
+  command_line = &call.command_line;
   field_manager = std::move(manager);
   printer.bind(flags);
   bind_dry_run(flags, dry_run);
   flags.text("field-manager", 0, field_manager)
       .optional_text("validate", 0, validation, "strict")
       .boolean("save-config", 0, save_config)
-      .ignored("record", 0, false);
+      .boolean("record", 0, record);
+}
+
+void WriteFlags::record_in(Json& object) const {
+  if (!record) return;
+  api::JsonObject annotations = api::object(object, "metadata.annotations");
+  annotations["kubernetes.io/change-cause"] = api::text(*command_line);
+  api::set(object, "metadata.annotations", std::move(annotations));
 }
 
 Result<void> WriteFlags::check() const {
@@ -84,7 +93,11 @@ std::string WriteFlags::validated_query() const {
 
 Result<void> WriteFlags::report(Io& io, const Json& object, std::string_view verb) const {
   MK_ASSIGN(auto chosen, make_printer(printer));
-  if (chosen) return chosen->print(object, io.out);
+  if (chosen) {
+    Json shown = object;
+    record_in(shown);  // --local writes nothing else
+    return chosen->print(shown, io.out);
+  }
   io.out << type_and_name(object) << " " << verb
          << (!marks_dry_run        ? ""
              : dry_run == "client" ? " (dry run)"
@@ -98,6 +111,7 @@ Result<void> WriteFlags::report(Io& io, const Json& object, std::string_view ver
 Result<int> create_and_report(Invocation& call, const WriteFlags& flags, Json object, const char* done) {
   if (!call.globals.ns.empty() && has_namespace(object))
     api::set(object, "metadata.namespace", api::text(call.globals.ns));
+  flags.record_in(object);
   if (flags.save_config) object = with_last_applied(object);
   if (flags.client_only()) {
     MK_TRY(flags.report(call.io, object, std::string_view(done) == "exposed" ? done : "created"));
@@ -152,13 +166,20 @@ Result<int> send_raw(Invocation& call, const char* method, const std::string& pa
   return 0;
 }
 
-Result<Json> patch_object(Session& session, const Target& target, const Json& patch, std::string_view kind,
+Result<Json> patch_object(Session& session, const Target& target, Json patch, std::string_view kind,
                           const WriteFlags& flags, const std::string& subresource) {
+  // A rollout copies the change cause when the template changes, so both go into one patch where that is
+  // possible.
+  const bool is_merged = patch.is_object() && subresource.empty();
+  if (is_merged) flags.record_in(patch);
   if (flags.client_only()) {
     MK_ASSIGN(const Json live, session.get(target.path(subresource)));
     return patch_locally(live, patch, kind);
   }
-  return session.send("PATCH", target.path(subresource) + flags.query(), patch, std::string(kind));
+  auto patched = session.send("PATCH", target.path(subresource) + flags.query(), patch, std::string(kind));
+  if (!patched.ok() || is_merged || !flags.record) return patched;
+  MK_ASSIGN(Json recorded, patch_object(session, target, api::JsonObject(), kMerge, flags));
+  return subresource.empty() && flags.dry_run == "none" ? recorded : *patched;
 }
 
 Result<std::vector<std::pair<std::string, std::string>>> parse_pairs(const std::vector<std::string>& words) {

@@ -17,15 +17,20 @@ struct WriteFlags {
   PrinterOptions printer;
   bool save_config = false;  // remembers the object for a later apply
 
+  bool record = false;
+  const std::string* command_line = nullptr;
+
   bool marks_dry_run = true;  // kubectl's patch and taint report a dry run without "(dry run)"
 
   // `manager`: the field manager unless --field-manager names another.
-  void bind(Flags& flags, std::string manager);
+  void bind(Invocation& call, std::string manager);
   Result<void> check() const;  // after parsing
   bool client_only() const { return dry_run == "client"; }
   std::string query() const;  // "?fieldManager=...&dryRun=All"
   std::string validated_query()
       const;  // the same for whole objects: unknown fields are refused, as --validate says
+  // With --record, adds the command line to an object or a merge patch as its change cause.
+  void record_in(api::Json& object) const;
 
   // "pod/x created (server dry run)", or the object as -o says.
   Result<void> report(Io& io, const api::Json& object, std::string_view verb) const;
@@ -37,7 +42,7 @@ Result<int> create_and_report(Invocation& call, const WriteFlags& flags, api::Js
 
 // `create KIND NAME [-- COMMAND]`: the flags that all kinds take, and what to do with the object.
 struct Creation {
-  explicit Creation(Invocation& call_) : call(call_) { flags.bind(call.flags, "kubectl-create"); }
+  explicit Creation(Invocation& call_) : call(call_) { flags.bind(call, "kubectl-create"); }
   Result<void> parse(bool takes_command = false);
   Result<int> send(api::Json object) const { return create_and_report(call, flags, std::move(object)); }
 
@@ -58,9 +63,8 @@ Result<int> send_raw(Invocation& call, const char* method, const std::string& pa
                      const std::string& dry_run);
 
 // PATCHes one object. With --dry-run=client it only computes the result.
-Result<api::Json> patch_object(Session& session, const Target& target, const api::Json& patch,
-                               std::string_view kind, const WriteFlags& flags,
-                               const std::string& subresource = {});
+Result<api::Json> patch_object(Session& session, const Target& target, api::Json patch, std::string_view kind,
+                               const WriteFlags& flags, const std::string& subresource = {});
 inline constexpr const char* kStrategic = "application/strategic-merge-patch+json";
 inline constexpr const char* kMerge = "application/merge-patch+json";
 inline constexpr const char* kJsonPatch = "application/json-patch+json";

@@ -155,6 +155,7 @@ apply:
   shared_differs: {--dry-run=client: {output: kubectl 1.34 prints the live object and 1.36 the patched one}}
   cases:
   - -f cm.yaml
+  - {run: -f cm-changed.yaml --record, differs: *deprecated}
   - {run: -f dns.yaml, before: [apply -f dns.yaml]}
   - {run: -f deployment-reordered.yaml, before: [apply -f deployment.yaml]}
   - -f cm-b.yaml --prune --all --prune-allowlist=core/v1/ConfigMap --wait --timeout=30s --grace-period=5
@@ -257,6 +258,7 @@ label:
   - cm a --list
   - cm --selector=app --list
   - cm a app=new --overwrite
+  - {run: cm a k=v --record -n t, differs: *deprecated}
   - cm a none-
   - cm --all-namespaces --field-selector=metadata.name=a app-
   - {run: pods --all k=v, objects: pod}
@@ -284,6 +286,7 @@ scale:
   - deployment --all --replicas=2 --current-replicas=1
   - deployment --selector=app=web --replicas=0 --timeout=30s
   - {run: deployment --replicas=0, fails: true}
+  - {run: deployment web --replicas=2 --record, differs: *deprecated}
   - {run: deployment web --replicas=2 --resource-version=1, fails: true}
 wait:
   objects: cm cm-b
@@ -317,7 +320,8 @@ set image:
   objects: deployment
   typical: deployment/web main=new
   with_files: main=new
-  cases: [deployment --all *=new, deployment --selector=app=web side=new, -f deployment.yaml --local main=new -o json]
+  cases: [deployment --all *=new, deployment --selector=app=web side=new, -f deployment.yaml --local main=new -o json,
+          {run: deployment/web main=new --record, differs: *deprecated}]
 set resources:
   objects: deployment
   typical: deployment/web --limits=cpu=1
