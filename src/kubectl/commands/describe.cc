@@ -109,6 +109,11 @@ Result<int> run_describe(Invocation& call) {
       context.related = ingress_services(*session, entry);
     if (entry.target.resource->gvr.qualified() == "namespaces")
       context.related = namespace_limits(*session, entry.target.name);
+    if (entry.target.resource->gvr.qualified() == "nodes") {
+      const std::string lease = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/";
+      if (auto found_lease = session->get(lease + url_encode(entry.target.name)); found_lease.ok())
+        api::set(context.related, "lease", std::move(*found_lease));
+    }
     if (show_events && kind != "Namespace" && kind != "Secret" && kind != "ResourceQuota" &&
         kind != "LimitRange")
       context.events = session->list(events_path(entry)).value_or(nullptr);

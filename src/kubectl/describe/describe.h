@@ -27,6 +27,13 @@ class Page {
   void map(int depth, std::string_view name, const api::JsonObject& values);
   void lines(int depth, std::string_view name, const std::vector<std::string>& values);
   void head(const api::Json& object, bool namespaced);  // Name, Namespace, Labels, Annotations
+  void controller(const api::Json& object);             // "Controlled By", if the object has one
+  // Every field below a value, with titles made of their names.
+  void tree(int depth, const api::Json& value);
+  void entry(int depth, std::string_view name, const api::Json& value);
+  // The entries for those of the fields, each a title and a path, that the object has.
+  void present(int depth, const api::Json& object,
+               std::initializer_list<std::pair<const char*, const char*>> fields);
   void conditions(const api::Json& object, bool with_reason);
   void conditions_with_messages(const api::Json& object);
   void events(const api::Json& list);
@@ -55,13 +62,19 @@ void describe_workload(Page& page, const api::Json& workload, const api::Json& r
 void describe_service(Page& page, const api::Json& service, const api::Json& slices);
 // `services` maps the name of each backend Service to {service, slices} or to {error}.
 void describe_ingress(Page& page, const api::Json& ingress, const api::Json& services);
-void describe_node(Page& page, const api::Json& node, const api::Json& pods);
+// `related` is the list of the node's pods, with its Lease as "lease".
+void describe_node(Page& page, const api::Json& node, const api::Json& related);
+void describe_job(Page& page, const api::Json& job);
+void describe_cron_job(Page& page, const api::Json& cron);
+void describe_role(Page& page, const api::Json& role);
+void describe_role_binding(Page& page, const api::Json& binding);
 void describe_config(Page& page, const api::Json& object);  // ConfigMap and Secret
 // `related` has the lists "resourcequotas" and "limitranges", if they could be read.
 void describe_namespace(Page& page, const api::Json& object, const api::Json& related);
 void describe_limits(Page& page, const api::Json& object);  // ResourceQuota and LimitRange
 void describe_claim(Page& page, const api::Json& claim, const api::Json& pods);
 void describe_generic(Page& page, const api::Json& object);
+std::string selector_text(const api::Json& workload);
 // The sorted tolerations of a pod or a pod template.
 std::vector<std::string> tolerations_of(const api::Json& pod);
 

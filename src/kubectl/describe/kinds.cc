@@ -20,14 +20,6 @@ std::string number(const Json& object, std::string_view path, std::int64_t fallb
   return std::to_string(api::num(object, path, fallback));
 }
 
-std::string controller_text(const Json& object) {
-  for (const auto& owner : api::list(object, "metadata.ownerReferences")) {
-    if (api::flag(owner, "controller"))
-      return fmt::format("{}/{}", api::str(owner, "kind"), api::str(owner, "name"));
-  }
-  return "";
-}
-
 std::string value_at(const Json& object, std::string_view path) {
   const Json* found = api::find(object, path);
   return found ? plain_text(*found) : "";
@@ -45,6 +37,8 @@ std::string toleration_text(const Json& toleration) {
   return out;
 }
 
+}  // namespace
+
 std::string selector_text(const Json& workload) {
   const Json* selector = api::find(workload, "spec.selector");
   const auto parsed =
@@ -54,13 +48,14 @@ std::string selector_text(const Json& workload) {
   return parsed.ok() ? parsed->str() : "<none>";
 }
 
-}  // namespace
-
 void describe_pod(Page& page, const Json& pod) {
   page.set_pod(pod);
   page.field(0, "Name", api::str(pod, "metadata.name"));
   page.field(0, "Namespace", api::str(pod, "metadata.namespace"));
   page.field(0, "Priority", number(pod, "spec.priority"));
+  page.present(
+      0, pod,
+      {{"Priority Class Name", "spec.priorityClassName"}, {"Runtime Class Name", "spec.runtimeClassName"}});
   page.field(0, "Service Account", api::str(pod, "spec.serviceAccountName"));
   const auto node = api::str(pod, "spec.nodeName");
   page.field(0, "Node", node.empty() ? "<none>" : fmt::format("{}/{}", node, api::str(pod, "status.hostIP")));
@@ -83,18 +78,24 @@ void describe_pod(Page& page, const Json& pod) {
   else
     page.line(0, "IPs:");
   for (const auto& ip : api::list(pod, "status.podIPs")) page.field(1, "IP", api::str(ip, "ip"));
-  if (!controller_text(pod).empty()) page.field(0, "Controlled By", controller_text(pod));
+  page.controller(pod);
+  page.present(0, pod,
+               {{"NominatedNodeName", "status.nominatedNodeName"},
+                {"SeccompProfile", "spec.securityContext.seccompProfile"},
+                {"Resources", "spec.resources"}});
   page.containers("Init Containers", api::list(pod, "spec.initContainers"),
                   api::list(pod, "status.initContainerStatuses"), 0);
   page.containers("Containers", api::list(pod, "spec.containers"), api::list(pod, "status.containerStatuses"),
                   0);
   page.containers("Ephemeral Containers", api::list(pod, "spec.ephemeralContainers"),
                   api::list(pod, "status.ephemeralContainerStatuses"), 0);
+  page.present(0, pod, {{"Readiness Gates", "spec.readinessGates"}});
   page.conditions(pod, false);
   page.volumes(api::list(pod, "spec.volumes"), 0);
   page.field(0, "QoS Class", api::str(pod, "status.qosClass"));
   page.map(0, "Node-Selectors", api::object(pod, "spec.nodeSelector"));
   page.lines(0, "Tolerations", tolerations_of(pod));
+  page.present(0, pod, {{"Topology Spread Constraints", "spec.topologySpreadConstraints"}});
 }
 
 std::vector<std::string> tolerations_of(const Json& pod) {
@@ -215,7 +216,7 @@ void describe_workload(Page& page, const Json& workload, const Json& related) {
   if (kind != "Deployment") page.field(0, "Selector", selector_text(workload));
   page.map(0, "Labels", api::object(workload, "metadata.labels"));
   page.map(0, "Annotations", api::object(workload, "metadata.annotations"));
-  if (!controller_text(workload).empty()) page.field(0, "Controlled By", controller_text(workload));
+  page.controller(workload);
   if (kind == "Deployment")
     deployment_counts(page, workload);
   else if (kind == "DaemonSet")
@@ -228,6 +229,7 @@ void describe_workload(Page& page, const Json& workload, const Json& related) {
                            api::num(workload, "spec.replicas", 1)));
   if (kind != "Deployment" && related.is_object()) pod_counts(page, workload, related);
   if (const Json* pod_template = api::find(workload, "spec.template")) page.pod_template(*pod_template);
+  page.present(0, workload, {{"Volume Claims", "spec.volumeClaimTemplates"}});
   page.conditions(workload, true);
   if (kind == "Deployment") replica_sets(page, workload, related);
 }
@@ -245,6 +247,8 @@ void describe_service(Page& page, const Json& service, const Json& slices) {
   page.field(0, "IPs", join(ips, ","));
   if (!api::str(service, "spec.externalName").empty())
     page.field(0, "External Name", api::str(service, "spec.externalName"));
+  page.present(0, service,
+               {{"External IPs", "spec.externalIPs"}, {"Desired LoadBalancer IP", "spec.loadBalancerIP"}});
   std::vector<std::string> ingress;
   for (const auto& entry : api::list(service, "status.loadBalancer.ingress"))
     ingress.emplace_back(api::str(entry, "ip", api::str(entry, "hostname")));
@@ -274,69 +278,10 @@ void describe_service(Page& page, const Json& service, const Json& slices) {
   if (!api::str(service, "spec.externalTrafficPolicy").empty())
     page.field(0, "External Traffic Policy", api::str(service, "spec.externalTrafficPolicy"));
   page.field(0, "Internal Traffic Policy", api::str(service, "spec.internalTrafficPolicy"));
-}
-
-void describe_node(Page& page, const Json& node, const Json& pods) {
-  page.field(0, "Name", api::str(node, "metadata.name"));
-  std::vector<std::string> roles, taints;
-  const std::string prefix = "node-role.kubernetes.io/";
-  for (const auto& label : api::object(node, "metadata.labels")) {
-    const std::string key(label.key());
-    if (key.substr(0, prefix.size()) == prefix) roles.push_back(key.substr(prefix.size()));
-  }
-  page.field(0, "Roles", join(roles, ","));
-  page.map(0, "Labels", api::object(node, "metadata.labels"));
-  page.map(0, "Annotations", api::object(node, "metadata.annotations"));
-  page.field(0, "CreationTimestamp", long_time(api::str(node, "metadata.creationTimestamp")));
-  for (const auto& taint : api::list(node, "spec.taints")) {
-    const auto value = api::str(taint, "value");
-    taints.push_back(fmt::format("{}{}:{}", api::str(taint, "key"),
-                                 value.empty() ? "" : fmt::format("={}", value), api::str(taint, "effect")));
-  }
-  page.lines(0, "Taints", taints);
-  page.field(0, "Unschedulable", api::flag(node, "spec.unschedulable") ? "true" : "false");
-  page.line(0, "Conditions:");
-  page.line(1, "Type\tStatus\tLastHeartbeatTime\tLastTransitionTime\tReason\tMessage");
-  page.line(1, "----\t------\t-----------------\t------------------\t------\t-------");
-  for (const auto& condition : api::list(node, "status.conditions"))
-    page.line(
-        1, fmt::format("{}\t{}\t{}\t{}\t{}\t{}", api::str(condition, "type"), api::str(condition, "status"),
-                       long_time(api::str(condition, "lastHeartbeatTime")),
-                       long_time(api::str(condition, "lastTransitionTime")), api::str(condition, "reason"),
-                       api::str(condition, "message")));
-  page.line(0, "Addresses:");
-  for (const auto& address : api::list(node, "status.addresses"))
-    page.line(1, fmt::format("{}:\t{}", api::str(address, "type"), api::str(address, "address")));
-  for (const char* amounts : {"capacity", "allocatable"}) {
-    page.line(0, std::string(amounts) == "capacity" ? "Capacity:" : "Allocatable:");
-    for (const auto& amount : api::object(node, std::string("status.") + amounts))
-      page.line(1, fmt::format("{}:\t{}", std::string_view(amount.key().data(), amount.key().size()),
-                               plain_text(amount.value())));
-  }
-  page.line(0, "System Info:");
-  const std::pair<const char*, const char*> facts[] = {
-      {"Machine ID", "machineID"},
-      {"System UUID", "systemUUID"},
-      {"Boot ID", "bootID"},
-      {"Kernel Version", "kernelVersion"},
-      {"OS Image", "osImage"},
-      {"Operating System", "operatingSystem"},
-      {"Architecture", "architecture"},
-      {"Container Runtime Version", "containerRuntimeVersion"},
-      {"Kubelet Version", "kubeletVersion"}};
-  for (const auto& [title, key] : facts)
-    page.line(1, fmt::format("{}:\t{}", title, api::str(node, std::string("status.nodeInfo.") + key)));
-  if (!api::str(node, "spec.podCIDR").empty()) page.field(0, "PodCIDR", api::str(node, "spec.podCIDR"));
-  if (const auto ranges = api::strings(node, "spec.podCIDRs"); !ranges.empty())
-    page.field(0, "PodCIDRs", join(ranges, ","));
-  if (pods.is_null()) return;
-  page.line(0, fmt::format("Non-terminated Pods:\t({} in total)", api::list(pods, "items").size()));
-  page.line(1, "Namespace\tName\tAge");
-  page.line(1, "---------\t----\t---");
-  for (const auto& pod : api::list(pods, "items"))
-    page.line(1,
-              fmt::format("{}\t{}\t{}", api::str(pod, "metadata.namespace"), api::str(pod, "metadata.name"),
-                          page.age(api::str(pod, "metadata.creationTimestamp"))));
+  page.present(0, service,
+               {{"HealthCheck NodePort", "spec.healthCheckNodePort"},
+                {"LoadBalancer Source Ranges", "spec.loadBalancerSourceRanges"},
+                {"Traffic Distribution", "spec.trafficDistribution"}});
 }
 
 void describe_config(Page& page, const Json& object) {
@@ -357,60 +302,6 @@ void describe_config(Page& page, const Json& object) {
     page.line(0, fmt::format("{}: {} bytes", std::string(field.key()),
                              base64_decode(plain_text(field.value())).value_or("").size()));
   page.line(0, "");
-}
-
-namespace {
-
-// "minReadySeconds" becomes "Min Ready Seconds".
-std::string title(std::string_view key) {
-  std::string out;
-  for (std::size_t i = 0; i < key.size(); ++i) {
-    const auto c = static_cast<unsigned char>(key[i]);
-    const bool upper = std::isupper(c) != 0;
-    if (i > 0 && upper && std::islower(static_cast<unsigned char>(key[i - 1]))) out += ' ';
-    out += static_cast<char>(i == 0 ? std::toupper(c) : c);
-  }
-  return out;
-}
-
-void tree(Page& page, int depth, const Json& value);
-
-void entry(Page& page, int depth, const std::string& name, const Json& value) {
-  if (!value.is_structured()) return page.line(depth, fmt::format("{}:\t{}", name, plain_text(value)));
-  page.line(depth, name + ":");
-  tree(page, depth + 1, value);
-}
-
-void tree(Page& page, int depth, const Json& value) {
-  if (const auto* array = value.if_array()) {
-    for (const auto& item : *array) {
-      if (item.is_structured())
-        tree(page, depth, item);
-      else
-        page.line(depth, plain_text(item));
-    }
-  } else if (const auto* object = value.if_object()) {
-    for (const auto& field : *object)
-      entry(page, depth, title(std::string_view(field.key().data(), field.key().size())), field.value());
-  }
-}
-
-}  // namespace
-
-void describe_generic(Page& page, const Json& object) {
-  page.head(object, true);
-  page.field(0, "API Version", api::str(object, "apiVersion"));
-  page.field(0, "Kind", api::str(object, "kind"));
-  page.line(0, "Metadata:");
-  for (const char* key : {"creationTimestamp", "generation", "resourceVersion", "uid"}) {
-    const std::string shown = std::string_view(key) == "uid" ? "UID" : title(key);
-    if (const Json* found = api::find(object, std::string("metadata.") + key))
-      page.line(1, fmt::format("{}:\t{}", shown, plain_text(*found)));
-  }
-  for (const auto& field : object.is_object() ? object.get_object() : JsonObject()) {
-    if (field.key() == "apiVersion" || field.key() == "kind" || field.key() == "metadata") continue;
-    entry(page, 0, title(std::string_view(field.key().data(), field.key().size())), field.value());
-  }
 }
 
 std::string describe_object(const Json& object, const DescribeContext& context) {
@@ -439,6 +330,14 @@ std::string describe_object(const Json& object, const DescribeContext& context) 
   else if ((kind.group == "apps" && one_of({"Deployment", "ReplicaSet", "StatefulSet", "DaemonSet"})) ||
            (core && kind.kind == "ReplicationController"))
     describe_workload(page, object, context.related);
+  else if (kind.group == "batch" && kind.kind == "Job")
+    describe_job(page, object);
+  else if (kind.group == "batch" && kind.kind == "CronJob")
+    describe_cron_job(page, object);
+  else if (kind.group == "rbac.authorization.k8s.io" && one_of({"Role", "ClusterRole"}))
+    describe_role(page, object);
+  else if (kind.group == "rbac.authorization.k8s.io" && one_of({"RoleBinding", "ClusterRoleBinding"}))
+    describe_role_binding(page, object);
   else
     describe_generic(page, object);
   page.events(context.events);

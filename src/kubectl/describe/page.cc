@@ -117,6 +117,12 @@ void Page::head(const Json& object, bool namespaced) {
   map(0, "Annotations", api::object(object, "metadata.annotations"));
 }
 
+void Page::controller(const Json& object) {
+  for (const auto& owner : api::list(object, "metadata.ownerReferences"))
+    if (api::flag(owner, "controller"))
+      field(0, "Controlled By", fmt::format("{}/{}", api::str(owner, "kind"), api::str(owner, "name")));
+}
+
 void Page::conditions(const Json& object, bool with_reason) {
   const auto& all = api::list(object, "status.conditions");
   if (all.empty()) return;
@@ -208,6 +214,8 @@ void Page::environment(const JsonArray& variables, int depth) {
     if (const Json* ref = api::find(variable, "valueFrom.configMapKeyRef"))
       value = fmt::format("<set to the key '{}' of config map '{}'>\tOptional: {}", api::str(*ref, "key"),
                           api::str(*ref, "name"), api::flag(*ref, "optional"));
+    if (const Json* ref = api::find(variable, "valueFrom.resourceFieldRef"))
+      value = fmt::format("({})", api::str(*ref, "resource"));
     line(depth + 1, fmt::format("{}:\t{}", api::str(variable, "name"), value));
   }
 }
@@ -260,6 +268,10 @@ void Page::container(const Json& container, const Json& status, int depth) {
       field(d, capitalized(std::string(probe).substr(0, std::string_view(probe).find('P'))),
             probe_text(*found));
   }
+  present(d, container,
+          {{"SeccompProfile", "securityContext.seccompProfile"},
+           {"Environment Variables from", "envFrom"},
+           {"Devices", "volumeDevices"}});
   environment(api::list(container, "env"), d);
   std::vector<std::string> mounts;
   for (const auto& mount : api::list(container, "volumeMounts")) {
@@ -295,10 +307,8 @@ void Page::volumes(const JsonArray& volumes, int depth) {
     line(depth + 1, fmt::format("{}:", api::str(volume, "name")));
     field(depth + 2, "Type", capitalized(kind));
     const Json* source = api::member(volume, kind);
-    for (const auto& setting : source && source->is_object() ? source->get_object() : JsonObject()) {
-      if (setting.value().is_structured()) continue;
-      field(depth + 2, capitalized(std::string(setting.key())), plain_text(setting.value()));
-    }
+    for (const auto& setting : source && source->is_object() ? source->get_object() : JsonObject())
+      entry(depth + 2, capitalized(std::string(setting.key())), setting.value());
   }
 }
 
@@ -312,6 +322,9 @@ void Page::pod_template(const Json& pod_template) {
   containers("Init Containers", api::list(pod_template, "spec.initContainers"), {}, 1);
   containers("Containers", api::list(pod_template, "spec.containers"), {}, 1);
   volumes(api::list(pod_template, "spec.volumes"), 1);
+  present(1, pod_template,
+          {{"Topology Spread Constraints", "spec.topologySpreadConstraints"},
+           {"Priority Class Name", "spec.priorityClassName"}});
   map(1, "Node-Selectors", api::object(pod_template, "spec.nodeSelector"));
   lines(1, "Tolerations", tolerations_of(pod_template));
 }
