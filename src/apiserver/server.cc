@@ -339,6 +339,7 @@ rt::Task<Result<void>> Server::start() {
   MK_CO_TRY(co_await cacher_.load());
   build();
   admission_->set_judge(std::move(images));
+  registry_->quotas().set_limited(options_.access.admission.limited_resources);
   registry_->quotas().start(loop_.executor());
   add_virtual_resources();
   cron_jobs_in_utc_ = cron_jobs_in_utc(cacher_);

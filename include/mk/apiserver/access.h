@@ -28,6 +28,7 @@ struct JwtIssuer;
 struct AuthorizationWebhookOptions;
 struct EventLimits;
 struct ImagePolicyOptions;
+struct LimitedResources;
 struct PodNodeSelectorOptions;
 struct PodSecurityOptions;
 struct PodTolerationOptions;
@@ -54,6 +55,7 @@ struct AdmissionOptions {
   std::shared_ptr<const PodSecurityOptions> pod_security;
   std::shared_ptr<const PodNodeSelectorOptions> pod_node_selector;
   std::shared_ptr<const PodTolerationOptions> pod_tolerations;
+  std::shared_ptr<const LimitedResources> limited_resources;  // of ResourceQuota; nullptr: none
 };
 
 // Who gets in, and what writes have to pass, beyond what holds for every cluster.

@@ -10,6 +10,7 @@
 #include "admission/pod_placement.h"
 #include "admission/pod_security/options.h"
 #include "configuration/fields.h"
+#include "configuration/limited_resources.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 
@@ -141,6 +142,11 @@ constexpr Configured kConfigured[] = {
     {"PodTolerationRestriction",
      [](const Json& configuration, const std::string&, AdmissionOptions& out) -> Result<void> {
        MK_ASSIGN(out.pod_tolerations, read_pod_tolerations(configuration));
+       return ok();
+     }},
+    {"ResourceQuota",
+     [](const Json& configuration, const std::string&, AdmissionOptions& out) -> Result<void> {
+       MK_ASSIGN(out.limited_resources, read_limited_resources(configuration));
        return ok();
      }},
 };

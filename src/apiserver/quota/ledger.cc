@@ -318,6 +318,7 @@ rt::Task<Result<store::Revision>> QuotaLedger::commit(const WriteContext& contex
 }
 
 Result<void> QuotaLedger::check(const WriteContext& context, const Json* before, const Json* after) const {
+  MK_TRY(check_coverage(context, before, after));
   const auto found = rooms_.find(context.ns);
   if (context.ns.empty() || found == rooms_.end()) return ok();
   ObjectChange change(store::Operation(store::Operation::Kind::kPut, "", SharedBytes(), 0), {}, before,

@@ -11,6 +11,7 @@
 #include "cacher/cacher.h"
 #include "mk/rt/event.h"
 #include "mk/rt/group.h"
+#include "quota/coverage.h"
 #include "quota/usage.h"
 #include "requests/context.h"
 
@@ -39,6 +40,12 @@ class QuotaLedger {
   QuotaLedger(Cacher& cacher, rt::Clock& clock);
   ~QuotaLedger();
 
+  void set_limited(std::shared_ptr<const LimitedResources> limited) { limited_ = std::move(limited); }
+  // See check_quota_coverage(). Every change passes this before commit().
+  Result<void> check_coverage(const WriteContext& context, const api::Json* before,
+                              const api::Json* after) const {
+    return limited_ ? check_quota_coverage(*limited_, cacher_, context, before, after) : ok();
+  }
   // Whether a quota counts the change. Only such a change may be passed to commit().
   bool applies_to(const WriteContext& context, const ObjectChange& change) const;
   // The revision of the object's change. kForbidden: a quota would be exceeded. Else the store's errors; the
@@ -81,6 +88,7 @@ class QuotaLedger {
 
   Cacher& cacher_;
   rt::Clock& clock_;
+  std::shared_ptr<const LimitedResources> limited_;
   std::map<std::string, std::unique_ptr<Room>> rooms_;  // by namespace; only where there are quotas or work
   std::unique_ptr<rt::Group> group_;                    // made with the first executor seen
 };

@@ -303,3 +303,26 @@ TEST_CASE("a claim counts once in a quota that limits both claims and devices") 
   await_used(api, claims, "1");
   CHECK(used(api, kImplicitGpus) == "2");
 }
+
+TEST_CASE("a limited resource needs a quota that covers it") {
+  TestApi api;
+  api.create("{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: high}, value: 9}");
+  const Object earlier = api.create(config_map("earlier"));
+  api.registry().quotas().set_limited(read_limited_resources(TestApi::yaml(R"(limitedResources:
+    [{resource: configmaps, matchContains: [count/]},
+     {resource: pods, matchScopes: [{scopeName: PriorityClass, operator: In, values: [high]}]}])"))
+                                          .value());
+  check_refused(api.try_create(config_map("a")),
+                "configmaps \"a\" is forbidden: insufficient quota to consume: count/configmaps");
+  check_refused(api.try_create(pod("a", "priorityClassName: high, ")),
+                "pods \"a\" is forbidden: insufficient quota to match these scopes: PriorityClass");
+  api.create(pod("plain"));
+  api.update(earlier.with([](Json& json) { api::set(json, "data.k", "v"); }).json());
+  api.create(quota("{count/configmaps: '5'}"));
+  api.create(config_map("a"));
+  api.create(
+      "{apiVersion: v1, kind: ResourceQuota, metadata: {name: high, namespace: default}, spec: {hard: {pods: "
+      "'5'}, "
+      "scopeSelector: {matchExpressions: [{scopeName: PriorityClass, operator: In, values: [high]}]}}}");
+  api.create(pod("a", "priorityClassName: high, "));
+}

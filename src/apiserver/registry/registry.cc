@@ -176,6 +176,7 @@ Registry::Registry(Cacher& cacher, StrategySet& strategies, AdmissionChain& admi
 
 rt::Task<Result<store::Revision>> Registry::commit(const WriteContext& context, ObjectChange change) {
   if (context.deadline.has_passed()) co_return request_timed_out();
+  MK_CO_TRY(quotas_.check_coverage(context, change.before, change.after));
   if (quotas_.applies_to(context, change)) co_return co_await quotas_.commit(context, std::move(change));
   std::vector<store::Operation> operations = std::move(change.companions);
   const store::Revision companions = std::ssize(operations);
