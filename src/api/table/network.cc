@@ -144,7 +144,6 @@ void ip_address(const RowContext& row, JsonArray& out) {
   out.emplace_back(fmt::format("{}{}{}/{}{}{}", to_lower(str(o, "spec.parentRef.resource")),
                                group.empty() ? "" : ".", group, ns, ns.empty() ? "" : "/",
                                str(o, "spec.parentRef.name")));
-  out.emplace_back(age_of(row));
 }
 
 void service_cidr(const RowContext& row, JsonArray& out) {
@@ -180,10 +179,7 @@ void add_network_printers(std::vector<Printer>& out) {
                  "NetworkPolicy",
                  {name_column(), text_column("Pod-Selector"), age_column()},
                  network_policy});
-  out.push_back({"networking.k8s.io",
-                 "IPAddress",
-                 {name_column(), text_column("ParentRef"), age_column()},
-                 ip_address});
+  out.push_back({"networking.k8s.io", "IPAddress", {name_column(), text_column("ParentRef")}, ip_address});
   out.push_back({"networking.k8s.io",
                  "ServiceCIDR",
                  {name_column(), text_column("CIDRs"), age_column()},

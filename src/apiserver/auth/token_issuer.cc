@@ -127,6 +127,8 @@ Result<Json> TokenIssuer::issue(const std::string& ns, const std::string& name, 
                     uid, account.uid()));
 
   Json out = request;
+  api::set(out, "kind", "TokenRequest");
+  api::set(out, "apiVersion", "authentication.k8s.io/v1");
   api::JsonArray audiences = api::list(request, "spec.audiences");
   if (audiences.empty()) {
     for (const auto& audience : options_.audiences) audiences.emplace_back(audience);
@@ -145,6 +147,8 @@ Result<Json> TokenIssuer::issue(const std::string& ns, const std::string& name, 
     MK_TRY(bind(account, *bound, ours));
 
   const auto now = options_.clock.now();
+  api::set(out, "metadata.uid", api::text(account.uid()));
+  api::set(out, "metadata.creationTimestamp", api::text(rt::format_time(now)));
   const std::int64_t issued = rt::unix_seconds(now);
   std::int64_t lives = wanted;
   if (options_.extend_pod_tokens && wanted == kPodExpiration && ours.contains("pod") &&

@@ -68,6 +68,14 @@ Json status_of(const Error& error) {
   return status;
 }
 
+Json created_status() {
+  return JsonObject{{"kind", "Status"},
+                    {"apiVersion", "v1"},
+                    {"metadata", JsonObject()},
+                    {"status", "Success"},
+                    {"code", 201}};
+}
+
 Json success_status(std::string_view group, std::string_view kind, std::string_view name,
                     std::string_view uid) {
   JsonObject details;

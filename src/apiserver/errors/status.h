@@ -17,5 +17,6 @@ Error foreign_error(api::Json status);
 api::Json status_of(const Error& error);
 api::Json success_status(std::string_view group, std::string_view kind, std::string_view name,
                          std::string_view uid);
+api::Json created_status();  // of a binding or an eviction
 
 }  // namespace mk::apiserver

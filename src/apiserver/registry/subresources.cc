@@ -20,9 +20,8 @@ rt::Task<Result<Json>> bind_pod(Registry& registry, WriteContext& context, Json 
   };
   context.subresource = "binding";
   // As in Kubernetes, no field manager owns what a binding sets.
-  MK_CO_ASSIGN(Written written,
-               co_await registry.modify(context, std::move(change), Registry::Owners::kSetByChange));
-  co_return success_status("", "pods", context.name, written.object.uid());
+  MK_CO_TRY(co_await registry.modify(context, std::move(change), Registry::Owners::kSetByChange));
+  co_return created_status();
 }
 
 namespace {
@@ -54,6 +53,10 @@ struct EvictionRequest {
 };
 
 Result<EvictionRequest> read_eviction(const WriteContext& context, const Json& eviction) {
+  const auto version = api::str(eviction, "apiVersion", "policy/v1");
+  if (version.starts_with("policy/") && version != "policy/v1" && version != "policy/v1beta1")
+    return Error(Reason::kBadRequest,
+                 fmt::format("no kind \"Eviction\" is registered for version \"{}\"", version));
   const auto name = api::str(eviction, "metadata.name"), ns = api::str(eviction, "metadata.namespace");
   if (!name.empty() && name != context.name)
     return Error(Reason::kBadRequest, "name in URL does not match name in Eviction object");
@@ -121,7 +124,7 @@ rt::Task<Result<Json>> evict_pod(Registry& registry, WriteContext& context, Json
       MK_CO_TRY(co_await mark_disrupted(registry, context, std::string(pod.uid())));
     context.subresource.clear();
     MK_CO_TRY(co_await registry.remove(context, std::move(options)));
-    co_return success_status("", "pods", context.name, pod.uid());
+    co_return created_status();
   }
   co_return write_conflict(context.resource->gvr, context.name);
 }

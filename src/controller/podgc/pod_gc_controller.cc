@@ -91,7 +91,9 @@ rt::Task<Result<void>> PodGcController::fail_and_remove(api::Object pod, std::op
     patch.metadata().uid().set(pod.uid());
     patch.status().phase().set(corev1::PodPhase::kFailed);
     patch.status().conditions().set(corev1::Pod(pod).status().conditions());
-    if (why) set_condition(patch.status().conditions(), *why, clock().now());
+    if (const auto condition =
+            why ? set_condition(patch.status().conditions(), *why, clock().now()) : std::nullopt)
+      condition->observed_generation().set(corev1::Pod(pod).metadata().generation());
     auto done = co_await client().patch(kPods, pod.key(), "status", client::PatchType::kStrategicMerge,
                                         patch.patch(), client::WriteOptions());
     if (!done.ok() && !done.error().is(Reason::kNotFound)) co_return std::move(done).error();

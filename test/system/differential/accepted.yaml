@@ -23,6 +23,9 @@ all kinds:
 # ---------------------------------------------------------------------------------------------------------------------------
 
 core, apps and batch:
+  - reason: A TokenRequest is not stored, so mk gives it no managedFields.
+    case: /token\b
+    place: ^\.metadata\.managedFields
   - reason: Since 1.35 a bound pod cannot be nominated for a node (ClearingNominatedNodeNameAfterBinding).
     mk: may not be set on pods that are already bound to a node
     place: ^(code|causes)$

@@ -106,3 +106,9 @@ steps:
     bodies:
       - {apiVersion: v1, kind: Binding, metadata: {name: changed}, target: {kind: Pod, name: a}}
       - {apiVersion: v1, kind: Binding, metadata: {name: changed, resourceVersion: "1"}, target: {name: a}}
+
+  - {request: POST /api/v1/namespaces/n/pods, body: {metadata: {name: evicted}, spec: {containers: [{name: c, image: a}]}}}
+  - request: POST /api/v1/namespaces/n/pods/evicted/eviction
+    bodies: [{apiVersion: policy/v2, kind: Eviction, metadata: {name: evicted}},
+             {apiVersion: policy/v1, kind: Eviction, metadata: {name: evicted}}]
+  - {request: POST /api/v1/namespaces/n/serviceaccounts/default/token, body: {spec: {audiences: [a]}}}
