@@ -157,7 +157,7 @@ metadata: {name: rs}
 spec: {replicas: 2, selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: i}]}}}
 )");
   auto call = api.context(set.json(), "scale");
-  Json scale = scale_of(*call.resource, set).value();
+  Json scale = scale_of(*call.resource, set.json()).value();
   CHECK(api::str(scale, "status.selector") == "a=b");
   CHECK(api::str(scale, "metadata.uid") == set.uid());
   api::set(scale, "spec.replicas", 5);

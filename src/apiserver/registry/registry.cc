@@ -13,6 +13,7 @@
 #include "registry/decoding.h"
 #include "registry/growth.h"
 #include "registry/ownership.h"
+#include "registry/scale.h"
 #include "registry/tries.h"
 #include "registry/validate_change.h"
 #include "strategies/metadata.h"
@@ -391,7 +392,11 @@ rt::Task<Result<void>> Registry::prepare_changed(WriteContext& context, const ap
   apply_defaults(*context.resource, type, object);
   strategy.set_defaults(object);
   if (track) co_await record_ownership(context, strategy, old, object);
-  MK_CO_TRY(co_await admission_.mutate(context, &object, &old));
+  if (context.subresource == "scale") {
+    MK_CO_TRY(co_await mutate_scale(admission_, context, object, old));
+  } else {
+    MK_CO_TRY(co_await admission_.mutate(context, &object, &old));
+  }
   strategy.prepare_for_update(context, object, old);
   strategy.set_defaults(object);
   // Status and binding are the answers of controllers, not new wishes.
@@ -409,6 +414,8 @@ rt::Task<Result<void>> Registry::check_changed(WriteContext& context, const Obje
     co_await check_custom_rules(*custom, object, &current.json(), evaluators_, causes);
   if (!causes.empty()) co_return invalid(context, object, std::move(causes));
   add_warnings(strategy, context, object, &current.json());
+  if (context.subresource == "scale")
+    co_return co_await validate_scale(admission_, context, object, current.json());
   co_return co_await admission_.validate(context, &object, &current.json());
 }
 

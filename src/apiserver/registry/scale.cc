@@ -66,7 +66,7 @@ Result<Json> tracked(const Json& current, Json changed, const api::ApplyOptions&
 
 Result<Json> with_scale(const WriteContext& context, const Object& current, const ScaleChange& change) {
   const std::string replicas = scale_paths(*context.resource).replicas;
-  MK_ASSIGN(Json before, scale_of(*context.resource, current));
+  MK_ASSIGN(Json before, scale_of(*context.resource, current.json()));
   api::set(before, "metadata.managedFields", api::owners_of_scale(current.json(), replicas));
   api::ApplyOptions options = ownership_options(context, Strategy());
   options.api_version = "autoscaling/v1";
@@ -88,14 +88,13 @@ rt::Task<Result<Object>> scaled(Registry& registry, WriteContext& context, Scale
     return with_scale(context, current, change);
   };
   MK_CO_ASSIGN(Written written, co_await registry.modify(context, of_object, Registry::Owners::kSetByChange));
-  MK_CO_ASSIGN(Json scale, scale_of(*context.resource, written.object));
+  MK_CO_ASSIGN(Json scale, scale_of(*context.resource, written.object.json()));
   co_return Object(std::move(scale));
 }
 
 }  // namespace
 
-Result<Json> scale_of(const api::ResourceInfo& resource, const Object& object) {
-  const Json& json = object.json();
+Result<Json> scale_of(const api::ResourceInfo& resource, const Json& json) {
   JsonObject metadata;
   for (const char* field : {"name", "namespace", "uid", "resourceVersion", "creationTimestamp"}) {
     if (const Json* value = api::find(json, "metadata." + std::string(field))) metadata[field] = *value;
@@ -116,6 +115,23 @@ Result<Json> scale_of(const api::ResourceInfo& resource, const Object& object) {
   scale["spec"] = std::move(spec);
   scale["status"] = std::move(status);
   return Json(std::move(scale));
+}
+
+rt::Task<Result<void>> mutate_scale(AdmissionChain& admission, WriteContext& context, Json& object,
+                                    const Json& old) {
+  MK_CO_ASSIGN(Json scale, scale_of(*context.resource, object));
+  MK_CO_ASSIGN(const Json before, scale_of(*context.resource, old));
+  MK_CO_TRY(co_await admission.mutate(context, &scale, &before));
+  MK_CO_TRY(check_scale(context, scale));
+  api::set(object, scale_paths(*context.resource).replicas, api::num(scale, "spec.replicas"));
+  co_return ok();
+}
+
+rt::Task<Result<void>> validate_scale(AdmissionChain& admission, const WriteContext& context,
+                                      const Json& object, const Json& old) {
+  MK_CO_ASSIGN(const Json scale, scale_of(*context.resource, object));
+  MK_CO_ASSIGN(const Json before, scale_of(*context.resource, old));
+  co_return co_await admission.validate(context, &scale, &before);
 }
 
 rt::Task<Result<Object>> update_scale(Registry& registry, WriteContext& context, Json scale) {

@@ -173,7 +173,7 @@ Verbs::Answer Verbs::scale(ResourceRequest& request) {
   WriteContext& context = request.context;
   if (request.info.verb == "get") {
     MK_CO_ASSIGN(const ResourceReply whole, co_await get(request));
-    MK_CO_ASSIGN(Json scale, scale_of(*context.resource, whole.object));
+    MK_CO_ASSIGN(Json scale, scale_of(*context.resource, whole.object.json()));
     co_return object_reply(Object(std::move(scale)));
   }
   MK_CO_TRY(report_problems(context, std::exchange(context.repeated, {})));
