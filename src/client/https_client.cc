@@ -11,14 +11,9 @@ namespace {
 constexpr std::size_t kEventMax = 64 << 20;  // bytes of one watch event
 
 std::string delete_body(const DeleteOptions& options) {
-  api::JsonObject body{{"kind", "DeleteOptions"}, {"apiVersion", "v1"}};
-  api::JsonObject preconditions;
-  if (!options.uid.empty()) preconditions["uid"] = api::text(options.uid);
-  if (!options.resource_version.empty())
-    preconditions["resourceVersion"] = api::text(options.resource_version);
-  if (!preconditions.empty()) body["preconditions"] = std::move(preconditions);
-  if (!options.propagation.empty()) body["propagationPolicy"] = api::text(options.propagation);
-  if (options.grace_period_seconds >= 0) body["gracePeriodSeconds"] = options.grace_period_seconds;
+  api::JsonObject body = to_json(options);
+  body["kind"] = "DeleteOptions";
+  body["apiVersion"] = "v1";
   return api::to_json(api::Json(std::move(body)));
 }
 

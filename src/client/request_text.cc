@@ -72,4 +72,15 @@ std::string resource_path(const api::Gvr& resource, const std::string& ns, const
   return path;
 }
 
+api::JsonObject to_json(const DeleteOptions& options) {
+  api::JsonObject out, preconditions;
+  if (!options.uid.empty()) preconditions["uid"] = api::text(options.uid);
+  if (!options.resource_version.empty())
+    preconditions["resourceVersion"] = api::text(options.resource_version);
+  if (!preconditions.empty()) out["preconditions"] = std::move(preconditions);
+  if (!options.propagation.empty()) out["propagationPolicy"] = api::text(options.propagation);
+  if (options.grace_period_seconds >= 0) out["gracePeriodSeconds"] = options.grace_period_seconds;
+  return out;
+}
+
 }  // namespace mk::client

@@ -16,4 +16,7 @@ std::string query_of(const ListOptions& options);
 std::string query_of(const WatchOptions& options);
 std::string query_of(const WriteOptions& options);
 
+// Without kind and apiVersion.
+api::JsonObject to_json(const DeleteOptions& options);
+
 }  // namespace mk::client

@@ -29,11 +29,11 @@ Json user_json(const UserInfo& user) {
 // Those of a connection are the object itself.
 Json options_json(const WriteContext& context) {
   if (context.operation == "CONNECT") return nullptr;
-  JsonObject out{{"apiVersion", "meta.k8s.io/v1"}};
+  JsonObject out = context.options;
+  out["apiVersion"] = "meta.k8s.io/v1";
   out["kind"] = context.operation == "CREATE"   ? "CreateOptions"
                 : context.operation == "DELETE" ? "DeleteOptions"
                                                 : "UpdateOptions";
-  if (!context.field_manager.empty()) out["fieldManager"] = context.field_manager;
   if (context.dry_run) out["dryRun"] = api::JsonArray{"All"};
   return out;
 }

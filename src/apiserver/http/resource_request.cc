@@ -135,6 +135,9 @@ Result<WriteContext> write_context_of(const Call& call) {
   context.field_manager = call.query.get("fieldManager");
   check_manager(context.field_manager, causes);
   context.field_manager = utf8_head(to_valid_utf8(context.field_manager), kManagerNameMax);
+  if (!context.field_manager.empty()) context.options["fieldManager"] = context.field_manager;
+  if (const auto given = call.query.get("fieldValidation"); !given.empty())
+    context.options["fieldValidation"] = api::text(given);
   if (context.field_manager.empty())
     context.field_manager = default_manager(call.exchange->request().headers.get("User-Agent"));
   context.dry_run = is_dry_run(call.query.all("dryRun"), causes);

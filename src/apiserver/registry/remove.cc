@@ -3,6 +3,7 @@
 #include "cacher/cached_object.h"
 #include "errors/errors.h"
 #include "mk/api/readable.h"
+#include "mk/client/request_text.h"
 #include "registry/registry.h"
 #include "registry/tries.h"
 #include "strategies/metadata.h"
@@ -91,6 +92,7 @@ bool mark_deleting(Json& object, std::int64_t grace, rt::WallTime now) {
 rt::Task<Result<Deleted>> Registry::remove(WriteContext& context, client::DeleteOptions options) {
   const auto& gvr = context.resource->gvr;
   context.operation = "DELETE";
+  context.options = client::to_json(options);
   for (Tries tries(clock_); tries.next();) {
     MK_CO_ASSIGN(const Object current, co_await this->current(context));
     MK_CO_TRY(check_preconditions(context, current, options));

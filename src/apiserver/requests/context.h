@@ -28,6 +28,8 @@ struct WriteContext {
   std::string subresource;  // "", "status", "scale", "finalize" ...
   std::string operation;    // "CREATE", "UPDATE", "DELETE", "CONNECT"
   std::string field_manager;
+  api::JsonObject
+      options;  // for admission: the fields of the options that the client has given, except dryRun
   FieldValidation validation = FieldValidation::kStrict;
   bool is_external = false;  // it came over HTTP
   bool dry_run = false;
