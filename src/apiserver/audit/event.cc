@@ -67,6 +67,9 @@ bool AuditEvent::wants_sent() const {
 void AuditEvent::set_sent(Json object) {
   if (const auto name = api::str(object, "metadata.name"); nameless_ && !name.empty())
     head_["objectRef"].as_object()["name"] = api::text(name);
+  for (const std::string field : {"uid", "resourceVersion"})
+    if (const auto value = api::str(object, "metadata." + field); !value.empty() && head_["verb"] != "patch")
+      head_["objectRef"].as_object()[field] = api::text(value);
   if (rule_.level < AuditLevel::kRequest) return;
   if (rule_.omit_managed_fields) drop_managed_fields(object);
   tail_["requestObject"] = std::move(object);
@@ -80,7 +83,8 @@ void AuditEvent::set_status(int status) {
 }
 
 bool AuditEvent::wants_answer(int status) const {
-  return about_resource_ && (rule_.level == AuditLevel::kRequestResponse || status >= 400);
+  return about_resource_ &&
+         (rule_.level == AuditLevel::kRequestResponse || status >= 400 || head_.at("verb") == "delete");
 }
 
 void AuditEvent::set_answer(int status, Json object) {
@@ -88,6 +92,7 @@ void AuditEvent::set_answer(int status, Json object) {
   if (api::str(object, "kind") == "Status") {
     status_ = object;
     for (const auto* field : {"kind", "apiVersion"}) api::erase(status_, field);
+    status_.as_object()["code"] = status;
   }
   if (rule_.level != AuditLevel::kRequestResponse) return;
   if (rule_.omit_managed_fields) drop_managed_fields(object);

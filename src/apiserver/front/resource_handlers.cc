@@ -21,6 +21,7 @@ void warn_of_deprecation(Call& call) {
   if (const auto built_in = deprecation_of(call.resource->gvr); !built_in.empty())
     call.warnings.emplace_back(built_in);
   call.deprecated = !call.warnings.empty();
+  if (call.deprecated && call.annotations != nullptr) (*call.annotations)["k8s.io/deprecated"] = "true";
 }
 
 }  // namespace
