@@ -572,10 +572,8 @@ AggregatedClient& Server::aggregated_client(const std::string& user, const std::
 client::Client& Server::client_as(const std::string& user, const std::vector<std::string>& groups) {
   auto& client = clients_[user];
   if (!client) {
-    const auto colon = user.rfind(':');
-    std::string manager = user.substr(colon == std::string::npos ? 0 : colon + 1);
     const LocalServer self{table_, *verbs_, *authorizer_, auditor_.get()};
-    client = make_local_client(self, in_process_user(user, groups), std::move(manager));
+    client = make_local_client(self, in_process_user(user, groups));
   }
   return *client;
 }

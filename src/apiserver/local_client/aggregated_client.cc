@@ -11,10 +11,6 @@ constexpr auto kAnswerTimeout = std::chrono::seconds(30);  // a metrics adapter 
 
 enum class Lists { kWhole, kMetadata };
 
-std::string manager_of(const UserInfo& user) {
-  return user.name.substr(user.name.rfind(':') + 1);
-}
-
 // What a request holds until its answer has ended.
 struct Forwarding {
   std::unique_ptr<AuditRecord> record;  // nullptr: the request is not audited
@@ -91,7 +87,7 @@ class Forwarder : public net::HttpClient {
     MK_CO_TRY(check_forwarded_route(info));
     Forwarding out;
     if (server_.auditor != nullptr) {
-      AuditedRequest audited = local_request(info, user_, "", manager_of(user_));
+      AuditedRequest audited = local_request(info, user_, "");
       audited.uri = request.target;
       out.record = co_await server_.auditor->begin(std::move(audited));
     }
@@ -126,7 +122,7 @@ AggregatedClient::AggregatedClient(const LocalServer& server, Aggregator& aggreg
     : aggregator_(aggregator),
       whole_(std::make_unique<Forwarder>(server, aggregator, clock, user, Lists::kWhole)),
       metadata_(std::make_unique<Forwarder>(server, aggregator, clock, user, Lists::kMetadata)),
-      objects_(client::make_https_client(*metadata_, manager_of(user))) {}
+      objects_(client::make_https_client(*metadata_, field_manager_of(user))) {}
 
 rt::Task<Result<std::optional<api::Json>>> AggregatedClient::get(std::string target) {
   if (!aggregator_.handles(parse_request("GET", target))) co_return std::optional<api::Json>();

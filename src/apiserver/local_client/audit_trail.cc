@@ -21,15 +21,14 @@ Json document(const ResourceRequest& request, const ResourceReply& reply) {
 
 }  // namespace
 
-AuditedRequest local_request(const RequestInfo& info, const UserInfo& user, const std::string& query,
-                             const std::string& manager) {
+AuditedRequest local_request(const RequestInfo& info, const UserInfo& user, const std::string& query) {
   AuditedRequest out;
   out.asked = attributes_of(info, user);
   out.audit_id = new_uid();
   out.uri = client::resource_path(api::Gvr{info.group, info.version, info.resource}, info.storage_namespace(),
                                   info.name, info.subresource) +
             query;
-  out.user_agent = "mk/" + manager;
+  out.user_agent = "mk/" + user.name.substr(user.name.rfind(':') + 1);
   out.source_addresses = {"127.0.0.1"};
   return out;
 }

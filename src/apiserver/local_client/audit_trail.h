@@ -6,9 +6,8 @@
 // What the audit log tells of requests that did not come over HTTP.
 namespace mk::apiserver {
 
-// `query`: "?dryRun=All", as it would have been in a URL; `manager` is who asks, by a short name.
-AuditedRequest local_request(const RequestInfo& info, const UserInfo& user, const std::string& query,
-                             const std::string& manager);
+// `query`: "?dryRun=All", as it would have been in a URL.
+AuditedRequest local_request(const RequestInfo& info, const UserInfo& user, const std::string& query);
 
 void tell_answer(AuditRecord& record, const ResourceRequest& request, const Result<ResourceReply>& reply);
 void tell_error(AuditRecord& record, const Error& error);

@@ -61,8 +61,8 @@ class LocalWatch : public client::Watch {
 
 class LocalClient : public client::Client {
  public:
-  LocalClient(const LocalServer& server, UserInfo user, std::string manager)
-      : server_(server), user_(std::move(user)), manager_(std::move(manager)) {}
+  LocalClient(const LocalServer& server, UserInfo user)
+      : server_(server), user_(std::move(user)), manager_(field_manager_of(user_)) {}
 
   rt::Task<Result<Object>> get(Gvr gvr, Key key) override {
     return get_subresource(std::move(gvr), std::move(key), "");
@@ -218,7 +218,7 @@ class LocalClient : public client::Client {
   }
 
   rt::Task<std::unique_ptr<AuditRecord>> begin_audit(const RequestInfo& info, std::string query) {
-    AuditedRequest request = local_request(info, user_, query, manager_);
+    AuditedRequest request = local_request(info, user_, query);
     co_return co_await server_.auditor->begin(std::move(request));
   }
 
@@ -238,9 +238,13 @@ class LocalClient : public client::Client {
 
 }  // namespace
 
-std::unique_ptr<client::Client> make_local_client(const LocalServer& server, UserInfo user,
-                                                  std::string field_manager) {
-  return std::make_unique<LocalClient>(server, std::move(user), std::move(field_manager));
+std::string field_manager_of(const UserInfo& user) {
+  if (user.in_group("system:serviceaccounts:kube-system")) return "kube-controller-manager";
+  return user.name.substr(user.name.rfind(':') + 1);
+}
+
+std::unique_ptr<client::Client> make_local_client(const LocalServer& server, UserInfo user) {
+  return std::make_unique<LocalClient>(server, std::move(user));
 }
 
 }  // namespace mk::apiserver

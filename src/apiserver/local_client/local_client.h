@@ -20,7 +20,10 @@ struct LocalServer {
 
 // The in-process transport: the same authorization, admission, validation and audit log as over HTTPS,
 // without a socket and without JSON text; objects are the cache's own.
-std::unique_ptr<client::Client> make_local_client(const LocalServer& server, UserInfo user,
-                                                  std::string field_manager);
+std::unique_ptr<client::Client> make_local_client(const LocalServer& server, UserInfo user);
+
+// The name of an in-process user in managedFields. All controllers share one, which tools such as Argo CD
+// know.
+std::string field_manager_of(const UserInfo& user);
 
 }  // namespace mk::apiserver

@@ -141,6 +141,7 @@ rt::Task<Result<void>> HelmChartController::prepare(Plan plan) {
 rt::Task<Result<void>> HelmChartController::apply(api::Gvr resource, Json wanted) {
   client::WriteOptions options;
   options.force = true;
+  options.field_manager = name();
   const api::Key key = Object(wanted).key();
   auto done = co_await client().patch(resource, key, "", client::PatchType::kApply, std::move(wanted),
                                       std::move(options));

@@ -20,13 +20,24 @@ rt::Duration batch_period(std::int64_t size) {
   return std::chrono::microseconds(100) * std::clamp<std::int64_t>(size, 1000, 10'000);
 }
 
+namespace {
+
+// Three of Kubernetes' controllers report under another name than that of their service account.
+std::string event_source(const std::string& name) {
+  if (name == "daemon-set-controller") return "daemonset-controller";
+  if (name == "persistent-volume-binder") return "persistentvolume-controller";
+  return name == "disruption-controller" ? "controllermanager" : name;
+}
+
+}  // namespace
+
 Controller::Controller(Context& context, std::string name, int workers)
     : context_(context),
       name_(std::move(name)),
       workers_(workers),
       client_(context.client_for(name_)),
       queue_(context.clock, context.group, client::WorkQueue::Backoff()),
-      recorder_(client_, context.clock, context.group, name_, ""),
+      recorder_(client_, context.clock, context.group, event_source(name_), ""),
       expectations_(context.clock) {
   if (context.options.metrics != nullptr) queue_.measure(*context.options.metrics, name_);
 }

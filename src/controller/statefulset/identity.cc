@@ -60,7 +60,6 @@ api::Object make_pod(const api::Object& set, corev1::PodTemplateSpec pod_templat
   api::Draft<corev1::Pod> pod;
   fill_from_template(pod, pod_template, set, kSetKind);
   const auto name = pod_name(set, ordinal);
-  pod.metadata().generate_name().erase();
   pod.metadata().name().set(name);
   add_identity(pod, set, ordinal);
   pod.metadata().labels()[kRevision].set(revision);
