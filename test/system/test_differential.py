@@ -3,7 +3,7 @@
 import contextlib
 import unittest
 
-from differential import applies, authorization, kinds, scenarios, servers
+from differential import applies, authorization, controllers, kinds, messages, scenarios, servers
 from differential.comparison import Comparison
 from lab import fixture
 
@@ -45,6 +45,22 @@ class Sample(unittest.TestCase):
 
     def test_authorization(self):
         self.assert_no_difference(authorization)
+
+
+class Observers(unittest.TestCase):
+    """What programs other than the client see."""
+
+    def test_admission_reviews_and_audit_events(self):
+        with servers.start(fixture.lab.mk, audit=True) as pair:
+            comparison = messages.run(pair)
+        self.assertEqual(len(comparison.differences), 0, comparison.report())
+        self.assertGreater(comparison.counts.total(), 400)
+
+    def test_the_objects_and_events_of_controllers(self):
+        with servers.start(fixture.lab.mk, controllers=True) as pair:
+            for comparison in controllers.run(pair):
+                self.assertEqual(len(comparison.differences), 0, comparison.report())
+        self.assertGreater(comparison.counts.total(), 30)
 
 
 @fixture.long

@@ -133,3 +133,61 @@ custom resources:
     upstream: 'Invalid value: \\"null\\": \S+ in body must be of type (object|array)'
   - reason: A valid apply that fails inside kube-apiserver, which sends the webhook an object whose metadata it has pruned.
     upstream: failed to prune fields.*missing metadata in converted object
+
+# ---------------------------------------------------------------------------------------------------------------------------
+
+messages:
+  - reason: mk's audit log has a request's object as the client sent it; kube-apiserver adds defaults and empty structures.
+    place: ^\.audit\.requestObject\.
+    mk: ^(null|\{\})$
+  - reason: See above. A client has left these fields empty, or sent an unknown one.
+    place: ^\.audit\.requestObject\.(apiVersion|kind|unknown)$
+  - reason: mk's audit log names a Pod Security level only where one is enforced.
+    place: enforce-policy$
+    upstream: privileged
+  - reason: Since 1.37, reviews of tokens and of access bypass webhooks.
+    case: ^messages create \w+Review$
+    place: ^\.(mutating|validating|audit\.annotations\.mutation)
+  - reason: In mk, the metadata of a Scale is always that of the workload, without managedFields.
+    case: ^messages scale
+    place: ^\.(mutating|validating)\.0\.(object|oldObject)\.metadata\.
+  - reason: mk shows orphanDependents as the propagation policy that it stands for.
+    case: orphanDependents
+    place: \.options\.(orphanDependents|propagationPolicy)$
+  - reason: kube-apiserver sets these defaults when it reads a new object back, and mk before validation.
+    case: ^messages create (Job|PersistentVolumeClaim)$
+    place: ^\.validating\.0\.object\.(metadata\.labels|status)
+  - reason: mk restores the deletion timestamp that a client has removed before mutation, and kube-apiserver after it.
+    place: ^\.mutating\.0\.object\.metadata\.deletionTimestamp$
+  - reason: Kubernetes 1.37 counts the generations of a HorizontalPodAutoscaler (HPAGeneration).
+    case: ^messages \w+ HorizontalPodAutoscaler$
+    place: \.metadata\.generation$
+  - reason: In mk, the status of a Scale is always that of the workload, whatever the client has sent.
+    case: ^messages scale
+    place: ^\.mutating\.0\.object\.status\.
+  - reason: mk shows the grace period that was asked for; kube-apiserver shows 0 for a pod that has no node.
+    case: ^messages delete Pod$
+    place: \.options\.gracePeriodSeconds$
+
+# ---------------------------------------------------------------------------------------------------------------------------
+
+controllers:
+  - reason: Each cluster has its own CA.
+    case: ^controllers .* kube-root-ca.crt$
+    place: ^\.data\.ca\.crt$
+  - reason: mk omits the time of the last change, which only a metric of kube-proxy reads.
+    case: ^controllers
+    place: last-change-trigger-time|^\.metadata\.annotations$
+  - reason: The number of writes depends on how changes fall into batches.
+    case: "^controllers .*: endpointslices"
+    place: ^\.metadata\.generation$
+  - reason: An empty slice has empty lists instead of null, on which the Python client fails.
+    case: "^controllers .*: endpointslices"
+    place: ^\.(endpoints|ports)$
+    mk: ^\[\]$
+  - reason: Since 1.35, a binding sets the observedGeneration of the condition PodScheduled.
+    case: "^controllers .*: pods"
+    place: ^\.status\.conditions\.\d\.observedGeneration$
+  - reason: mk's API server calculates the usage of a quota itself, so the status has no field manager.
+    case: "^controllers .*: resourcequotas"
+    place: ^\.metadata\.managedFields\.kube-controller-manager/

@@ -91,6 +91,10 @@ class Comparison:
         """Sends a request to both servers, or one to each, and returns the two responses."""
         responses = self.pair.ask(requests)
         assert responses[1].code != 599, f"mk dropped the connection at {case}"
+        self.judge(case, requests[1] if isinstance(requests, list) else requests, responses, code_only)
+        return responses
+
+    def judge(self, case, request, responses, code_only=False):
         facts = [facts_of(response) for response in responses]
         places = differences(*facts)
         decisions_differ = responses[0].refused != responses[1].refused
@@ -102,13 +106,11 @@ class Comparison:
         if not unexplained:
             self.counts[Verdict.ACCEPTED if substantial else Verdict.WORDING if places else Verdict.SAME] += 1
             self.accepted_counts.update(set(reasons.values()))
-            return responses
+            return
         verdict = Verdict.RESULT if not decisions_differ else Verdict.TOO_STRICT if responses[1].refused else Verdict.TOO_LENIENT
         self.counts[verdict] += 1
-        request = requests[1] if isinstance(requests, list) else requests
         messages = [side.get("message", []) + side["warning texts"] for side in facts]
         self.differences.append(Difference(verdict, case, unexplained, messages, dataclasses.asdict(request)))
-        return responses
 
     def _reason(self, case, place, facts):
         return next((entry.reason for entry in self.accepted if entry.covers(case, place, facts)), None)

@@ -76,13 +76,13 @@ def run(comparison, chosen=None):
         if chosen and seed["kind"] not in chosen and file not in chosen:
             continue
         if key not in resources:
-            resources[key] = _resource(pair, *key)
+            resources[key] = resource_of(pair, *key)
         request = base64.b64encode(pair.certificate_request).decode()
         seed = json.loads(json.dumps(seed).replace("<certificate request>", request))
         _run_seed(comparison, f"{seed['kind']}.{seed['apiVersion']}#{number}", resources[key], seed, explored)
 
 
-def _resource(pair, api_version, kind):
+def resource_of(pair, api_version, kind):
     root = root_of(api_version)
     listed = pair.upstream.get(root)["resources"]
     entry = next(each for each in listed if each["kind"] == kind and "/" not in each["name"])
@@ -104,17 +104,17 @@ def _run_seed(comparison, label, resource, seed, explored):
     assert not created[0].refused, f"the seed {label} is invalid: {created[0].body}"
     one = f"{resource.path}/{seed['metadata']['name']}"
     if not created[1].refused:
-        _settle(comparison.pair, seed["kind"], one)
+        settle(comparison.pair, seed["kind"], one)
         comparison.compare(f"get {label}", Request("GET", one))
         comparison.compare(f"table {label}", Request("GET", one + "?includeObject=None", headers=TABLE))
         Explorer(comparison, f"update {label}", resource, one, seed, explored).run()
         if "status" in resource.subresources:
             Explorer(comparison, f"status {label}", resource, one + "/status", seed, explored).run()
     comparison.compare(f"delete {label}", Request("DELETE", one))
-    _remove(comparison.pair, seed["kind"], one)
+    remove(comparison.pair, seed["kind"], one)
 
 
-def _settle(pair, kind, path):
+def settle(pair, kind, path):
     """The API servers themselves write the status of these kinds, shortly after creation."""
     if kind == "ResourceQuota":  # only mk does
         eventually(lambda: pair.mk.get(path)["status"]["used"], 30, f"the status of {path}")
@@ -125,7 +125,7 @@ def _settle(pair, kind, path):
                                    for each in server.get(path)["status"]["conditions"]), 30, f"the status of {path}")
 
 
-def _remove(pair, kind, path):
+def remove(pair, kind, path):
     """No controller runs that would remove finalizers or finish a graceful deletion."""
     if kind == "Namespace":  # its only seed has a name of its own
         return

@@ -13,7 +13,7 @@ SYSTEM = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path[0] = SYSTEM
 sys.dont_write_bytecode = True
 
-from differential import applies, authorization, kinds, scenarios, servers  # noqa: E402
+from differential import applies, authorization, controllers, kinds, messages, scenarios, servers  # noqa: E402
 from differential.comparison import Comparison  # noqa: E402
 from lab import programs  # noqa: E402
 
@@ -28,9 +28,20 @@ def parse():
     parser.add_argument("--again", metavar="FILE", help="of the kinds' cases, send only those in a file that --out wrote")
     parser.add_argument("--groups", type=int, default=40, help="the number of groups to print for each verdict")
     parser.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)
-    parser.add_argument("suite", nargs="?", choices=SUITES, help="all by default")
+    parser.add_argument("suite", nargs="?", choices=[*SUITES, "messages", "controllers"],
+                        help="by default, all but the last two")
     parser.add_argument("names", nargs="*", help="only these kinds, seed files or scenarios")
     return parser.parse_args()
+
+
+def report(comparisons, arguments):
+    for comparison in comparisons:
+        if comparison.counts:
+            print(comparison.report(arguments.groups))
+    if arguments.out:
+        with open(arguments.out, "w", encoding="utf-8") as out:
+            for difference in (each for comparison in comparisons for each in comparison.differences):
+                print(json.dumps(dataclasses.asdict(difference), default=str), file=out)
 
 
 def main():
@@ -40,6 +51,12 @@ def main():
         os.execvp("unshare", ["unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", sys.executable,
                               *sys.argv, "--inside"])
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    if arguments.suite in ("messages", "controllers"):
+        of_messages = arguments.suite == "messages"
+        with servers.start(arguments.mk, audit=of_messages, controllers=not of_messages) as pair:
+            comparisons = [messages.run(pair)] if of_messages else list(controllers.run(pair))
+        report(comparisons, arguments)
+        return 1 if any(comparison.differences for comparison in comparisons) else 0
     only = None
     if arguments.again:
         with open(arguments.again, encoding="utf-8") as opened:
@@ -51,12 +68,7 @@ def main():
                 if arguments.suite in (None, name):
                     suite.run(comparison, arguments.names)
         finally:  # an interrupted run still reports what it has seen
-            if comparison.counts:
-                print(comparison.report(arguments.groups))
-            if arguments.out:
-                with open(arguments.out, "w", encoding="utf-8") as out:
-                    for difference in comparison.differences:
-                        print(json.dumps(dataclasses.asdict(difference), default=str), file=out)
+            report([comparison], arguments)
     return 0 if comparison.meets_goals() else 1
 
 

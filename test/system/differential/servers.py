@@ -17,6 +17,7 @@ from lab.wait import eventually
 
 NAMESPACE = "n"
 UPSTREAM_PORT, MK_PORT, ETCD_PORT, ETCD_PEER_PORT = 27443, 27444, 27379, 27380
+AUDIT_POLICY = os.path.join(os.path.dirname(os.path.abspath(__file__)), "audit-policy.yaml")
 
 # These gates are on in the release that mk serves, and known but off in the pinned kube-apiserver.
 FEATURE_GATES = """
@@ -100,6 +101,7 @@ class Pair:
     upstream: Server
     mk: Server
     certificate_request: bytes  # a PEM request, for seeds
+    audit_logs: list
 
     def __iter__(self):
         return iter((self.upstream, self.mk))
@@ -117,7 +119,7 @@ class Pair:
 
 
 @contextlib.contextmanager
-def start(mk):
+def start(mk, audit=False, controllers=False):
     """Yields a Pair. Both servers trust the administrator's certificate that mk issues."""
     etcd, apiserver = programs.need("etcd"), programs.need("kube-apiserver")
     with tempfile.TemporaryDirectory(prefix="differential-") as folder, contextlib.ExitStack() as stack:
@@ -133,29 +135,49 @@ def start(mk):
                 raise AssertionError(f"{error}\n{tail(os.path.join(folder, name + '.log'))}") from None
 
         kubeconfig = os.path.join(folder, "kubeconfig")
+        audit_logs = [os.path.join(folder, name + ".audit") for name in ("kube-apiserver", "mk")]
+        audit_flags = [[f"--audit-log-path={log}", f"--audit-policy-file={AUDIT_POLICY}"] if audit else [] for log in audit_logs]
         spawn("mk", os.path.abspath(mk), "server", "--config=/dev/null", f"--data-dir={folder}/mk",
               f"--write-kubeconfig={kubeconfig}", "--bind-address=127.0.0.1", f"--https-listen-port={MK_PORT}",
-              "--disable-agent", "--disable-scheduler", "--disable-helm-controller", "--disable=gateway,local-storage,servicelb")
+              "--disable-agent", "--disable-scheduler", "--disable-helm-controller", "--disable=gateway,local-storage,servicelb",
+              *audit_flags[1])
         spawn("etcd", etcd, "--data-dir=etcd", f"--listen-client-urls=http://127.0.0.1:{ETCD_PORT}",
               f"--advertise-client-urls=http://127.0.0.1:{ETCD_PORT}", f"--listen-peer-urls=http://127.0.0.1:{ETCD_PEER_PORT}")
         admin = wait("mk", lambda: Credentials.of_kubeconfig(kubeconfig))
         pem = os.path.join(folder, "admin.pem")  # the folder is private
         with open(pem, "w", encoding="ascii") as out:
             out.write(admin.certificate + "\n" + admin.key)
-        spawn("kube-apiserver", apiserver, *_apiserver_flags(pem))
+        spawn("kube-apiserver", apiserver, *_apiserver_flags(pem), *audit_flags[0])
 
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         context.load_cert_chain(pem)
         request = subprocess.check_output(["openssl", "req", "-new", "-subj", "/CN=a", "-key", pem])
-        pair = Pair(Server(UPSTREAM_PORT, context), Server(MK_PORT, context), request)
+        pair = Pair(Server(UPSTREAM_PORT, context), Server(MK_PORT, context), request, audit_logs)
         for name, server in (("mk", pair.mk), ("kube-apiserver", pair.upstream)):
             stack.callback(server.close)
             wait(name, lambda server=server: server.ask(Request("GET", "/readyz")).code == 200)
-        _stop_controllers(pair)
+        if controllers:
+            spawn("kube-controller-manager", programs.need("kube-controller-manager"), *_controller_manager_flags(pem))
+        else:
+            _stop_controllers(pair)
         pair.must(Request("POST", "/api/v1/namespaces", {"metadata": {"name": NAMESPACE}}))
-        pair.must(Request("POST", f"/api/v1/namespaces/{NAMESPACE}/serviceaccounts", {"metadata": {"name": "default"}}))
+        if not controllers:
+            pair.must(Request("POST", f"/api/v1/namespaces/{NAMESPACE}/serviceaccounts", {"metadata": {"name": "default"}}))
         yield pair
+
+
+def _controller_manager_flags(pem):
+    """It acts as the administrator, whose certificate and key are in `pem`."""
+    kubeconfig = pem + ".kubeconfig"
+    with open(kubeconfig, "w", encoding="ascii") as out:
+        json.dump({"clusters": [{"name": "c", "cluster": {"server": f"https://127.0.0.1:{UPSTREAM_PORT}",
+                                                          "insecure-skip-tls-verify": True}}],
+                   "users": [{"name": "u", "user": {"client-certificate": pem, "client-key": pem}}],
+                   "contexts": [{"name": "x", "context": {"cluster": "c", "user": "u"}}], "current-context": "x"}, out)
+    return [f"--kubeconfig={kubeconfig}", "--leader-elect=false", "--secure-port=0", "--kube-api-qps=500", "--kube-api-burst=500",
+            f"--service-account-private-key-file={pem}", "--root-ca-file=certificates/apiserver.crt",
+            "--controllers=*,-node-lifecycle-controller", "--feature-gates=" + ",".join(gate + "=true" for gate in FEATURE_GATES)]
 
 
 def _apiserver_flags(pem):
