@@ -59,9 +59,9 @@ std::string text_of(const YAML::Node& node, const char* key) {
 }
 
 // The `body` of the entry with this name in one of the three lists.
-Result<YAML::Node> entry(const YAML::Node& root, const char* list, const char* body,
-                         const std::string& name) {
-  const YAML::Node entries = root[list];
+Result<YAML::Node> entry(const YAML::Node& root, const std::string& body, const std::string& name,
+                         const std::string& absent) {
+  const YAML::Node entries = root[body + "s"];
   if (entries && entries.IsSequence()) {
     for (const auto& item : entries) {
       if (text_of(item, "name") != name) continue;
@@ -69,7 +69,7 @@ Result<YAML::Node> entry(const YAML::Node& root, const char* list, const char* b
       return found && found.IsMap() ? found : YAML::Node(YAML::NodeType::Map);
     }
   }
-  return missing(std::string("no entry \"") + name + "\" in " + list);
+  return missing(absent);
 }
 
 // `name`-data in base64, or else the content of the file that `name` points to. The data win, as in kubectl.
@@ -120,20 +120,23 @@ Result<Kubeconfig> read_config(const YAML::Node& root, std::string_view context,
   if (!root.IsMap()) return missing("the file is not a mapping");
   const std::string name = context.empty() ? text_of(root, "current-context") : std::string(context);
   if (name.empty()) return missing("current-context is not set");
-  MK_ASSIGN(const YAML::Node chosen, entry(root, "contexts", "context", name));
-  MK_ASSIGN(const YAML::Node cluster, entry(root, "clusters", "cluster", text_of(chosen, "cluster")));
+  MK_ASSIGN(const YAML::Node chosen,
+            entry(root, "context", name, "context was not found for specified context: " + name));
+  const std::string no_server = "no server found for cluster \"" + text_of(chosen, "cluster") + "\"";
+  MK_ASSIGN(const YAML::Node cluster, entry(root, "cluster", text_of(chosen, "cluster"), no_server));
   Kubeconfig out;
   out.name = name;
   out.ns = text_of(chosen, "namespace");
   out.server = text_of(cluster, "server");
-  if (out.server.empty()) return missing("cluster \"" + text_of(chosen, "cluster") + "\" has no server");
+  if (out.server.empty()) return missing(no_server);
   out.tls_server_name = text_of(cluster, "tls-server-name");
   out.proxy_url = typed_value<std::string>(cluster, "proxy-url");
   out.insecure = text_of(cluster, "insecure-skip-tls-verify") == "true";
   MK_ASSIGN(out.ca_pem, data_or_file(cluster, "certificate-authority", base_dir));
   const std::string user_name = text_of(chosen, "user");
   if (user_name.empty()) return out;
-  MK_ASSIGN(const YAML::Node user, entry(root, "users", "user", user_name));
+  MK_ASSIGN(const YAML::Node user,
+            entry(root, "user", user_name, "auth info \"" + user_name + "\" does not exist"));
   MK_TRY(read_user(user, base_dir, out));
   return out;
 }

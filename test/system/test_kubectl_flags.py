@@ -29,7 +29,7 @@ from lab.fixture import PodsOnSharedCluster, container, long, pod
 from lab.wait import eventually
 
 COMMANDS = load("commands.yaml")
-NEWER_FLAGS = {("explain", "max-depth")}  # kubectl 1.34 lacks them
+NEWER_FLAGS = {("explain", "max-depth"), ("options", "as-user-extra")}  # kubectl 1.34 lacks them
 NEWER_SHORTHANDS = {("explain", "recursive")}
 EVERYDAY = {"get", "describe", "apply", "diff", "delete", "label", "patch", "scale", "drain"}
 MISSING_COMMANDS = {"alpha", "alpha kuberc", "kuberc"}

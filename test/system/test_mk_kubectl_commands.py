@@ -24,6 +24,17 @@ class Creating(Mk, real.Creating):
 
 
 class Changing(Mk, real.Changing):
+    def test_wait_reports_each_deleted_object_of_a_list(self):
+        for name in "ab":
+            self.api.create(self.core + "/secrets", {"metadata": {"name": name}})
+        words = [*self.program, "--kubeconfig", self.cluster.kubeconfig, "-n", self.namespace, "-v=6"]
+        with subprocess.Popen([*words, "wait", "--for=delete", "secrets", "--all", "--timeout=90s"], text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.PIPE) as waiting:
+            self.assertTrue(any("/secrets/a" in line for line in waiting.stderr))
+            for name in "ba":
+                self.api.delete(f"{self.core}/secrets/{name}")
+            self.assertEqual(waiting.communicate()[0], "secret/a condition met\nsecret/b condition met\n")
+
     def test_a_forced_replacement_deletes_nothing_for_an_invalid_object(self):
         self.kubectl("create", "secret", "generic", "s", "--from-literal=k=v")
         before = self.api.get(self.core + "/secrets/s")
@@ -103,6 +114,11 @@ class Logging(Mk, real.Kubectl):
 
 
 class Cluster(Mk, real.Cluster):
+    def test_flags_impersonate_extra_fields(self):
+        seen = self.kubectl("auth", "whoami", "-o", "json", "--as=jane", "--as-user-extra=k=a,b", "--as-user-extra=k=c=d").stdout
+        self.assertEqual(json.loads(seen)["status"]["userInfo"]["extra"], {"k": ["a,b", "c=d"]})
+        self.assertIn("key=value", self.kubectl("get", "pods", "--as=jane", "--as-user-extra=k", check=False).stderr)
+
     def test_a_dump_has_objects_and_logs(self):
         self.kubectl("run", "p", f"--image={IMAGE}")
         self.says("Cluster info dumped to", "cluster-info", "dump", f"--output-directory={self.folder}/dump")
@@ -171,8 +187,18 @@ class SideBySide(real.Kubectl):
                 "completion", "completion bash zsh", "config none",
                 "debug", "debug a", "debug a --image=x --copy-to=b --target=c", "debug a --image=x --profile=none",
                 "logs a -l b=c", "logs none", "apply view-last-applied configmap/kube-root-ca.crt", "auth reconcile",
+                "cordon", "cordon --selector=", "get pods --kubeconfig=missing",
                 "create deployment kubernetes --image=x --replicas=x", "create service clusterip kubernetes --tcp=80"):
             self.assert_same(*command.split())
+
+    def test_mistakes_name_the_same_cause(self):
+        for command, cause in {"list": "Did you mean this?\n\tget\n", "decsribe": "\tdescribe\n", "rm": "\tdelete\n",
+                               "get pods --cluster=none": '"none"', "get pods --user=none": 'auth info "none" does not exist',
+                               "get pods --context=none": "context was not found for specified context: none",
+                               "set env -f - -": "standard input cannot be used for multiple arguments",
+                               "exec configmap/kube-root-ca.crt -- true": "not implemented"}.items():
+            for done in self.both(*command.split(), stdin=""):
+                self.assertIn(cause, done.stderr, done.args)
 
     def test_settings_are_changed_alike(self):
         steps = ("set-cluster c.one --server=https://a.example:6443 --insecure-skip-tls-verify", "set-credentials u --token=t",

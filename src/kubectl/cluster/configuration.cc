@@ -49,6 +49,13 @@ Result<void> override_fields(const Globals& globals, pki::Kubeconfig& config) {
   if (!globals.as.empty()) config.as.user = globals.as;
   if (!globals.as_uid.empty()) config.as.uid = globals.as_uid;
   if (!globals.as_groups.empty()) config.as.groups = globals.as_groups;
+  if (!globals.as_extra.empty()) config.as.extra.clear();
+  for (const auto& pair : globals.as_extra) {
+    const auto equals = pair.find('=');
+    if (equals == 0 || equals == std::string::npos)
+      return Error(Reason::kInvalid, "--as-user-extra takes key=value, not " + pair);
+    config.as.extra[pair.substr(0, equals)].push_back(pair.substr(equals + 1));
+  }
   const auto read_into = [](const std::string& path, std::string& target) -> Result<void> {
     if (path.empty()) return ok();
     MK_ASSIGN(target, read_file(path));
@@ -100,6 +107,9 @@ Result<std::vector<KubeconfigFile>> read_kubeconfigs(const Globals& globals) {
     if (content->is_null()) *content = api::JsonObject();
     if (!content->is_object())
       return Error(Reason::kInvalid, "error loading config file \"" + path + "\": the file is not a mapping");
+    if (const auto version = api::str(*content, "apiVersion"); !version.empty() && version != "v1")
+      return Error(Reason::kInvalid, "error loading config file \"" + path + "\": its apiVersion is " +
+                                         std::string(version) + ", not v1");
     out.push_back({path, std::move(*content)});
   }
   return out;
@@ -203,7 +213,8 @@ Result<void> ask_credential_plugin(const Json& plugin, pki::Kubeconfig& config) 
 
 Result<pki::Kubeconfig> load_configuration(const Globals& globals) {
   MK_ASSIGN(const auto files, read_kubeconfigs(globals));
-  if (files.empty() && !globals.kubeconfig.empty()) return read_file(globals.kubeconfig).error();
+  if (files.empty() && !globals.kubeconfig.empty())
+    return Error(Reason::kNotFound, "stat " + globals.kubeconfig + ": no such file or directory");
   pki::Kubeconfig config;
   const bool says_nothing = std::all_of(files.begin(), files.end(),
                                         [](const auto& file) { return file.content.get_object().empty(); });
@@ -220,12 +231,10 @@ Result<pki::Kubeconfig> load_configuration(const Globals& globals) {
                                    !globals.token.empty() || !globals.client_key.empty();
       if (plugin != nullptr && !has_credentials) MK_TRY(ask_credential_plugin(*plugin, config));
     } else if (globals.server.empty() || !globals.context.empty()) {
-      if (!globals.context.empty() && parsed.error().message().find("in contexts") != std::string::npos)
-        return Error(Reason::kInvalid, "context \"" + globals.context + "\" does not exist");
       return std::move(parsed).error();
     }
   } else if (!globals.context.empty()) {
-    return Error(Reason::kInvalid, "context \"" + globals.context + "\" does not exist");
+    return Error(Reason::kInvalid, "context was not found for specified context: " + globals.context);
   } else if (auto pod = pod_configuration()) {
     config = std::move(*pod);
   }

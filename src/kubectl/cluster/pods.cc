@@ -17,7 +17,9 @@ namespace {
 Result<std::string> selector_of(const Json& object, const Target& target) {
   const Json* selector = api::find(object, "spec.selector");
   const bool plain = target.resource->kind == "Service" || target.resource->kind == "ReplicationController";
-  if (selector == nullptr) return usage_error("cannot attach to {}: it selects no pods", target.label());
+  if (selector == nullptr)
+    return usage_error("cannot attach to {}: selector for {} not implemented", target.label(),
+                       target.resource->kind);
   if (plain)
     return api::LabelSelector::from_map(selector->is_object() ? selector->get_object() : api::JsonObject())
         .str();

@@ -22,7 +22,7 @@ namespace mk::kubectl {
 struct Globals {
   std::string kubeconfig, context, ns, server, token, as, ca_file, request_timeout = "0", tls_server_name;
   std::string client_certificate, client_key, cluster, user, as_uid;
-  std::vector<std::string> as_groups;
+  std::vector<std::string> as_groups, as_extra;
   std::int64_t chunk_size = 500;  // of a list; 0: a list is one request
   std::int64_t verbosity = 0;
   bool insecure = false, warnings_as_errors = false;

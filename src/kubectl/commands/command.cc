@@ -4,7 +4,9 @@
 
 #include <algorithm>
 #include <iostream>
+#include <numeric>
 #include <string_view>
+#include <utility>
 
 #include "commands/unsupported_flags.h"
 #include "mk/base/strings.h"
@@ -30,6 +32,30 @@ int print_help(Io& io) {
     if (is_shown(command)) io.out << fmt::format("  {:<24} {}\n", command.path, command.help);
   io.out << "\nUsage:\n  kubectl [flags] [options]\n";
   return 0;
+}
+
+std::size_t edit_distance(std::string_view a, std::string_view b) {
+  std::vector<std::size_t> row(b.size() + 1);
+  std::iota(row.begin(), row.end(), 0);
+  for (const char letter : a) {
+    std::size_t diagonal = row[0]++;
+    for (std::size_t i = 1; i < row.size(); ++i)
+      diagonal = std::exchange(
+          row[i], std::min({row[i] + 1, row[i - 1] + 1, diagonal + (letter == b[i - 1] ? 0 : 1)}));
+  }
+  return row.back();
+}
+
+void suggest_commands(std::ostream& out, const std::string& word) {
+  const std::string meant = word == "list" || word == "ps" ? "get" : word == "rm" ? "delete" : "";
+  std::string names;
+  for (const Command& command : all_commands()) {
+    const std::string_view name = command.path;
+    if (!is_shown(command) || name.find(' ') != std::string_view::npos) continue;
+    if (name == meant || name.starts_with(word) || edit_distance(word, name) <= 2)
+      names += fmt::format("\t{}\n", name);
+  }
+  if (!names.empty()) out << "\nDid you mean this?\n" << names;
 }
 
 void print_group(std::ostream& out, const std::string& group) {
@@ -108,6 +134,7 @@ void Invocation::bind_global_flags() {
       .text("token", 0, globals.token)
       .text("as", 0, globals.as)
       .array("as-group", 0, globals.as_groups)
+      .array("as-user-extra", 0, globals.as_extra)
       .text("as-uid", 0, globals.as_uid)
       .text("certificate-authority", 0, globals.ca_file)
       .text("client-certificate", 0, globals.client_certificate)
@@ -203,6 +230,7 @@ int run(Io& io, std::vector<std::string> arguments) {
   }
   if (command == nullptr && !word.empty()) {
     io.err << fmt::format("error: unknown command \"{}\" for \"kubectl\"\n", word);
+    suggest_commands(io.err, word);
     return 1;
   }
   if (command == nullptr) return print_help(io);

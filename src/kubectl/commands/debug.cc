@@ -198,6 +198,17 @@ class Debugger {
     return container;
   }
 
+  // A process that is not root loses its capabilities when it starts a program.
+  void warn_of_lost_capabilities(const Json& pod, const Json& container) const {
+    const bool asks = api::flag(container, "securityContext.privileged") ||
+                      !api::list(container, "securityContext.capabilities.add").empty();
+    if (asks && api::num(pod, "spec.securityContext.runAsUser") != 0 &&
+        api::num(container, "securityContext.runAsUser", -1) != 0)
+      call_.io.err << "Warning: Non-root user is configured for the entire target Pod, and some capabilities "
+                      "granted by debug profile may not work. Please consider using \"--custom\" with a "
+                      "custom profile that specifies \"securityContext.runAsUser: 0\".\n";
+  }
+
   Result<void> in_pod(const Target& target, const Json& pod) {
     if (!flags_.target.empty())
       say(fmt::format(
@@ -208,6 +219,7 @@ class Debugger {
     Json spec;
     MK_ASSIGN(Json container, new_container(name_, Place::kPod, spec));
     if (!flags_.target.empty()) api::set(container, "targetContainerName", api::text(flags_.target));
+    warn_of_lost_capabilities(pod, container);
     JsonArray order;  // without it, the new container would be the first
     for (const auto& each : api::list(pod, "spec.ephemeralContainers"))
       order.push_back(JsonObject{{"name", api::text(api::str(each, "name"))}});
@@ -242,7 +254,7 @@ class Debugger {
   }
 
   void leave_out(Json& pod) const {
-    if (!flags_.labels) api::erase(pod, "metadata.labels");
+    if (!flags_.labels || flags_.profile == "legacy") api::erase(pod, "metadata.labels");
     if (flags_.profile == "legacy") return;
     if (!flags_.annotations) api::erase(pod, "metadata.annotations");
     if (!flags_.init) api::erase(pod, "spec.initContainers");
@@ -290,6 +302,7 @@ class Debugger {
       Json spec;
       apply_profile(flags_.profile, Place::kCopy, spec, *chosen);
       MK_TRY(customize(*chosen));
+      warn_of_lost_capabilities(pod, *chosen);
     }
     api::set(pod, "spec.containers", std::move(containers));
     if (chosen != nullptr) leave_out(pod);

@@ -27,11 +27,19 @@ struct ExecFlags {
   }
 };
 
+Result<Target> choose_target(Invocation& call, Session& session, const FileFlags& files) {
+  if (files.empty()) return resolve_one(session, {call.words[0]}, "pods");
+  MK_ASSIGN(const auto documents, read_documents(files, call.io));
+  if (documents.size() != 1) return usage_error("cannot exec into multiple objects at a time");
+  Json object = documents[0].object;
+  return target_of(session, object);
+}
+
 Result<int> stream_to_pod(Invocation& call, ExecFlags& flags, const std::string& subresource,
                           const std::vector<std::string>& command) {
   check_terminal(flags.remote, call.io);
   MK_ASSIGN(Session * session, call.connect());
-  MK_ASSIGN(const Target target, resolve_one(*session, {call.words[0]}, "pods"));
+  MK_ASSIGN(const Target target, choose_target(call, *session, flags.files));
   MK_TRY(await_pods(*session, target, flags.pod_timeout));
   MK_ASSIGN(const Json pod, pod_behind(*session, target, call.io));
   const auto phase = api::str(pod, "status.phase");
@@ -56,10 +64,11 @@ Result<int> stream_to_pod(Invocation& call, ExecFlags& flags, const std::string&
 Result<int> run_exec(Invocation& call) {
   ExecFlags flags;
   flags.bind(call.flags);
+  call.flags.list("filename", 'f', flags.files.files);
   MK_TRY(call.parse());
-  const std::size_t before = call.dash.value_or(call.words.size());
-  if (before == 0 || call.words.empty()) return usage_error("pod, type/name or --filename must be specified");
-  std::vector<std::string> command(call.words.begin() + 1, call.words.end());
+  const bool named = call.dash.value_or(call.words.size()) > 0;
+  if (named != flags.files.empty()) return usage_error("pod, type/name or --filename must be specified");
+  std::vector<std::string> command(call.words.begin() + (named ? 1 : 0), call.words.end());
   if (command.empty()) return usage_error("you must specify at least one command for the container");
   if (!call.dash)
     return usage_error(

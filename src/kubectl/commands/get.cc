@@ -145,7 +145,7 @@ class Get {
   Result<int> run(const std::vector<Target>& targets) {
     MK_ASSIGN(auto printer, make_printer(options_.printer));
     const bool watching = options_.watch || options_.watch_only;
-    if (watching && several_types(targets, {}))
+    if (watching && options_.files.empty() && several_types(targets, {}))
       return usage_error("you may only specify a single resource type");
     if (watching && targets.size() > 1)
       return usage_error(

@@ -157,6 +157,7 @@ Result<int> run_options(Invocation& call) {
       "Bearer token for authentication to the API server.",
       "Username to impersonate for the operation.",
       "Group to impersonate for the operation, this flag can be repeated to specify multiple groups.",
+      "Extra field to impersonate for the operation, as key=value. This flag can be repeated.",
       "UID to impersonate for the operation.",
       "Path to a cert file for the certificate authority.",
       "Path to a client certificate file for TLS.",

@@ -18,7 +18,9 @@ Result<std::vector<Found>> find_nodes(Invocation& call, Session& session, const 
   for (const auto& word : call.words)
     words.push_back(word.substr(word.find('/') == std::string::npos ? 0 : word.find('/') + 1));
   if (words.size() == 1 && selectors.labels.empty())
-    return usage_error("error: USAGE: {} NODE [flags]", call.path);
+    return call.command_line.find(" --selector=") == std::string::npos
+               ? usage_error("error: USAGE: {} NODE [flags]", call.path)
+               : usage_error("You must provide one or more resources by argument or filename.");
   if (words.size() > 1 && !selectors.labels.empty())
     return usage_error("error: cannot specify both a node name and a --selector option");
   MK_ASSIGN(const auto targets, resolve_targets(session, words, {}));

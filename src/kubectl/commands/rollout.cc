@@ -210,7 +210,9 @@ Result<int> run_rollout_history(Invocation& call) {
     MK_ASSIGN(const auto all, revisions(*session, entry.target, entry.object));
     if (wanted > 0 && !all.contains(wanted)) return usage_error("unable to find the specified revision");
     if (printer) {
-      MK_TRY(print_revisions(all, wanted, *printer, call.io.out));
+      // Like kubectl, --template without --output prints the workload.
+      MK_TRY(options.output.empty() ? printer->print(entry.object, call.io.out)
+                                    : print_revisions(all, wanted, *printer, call.io.out));
       continue;
     }
     call.io.out << entry.target.label() << " ";
@@ -261,8 +263,9 @@ Result<int> run_rollout_undo(Invocation& call) {
     if (chosen == all.end()) return usage_error("unable to find specified revision {} in history", wanted);
     const Json wanted_template = template_of(chosen->second);
     if (std::next(chosen) == all.end()) {
-      call.io.out << fmt::format("{} skipped rollback (current template already matches revision {})\n",
-                                 entry.target.label(), chosen->first);
+      MK_TRY(flags.report(
+          call.io, entry.object,
+          fmt::format("skipped rollback (current template already matches revision {})", chosen->first)));
       continue;
     }
     JsonArray patch{JsonObject{{"op", "replace"}, {"path", "/spec/template"}, {"value", wanted_template}}};

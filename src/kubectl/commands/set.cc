@@ -424,6 +424,8 @@ Result<int> run_set_env(Invocation& call) {
     return usage_error("--list and --output may not be specified together");
   if (!options.keys.empty() && options.from.empty())
     return usage_error("when specifying --keys, a configmap or secret must be provided with --from");
+  if (std::ranges::count(words, "-") > 0 && std::ranges::count(flags.files.files, "-") > 0)
+    return usage_error("standard input cannot be used for multiple arguments");
   MK_ASSIGN(Variables wanted, read_variables(words, call.io));
   if (!options.from.empty()) MK_TRY(add_references(call, options, wanted));
   for (auto& variable : wanted.set)

@@ -42,7 +42,6 @@ constexpr FlagRestriction kFlagRestrictions[] = {
     {"run", {"filename", "kustomize", "recursive"}, kRefused, "kubectl run reads no files; use kubectl create"},
     {"run", {"cascade", "force", "grace-period", "timeout", "wait"}, kRefused,
      "use kubectl delete to control the deletion"},
-    {"exec", {"filename"}, kRefused, "name the pod as an argument"},
     {"wait", {"local"}, kRefused, "a file does not change while the command waits"},
     {"api-resources", {"show-managed-fields"}, kRefused, "API resources have no managed fields"},
     {"cluster-info dump", {"output", "template", "allow-missing-template-keys", "show-managed-fields"}, kRefused,

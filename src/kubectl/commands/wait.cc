@@ -118,16 +118,18 @@ Result<std::vector<WaitCondition>> parse_conditions(const std::vector<std::strin
   return out;
 }
 
-// Like kubectl, it prints a line for each condition, and none for an object that was gone from the start.
-Result<void> wait_for_each(Session& session, const Target& target,
+// Like kubectl, it prints a line for each condition, and none for a named object that is gone already.
+Result<void> wait_for_each(Session& session, const Target& target, bool listed,
                            const std::vector<WaitCondition>& conditions, const Deadline& deadline,
                            ObjectPrinter* printer, Io& io) {
   for (const auto& condition : conditions) {
     const bool deletion = condition.kind == WaitCondition::Kind::kDelete;
     if (deletion) {
       const auto live = session.get(target.path());
-      if (!live.ok()) return live.error().is(Reason::kNotFound) ? ok() : live.error();
-      MK_TRY(wait_until_gone(session, target, std::string(api::str(*live, "metadata.uid")), deadline));
+      if (!live.ok() && !live.error().is(Reason::kNotFound)) return live.error();
+      if (!live.ok() && !listed) return ok();
+      if (live.ok())
+        MK_TRY(wait_until_gone(session, target, std::string(api::str(*live, "metadata.uid")), deadline));
     } else {
       MK_TRY(wait_until(session, target, condition, deadline));
     }
@@ -176,7 +178,8 @@ Result<int> run_wait(Invocation& call) {
     return usage_error("no matching resources found");
   int code = 0;
   for (const auto& target : each) {
-    const auto done = wait_for_each(*session, target, conditions, deadline, printer.get(), call.io);
+    const auto done = wait_for_each(*session, target, targets.front().name.empty(), conditions, deadline,
+                                    printer.get(), call.io);
     if (done.ok()) continue;
     call.io.err << error_text(done.error()) << "\n";
     code = 1;

@@ -174,8 +174,11 @@ class TemplateOfGoPrinter : public ObjectPrinter {
       : template_(std::move(parsed)), options_(options), source_(std::move(source)) {}
   Result<void> print(const Json& object, std::ostream& out) override {
     auto text = template_.print(object, options_);
-    if (!text)
+    if (!text) {
+      // kubectl also prints the object here, which may be a Secret.
+      out << "Error executing template: " << text.error().message() << "\n";
       return bad(fmt::format("error executing template \"{}\": {}", source_, text.error().message()));
+    }
     out << *text;
     return ok();
   }

@@ -15,6 +15,7 @@
 
 options:
   objects: cm
+  elsewhere: {as-user-extra: test_mk_kubectl_commands.Cluster.test_flags_impersonate_extra_fields}
   cases:
   - get cm a --namespace=t --request-timeout=30s --context=x --cluster=c --user=u --v=0 -o name
   - get cm a -n t --kubeconfig=/dev/null --server=$server --certificate-authority=ca.pem --client-certificate=admin.pem
@@ -40,6 +41,7 @@ get:
   - cm a --template={{.data.k}}
   - --raw=/api/v1/namespaces/t/configmaps/a
   - {run: cm a -l app, fails: true}
+  - {run: -f cm.yaml -f secret.yaml --watch, objects: cm secret, fails: true, differs: {errors: mk counts the objects}}
   - {run: deployment web --subresource=scale -o json, objects: deployment}
   - {run: events --no-headers, objects: event event-normal}
   - {run: priorityclasses --no-headers, objects: ""}
@@ -206,8 +208,10 @@ diff:
   - {run: -f cm-changed.yaml --server-side --force-conflicts --field-manager=me --show-managed-fields=false, fails: true}
   - {run: -f cm-changed.yaml --server-side, before: [], objects: cm, fails: true, differs: *wording}
   - {run: -f none.yaml, fails: true}
-  - {run: -f cm-b.yaml --prune --prune-allowlist=core/v1/ConfigMap, fails: true}
-  - -f cm.yaml --prune --selector=app
+  # kubectl always shows the managed fields of an object that it would prune.
+  - {run: -f cm.yaml --prune --prune-allowlist=core/v1/ConfigMap --show-managed-fields, fails: true,
+     before: [apply -f cm.yaml, apply -f cm-b.yaml]}
+  - {run: -f cm.yaml --prune --selector=app, differs: {errors: kubectl logs a deprecation first}}
 replace:
   objects: cm
   file: cm-changed
@@ -364,7 +368,8 @@ rollout history:
   typical: deployment/web
   with_files: ""
   shared_differs: *drops-error
-  cases: [deployment --selector=app=web, deployment/web --revision=1, deployment/web --revision=1 -o json]
+  cases: [deployment --selector=app=web, deployment/web --revision=1, deployment/web --revision=1 -o json,
+          "deployment/web --template={{.kind}}"]
 rollout undo:
   objects: deployment revision-1 revision-2
   typical: deployment/web
@@ -372,7 +377,7 @@ rollout undo:
   shared_differs:
     --dry-run=client: {output: kubectl describes the template that it would restore}
     --output: {output: kubectl prints the object as it was before the rollback}
-  cases: [deployment --selector=app=web --to-revision=1]
+  cases: [deployment --selector=app=web --to-revision=1, deployment/web --to-revision=2, deployment/web --to-revision=2 -o name]
 rollout restart: {objects: deployment, typical: deployment/web, with_files: "", cases: [deployment --selector=app=web]}
 rollout pause: {objects: deployment, typical: deployment/web, with_files: "", cases: [deployment --selector=app=web]}
 rollout resume: {objects: deployment-paused, typical: deployment/web, with_files: "", cases: [deployment --selector=app=web]}
@@ -424,6 +429,8 @@ debug:
   # kubectl 1.34 crashes with --filename.
   - {run: --filename=pod.yaml --profile=general --image=x -c d, reference: p --profile=general --image=x -c d}
   - p --profile=baseline --image=x -c d --stdin --tty --attach=false --arguments-only -- a
+  - {run: p --profile=legacy --copy-to=q --image=x -c d --keep-labels, differs: *wording}
+  - {run: p --profile=netadmin --image=x -c d, objects: pod-of-user}
   - p --profile=general --copy-to=q --set-image=main=y --same-node --share-processes=false --replace
   - p --profile=general --copy-to=q --image=x -c d --keep-labels --keep-annotations --keep-liveness --keep-readiness
     --keep-startup --keep-init-containers=false
@@ -473,6 +480,8 @@ exec:
   cases:
   - {run: p --container=side --stdin -- cat, stdin: typed}
   - {run: "service/p --quiet --pod-running-timeout=5s -- sh -c 'echo out; exit 3'", fails: true}
+  - {run: --filename=- -c main -- echo out, stdin: '{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}}',
+     reference: p -c main -- echo out}
   - {run: p -c main -i --tty -- cat, stdin: typed}
   - {run: service/none --pod-running-timeout=1s -- true, fails: true, differs: *wording}
 attach:

@@ -113,6 +113,7 @@ objects:
     metadata: {name: guarded, labels: {app: guarded}}
     status: {phase: Running, conditions: [{type: Ready, status: "True"}]}
   pod-with-data: {<<: *pod, spec: {<<: *pod-spec, volumes: [{name: data, emptyDir: {}}]}}
+  pod-of-user: {<<: *pod, spec: {<<: *pod-spec, securityContext: {runAsUser: 1000}}}
   pod-slow: {<<: *pod, spec: {<<: *pod-spec, terminationGracePeriodSeconds: 30}}
   pod-of-daemonset:
     <<: *pod
