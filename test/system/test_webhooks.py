@@ -77,6 +77,14 @@ class Admission(WithHooks):
                          [[None, None, None], [made["name"], made["uid"], made["creationTimestamp"]]])
         self.assertNotEqual(made["uid"], "chosen")
 
+    def test_managed_fields_that_a_webhook_damages_are_restored(self):
+        patch = [{"op": "replace", "path": "/metadata/managedFields/0/apiVersion", "value": ""}]
+        verdict = {"allowed": True, "patchType": "JSONPatch", "patch": base64.b64encode(json.dumps(patch).encode()).decode()}
+        self.register("mutating", self.hooks.answer("/change", lambda _: verdict))
+        made = self.put("a", x="1")
+        self.assertEqual(made.json["metadata"]["managedFields"][0]["apiVersion"], "v1")
+        self.assertIn("invalid state after admission", str(made.headers))
+
     def test_reviews_bypass_webhooks_and_policies(self):
         rules = [{"apiGroups": ["", "authorization.k8s.io"], "apiVersions": ["v1"], "operations": ["CREATE"],
                   "resources": ["configmaps", "localsubjectaccessreviews"]}]

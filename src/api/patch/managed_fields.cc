@@ -1,6 +1,7 @@
 #include "patch/managed_fields.h"
 
 #include <algorithm>
+#include <map>
 #include <tuple>
 
 namespace mk::api {
@@ -14,14 +15,23 @@ auto sort_key(const Json& entry) {
                          str(entry, "apiVersion"), str(entry, "subresource"));
 }
 
+auto identity(const Json& entry) {
+  const bool apply = str(entry, "operation") == "Apply";
+  return std::make_tuple(apply, str(entry, "manager"), str(entry, "subresource"),
+                         apply ? std::string_view() : str(entry, "apiVersion"));
+}
+
 }  // namespace
 
-ManagedFields::ManagedFields(JsonArray entries) : entries_(std::move(entries)) {
-  JsonArray sound;
-  for (auto& entry : entries_) {
-    if (entry.is_object() && !str(entry, "operation").empty()) sound.push_back(std::move(entry));
-  }
-  entries_ = std::move(sound);
+// Of several entries for one manager, the last counts.
+ManagedFields::ManagedFields(JsonArray entries) : entries_(entries.storage()) {
+  std::map<decltype(identity(Json())), std::size_t> last;
+  for (std::size_t i = 0; i < entries.size(); ++i)
+    if (!str(entries[i], "operation").empty()) last[identity(entries[i])] = i;
+  std::vector<bool> counts(entries.size());
+  for (const auto& each : last) counts[each.second] = true;
+  for (std::size_t i = 0; i < entries.size(); ++i)
+    if (counts[i]) entries_.push_back(std::move(entries[i]));
 }
 
 Json* ManagedFields::find(bool apply, const ApplyOptions& options) {

@@ -24,6 +24,12 @@ constexpr Log kLog("admission");
 const api::Gvr kMutating{"admissionregistration.k8s.io", "v1", "mutatingwebhookconfigurations"};
 const api::Gvr kValidating{"admissionregistration.k8s.io", "v1", "validatingwebhookconfigurations"};
 
+bool is_valid_managed_fields_entry(const Json& entry) {
+  const auto operation = api::str(entry, "operation");
+  return (operation == "Apply" || operation == "Update") && !api::str(entry, "apiVersion").empty() &&
+         api::str(entry, "fieldsType") == "FieldsV1";
+}
+
 // Webhooks that were asked to judge the objects by which webhooks and policies are made could lock everybody
 // out.
 bool exempt_from_webhooks(const WriteContext& context) {
@@ -74,7 +80,7 @@ class Webhooks : public RemoteAdmission {
   rt::Task<Result<Verdict>> call(const Question& question, const WriteContext& context,
                                  bool may_change) const;
   rt::Task<Result<void>> may_pass(const Question& question, const WriteContext& context) const;
-  static Result<bool> apply_patch(const Question& question, const WriteContext& context, const Json& patch,
+  static Result<bool> apply_patch(const Question& question, WriteContext& context, const Json& patch,
                                   Json* object);
 
   const PolicyWorld world_;
@@ -146,7 +152,7 @@ rt::Task<Result<std::optional<Verdict>>> Webhooks::judge(const Question& questio
 }
 
 // True: the object is another now.
-Result<bool> Webhooks::apply_patch(const Question& question, const WriteContext& context, const Json& patch,
+Result<bool> Webhooks::apply_patch(const Question& question, WriteContext& context, const Json& patch,
                                    Json* object) {
   const auto& name = question.hook->policy.name;
   if (object == nullptr)
@@ -163,6 +169,14 @@ Result<bool> Webhooks::apply_patch(const Question& question, const WriteContext&
                  fmt::format("Internal error occurred: the patch of webhook \"{}\": {}", name,
                              settled.error().message()));
   Json changed = in_version(*context.resource, std::move(*patched));
+  if (!std::ranges::all_of(api::list(changed, "metadata.managedFields"), is_valid_managed_fields_entry)) {
+    api::erase(changed, "metadata.managedFields");
+    if (const Json* before = api::find(*object, "metadata.managedFields"))
+      api::set(changed, "metadata.managedFields", *before);
+    context.warnings.push_back(
+        ".metadata.managedFields was in an invalid state after admission; this could be caused by an "
+        "outdated mutating admission controller; please fix your requests");
+  }
   if (changed == *object) return false;
   *object = std::move(changed);
   return true;

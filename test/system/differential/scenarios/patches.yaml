@@ -62,6 +62,10 @@ steps:
       - {spec: {unknown: 1}}
       - {spec: {replicas: 1.5}}
       - {kind: Pod}
+      - metadata:
+          managedFields:
+            - &entry {manager: twice, operation: Apply, apiVersion: apps/v1, fieldsType: FieldsV1, fieldsV1: {f:first: {}}}
+            - {<<: *entry, fieldsV1: {f:last: {}}}
       - {metadata: {managedFields: [{}]}}
       - {metadata: {managedFields: []}}
       - {metadata: {managedFields: null}}
