@@ -1,3 +1,5 @@
+#include <map>
+
 #include "mk/cel/schema_types.h"
 #include "test_eval.h"
 
@@ -20,6 +22,22 @@ TEST_CASE("a problem is shown with its place in the source") {
         "ERROR: <input>:1:5: undeclared reference to 'b' (in container '')\n"
         " | a + b\n"
         " | ....^");
+}
+
+TEST_CASE("dyn wins over another type on either side of an operator") {
+  const Env env({Variable("d", types::dyn()), Variable("c", types::boolean())});
+  const std::map<std::string, std::string> rows{
+      {"c ? null : d.spec", "dyn"},         {"c ? d.spec : null", "dyn"},
+      {"c ? null : c ? null : d", "dyn"},   {"(c ? '' : d).name", "dyn"},
+      {"c ? [1] : [d]", "list(dyn)"},       {"c ? [d] : [1]", "list(dyn)"},
+      {"[1] + [d]", "list(dyn)"},           {"c ? {'a': 1} : {'a': d}", "map(string, dyn)"},
+      {"optional.of(1).orValue(d)", "dyn"}, {"c ? [] : [1]", "list(int)"},
+      {"[1].map(x, x == d)", "list(bool)"}};
+  for (const auto& [expression, type] : rows) {
+    const auto program = env.compile(expression);
+    INFO(expression);
+    CHECK((program.ok() ? program->type()->str() : program.error().message()) == type);
+  }
 }
 
 TEST_CASE("what does not type-check") {

@@ -1,5 +1,7 @@
 #include "check/unify.h"
 
+#include <utility>
+
 namespace mk::cel {
 
 TypePtr Substitution::bound(TypePtr type) const {
@@ -23,13 +25,29 @@ bool Substitution::occurs(const std::string& variable, const TypePtr& type) cons
 bool Substitution::bind(const TypePtr& variable, const TypePtr& type) {
   if (type->kind == Type::Kind::kParam && type->name == variable->name) return true;
   if (occurs(variable->name, type)) return false;
-  types_[variable->name] = type;
-  trail_.push_back(variable->name);
+  trail_.emplace_back(variable->name, std::exchange(types_[variable->name], type));
   return true;
 }
 
 void Substitution::rollback(std::size_t mark) {
-  for (; trail_.size() > mark; trail_.pop_back()) types_.erase(trail_.back());
+  for (; trail_.size() > mark; trail_.pop_back()) {
+    const auto& [variable, before] = trail_.back();
+    if (before)
+      types_[variable] = before;
+    else
+      types_.erase(variable);
+  }
+}
+
+// The two types unify.
+bool Substitution::is_more_dynamic(const TypePtr& type, const TypePtr& than) const {
+  const TypePtr one = bound(type), other = bound(than);
+  if (one->kind == Type::Kind::kDyn)
+    return other->kind != Type::Kind::kDyn && other->kind != Type::Kind::kError;
+  for (std::size_t i = 0; i < one->parameters.size() && i < other->parameters.size(); ++i) {
+    if (is_more_dynamic(one->parameters[i], other->parameters[i])) return true;
+  }
+  return false;
 }
 
 bool Substitution::assign(const TypePtr& from, const TypePtr& to) {
@@ -39,7 +57,14 @@ bool Substitution::assign(const TypePtr& from, const TypePtr& to) {
   return false;
 }
 
-bool Substitution::unify(const TypePtr& from_type, const TypePtr& to_type) {
+// A variable stands for the most general of the types that it meets: `c ? null : object.spec` is dyn.
+bool Substitution::unify(const TypePtr& from, const TypePtr& to) {
+  if (!unify_bound(from, to)) return false;
+  if (to->kind == Type::Kind::kParam && is_more_dynamic(from, to)) bind(to, bound(from));
+  return true;
+}
+
+bool Substitution::unify_bound(const TypePtr& from_type, const TypePtr& to_type) {
   const TypePtr from = bound(from_type), to = bound(to_type);
   if (to->kind == Type::Kind::kParam) return bind(to, from);
   if (from->kind == Type::Kind::kParam) return bind(from, to);

@@ -23,11 +23,13 @@ class Substitution {
   TypePtr bound(TypePtr type) const;
   bool bind(const TypePtr& variable, const TypePtr& type);
   bool occurs(const std::string& variable, const TypePtr& type) const;
+  bool is_more_dynamic(const TypePtr& type, const TypePtr& than) const;
 
   bool unify(const TypePtr& from, const TypePtr& to);
+  bool unify_bound(const TypePtr& from, const TypePtr& to);
 
   std::unordered_map<std::string, TypePtr> types_;
-  std::vector<std::string> trail_;  // variables in the order they were bound
+  std::vector<std::pair<std::string, TypePtr>> trail_;  // each variable that was bound, and its type before
 };
 
 }  // namespace mk::cel
