@@ -121,6 +121,8 @@ Verbs::Answer Verbs::make(WriteContext& context, const VirtualResources::Create&
     MK_CO_TRY(decode_review(context, registry_.strategies().of(*context.resource), asked));
   } else {
     MK_CO_TRY(report_problems(context, context.repeated));
+    if (asked.is_object() && !context.ns.empty() && api::str(asked, "metadata.namespace").empty())
+      api::set(asked, "metadata.namespace", api::text(context.ns));
   }
   MK_CO_TRY(co_await registry_.admit(context, "CREATE", asked));
   MK_CO_ASSIGN(Json made, co_await make(context, std::move(asked)));

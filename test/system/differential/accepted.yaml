@@ -162,6 +162,9 @@ messages:
   - reason: Kubernetes 1.37 counts the generations of a HorizontalPodAutoscaler (HPAGeneration).
     case: ^messages \w+ HorizontalPodAutoscaler$
     place: \.metadata\.generation$
+  - reason: mk's audit log has only the code of a successful creation, even if the response is a Status.
+    case: /(eviction|binding)\b
+    place: ^\.audit\.responseStatus\.status$
   - reason: In mk, the status of a Scale is always that of the workload, whatever the client has sent.
     case: ^messages scale
     place: ^\.mutating\.0\.object\.status\.
