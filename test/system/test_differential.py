@@ -56,6 +56,7 @@ class Observers(unittest.TestCase):
         self.assertEqual(len(comparison.differences), 0, comparison.report())
         self.assertGreater(comparison.counts.total(), 400)
 
+    @fixture.long
     def test_the_objects_and_events_of_controllers(self):
         with servers.start(fixture.lab.mk, controllers=True) as pair:
             for comparison in controllers.run(pair):
