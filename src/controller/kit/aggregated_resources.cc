@@ -101,9 +101,10 @@ bool AggregatedResources::contains(const api::ResourceInfo& resource) const {
 Result<void> AggregatedResources::check_complete() const {
   for (const auto& [name, server] : servers_)
     if (!server.is_discovered)
-      return Error(
-          Reason::kServiceUnavailable,
-          "the APIService " + name + " does not answer; repair its server, or delete the APIService");
+      return Error(Reason::kServiceUnavailable,
+                   "the APIService " + name +
+                       " does not answer; repair its server, and delete the APIService only if you will "
+                       "never need its objects again");
   return ok();
 }
 
