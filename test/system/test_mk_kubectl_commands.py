@@ -190,6 +190,7 @@ class SideBySide(real.Kubectl):
                 "cordon", "cordon --selector=", "get pods --kubeconfig=missing",
                 "create deployment kubernetes --image=x --replicas=x", "create service clusterip kubernetes --tcp=80"):
             self.assert_same(*command.split())
+        self.assert_same("cordon", "--as=a --selector=b")
 
     def test_mistakes_name_the_same_cause(self):
         for command, cause in {"list": "Did you mean this?\n\tget\n", "decsribe": "\tdescribe\n", "rm": "\tdelete\n",

@@ -148,34 +148,37 @@ Result<int> run_kustomize_build(Invocation& call) {
 }
 
 Result<int> run_options(Invocation& call) {
-  // In the order in which every command gets them.
-  constexpr const char* kAbout[] = {
-      "Path to the kubeconfig file to use for CLI requests.",
-      "The name of the kubeconfig context to use.",
-      "If present, the namespace scope for this CLI request.",
-      "The address and port of the Kubernetes API server.",
-      "Bearer token for authentication to the API server.",
-      "Username to impersonate for the operation.",
-      "Group to impersonate for the operation, this flag can be repeated to specify multiple groups.",
-      "Extra field to impersonate for the operation, as key=value. This flag can be repeated.",
-      "UID to impersonate for the operation.",
-      "Path to a cert file for the certificate authority.",
-      "Path to a client certificate file for TLS.",
-      "Path to a client key file for TLS.",
-      "Server name to use for server certificate validation.",
-      "The length of time to wait before giving up on a single server request (1s, 2m, 3h); 0 waits on.",
-      "If true, the server's certificate will not be checked for validity.",
-      "Treat warnings received from the server as errors and exit with a non-zero exit code.",
-      "The level of the log: 6 shows each request, and 7 and 8 add the headers.",
-      "The name of the kubeconfig cluster to use.",
-      "The name of the kubeconfig user to use."};
+  const std::map<std::string_view, std::string_view> descriptions{
+      {"kubeconfig", "Path to the kubeconfig file to use for CLI requests."},
+      {"context", "The name of the kubeconfig context to use."},
+      {"namespace", "If present, the namespace scope for this CLI request."},
+      {"server", "The address and port of the Kubernetes API server."},
+      {"token", "Bearer token for authentication to the API server."},
+      {"as", "Username to impersonate for the operation."},
+      {"as-group",
+       "Group to impersonate for the operation, this flag can be repeated to specify multiple groups."},
+      {"as-user-extra",
+       "Extra field to impersonate for the operation, as key=value. This flag can be repeated."},
+      {"as-uid", "UID to impersonate for the operation."},
+      {"certificate-authority", "Path to a cert file for the certificate authority."},
+      {"client-certificate", "Path to a client certificate file for TLS."},
+      {"client-key", "Path to a client key file for TLS."},
+      {"tls-server-name", "Server name to use for server certificate validation."},
+      {"request-timeout",
+       "The length of time to wait before giving up on a single server request (1s, 2m, 3h); 0 waits on."},
+      {"insecure-skip-tls-verify", "If true, the server's certificate will not be checked for validity."},
+      {"warnings-as-errors",
+       "Treat warnings received from the server as errors and exit with a non-zero exit code."},
+      {"v", "The level of the log: 6 shows each request, and 7 and 8 add the headers."},
+      {"cluster", "The name of the kubeconfig cluster to use."},
+      {"user", "The name of the kubeconfig user to use."}};
   auto flags = call.flags.shown();
   std::erase_if(flags, [](const auto& flag) { return flag.support != FlagSupport::kImplemented; });
   MK_TRY(call.parse());
   call.io.out << "The following options can be passed to any command:\n";
-  for (std::size_t i = 0; i < flags.size() && i < std::size(kAbout); ++i)
-    call.io.out << (flags[i].shorthand != 0 ? fmt::format("\n    -{}, ", flags[i].shorthand) : "\n    ")
-                << "--" << flags[i].name << (flags[i].takes_value ? "=''" : "=false") << ":\n\t" << kAbout[i]
+  for (const auto& flag : flags)
+    call.io.out << (flag.shorthand != 0 ? fmt::format("\n    -{}, ", flag.shorthand) : "\n    ") << "--"
+                << flag.name << (flag.takes_value ? "=''" : "=false") << ":\n\t" << descriptions.at(flag.name)
                 << "\n";
   print_unsupported_flags(call.flags.shown(), call.io.out);
   return 0;

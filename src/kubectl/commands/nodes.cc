@@ -13,14 +13,25 @@ using api::JsonObject;
 
 namespace {
 
-Result<std::vector<Found>> find_nodes(Invocation& call, Session& session, const Selectors& selectors) {
+// The flag --selector. kubectl tells an empty value from an absent flag.
+struct NodeSelector {
+  void bind(Flags& flags) {
+    flags.custom("selector", 'l', nullptr, [this](const std::string& value) {
+      labels = value;
+      return ok();
+    });
+  }
+  std::optional<std::string> labels;
+};
+
+Result<std::vector<Found>> find_nodes(Invocation& call, Session& session, const NodeSelector& selector) {
+  const Selectors selectors{selector.labels.value_or(""), ""};
   std::vector<std::string> words{"nodes"};
   for (const auto& word : call.words)
     words.push_back(word.substr(word.find('/') == std::string::npos ? 0 : word.find('/') + 1));
   if (words.size() == 1 && selectors.labels.empty())
-    return call.command_line.find(" --selector=") == std::string::npos
-               ? usage_error("error: USAGE: {} NODE [flags]", call.path)
-               : usage_error("You must provide one or more resources by argument or filename.");
+    return selector.labels ? usage_error("You must provide one or more resources by argument or filename.")
+                           : usage_error("error: USAGE: {} NODE [flags]", call.path);
   if (words.size() > 1 && !selectors.labels.empty())
     return usage_error("error: cannot specify both a node name and a --selector option");
   MK_ASSIGN(const auto targets, resolve_targets(session, words, {}));
@@ -40,20 +51,20 @@ Result<void> set_schedulable(Invocation& call, Session& session, const Found& no
 
 Result<int> cordon(Invocation& call, bool unschedulable) {
   WriteFlags flags;
-  Selectors selectors;
+  NodeSelector selector;
   flags.bind(call, "kubectl");
-  call.flags.text("selector", 'l', selectors.labels);
+  selector.bind(call.flags);
   MK_TRY(call.parse());
   MK_TRY(flags.check());
   MK_ASSIGN(Session * session, call.connect());
-  MK_ASSIGN(const auto nodes, find_nodes(call, *session, selectors));
+  MK_ASSIGN(const auto nodes, find_nodes(call, *session, selector));
   for (const auto& node : nodes) MK_TRY(set_schedulable(call, *session, node, unschedulable, flags));
   return 0;
 }
 
 struct DrainFlags : EvictionOptions {
   WriteFlags write;
-  Selectors selectors;
+  NodeSelector selector;
   std::string pod_selector;
   bool force = false, ignore_daemon_sets = false, delete_empty_dir = false;
 };
@@ -165,8 +176,8 @@ Result<int> run_uncordon(Invocation& call) {
 Result<int> run_drain(Invocation& call) {
   DrainFlags flags;
   flags.write.bind(call, "kubectl");
-  call.flags.text("selector", 'l', flags.selectors.labels)
-      .text("pod-selector", 0, flags.pod_selector)
+  flags.selector.bind(call.flags);
+  call.flags.text("pod-selector", 0, flags.pod_selector)
       .text("timeout", 0, flags.timeout)
       .number("grace-period", 0, flags.grace_period)
       .boolean("force", 0, flags.force)
@@ -178,7 +189,7 @@ Result<int> run_drain(Invocation& call) {
   MK_TRY(call.parse());
   MK_TRY(flags.write.check());
   MK_ASSIGN(Session * session, call.connect());
-  MK_ASSIGN(const auto nodes, find_nodes(call, *session, flags.selectors));
+  MK_ASSIGN(const auto nodes, find_nodes(call, *session, flags.selector));
   // All nodes are cordoned first, so that evicted pods do not move to the next node of the list.
   for (const auto& node : nodes) MK_TRY(set_schedulable(call, *session, node, true, flags.write));
   std::string pending;
