@@ -14,7 +14,9 @@ bool path_has_route(const api::ResourceInfo& resource, const RequestInfo& info) 
   if (!info.subresource.empty() && resource.subresource(info.subresource) == nullptr) return false;
   if (!info.rest.empty() && info.subresource != "proxy") return false;
   if (!info.subresource.empty() && (info.name.empty() || info.verb == "watch")) return false;
-  if (info.below_namespace) return resource.namespaced && !info.ns.empty();
+  // Generated clients list all namespaces with an empty one, and the request is authorized as such a list.
+  if (info.below_namespace)
+    return resource.namespaced && (!info.ns.empty() || (info.name.empty() && info.reads()));
   return !resource.namespaced || info.name.empty();
 }
 

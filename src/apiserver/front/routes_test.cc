@@ -76,10 +76,21 @@ TEST_CASE("rights in one namespace do not reach other namespaces") {
   CHECK(jane.send("POST", kShop + "/namespaces", R"({"metadata": {"name": "new"}})").status == 404);
 }
 
+TEST_CASE("a list in the empty namespace needs the right to list all namespaces") {
+  RestrictedUser jane;
+  CHECK(jane.send("GET", "/api/v1/namespaces/default/configmaps?fieldSelector=metadata.name=mine").status ==
+        200);
+  CHECK(jane.send("GET", "/api/v1/namespaces//configmaps?fieldSelector=metadata.name=mine").status == 403);
+  TestServer server;
+  CHECK(server.get("/api/v1/namespaces//configmaps").status == 200);
+}
+
 TEST_CASE("no part of a resource path is ignored") {
   TestServer server;
   CHECK(server.get(kShop + "/status/more").status == 404);
-  CHECK(server.get("/api/v1/namespaces//configmaps").status == 404);
+  CHECK(server.get("/api/v1/namespaces//configmaps/a").status == 404);
+  CHECK(server.send(server.admin(), TestServer::request("DELETE", "/api/v1/namespaces//configmaps")).status ==
+        404);
   CHECK(server.send(server.admin(), TestServer::request("DELETE", "/api/v1/configmaps")).status == 405);
 }
 

@@ -23,11 +23,12 @@ struct MediaType {
 };
 
 double parse_quality(std::string_view text) {
-  // 0, 1, or 0.ddd (RFC 9110 section 12.4.2)
-  if (text.substr(0, 1) == "1") return 1;
-  if (text.substr(0, 2) != "0.") return 0;
+  // 0, 1, or 0.ddd (RFC 9110 section 12.4.2). Java's HttpURLConnection omits the zero before the point.
+  if (text.starts_with('1')) return 1;
+  if (text.starts_with('0')) text.remove_prefix(1);
+  if (!text.starts_with('.')) return 0;
   double value = 0, place = 0.1;
-  for (char c : text.substr(2, 3)) {
+  for (char c : text.substr(1, 3)) {
     value += (c - '0') * place;
     place /= 10;
   }
@@ -95,6 +96,7 @@ bool acceptable(const MediaType& media, Accepted& out) {
     return out.aggregated_discovery;
   }
   if (group != "meta.k8s.io" || (version != "v1" && version != "v1beta1")) return false;
+  if (version == "v1beta1") out.meta_version = "meta.k8s.io/v1beta1";
   if (as == "Table") out.transform = Transform::kTable;
   if (as == "PartialObjectMetadata" || as == "PartialObjectMetadataList") out.transform = Transform::kPartial;
   return out.transform != Transform::kNone;

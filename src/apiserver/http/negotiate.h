@@ -20,7 +20,8 @@ enum class Transform { kNone, kTable, kPartial };
 struct Accepted {
   Encoding encoding = Encoding::kJson;
   Transform transform = Transform::kNone;
-  bool aggregated_discovery = false;  // as=APIGroupDiscoveryList
+  std::string_view meta_version = "meta.k8s.io/v1";  // the apiVersion of what the transform makes
+  bool aggregated_discovery = false;                 // as=APIGroupDiscoveryList
   bool openapi_v2_protobuf = false;
   // With kProtobuf: what the client takes where there is no protobuf form (CRDs, plain paths); may be null.
   std::shared_ptr<const Accepted> otherwise;

@@ -25,6 +25,12 @@ TEST_CASE("a client that prefers protobuf keeps its next choice for what has no 
   CHECK(json_first->encoding == Encoding::kJson);
 }
 
+TEST_CASE("a quality may lack the zero before its point") {
+  CHECK(negotiate("text/html, image/gif, image/jpeg, *; q=.2, */*; q=.2").ok());
+  CHECK(negotiate("application/json;q=0.5, application/yaml;q=.9").value().encoding == Encoding::kYaml);
+  CHECK_FALSE(negotiate("application/json;q=.0").ok());
+}
+
 TEST_CASE("tables and aggregated discovery have no protobuf form, partial objects have") {
   const auto table = negotiate(
       "application/vnd.kubernetes.protobuf;as=Table;g=meta.k8s.io;v=v1,application/"

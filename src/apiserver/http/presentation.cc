@@ -16,12 +16,10 @@ using api::JsonObject;
 
 namespace {
 
-constexpr std::string_view kMetaVersion = "meta.k8s.io/v1";
-
-Json partial(const api::Object& object) {
+Json partial(const Shape& shape, const api::Object& object) {
   JsonObject out;
   out["kind"] = "PartialObjectMetadata";
-  out["apiVersion"] = api::text(kMetaVersion);
+  out["apiVersion"] = api::text(shape.meta_version);
   out["metadata"] = api::object(object.json(), "metadata");
   return out;
 }
@@ -57,14 +55,14 @@ JsonArray column_definitions(const api::ResourceInfo& resource) {
   return out;
 }
 
-JsonObject table_row(const api::ResourceInfo& resource, const api::Object& object, std::string_view include,
+JsonObject table_row(const Shape& shape, const api::ResourceInfo& resource, const api::Object& object,
                      std::int64_t now) {
   JsonObject row;
   row["cells"] = cells_of(resource, object.json(), now);
-  if (include == "Object") {
+  if (shape.include_object == "Object") {
     row["object"] = object.json();
-  } else if (include != "None") {
-    row["object"] = partial(object);
+  } else if (shape.include_object != "None") {
+    row["object"] = partial(shape, object);
   }
   return row;
 }
@@ -88,12 +86,12 @@ JsonObject list_head(const api::ResourceInfo& resource, const ListResult& list) 
   return head;
 }
 
-Json table(const api::ResourceInfo& resource, JsonArray rows, JsonObject metadata, bool with_columns = true) {
+Json table(const Shape& shape, const api::ResourceInfo& resource, JsonArray rows, JsonObject metadata) {
   JsonObject out;
   out["kind"] = "Table";
-  out["apiVersion"] = api::text(kMetaVersion);
+  out["apiVersion"] = api::text(shape.meta_version);
   out["metadata"] = std::move(metadata);
-  out["columnDefinitions"] = with_columns ? Json(column_definitions(resource)) : Json();
+  out["columnDefinitions"] = shape.with_columns ? Json(column_definitions(resource)) : Json();
   out["rows"] = std::move(rows);
   return out;
 }
@@ -117,6 +115,7 @@ Shape::Shape(const Call& call)
     : resource(call.resource),
       encoding(call.accepted.encoding),
       transform(call.accepted.transform),
+      meta_version(call.accepted.meta_version),
       include_object(call.query.get("includeObject")) {}
 
 Json present_object(const Shape& shape, const api::Object& object) {
@@ -130,23 +129,23 @@ Json present_object(const Shape& shape, const api::Object& object) {
   }();
   const api::ResourceInfo& resource = object.kind() == shape.resource->kind ? *shape.resource : kScale;
   if (object.kind() != resource.kind) return object.json();
-  if (shape.transform == Transform::kPartial) return partial(object);
+  if (shape.transform == Transform::kPartial) return partial(shape, object);
   if (shape.transform != Transform::kTable) return object.json();
   JsonObject metadata;
   if (const auto version = object.resource_version(); !version.empty())
     metadata["resourceVersion"] = api::text(version);
   JsonArray rows;
-  rows.push_back(table_row(resource, object, shape.include_object, std::time(nullptr)));
-  return table(resource, std::move(rows), std::move(metadata), shape.with_columns);
+  rows.push_back(table_row(shape, resource, object, std::time(nullptr)));
+  return table(shape, resource, std::move(rows), std::move(metadata));
 }
 
 ListForm::ListForm(const Call& call, const ListResult& list)
     : shape_(call), now_(std::time(nullptr)), head_(list_head(*call.resource, list)) {
   if (shape_.transform == Transform::kPartial) {
     head_["kind"] = "PartialObjectMetadataList";
-    head_["apiVersion"] = api::text(kMetaVersion);
+    head_["apiVersion"] = api::text(shape_.meta_version);
   } else if (shape_.transform == Transform::kTable) {
-    head_ = table(*call.resource, {}, list_metadata(list)).as_object();
+    head_ = table(shape_, *call.resource, {}, list_metadata(list)).as_object();
     head_.erase("rows");
     if (call.resource->gvr == api::volume::kClasses) default_class_ = api::volume::default_class(list.items);
   }
@@ -154,8 +153,8 @@ ListForm::ListForm(const Call& call, const ListResult& list)
 
 api::Object ListForm::item(const api::Object& object) const {
   if (shape_.transform == Transform::kNone) return object;
-  if (shape_.transform == Transform::kPartial) return api::Object(partial(object));
-  JsonObject row = table_row(*shape_.resource, object, shape_.include_object, now_);
+  if (shape_.transform == Transform::kPartial) return api::Object(partial(shape_, object));
+  JsonObject row = table_row(shape_, *shape_.resource, object, now_);
   // Several classes may be marked as the default. Claims get one of them, and only that one is shown as it.
   if (default_class_ && object.name() != default_class_.name())
     row["cells"].as_array()[0] = api::text(object.name());

@@ -12,6 +12,7 @@ struct Shape {
   ResourceRef resource;
   Encoding encoding;
   Transform transform;
+  std::string_view meta_version;
   std::string include_object;  // of a Table's rows
   bool with_columns = true;    // a Table in a watch names them once
 };

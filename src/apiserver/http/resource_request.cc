@@ -46,14 +46,13 @@ bool is_dry_run(const std::vector<std::string>& values, std::vector<Cause>& caus
 
 // "kubectl/v1.32 (linux/amd64) ..." writes as "kubectl".
 std::string default_manager(std::string_view user_agent) {
-  const auto end = user_agent.find_first_of("/ ");
-  const auto name = user_agent.substr(0, end);
+  const auto name = user_agent.substr(0, user_agent.find('/'));
   return name.empty() ? "unknown" : std::string(utf8_head(to_valid_utf8(name), kManagerNameMax));
 }
 
 Result<client::ListOptions> list_options(const Call& call) {
   for (const char* number : {"limit", "timeoutSeconds"}) {
-    if (const auto text = call.query.get(number); !text.empty() && !parse_int(text))
+    if (const auto text = call.query.get(number); call.query.has(number) && !parse_int(text))
       return Error(Reason::kBadRequest,
                    std::string(number) + ": \"" + std::string(text) + "\" is not a number");
   }
