@@ -59,8 +59,9 @@ def answer_reviews(hooks, judges):
     class Handler(hooks.server.RequestHandlerClass):
         def do_POST(self):
             review = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-            hooks.asked.append((self.path, review["spec"]))
-            self.answer(200, {**review, "status": judges[self.path](review["spec"])})
+            path = self.path.partition("?")[0]
+            hooks.asked.append((path, review["spec"]))
+            self.answer(200, {**review, "status": judges[path](review["spec"])})
 
     hooks.server.RequestHandlerClass = Handler
 

@@ -45,8 +45,11 @@ Json image_review(const WriteContext& context, const Json& pod) {
   for (const auto& [key, value] : api::object(pod, "metadata.annotations"))
     if (std::string_view(key).find(kAnnotations) != std::string_view::npos) annotations[key] = value;
   if (!annotations.empty()) spec["annotations"] = std::move(annotations);
-  return api::JsonObject{
-      {"apiVersion", "imagepolicy.k8s.io/v1alpha1"}, {"kind", "ImageReview"}, {"spec", std::move(spec)}};
+  return api::JsonObject{{"apiVersion", "imagepolicy.k8s.io/v1alpha1"},
+                         {"kind", "ImageReview"},
+                         {"metadata", api::JsonObject()},
+                         {"spec", std::move(spec)},
+                         {"status", api::JsonObject{{"allowed", false}}}};
 }
 
 void note_audited(const WriteContext& context, std::string_view key, std::string value) {

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "mk/api/selector.h"
 
 namespace mk::apiserver {
@@ -20,6 +22,13 @@ JsonObject requirement(const std::string& key, const char* op, const std::vector
   JsonObject out{{"key", key}, {"operator", op}};
   if (!values.empty()) out["values"] = listed(values);
   return out;
+}
+
+// Kubernetes orders the requirements of a selector by their keys.
+JsonArray by_key(JsonArray requirements) {
+  std::stable_sort(requirements.begin(), requirements.end(),
+                   [](const Json& a, const Json& b) { return api::str(a, "key") < api::str(b, "key"); });
+  return requirements;
 }
 
 // What cannot be said is left out: the question is about more then, which is safe.
@@ -87,9 +96,9 @@ Json access_review_spec(const Attributes& asked) {
     put(about, "namespace", asked.ns);
     put(about, "name", asked.name);
     if (auto fields = field_requirements(asked.field_selector); !fields.empty())
-      about["fieldSelector"] = JsonObject{{"requirements", std::move(fields)}};
+      about["fieldSelector"] = JsonObject{{"requirements", by_key(std::move(fields))}};
     if (auto labels = label_requirements(asked.label_selector); !labels.empty())
-      about["labelSelector"] = JsonObject{{"requirements", std::move(labels)}};
+      about["labelSelector"] = JsonObject{{"requirements", by_key(std::move(labels))}};
   } else {
     put(about, "path", asked.path);
   }
@@ -138,7 +147,9 @@ rt::Task<AuthorizationWebhooks::Opinion> AuthorizationWebhooks::ask(Webhook& web
   }
   Json review = JsonObject{{"apiVersion", "authorization.k8s.io/" + options.version},
                            {"kind", "SubjectAccessReview"},
-                           {"spec", std::move(spec)}};
+                           {"metadata", JsonObject()},
+                           {"spec", std::move(spec)},
+                           {"status", JsonObject{{"allowed", false}}}};
   const auto status = co_await webhook.service->ask(std::move(review));
   if (!status.ok()) co_return on_failure;
   reason = api::str(*status, "reason");

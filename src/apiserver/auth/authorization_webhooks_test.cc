@@ -16,9 +16,9 @@ TEST_CASE("a webhook is asked in the words of a SubjectAccessReview", "[login]")
   CHECK(access_review_spec(reads) == yaml(R"(
 resourceAttributes:
   {verb: list, group: apps, version: v1, resource: deployments, subresource: status, namespace: shop, name: till,
-   fieldSelector: {requirements: [{key: spec.a, operator: In, values: [b]},
-                                  {key: metadata.name, operator: NotIn, values: [c]}]},
-   labelSelector: {requirements: [{key: x, operator: In, values: [y, z]}, {key: w, operator: DoesNotExist}]}}
+   fieldSelector: {requirements: [{key: metadata.name, operator: NotIn, values: [c]},
+                                  {key: spec.a, operator: In, values: [b]}]},
+   labelSelector: {requirements: [{key: w, operator: DoesNotExist}, {key: x, operator: In, values: [y, z]}]}}
 user: ann
 groups: [dev]
 extra: {desk: ['7']}

@@ -96,6 +96,7 @@ rt::Task<Result<Json>> Backends::post(Backend backend, std::string target, std::
   net::Request request("POST", std::move(target));
   request.headers.set("Content-Type", "application/json");
   request.headers.set("Accept", "application/json, */*");
+  request.headers.set("User-Agent", "kube-apiserver-admission");  // Kubernetes sends it for conversions too
   request.body = std::move(body);
   MK_CO_ASSIGN(const net::Response response, co_await client->request(std::move(request)));
   if (response.status < 200 || response.status > 299) co_return refused(response);

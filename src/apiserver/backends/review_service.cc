@@ -47,8 +47,11 @@ Result<std::unique_ptr<ReviewService>> ReviewService::make(rt::Loop& loop, rt::C
   client.request_timeout = options.one_answer;
   client.body_max = 1 << 20;
   MK_ASSIGN(auto connected, net::make_http_client(loop, clock, std::move(client)));
+  std::string target =
+      fmt::format("{}{}timeout={}s", url.path, url.path.find('?') == std::string::npos ? '?' : '&',
+                  std::chrono::ceil<std::chrono::seconds>(options.one_answer).count());
   return std::unique_ptr<ReviewService>(
-      new ReviewService(clock, group, std::move(options), std::move(connected), url.path));
+      new ReviewService(clock, group, std::move(options), std::move(connected), std::move(target)));
 }
 
 std::shared_ptr<ReviewService::Answer> ReviewService::find(const std::string& key) {
@@ -103,7 +106,7 @@ rt::Task<Result<Json>> ReviewService::post(std::string question) {
 rt::Task<Result<Json>> ReviewService::post_once(std::string question, bool& again) {
   net::Request request("POST", target_);
   request.headers.set("Content-Type", "application/json");
-  request.headers.set("Accept", "application/json");
+  request.headers.set("Accept", "application/json, */*");
   request.body = std::move(question);
   const std::string what = fmt::format("Post \"{}\"", options_.service.server);
   auto answer = co_await client_->request(std::move(request));

@@ -2,6 +2,9 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
+#include "mk/api/validation.h"
 #include "mk/base/ids.h"
 
 namespace mk::apiserver {
@@ -25,22 +28,47 @@ Json review_of(const std::string& version, const std::vector<Json*>& objects,
   for (const Json* object : objects) sent.push_back(*object);
   api::JsonObject request{{"uid", new_uid()}, {"desiredAPIVersion", api::text(api_version)}};
   request["objects"] = std::move(sent);
-  return api::JsonObject{{"kind", "ConversionReview"},
-                         {"apiVersion", api::text("apiextensions.k8s.io/" + version)},
-                         {"request", std::move(request)}};
+  return api::JsonObject{
+      {"kind", "ConversionReview"},
+      {"apiVersion", api::text("apiextensions.k8s.io/" + version)},
+      {"request", std::move(request)},
+      {"response", api::JsonObject{{"uid", ""},
+                                   {"convertedObjects", nullptr},
+                                   {"result", api::JsonObject{{"metadata", api::JsonObject()}}}}}};
 }
 
 Result<void> check_answer(const Json& review, const Json& answer) {
   const auto wrong = [](std::string why) { return Error(Reason::kInternalError, std::move(why)); };
   const Json* response = api::find(answer, "response");
   if (response == nullptr) return wrong("no response provided");
+  const auto version = api::str(review, "apiVersion");
+  const bool strict = version.ends_with("/v1");
+  if (strict && (api::str(answer, "apiVersion") != version || api::str(answer, "kind") != "ConversionReview"))
+    return wrong(fmt::format("the response is not a ConversionReview of {}", version));
   const auto uid = api::str(review, "request.uid"), told = api::str(*response, "uid");
-  if (api::str(review, "apiVersion").ends_with("/v1") && uid != told)
-    return wrong(fmt::format("expected response.uid=\"{}\", got \"{}\"", uid, told));
+  if (strict && uid != told) return wrong(fmt::format("expected response.uid=\"{}\", got \"{}\"", uid, told));
   const auto status = api::str(*response, "result.status"), message = api::str(*response, "result.message");
   if (status == "Success") return ok();
   if (!message.empty()) return wrong(std::string(message));
   return wrong(fmt::format("response.result.status was '{}', not 'Success'", status));
+}
+
+// Nothing validates the labels and annotations after a conversion, and they may be stored.
+Result<void> check_changed_maps(const Json& original, const Json& converted) {
+  api::JsonObject changed;
+  for (const char* field : {"labels", "annotations"}) {
+    const std::string path = std::string("metadata.") + field;
+    const Json *before = api::find(original, path), *after = api::find(converted, path);
+    if (after == nullptr || (before != nullptr && *before == *after)) continue;
+    const auto has_text = [](const auto& entry) { return entry.value().is_string(); };
+    if (!after->is_object() || !std::ranges::all_of(after->get_object(), has_text))
+      return Error(Reason::kInternalError, fmt::format("its {} is not a map of strings", path));
+    changed[field] = *after;
+  }
+  std::vector<Cause> causes;
+  api::validate_embedded_metadata(changed, "", causes);
+  if (causes.empty()) return ok();
+  return Error(Reason::kInternalError, causes.front().field + ": " + causes.front().message);
 }
 
 Result<void> check_same(const Json& original, const Json& converted, const std::string& api_version) {
@@ -52,7 +80,7 @@ Result<void> check_same(const Json& original, const Json& converted, const std::
   MK_TRY(same("apiVersion", api_version));
   for (const char* field : {"kind", "metadata.name", "metadata.namespace", "metadata.uid"})
     MK_TRY(same(field, api::str(original, field)));
-  return ok();
+  return check_changed_maps(original, converted);
 }
 
 // The webhook's object with the original's metadata, but for labels and annotations.

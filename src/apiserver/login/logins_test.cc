@@ -201,9 +201,9 @@ TEST_CASE("a webhook is asked about a token, once in a while", "[login]") {
   CHECK(bob->name == "bob");
   CHECK(bob->groups == std::vector<std::string>{"ops", "system:authenticated"});
   REQUIRE(people.asked.size() == 1);
-  CHECK(
-      api::to_json(people.asked[0]) ==
-      R"({"apiVersion":"authentication.k8s.io/v1","kind":"TokenReview","spec":{"token":"word","audiences":["mk"]}})");
+  CHECK(api::to_json(people.asked[0]) ==
+        R"({"apiVersion":"authentication.k8s.io/v1","kind":"TokenReview","metadata":{},)"
+        R"("spec":{"token":"word","audiences":["mk"]},"status":{"user":{}}})");
   CHECK(people.login("word").ok());
   CHECK(people.asked.size() == 1);
   people.review = R"({"status":{"authenticated":false,"error":"gone"}})";

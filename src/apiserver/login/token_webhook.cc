@@ -33,8 +33,10 @@ rt::Task<Result<Login>> TokenWebhook::ask(std::string token, std::vector<std::st
   Json review = api::JsonObject{
       {"apiVersion", "authentication.k8s.io/" + version_},
       {"kind", "TokenReview"},
+      {"metadata", api::JsonObject()},
       {"spec", api::JsonObject{{"token", std::move(token)},
-                               {"audiences", api::JsonArray(audiences.begin(), audiences.end())}}}};
+                               {"audiences", api::JsonArray(audiences.begin(), audiences.end())}}},
+      {"status", api::JsonObject{{"user", api::JsonObject()}}}};
   MK_CO_ASSIGN(const Json status, co_await service_->ask(std::move(review)));
   if (!api::flag(status, "authenticated")) {
     const auto why = api::str(status, "error", "the token webhook rejected this token");
