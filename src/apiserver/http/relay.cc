@@ -20,13 +20,24 @@ bool stays_here(std::string_view lower_name) {
          lower_name.starts_with("impersonate-") || lower_name.starts_with("x-remote-");
 }
 
+// Adds the headers that say who sent the request and from where. Servers read only the first X-Forwarded-For.
+void add_origin(const Call& call, const Relay& relay, net::Headers& out) {
+  for (const auto& [name, value] : relay.identity.all()) out.add(name, value);
+  std::vector<std::string> addresses;
+  for (const auto& [name, value] : out.all())
+    if (to_lower(name) == "x-forwarded-for") addresses.push_back(value);
+  addresses.push_back(call.exchange->remote_address());
+  out.set("X-Forwarded-For", join(addresses, ", "));
+  if (!relay.identity.all().empty())
+    out.set("Audit-ID", call.audit_id);  // joins the events of both audit logs
+}
+
 net::Request forwarded(const Call& call, const Relay& relay) {
   const net::Request& from = call.exchange->request();
   net::Request out(call.info.method, relay.path);
   for (const auto& [name, value] : from.headers.all())
     if (!stays_here(to_lower(name))) out.headers.add(name, value);
-  for (const auto& [name, value] : relay.identity.all()) out.headers.add(name, value);
-  out.headers.add("X-Forwarded-For", call.exchange->remote_address());
+  add_origin(call, relay, out.headers);
   out.headers.set("X-Forwarded-Host", std::string(from.headers.get("Host")));
   out.headers.set("X-Forwarded-Proto", "https");
   out.headers.set("X-Forwarded-Uri", call.info.escaped_path);
@@ -123,7 +134,7 @@ rt::Task<> relay_upgrade(Call& call, Relay relay) {
     request.headers.add(name,
                         lower == "sec-websocket-protocol" ? client::without_socket_token(value) : value);
   }
-  for (const auto& [name, value] : relay.identity.all()) request.headers.add(name, value);
+  add_origin(call, relay, request.headers);
   auto upstream = co_await relay.backend.upgrade(std::move(request));
   if (!upstream.ok()) {
     co_await answer_error(call, backend_failure(std::move(upstream).error()));
