@@ -101,7 +101,7 @@ class Monitoring(OnSharedCluster):
         for name in CONTAINERS.split():
             with self.subTest(name=name):
                 self.assertTrue([each for each in series() if each.startswith(name + "{")])
-        self.assertTrue([each for each in series() if each.startswith("container_spec_cpu_quota{") and "} 50000 " in each])
+        self.assertTrue([each for each in series() if each.startswith("container_spec_cpu_quota{") and each.endswith("} 50000")])
         self.assertIn('container_fs_usage_bytes{device="', self.api.request("GET", node).text)
 
     def test_metrics_are_for_those_who_may_read_them_and_health_for_all(self):

@@ -304,7 +304,9 @@ rt::Task<std::string> KubeletServer::stats_text(std::string which) {
     if (!image.names.empty()) sample.images[image.id] = image.names.front();
   if (which == "cadvisor")
     co_return cadvisor_metrics(sample, static_cast<int>(context_.allocatable.cpu_milli / 1000));
-  co_return api::to_json(summary_of(sample, rates_, context_.options.node_name));
+  api::Json summary = summary_of(sample, rates_, context_.options.node_name);
+  if (which == "short summary") summary = only_cpu_and_memory(std::move(summary));
+  co_return api::to_json(summary);
 }
 
 std::string KubeletServer::history() {

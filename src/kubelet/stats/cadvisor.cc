@@ -1,3 +1,5 @@
+#include <span>
+
 #include "stats/family.h"
 #include "stats/stats.h"
 
@@ -65,8 +67,8 @@ constexpr TrafficColumn kTraffic[] = {{"bytes", "bytes", &Traffic::bytes},
 struct Group {
   std::string labels;
   const Usage* usage;
-  const PodUsage* pod = nullptr;              // of a pod
-  const ContainerUsage* container = nullptr;  // of a container
+  rt::WallTime started_at;
+  std::span<const InterfaceUsage> interfaces = {};  // a container uses those of its pod
 };
 
 std::string labels_of(std::string_view container, std::string_view id, std::string_view image,
@@ -76,14 +78,15 @@ std::string labels_of(std::string_view container, std::string_view id, std::stri
 }
 
 std::vector<Group> groups_of(const Sample& sample) {
-  std::vector<Group> out{{labels_of("", "/", "", "", PodUsage()), &sample.node.usage}};
+  std::vector<Group> out{{labels_of("", "/", "", "", PodUsage()), &sample.node.usage, sample.node.booted_at,
+                          sample.node.interfaces}};
   for (const auto& pod : sample.pods) {
-    out.push_back({labels_of("", pod.cgroup, "", "", pod), &pod.usage, &pod});
+    out.push_back({labels_of("", pod.cgroup, "", "", pod), &pod.usage, pod.started_at, pod.interfaces});
     for (const auto& container : pod.containers) {
       const auto image = sample.images.find(container.image_id);
       const std::string& image_name = image == sample.images.end() ? container.image_id : image->second;
       out.push_back({labels_of(container.name, container.cgroup, image_name, container.id, pod),
-                     &container.usage, nullptr, &container});
+                     &container.usage, container.started_at});
     }
   }
   return out;
@@ -97,8 +100,7 @@ void add_traffic(const std::vector<Group>& groups, rt::WallTime at, std::string&
           fmt::format("Cumulative count of {} {}", column.help, sent ? "transmitted" : "received");
       Family family(out, name, "counter", help.c_str(), at);
       for (const auto& group : groups) {
-        if (group.pod == nullptr) continue;
-        for (const auto& item : group.pod->interfaces)
+        for (const auto& item : group.interfaces)
           family.add(metric_label("interface", item.name) + "," + group.labels,
                      (sent ? item.sent : item.received).*column.value);
       }
@@ -128,7 +130,9 @@ std::string cadvisor_metrics(const Sample& sample, int cores) {
   std::string out;
   const auto groups = groups_of(sample);
   for (const auto& column : kColumns) {
-    Family family(out, column.name, column.type, column.help, sample.at);
+    const bool is_setting = std::string_view(column.name).starts_with("container_spec_");
+    Family family(out, column.name, column.type, column.help,
+                  is_setting ? std::nullopt : std::optional(sample.at));
     for (const auto& group : groups)
       family.add(column.labels + group.labels, group.usage->*column.value, column.scale);
   }
@@ -139,9 +143,8 @@ std::string cadvisor_metrics(const Sample& sample, int cores) {
         family.add(metric_label("device", disk.device) + "," + group.labels, disk.*column.value);
   }
   Family started(out, "container_start_time_seconds", "gauge",
-                 "Start time of the container since unix epoch in seconds.", sample.at);
-  for (const auto& group : groups)
-    if (group.container != nullptr) started.add(group.labels, millis(group.container->started_at), kMilli);
+                 "Start time of the container since unix epoch in seconds.", std::nullopt);
+  for (const auto& group : groups) started.add(group.labels, millis(group.started_at), kMilli);
   Family seen(out, "container_last_seen", "gauge", "Last time a container was seen by the exporter",
               sample.at);
   for (const auto& group : groups) seen.add(group.labels, rt::unix_seconds(sample.at));
@@ -155,8 +158,8 @@ std::string cadvisor_metrics(const Sample& sample, int cores) {
       .add(root, files.capacity - files.available);
   add_traffic(groups, sample.at, out);
   add_stalls(groups, sample.at, out);
-  Family(out, "machine_cpu_cores", "gauge", "Number of logical CPU cores.", sample.at).add("", cores);
-  Family(out, "machine_memory_bytes", "gauge", "Amount of memory installed on the machine.", sample.at)
+  Family(out, "machine_cpu_cores", "gauge", "Number of logical CPU cores.", std::nullopt).add("", cores);
+  Family(out, "machine_memory_bytes", "gauge", "Amount of memory installed on the machine.", std::nullopt)
       .add("", sample.node.memory_total);
   return out;
 }

@@ -23,16 +23,16 @@ std::optional<std::int64_t> number_after(std::string_view text, std::string_view
 
 }  // namespace
 
-// user nice system idle iowait irq softirq steal: all but idle and iowait.
-std::int64_t cpu_ns_of(std::string_view proc_stat, std::int64_t ticks_per_second) {
-  const auto line = proc_stat.substr(0, proc_stat.find('\n'));
-  std::int64_t ticks = 0;
-  int index = -1;
-  for (const auto field : split(line, ' ')) {
-    if (field.empty()) continue;
-    if (++index > 0 && index <= 8 && index != 4 && index != 5) ticks += parse_int(field).value_or(0);
-  }
-  return ticks * (1'000'000'000 / std::max<std::int64_t>(1, ticks_per_second));
+// The first line has the columns "cpu", user, nice, system, idle, iowait, irq, softirq and steal.
+void add_cpu_times(std::string_view proc_stat, std::int64_t ticks_per_second, Usage& out) {
+  const std::int64_t tick_ns = 1'000'000'000 / std::max<std::int64_t>(1, ticks_per_second);
+  std::vector<std::int64_t> ns;
+  for (const auto field : split(proc_stat.substr(0, proc_stat.find('\n')), ' '))
+    if (!field.empty()) ns.push_back(parse_int(field).value_or(0) * tick_ns);
+  ns.resize(9);
+  out.user_ns = ns[1] + ns[2];
+  out.system_ns = ns[3] + ns[6] + ns[7];
+  out.cpu_ns = out.user_ns + out.system_ns + ns[8];
 }
 
 Usage memory_of(std::string_view meminfo, std::int64_t& total) {
@@ -44,6 +44,8 @@ Usage memory_of(std::string_view meminfo, std::int64_t& total) {
     out.memory += meminfo_bytes(meminfo, field);
   out.working_set = std::max<std::int64_t>(0, out.memory - meminfo_bytes(meminfo, "Inactive(file)"));
   out.rss = meminfo_bytes(meminfo, "AnonPages");
+  out.cache = out.memory - out.rss;
+  out.swap = meminfo_bytes(meminfo, "SwapTotal") - meminfo_bytes(meminfo, "SwapFree");
   return out;
 }
 
@@ -121,9 +123,14 @@ std::optional<ThreadCount> read_thread_count() {
 
 NodeUsage read_node_usage(const std::string& data_dir) {
   NodeUsage out;
-  out.usage = memory_of(read_file("/proc/meminfo").value_or(""), out.memory_total);
+  const std::string meminfo = read_file("/proc/meminfo").value_or("");
+  out.usage = memory_of(meminfo, out.memory_total);
+  out.swap_free = meminfo_bytes(meminfo, "SwapFree");
+  const std::string vmstat = read_file("/proc/vmstat").value_or("");
+  out.usage.page_faults = number_after(vmstat, "\npgfault ").value_or(-1);
+  out.usage.major_page_faults = number_after(vmstat, "\npgmajfault ").value_or(-1);
   const std::string stat = read_file("/proc/stat").value_or("");
-  out.usage.cpu_ns = cpu_ns_of(stat, ::sysconf(_SC_CLK_TCK));
+  add_cpu_times(stat, ::sysconf(_SC_CLK_TCK), out.usage);
   out.booted_at = rt::WallTime(std::chrono::seconds(number_after(stat, "\nbtime ").value_or(0)));
   read_stalls("/proc/pressure/", "", out.usage);
   out.interfaces = interfaces_of(read_file("/proc/net/dev").value_or(""));

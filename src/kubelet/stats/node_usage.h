@@ -18,7 +18,7 @@ struct ThreadCount {
 
 struct NodeUsage {
   Usage usage;
-  std::int64_t memory_total = 0;
+  std::int64_t memory_total = 0, swap_free = 0;
   FileSystemUsage files;  // where pods and images are
   rt::WallTime booted_at;
   std::vector<InterfaceUsage> interfaces;  // without those of pods
@@ -31,7 +31,7 @@ std::optional<ThreadCount> read_thread_count();
 // From the files "cpu", "memory" and "io" with this prefix and suffix.
 void read_stalls(const std::string& prefix, const char* suffix, Usage& out);
 // The parts that read_node_usage() is made of; pure.
-std::int64_t cpu_ns_of(std::string_view proc_stat, std::int64_t ticks_per_second);
+void add_cpu_times(std::string_view proc_stat, std::int64_t ticks_per_second, Usage& out);
 Usage memory_of(std::string_view meminfo, std::int64_t& total);
 std::optional<Stalls> stalls_of(std::string_view pressure);
 std::vector<InterfaceUsage> interfaces_of(std::string_view net_dev);  // without the loopback

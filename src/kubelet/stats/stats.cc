@@ -171,6 +171,7 @@ Json summary_of(const Sample& sample, const CpuRates& rates, const std::string& 
   JsonObject whole =
       usage_json(sample.at, node.booted_at, node.usage, rates.nano_cores(""), node.memory_total);
   whole["nodeName"] = text(node_name);
+  if (node.usage.swap >= 0) whole["swap"].as_object()["swapAvailableBytes"] = node.swap_free;
   const Json files =
       files_json(sample.at, node.files,
                  {node.files.capacity - node.files.available, node.files.inodes - node.files.inodes_free});
@@ -182,6 +183,19 @@ Json summary_of(const Sample& sample, const CpuRates& rates, const std::string& 
                                  {"maxpid", node.threads->limit},
                                  {"curproc", node.threads->now}};
   return JsonObject{{"node", std::move(whole)}, {"pods", std::move(pods)}};
+}
+
+Json only_cpu_and_memory(Json summary) {
+  const auto shorten = [](Json& stats) {
+    for (const char* field : {"fs", "io", "network", "process_stats", "rlimit", "runtime"})
+      stats.as_object().erase(field);
+  };
+  shorten(summary.at("node"));
+  for (Json& pod : summary.at("pods").as_array()) {
+    shorten(pod);
+    for (Json& container : pod.at("containers").as_array()) shorten(container);
+  }
+  return summary;
 }
 
 std::string resource_metrics(const Sample& sample) {
@@ -202,8 +216,13 @@ std::string resource_metrics(const Sample& sample) {
       [](const ContainerUsage& c) { return c.usage.working_set; }, 1);
   containers(
       Family(out, "container_start_time_seconds", "gauge",
-             "Start time of the container since unix epoch in seconds", at),
+             "Start time of the container since unix epoch in seconds", std::nullopt),
       [](const ContainerUsage& c) { return millis(c.started_at); }, kMilli);
+  containers(
+      Family(out, "container_swap_usage_bytes", "gauge", "Swap in use by the container in bytes", at),
+      [](const ContainerUsage& c) { return c.usage.swap; }, 1);
+  Family(out, "node_swap_usage_bytes", "gauge", "Swap in use by the node in bytes", at)
+      .add("", sample.node.usage.swap);
   Family(out, "node_cpu_usage_seconds_total", "counter",
          "Cumulative cpu time consumed by the node in core-seconds", at)
       .add("", sample.node.usage.cpu_ns, kNano);
@@ -214,6 +233,8 @@ std::string resource_metrics(const Sample& sample) {
   for (const auto& pod : sample.pods) cpu.add(of_pod(pod), pod.usage.cpu_ns, kNano);
   Family memory(out, "pod_memory_working_set_bytes", "gauge", "Current working set of the pod in bytes", at);
   for (const auto& pod : sample.pods) memory.add(of_pod(pod), pod.usage.working_set);
+  Family swap(out, "pod_swap_usage_bytes", "gauge", "Swap in use by the pod in bytes", at);
+  for (const auto& pod : sample.pods) swap.add(of_pod(pod), pod.usage.swap);
   out +=
       "# HELP resource_scrape_error 1 if there was an error while getting container metrics, 0 otherwise\n"
       "# TYPE resource_scrape_error gauge\nresource_scrape_error 0\n";

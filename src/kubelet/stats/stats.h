@@ -35,6 +35,7 @@ class CpuRates {
 
 // All pure. The kubelet's /stats/summary, /metrics/resource and /metrics/cadvisor.
 api::Json summary_of(const Sample& sample, const CpuRates& rates, const std::string& node_name);
+api::Json only_cpu_and_memory(api::Json summary);  // of a sample without volumes and files
 std::string resource_metrics(const Sample& sample);
 std::string cadvisor_metrics(const Sample& sample, int cores);
 // Of /metrics: how full the volumes of claims are.

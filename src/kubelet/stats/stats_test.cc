@@ -64,6 +64,17 @@ TEST_CASE("the summary tells what node, pods and containers use") {
   CHECK(api::find(container, "cpu.usageNanoCores") == nullptr);
 }
 
+TEST_CASE("the short summary keeps the processor, memory and swap") {
+  Sample sample = sample_of(0, 9);
+  sample.node.usage.swap = 3;
+  sample.node.swap_free = 5;
+  const auto summary = only_cpu_and_memory(summary_of(sample, CpuRates(), "n1"));
+  CHECK(api::num(summary, "node.swap.swapAvailableBytes") == 5);
+  CHECK(api::find(summary, "node.fs") == nullptr);
+  CHECK(api::find(api::list(summary, "pods")[0], "network") == nullptr);
+  CHECK(has(resource_metrics(sample), "\nnode_swap_usage_bytes 3 "));
+}
+
 TEST_CASE("the summary has the disk use of pods, and pressure stall information") {
   Sample sample = sample_of(0, 9);
   sample.files["c1"] = {{100, 3}, {20, 2}, {}};
@@ -102,13 +113,13 @@ TEST_CASE("metrics carry the names that dashboards ask for") {
       cadvisor,
       "container_cpu_usage_seconds_total{cpu=\"total\",container=\"main\",id=\"/kubepods/podu1/c1\",image="
       "\"docker.io/library/web:1\",name=\"c1\",namespace=\"ns\",pod=\"web\"} 1.500000 "));
-  CHECK(has(cadvisor, "machine_cpu_cores 2 "));
+  CHECK(has(cadvisor, "machine_cpu_cores 2\n"));
   const std::string main =
       "container=\"main\",id=\"/kubepods/podu1/c1\",image=\"docker.io/library/"
       "web:1\",name=\"c1\",namespace=\"ns\","
       "pod=\"web\"} ";
   CHECK(has(cadvisor, "container_fs_writes_bytes_total{device=\"/dev/sda\"," + main + "512 "));
-  CHECK(has(cadvisor, "container_spec_cpu_quota{" + main + "50000 "));
+  CHECK(has(cadvisor, "container_spec_cpu_quota{" + main + "50000\n"));
   CHECK_FALSE(has(cadvisor, "container_spec_memory_limit_bytes{" + main));  // it has none
   CHECK(has(cadvisor,
             "container_memory_working_set_bytes{container=\"\",id=\"/"
@@ -141,16 +152,23 @@ TEST_CASE("what the node used is kept for some hours") {
 }
 
 TEST_CASE("the node's own use is read from /proc") {
-  CHECK(cpu_ns_of("cpu  100 10 50 9999 77 1 2 3 0 0\ncpu0 1 1 1", 100) == 1'660'000'000);
+  Usage cpu;
+  add_cpu_times("cpu  100 10 50 9999 77 1 2 3 0 0\ncpu0 1 1 1", 100, cpu);
+  CHECK(cpu.cpu_ns == 1'660'000'000);
+  CHECK(cpu.user_ns == 1'100'000'000);
+  CHECK(cpu.system_ns == 530'000'000);
   std::int64_t total = 0;
   const auto memory = memory_of(
       "MemTotal: 1000 kB\nMemFree: 100 kB\nBuffers: 50 kB\nCached: 500 kB\n"
-      "Inactive(file): 100 kB\nAnonPages: 50 kB\nSReclaimable: 300 kB\n",
+      "Inactive(file): 100 kB\nAnonPages: 50 kB\nSReclaimable: 300 kB\n"
+      "SwapTotal: 90 kB\nSwapFree: 70 kB\n",
       total);
   CHECK(total == 1000 * 1024);
   CHECK(memory.memory == 600 * 1024);
   CHECK(memory.working_set == 500 * 1024);
   CHECK(memory.rss == 50 * 1024);
+  CHECK(memory.cache == 550 * 1024);
+  CHECK(memory.swap == 20 * 1024);
   const std::string_view disks =
       "   8       0 sda 9 9 9 9 9 9 9 9 0 9 9\n   8       1 sda1 10 1 20 3 40 5 60 7 0 8 9\n";
   const auto traffic = traffic_of(disks, "/dev/sda1");
