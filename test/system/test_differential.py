@@ -3,7 +3,7 @@
 import contextlib
 import unittest
 
-from differential import applies, authorization, controllers, kinds, messages, scenarios, servers
+from differential import applies, authorization, controllers, extensions, kinds, kubelets, messages, scenarios, servers
 from differential.comparison import Comparison
 from lab import fixture
 
@@ -56,12 +56,23 @@ class Observers(unittest.TestCase):
         self.assertEqual(len(comparison.differences), 0, comparison.report())
         self.assertGreater(comparison.counts.total(), 400)
 
+    def test_requests_to_webhooks_and_aggregated_servers(self):
+        comparison = extensions.run(fixture.lab.mk)
+        self.assertEqual(len(comparison.differences), 0, comparison.report())
+        self.assertGreater(comparison.counts.total(), 400)
+
     @fixture.long
     def test_the_objects_and_events_of_controllers(self):
         with servers.start(fixture.lab.mk, controllers=True) as pair:
             for comparison in controllers.run(pair):
                 self.assertEqual(len(comparison.differences), 0, comparison.report())
         self.assertGreater(comparison.counts.total(), 30)
+
+    @fixture.long
+    def test_the_statistics_and_pods_of_kubelets(self):
+        comparison = kubelets.run(fixture.lab)
+        self.assertEqual(len(comparison.differences), 0, comparison.report(400))
+        self.assertGreater(comparison.counts.total(), 100)
 
 
 @fixture.long

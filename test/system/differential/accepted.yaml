@@ -3,7 +3,7 @@
 
 all kinds:
   - reason: The descriptions of table columns are wording.
-    place: ^\.columnDefinitions\.\d+\.description$
+    place: ^(\.content\.object)?\.columnDefinitions\.\d+\.description$
   - reason: mk serves list items from their stored bytes, which name their kind and version. The manual lists this difference.
     place: ^\.items\.\d+\.(kind|apiVersion)$
     upstream: ^null$
@@ -133,6 +133,94 @@ custom resources:
     upstream: 'Invalid value: \\"null\\": \S+ in body must be of type (object|array)'
   - reason: A valid apply that fails inside kube-apiserver, which sends the webhook an object whose metadata it has pruned.
     upstream: failed to prune fields.*missing metadata in converted object
+
+# ---------------------------------------------------------------------------------------------------------------------------
+
+clients:
+  - reason: mk answers an unknown path, and a WebSocket of an unknown version, with a Status. kube-apiserver sends text or nothing.
+    place: ^\.header Content-Type$
+    case: ^clients (GET /(apis/none\.test/|/api/)|old version )
+  - reason: mk also serves HEAD, a slash after a health check, and the older media type of YAML.
+    case: ^clients (HEAD |GET /livez/$|old YAML )
+    place: ^code$
+    mk: ^null$
+  - reason: mk gives the metadata of one object or of a list, whichever of the two kinds the client names.
+    upstream: you requested PartialObjectMetadata
+  - reason: kube-apiserver's library refuses a WebSocket without an Origin, but takes any value. The header protects nothing there.
+    case: "^clients no origin "
+    place: ^code$
+    mk: ^null$
+  - reason: mk answers a watch in YAML with JSON, which is YAML too.
+    case: ^clients YAML GET \S+watch=
+    place: ^code$
+    mk: ^null$
+
+# ---------------------------------------------------------------------------------------------------------------------------
+
+extensions:
+  - reason: mk asks for responses without compression, and sends no name where kube-apiserver sends that of Go's HTTP client.
+    place: \.headers\.(accept-encoding|user-agent)\.0$
+    upstream: ^"(gzip|identity|Go-http-client/1\.1)"$
+    mk: ^null$
+  - reason: mk forwards the host that the client has named. kube-apiserver puts the aggregated server's own address there.
+    place: \.headers\.x-forwarded-host\.0$
+    mk: 127\.0\.0\.1
+  - reason: mk applies the name and the selectors to a watch below /watch/, so its review has them. kube-apiserver omits them there.
+    case: ^extensions access \w+ /api/v1/watch/
+    place: \.(field|label)Selector\.
+    upstream: ^null$
+  - reason: mk waits 10 s for each answer of a token webhook, and tells it so.
+    case: ^extensions (token|review of)\s
+    place: \.query\.0$
+    mk: timeout=10s
+  - reason: The reason for refusing a token is wording.
+    case: "^extensions response review of "
+    place: ^\.status\.error$
+    upstream: invalid bearer token
+    mk: ^"
+  - reason: kube-apiserver removes the resourceVersion before it converts an object for a write. A webhook cannot change that field.
+    case: ^extensions conversion$
+    place: \.objects\.0\.metadata\.resourceVersion$
+    upstream: ^null$
+
+# ---------------------------------------------------------------------------------------------------------------------------
+
+kubelets:
+  - reason: mk is one process, so it has no system containers. The manual lists this and the following differences.
+    case: ^kubelets /stats/summary\S* \.node\.systemContainers
+  - reason: mk omits pressure that the kernel does not measure for a cgroup, where the kubelet reports zeros.
+    case: ^kubelets /stats/summary\S* \.pods\S*\.(psi\.|io\.time)
+    mk: absent
+  - reason: See above.
+    case: ^kubelets /metrics/cadvisor container_pressure_
+    place: ^\.(pod|container)$
+    mk: ^null$
+  - reason: mk does not report the swap limit of a container.
+    case: ^kubelets .*(containers\[\]\.swap\.swapAvailableBytes|container_swap_limit_bytes)$
+    mk: absent
+  - reason: mk has the metrics of cAdvisor that dashboards read. test_prometheus.py requires these.
+    case: ^kubelets /metrics/cadvisor\s
+    mk: absent
+  - reason: mk reads the node's use from /proc, which has no limits, peak or counts of a root cgroup.
+    case: ^kubelets /metrics/cadvisor container_(spec_\w+|memory_max_usage_bytes|oom_events_total|processes)$
+    place: ^\.node$
+    mk: ^null$
+  - reason: The IDs of the machine and of its boot are in the status of the Node, and not in labels.
+    case: ^kubelets /metrics/cadvisor machine_
+    place: ^\.node$
+    mk: ^""$
+  - reason: The kubelet has these counters only if the kernel keeps them for cgroups. mk reads the node's from /proc/diskstats.
+    case: ^kubelets /metrics/cadvisor container_fs_(reads|writes)_bytes_total$
+    upstream: absent
+  - reason: The kubelet gets these fields from the runtime, and Debian's containerd is too old to report them.
+    case: ^kubelets .*(containers\[\]\.memory\.(availableBytes|pageFaults|majorPageFaults)|process_count|\.user\.linux\.\S+)$
+    upstream: absent
+  - reason: mk lists pods as the API server last sent them. The kubelet keeps the metadata from before it wrote the status.
+    case: ^kubelets /pods \.items\[\]\.(kind|apiVersion|metadata\.managedFields\[\]\.subresource)$
+    upstream: absent
+  - reason: The kubelet notes in its copy of a pod where and when it found the pod. mk does so only for static pods.
+    case: ^kubelets /pods \S+kubernetes\.io/config\.(seen|source)$
+    mk: absent
 
 # ---------------------------------------------------------------------------------------------------------------------------
 

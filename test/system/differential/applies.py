@@ -18,7 +18,7 @@ def run(comparison, chosen=None):
     with contextlib.closing(Hooks("127.0.0.1")) as hooks:
         for definition in description["definitions"]:
             if "conversion" in definition["spec"]:
-                definition["spec"]["conversion"]["webhook"]["clientConfig"] = hooks.answer("/convert", _convert)
+                definition["spec"]["conversion"]["webhook"]["clientConfig"] = hooks.answer("/convert", convert)
             define(comparison.pair, definition)
         for name, subject in description["subjects"].items():
             for number in range(SEQUENCES):
@@ -26,7 +26,7 @@ def run(comparison, chosen=None):
                     _run_sequence(comparison, f"{name}-{number}", subject)
 
 
-def _convert(request):
+def convert(request):
     """The conversion webhook of Backends: hostPort in v1 is host and port in v2."""
     for backend in request["objects"]:
         spec = backend.get("spec") or {}

@@ -11,6 +11,7 @@ import zlib
 import yaml
 
 from differential.facts import WORDING, differences, facts_of
+from differential.servers import Request, Response
 
 FOLDER = os.path.dirname(__file__)
 DECISIONS_GOAL, RESULTS_GOAL = 0.999, 0.99
@@ -111,6 +112,13 @@ class Comparison:
         self.counts[verdict] += 1
         messages = [side.get("message", []) + side["warning texts"] for side in facts]
         self.differences.append(Difference(verdict, case, unexplained, messages, dataclasses.asdict(request)))
+
+    def judge_by_name(self, prefix: str, sides: list[dict]) -> None:
+        """Compares the values that have the same name on both sides. A missing name counts as the status 404."""
+        for name in sorted(sides[0].keys() | sides[1].keys()):
+            responses = [Response(200, [], side[name]) if name in side else Response(404, [], name + " is absent")
+                         for side in sides]
+            self.judge(prefix + name, Request("GET", name), responses)
 
     def _reason(self, case, place, facts):
         return next((entry.reason for entry in self.accepted if entry.covers(case, place, facts)), None)

@@ -9,7 +9,7 @@ import time
 
 from differential.comparison import Comparison, load
 from differential.kinds import resource_of
-from differential.servers import NAMESPACE, Request, Response
+from differential.servers import NAMESPACE, Request
 from lab.wait import BUSY
 
 LISTED = {"/api/v1": "configmaps endpoints events persistentvolumeclaims pods replicationcontrollers resourcequotas secrets "
@@ -65,9 +65,7 @@ def judge_once(pair, step):
     for server in pair:
         play_node(server)
     sides = [objects_of(server) for server in pair]
-    for name in sorted(sides[0].keys() | sides[1].keys()):
-        responses = [Response(200, [], side[name]) if name in side else Response(404, [], "absent") for side in sides]
-        comparison.judge(f"controllers {step}: {name}", Request("GET", name), responses)
+    comparison.judge_by_name(f"controllers {step}: ", sides)
     return comparison, sides
 
 

@@ -22,6 +22,7 @@ NODE_PORT_PLACES = re.compile(r"\.(nodePort|healthCheckNodePort)$")
 
 def facts_of(response):
     facts = {"code": response.code, "warnings": len(response.warnings), "warning texts": sorted(response.warnings)}
+    facts |= {".header " + name: value for name, value in response.headers.items()}
     if not response.refused:
         _flatten(response.body, "", facts)
         return facts

@@ -54,9 +54,10 @@ def writable_kinds(pair):
     return kinds(pair.upstream) & kinds(pair.mk)
 
 
-def define(pair, definition):
-    """Creates a CustomResourceDefinition and waits until both servers publish its schema."""
-    pair.must(Request("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition))
+def define(pair, definition, of_mk=None):
+    """Creates a CustomResourceDefinition and waits until both servers publish its schema. `of_mk` is mk's own variant."""
+    pair.must([Request("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", each)
+               for each in (definition, of_mk or definition)])
     spec = definition["spec"]
     for server in pair:
         for version in spec["versions"]:

@@ -13,11 +13,12 @@ SYSTEM = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path[0] = SYSTEM
 sys.dont_write_bytecode = True
 
-from differential import applies, authorization, controllers, kinds, messages, scenarios, servers  # noqa: E402
+from differential import applies, authorization, controllers, extensions, kinds, messages, scenarios, servers  # noqa: E402
 from differential.comparison import Comparison  # noqa: E402
 from lab import programs  # noqa: E402
 
 SUITES = {"kinds": kinds, "scenarios": scenarios, "applies": applies, "authorization": authorization}
+WITH_OWN_SERVERS = ("messages", "extensions", "controllers")
 
 
 def parse():
@@ -28,8 +29,8 @@ def parse():
     parser.add_argument("--again", metavar="FILE", help="of the kinds' cases, send only those in a file that --out wrote")
     parser.add_argument("--groups", type=int, default=40, help="the number of groups to print for each verdict")
     parser.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)
-    parser.add_argument("suite", nargs="?", choices=[*SUITES, "messages", "controllers"],
-                        help="by default, all but the last two")
+    parser.add_argument("suite", nargs="?", choices=[*SUITES, *WITH_OWN_SERVERS],
+                        help="by default, all but the last three")
     parser.add_argument("names", nargs="*", help="only these kinds, seed files or scenarios")
     return parser.parse_args()
 
@@ -44,6 +45,13 @@ def report(comparisons, arguments):
                 print(json.dumps(dataclasses.asdict(difference), default=str), file=out)
 
 
+def run_with_own_servers(suite: str, mk: str) -> list[Comparison]:
+    if suite == "extensions":
+        return [extensions.run(mk)]
+    with servers.start(mk, audit=suite == "messages", controllers=suite == "controllers") as pair:
+        return [messages.run(pair)] if suite == "messages" else list(controllers.run(pair))
+
+
 def main():
     arguments = parse()
     if not arguments.inside:
@@ -51,10 +59,8 @@ def main():
         os.execvp("unshare", ["unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", sys.executable,
                               *sys.argv, "--inside"])
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    if arguments.suite in ("messages", "controllers"):
-        of_messages = arguments.suite == "messages"
-        with servers.start(arguments.mk, audit=of_messages, controllers=not of_messages) as pair:
-            comparisons = [messages.run(pair)] if of_messages else list(controllers.run(pair))
+    if arguments.suite in WITH_OWN_SERVERS:
+        comparisons = run_with_own_servers(arguments.suite, arguments.mk)
         report(comparisons, arguments)
         return 1 if any(comparison.differences for comparison in comparisons) else 0
     only = None

@@ -1,5 +1,6 @@
 """Sequences of requests written by hand, in scenarios/. README.md describes their format."""
 
+import itertools
 import json
 import os
 import re
@@ -29,12 +30,12 @@ def _run_scenario(comparison, name, scenario):
                 request = Request(method, path, step.get("body"), step.get("patch", ""))
                 eventually(lambda: server.ask(request).code == step["until"], 30, step["request"])  # noqa: B023
             continue
-        for suffix in step.get("suffixes", [""]):
+        for suffix, (client, headers) in itertools.product(step.get("suffixes", [""]), step.get("clients", {"": {}}).items()):
             for body in step.get("bodies", [step.get("body")]):
                 sent = body.encode() if isinstance(body, str) else body
                 requests = [Request(method, _filled(path + suffix, metadata), _filled(sent, metadata), step.get("patch", ""),
-                                    step.get("headers", {})) for metadata in last]
-                case = " ".join(filter(None, [name, method, step.get("patch"), path + suffix, body and json.dumps(body)]))
+                                    headers | step.get("headers", {})) for metadata in last]
+                case = " ".join(filter(None, [name, client, method, step.get("patch"), path + suffix, body and json.dumps(body)]))
                 for metadata, response in zip(last, comparison.compare(case, requests)):
                     metadata.update({} if response.refused else value_at(response.body, ("metadata",)) or {})
 

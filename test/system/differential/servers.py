@@ -2,22 +2,28 @@
 
 import contextlib
 import dataclasses
+import functools
+import gzip
 import http.client
 import json
 import os
-import ssl
 import subprocess
 import tempfile
 import urllib.parse
+
+import websocket
+import yaml
 
 from lab import programs
 from lab.client import PATCHES, Credentials
 from lab.cluster import tail
 from lab.wait import eventually
+from lab.web import insecure_tls
 
 NAMESPACE = "n"
 UPSTREAM_PORT, MK_PORT, ETCD_PORT, ETCD_PEER_PORT = 27443, 27444, 27379, 27380
 AUDIT_POLICY = os.path.join(os.path.dirname(os.path.abspath(__file__)), "audit-policy.yaml")
+NEGOTIATED = ("Content-Type", "Sec-WebSocket-Protocol")
 
 # These gates are on in the release that mk serves, and known but off in the pinned kube-apiserver.
 FEATURE_GATES = """
@@ -34,14 +40,15 @@ class Request:
     path: str
     body: object = None  # a JSON value; bytes are sent as they are
     patch: str = ""  # a key of PATCHES
-    headers: dict = dataclasses.field(default_factory=dict)
+    headers: dict = dataclasses.field(default_factory=dict)  # None removes a default header
 
 
 @dataclasses.dataclass
 class Response:
     code: int
     warnings: list
-    body: object  # a JSON value; the list of events for a watch; text if the response is no JSON
+    body: object  # a JSON value; the list of events for a watch; text if the response is neither JSON nor YAML
+    headers: dict = dataclasses.field(default_factory=dict)  # those of NEGOTIATED
 
     @property
     def refused(self):
@@ -62,9 +69,10 @@ class Server:
         if body is not None:
             headers["Content-Type"] = PATCHES.get(request.patch, "application/json")
             body = body if isinstance(body, bytes) else json.dumps(body).encode()
-        target = urllib.parse.quote(request.path, safe="/?&=%+")
+        target = urllib.parse.quote(request.path, safe="/?&=%+,:;!()")
+        headers = {name: value for name, value in (headers | request.headers).items() if value is not None}
         try:
-            self._connection.request(request.method, target, body, headers | request.headers)
+            self._connection.request(request.method, target, body, headers)
         except OSError:
             self.close()
             raise
@@ -72,16 +80,26 @@ class Server:
     def receive(self):
         try:
             reply = self._connection.getresponse()
-            text = reply.read().decode(errors="replace")
+            data = self._first_message(reply) if reply.status == 101 else reply.read()
         except (OSError, http.client.HTTPException) as error:  # kube-apiserver drops the connection when it panics
             self.close()
             return Response(599, [], repr(error))
+        text = (gzip.decompress(data) if data and reply.headers["Content-Encoding"] == "gzip" else data).decode(errors="replace")
         watch = reply.status == 200 and reply.headers.get("Content-Length") is None and "watch" in self._request.path
+        parse = functools.partial(yaml.load, Loader=yaml.BaseLoader) if "yaml" in reply.headers.get_content_type() else json.loads
         try:
-            body = [json.loads(line) for line in text.splitlines()] if watch else json.loads(text)
-        except ValueError:
+            body = [parse(line) for line in text.splitlines()] if watch else parse(text)
+        except (ValueError, yaml.YAMLError):
             body = text
-        return Response(reply.status, reply.headers.get_all("Warning", []), body)
+        headers = {name: reply.headers[name] for name in NEGOTIATED if name in reply.headers}
+        return Response(reply.status, reply.headers.get_all("Warning", []), body, headers)
+
+    def _first_message(self, reply):
+        """Reads one frame of a WebSocket, and returns its opcode and content as JSON."""
+        frame = websocket.frame_buffer(reply.fp.read, skip_utf8_validation=True).recv_frame()
+        self.close()
+        content = json.loads(frame.data) if frame.data.startswith(b"{") else frame.data[:7].hex()
+        return json.dumps({"opcode": frame.opcode, "content": content}).encode()
 
     def ask(self, request):
         self.send(request)
@@ -119,8 +137,8 @@ class Pair:
 
 
 @contextlib.contextmanager
-def start(mk, audit=False, controllers=False):
-    """Yields a Pair. Both servers trust the administrator's certificate that mk issues."""
+def start(mk, audit=False, controllers=False, flags=((), ())):
+    """Yields a Pair. Both servers trust the administrator's certificate that mk issues. `flags`: more for each server."""
     etcd, apiserver = programs.need("etcd"), programs.need("kube-apiserver")
     with tempfile.TemporaryDirectory(prefix="differential-") as folder, contextlib.ExitStack() as stack:
         def spawn(name, *command):
@@ -140,17 +158,16 @@ def start(mk, audit=False, controllers=False):
         spawn("mk", os.path.abspath(mk), "server", "--config=/dev/null", f"--data-dir={folder}/mk",
               f"--write-kubeconfig={kubeconfig}", "--bind-address=127.0.0.1", f"--https-listen-port={MK_PORT}",
               "--disable-agent", "--disable-scheduler", "--disable-helm-controller", "--disable=gateway,local-storage,servicelb",
-              *audit_flags[1])
+              *audit_flags[1], *("--kube-apiserver-arg=" + flag for flag in flags[1]))
         spawn("etcd", etcd, "--data-dir=etcd", f"--listen-client-urls=http://127.0.0.1:{ETCD_PORT}",
               f"--advertise-client-urls=http://127.0.0.1:{ETCD_PORT}", f"--listen-peer-urls=http://127.0.0.1:{ETCD_PEER_PORT}")
         admin = wait("mk", lambda: Credentials.of_kubeconfig(kubeconfig))
         pem = os.path.join(folder, "admin.pem")  # the folder is private
         with open(pem, "w", encoding="ascii") as out:
             out.write(admin.certificate + "\n" + admin.key)
-        spawn("kube-apiserver", apiserver, *_apiserver_flags(pem), *audit_flags[0])
+        spawn("kube-apiserver", apiserver, *_apiserver_flags(pem, flags[0]), *audit_flags[0])
 
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        context = insecure_tls()
         context.load_cert_chain(pem)
         request = subprocess.check_output(["openssl", "req", "-new", "-subj", "/CN=a", "-key", pem])
         pair = Pair(Server(UPSTREAM_PORT, context), Server(MK_PORT, context), request, audit_logs)
@@ -180,14 +197,15 @@ def _controller_manager_flags(pem):
             "--controllers=*,-node-lifecycle-controller", "--feature-gates=" + ",".join(gate + "=true" for gate in FEATURE_GATES)]
 
 
-def _apiserver_flags(pem):
+def _apiserver_flags(pem, more):
     # The cost estimate needs progress notifications, which Debian's etcd lacks.
     gates = [f"{gate}=true" for gate in FEATURE_GATES] + ["SizeBasedListCostEstimate=false"]
+    modes = [] if any(flag.startswith("authorization-config=") for flag in more) else ["--authorization-mode=Node,RBAC"]
     return [f"--etcd-servers=http://127.0.0.1:{ETCD_PORT}", "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1",
             f"--secure-port={UPSTREAM_PORT}", "--endpoint-reconciler-type=none", "--cert-dir=certificates",
             f"--client-ca-file={pem}", "--service-account-issuer=https://kubernetes.default.svc.cluster.local",
             f"--service-account-key-file={pem}", f"--service-account-signing-key-file={pem}", "--allow-privileged",
-            "--authorization-mode=Node,RBAC", "--enable-admission-plugins=NodeRestriction",
+            *modes, *("--" + flag for flag in more), "--enable-admission-plugins=NodeRestriction",
             "--service-cluster-ip-range=10.43.0.0/16", "--feature-gates=" + ",".join(gates),
             "--runtime-config=certificates.k8s.io/v1alpha1=true,certificates.k8s.io/v1beta1=true"]  # the gates need these
 

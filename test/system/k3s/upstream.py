@@ -110,7 +110,7 @@ class Upstream:
     def ctr(self, *words):
         return self.host.run(programs.need("ctr"), "--address", self.socket, "--namespace", "k8s.io", *words).stdout
 
-    def start_kubelet(self):
+    def start_kubelet(self, **settings):
         cgroup = self.host.cgroup + "-k3s"
         for tasks in [*Path("/sys/fs/cgroup").glob("cgroup.procs")] or Path("/sys/fs/cgroup").glob("*/cgroup.procs"):
             Path(f"{tasks.parent}{cgroup}").mkdir(parents=True, exist_ok=True)
@@ -118,7 +118,7 @@ class Upstream:
             "apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration", "cgroupRoot": cgroup,
             "containerRuntimeEndpoint": f"unix://{self.socket}", "protectKernelDefaults": True, "failSwapOn": False,
             "oomScoreAdj": 0, "volumePluginDir": self.host.folder + "/plugins", "clusterDNS": ["10.43.0.10"],
-            "evictionHard": {"nodefs.available": "1Mi"}, "imageGCHighThresholdPercent": 100}))
+            "evictionHard": {"nodefs.available": "1Mi"}, "imageGCHighThresholdPercent": 100, **settings}))
         self._start("kubelet", ["--config", config, "--kubeconfig", self.kubeconfig, "--node-ip", self.host.address],
                     lambda: self.api.get("/api/v1/nodes/" + self.host.name)["spec"]["podCIDR"])
 
