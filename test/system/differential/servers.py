@@ -80,7 +80,7 @@ class Server:
     def receive(self):
         try:
             reply = self._connection.getresponse()
-            data = self._first_message(reply) if reply.status == 101 else reply.read()
+            data = self._read(reply)
         except (OSError, http.client.HTTPException) as error:  # kube-apiserver drops the connection when it panics
             self.close()
             return Response(599, [], repr(error))
@@ -94,8 +94,13 @@ class Server:
         headers = {name: reply.headers[name] for name in NEGOTIATED if name in reply.headers}
         return Response(reply.status, reply.headers.get_all("Warning", []), body, headers)
 
-    def _first_message(self, reply):
-        """Reads one frame of a WebSocket, and returns its opcode and content as JSON."""
+    def _read(self, reply: http.client.HTTPResponse) -> bytes:
+        """Of a WebSocket, only the first frame is read. Its opcode and content are returned as JSON."""
+        if "Upgrade" in self._request.headers and reply.status == 200 and reply.chunked:
+            self.close()
+            return b"a stream instead of a WebSocket"
+        if reply.status != 101:
+            return reply.read()
         frame = websocket.frame_buffer(reply.fp.read, skip_utf8_validation=True).recv_frame()
         self.close()
         content = json.loads(frame.data) if frame.data.startswith(b"{") else frame.data[:7].hex()
