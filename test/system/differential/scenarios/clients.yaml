@@ -102,24 +102,29 @@ steps:
     headers: {Origin: "https://a.test", Access-Control-Request-Method: GET}
   - request: HEAD /api/v1/namespaces/n/configmaps/c1
 
-  # Each of these watches takes a second.
-  - request: GET /api/v1/namespaces/n/configmaps?labelSelector=client=a&timeoutSeconds=1&watch=True
+  # Watches start at resourceVersion 0. With Debian's etcd, kube-apiserver's cache cannot tell that it has the latest version.
+  # Each of these two watches takes a second.
+  - request: GET /api/v1/namespaces/n/configmaps?resourceVersion=0&labelSelector=client=a&timeoutSeconds=1&watch=True
     clients: {Java: {Accept: "application/json;stream=watch", Accept-Encoding: gzip}}
-  - request: GET /api/v1/watch/namespaces/n/configmaps/c1?timeoutSeconds=1
+  - request: GET /api/v1/watch/namespaces/n/configmaps/c1?resourceVersion=0&timeoutSeconds=1
     clients: {Ruby: {Accept: null, Connection: close}}
 
   # The first message of each WebSocket is compared.
   - request: GET /api/v1/
-    suffixes: ["namespaces/n/configmaps?labelSelector=client%3Da&timeoutSeconds=600&watch=true",
-               "configmaps?watch=1&labelSelector=client=a", watch/namespaces/n/configmaps/c1, "configmaps?watch&labelSelector=client=a",
-               "configmaps?watch=1&labelSelector=(", namespaces/n/configmaps/c1]
+    suffixes:
+      - namespaces/n/configmaps?resourceVersion=0&labelSelector=client%3Da&timeoutSeconds=600&watch=true
+      - configmaps?resourceVersion=0&watch=1&labelSelector=client=a
+      - configmaps?resourceVersion=0&watch&labelSelector=client=a
+      - configmaps?resourceVersion=0&watch=1&labelSelector=(
+      - watch/namespaces/n/configmaps/c1?resourceVersion=0
+      - namespaces/n/configmaps/c1
     clients:
       fabric8: *socket
       Firefox: {<<: *socket, Connection: "keep-alive, Upgrade", Accept: "*/*", Sec-WebSocket-Extensions: permessage-deflate}
       Headlamp: {<<: *socket, Sec-WebSocket-Protocol: base64.binary.k8s.io}
       capitals: {<<: *socket, Connection: upgrade, Upgrade: WebSocket}
       no origin: {<<: *socket, Origin: null}
-  - request: GET /api/v1/configmaps?watch=1&labelSelector=client=a
+  - request: GET /api/v1/configmaps?resourceVersion=0&watch=1&labelSelector=client=a
     clients:
       table: {<<: *socket, Accept: "application/json;as=Table;v=v1;g=meta.k8s.io"}
       protobuf: {<<: *socket, Accept: application/vnd.kubernetes.protobuf}
