@@ -97,7 +97,11 @@ rt::Task<Result<void>> CronJobController::start_due(api::Object cron, api::Objec
     event(cron, "Warning", refused->reason, refused->message);
     co_return ok();  // nothing to do before the spec changes
   }
-  if (due.next) enqueue_after(cron.key(), rt::WallTime(due.next->time_since_epoch()) - now);
+  if (due.next) {
+    // "@every" may name a time that nanoseconds since 1970 cannot express.
+    const api::Seconds wake = std::min(*due.next, cronjob::seconds_of(now) + std::chrono::years(100));
+    enqueue_after(cron.key(), rt::WallTime(wake.time_since_epoch()) - now);
+  }
   if (!due.start) co_return ok();
   // The Job exists but the cached status does not show its time. The policy must not replace that very Job.
   if (cronjob::is_active_by_name(changed, cronjob::job_name(cron, *due.start))) {

@@ -162,6 +162,13 @@ TEST_CASE("a CronJob makes a Job each minute and keeps its history short") {
   CHECK(world.server.all(kJobs).size() == 3);
 }
 
+TEST_CASE("a CronJob with an interval of centuries waits") {
+  World world;
+  start(world, "{schedule: '@every 2562047h'}");
+  world.settle(3min);
+  CHECK(world.server.all(kJobs).empty());
+}
+
 TEST_CASE("a CronJob that forbids concurrency waits, and catches up when the running Job ends") {
   World world;
   start(world, "{concurrencyPolicy: Forbid}");
