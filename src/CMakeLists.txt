@@ -14,6 +14,7 @@ add_subdirectory(doctor)
 add_subdirectory(quorum)
 add_subdirectory(client)
 add_subdirectory(firewall)
+add_subdirectory(restic)
 # floor 4
 add_subdirectory(apiserver)
 add_subdirectory(controller)

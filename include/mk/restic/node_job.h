@@ -1,0 +1,97 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "mk/net/server.h"
+#include "mk/rt/event.h"
+
+// The protocol by which a server has a node run restic. The server upgrades a request to the kubelet and
+// sends one NodeJob. The node sends Progress each second, a FileRequest for each access to a repository, an
+// Outcome for each item, and JobEnd.
+namespace mk::restic {
+
+inline constexpr char kJobPath[] = "/mk-volumes", kJobProtocol[] = "mk-volumes.1";
+inline constexpr std::size_t kFileMax = 64 << 20;  // of a repository; restic's packs have about 16 MiB
+
+// A volume, or the node's imported images.
+struct JobItem {
+  std::string volume;  // "": the images
+  std::string repository, password;
+  std::string snapshot = {};     // to restore
+  bool is_sparse = false;        // that snapshot has files with holes
+  std::string fingerprint = {};  // of the images in that snapshot
+};
+
+struct NodeJob {
+  enum class Action {
+    kSave,
+    kSaveUnused,  // saves a volume only if no pod uses it
+    kDownload,    // prepares a restore, and leaves the volume as it is
+    kRestore,
+    kDiscard,  // deletes the directory of a volume that has moved away
+  };
+  Action action = Action::kSave;
+  std::vector<JobItem> items = {};
+  bool is_direct = false;  // the node is the server's own, and reaches the destination itself
+  std::string tag = {};
+  std::int64_t pause_seconds = 0, kib_per_second = 0;  // a rate of 0 is unlimited
+};
+
+struct Progress {
+  std::string volume;
+  std::int64_t done = 0, total = 0;
+};
+
+struct Outcome {
+  std::string volume;
+  std::string error = {};
+  std::vector<std::string> users = {};  // the uids of the pods that must end first
+  std::string snapshot = {};            // "": there was nothing to save
+  std::string base = {};                // the parent of the next backup
+  std::string inconsistency = {};       // why the snapshot is not of one instant
+  std::string fingerprint = {};
+  std::int64_t bytes = 0, added = 0, paused_ms = 0;
+  bool is_sparse = false;
+};
+
+// A request of restic's REST protocol. The path is "REPOSITORY/config", "REPOSITORY/TYPE/" or
+// "REPOSITORY/TYPE/NAME".
+struct FileRequest {
+  std::string method, path, range, body;
+};
+struct FileResponse {
+  int status = 200;
+  std::string body = {};
+};
+struct JobEnd {
+  std::string error;
+};
+
+using JobMessage = std::variant<NodeJob, Progress, Outcome, FileRequest, FileResponse, JobEnd>;
+
+// A message is a line of JSON and the body whose size that line gives. Received texts and bodies are bounded.
+class JobChannel {
+ public:
+  explicit JobChannel(std::unique_ptr<net::RawStream> stream) : stream_(std::move(stream)) {}
+  ~JobChannel() { stream_->close(); }
+  JobChannel(const JobChannel&) = delete;
+  JobChannel& operator=(const JobChannel&) = delete;
+
+  // Several tasks may send at once. After a send was cancelled, all others fail.
+  rt::Task<Result<void>> send(JobMessage message);
+  rt::Task<Result<JobMessage>> receive();
+
+ private:
+  rt::Task<Result<void>> fill();
+
+  std::unique_ptr<net::RawStream> stream_;
+  std::string input_;
+  bool is_sending_ = false, is_broken_ = false;
+  rt::Event sent_;
+};
+
+}  // namespace mk::restic

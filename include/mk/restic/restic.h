@@ -1,0 +1,107 @@
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "mk/base/result.h"
+
+namespace mk::restic {
+
+struct Repository {
+  std::string location, password;
+  std::vector<std::string> flags = {};
+  std::vector<std::string> variables = {};  // "NAME=value"; secrets belong here, not among the flags
+};
+
+// The state that a task shares with the thread that works for it.
+struct Control {
+  std::atomic<bool> stop = false;
+  std::atomic<std::int64_t> done = 0, total = 0;  // bytes of the running backup or restore
+};
+
+// Stops the threads of a task when that task ends or is cancelled.
+class ControlScope {
+ public:
+  ControlScope() = default;
+  ~ControlScope() { control_->stop = true; }
+  ControlScope(const ControlScope&) = delete;
+  ControlScope& operator=(const ControlScope&) = delete;
+  const std::shared_ptr<Control>& get() const { return control_; }
+
+ private:
+  const std::shared_ptr<Control> control_ = std::make_shared<Control>();
+};
+
+// A directory that others may write to. restic sees it at `mount_point`, in a mount namespace of its own,
+// where the kernel follows no link and opens no device. That requires can_confine().
+struct Confined {
+  int directory = -1;  // -1: none
+  std::string mount_point = {};
+  bool is_writable = false;
+};
+bool can_confine();
+
+struct BackupRequest {
+  std::string directory;  // the paths are relative to it
+  std::vector<std::string> paths;
+  std::string host;  // the default parent is the newest snapshot with this host and these paths
+  std::vector<std::string> tags;
+  std::vector<std::string> flags = {};
+  Confined confined = {};
+};
+
+struct Saved {
+  std::string snapshot;
+  std::int64_t bytes = 0, added = 0;
+  std::string unread;  // the first error about a file that the snapshot lacks; "": it has all
+};
+
+struct Snapshot {
+  std::string id;  // the first eight digits, as all ids of this module
+  std::vector<std::string> tags;
+  std::string tag(std::string_view name) const;  // the value of "name=value"
+};
+
+bool is_snapshot_id(std::string_view text);
+
+// The minor number of the installed release, such as 14 for 0.14.0. The error says what to install. Blocking.
+Result<int> installed_version();
+
+// Runs the machine's restic on one repository, at low priority. The program ends with the calling process.
+// All methods block. kUnauthorized: the password is wrong. kConflict: another program has locked the
+// repository.
+class Restic {
+ public:
+  Restic(Repository repository, std::string cache, std::shared_ptr<Control> control)
+      : repository_(std::move(repository)), cache_(std::move(cache)), control_(std::move(control)) {}
+
+  Result<void> init() const;
+  Result<Saved> backup(const BackupRequest& request) const;
+  Result<void> restore(const std::string& snapshot, const std::string& target,
+                       std::vector<std::string> flags = {}, const Confined& confined = {}) const;
+  Result<std::vector<Snapshot>> snapshots() const;
+  Result<std::string> read(const std::string& snapshot, const std::string& path) const;
+  // Visits the paths that `to` has added, or whose content or type differs. Invalid UTF-8 in them is
+  // replaced.
+  Result<void> diff(const std::string& from, const std::string& to,
+                    const std::function<void(std::string_view path)>& visit) const;
+  // Deletes the snapshots, and the data that no other snapshot needs.
+  Result<void> forget(const std::vector<std::string>& snapshots) const;
+  // Checks the structure, and reads a part of the data, such as "3/10".
+  Result<void> check(const std::string& part) const;
+
+ private:
+  struct Call;
+  Result<std::string> run(const Call& call) const;
+
+  Repository repository_;
+  std::string cache_;  // "": none
+  std::shared_ptr<Control> control_;
+};
+
+}  // namespace mk::restic

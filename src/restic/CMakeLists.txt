@@ -1,0 +1,1 @@
+mk_room(restic FLOOR 3 SMALL USES base rt api net)

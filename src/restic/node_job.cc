@@ -1,0 +1,184 @@
+#include "mk/restic/node_job.h"
+
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+
+#include "mk/api/json.h"
+#include "mk/base/terminal_text.h"
+#include "mk/base/utf8.h"
+#include "mk/restic/restic.h"
+
+namespace mk::restic {
+namespace {
+
+using api::Json;
+using api::JsonObject;
+
+constexpr std::size_t kHeaderMax = 4 << 20, kTextMax = 1000, kPiece = 256 << 10;
+
+JsonObject header_of(const NodeJob& job) {
+  api::JsonArray items;
+  for (const JobItem& each : job.items)
+    items.push_back(JsonObject{{"volume", each.volume},
+                               {"repository", each.repository},
+                               {"password", each.password},
+                               {"snapshot", each.snapshot},
+                               {"sparse", each.is_sparse},
+                               {"fingerprint", each.fingerprint}});
+  return {{"type", "job"},
+          {"action", static_cast<int>(job.action)},
+          {"items", std::move(items)},
+          {"direct", job.is_direct},
+          {"tag", job.tag},
+          {"pauseSeconds", job.pause_seconds},
+          {"kibPerSecond", job.kib_per_second}};
+}
+
+JsonObject header_of(const Progress& progress) {
+  return {
+      {"type", "progress"}, {"volume", progress.volume}, {"done", progress.done}, {"total", progress.total}};
+}
+
+JsonObject header_of(const Outcome& outcome) {
+  return {{"type", "outcome"},
+          {"volume", outcome.volume},
+          {"error", to_valid_utf8(outcome.error)},
+          {"users", api::texts(outcome.users)},
+          {"snapshot", outcome.snapshot},
+          {"base", outcome.base},
+          {"inconsistency", to_valid_utf8(outcome.inconsistency)},
+          {"fingerprint", outcome.fingerprint},
+          {"bytes", outcome.bytes},
+          {"added", outcome.added},
+          {"pausedMs", outcome.paused_ms},
+          {"sparse", outcome.is_sparse}};
+}
+
+JsonObject header_of(const FileRequest& request) {
+  return {{"type", "request"}, {"method", request.method}, {"path", request.path}, {"range", request.range}};
+}
+
+JsonObject header_of(const FileResponse& response) {
+  return {{"type", "response"}, {"status", response.status}};
+}
+
+JsonObject header_of(const JobEnd& end) {
+  return {{"type", "end"}, {"error", to_valid_utf8(end.error)}};
+}
+
+std::string bounded_text(const Json& json, std::string_view key) {
+  return terminal_text(utf8_head(api::str(json, key), kTextMax));
+}
+
+// An id becomes an argument of restic.
+bool has_plain_id(const std::string& id) {
+  return id.empty() || is_snapshot_id(id);
+}
+
+Error malformed_message() {
+  return Error(Reason::kBadRequest, "a message of the volume job is malformed");
+}
+
+Result<JobMessage> decode_job(const Json& json) {
+  const std::int64_t action = api::num(json, "action", -1);
+  if (action < 0 || action > static_cast<int>(NodeJob::Action::kDiscard)) return malformed_message();
+  NodeJob job{static_cast<NodeJob::Action>(action),
+              {},
+              api::flag(json, "direct"),
+              bounded_text(json, "tag"),
+              api::num(json, "pauseSeconds"),
+              api::num(json, "kibPerSecond")};
+  if (job.pause_seconds < 0 || job.pause_seconds > INT32_MAX) return malformed_message();
+  for (const Json& each : api::list(json, "items")) {
+    job.items.push_back({bounded_text(each, "volume"), bounded_text(each, "repository"),
+                         bounded_text(each, "password"), bounded_text(each, "snapshot"),
+                         api::flag(each, "sparse"), bounded_text(each, "fingerprint")});
+    const JobItem& item = job.items.back();
+    if (!has_plain_id(item.snapshot) || item.repository.find("..") != std::string::npos)
+      return malformed_message();
+  }
+  return JobMessage(std::move(job));
+}
+
+Result<JobMessage> decode_message(const Json& json, std::string body) {
+  const auto type = api::str(json, "type");
+  const auto text = [&json](std::string_view key) { return bounded_text(json, key); };
+  if (type == "job") return decode_job(json);
+  if (type == "progress")
+    return JobMessage(Progress{text("volume"), api::num(json, "done"), api::num(json, "total")});
+  if (type == "request")
+    return JobMessage(FileRequest{text("method"), text("path"), text("range"), std::move(body)});
+  if (type == "response")
+    return JobMessage(FileResponse{static_cast<int>(api::num(json, "status")), std::move(body)});
+  if (type == "end") return JobMessage(JobEnd{text("error")});
+  Outcome outcome{text("volume"),
+                  text("error"),
+                  api::strings(json, "users"),
+                  text("snapshot"),
+                  text("base"),
+                  text("inconsistency"),
+                  text("fingerprint"),
+                  api::num(json, "bytes"),
+                  api::num(json, "added"),
+                  api::num(json, "pausedMs"),
+                  api::flag(json, "sparse")};
+  if (type != "outcome" || !has_plain_id(outcome.snapshot) || !has_plain_id(outcome.base))
+    return malformed_message();
+  return JobMessage(std::move(outcome));
+}
+
+}  // namespace
+
+rt::Task<Result<void>> JobChannel::send(JobMessage message) {
+  while (is_sending_) co_await sent_.wait();
+  if (is_broken_) co_return Error(Reason::kServiceUnavailable, "the connection of the volume job is broken");
+  is_sending_ = is_broken_ = true;
+  const auto release = [](JobChannel* channel) {
+    channel->is_sending_ = false;
+    channel->sent_.notify_all();
+  };
+  const std::unique_ptr<JobChannel, decltype(release)> turn(this, release);
+  std::string body;
+  if (auto* request = std::get_if<FileRequest>(&message)) body = std::move(request->body);
+  if (auto* response = std::get_if<FileResponse>(&message)) body = std::move(response->body);
+  JsonObject header = std::visit([](const auto& each) { return header_of(each); }, message);
+  header["size"] = body.size();
+  MK_CO_TRY(co_await stream_->write_all(api::to_json(Json(std::move(header))) + "\n"));
+  for (std::size_t at = 0; at < body.size(); at += kPiece)
+    MK_CO_TRY(co_await stream_->write_all(body.substr(at, kPiece)));
+  if (std::holds_alternative<JobEnd>(message)) co_await stream_->flush();
+  is_broken_ = false;
+  co_return ok();
+}
+
+rt::Task<Result<void>> JobChannel::fill() {
+  MK_CO_ASSIGN(const std::string piece, co_await stream_->read_some(kPiece));
+  if (piece.empty()) co_return Error(Reason::kServiceUnavailable, "the connection was closed");
+  input_ += piece;
+  co_return ok();
+}
+
+rt::Task<Result<JobMessage>> JobChannel::receive() {
+  std::size_t end = input_.find('\n');
+  while (end == std::string::npos) {
+    const std::size_t searched = input_.size();
+    if (searched > kHeaderMax) co_return malformed_message();
+    MK_CO_TRY(co_await fill());
+    end = input_.find('\n', searched);
+  }
+  MK_CO_ASSIGN(const Json header, api::parse_json(std::string_view(input_).substr(0, end), 8));
+  input_.erase(0, end + 1);
+  const std::int64_t claimed = api::num(header, "size");
+  if (claimed < 0 || claimed > static_cast<std::int64_t>(kFileMax)) co_return malformed_message();
+  const auto size = static_cast<std::size_t>(claimed);
+  if (size > input_.size()) input_.reserve(size + kPiece);
+  while (input_.size() < size) MK_CO_TRY(co_await fill());
+  std::string body;
+  if (size > 0) {
+    body = std::exchange(input_, input_.substr(size));
+    body.resize(size);
+  }
+  co_return decode_message(header, std::move(body));
+}
+
+}  // namespace mk::restic

@@ -1,0 +1,212 @@
+#include "mk/restic/restic.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "child.h"
+#include "mk/api/json.h"
+#include "mk/base/strings.h"
+#include "mk/base/utf8.h"
+#include "mk/rt/process.h"
+
+namespace mk::restic {
+namespace {
+
+constexpr int kOldestVersion = 14, kExitIncomplete = 3;
+constexpr std::size_t kIdDigits = 8, kMessageMax = 600, kOutputMax = 64 << 20;
+
+std::vector<std::string> environment_of(const Repository& repository) {
+  std::vector<std::string> own = repository.variables;
+  // Go collects garbage early above the memory limit, and restic's buffers grow with the number of
+  // processors.
+  own.insert(own.end(), {"RESTIC_REPOSITORY=" + repository.location, "RESTIC_PASSWORD=" + repository.password,
+                         "RESTIC_PROGRESS_FPS=1", "GOMEMLIMIT=160MiB", "GOMAXPROCS=2"});
+  auto all = rt::environment_with(own);
+  const auto is_foreign = [](const std::string& each) {
+    return each.starts_with("RESTIC_") || each.starts_with("MK_");
+  };
+  all.erase(std::remove_if(all.begin() + std::ssize(own), all.end(), is_foreign), all.end());
+  return all;
+}
+
+// Newer releases print errors as JSON.
+std::string text_of_error(std::string_view line) {
+  const auto json = api::parse_json(line);
+  if (!json.ok()) return std::string(line);
+  const api::Json* error = api::find(*json, "error");
+  if (error == nullptr) return std::string(api::str(*json, "message"));
+  return fmt::format("{}: {}", api::str(*json, "item"), api::str(*error, "message", "cannot be read"));
+}
+
+// The first line is usually the cause, and the fatal one says what failed.
+std::string summarize_errors(std::string_view errors) {
+  std::string first, fatal;
+  for (const auto line : split(errors, '\n')) {
+    const std::string text(trim(text_of_error(line)));
+    if (first.empty()) first = text;
+    if (text.starts_with("Fatal") && text != first) fatal = "; " + text.substr(0, text.find('\n'));
+  }
+  return to_valid_utf8(utf8_head(first, kMessageMax / 2)) + to_valid_utf8(utf8_head(fatal, kMessageMax / 2));
+}
+
+Error error_of(const std::string& verb, const ChildExit& exit) {
+  const auto says = [&exit](const char* text) { return exit.errors.find(text) != std::string::npos; };
+  const Reason reason = says("wrong password")   ? Reason::kUnauthorized
+                        : says("already locked") ? Reason::kConflict
+                                                 : Reason::kInternalError;
+  const std::string why =
+      exit.code == 128 + 9 ? "it was killed, probably for lack of memory" : summarize_errors(exit.errors);
+  return Error(reason, fmt::format("restic {} failed with exit code {}: {}", verb, exit.code, why));
+}
+
+}  // namespace
+
+struct Restic::Call {
+  std::vector<std::string> arguments;
+  std::function<void(const api::Json&)> read_message = nullptr;  // nullptr: the output is returned
+  std::string directory = "/";
+  Confined confined = {};
+  std::string* unread = nullptr;  // a backup that lacks files succeeds, and says why here
+};
+
+std::string Snapshot::tag(std::string_view name) const {
+  for (const std::string& each : tags)
+    if (each.starts_with(name) && each.size() > name.size() && each[name.size()] == '=')
+      return each.substr(name.size() + 1);
+  return "";
+}
+
+bool is_snapshot_id(std::string_view text) {
+  return text.size() == kIdDigits && text.find_first_not_of("0123456789abcdef") == std::string_view::npos;
+}
+
+Result<int> installed_version() {
+  const Error missing(Reason::kNotFound, "restic 0.14 or later is not installed; install the package restic");
+  const auto ran = rt::run_process_blocking(rt::Command({"restic", "version"}));
+  if (!ran.ok() || !ran->out.starts_with("restic ")) return missing;
+  const auto numbers = split(std::string_view(ran->out).substr(7), '.');
+  const auto version =
+      parse_int(numbers[0]).value_or(0) * 100 + (numbers.size() > 1 ? parse_int(numbers[1]).value_or(0) : 0);
+  if (version < kOldestVersion) return missing;
+  return static_cast<int>(version);
+}
+
+Result<std::string> Restic::run(const Call& call) const {
+  const std::string program = rt::find_program("restic");
+  if (program.empty()) MK_TRY(installed_version());
+  std::string output;
+  const auto read_line = [&](std::string_view line) {
+    if (!call.read_message) {
+      if (output.size() < kOutputMax) output.append(line).push_back('\n');
+    } else if (const auto message = api::parse_json(line.substr(std::min(line.find('{'), line.size())));
+               message.ok()) {
+      call.read_message(*message);
+    }
+  };
+  const auto start = [&](const std::vector<std::string>& arguments) {
+    Child child{{program}, environment_of(repository_), call.directory, call.confined, read_line};
+    child.argv.insert(child.argv.end(), repository_.flags.begin(), repository_.flags.end());
+    if (cache_.empty())
+      child.argv.emplace_back("--no-cache");
+    else
+      child.argv.insert(child.argv.end(), {"--cache-dir=" + cache_, "--cleanup-cache"});
+    child.argv.insert(child.argv.end(), arguments.begin(), arguments.end());
+    return run_child(child, *control_);
+  };
+  MK_ASSIGN(ChildExit exit, start(call.arguments));
+  if (exit.code != 0 && error_of("", exit).is(Reason::kConflict)) {
+    MK_TRY(start({"unlock"}));  // removes only the locks of programs that have ended
+    output.clear();
+    MK_ASSIGN(exit, start(call.arguments));
+  }
+  if (exit.code == kExitIncomplete && call.unread != nullptr)
+    *call.unread = "restic could not read " + summarize_errors(exit.errors);
+  else if (exit.code != 0)
+    return error_of(call.arguments.front(), exit);
+  return output;
+}
+
+Result<void> Restic::init() const {
+  MK_TRY(run({{"init", "--repository-version=2"}}));
+  return ok();
+}
+
+Result<Saved> Restic::backup(const BackupRequest& request) const {
+  Saved out;
+  const auto read_message = [this, &out](const api::Json& message) {
+    if (api::str(message, "message_type") == "status") {
+      control_->done = api::num(message, "bytes_done");
+      control_->total = api::num(message, "total_bytes");
+    } else if (api::str(message, "message_type") == "summary") {
+      out.snapshot = api::str(message, "snapshot_id").substr(0, kIdDigits);
+      out.bytes = api::num(message, "total_bytes_processed");
+      out.added = api::num(message, "data_added");
+    }
+  };
+  Call call{{"backup", "--json", "--one-file-system", "--host=" + request.host},
+            read_message,
+            request.directory,
+            request.confined,
+            &out.unread};
+  for (const std::string& tag : request.tags) call.arguments.push_back("--tag=" + tag);
+  call.arguments.insert(call.arguments.end(), request.flags.begin(), request.flags.end());
+  call.arguments.insert(call.arguments.end(), request.paths.begin(), request.paths.end());
+  MK_TRY(run(call));
+  if (!is_snapshot_id(out.snapshot)) return Error(Reason::kInternalError, "restic backup named no snapshot");
+  return out;
+}
+
+// Readers take no lock, so a read-only destination works, and so does one that a dead machine has left
+// locked.
+Result<void> Restic::restore(const std::string& snapshot, const std::string& target,
+                             std::vector<std::string> flags, const Confined& confined) const {
+  const auto read_message = [this](const api::Json& message) {
+    control_->done = api::num(message, "bytes_restored");
+    control_->total = api::num(message, "total_bytes");
+  };
+  flags.insert(flags.begin(), {"restore", "--no-lock", "--json", "--target=" + target, snapshot});
+  MK_TRY(run({std::move(flags), read_message, "/", confined}));
+  return ok();
+}
+
+Result<std::vector<Snapshot>> Restic::snapshots() const {
+  MK_ASSIGN(const std::string output, run({{"snapshots", "--no-lock", "--json"}}));
+  MK_ASSIGN(const api::Json listed, api::parse_json(output));
+  std::vector<Snapshot> out;
+  if (!listed.is_array()) return out;
+  for (const api::Json& each : listed.get_array())
+    out.push_back({std::string(api::str(each, "id").substr(0, kIdDigits)), api::strings(each, "tags")});
+  return out;
+}
+
+Result<std::string> Restic::read(const std::string& snapshot, const std::string& path) const {
+  return run({{"dump", "--no-lock", "--quiet", snapshot, path}});
+}
+
+Result<void> Restic::diff(const std::string& from, const std::string& to,
+                          const std::function<void(std::string_view)>& visit) const {
+  bool is_complete = false;
+  const auto read_message = [&](const api::Json& message) {
+    is_complete = api::str(message, "message_type") == "statistics";
+    if (api::str(message, "modifier").find_first_of("+MT?") != std::string_view::npos)
+      visit(api::str(message, "path"));
+  };
+  MK_TRY(run({{"diff", "--no-lock", "--json", from, to}, read_message}));
+  if (!is_complete) return Error(Reason::kInternalError, "restic diff printed no result");
+  return ok();
+}
+
+Result<void> Restic::forget(const std::vector<std::string>& snapshots) const {
+  Call call{{"forget", "--prune", "--quiet"}};
+  call.arguments.insert(call.arguments.end(), snapshots.begin(), snapshots.end());
+  MK_TRY(run(call));
+  return ok();
+}
+
+Result<void> Restic::check(const std::string& part) const {
+  MK_TRY(run({{"check", "--quiet", "--read-data-subset=" + part}}));
+  return ok();
+}
+
+}  // namespace mk::restic
