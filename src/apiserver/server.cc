@@ -102,6 +102,7 @@ class Server : public ApiServer {
   void add_component(std::string name, std::function<std::string()> check) override {
     component_statuses_.add(std::move(name), std::move(check));
   }
+  Result<net::HttpClient*> kubelet_of(const std::string& node) override { return nodes_->kubelet_of(node); }
   void add_metrics(std::function<std::string()> source) override { metrics_.add_source(std::move(source)); }
   Result<void> listen_for(const MetricSet& component, const std::string& address, int port) override;
 

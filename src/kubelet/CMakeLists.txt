@@ -11,7 +11,7 @@ if(MK_COVERAGE)
 endif()
 set_target_properties(mk-supervisor PROPERTIES LINKER_LANGUAGE C)
 
-mk_room(kubelet FLOOR 4 USES base rt api pki net netlink firewall client LINK mk_archive mk_re2
+mk_room(kubelet FLOOR 4 USES base rt api pki net netlink firewall client restic LINK mk_archive mk_re2
   VIEWS_ONLY EXCEPT
     cdi credentials/provider.cc  # CDI specs; credential plugins
     images/import.cc images/index.cc images/manifest.cc images/packed.cc images/registry_client.cc  # OCI images and registries

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "backup/volume_jobs.h"
 #include "context/events.h"
 #include "context/object_watcher.h"
 #include "credentials/api_accounts.h"
@@ -60,6 +61,7 @@ class NodeKubelet : public Kubelet {
         claims_(context_, plugins_, [this] { pods_.wake_all(); }),
         pods_(context_),
         node_(context_, [this] { pods_.wake_all(); }),
+        volume_jobs_(context_, pods_),
         server_(context_, pods_),
         pod_resources_(context_, pods_),
         cri_(context_, options_.cri_socket),
@@ -77,6 +79,7 @@ class NodeKubelet : public Kubelet {
       pods_.runtime_changed(uid);
       cri_.changed(uid);
     });
+    volume_jobs_.clean_up(group_);
     auto started = co_await runtime_.containers->start();
     if (!started.ok()) co_return started;
     events_.start(group_);
@@ -121,6 +124,9 @@ class NodeKubelet : public Kubelet {
     const std::int64_t max_pids = signals.contains(Signal::kPids) ? signals.at(Signal::kPids).capacity : 0;
     cgroups_.emplace(context_, pods_, limits_of_all_pods(settings, context_.capacity, max_pids));
     co_await start_pods();
+    server_.serve_volume_job = [this](std::shared_ptr<net::Exchange> exchange) {
+      return volume_jobs_.serve(std::move(exchange));
+    };
     group_.spawn("cgroups of pods", cgroups_->run());
     claims_.take_back_unless(group_, [this](const std::string& uid) {
       return options_.offline() || pods_.by_uid(uid) != nullptr;
@@ -138,6 +144,7 @@ class NodeKubelet : public Kubelet {
 
   rt::Task<> stop() override {
     co_await server_.stop();
+    co_await volume_jobs_.stop();
     co_await cri_.stop();
     co_await pod_resources_.stop();
     co_await devices_.stop();
@@ -240,6 +247,7 @@ class NodeKubelet : public Kubelet {
   PodManager pods_;
   std::optional<NodeCgroups> cgroups_;
   NodeAgent node_;
+  VolumeJobs volume_jobs_;
   KubeletServer server_;
   PodResourcesServer pod_resources_;
   CriServer cri_;

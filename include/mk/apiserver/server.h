@@ -15,6 +15,7 @@
 #include "mk/base/metrics.h"
 #include "mk/base/process_memory.h"
 #include "mk/client/client.h"
+#include "mk/net/client.h"
 #include "mk/net/server.h"
 #include "mk/pki/certificate.h"
 #include "mk/rt/clock.h"
@@ -96,6 +97,9 @@ class ApiServer {
   virtual rt::Task<Result<std::optional<api::Json>>> get_aggregated(const std::string& user,
                                                                     const std::vector<std::string>& groups,
                                                                     std::string target) = 0;
+  // The client for a node's kubelet, with this server's identity. It lives as long as the server. After
+  // start().
+  virtual Result<net::HttpClient*> kubelet_of(const std::string& node) = 0;
   // Shown by `kubectl get componentstatuses`: "" when healthy, else what is wrong. "etcd-0" is a check of
   // /livez and /readyz too.
   virtual void add_component(std::string name, std::function<std::string()> check) = 0;

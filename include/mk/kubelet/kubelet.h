@@ -9,6 +9,7 @@
 #include "mk/client/client.h"
 #include "mk/kubelet/node_runtime.h"
 #include "mk/net/server.h"
+#include "mk/restic/restic.h"
 #include "mk/rt/random.h"
 
 namespace mk::kubelet {
@@ -57,6 +58,8 @@ struct KubeletOptions {
   // True while the list of pods comes from the node's disk and no server has confirmed it.
   std::function<bool()> offline = [] { return false; };
   std::vector<std::string> saved_pod_ips;  // the addresses of the pods in that list
+  // On a server: a repository of its backup destination, by name and without its password. Blocking.
+  std::function<Result<restic::Repository>(const std::string& name)> backup_repository;
   MetricSet* metrics = nullptr;  // shown beside the kubelet's own, and where it counts; outlives the kubelet
 };
 

@@ -363,6 +363,13 @@ class ImageStore {
   virtual std::optional<PullProgress> progress(const std::string& reference) const = 0;
   // An OCI or docker-archive tarball (plain, gzip, zstd). `name` replaces the names inside.
   virtual rt::Task<Result<std::vector<ImageInfo>>> import(std::string path, std::string name) = 0;
+  // The files and directories that hold the imported images, relative to the node's data directory and
+  // sorted.
+  virtual std::vector<std::string> imported_files() const { return {}; }
+  // Moves the images of a copy of such files into the store. Names that the store has keep their images.
+  virtual rt::Task<Result<void>> adopt(std::string /*directory*/) {
+    co_return Error(Reason::kMethodNotAllowed, "this image store adopts no images");
+  }
   // kConflict: a container or a pod uses the image.
   virtual rt::Task<Result<void>> remove(std::string id) = 0;
   // Deletes what unfinished pulls have left for their next attempt. Running pulls keep their data.

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "auth/rules.h"
+#include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/strings.h"
 
@@ -144,7 +145,10 @@ bool NodeAuthorizer::holds_directory(const Attributes& attributes, const std::st
   const api::Object volume = cacher_.get(kPersistentVolumes, api::Key("", attributes.name));
   // A volume that has gone meanwhile: "not found" tells the node that its work is done.
   if (!volume) return attributes.verb == "patch";
-  return volume.label(api::volume::kLocalPathNode) == node;
+  const bool copies = api::volume::data_node(volume) == node ||
+                      volume.annotation(api::volume::kMoveTo) == node ||
+                      volume.annotation(api::volume::kMoveFrom) == node;
+  return volume.label(api::volume::kLocalPathNode) == node || (attributes.verb == "get" && copies);
 }
 
 Decision NodeAuthorizer::use_volume(const Attributes& attributes, const std::string& node) const {

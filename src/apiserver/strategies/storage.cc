@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <map>
 
+#include "mk/api/volume_backup.h"
+#include "mk/api/volume_matching.h"
 #include "mk/base/strings.h"
 #include "strategies/claims.h"
 #include "strategies/names.h"
@@ -125,13 +127,16 @@ class PersistentVolumeStrategy : public Strategy {
     // Old volumes may get the secret that expansion needs.
     if (!api::find(old, "spec.csi.controllerExpandSecretRef"))
       api::erase(source, "csi.controllerExpandSecretRef");
-    if (source != source_of(spec_of(old))) {
+    // A restore or a move gives a local-path volume another node in one write, while no pod can mount it.
+    const bool may_move =
+        find_annotation(old, api::volume::kRestore) && find_annotation(old, api::volume::kProvisionedBy);
+    if (!may_move && source != source_of(spec_of(old))) {
       report.forbidden(Path("spec.persistentvolumesource"),
                        "spec.persistentvolumesource is immutable after creation");
     }
     check_immutable(spec_of(volume), spec_of(old), "volumeMode", report);
     if (const Json* before = api::find(old, "spec.nodeAffinity");
-        before && !same_affinity(value_at(volume, "spec.nodeAffinity"), *before))
+        before && !may_move && !same_affinity(value_at(volume, "spec.nodeAffinity"), *before))
       report.invalid(Path("nodeAffinity"), value_at(volume, "spec.nodeAffinity"),
                      "field is immutable, except for updating from beta label to GA");
     if (api::find(old, kAttributes) && !api::find(volume, kAttributes))

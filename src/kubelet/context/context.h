@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <string>
 
 #include "machine/node_facts.h"
@@ -42,6 +43,8 @@ struct Context {
   bool seccomp_default = false;          // RuntimeDefault for containers that name no profile
   net::ServerLimits server_limits = {};  // of the kubelet's API
   bool system_log_query = false;
+  std::map<std::string, rt::MonoTime, std::less<>> paused_until =
+      {};  // by the uid of a pod that a backup pauses
 };
 
 }  // namespace mk::kubelet

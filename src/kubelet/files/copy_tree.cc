@@ -24,7 +24,7 @@ class TreeCopy {
     for (std::size_t i = 0; i < directories_.size(); ++i) {
       const Entry directory = directories_[i];
       MK_TRY(copy_entries(directory.from, directory.to));
-      MK_TRY(copy_attributes(directory));
+      MK_TRY(copy_attributes(directory.from, directory.to, directory.info));
     }
     return ok();
   }
@@ -64,36 +64,40 @@ class TreeCopy {
     else if (::mknod(entry.to.c_str(), info.st_mode, info.st_rdev) != 0)
       return sys_error("create", entry.to);
     if (failed) return Error(Reason::kInternalError, "create " + entry.to + ": " + failed.message());
-    return copy_attributes(entry);
-  }
-
-  // The owner comes first, because a change of it clears the set-user-ID bit and file capabilities.
-  Result<void> copy_attributes(const Entry& entry) {
-    const struct stat& info = entry.info;
-    const char* to = entry.to.c_str();
-    const timespec times[] = {info.st_atim, info.st_mtim};
-    if (::lchown(to, info.st_uid, info.st_gid) != 0 ||
-        (!S_ISLNK(info.st_mode) && ::chmod(to, info.st_mode & 07777) != 0) ||
-        ::utimensat(AT_FDCWD, to, times, AT_SYMLINK_NOFOLLOW) != 0)
-      return sys_error("set the attributes of", entry.to);
-    const ssize_t listed = ::llistxattr(entry.from.c_str(), buffer_.data(), buffer_.size());
-    if (listed <= 0) return ok();
-    const std::string names(buffer_.data(), static_cast<std::size_t>(listed) - 1);
-    for (const auto each : split(names, '\0')) {
-      const std::string name(each);
-      const ssize_t size = ::lgetxattr(entry.from.c_str(), name.c_str(), buffer_.data(), buffer_.size());
-      // As with cp, an attribute that the target's file system refuses is dropped.
-      if (size >= 0) ::lsetxattr(to, name.c_str(), buffer_.data(), static_cast<std::size_t>(size), 0);
-    }
-    return ok();
+    return copy_attributes(entry.from, entry.to, info);
   }
 
   std::vector<Entry> directories_;
   std::map<std::pair<dev_t, ino_t>, std::string> linked_;  // the first copy of each file with hard links
-  std::vector<char> buffer_ = std::vector<char>(XATTR_SIZE_MAX);
 };
 
+std::vector<std::string> attribute_names(const std::string& path) {
+  std::string names(static_cast<std::size_t>(std::max<ssize_t>(0, ::llistxattr(path.c_str(), nullptr, 0))),
+                    '\0');
+  const ssize_t listed = names.empty() ? 0 : ::llistxattr(path.c_str(), names.data(), names.size());
+  if (listed <= 0) return {};
+  const auto parts = split(std::string_view(names).substr(0, static_cast<std::size_t>(listed) - 1), '\0');
+  return {parts.begin(), parts.end()};
+}
+
 }  // namespace
+
+// The owner comes before the rest, because a change of it clears the set-user-ID bit and file capabilities.
+Result<void> copy_attributes(const std::string& from, const std::string& to, const struct stat& info) {
+  for (const std::string& name : attribute_names(to)) ::lremovexattr(to.c_str(), name.c_str());
+  const timespec times[] = {info.st_atim, info.st_mtim};
+  if (::lchown(to.c_str(), info.st_uid, info.st_gid) != 0 ||
+      (!S_ISLNK(info.st_mode) && ::chmod(to.c_str(), info.st_mode & 07777) != 0) ||
+      ::utimensat(AT_FDCWD, to.c_str(), times, AT_SYMLINK_NOFOLLOW) != 0)
+    return sys_error("set the attributes of", to);
+  for (const std::string& name : attribute_names(from)) {
+    std::vector<char> value(XATTR_SIZE_MAX);
+    const ssize_t size = ::lgetxattr(from.c_str(), name.c_str(), value.data(), value.size());
+    // As with cp, an attribute that the target's file system refuses is dropped.
+    if (size >= 0) ::lsetxattr(to.c_str(), name.c_str(), value.data(), static_cast<std::size_t>(size), 0);
+  }
+  return ok();
+}
 
 Result<void> copy_tree(const std::string& from, const std::string& to) {
   return TreeCopy().run(from, to);

@@ -47,6 +47,8 @@ class LocalImages final : public ImageStore, public ImageLayers {
   rt::Task<Result<ImageInfo>> pull(std::string reference, std::vector<RegistryAuth> credentials) override;
   std::optional<PullProgress> progress(const std::string& reference) const override;
   rt::Task<Result<std::vector<ImageInfo>>> import(std::string path, std::string name) override;
+  std::vector<std::string> imported_files() const override;  // store_backup.cc
+  rt::Task<Result<void>> adopt(std::string directory) override;
   rt::Task<Result<void>> remove(std::string id) override;
   rt::Task<> discard(UnfinishedPulls which) override;
   rt::Task<Result<void>> mount(std::string id, std::string path, std::int64_t first_user) override;

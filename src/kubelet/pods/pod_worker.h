@@ -76,6 +76,10 @@ class PodWorker {
   bool has_former_address() const;              // of a pod range that the node no longer has
   std::set<std::string> images_in_use() const;  // ids: of containers, volumes, and what the spec names
   const Prober& prober() const { return prober_; }
+  // The pod, which must use that PersistentVolume, has mounted it or may have.
+  bool holds_volume(std::string_view name) const {
+    return !unmounted() && (stage_ == PodStage::kAdopting || snapshot_ || volumes_.has_persistent(name));
+  }
   const PodPaths& paths() const { return volumes_.paths(); }
   rt::Task<std::vector<VolumeReport>> volume_usage() const { return volumes_.usage(pod()); }
   // The pod with the resources that the node has granted it, which a pending resize would change.

@@ -88,16 +88,18 @@ rt::Task<> Prober::run(Probe probe, bool adopted) {
       co_await progress_.wait();
       continue;
     }
-    const auto next = context_.clock.mono() + period;
+    const auto began = context_.clock.mono(), next = began + period;
     if (!terminating_ || probe.type == ProbeType::kReadiness) {
       auto asked =
           co_await rt::contain("kubelet", "probe of Pod " + probe.pod.key().str(), ask(probe, timeout));
       const ActionResult result = asked.ok() ? std::move(asked).value()
                                              : ActionResult{ActionOutcome::kError, asked.error().message()};
       if (known_.count(probe.container_id) == 0) co_return;
-      record(probe, result);
       const bool success = result.outcome == ActionOutcome::kSuccess;
-      if (result.outcome != ActionOutcome::kError) {
+      const auto pause = context_.paused_until.find(probe.pod.uid());
+      const bool counts = success || pause == context_.paused_until.end() || pause->second < began;
+      if (counts) record(probe, result);
+      if (counts && result.outcome != ActionOutcome::kError) {
         (success ? successes : failures)++;
         (success ? failures : successes) = 0;
         if (successes >= successes_min || failures >= failures_max) report(probe, success);

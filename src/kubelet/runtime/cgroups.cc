@@ -262,6 +262,12 @@ void Cgroups::kill_all(const std::string& group) const {
   }
 }
 
+std::string Cgroups::freezer_file(const std::string& parent) const {
+  if (v2_) return trees_.front().mount + path(parent) + "/cgroup.freeze";
+  const auto* tree = tree_of("freezer");
+  return tree == nullptr ? "" : tree->mount + path(parent) + "/freezer.state";
+}
+
 std::string Cgroups::oom_file(const std::string& group) const {
   const auto* tree = tree_of("memory");
   if (tree == nullptr) return "";

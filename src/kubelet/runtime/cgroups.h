@@ -45,6 +45,8 @@ class Cgroups {
   void kill_all(const std::string& path) const;
   // The file in which the kernel counts OOM kills of a group.
   std::string oom_file(const std::string& path) const;
+  // The file that freezes the pod's processes: cgroup.freeze, or freezer.state of v1. "": there is none.
+  std::string freezer_file(const std::string& parent) const;
   bool v2() const { return v2_; }
   // Shared by all copies.
   const std::shared_ptr<CgroupTimes>& times() const { return times_; }

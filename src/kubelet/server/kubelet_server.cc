@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "mk/base/strings.h"
+#include "mk/restic/node_job.h"
 #include "server/configuration.h"
 #include "server/image_files.h"
 #include "server/log_stream.h"
@@ -122,6 +123,10 @@ rt::Task<Result<void>> KubeletServer::route(std::shared_ptr<net::Exchange> excha
   if ((what == "exec" || what == "attach") && parts.size() >= 4)
     co_return co_await serve_streams(exchange, parts, what == "attach");
   if (what == "portForward" && parts.size() >= 3) co_return co_await serve_ports(exchange, parts);
+  // Only POST makes access require the verb create.
+  if (exchange->request().path() == restic::kJobPath && exchange->request().method == "POST" &&
+      serve_volume_job)
+    co_return co_await serve_volume_job(exchange);
   if (what == "v2")
     co_return co_await serve_image(context_.pool, exchange, *context_.runtime.images,
                                    {parts.begin() + 1, parts.end()});

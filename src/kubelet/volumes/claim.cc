@@ -2,8 +2,10 @@
 
 #include <algorithm>
 
+#include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/strings.h"
+#include "volumes/local_directory.h"
 #include "volumes/volume.h"
 
 // Volumes that claims stand for: what is bound to the claim has a type of its own.
@@ -33,6 +35,18 @@ rt::Task<SetUp> sync_claim(PodSite& site, Volume& volume, VolumeSource source) {
     co_return Error(Reason::kConflict,
                     fmt::format("persistent volume \"{}\" is not bound to the claim {}; check its claimRef",
                                 bound, key.str()));
+  if (const auto mode = source.persistent.annotation(kRestore); !mode.empty() && volume.path.empty()) {
+    auto has_data = [directory = LocalDirectory(site.context.options, source.persistent)] {
+      return directory.has_data();
+    };
+    if (mode != kRestoreIfMissing || !co_await site.context.pool.run(std::move(has_data)))
+      co_return SetUp(SetUp::kPending, fmt::format("the data of persistentvolumeclaim \"{}\" is being {}",
+                                                   key.name, mode == kRestoreMove ? "moved" : "restored"));
+  }
+  if (const std::string& node = site.context.options.node_name;
+      source.persistent.annotation(kMoveFrom) == node && data_node(source.persistent) != node)
+    co_return Error(Reason::kConflict,
+                    fmt::format("persistent volume \"{}\" has moved to another node", bound));
   volume.persistent = bound;
   volume.group = parse_int(source.persistent.annotation("pv.beta.kubernetes.io/gid"));
   if (volume.group && (*volume.group < 0 || *volume.group > INT32_MAX)) volume.group.reset();

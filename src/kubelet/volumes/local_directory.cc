@@ -4,6 +4,7 @@
 #include <fmt/core.h>
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <climits>
 #include <cstdio>
 #include <mutex>
@@ -62,7 +63,8 @@ LocalDirectory::LocalDirectory(const KubeletOptions& options, const api::Object&
       path_(path_on_node(volume)),
       name_(path_.substr(path_.rfind('/') + 1)),
       reported_(volume.annotation(api::volume::kLocalPathData)),
-      quota_(volume_quota_of(volume)) {}
+      quota_(volume_quota_of(volume)),
+      is_provisioned_(!volume.label(api::volume::kLocalPathNode).empty()) {}
 
 // A record is the state's letter and the path.
 LocalDirectory::State LocalDirectory::state() const {
@@ -178,6 +180,43 @@ Result<void> LocalDirectory::create() const {
   ::fchmod(made.get(), 0777);  // whatever the umask is
   ::fsync(made.get());
   return record(State::kOwned);
+}
+
+bool LocalDirectory::has_data() const {
+  if (is_provisioned_) return file_exists(path_);
+  return std::ranges::any_of(names_in(path_), [](const std::string& name) { return name != "lost+found"; });
+}
+
+Result<UniqueFd> LocalDirectory::prepare_replacement() const {
+  MK_ASSIGN(UniqueFd parent, open_parent(is_provisioned_));
+  if (quota_) MK_TRY(blame_quota(check_project_quotas(parent.get())));
+  struct stat own {
+  }, above{};
+  const bool exists = ::fstatat(parent.get(), name_.c_str(), &own, AT_SYMLINK_NOFOLLOW) == 0;
+  // The parent of a missing directory may be the empty mount point of its disk.
+  if (!exists && !is_provisioned_) return missing_directory(path_);
+  if (exists && (!S_ISDIR(own.st_mode) || ::fstat(parent.get(), &above) != 0 || own.st_dev != above.st_dev))
+    return Error(Reason::kInvalid, fmt::format("path \"{}\" is a mount point or no directory, so it cannot "
+                                               "be replaced; restore the claim under another name",
+                                               path_));
+  return parent;
+}
+
+Result<void> LocalDirectory::replace_with(const std::string& other) const {
+  const std::lock_guard lock(local_directory_mutex);
+  MK_ASSIGN(const UniqueFd parent, prepare_replacement());
+  const auto present = open_directory();
+  // The next mount gives the new directory a project of its own.
+  if (quota_ && present.ok()) (void)ProjectQuota(present->get(), volume_).release();
+  if (is_provisioned_ && !present.ok()) {
+    if (!base_.empty()) MK_TRY(disown_overlapping());
+    MK_TRY(record(State::kOwned));
+  }
+  if (::renameat2(AT_FDCWD, other.c_str(), parent.get(), name_.c_str(),
+                  present.ok() ? RENAME_EXCHANGE : RENAME_NOREPLACE) != 0)
+    return sys_error("replace", path_);
+  const UniqueFd synced(::openat(parent.get(), ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  return synced && ::fsync(synced.get()) == 0 ? ok() : sys_error("sync the parent of", path_);
 }
 
 Result<void> LocalDirectory::remove() const {

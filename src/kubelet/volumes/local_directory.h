@@ -33,6 +33,18 @@ class LocalDirectory {
   // Removes the record.
   Result<void> forget() const;
 
+  const std::string& path() const { return path_; }
+  bool is_recorded() const { return state() != State::kUnknown; }
+  // The directory exists. One that mk has not provisioned must also have an entry, because an operator
+  // creates it.
+  bool has_data() const;
+  Result<UniqueFd> open_parent(bool create) const;
+  Result<UniqueFd> open_directory() const;
+  // Opens the parent, and checks that its file system can take a restored directory.
+  Result<UniqueFd> prepare_replacement() const;
+  // Exchanges the directory at `other` with the volume's, or renames it if the volume has none.
+  Result<void> replace_with(const std::string& other) const;
+
  private:
   enum class State : char { kUnknown = '?', kCreating = 'c', kOwned = 'o', kFound = 'f' };
   State state() const;
@@ -40,12 +52,11 @@ class LocalDirectory {
   Result<void> record(State state, const std::string& path = "") const;
   Result<void> disown_overlapping() const;
   Result<void> create() const;
-  Result<UniqueFd> open_parent(bool create) const;
-  Result<UniqueFd> open_directory() const;
   Result<void> blame_quota(Result<void> result) const;
 
   std::string records_, volume_, node_folder_, base_, path_, name_, reported_;
   std::optional<std::int64_t> quota_;  // in bytes
+  bool is_provisioned_;                // by local-path
 };
 
 // The directories that this node has records of, and that none of these volumes has. Sorted. Blocking.

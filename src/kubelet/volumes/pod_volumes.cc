@@ -99,6 +99,10 @@ std::set<std::int64_t> PodVolumes::groups() const {
   return out;
 }
 
+bool PodVolumes::has_persistent(std::string_view name) const {
+  return std::ranges::any_of(volumes_, [name](const auto& each) { return each.second.persistent == name; });
+}
+
 bool PodVolumes::has_project_quota() const {
   return std::ranges::any_of(volumes_, [](const auto& entry) { return entry.second.has_quota; });
 }

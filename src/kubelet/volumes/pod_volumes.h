@@ -29,6 +29,8 @@ class PodVolumes {
   // Supplemental groups from the annotation pv.beta.kubernetes.io/gid of the pod's PersistentVolumes.
   std::set<std::int64_t> groups() const;
   bool has_project_quota() const;
+  // The set-up of this PersistentVolume has begun.
+  bool has_persistent(std::string_view name) const;
   // When a token wants to be renewed.
   std::optional<rt::WallTime> next_refresh() const;
   // The container's volumeMounts and /etc files. kInvalid: CreateContainerConfigError.

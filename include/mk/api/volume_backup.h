@@ -1,0 +1,39 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "mk/api/editors/corev1.h"
+
+// The labels and annotations by which volumes are backed up, restored and moved.
+namespace mk::api::volume {
+
+// Annotation of a claim or a class. "false" excludes its volumes from backups; the claim's value wins.
+inline constexpr std::string_view kBackup = "mk.io/backup";
+// Label of a `local` volume that local-path has not provisioned: the node that backs it up.
+inline constexpr std::string_view kBackupNode = "mk.io/backup-node";
+// Annotation of a volume: the time of its newest backup.
+inline constexpr std::string_view kLastBackup = "mk.io/last-backup";
+// Annotation of a volume: no pod mounts it until a server has removed the annotation. "if-missing" keeps
+// the data that the node has, and holds pods only if there is none.
+inline constexpr std::string_view kRestore = "mk.io/restore";
+inline constexpr std::string_view kRestoreReplace = "replace", kRestoreIfMissing = "if-missing",
+                                  kRestoreMove = "move";
+// Annotation of a volume: the repository and the snapshot to restore, as JSON.
+inline constexpr std::string_view kRestoreFrom = "mk.io/restore-from";
+// Annotations of a volume during a move: the two nodes. The first stays after a restore on another node.
+inline constexpr std::string_view kMoveFrom = "mk.io/move-from", kMoveTo = "mk.io/move-to";
+// Annotation of a volume during a move or a restore in place: the id of the cluster that was asked for it.
+inline constexpr std::string_view kRequestedIn = "mk.io/requested-in-cluster";
+
+// The node that has the directory of a local-path volume, or of one with kBackupNode; "" for other volumes.
+std::string_view data_node(const Object& volume MK_INSIDE);
+
+// The local-path volume with the path that it has on a node whose default directory is `folder`. The path of
+// a class with parameters is the same on all nodes.
+Object in_folder(const Object& volume, std::string_view folder);
+
+// Does the pod use the claim that the volume is bound to?
+bool uses_volume(corev1::Pod pod, corev1::PersistentVolume volume);
+
+}  // namespace mk::api::volume

@@ -1,0 +1,77 @@
+#include "backup/hooks.h"
+
+#include <fmt/core.h>
+
+#include <boost/json/array.hpp>
+
+#include "mk/api/duration_parser.h"
+#include "mk/base/log.h"
+#include "mk/base/strings.h"
+#include "mk/base/utf8.h"
+#include "view/pod_view.h"
+#include "view/snapshot.h"
+
+namespace mk::kubelet {
+namespace {
+
+// A tenant's hook delays the backups of all other volumes.
+constexpr rt::Duration kHookTimeout = std::chrono::seconds(30), kHookTimeoutMax = std::chrono::hours(1);
+
+// A JSON list of strings, or else one word.
+std::vector<std::string> hook_command(std::string_view text) {
+  const auto parsed = api::parse_json(text, 2);
+  if (!text.starts_with('[') || !parsed.ok()) return {std::string(text)};
+  std::vector<std::string> out;
+  for (const api::Json& word : parsed->get_array()) {
+    if (!word.is_string()) return {std::string(text)};
+    out.emplace_back(word.get_string());
+  }
+  return out;
+}
+
+rt::Task<Result<void>> execute_hook(ContainerRuntime& runtime, std::string uid, BackupHook hook) {
+  const auto snapshot = co_await runtime.pod(uid);
+  const ContainerStatus* container = snapshot ? latest(*snapshot, hook.container) : nullptr;
+  if (container == nullptr || container->state != ContainerState::kRunning)
+    co_return Error(Reason::kNotFound, fmt::format("container \"{}\" is not running", hook.container));
+  if (hook.command.empty()) co_return Error(Reason::kInvalid, "its command is empty");
+  MK_CO_ASSIGN(const ExecResult result,
+               co_await runtime.exec_sync(container->id, hook.command, hook.timeout));
+  if (result.timed_out) co_return Error(Reason::kTimeout, "it timed out");
+  if (result.exit_code == 0) co_return ok();
+  co_return Error(Reason::kInternalError,
+                  fmt::format("exit code {}: {}", result.exit_code, utf8_tail(trim(result.err), 200)));
+}
+
+}  // namespace
+
+std::optional<BackupHook> backup_hook_of(const api::Object& pod, HookPhase phase) {
+  std::string prefix =
+      phase == HookPhase::kPre ? "pre.hook.backup.velero.io/" : "post.hook.backup.velero.io/";
+  if (phase == HookPhase::kPre && pod.annotation(prefix + "command").empty())
+    prefix.erase(0, 4);  // the older spelling
+  const auto command = pod.annotation(prefix + "command");
+  if (command.empty()) return std::nullopt;
+  BackupHook out{std::string(pod.annotation(prefix + "container")), hook_command(command), kHookTimeout,
+                 pod.annotation(prefix + "on-error") == "Continue"};
+  for (const auto container : corev1::Pod(pod).spec().containers())
+    if (out.container.empty()) out.container = container.name();
+  if (const auto timeout = api::parse_duration(pod.annotation(prefix + "timeout"), api::DurationSyntax::kGo);
+      timeout > 0)
+    out.timeout = std::min(rt::Duration(*timeout), kHookTimeoutMax);
+  return out;
+}
+
+rt::Task<Result<void>> run_backup_hook(ContainerRuntime& runtime, api::Object pod, HookPhase phase) {
+  const auto hook = backup_hook_of(pod, phase);
+  if (!hook) co_return ok();
+  auto done = co_await execute_hook(runtime, std::string(pod.uid()), *hook);
+  if (done.ok()) co_return done;
+  Error error = std::move(done).error().wrap(fmt::format(
+      "the {} hook of pod {} failed", phase == HookPhase::kPre ? "pre" : "post", pod.key().str()));
+  if (!hook->may_fail) co_return error;
+  Log("kubelet").warn("a backup continues after a failed hook", "error", error.message());
+  co_return ok();
+}
+
+}  // namespace mk::kubelet

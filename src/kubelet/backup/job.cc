@@ -1,0 +1,47 @@
+#include "backup/job.h"
+
+#include <fmt/core.h>
+
+#include "mk/api/volume_backup.h"
+#include "mk/api/volume_matching.h"
+
+namespace mk::kubelet {
+
+std::mutex& VolumeJob::mutex() {
+  static std::mutex one;
+  return one;
+}
+
+rt::Task<Result<restic::Restic>> VolumeJob::open(restic::JobItem item) {
+  restic::Repository repository;
+  if (!request.is_direct) {
+    repository = relay.repository(item.repository);
+  } else if (const auto& own = context.options.backup_repository) {
+    MK_CO_ASSIGN(repository, co_await step([own, name = item.repository] { return own(name); }));
+  } else {
+    co_return Error(Reason::kInvalid, "this node has no backup destination");
+  }
+  repository.password = item.password;
+  if (request.kib_per_second > 0)
+    for (const char* direction : {"upload", "download"})
+      repository.flags.push_back(fmt::format("--limit-{}={}", direction, request.kib_per_second));
+  current = item.volume;
+  control.get()->done = control.get()->total = 0;
+  co_return restic::Restic(std::move(repository), scratch.cache(), control.get());
+}
+
+rt::Task<Result<api::Object>> VolumeJob::volume(std::string name) const {
+  if (context.options.offline())
+    co_return Error(Reason::kServiceUnavailable, "the node has not reached a server yet");
+  co_return co_await context.client.get(api::volume::kVolumes, api::Key("", std::move(name)));
+}
+
+std::vector<api::Object> VolumeJob::users(const api::Object& volume) const {
+  std::vector<api::Object> out;
+  for (const PodWorker* worker : pods.workers())
+    if (api::volume::uses_volume(worker->pod(), volume) && worker->holds_volume(volume.name()))
+      out.push_back(worker->pod());
+  return out;
+}
+
+}  // namespace mk::kubelet

@@ -1,0 +1,57 @@
+#pragma once
+
+#include <memory>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "backup/rest_relay.h"
+#include "backup/scratch.h"
+#include "context/context.h"
+#include "pods/pod_manager.h"
+
+namespace mk::kubelet {
+
+// What the steps of one job share.
+struct VolumeJob {
+  Context& context;
+  const PodManager& pods;
+  const restic::NodeJob request;
+  restic::JobChannel& channel;
+  const RestRelay& relay;
+  const BackupScratch scratch{context.options.data_dir};
+  const restic::ControlScope control = {};
+  std::string current = {};  // the volume whose progress is reported
+
+  rt::Task<Result<restic::Restic>> open(restic::JobItem item);
+  // The PersistentVolume as the API has it now. A server's word is not enough to choose a path on this node.
+  rt::Task<Result<api::Object>> volume(std::string name) const;
+  // The pods that have mounted the volume.
+  std::vector<api::Object> users(const api::Object& volume) const;
+
+  // Runs blocking work that returns a Result. The steps of a cancelled job end before those of the next one
+  // begin.
+  template <class Work>
+  auto step(Work work) const {
+    return context.pool.run([work = std::move(work), control = control.get()]() -> decltype(work()) {
+      const std::lock_guard lock(mutex());
+      if (control->stop) return Error(Reason::kServiceUnavailable, "the job was stopped");
+      return work();
+    });
+  }
+  static std::mutex& mutex();
+};
+
+// Sends an Outcome for every item. An error means that the job cannot continue.
+rt::Task<Result<void>> save_volumes(VolumeJob& job, std::vector<restic::JobItem> items);
+
+// Equal for two stores with the same imported images.
+std::string images_fingerprint(const ImageStore& images);
+
+// Each handles one item.
+rt::Task<Result<void>> save_images(VolumeJob& job, restic::JobItem item, restic::Outcome& outcome);
+rt::Task<Result<void>> restore_images(VolumeJob& job, restic::JobItem item);
+rt::Task<Result<void>> restore_volume(VolumeJob& job, restic::JobItem item, restic::Outcome& outcome);
+rt::Task<Result<void>> discard_volume(VolumeJob& job, restic::JobItem item);
+
+}  // namespace mk::kubelet

@@ -1,0 +1,293 @@
+#include <algorithm>
+#include <map>
+#include <set>
+
+#include "backup/hooks.h"
+#include "backup/job.h"
+#include "backup/pause.h"
+#include "backup/staged_copy.h"
+#include "files/digest.h"
+#include "mk/api/volume_backup.h"
+#include "mk/api/volume_matching.h"
+#include "mk/base/files.h"
+#include "mk/base/strings.h"
+#include "runtime/cgroups.h"
+#include "view/resources.h"
+#include "volumes/local_directory.h"
+
+// Saves volumes and images. README.md here describes how a volume's snapshot gets to be of one instant.
+namespace mk::kubelet {
+namespace {
+
+constexpr auto kChangeSlack = std::chrono::seconds(2), kQuickRound = std::chrono::seconds(1);
+constexpr int kRoundsMax = 4;
+
+struct Capture {
+  restic::JobItem item;
+  api::Object volume;
+  restic::Outcome outcome;
+  std::shared_ptr<StagedCopy> copy = nullptr;  // nullptr: there is no data, or the backup has failed
+
+  void fail(const Error& error) {
+    outcome = {item.volume, error.message()};
+    copy = nullptr;
+  }
+};
+using CaptureGroup = std::vector<Capture*>;
+
+bool has_running_container(const PodWorker* worker) {
+  return worker != nullptr && worker->snapshot() &&
+         std::ranges::any_of(worker->snapshot()->containers, [](const ContainerStatus& each) {
+           return each.state == ContainerState::kRunning;
+         });
+}
+
+// By uid.
+std::map<std::string, api::Object> running_users(const VolumeJob& job, const CaptureGroup& group) {
+  std::map<std::string, api::Object> out;
+  for (const Capture* capture : group)
+    for (const api::Object& pod : job.users(capture->volume))
+      if (has_running_container(job.pods.by_uid(std::string(pod.uid())))) out.emplace(pod.uid(), pod);
+  return out;
+}
+
+// Volumes that share a pod, directly or through other volumes, are saved as of one instant.
+std::vector<CaptureGroup> group_by_pods(const VolumeJob& job, std::vector<Capture>& captures) {
+  std::vector<CaptureGroup> groups(captures.size());
+  std::map<std::string, std::size_t> group_of_pod;
+  for (std::size_t i = 0; i < captures.size(); ++i) {
+    groups[i].push_back(&captures[i]);
+    for (const auto& [uid, pod] : running_users(job, {&captures[i]})) {
+      const std::size_t other = group_of_pod.try_emplace(uid, i).first->second;
+      if (other == i) continue;
+      std::ranges::copy(std::exchange(groups[other], {}), std::back_inserter(groups[i]));
+      for (auto& entry : group_of_pod) entry.second = entry.second == other ? i : entry.second;
+    }
+  }
+  std::erase_if(groups, [](const CaptureGroup& each) { return each.empty(); });
+  return groups;
+}
+
+// The result is nullptr for a volume that no pod has used yet.
+rt::Task<Result<std::shared_ptr<StagedCopy>>> begin_capture(VolumeJob& job, api::Object volume) {
+  const bool is_unused = job.request.action == restic::NodeJob::Action::kSaveUnused;
+  const bool is_new = !volume.label(api::volume::kLocalPathNode).empty() &&
+                      volume.annotation(api::volume::kLocalPathData).empty();
+  return job.step([directory = LocalDirectory(job.context.options, volume), name = std::string(volume.name()),
+                   is_new, is_unused, scratch = job.scratch,
+                   control = job.control.get()]() -> Result<std::shared_ptr<StagedCopy>> {
+    if (!directory.has_data() && is_new) return std::shared_ptr<StagedCopy>();
+    if (!directory.has_data())
+      return Error(Reason::kNotFound, "its directory " + directory.path() + " is missing or empty");
+    MK_ASSIGN(const UniqueFd parent, directory.open_parent(false));
+    MK_ASSIGN(UniqueFd source, directory.open_directory());
+    MK_ASSIGN(std::string staging, scratch.create(BackupScratch::Kind::kStaging, name, parent.get()));
+    auto copy = std::make_shared<StagedCopy>(std::move(source), std::move(staging), control->stop,
+                                             is_unused ? std::chrono::seconds(0) : kChangeSlack);
+    MK_TRY(copy->begin());
+    if (!restic::can_confine()) copy->copy_all();
+    return copy;
+  });
+}
+
+void take_snapshot(restic::Outcome& outcome, const restic::Saved& saved) {
+  outcome.snapshot = saved.snapshot;
+  outcome.bytes = saved.bytes;
+  outcome.added += saved.added;
+  outcome.inconsistency = saved.unread;
+}
+
+rt::Task<Result<void>> save_live(VolumeJob& job, Capture& capture) {
+  MK_CO_ASSIGN(const restic::Restic program, co_await job.open(capture.item));
+  const restic::BackupRequest request{
+      job.scratch.view(), {"data"}, job.context.options.node_name,
+      {job.request.tag},  {},       {capture.copy->source(), job.scratch.view() + "/data"}};
+  MK_CO_ASSIGN(const restic::Saved saved, co_await job.step([program, request, open = capture.copy] {
+    return program.backup(request);
+  }));
+  take_snapshot(capture.outcome, saved);
+  capture.outcome.base = saved.snapshot;
+  co_return ok();
+}
+
+// A snapshot in which restic has read a placeholder has zeros in place of a file, and is never used.
+rt::Task<Result<void>> save_staged(VolumeJob& job, Capture& capture) {
+  MK_CO_ASSIGN(const restic::Restic program, co_await job.open(capture.item));
+  const std::string base = capture.outcome.base;
+  restic::BackupRequest request{capture.copy->staging(),
+                                {"data"},
+                                job.context.options.node_name + "-paused",
+                                {job.request.tag},
+                                {"--force"}};
+  if (capture.copy->uses_placeholders()) request.flags = {"--ignore-inode", "--parent=" + base};
+  MK_CO_ASSIGN(const restic::Saved saved,
+               co_await job.step([program, request, base, copy = capture.copy]() -> Result<restic::Saved> {
+                 MK_ASSIGN(restic::Saved out, program.backup(request));
+                 bool has_read_placeholder = false;
+                 const auto visit = [&](std::string_view path) {
+                   has_read_placeholder = has_read_placeholder || copy->is_placeholder(path);
+                 };
+                 if (copy->uses_placeholders()) MK_TRY(program.diff(base, out.snapshot, visit));
+                 if (has_read_placeholder || !out.unread.empty())
+                   return Error(Reason::kConflict,
+                                "restic did not get all unchanged files; " +
+                                    (out.unread.empty() ? "a directory may have been moved" : out.unread));
+                 return out;
+               }));
+  take_snapshot(capture.outcome, saved);
+  co_return ok();
+}
+
+using StagedCopies = std::vector<std::shared_ptr<StagedCopy>>;
+
+Result<void> copy_while_running(const StagedCopies& copies) {
+  for (int round = 0; round < kRoundsMax; ++round) {
+    const auto began = std::chrono::steady_clock::now();
+    for (const auto& copy : copies) MK_TRY(copy->update());
+    if (std::chrono::steady_clock::now() - began < kQuickRound) break;
+  }
+  return ok();
+}
+
+// Returns the milliseconds for which pods were paused.
+rt::Task<Result<std::int64_t>> copy_while_paused(VolumeJob& job, CaptureGroup group, StagedCopies copies) {
+  Context& context = job.context;
+  const auto pods = running_users(job, group);
+  std::vector<std::string> cgroups;
+  const std::chrono::seconds limit(job.request.pause_seconds);
+  for (const auto& [uid, pod] : pods) {
+    cgroups.push_back(pod_cgroup(pod));
+    context.paused_until[uid] = context.clock.mono() + limit + std::chrono::seconds(2);
+  }
+  auto paused = co_await job.step([copies, cgroups, limit, root = context.options.root_cgroup,
+                                   record = job.scratch.pause_record()]() -> Result<std::int64_t> {
+    MK_ASSIGN(const Cgroups tree, Cgroups::detect(root));
+    std::vector<std::string> freezers;
+    freezers.reserve(cgroups.size());
+    for (const std::string& cgroup : cgroups) freezers.push_back(tree.freezer_file(cgroup));
+    const auto began = std::chrono::steady_clock::now();
+    MK_TRY(run_paused(freezers, limit, record, [&copies](StagedCopy::Deadline deadline) -> Result<void> {
+      for (const auto& copy : copies) MK_TRY(copy->finish(deadline));
+      return ok();
+    }));
+    return cgroups.empty()
+               ? 0
+               : std::chrono::ceil<std::chrono::milliseconds>(std::chrono::steady_clock::now() - began)
+                     .count();
+  });
+  for (const auto& [uid, pod] : pods) context.paused_until[uid] = context.clock.mono();
+  for (const auto& [uid, pod] : running_users(job, group))
+    if (!pods.contains(uid))
+      co_return Error(Reason::kConflict, "pod " + pod.key().str() + " started during the pause");
+  co_return paused;
+}
+
+// Replaces the live snapshots of a group with snapshots of one instant, unless they are that already.
+rt::Task<Result<void>> make_consistent(VolumeJob& job, CaptureGroup group) {
+  StagedCopies copies;
+  for (const Capture* capture : group) copies.push_back(capture->copy);
+  MK_CO_ASSIGN(const bool has_changed, co_await job.step([copies]() -> Result<bool> {
+    bool found = false;
+    for (const auto& copy : copies) {
+      MK_ASSIGN(const bool changed, copy->find_changes());
+      found = found || changed;
+    }
+    return found;
+  }));
+  if (!has_changed && restic::can_confine()) co_return ok();
+  if (has_changed && job.request.action == restic::NodeJob::Action::kSaveUnused)
+    co_return Error(Reason::kConflict, "a program outside its pods writes to the volume");
+  MK_CO_TRY(co_await job.step([copies] { return copy_while_running(copies); }));
+  MK_CO_ASSIGN(const std::int64_t paused_ms, co_await copy_while_paused(job, group, copies));
+  for (Capture* capture : group) {
+    capture->outcome.paused_ms = paused_ms;
+    if (capture->copy->differs() || capture->outcome.base.empty())
+      MK_CO_TRY(co_await save_staged(job, *capture));
+  }
+  co_return ok();
+}
+
+rt::Task<Result<void>> capture_group(VolumeJob& job, CaptureGroup group) {
+  for (Capture* capture : group) {
+    job.current = capture->item.volume;
+    auto copy = co_await begin_capture(job, capture->volume);
+    copy.ok() ? (void)(capture->copy = *copy) : capture->fail(copy.error());
+  }
+  for (Capture* capture : group) {
+    if (!capture->copy || !restic::can_confine()) continue;
+    if (const auto saved = co_await save_live(job, *capture); !saved.ok()) capture->fail(saved.error());
+  }
+  std::erase_if(group, [](const Capture* each) { return !each->copy; });
+  co_return group.empty() ? ok() : co_await make_consistent(job, group);
+}
+
+rt::Task<Result<void>> save_group(VolumeJob& job, CaptureGroup group) {
+  ContainerRuntime& runtime = *job.context.runtime.containers;
+  std::vector<std::string> problems;
+  const auto note = [&problems](const Result<void>& result) {
+    if (!result.ok()) problems.push_back(result.error().message());
+  };
+  const auto pods = running_users(job, group);
+  for (const auto& [uid, pod] : pods) note(co_await run_backup_hook(runtime, pod, HookPhase::kPre));
+  note(co_await capture_group(job, group));
+  for (const auto& [uid, pod] : pods) note(co_await run_backup_hook(runtime, pod, HookPhase::kPost));
+  for (Capture* capture : group) {
+    restic::Outcome& outcome = capture->outcome;
+    if (capture->copy) {
+      outcome.is_sparse = capture->copy->is_sparse();
+      if (!problems.empty())
+        (outcome.snapshot.empty() ? outcome.error : outcome.inconsistency) = join(problems, "; ");
+    }
+    capture->copy = nullptr;
+    MK_CO_TRY(co_await job.channel.send(outcome));
+    MK_CO_TRY(co_await job.step([scratch = job.scratch, name = capture->item.volume] {
+      return scratch.remove(BackupScratch::Kind::kStaging, name);
+    }));
+  }
+  co_return ok();
+}
+
+}  // namespace
+
+rt::Task<Result<void>> save_volumes(VolumeJob& job, std::vector<restic::JobItem> items) {
+  std::erase_if(job.context.paused_until,
+                [&job](const auto& entry) { return job.pods.by_uid(entry.first) == nullptr; });
+  std::vector<Capture> captures;
+  for (const restic::JobItem& item : items) {
+    restic::Outcome outcome{item.volume};
+    const auto volume = co_await job.volume(item.volume);
+    if (!volume.ok())
+      outcome.error = volume.error().message();
+    else if (api::volume::data_node(*volume) != job.context.options.node_name)
+      outcome.error = "the volume is not on this node";
+    else if (job.request.action == restic::NodeJob::Action::kSaveUnused)
+      for (const api::Object& pod : job.users(*volume)) outcome.users.emplace_back(pod.uid());
+    if (outcome.error.empty() && outcome.users.empty())
+      captures.push_back({item, *volume, std::move(outcome)});
+    else
+      MK_CO_TRY(co_await job.channel.send(std::move(outcome)));
+  }
+  for (CaptureGroup& group : group_by_pods(job, captures))
+    MK_CO_TRY(co_await save_group(job, std::move(group)));
+  co_return ok();
+}
+
+std::string images_fingerprint(const ImageStore& images) {
+  return sha256_digest(join(images.imported_files(), "\n"));
+}
+
+rt::Task<Result<void>> save_images(VolumeJob& job, restic::JobItem item, restic::Outcome& outcome) {
+  const KubeletOptions& options = job.context.options;
+  const restic::BackupRequest request{
+      options.data_dir, job.context.runtime.images->imported_files(), options.node_name, {job.request.tag}};
+  if (request.paths.empty()) co_return ok();
+  outcome.fingerprint = images_fingerprint(*job.context.runtime.images);
+  MK_CO_ASSIGN(const restic::Restic program, co_await job.open(item));
+  MK_CO_ASSIGN(const restic::Saved saved,
+               co_await job.step([program, request] { return program.backup(request); }));
+  if (!saved.unread.empty()) co_return Error(Reason::kInternalError, saved.unread);
+  take_snapshot(outcome, saved);
+  co_return ok();
+}
+
+}  // namespace mk::kubelet

@@ -1,0 +1,42 @@
+#include "backup/scratch.h"
+
+#include <sys/stat.h>
+
+#include "files/fs.h"
+#include "files/open_below.h"
+#include "mk/base/files.h"
+#include "mk/base/ids.h"
+#include "mk/base/real_path.h"
+
+namespace mk::kubelet {
+
+// The name is random, so that no volume's pathPattern can choose it.
+Result<std::string> BackupScratch::create(Kind kind, const std::string& volume, int parent) const {
+  const std::string record = records(kind) + "/" + volume,
+                    base = real_path(descriptor_path(parent)) + "/.mk-backup-";
+  std::string path = read_file(record).value_or("");
+  if (!path.starts_with(base) || !file_exists(path)) {
+    MK_TRY(remove(kind, volume));
+    path = base + random_token(16);
+    MK_TRY(make_dirs(records(kind), 0700));
+    MK_TRY(write_file(record, path, 0600));
+    if (::mkdir(path.c_str(), 0700) != 0) return sys_error("create", path);
+  }
+  return path;
+}
+
+// The mark goes first, so that the rest of an interrupted removal does not pass for a download.
+Result<void> BackupScratch::remove(Kind kind, const std::string& volume) const {
+  const std::string record = records(kind) + "/" + volume, path = read_file(record).value_or("");
+  if (path.find("/.mk-backup-") != std::string::npos) {
+    if (file_exists(path + kDownloadedMark)) MK_TRY(write_file(path + kDownloadedMark, ""));
+    MK_TRY(remove_tree(path));
+  }
+  return remove_tree(record);
+}
+
+std::vector<std::string> BackupScratch::volumes(Kind kind) const {
+  return names_in(records(kind));
+}
+
+}  // namespace mk::kubelet

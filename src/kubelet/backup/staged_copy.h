@@ -1,0 +1,83 @@
+#pragma once
+
+#include <sys/stat.h>
+
+#include <atomic>
+#include <chrono>
+#include <map>
+#include <string>
+#include <unordered_set>
+
+#include "mk/base/result.h"
+#include "mk/base/unique_fd.h"
+
+namespace mk::kubelet {
+
+// Captures one instant of a directory that others write to, with space only for the files that change.
+//
+// The caller calls begin(), and lets restic save the directory as it is. update() then builds a tree with the
+// same entries in `staging`/data. A file that has changed since begin() is copied. Any other is a placeholder
+// without content, which restic takes from the first snapshot because its size and time are the same. The
+// last update() runs while the writers are paused. No method follows a link in the source, and all of them
+// block.
+class StagedCopy {
+ public:
+  using Deadline = std::chrono::steady_clock::time_point;
+
+  // `staging` is an empty, private directory on the source's file system. A change is noticed by its ctime,
+  // and `slack` covers coarse timestamps and writes that were under way.
+  StagedCopy(UniqueFd source, std::string staging, const std::atomic<bool>& stop,
+             std::chrono::nanoseconds slack)
+      : source_(std::move(source)), staging_(std::move(staging)), stop_(stop), slack_(slack) {}
+
+  int source() const { return source_.get(); }
+  const std::string& staging() const { return staging_; }
+  bool is_sparse() const { return is_sparse_; }
+
+  Result<void> begin();
+  // Has anything changed since begin()? This also renews the ctime of each changed file: writes through a
+  // memory mapping may not have, and restic would not read the file at the next backup.
+  Result<bool> find_changes();
+  // Before the first update(): there is no first snapshot, so all files are copied.
+  void copy_all() { uses_placeholders_ = false; }
+  bool uses_placeholders() const { return uses_placeholders_; }
+  Result<void> update();
+  // The writers must be paused. kTimeout: the deadline has passed.
+  Result<void> finish(Deadline deadline);
+  // An update has seen a change since begin().
+  bool differs() const { return differs_; }
+  // `path` begins with "/data".
+  bool is_placeholder(std::string_view path) const {
+    return placeholders_.contains(std::hash<std::string_view>()(path));
+  }
+
+ private:
+  struct Entry;
+  using Time = std::chrono::nanoseconds;
+
+  Result<Time> kernel_time() const;
+  Result<void> check_progress() const;
+  bool has_changed(const struct stat& info) const;
+  Result<bool> scan(int directory, const std::string& path, bool touches);
+  Result<void> copy_round(bool flushes);
+  Result<void> copy_directory(int directory, const std::string& path);
+  Result<void> copy_entry(const Entry& entry);
+  Result<void> copy_regular(const Entry& entry, bool is_placeholder);
+  Result<void> copy_content(int from, int to, const std::string& path);
+
+  const UniqueFd source_;
+  const std::string staging_;
+  const std::atomic<bool>& stop_;
+  const Time slack_;
+  Time since_{};  // an entry with this ctime or a later one has changed
+  Deadline deadline_ = Deadline::max();
+  dev_t device_ = 0;
+  std::int64_t space_ = 0;  // the bytes that may still be written
+  bool is_sparse_ = false, uses_placeholders_ = true, is_first_round_ = true, differs_ = false;
+  // Hashes of the directories' paths and inodes. The files of a renamed directory keep their ctime.
+  std::unordered_set<std::size_t> directories_, next_directories_;
+  std::unordered_set<std::size_t> placeholders_;  // hashes of paths
+  std::map<ino_t, std::string> linked_;           // the first path of each file with hard links
+};
+
+}  // namespace mk::kubelet
