@@ -33,6 +33,8 @@ add_subdirectory(instance)
 add_subdirectory(snapshots)
 # floor 7
 add_subdirectory(migration)
-add_subdirectory(node)
+add_subdirectory(backup)
 # floor 8
+add_subdirectory(node)
+# floor 9
 add_subdirectory(cmd)

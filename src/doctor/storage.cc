@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "mk/api/longhorn.h"
+#include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "rules.h"
 
@@ -65,13 +66,22 @@ void examine_local_volumes(const Cluster& cluster, Findings& out) {
                claim = api::str(volume, "spec.claimRef.name");
     const std::string subject = fmt::format("volume claim {}/{}", ns, claim);
     const auto found = is_ready.find(node);
-    if (cluster.lists.contains("nodes") && (found == is_ready.end() || !found->second)) {
+    const auto backup = entry(volume, "metadata.annotations", kLastBackup);
+    if (const auto mode = entry(volume, "metadata.annotations", kRestore); !mode.empty()) {
+      out.push_back({subject,
+                     fmt::format("its data is being {}, and new pods wait for it",
+                                 mode == kRestoreMove ? "moved" : "restored"),
+                     "mk volume list", "VolumeRestoring"});
+    } else if (cluster.lists.contains("nodes") && (found == is_ready.end() || !found->second)) {
       out.push_back(
           {subject,
-           fmt::format(
-               "its only copy is on node {}, which is {}. A local volume never moves, so its pods wait. "
-               "If the machine is lost, delete the claim and its pods to start empty elsewhere",
-               node, found == is_ready.end() ? "not in the cluster" : "not Ready"),
+           fmt::format("its only copy is on node {}, which is {}. A local volume does not move by itself, so "
+                       "its pods wait. "
+                       "If the machine is lost, {}",
+                       node, found == is_ready.end() ? "not in the cluster" : "not Ready",
+                       backup.empty()
+                           ? "delete the claim and its pods to start empty elsewhere"
+                           : fmt::format("delete its Node and run `mk backup restore --node {}`", node)),
            fmt::format("systemctl start mk    # on {}", node), "VolumeNodeUnavailable"});
     } else if (entry(volume, "metadata.annotations", kLocalPathData) == kDataMissing) {
       const auto local = api::str(volume, "spec.local.path");
@@ -81,8 +91,12 @@ void examine_local_volumes(const Cluster& cluster, Findings& out) {
                "its directory {} is missing on node {}, so its pods wait. Mount the disk that has it, or "
                "copy the data there from the former disk or a backup",
                local.empty() ? api::str(volume, "spec.hostPath.path") : local, node),
-           fmt::format("mk kubectl annotate --overwrite pv {} {}={}    # only if the data is lost for good",
-                       name_of(volume), kLocalPathData, kDataStartEmpty),
+           !backup.empty()
+               ? fmt::format("mk backup restore --node {}    # if that disk is lost; the backup is from {}",
+                             node, backup)
+               : fmt::format(
+                     "mk kubectl annotate --overwrite pv {} {}={}    # only if the data is lost for good",
+                     name_of(volume), kLocalPathData, kDataStartEmpty),
            "VolumeDataMissing"});
     }
   }

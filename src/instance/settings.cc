@@ -426,6 +426,25 @@ std::vector<Setting> snapshot_settings() {
   };
 }
 
+std::vector<Setting> backup_settings() {
+  return {
+      Setting("backup-destination", &Options::backup_destination,
+              "turns on backups of the cluster, its volumes and its imported images: a directory, "
+              "sftp://USER@HOST/PATH or s3://BUCKET/FOLDER"),
+      Setting("backup-schedule-cron", &Options::backup_schedule_cron,
+              "cron schedule of backups; empty: only on request"),
+      Setting("backup-retention", &Options::backup_retention, "number of backups to keep; 0 keeps all"),
+      Setting("backup-password-file", &Options::backup_password_file,
+              "file with the password of the backups (default: the one that `mk backup password` prints)"),
+      Setting("backup-pause-seconds", &Options::backup_pause_seconds,
+              "longest pause of a pod for a consistent backup; 0 pauses no pod"),
+      Setting("backup-bandwidth", &Options::backup_bandwidth,
+              "KiB per second for backups and restores; 0 is unlimited"),
+      Setting("backup-ssh-config", &Options::backup_ssh_config,
+              "ssh_config file for an SFTP destination (default: root's)"),
+  };
+}
+
 std::vector<Setting> s3_settings() {
   return {
       Setting("s3", &S3Settings::on, "save snapshots to an S3 bucket too").k3s_name("etcd-s3"),
@@ -505,6 +524,7 @@ const std::vector<SettingGroup>& setting_groups() {
       {"Audit", "server", audit_settings()},
       {"Snapshots", "server", snapshot_settings()},
       {"Snapshots in S3", "server", s3_settings()},
+      {"Backups", "server", backup_settings()},
       {"Recovery", "server", recovery_settings()},
   };
   return groups;

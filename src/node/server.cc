@@ -2,6 +2,7 @@
 
 #include "account_key_keeper.h"
 #include "admin_kubeconfig.h"
+#include "api_options.h"
 #include "authority_keeper.h"
 #include "closed_folders.h"
 #include "cluster_network.h"
@@ -19,12 +20,13 @@
 #include "mk/api/resource.h"
 #include "mk/apiserver/node_names.h"
 #include "mk/apiserver/server.h"
+#include "mk/backup/backup.h"
+#include "mk/backup/service.h"
 #include "mk/base/argument.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/base/user_namespace.h"
-#include "mk/base/version.h"
 #include "mk/instance/cluster_copy.h"
 #include "mk/instance/cluster_secrets.h"
 #include "mk/instance/disabled.h"
@@ -68,13 +70,6 @@ std::string time_of(std::int64_t seconds) {
   return rt::format_time(rt::WallTime(std::chrono::seconds(seconds)));
 }
 
-Result<void> read_api_arguments(const instance::Options& options, apiserver::AuditOptions& audit,
-                                apiserver::AccessOptions& access) {
-  return apiserver::read_arguments(
-      options.kube_apiserver_arg, audit, access,
-      options.cis() ? apiserver::Defaults::kCisBenchmark : apiserver::Defaults::kKubernetes);
-}
-
 class ServerRole : public instance::Role {
  public:
   ServerRole(instance::Process& process, instance::Options options)
@@ -92,6 +87,7 @@ class ServerRole : public instance::Role {
   rt::Task<Result<void>> start_api();
   rt::Task<Result<void>> publish_ports();
   rt::Task<Result<void>> start_snapshots();
+  rt::Task<Result<void>> start_backups();
   rt::Task<Result<void>> share_settings();
   rt::Task<Result<void>> start_leader_work();
   rt::Task<Result<void>> start_node();
@@ -136,6 +132,7 @@ class ServerRole : public instance::Role {
   std::unique_ptr<EncryptedStore> encrypted_;  // before store_, for the API
   std::unique_ptr<Encryption> encryption_;
   std::unique_ptr<snapshots::SnapshotKeeper> snapshots_;
+  std::unique_ptr<backup::Service> backups_;
   std::unique_ptr<ServerFlags> flags_;
   TokenKeeper tokens_{process_, files_, options_.data_dir};
   RevocationKeeper revocations_{process_, options_.paths()};
@@ -160,6 +157,7 @@ class ServerRole : public instance::Role {
 Result<void> ServerRole::prepare() {
   access_ = {};
   instance::check_disabled(options_);
+  MK_TRY(as_setting(backup::check_settings(options_)));
   node_name_ = snapshots::node_name_of(options_);
   MK_ASSIGN(const auto saving, offline::parse_saving(options_.offline_state));
   if (!options_.disable_agent && !node_)
@@ -235,32 +233,11 @@ apiserver::Certificates ServerRole::certificates() const {
 }
 
 apiserver::ServerOptions ServerRole::server_options() {
-  apiserver::ServerOptions out;
-  out.static_dir = options_.paths().static_files();
+  apiserver::ServerOptions out = api_options(options_, network_);
   static_cast<apiserver::Certificates&>(out) = certificates();
-  out.bind_address = options_.bind_address;
-  out.port = options_.https_listen_port;
-  out.memory_limit = options_.memory_limit;
-  out.list_limits = api::ListLimits::parse(options_.list_limit).value();  // the settings have checked it
-  out.memory_meter = make_memory_meter();
   out.advertise_address = own_.advertised;
-  out.cluster_cidr = network_.cluster;
-  out.service_cidr = network_.service;
-  out.cluster_dns = network_.cluster_dns;
-  out.creates_dns_service = !instance::is_disabled(options_, "coredns");
-  out.cluster_domain = options_.cluster_domain;
-  out.agent_settings = ClusterNetwork::of(options_).labels();
-  out.node_port_first = network_.node_port_first;
-  out.node_port_last = network_.node_port_last;
-  out.version = kVersion;
   out.audit = audit_;
   out.access = access_;
-  out.read_access = [this]() -> Result<apiserver::AccessOptions> {
-    apiserver::AuditOptions audit;
-    apiserver::AccessOptions access;
-    MK_TRY(read_api_arguments(options_, audit, access));
-    return access;
-  };
   out.service_account_keys = files_.account_keys.all();
   out.sealing_secret = files_.encryption_secret;
   out.join_tokens = &tokens_.tokens();
@@ -270,6 +247,9 @@ apiserver::ServerOptions ServerRole::server_options() {
   out.servers = group_.get();
   out.operations["snapshots"] = [keeper = snapshots_.get()](apiserver::OperationCall call) {
     return keeper->operate(std::move(call));
+  };
+  out.operations["backup"] = [this](apiserver::OperationCall call) {
+    return backup::operate(backups_.get(), std::move(call));
   };
   out.operations["encryption"] = [encryption = encryption_.get()](apiserver::OperationCall call) {
     return encryption->operate(std::move(call));
@@ -422,6 +402,7 @@ rt::Task<Result<void>> ServerRole::start() {
       {"API server", [this] { return start_api(); }, [this] { return stop_api(); }},
       {"host ports", [this] { return publish_ports(); }, [this] { return stop_if_created(rootless_); }},
       {"snapshots", [this] { return start_snapshots(); }, [this] { return snapshots_->stop(); }},
+      {"backups", [this] { return start_backups(); }, [this] { return backups_->stop(); }},
       {"shared settings", [this] { return share_settings(); }, [this] { return stop_sharing(); }},
       {"controllers", [this] { return start_leader_work(); },
        [this] { return stop_if_created(leader_work_); }},
@@ -433,6 +414,7 @@ rt::Task<Result<void>> ServerRole::start() {
 // The tasks use all components.
 rt::Task<> ServerRole::stop() {
   co_await tasks_.stop();
+  co_await stop_if_created(backups_);  // before the node, whose end would count as the failure of a job
   safe_mode_.forget_crashes();
   co_await manager_.stop();
 }
@@ -503,6 +485,12 @@ rt::Task<Result<void>> ServerRole::start_snapshots() {
   snapshots_->report_to(*admin_);
   api_->add_metrics([this] { return snapshots_->metrics(); });
   co_return ok();
+}
+
+rt::Task<Result<void>> ServerRole::start_backups() {
+  backups_ = backup::make_service({process_, options_, files_, *api_, *admin_, *snapshots_});
+  api_->add_metrics([this] { return backups_->metrics(); });
+  return backups_->start();
 }
 
 rt::Task<Result<void>> ServerRole::share_settings() {

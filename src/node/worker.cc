@@ -3,6 +3,7 @@
 #include "cluster_network.h"
 #include "kernel_settings.h"
 #include "mk/api/build_info.h"
+#include "mk/backup/backup.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
@@ -189,6 +190,10 @@ kubelet::KubeletOptions kubelet_options(const WorkerOptions& worker) {
   out.client_certificate = worker.client_certificate;
   out.resolv_conf = resolv_conf(options);
   out.version = kVersion;
+  if (!worker.alone)
+    out.backup_repository = [options](const std::string& name) {
+      return backup::repository_of(options, name);
+    };
   return out;
 }
 

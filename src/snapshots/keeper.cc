@@ -152,8 +152,10 @@ rt::Task<Result<Snapshot>> SnapshotKeeper::save(std::string kind, instance::Opti
   job.facts.compressed = options.snapshot_compress;
   const auto work = [job, copy, now = process_.now_seconds()] { return finish(job, copy, now); };
   MK_CO_ASSIGN(Snapshot saved, co_await process_.pool.run(work));
-  instance::set_health_note(instance::HealthNote::kSnapshot, "");
-  if (job.password == files_.token) (void)remove_tree(options_.paths().token_changed_mark());
+  if (options.snapshot_dir == options_.snapshot_dir) {  // that of a backup is not kept here
+    instance::set_health_note(instance::HealthNote::kSnapshot, "");
+    if (job.password == files_.token) (void)remove_tree(options_.paths().token_changed_mark());
+  }
   kLog.info("saved a snapshot", "name", saved.name, "bytes", saved.size, "revision", job.facts.revision);
   co_return saved;
 }

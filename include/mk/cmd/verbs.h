@@ -17,6 +17,8 @@ int token(std::vector<std::string> arguments);
 int nodes(std::vector<std::string> arguments);
 int members(std::vector<std::string> arguments);
 int snapshot(std::vector<std::string> arguments);
+int backups(std::vector<std::string> arguments);
+int volumes(std::vector<std::string> arguments);
 int secrets_encrypt(std::vector<std::string> arguments);
 int certificate(std::vector<std::string> arguments);
 int check(std::vector<std::string> arguments);

@@ -82,6 +82,11 @@ struct Options {
   int snapshot_retention = 5;
   bool snapshot_compress = false;
   S3Settings s3;
+  // backups of the whole site (mk/backup/service.h)
+  std::string backup_destination;  // "": there are none
+  std::string backup_schedule_cron = "0 */12 * * *";
+  std::string backup_password_file, backup_ssh_config;
+  int backup_retention = 30, backup_pause_seconds = 10, backup_bandwidth = 0;
   // Encryption of objects at rest, from the first start on; later it is switched by `mk secrets-encrypt`.
   bool secrets_encryption = false;
   std::vector<std::string> secrets_encryption_resources{"secrets"};

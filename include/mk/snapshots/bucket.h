@@ -36,6 +36,8 @@ class Bucket {
   Result<std::vector<Item>> list() const;
   Result<void> remove(const std::string& name) const;
   std::string location(const std::string& name) const;  // "s3://bucket/folder/name"
+  // With the credentials and the CA that open() has read.
+  const instance::S3Settings& settings() const { return settings_; }
   // Earlier releases did not normalize the folder, and stored "a//NAME" for "a/". This is that folder, if it
   // differs.
   std::optional<Bucket> verbatim_folder() const;

@@ -49,6 +49,7 @@ class Check : public instance::OneOff {
       tell(co_await check_containers());
     }
     tell(check_ports(options_));
+    if (!options_.witness) tell(check_restic(options_));
     if (!options_.witness) tell(check_room(options_.data_dir));
     tell(
         {check_clock(), check_name(options_.node_name.empty() ? instance::host_name() : options_.node_name)});

@@ -16,6 +16,7 @@
 #include "mk/kubelet/kubelet.h"
 #include "mk/kubelet/network_check.h"
 #include "mk/netlink/firewall.h"
+#include "mk/restic/restic.h"
 #include "mk/rt/process.h"
 
 namespace mk::node {
@@ -105,6 +106,15 @@ Findings check_programs(const kubelet::NodeRuntimeOptions& options) {
                       : Finding{Mark::kOk, program, found, ""});
   }
   return out;
+}
+
+Findings check_restic(const instance::Options& options) {
+  const auto version = restic::installed_version();
+  if (version.ok()) return {{Mark::kOk, "restic", rt::find_program("restic"), ""}};
+  if (options.backup_destination.empty() && options.join.empty()) return {};
+  return {{options.backup_destination.empty() ? Mark::kNote : Mark::kMissing, "restic",
+           "0.14 or later is not installed; backups and moves of volumes need it",
+           install_command("restic")}};
 }
 
 Finding check_rules(IpFamily family) {

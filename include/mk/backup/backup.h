@@ -1,0 +1,35 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "mk/api/json.h"
+#include "mk/instance/options.h"
+#include "mk/restic/restic.h"
+
+// What needs no running server. All functions block.
+namespace mk::backup {
+
+// kInvalid: a backup setting is malformed. The destination is not contacted.
+Result<void> check_settings(const instance::Options& options);
+
+// A repository of the destination, without its password.
+Result<restic::Repository> repository_of(const instance::Options& options, const std::string& name);
+
+// Returns the password, and records that the operator has seen it.
+Result<std::string> show_password(const instance::Options& options);
+
+// The oldest first, with number, time, server, volumes, bytes and problems.
+Result<api::JsonArray> list_backups(const instance::Options& options);
+
+// Selects the newest backup that fits.
+struct Choice {
+  std::int64_t number = 0;  // 0: any
+  std::string until;        // RFC 3339 in UTC; "": any time
+};
+
+// Restores the settings and the cluster's state while mk is stopped. The next start restores volumes and
+// images. Prints what it does, and returns the exit code.
+int restore_site(instance::Options options, const Choice& choice);
+
+}  // namespace mk::backup

@@ -1,0 +1,142 @@
+#include <catch2/catch.hpp>
+#include <random>
+
+#include "destination.h"
+#include "manifest.h"
+#include "mk/base/files.h"
+#include "mk/base/temp_dir.h"
+#include "mk/pki/sha256.h"
+#include "repository_access.h"
+
+using namespace mk;
+using namespace mk::backup;
+
+namespace {
+
+std::string id_of(std::string_view bytes) {
+  pki::Sha256 hash;
+  hash.update(bytes);
+  return hash.hex();
+}
+
+std::string parts_of(std::string_view text) {
+  const auto parsed = DestinationAddress::parse(text);
+  return parsed.ok() ? parsed->host + "|" + parsed->port + "|" + parsed->path : "refused";
+}
+
+Manifest backup_of(const std::string& cluster, const std::string& inconsistency) {
+  return {.cluster = cluster,
+          .entries = {{.repository = "volumes/a", .snapshot = "0123abcd", .inconsistency = inconsistency}}};
+}
+
+}  // namespace
+
+TEST_CASE("a destination has the spellings of restic and of other programs") {
+  CHECK(parts_of(" /mnt/my disk/ ") == "||/mnt/my disk");
+  CHECK(parts_of("file:///mnt/usb") == "||/mnt/usb");
+  CHECK(parts_of("sftp://me@nas/srv/mk") == "me@nas||/srv/mk");
+  CHECK(parts_of("sftp://me@nas:2222//srv/mk") == "me@nas|2222|/srv/mk");
+  CHECK(parts_of("sftp://me@[fd00::1]:22/~/mk") == "me@[fd00::1]|22|mk");
+  CHECK(parts_of("sftp:nas:backups/mk") == "nas||backups/mk");
+  CHECK(parts_of("s3://bucket") == "bucket||");
+  CHECK(parts_of("s3://bucket//a//b/") == "bucket||a/b");
+  for (const char* text :
+       {"", "mnt/usb", "s3://", "s3:host/bucket", "s3://b/../c", "sftp://nas", "sftp://me:secret@nas/mk",
+        "sftp://-oProxyCommand=x/mk", "sftp://nas/a\"b", "sftp://nas/a\nrm b", "rest:http://host/"})
+    CHECK(parts_of(text) == "refused");
+  CHECK(DestinationAddress::parse("sftp://me:secret@nas/mk").error().message().find("secret") ==
+        std::string::npos);
+}
+
+TEST_CASE("no accepted remote destination has a character that sftp or ssh would interpret") {
+  const char* pieces[] = {"sftp:", "sftp://", "s3://", "/",  ":", "@",  "nas", "22", "[", "]",
+                          "-",     "~",       " ",     "\"", "'", "\\", "\n",  "*",  "é"};
+  std::mt19937 random(1);
+  int accepted = 0;
+  for (int round = 0; round < 20000; ++round) {
+    std::string text = pieces[random() % 3];
+    for (auto count = random() % 7; count > 0; --count)
+      text += pieces[3 + random() % (std::size(pieces) - 3)];
+    const auto parsed = DestinationAddress::parse(text);
+    if (!parsed.ok()) continue;
+    ++accepted;
+    if ((parsed->host + parsed->port + parsed->path).find_first_of("\"'\\\n*") != std::string::npos ||
+        parsed->host.find(' ') != std::string::npos)
+      FAIL(text);
+  }
+  CHECK(accepted > 100);
+}
+
+TEST_CASE("a node reads and adds to the repositories of its job, and can change nothing else") {
+  using Action = restic::NodeJob::Action;
+  const TempDir root;
+  const auto store = make_directory_store(root.path());
+  const std::string old = id_of("old"), added = id_of("added");
+  for (const std::string repository : {"site", "volumes/own", "volumes/own2"}) {
+    for (const std::string type : {"/data", "/index", "/keys", "/locks", "/snapshots"}) {
+      REQUIRE(make_dirs(root.path() + "/" + repository + type).ok());
+      REQUIRE(
+          store->write(repository + type + (type == "/data" ? "/" + old.substr(0, 2) : "") + "/" + old, "old")
+              .ok());
+    }
+    REQUIRE(store->write(repository + "/config", "config").ok());
+  }
+  restic::NodeJob job{Action::kSave, {{"pv", "volumes/own", "password"}}};
+  const auto ask = [&](const char* method, const std::string& path, const char* body = "",
+                       const char* range = "") {
+    return *serve_repository(*store, job, {method, path, range, body});
+  };
+  CHECK(ask("GET", "volumes/own/config").body == "config");
+  CHECK(ask("GET", "volumes/own/data/" + old, "", "bytes=1-9").body == "ld");
+  CHECK(ask("GET", "volumes/own/data/" + old, "", "bytes=9-").status == 416);
+  CHECK(ask("GET", "volumes/own/index/").body == R"([{"name":")" + old + R"(","size":3}])");
+  CHECK(ask("GET", "volumes/own/index/" + added).status == 404);
+  CHECK(ask("POST", "volumes/own/data/" + added, "added").status == 200);
+  CHECK(ask("POST", "volumes/own/data/" + old, "added").status == 400);
+  CHECK(ask("DELETE", "volumes/own/locks/" + old).status == 200);
+
+  for (const char* method : {"GET", "HEAD", "POST", "DELETE"})
+    for (const std::string& path : std::vector<std::string>{
+             "site/config", "site/keys/", "site/snapshots/" + old, "volumes/own2/data/" + old,
+             "volumes/own/../own2/config", "volumes/own/../../site/keys/" + old, "volumes/own/keys/..",
+             "volumes/own/../" + old, "volumes/own/", "volumes/", ""})
+      CHECK(ask(method, path, "old").status == 403);
+  for (const std::string type : {"data/", "index/", "keys/", "snapshots/"})
+    CHECK(ask("DELETE", "volumes/own/" + type + old).status == 403);
+  CHECK(ask("POST", "volumes/own/config", "added").status == 403);
+  CHECK(ask("POST", "volumes/own/keys/" + added, "added").status == 403);
+  job.action = Action::kRestore;
+  CHECK(ask("GET", "volumes/own/data/" + old).body == "old");
+  CHECK(ask("POST", "volumes/own/index/" + added, "added").status == 403);
+}
+
+TEST_CASE("a repository's password tells nothing of the others") {
+  const Destination destination = Destination::temporary("/backups", "secret");
+  CHECK(destination.password_of("site") == "secret");
+  CHECK(destination.password_of("volumes/a") == id_of("secret/volumes/a"));
+}
+
+TEST_CASE("retention spares other clusters' backups and the last consistent one") {
+  using Indexes = std::set<std::size_t>;
+  const std::vector<Manifest> all{backup_of("other", ""), backup_of("former", ""), backup_of("own", ""),
+                                  backup_of("own", "torn"), backup_of("own", "torn")};
+  CHECK(expired_backups(all, {"own", "former"}, 1) == Indexes{1, 3});
+  CHECK(expired_backups(all, {"own", "former"}, 3) == Indexes{1});
+  CHECK(expired_backups(all, {"own"}, 3).empty());
+  CHECK(expired_backups(all, {"own", "former"}, 0).empty());
+}
+
+TEST_CASE("a manifest is read as it was written, and one with a foreign path or a newer format is refused") {
+  Manifest manifest = backup_of("own", "torn");
+  manifest.number = 7;
+  manifest.excluded = {"uid"};
+  manifest.entries[0].is_sparse = true;
+  manifest.entries[0].claim_object = api::JsonObject{{"kind", "PersistentVolumeClaim"}};
+  api::Json json = manifest.to_json();
+  CHECK(Manifest::from_json(json)->to_json() == json);
+  api::set(json, "format", 2);
+  CHECK(!Manifest::from_json(json).ok());
+  for (const char* repository : {"site", "volumes/..", "volumes/a/../../site", "volumes/a\"", "other/a", ""})
+    CHECK(!Entry::from_json(Entry{.repository = repository}.to_json()).ok());
+  CHECK(!Entry::from_json(Entry{.repository = "volumes/a", .snapshot = "--help"}.to_json()).ok());
+}

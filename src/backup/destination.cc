@@ -1,0 +1,255 @@
+#include "destination.h"
+
+#include <fmt/core.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+
+#include <algorithm>
+
+#include "mk/api/cron.h"
+#include "mk/api/encoding.h"
+#include "mk/backup/backup.h"
+#include "mk/base/files.h"
+#include "mk/base/strings.h"
+#include "mk/pki/sha256.h"
+#include "mk/snapshots/bucket.h"
+
+namespace mk::backup {
+namespace {
+
+constexpr char kSameDiskMark[] = "/.mk-backup";
+constexpr std::uint64_t kDestinationFreeMin = 64 << 20;
+
+// Such text needs no quoting for ssh, sftp and restic. Other bytes of UTF-8 are allowed.
+bool has_only(std::string_view text, std::string_view signs) {
+  return std::ranges::all_of(text, [signs](char c) {
+    return static_cast<unsigned char>(c) >= 0x80 || std::isalnum(static_cast<unsigned char>(c)) != 0 ||
+           signs.find(c) != std::string_view::npos;
+  });
+}
+
+// The value is not repeated, because it may contain a password.
+Error bad_destination(std::string_view why) {
+  return Error(Reason::kInvalid, fmt::format("--backup-destination {}", why));
+}
+
+// Accepts restic's two forms, and the one of other programs, in which the path is absolute.
+Result<DestinationAddress> parse_sftp(std::string_view text) {
+  DestinationAddress out{DestinationAddress::Kind::kSftp};
+  const bool is_url = text.starts_with("//");
+  if (is_url) text.remove_prefix(2);
+  const auto bracket = text.find(']'),
+             host_end =
+                 text.find_first_of(is_url ? ":/" : ":", bracket == std::string_view::npos ? 0 : bracket);
+  out.host = text.substr(0, host_end);
+  text.remove_prefix(out.host.size());
+  if (text.starts_with(':')) {
+    text.remove_prefix(1);
+    if (is_url) out.port = text.substr(0, text.find('/'));
+    text.remove_prefix(out.port.size());
+  }
+  if (text.starts_with("//") || text.starts_with("/~/")) text.remove_prefix(1);
+  if (text.starts_with("~/")) text.remove_prefix(2);
+  out.path = text;
+  const auto port = parse_int(out.port).value_or(0);
+  if (!out.port.empty() && (port < 1 || port > 65535))
+    return bad_destination("has no valid port; SFTP takes a key, and no password");
+  const std::string_view name = std::string_view(out.host).substr(out.host.rfind('@') + 1);
+  if (name.empty() || name.starts_with('-') || out.host.starts_with('-') || !has_only(out.host, "@.-_[]:") ||
+      out.path.empty() || out.path.starts_with('-'))
+    return bad_destination("must have the form sftp://USER@HOST/PATH or sftp://USER@HOST:PORT/PATH");
+  if (!has_only(out.path, "/.-_+@ "))
+    return bad_destination("may have only letters, digits, spaces and /.-_+@ in an SFTP path");
+  return out;
+}
+
+dev_t device_of(const std::string& path) {
+  struct stat info {};
+  return ::stat(path.c_str(), &info) == 0 ? info.st_dev : 0;
+}
+
+Result<restic::Repository> bucket_repository(const instance::S3Settings& s3, const std::string& scratch) {
+  restic::Repository out{fmt::format("s3:{}://{}/{}{}{}", s3.insecure ? "http" : "https", s3.endpoint,
+                                     s3.bucket, s3.folder.empty() ? "" : "/", s3.folder),
+                         ""};
+  out.flags = {"--option=s3.region=" + s3.region};
+  if (!s3.bucket_lookup_type.empty())
+    out.flags.push_back("--option=s3.bucket-lookup=" + to_lower(s3.bucket_lookup_type));
+  out.variables = {"AWS_ACCESS_KEY_ID=" + s3.access_key, "AWS_SECRET_ACCESS_KEY=" + s3.secret_key,
+                   "AWS_SESSION_TOKEN=" + s3.session_token};
+  if (s3.skip_ssl_verify) out.flags.emplace_back("--insecure-tls");
+  if (s3.ca_pem.empty()) return out;
+  const std::string file = scratch + "/s3-ca.crt";
+  MK_TRY(make_dirs(scratch, 0700));
+  if (read_file(file).value_or("") != s3.ca_pem) MK_TRY(write_file(file, s3.ca_pem, 0600));
+  out.flags.push_back("--cacert=" + file);
+  return out;
+}
+
+}  // namespace
+
+Result<DestinationAddress> DestinationAddress::parse(std::string_view text) {
+  text = trim(text);
+  while (text.size() > 1 && text.ends_with('/')) text.remove_suffix(1);
+  if (text.starts_with("file://")) text.remove_prefix(7);
+  if (text.starts_with('/')) return DestinationAddress{Kind::kDirectory, "", "", std::string(text)};
+  if (text.starts_with("sftp:")) return parse_sftp(text.substr(5));
+  if (!text.starts_with("s3://"))
+    return bad_destination(
+        "must be the absolute path of a directory, sftp://USER@HOST/PATH or s3://BUCKET/FOLDER");
+  auto parts = split(text.substr(5), '/');
+  DestinationAddress out{Kind::kS3, std::string(parts.front())};
+  std::erase(parts, "");
+  if (out.host.empty() || !has_only(out.host, ".-_") ||
+      std::ranges::count(parts, "..") + std::ranges::count(parts, ".") > 0)
+    return bad_destination("must have the form s3://BUCKET/FOLDER; --s3-endpoint names the server");
+  out.path = join({parts.begin() + 1, parts.end()}, "/");
+  if (!has_only(out.path, "/.-_+@ "))
+    return bad_destination("may have only letters, digits, spaces and /.-_+@ in a folder of a bucket");
+  return out;
+}
+
+Result<Destination> Destination::open(const instance::Options& options, std::string password,
+                                      const std::string& scratch) {
+  if (options.backup_destination.empty())
+    return Error(Reason::kInvalid, "backups are off; set --backup-destination on a server");
+  MK_ASSIGN(const DestinationAddress address, DestinationAddress::parse(options.backup_destination));
+  Destination out;
+  if (address.kind == DestinationAddress::Kind::kDirectory) {
+    out = temporary(address.path, "");
+  } else if (address.kind == DestinationAddress::Kind::kSftp) {
+    std::vector<std::string> ssh{"-oBatchMode=yes", "-oConnectTimeout=20", "-oServerAliveInterval=20"};
+    if (!address.port.empty()) ssh.push_back("-oPort=" + address.port);
+    if (!options.backup_ssh_config.empty()) ssh.push_back("-F" + options.backup_ssh_config);
+    const std::string host = replace_all(replace_all(address.host, "[", ""), "]", "");
+    out.root_ = {"sftp:destination:" + address.path,
+                 "",
+                 {fmt::format("--option=sftp.command=ssh {} {} -s sftp", join(ssh, " "), host)}};
+    out.store_ = make_sftp_store(std::move(ssh), address.host, address.path, scratch);
+  } else {
+    instance::S3Settings s3 = options.s3;
+    s3.bucket = address.host;
+    s3.folder = address.path;
+    MK_ASSIGN(const snapshots::Bucket bucket, snapshots::Bucket::open(s3));
+    MK_ASSIGN(out.root_, bucket_repository(bucket.settings(), scratch));
+    out.store_ = make_bucket_store(std::move(s3), scratch);
+  }
+  out.text_ = options.backup_destination;
+  out.data_dir_ = options.data_dir;
+  out.root_.password = std::move(password);
+  return out;
+}
+
+Destination Destination::temporary(const std::string& directory, std::string password) {
+  Destination out;
+  out.text_ = out.directory_ = directory;
+  out.root_ = {"local:" + directory, std::move(password)};
+  out.store_ = make_directory_store(directory);
+  return out;
+}
+
+std::string Destination::password_of(const std::string& name) const {
+  if (name == kSiteRepository) return root_.password;
+  pki::Sha256 hash;
+  hash.update(root_.password + "/" + name);
+  return hash.hex();
+}
+
+restic::Repository Destination::repository(const std::string& name) const {
+  return {root_.location + "/" + name, password_of(name), root_.flags, root_.variables};
+}
+
+Result<bool> Destination::has(const std::string& name) const {
+  const auto config = store_->read(name + "/config");
+  if (config.ok() || config.error().is(Reason::kNotFound)) return config.ok();
+  return config.error();
+}
+
+Result<void> Destination::check_writable() const {
+  if (directory_.empty()) return ok();
+  const dev_t device = device_of(directory_ + "/.");
+  if (device == 0)
+    return Error(Reason::kNotFound,
+                 "the directory " + directory_ + " does not exist; plug in and mount its disk, or create it");
+  const bool is_chosen =
+      is_temporary() || file_exists(directory_ + kSameDiskMark) || file_exists(directory_ + "/site/config");
+  if (!is_chosen && (device == device_of("/") || device == device_of(data_dir_)))
+    return Error(Reason::kNotFound,
+                 fmt::format("{0} is on this machine's own disk, so its disk is probably not mounted. If "
+                             "this is the disk that you want, create the file {0}{1}",
+                             directory_, kSameDiskMark));
+  struct statvfs disk {};
+  if (::statvfs(directory_.c_str(), &disk) == 0 &&
+      std::uint64_t{disk.f_bavail} * disk.f_frsize < kDestinationFreeMin)
+    return Error(Reason::kServiceUnavailable, "the disk of " + directory_ + " is full");
+  return ok();
+}
+
+Result<void> Destination::ensure(const std::string& name,
+                                 const std::shared_ptr<restic::Control>& control) const {
+  MK_ASSIGN(const bool exists, has(name));
+  if (exists) return ok();
+  MK_TRY(check_writable());
+  MK_ASSIGN(const auto index, store_->list(name + "/index"));
+  if (!index.empty())
+    return Error(Reason::kInternalError,
+                 fmt::format("the repository {} in {} has lost its file config; move the repository away",
+                             name, text_));
+  // An interrupted creation leaves a key that protects nothing.
+  MK_ASSIGN(const auto keys, store_->list(name + "/keys"));
+  for (const FileStore::File& key : keys) MK_TRY(store_->remove(name + "/keys/" + key.name));
+  return restic::Restic(repository(name), "", control).init();
+}
+
+std::string password_path(const instance::Options& options) {
+  return options.paths().backup() + "/password";
+}
+
+std::string password_shown_mark(const instance::Options& options) {
+  return options.paths().backup() + "/password-shown";
+}
+
+Result<std::string> read_password(const instance::Options& options) {
+  const bool is_given = !options.backup_password_file.empty();
+  const auto bytes =
+      read_foreign_file(is_given ? options.backup_password_file : password_path(options), 4096);
+  if (!bytes.ok() && !is_given && bytes.error().is(Reason::kNotFound))
+    return Error(Reason::kNotFound,
+                 "this machine has no backup password; give it with --backup-password-file");
+  if (!bytes.ok())
+    return Error(Reason::kInvalid, "cannot read the backup password: " + bytes.error().message());
+  const std::string text = api::file_to_utf8(*bytes).value_or(*bytes);
+  if (trim(text).empty() || text.find('\0') != std::string::npos)
+    return Error(Reason::kInvalid, "the file of the backup password is empty or not text");
+  return std::string(trim(text));
+}
+
+Result<std::string> show_password(const instance::Options& options) {
+  MK_ASSIGN(std::string password, read_password(options));
+  if (file_exists(options.paths().backup())) MK_TRY(write_file(password_shown_mark(options), "", 0600));
+  return password;
+}
+
+Result<restic::Repository> repository_of(const instance::Options& options, const std::string& name) {
+  MK_ASSIGN(const Destination destination,
+            Destination::open(options, "", options.paths().backup() + "/transit"));
+  return destination.repository(name);
+}
+
+Result<void> check_settings(const instance::Options& options) {
+  constexpr int kPauseSecondsMax = 3600;
+  if (options.backup_retention < 0 || options.backup_bandwidth < 0)
+    return Error(Reason::kInvalid, "--backup-retention and --backup-bandwidth must not be negative");
+  if (options.backup_pause_seconds < 0 || options.backup_pause_seconds > kPauseSecondsMax)
+    return Error(Reason::kInvalid, "--backup-pause-seconds must be between 0 and 3600");
+  if (!options.backup_ssh_config.empty() &&
+      (!options.backup_ssh_config.starts_with('/') || !has_only(options.backup_ssh_config, "/.-_+@")))
+    return Error(Reason::kInvalid, "--backup-ssh-config must be an absolute path without spaces or quotes");
+  if (auto schedule = api::CronSchedule::parse(options.backup_schedule_cron);
+      !schedule.ok() && !options.backup_schedule_cron.empty())
+    return std::move(schedule).error().wrap("--backup-schedule-cron");
+  if (!options.backup_destination.empty()) MK_TRY(DestinationAddress::parse(options.backup_destination));
+  return ok();
+}
+
+}  // namespace mk::backup

@@ -1,0 +1,57 @@
+#pragma once
+
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "file_store.h"
+#include "mk/restic/restic.h"
+
+namespace mk::backup {
+
+inline constexpr char kSiteRepository[] = "site";
+
+// The parts of --backup-destination.
+struct DestinationAddress {
+  enum class Kind { kDirectory, kSftp, kS3 };
+  Kind kind = Kind::kDirectory;
+  std::string host = {};  // "USER@HOST", or the bucket
+  std::string port = {}, path = {};
+
+  static Result<DestinationAddress> parse(std::string_view text);
+};
+
+// A place with restic repositories: one for the site, and one for each volume and for each node's images.
+// Each has a password of its own, so that a node learns only those of its data. All methods block.
+class Destination {
+ public:
+  // `scratch` is a private directory. `password` is that of the site's repository.
+  static Result<Destination> open(const instance::Options& options, std::string password,
+                                  const std::string& scratch);
+  // A directory of this server, which needs no check of its disk.
+  static Destination temporary(const std::string& directory, std::string password);
+
+  const std::string& text() const { return text_; }
+  bool is_temporary() const { return data_dir_.empty(); }
+  const std::shared_ptr<FileStore>& store() const { return store_; }
+  std::string password_of(const std::string& name) const;
+  restic::Repository repository(const std::string& name) const;
+
+  Result<bool> has(const std::string& name) const;
+  // Fails for a directory that is full, or that seems to be the mount point of a missing disk.
+  Result<void> check_writable() const;
+  // Creates the repository unless it exists.
+  Result<void> ensure(const std::string& name, const std::shared_ptr<restic::Control>& control) const;
+
+ private:
+  std::string text_, directory_, data_dir_;
+  restic::Repository root_;
+  std::shared_ptr<FileStore> store_;
+};
+
+// --backup-password-file, or the one in the data directory. kNotFound: there is neither.
+Result<std::string> read_password(const instance::Options& options);
+std::string password_path(const instance::Options& options);
+std::string password_shown_mark(const instance::Options& options);
+
+}  // namespace mk::backup

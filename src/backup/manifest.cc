@@ -1,0 +1,116 @@
+#include "manifest.h"
+
+#include <algorithm>
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+
+#include "mk/base/strings.h"
+#include "mk/restic/restic.h"
+#include "mk/snapshots/snapshots.h"
+
+namespace mk::backup {
+namespace {
+
+constexpr std::int64_t kManifestFormat = 1;
+
+constexpr std::pair<const char*, std::string Entry::*> kEntryTexts[] = {
+    {"volume", &Entry::volume},     {"uid", &Entry::uid},
+    {"namespace", &Entry::ns},      {"claim", &Entry::claim},
+    {"node", &Entry::node},         {"repository", &Entry::repository},
+    {"snapshot", &Entry::snapshot}, {"base", &Entry::base},
+    {"time", &Entry::time},         {"inconsistency", &Entry::inconsistency},
+    {"error", &Entry::error},       {"fingerprint", &Entry::fingerprint}};
+constexpr std::pair<const char*, std::int64_t Entry::*> kEntryNumbers[] = {
+    {"bytes", &Entry::bytes}, {"addedBytes", &Entry::added}, {"pausedMilliseconds", &Entry::paused_ms}};
+constexpr std::pair<const char*, api::Json Entry::*> kEntryObjects[] = {
+    {"volumeObject", &Entry::volume_object}, {"claimObject", &Entry::claim_object}};
+
+// An entry may come from an annotation, and its repository becomes a path and a node's permission.
+bool is_data_repository(std::string_view name) {
+  const auto parts = split(name, '/');
+  return parts.size() == 2 && (parts[0] == "volumes" || parts[0] == "images") && !parts[1].empty() &&
+         !parts[1].starts_with('.') &&
+         parts[1].find_first_not_of(snapshots::kNameCharacters) == std::string_view::npos;
+}
+
+}  // namespace
+
+std::string Entry::subject() const {
+  if (volume.empty()) return "images of node " + node;
+  return claim.empty() ? "volume " + volume : "volume claim " + ns + "/" + claim;
+}
+
+api::Json Entry::to_json() const {
+  api::JsonObject out;
+  for (const auto& [key, member] : kEntryTexts)
+    if (!(this->*member).empty()) out[key] = api::text(this->*member);
+  for (const auto& [key, member] : kEntryNumbers)
+    if (this->*member != 0) out[key] = this->*member;
+  for (const auto& [key, member] : kEntryObjects)
+    if (!(this->*member).is_null()) out[key] = this->*member;
+  if (is_sparse) out["sparse"] = true;
+  return out;
+}
+
+Result<Entry> Entry::from_json(const api::Json& json) {
+  Entry out;
+  for (const auto& [key, member] : kEntryTexts) out.*member = api::str(json, key);
+  for (const auto& [key, member] : kEntryNumbers) out.*member = api::num(json, key);
+  for (const auto& [key, member] : kEntryObjects)
+    if (const api::Json* object = api::find(json, key)) out.*member = *object;
+  out.is_sparse = api::flag(json, "sparse");
+  if (!is_data_repository(out.repository) || (!out.snapshot.empty() && !restic::is_snapshot_id(out.snapshot)))
+    return Error(Reason::kInvalid, "an entry of the backup has no valid repository or snapshot");
+  return out;
+}
+
+api::Json Manifest::to_json() const {
+  api::JsonArray listed;
+  for (const Entry& entry : entries) listed.push_back(entry.to_json());
+  return api::JsonObject{{"format", kManifestFormat},
+                         {"number", number},
+                         {"time", time},
+                         {"site", site},
+                         {"cluster", cluster},
+                         {"server", server},
+                         {"entries", std::move(listed)},
+                         {"excluded", api::texts(excluded)}};
+}
+
+Result<Manifest> Manifest::from_json(const api::Json& json) {
+  if (api::num(json, "format") != kManifestFormat)
+    return Error(Reason::kInvalid, "the backup was made by a newer release of mk");
+  const auto text = [&json](std::string_view key) { return std::string(api::str(json, key)); };
+  Manifest out{api::num(json, "number"),      text("time"), text("site"), text("cluster"), text("server"), {},
+               api::strings(json, "excluded")};
+  for (const api::Json& each : api::list(json, "entries")) {
+    MK_ASSIGN(Entry entry, Entry::from_json(each));
+    out.entries.push_back(std::move(entry));
+  }
+  return out;
+}
+
+Manifest Manifest::summary() const {
+  Manifest out = *this;
+  for (Entry& entry : out.entries) entry.volume_object = entry.claim_object = nullptr;
+  return out;
+}
+
+std::set<std::size_t> expired_backups(const std::vector<Manifest>& all,
+                                      const std::set<std::string>& own_clusters, std::size_t keep) {
+  std::set<std::size_t> out;
+  if (keep == 0 || all.empty()) return out;
+  std::set<std::string> wanted;  // the repositories whose newest consistent snapshot is still to be found
+  for (const Entry& entry : all.back().entries) wanted.insert(entry.repository);
+  std::size_t own = 0;
+  for (std::size_t i = all.size(); i-- > 0;) {
+    bool is_needed = false;
+    for (const Entry& entry : all[i].entries)
+      if (!entry.snapshot.empty() && entry.inconsistency.empty() && wanted.erase(entry.repository) > 0)
+        is_needed = true;
+    if (own_clusters.contains(all[i].cluster) && ++own > keep && !is_needed) out.insert(i);
+  }
+  return out;
+}
+
+}  // namespace mk::backup

@@ -1,0 +1,51 @@
+#pragma once
+
+#include <cstdint>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "mk/api/json.h"
+
+namespace mk::backup {
+
+// A volume, or the imported images of a node, in one backup. If it could not be saved, the entry has the
+// error and still names the last snapshot.
+struct Entry {
+  std::string volume = {}, uid = {};  // of the PersistentVolume; "": the images
+  std::string ns = {}, claim = {}, node = {};
+  std::string repository = {}, snapshot = {}, base = {};
+  std::string time = {};  // of the snapshot
+  std::string inconsistency = {}, error = {}, fingerprint = {};
+  std::int64_t bytes = 0, added = 0, paused_ms = 0;
+  bool is_sparse = false;
+  api::Json volume_object = {}, claim_object = {};  // the claim's is null if the volume was not bound
+
+  std::string subject() const;  // "volume claim shop/db", or "images of node till"
+  api::Json to_json() const;
+  static Result<Entry> from_json(const api::Json& json);
+};
+
+// What one backup consists of. README.md here has the format.
+struct Manifest {
+  std::int64_t number = 0;
+  std::string time = {};
+  std::string site = {};     // the uid of the namespace kube-system, which restores keep
+  std::string cluster = {};  // the id, which they do not
+  std::string server = {};   // the node name of the server that made the backup
+  std::vector<Entry> entries = {};
+  std::vector<std::string> excluded = {};  // the uids of the volumes that have opted out
+
+  api::Json to_json() const;
+  static Result<Manifest> from_json(const api::Json& json);
+  // The same without the API objects.
+  Manifest summary() const;
+};
+
+// The indexes of the backups that retention deletes. `all` has the oldest first. Only those of `own_clusters`
+// count and are deleted. The newest consistent snapshot of each volume of the newest backup stays. A `keep`
+// of 0 keeps all.
+std::set<std::size_t> expired_backups(const std::vector<Manifest>& all,
+                                      const std::set<std::string>& own_clusters, std::size_t keep);
+
+}  // namespace mk::backup

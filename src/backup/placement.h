@@ -1,0 +1,34 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "manifest.h"
+#include "run.h"
+
+// Gives volumes a node, and ends the pods that are in the way.
+namespace mk::backup {
+
+// The local-path volume as it is on that node. Pure.
+Result<api::Object> placed_on(const api::Object& volume, const api::Object& node);
+
+// A claim like that of the entry, which has one, bound to `volume`. Pure.
+api::Object restored_claim(const Entry& entry, const api::Key& key, const std::string& volume);
+// A local-path volume for that claim, with the entry's kind of directory. placed_on() completes it. Pure.
+api::Object restored_volume(const Entry& entry, const api::Object& claim);
+
+// The node for the data of machines that are gone: this server's, or else the first that is Ready.
+rt::Task<Result<api::Object>> default_node(const Run& run);
+
+// The pods on a node that use the volume and have not ended. kConflict: no controller would replace one of
+// them.
+rt::Task<Result<std::vector<api::Object>>> replaceable_users(const Run& run, api::Object volume,
+                                                             std::string node);
+// Deletes those of them that have these uids, or all if there is none. Returns how many still exist.
+rt::Task<Result<std::size_t>> stop_users(const Run& run, api::Object volume, std::string node,
+                                         std::vector<std::string> uids);
+
+// How long a restore or a move waits for pods to end, in attempts a second apart.
+inline constexpr int kStopAttempts = 600;
+
+}  // namespace mk::backup

@@ -1,0 +1,299 @@
+#include "restore.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <boost/json/array.hpp>
+
+#include "mk/api/resource.h"
+#include "mk/api/volume_backup.h"
+#include "mk/api/volume_matching.h"
+#include "mk/base/files.h"
+#include "mk/base/ids.h"
+#include "placement.h"
+#include "save.h"
+
+namespace mk::backup {
+namespace {
+
+using namespace api::volume;
+namespace corev1 = api::corev1;
+
+constexpr auto kRegistrationPatience = std::chrono::seconds(30);
+
+// Nodes can write their own annotations, so the images that they get are not recorded there.
+std::string pending_images_path(const Run& run) {
+  return run.server.options.paths().backup() + "/pending-images.json";
+}
+
+std::vector<Entry> read_pending_images(const Run& run) {
+  const auto json = api::parse_json(read_file(pending_images_path(run)).value_or(""));
+  std::vector<Entry> out;
+  if (json.ok() && json->is_array())
+    for (const api::Json& each : json->get_array())
+      if (auto entry = Entry::from_json(each); entry.ok()) out.push_back(std::move(*entry));
+  return out;
+}
+
+// Replaces the record of a node's images, or removes it if the entry has no snapshot.
+Result<void> set_pending_images(const Run& run, Entry images) {
+  api::JsonArray out;
+  for (const Entry& each : read_pending_images(run))
+    if (each.node != images.node) out.push_back(each.to_json());
+  images.error.clear();  // it is that of a later backup
+  if (!images.snapshot.empty()) out.push_back(images.to_json());
+  return write_file(pending_images_path(run), api::to_json(api::Json(std::move(out))), 0600);
+}
+
+bool is_requested(const Entry& entry, const RestoreRequest& request) {
+  if (entry.snapshot.empty()) return false;
+  if (!request.node.empty()) return entry.node == request.node;
+  return !entry.claim_object.is_null() && entry.ns == request.ns &&
+         (request.claim.empty() || entry.claim == request.claim);
+}
+
+// The newest backup that has what is wanted, which a later one lacks if the claim was deleted.
+Result<Manifest> choose_backup(const Catalog& catalog, const RestoreRequest& request) {
+  MK_ASSIGN(const auto listed, catalog.list());
+  for (auto each = listed.rbegin(); each != listed.rend(); ++each) {
+    if (!each->fits(request.choice)) continue;
+    MK_ASSIGN(Manifest manifest, catalog.load(*each));
+    std::erase_if(manifest.entries, [&request](const Entry& entry) { return !is_requested(entry, request); });
+    if (!manifest.entries.empty()) return manifest;
+  }
+  const std::string what = !request.node.empty()   ? "data of node " + request.node
+                           : request.claim.empty() ? "a claim of namespace " + request.ns
+                                                   : "the claim " + request.ns + "/" + request.claim;
+  return Error(Reason::kNotFound,
+               fmt::format("no {}backup in {} has {}",
+                           request.choice.number == 0 && request.choice.until.empty() ? "" : "such ",
+                           catalog.destination().text(), what));
+}
+
+// A claim that a restore writes to, and its volume. Either may not exist yet.
+struct Target {
+  Entry entry;
+  api::Key key;
+  api::Object claim = {}, volume = {};
+};
+
+rt::Task<Result<Target>> examine_target(const Run& run, Entry entry, const RestoreRequest& request) {
+  Target out{entry, api::Key(request.to_ns.empty() ? entry.ns : request.to_ns,
+                             request.to_claim.empty() ? entry.claim : request.to_claim)};
+  const auto refuse = [&out](std::string_view why) {
+    return Error(Reason::kConflict, fmt::format("claim {} {}", out.key.str(), why));
+  };
+  MK_CO_ASSIGN(out.claim, co_await run.find(kClaims, out.key));
+  if (!out.claim) co_return out;
+  if (out.claim.deleting()) co_return refuse("is being deleted; repeat the command when it is gone");
+  if (const std::string bound(corev1::PersistentVolumeClaim(out.claim).spec().volume_name());
+      !bound.empty()) {
+    MK_CO_ASSIGN(out.volume, co_await run.find(kVolumes, api::Key("", bound)));
+  } else if (!out.claim.annotation(kSelectedNode).empty()) {
+    co_return refuse("is being provisioned; repeat the command when it is bound");
+  }
+  if (!out.volume && !out.claim.annotation(kBindCompleted).empty())
+    co_return refuse("has lost its PersistentVolume; delete the claim, and repeat the command");
+  if (!out.volume) co_return out;
+  if (!request.to_ns.empty() || !request.to_claim.empty())
+    co_return refuse("exists already; choose another name");
+  if (!request.in_place)
+    co_return refuse("exists; --in-place replaces its data, and --as or --to-namespace restores beside it");
+  if (!refers_to(out.volume, out.claim) || data_node(out.volume).empty())
+    co_return refuse("has no local volume; restore it under another name");
+  if (!out.volume.annotation(kMoveTo).empty()) co_return refuse("is being moved");
+  MK_CO_TRY(co_await replaceable_users(run, out.volume, std::string(data_node(out.volume))));
+  co_return out;
+}
+
+// The claim comes first. If the volume is not created, the next restore finds a claim that waits for it.
+rt::Task<Result<api::Object>> create_target(const Run& run, Target target) {
+  client::Client& admin = run.server.admin;
+  MK_CO_ASSIGN(api::Object node, co_await run.find(api::resources::kNodes, api::Key("", target.entry.node)));
+  if (!is_ready_node(node)) {
+    MK_CO_ASSIGN(node, co_await default_node(run));
+  }
+  const std::string name = "pvc-" + new_uid();
+  if (!target.claim) {
+    api::Draft<corev1::Namespace> space;
+    space.metadata().name().set(target.key.ns);
+    const auto created =
+        co_await admin.create(api::resources::kNamespaces, "", space.finish(), client::WriteOptions());
+    if (!created.ok() && !created.error().is(Reason::kAlreadyExists)) co_return created;
+    MK_CO_ASSIGN(target.claim,
+                 co_await admin.create(kClaims, target.key.ns, restored_claim(target.entry, target.key, name),
+                                       client::WriteOptions()));
+  } else if (corev1::PersistentVolumeClaim(target.claim).spec().volume_name().empty()) {
+    api::Draft<corev1::PersistentVolumeClaim> bound(target.claim);
+    bound.spec().volume_name().set(name);
+    const api::Object changed = bound.finish();
+    MK_CO_ASSIGN(target.claim, co_await admin.update(kClaims, changed, "", client::WriteOptions()));
+  }
+  MK_CO_ASSIGN(const api::Object placed, placed_on(restored_volume(target.entry, target.claim), node));
+  api::Draft<corev1::PersistentVolume> volume(placed);
+  volume.metadata().annotations()[kRestore].set(kRestoreIfMissing);
+  volume.metadata().annotations()[kRestoreFrom].set(restore_source(target.entry));
+  co_return co_await admin.create(kVolumes, "", volume.finish(), client::WriteOptions());
+}
+
+// Only the deletion of a Node shows that its machine is gone. Until then, it may return with newer data.
+// A machine that was installed again joins soon after that deletion, and then gets its own data.
+rt::Task<Result<std::string>> node_for(const Run& run, Entry entry, std::set<std::string>& gone) {
+  rt::Clock& clock = *run.server.process.clock;
+  for (const auto until = clock.mono() + kRegistrationPatience;;
+       co_await clock.sleep_for(std::chrono::seconds(1))) {
+    MK_CO_ASSIGN(const api::Object own, co_await run.find(api::resources::kNodes, api::Key("", entry.node)));
+    if (own) co_return entry.node;
+    if (gone.contains(entry.node) || clock.mono() > until) break;
+  }
+  gone.insert(entry.node);
+  MK_CO_ASSIGN(const api::Object node, co_await default_node(run));
+  if (!entry.volume.empty()) {
+    MK_CO_ASSIGN(const api::Object volume,
+                 co_await run.server.admin.get(kVolumes, api::Key("", entry.volume)));
+    MK_CO_ASSIGN(const api::Object placed, placed_on(volume, node));
+    api::Draft<corev1::PersistentVolume> moved(placed);
+    moved.metadata().annotations()[kMoveFrom].set(
+        entry.node);  // a machine of that name then mounts no substitute
+    MK_CO_TRY(co_await run.server.admin.update(kVolumes, moved.finish(), "", client::WriteOptions()));
+    (void)co_await stop_users(run, volume, entry.node, {});  // a pod that stays says why it cannot start
+  }
+  co_return std::string(node.name());
+}
+
+rt::Task<Result<void>> restore_entry(const Run& run, Destination destination, Entry entry,
+                                     std::set<std::string>& gone) {
+  if (!entry.error.empty()) co_return Error(Reason::kInvalid, entry.error);
+  run.show(entry.subject());
+  MK_CO_ASSIGN(const std::string node, co_await node_for(run, entry, gone));
+  for (int attempt = 0; attempt < kStopAttempts; ++attempt) {
+    restic::Outcome outcome{entry.volume};
+    if (!entry.snapshot.empty())
+      outcome = (co_await run.on_node(node, restic::NodeJob::Action::kRestore, {entry}, destination)).front();
+    if (!outcome.error.empty()) co_return Error(Reason::kServiceUnavailable, outcome.error);
+    if (entry.volume.empty()) co_return set_pending_images(run, Entry{.node = entry.node});
+    MK_CO_ASSIGN(const api::Object volume,
+                 co_await run.server.admin.get(kVolumes, api::Key("", entry.volume)));
+    if (outcome.users.empty()) {
+      std::map<std::string_view, std::string> marks{{kRestore, ""}, {kRestoreFrom, ""}, {kRequestedIn, ""}};
+      if (entry.snapshot.empty() && !volume.label(kLocalPathNode).empty())
+        marks[kLocalPathData] = kDataStartEmpty;
+      MK_CO_TRY(co_await run.annotate(volume, std::move(marks)));
+      co_return ok();
+    }
+    MK_CO_TRY(co_await stop_users(run, volume, node, outcome.users));
+    co_await run.server.process.clock->sleep_for(std::chrono::seconds(1));
+  }
+  co_return Error(Reason::kTimeout, "its pods have not ended in ten minutes");
+}
+
+}  // namespace
+
+std::string restore_source(const Entry& entry) {
+  return api::to_json(Entry{.repository = entry.repository,
+                            .snapshot = entry.snapshot,
+                            .time = entry.time,
+                            .is_sparse = entry.is_sparse}
+                          .to_json());
+}
+
+Result<Entry> marked_entry(const api::Object& volume) {
+  MK_ASSIGN(const api::Json json, api::parse_json(volume.annotation(kRestoreFrom)));
+  MK_ASSIGN(const Entry source, Entry::from_json(json));
+  Entry out = entry_of(volume);
+  out.repository = source.repository;
+  out.snapshot = source.snapshot;
+  out.time = source.time;
+  out.is_sparse = source.is_sparse;
+  return out;
+}
+
+rt::Task<Result<std::vector<Entry>>> mark_missing(const Run& run, Manifest manifest, std::string node) {
+  std::vector<Entry> out;
+  std::map<std::string, Entry, std::less<>> by_uid;
+  for (const Entry& entry : manifest.entries) {
+    if (entry.snapshot.empty()) continue;
+    if (entry.volume.empty()) MK_CO_TRY(set_pending_images(run, entry));
+    entry.volume.empty() ? out.push_back(entry) : (void)by_uid.emplace(entry.uid, entry);
+  }
+  MK_CO_ASSIGN(const auto volumes, co_await run.list(kVolumes));
+  for (const api::Object& volume : volumes) {
+    const auto saved = by_uid.find(volume.uid());
+    // A volume that has opted out, or that had no data yet, gets an empty directory.
+    const bool starts_empty =
+        !volume.label(kLocalPathNode).empty() && (std::ranges::count(manifest.excluded, volume.uid()) > 0 ||
+                                                  volume.annotation(kLocalPathData).empty());
+    if ((saved == by_uid.end() && !starts_empty) || (!node.empty() && data_node(volume) != node)) continue;
+    const Entry entry = saved == by_uid.end() ? entry_of(volume) : saved->second;
+    MK_CO_TRY(co_await run.annotate(volume, {{kRestore, std::string(kRestoreIfMissing)},
+                                             {kLastBackup, entry.time},
+                                             {kRestoreFrom, restore_source(entry)}}));
+    out.push_back(entry);
+  }
+  co_return out;
+}
+
+rt::Task<Result<std::vector<Entry>>> mark_for_restore(const Run& run, Catalog catalog,
+                                                      RestoreRequest request) {
+  MK_CO_ASSIGN(const Manifest manifest,
+               co_await run.blocking([catalog, request] { return choose_backup(catalog, request); }));
+  if (!request.node.empty()) co_return co_await mark_missing(run, manifest, request.node);
+  std::vector<Target> targets;
+  for (const Entry& entry : manifest.entries) {
+    MK_CO_ASSIGN(Target target, co_await examine_target(run, entry, request));
+    targets.push_back(std::move(target));
+  }
+  std::vector<Entry> out;
+  for (Target& target : targets) {
+    MK_CO_ASSIGN(const api::Object volume,
+                 target.volume
+                     ? co_await run.annotate(target.volume, {{kRestore, std::string(kRestoreReplace)},
+                                                             {kRequestedIn, run.server.files.cluster_id},
+                                                             {kRestoreFrom, restore_source(target.entry)}})
+                     : co_await create_target(run, target));
+    MK_CO_ASSIGN(Entry entry, marked_entry(volume));
+    entry.inconsistency = target.entry.inconsistency;
+    out.push_back(std::move(entry));
+  }
+  co_return out;
+}
+
+rt::Task<Result<void>> withdraw_outdated_marks(const Run& run) {
+  MK_CO_ASSIGN(const auto volumes, co_await run.list(kVolumes));
+  for (const api::Object& volume : volumes) {
+    if (const auto cluster = volume.annotation(kRequestedIn);
+        cluster.empty() || cluster == run.server.files.cluster_id)
+      continue;
+    std::map<std::string_view, std::string> marks{{kRequestedIn, ""}, {kMoveFrom, ""}, {kMoveTo, ""}};
+    if (volume.annotation(kRestore) == kRestoreReplace) marks[kRestore] = kRestoreIfMissing;
+    if (volume.annotation(kRestore) == kRestoreMove) marks.insert({{kRestore, ""}, {kRestoreFrom, ""}});
+    MK_CO_TRY(co_await run.annotate(volume, std::move(marks)));
+  }
+  co_return ok();
+}
+
+rt::Task<Result<std::vector<Entry>>> pending_restores(const Run& run) {
+  std::vector<Entry> out = read_pending_images(run);  // first, so that pods find their images
+  MK_CO_ASSIGN(const auto volumes, co_await run.list(kVolumes));
+  for (const api::Object& volume : volumes) {
+    if (volume.annotation(kRestore).empty() || volume.annotation(kRestore) == kRestoreMove) continue;
+    const auto entry = marked_entry(volume);
+    out.push_back(entry.value_or(entry_of(volume)));
+    if (!entry.ok())
+      out.back().error = fmt::format("its annotation {} is missing or malformed", kRestoreFrom);
+  }
+  co_return out;
+}
+
+rt::Task<Result<std::vector<Entry>>> continue_restores(const Run& run, Catalog catalog,
+                                                       std::set<std::string> gone) {
+  MK_CO_ASSIGN(auto pending, co_await pending_restores(run));
+  for (Entry& entry : pending) {
+    const auto restored = co_await restore_entry(run, catalog.destination(), entry, gone);
+    entry.error = restored.ok() ? "" : restored.error().message();
+  }
+  std::erase_if(pending, [](const Entry& each) { return each.error.empty(); });
+  co_return pending;
+}
+
+}  // namespace mk::backup

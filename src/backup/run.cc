@@ -1,0 +1,146 @@
+#include "run.h"
+
+#include <algorithm>
+
+#include "mk/api/editors/corev1.h"
+#include "mk/api/resource.h"
+#include "mk/api/volume_matching.h"
+#include "repository_access.h"
+
+namespace mk::backup {
+namespace {
+
+using Action = restic::NodeJob::Action;
+
+constexpr auto kNodeSilenceMax = std::chrono::minutes(10);  // a pack may take long on a slow link
+
+rt::Task<Result<std::unique_ptr<net::RawStream>>> connect_to_node(const Run& run, std::string node) {
+  MK_CO_ASSIGN(const api::Object found, co_await run.find(api::resources::kNodes, api::Key("", node)));
+  if (!is_ready_node(found))
+    co_return Error(Reason::kServiceUnavailable,
+                    "node " + node + (found ? " is not Ready" : " is not in the cluster"));
+  MK_CO_ASSIGN(net::HttpClient * kubelet, run.server.api.kubelet_of(node));
+  net::Request request("POST", restic::kJobPath);
+  request.headers.set("Upgrade", restic::kJobProtocol);
+  auto opened = co_await kubelet->upgrade(std::move(request));
+  if (opened.ok()) co_return std::move(opened->stream);
+  if (opened.error().is(Reason::kNotFound))
+    co_return Error(Reason::kInvalid, "node " + node + " must be upgraded");
+  co_return std::move(opened).error().wrap("node " + node);
+}
+
+// What a node reports counts only for the items of its job.
+rt::Task<Result<void>> follow_node(const Run& run, std::string node, restic::NodeJob job,
+                                   const std::vector<Entry>& entries, std::shared_ptr<FileStore> store,
+                                   std::map<std::string, restic::Outcome>& outcomes) {
+  MK_CO_ASSIGN(auto stream, co_await connect_to_node(run, node));
+  restic::JobChannel channel(std::move(stream));
+  MK_CO_TRY(co_await channel.send(job));
+  const auto shared_job = std::make_shared<const restic::NodeJob>(std::move(job));
+  const auto entry_of = [&entries](const std::string& volume) {
+    return std::ranges::find(entries, volume, &Entry::volume);
+  };
+  std::string store_error;
+  for (;;) {
+    auto message = co_await rt::with_timeout(*run.server.process.clock, kNodeSilenceMax, channel.receive());
+    if (!message) co_return Error(Reason::kTimeout, "node " + node + " has stopped answering");
+    if (!message->ok()) co_return std::move(*message).error().wrap("node " + node);
+    if (auto* request = std::get_if<restic::FileRequest>(&**message)) {
+      const auto asked = std::make_shared<const restic::FileRequest>(std::move(*request));
+      auto response = co_await run.blocking(
+          [store, shared_job, asked] { return serve_repository(*store, *shared_job, *asked); });
+      if (!response.ok()) store_error = response.error().message();
+      MK_CO_TRY(co_await channel.send(response.ok() ? std::move(*response) : restic::FileResponse{403}));
+    } else if (const auto* progress = std::get_if<restic::Progress>(&**message)) {
+      if (entry_of(progress->volume) != entries.end())
+        run.activity = {entry_of(progress->volume)->subject(), progress->done, progress->total};
+    } else if (auto* outcome = std::get_if<restic::Outcome>(&**message)) {
+      // restic sees only that its request was refused.
+      if (!outcome->error.empty() && !store_error.empty())
+        outcome->error = "the destination fails: " + store_error;
+      store_error.clear();
+      if (entry_of(outcome->volume) != entries.end()) outcomes.try_emplace(outcome->volume, *outcome);
+    } else {
+      const auto* end = std::get_if<restic::JobEnd>(&**message);
+      co_return end != nullptr && end->error.empty()
+          ? ok()
+          : Error(Reason::kInternalError,
+                  "node " + node + ": " + (end != nullptr ? end->error : "unexpected message"));
+    }
+  }
+}
+
+}  // namespace
+
+bool is_ready_node(const api::Object& node) {
+  return node && std::ranges::any_of(api::corev1::Node(node).status().conditions(), [](auto each) {
+           return each.type() == api::corev1::NodeConditionType::kReady &&
+                  each.status() == api::corev1::ConditionStatus::kTrue;
+         });
+}
+
+std::string Run::now() const {
+  return rt::format_time(server.process.clock->now());
+}
+
+rt::Task<Result<Catalog>> Run::open_catalog() const {
+  return blocking([options = server.options, control = control.get()]() -> Result<Catalog> {
+    const std::string root = options.paths().backup();
+    const auto password = read_password(options);
+    MK_ASSIGN(Destination destination, Destination::open(options, password.value_or(""), root + "/transit"));
+    MK_TRY(password);
+    MK_TRY(restic::installed_version());
+    return Catalog(std::move(destination), root + "/cache", control, options.backup_bandwidth);
+  });
+}
+
+rt::Task<Result<std::vector<api::Object>>> Run::list(api::Gvr resource, std::string ns) const {
+  MK_CO_ASSIGN(client::ObjectList listed,
+               co_await server.admin.list(std::move(resource), std::move(ns), client::ListOptions()));
+  co_return std::move(listed.items);
+}
+
+rt::Task<Result<api::Object>> Run::find(api::Gvr resource, api::Key key) const {
+  auto found = co_await server.admin.get(std::move(resource), std::move(key));
+  if (!found.ok() && found.error().is(Reason::kNotFound)) co_return api::Object();
+  co_return found;
+}
+
+rt::Task<Result<api::Object>> Run::annotate(api::Object volume,
+                                            std::map<std::string_view, std::string> values) const {
+  api::Draft<api::corev1::PersistentVolume> change;
+  change.metadata().uid().set(volume.uid());
+  for (const auto& [key, value] : values) {
+    const auto annotation = change.metadata().annotations()[key];
+    value.empty() ? annotation.set_null() : annotation.set(value);
+  }
+  co_return co_await server.admin.patch(api::volume::kVolumes, volume.key(), "", client::PatchType::kMerge,
+                                        change.patch(), client::WriteOptions());
+}
+
+rt::Task<std::vector<restic::Outcome>> Run::on_node(std::string node, Action action,
+                                                    std::vector<Entry> entries,
+                                                    Destination destination) const {
+  const instance::Options& options = server.options;
+  const bool is_own = !options.disable_agent && node == snapshots::node_name_of(options);
+  restic::NodeJob job{action,
+                      {},
+                      is_own && !destination.is_temporary(),
+                      "cluster=" + server.files.cluster_id,
+                      options.backup_pause_seconds,
+                      destination.is_temporary() ? 0 : options.backup_bandwidth};
+  for (const Entry& entry : entries)
+    job.items.push_back({entry.volume, entry.repository, destination.password_of(entry.repository),
+                         entry.snapshot, entry.is_sparse, entry.fingerprint});
+  std::map<std::string, restic::Outcome> outcomes;
+  const auto followed =
+      co_await follow_node(*this, node, std::move(job), entries, destination.store(), outcomes);
+  const std::string why = followed.ok() ? "node " + node + " gave no result" : followed.error().message();
+  std::vector<restic::Outcome> out;
+  out.reserve(entries.size());
+  for (const Entry& entry : entries)
+    out.push_back(outcomes.try_emplace(entry.volume, restic::Outcome{entry.volume, why}).first->second);
+  co_return out;
+}
+
+}  // namespace mk::backup

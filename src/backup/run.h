@@ -1,0 +1,45 @@
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "catalog.h"
+#include "mk/backup/service.h"
+#include "mk/restic/node_job.h"
+
+namespace mk::backup {
+
+// What a job is doing, for whoever waits for it.
+struct Activity {
+  std::string text;
+  std::int64_t done = 0, total = 0;  // bytes
+};
+
+// What the steps of one job share. Its end stops their threads.
+struct Run {
+  const Server& server;
+  Activity& activity;
+  const restic::ControlScope control = {};
+
+  template <class Work>
+  auto blocking(Work work) const {
+    return server.process.pool.run(std::move(work));
+  }
+  void show(std::string text) const { activity = {std::move(text)}; }
+  std::string now() const;
+  rt::Task<Result<Catalog>> open_catalog() const;
+  rt::Task<Result<std::vector<api::Object>>> list(api::Gvr resource, std::string ns = "") const;
+  // An empty object if there is none.
+  rt::Task<Result<api::Object>> find(api::Gvr resource, api::Key key) const;
+  // Sets annotations of this very volume. An empty value removes one.
+  rt::Task<Result<api::Object>> annotate(api::Object volume,
+                                         std::map<std::string_view, std::string> values) const;
+  // Has a node do one action for these entries, and returns an outcome for each, in their order.
+  rt::Task<std::vector<restic::Outcome>> on_node(std::string node, restic::NodeJob::Action action,
+                                                 std::vector<Entry> entries, Destination destination) const;
+};
+
+bool is_ready_node(const api::Object& node);
+
+}  // namespace mk::backup

@@ -1,0 +1,20 @@
+#pragma once
+
+#include <optional>
+
+#include "run.h"
+
+namespace mk::backup {
+
+// The newest backup of this site in the catalog, if any. kConflict: the destination belongs to another
+// cluster.
+rt::Task<Result<std::optional<Manifest>>> newest_backup(const Run& run, Catalog catalog);
+
+// Saves the cluster's state, then each node's volumes and images, and then the backup that names them all. A
+// volume that fails keeps the snapshot that it has in `previous`, and does not fail the backup.
+rt::Task<Result<Manifest>> save_backup(const Run& run, Catalog catalog, std::optional<Manifest> previous);
+
+// The entry of a volume before it is saved.
+Entry entry_of(const api::Object& volume);
+
+}  // namespace mk::backup

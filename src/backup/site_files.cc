@@ -1,0 +1,155 @@
+#include "site_files.h"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <set>
+
+#include "mk/api/json.h"
+#include "mk/api/settings_file.h"
+#include "mk/base/files.h"
+#include "mk/base/real_path.h"
+#include "mk/base/strings.h"
+#include "mk/instance/settings.h"
+
+namespace mk::backup {
+namespace {
+
+constexpr char kSettingsFile[] = "/settings.json";
+constexpr std::size_t kConfigFileMax = 1 << 20, kConfigBytesMax = 16 << 20;
+
+// These describe one machine or one start, or the snapshot has them.
+constexpr std::string_view kUnportableSettings[] = {"advertise-address",
+                                                    "agent-token",
+                                                    "agent-token-file",
+                                                    "backup-password-file",
+                                                    "bind-address",
+                                                    "config",
+                                                    "data-dir",
+                                                    "flannel-iface",
+                                                    "help",
+                                                    "join",
+                                                    "node-external-dns",
+                                                    "node-external-ip",
+                                                    "node-internal-dns",
+                                                    "node-ip",
+                                                    "node-name",
+                                                    "resolv-conf",
+                                                    "root-cgroup",
+                                                    "rootless",
+                                                    "token",
+                                                    "token-file",
+                                                    "write-kubeconfig",
+                                                    "write-kubeconfig-group"};
+
+std::string directory_of(const std::string& path) {
+  const std::string real = real_path(path);
+  return real.substr(0, real.rfind('/'));
+}
+
+api::JsonObject given_settings(instance::Options options) {
+  api::JsonObject out;
+  for (const instance::SettingGroup& group : instance::setting_groups()) {
+    for (const instance::Setting& setting : group.settings) {
+      if (!instance::is_given(options, setting.name)) continue;
+      const instance::Setting::Value value = setting.in(options);
+      const auto* list = std::get_if<instance::Setting::List*>(&value);
+      out[setting.name] = list != nullptr ? api::Json(api::texts(**list)) : api::text(setting.text(options));
+    }
+  }
+  return out;
+}
+
+// Copies the regular files that `to` lacks, with their modes. `budget` bounds a directory that holds other
+// things too.
+struct FileCopy {
+  std::set<std::string> skipped = {};
+  std::size_t file_max = SIZE_MAX / 2, budget = SIZE_MAX / 2;
+
+  Result<void> run(const std::string& from, const std::string& to) {
+    for (const std::string& name : names_in(from)) {
+      const std::string source = from + "/" + name, target = to + "/" + name;
+      struct stat info {};
+      if (skipped.contains(source) || skipped.contains(target) || ::lstat(source.c_str(), &info) != 0)
+        continue;
+      if (S_ISDIR(info.st_mode)) MK_TRY(run(source, target));
+      if (::stat(source.c_str(), &info) != 0 || !S_ISREG(info.st_mode) || file_exists(target)) continue;
+      const auto size = static_cast<std::size_t>(info.st_size);
+      if (size > std::min(file_max, budget)) continue;
+      budget -= std::min(budget, std::max<std::size_t>(size, 4096));
+      const auto bytes = read_foreign_file(source, file_max);
+      if (!bytes.ok() && bytes.error().is(Reason::kNotFound)) continue;
+      MK_TRY(bytes);
+      MK_TRY(make_dirs(to, 0755));
+      MK_TRY(write_file(target, *bytes, info.st_mode & 0777));
+    }
+    return ok();
+  }
+};
+
+// The keys that the configuration file and its drop-ins have.
+std::set<std::string> configured_keys(const std::string& config) {
+  std::vector<std::string> files{config};
+  for (const std::string& name : names_in(config + ".d")) files.push_back(config + ".d/" + name);
+  std::set<std::string> out;
+  for (const std::string& file : files)
+    if (const auto parsed = api::SettingsFile::parse(file, read_file(file).value_or("")); parsed.ok())
+      for (const api::Setting& entry : parsed->root().children) out.insert(entry.key);
+  return out;
+}
+
+Result<std::string> install_settings(const instance::Options& options, const api::Json& saved) {
+  api::JsonObject settings = api::object(saved, "settings");
+  const std::string old_directory = std::string(api::str(saved, "configDirectory")) + "/";
+  for (auto& [name, value] : settings)
+    if (value.is_string() && std::string_view(value.get_string()).starts_with(old_directory))
+      value = api::text(directory_of(options.config_file) + "/" +
+                        std::string(value.get_string()).substr(old_directory.size()));
+  for (const auto& [name, value] : given_settings(options))
+    if (name.starts_with("backup-") || name.starts_with("s3")) settings[name] = value;
+  for (const std::string_view name : kUnportableSettings) settings.erase(name);
+  for (const std::string& name : configured_keys(options.config_file)) settings.erase(name);
+  if (settings.empty()) return std::string();
+  std::string path = options.config_file;
+  for (int number = 1; file_exists(path); ++number)
+    path = options.config_file + ".d/restored-" + std::to_string(number) + ".yaml";
+  MK_TRY(make_dirs(directory_of(path), 0755));
+  MK_TRY(write_file(path, api::to_yaml(api::Json(std::move(settings))), 0600));
+  return path;
+}
+
+}  // namespace
+
+Result<void> collect_site_files(const instance::Options& options, const std::string& token,
+                                const std::string& directory) {
+  const std::string config = directory_of(options.config_file);
+  MK_TRY(write_file(directory + "/" + kTokenFile, token + "\n", 0600));
+  const api::Json settings =
+      api::JsonObject{{"settings", given_settings(options)}, {"configDirectory", config}};
+  MK_TRY(write_file(directory + kSettingsFile, api::to_pretty_json(settings), 0600));
+  // A configuration file in / or /etc has no directory of its own.
+  FileCopy bounded{{real_path(options.data_dir), real_path(options.write_kubeconfig),
+                    real_path(options.backup_destination), real_path(options.default_local_storage_path)},
+                   kConfigFileMax,
+                   kConfigBytesMax};
+  if (!config.empty() && config != "/etc") MK_TRY(bounded.run(config, directory + "/config"));
+  MK_TRY(FileCopy().run(options.paths().manifests(), directory + "/manifests"));
+  return FileCopy().run(options.paths().static_files(), directory + "/static");
+}
+
+Result<std::string> install_site_files(const instance::Options& options, const std::string& directory) {
+  MK_ASSIGN(const std::string text, read_file(directory + kSettingsFile));
+  MK_ASSIGN(const api::Json saved, api::parse_json(text));
+  const std::string config = directory_of(options.config_file), file = real_path(options.config_file);
+  // settings.json stands for these files, without what was true only of the old machine.
+  FileCopy others{{file, file + ".d", config + "/service.args", config + "/service.env"}};
+  MK_TRY(others.run(directory + "/config", config));
+  MK_TRY(make_dirs(options.paths().manifests(), 0700));
+  MK_TRY(FileCopy().run(directory + "/manifests", options.paths().manifests()));
+  MK_TRY(FileCopy().run(directory + "/static", options.paths().static_files()));
+  return install_settings(options, saved);
+}
+
+}  // namespace mk::backup

@@ -1,0 +1,22 @@
+#pragma once
+
+#include <string>
+
+#include "mk/base/result.h"
+#include "mk/instance/options.h"
+
+// The files of a server that a backup holds beside its manifest. All functions block.
+namespace mk::backup {
+
+inline constexpr char kSnapshotDirectory[] = "snapshot", kTokenFile[] = "token";
+
+// Adds the token, the settings, the configuration directory and the manifests to `directory`.
+Result<void> collect_site_files(const instance::Options& options, const std::string& token,
+                                const std::string& directory);
+
+// Puts those files in place, and overwrites none. Settings that describe the old machine are left out, and
+// those that `options` gives for backups win. Returns the file with the restored settings, or "" if there are
+// none.
+Result<std::string> install_site_files(const instance::Options& options, const std::string& directory);
+
+}  // namespace mk::backup

@@ -1,0 +1,167 @@
+#include "site_restore.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <boost/json/object.hpp>
+
+#include "mk/api/resource.h"
+#include "mk/api/volume_matching.h"
+#include "mk/base/files.h"
+#include "mk/base/strings.h"
+#include "mk/instance/health_notes.h"
+#include "mk/snapshots/snapshots.h"
+#include "restore.h"
+#include "site_files.h"
+#include "turn.h"
+
+namespace mk::backup {
+namespace {
+
+std::string site_plan_path(const instance::Options& options) {
+  return options.paths().backup() + "/site-restore.json";
+}
+
+std::string present_cluster_id(const instance::Options& options) {
+  return std::string(trim(read_file(options.paths().cluster_id()).value_or("")));
+}
+
+Result<Manifest> download_site(const instance::Options& options, const Choice& choice,
+                               const std::string& directory) {
+  MK_TRY(check_settings(options));
+  const auto password = read_password(options);
+  MK_ASSIGN(const Destination destination,
+            Destination::open(options, password.value_or(""), directory + "/transit"));
+  MK_TRY(password);
+  MK_TRY(restic::installed_version());
+  const Catalog catalog(destination, "", std::make_shared<restic::Control>());
+  MK_ASSIGN(auto listed, catalog.list());
+  if (listed.empty())
+    return Error(Reason::kNotFound,
+                 destination.text() + " holds no backup; check the path, and that its disk is mounted");
+  std::erase_if(listed, [&choice](const Listed& each) { return !each.fits(choice); });
+  if (listed.empty()) return Error(Reason::kNotFound, "there is no such backup; `mk backup list` shows them");
+  fmt::print("restoring backup {}, made {} on {}\n", listed.back().number, listed.back().time,
+             listed.back().server);
+  MK_TRY(catalog.program(kSiteRepository).restore(listed.back().snapshot, directory));
+  MK_ASSIGN(const std::string text, read_file(directory + "/" + kManifestFile));
+  MK_ASSIGN(const api::Json json, api::parse_json(text));
+  return Manifest::from_json(json);
+}
+
+// The plan is written first, so that no start follows the reset without it. It counts once the cluster's id
+// has changed.
+Result<void> write_site_plan(const instance::Options& options, const Manifest& manifest) {
+  // A repeated command finds the id that its interrupted run has written.
+  const auto earlier = api::parse_json(read_file(site_plan_path(options)).value_or(""));
+  const bool is_new =
+      present_cluster_id(options).empty() || (earlier.ok() && api::flag(*earlier, "newMachine"));
+  MK_TRY(make_dirs(options.paths().backup(), 0700));
+  return write_file(site_plan_path(options),
+                    api::to_json(api::JsonObject{{"manifest", manifest.summary().to_json()},
+                                                 {"formerCluster", present_cluster_id(options)},
+                                                 {"newMachine", is_new}}),
+                    0600);
+}
+
+Result<void> restore_site_from(instance::Options& options, const Choice& choice,
+                               const std::string& directory) {
+  MK_ASSIGN(const Manifest manifest, download_site(options, choice, directory));
+  const auto snapshots = names_in(directory + "/" + kSnapshotDirectory);
+  const auto snapshot =
+      std::ranges::find_if(snapshots, [](const std::string& name) { return !name.starts_with('.'); });
+  if (snapshot == snapshots.end())
+    return Error(Reason::kInvalid, "the backup holds no snapshot of the cluster");
+  MK_ASSIGN(const std::string token, read_file(directory + "/" + kTokenFile));
+  MK_ASSIGN(const std::string password, read_password(options));
+  MK_TRY(write_site_plan(options, manifest));
+  instance::Options reset = options;
+  reset.token = trim(token);
+  reset.cluster_reset = true;
+  reset.cluster_reset_restore_path = fmt::format("{}/{}/{}", directory, kSnapshotDirectory, *snapshot);
+  if (snapshots::reset_cluster(std::move(reset)) != 0)
+    return Error(Reason::kInternalError, "the site was not restored");
+  MK_TRY(write_file(password_path(options), password + "\n", 0600));
+  MK_TRY(write_file(password_shown_mark(options), "", 0600));
+  MK_ASSIGN(const std::string settings, install_site_files(options, directory));
+  if (!settings.empty())
+    fmt::print("The old server's settings are in {}, without its name and addresses.\n", settings);
+  const auto volumes = std::ranges::count_if(
+      manifest.entries, [](const Entry& each) { return !each.volume.empty() && !each.snapshot.empty(); });
+  fmt::print(
+      "After its start, mk restores the images and {} volumes. Pods wait for their data, and `mk volume "
+      "list` shows the state.\n",
+      volumes);
+  for (const Entry& entry : manifest.entries) {
+    if (!entry.error.empty())
+      fmt::print("warning: {}: {}\n", entry.subject(),
+                 entry.snapshot.empty() ? "the backup lacks it" : "its data is from " + entry.time);
+    if (!entry.inconsistency.empty())
+      fmt::print("warning: {}: its backup is not consistent: {}\n", entry.subject(), entry.inconsistency);
+  }
+  return ok();
+}
+
+rt::Task<Result<void>> remove_at_once(const Run& run, api::Gvr resource, api::Key key) {
+  client::DeleteOptions options;
+  options.grace_period_seconds = 0;
+  auto gone = co_await run.server.admin.remove(std::move(resource), std::move(key), std::move(options));
+  if (!gone.ok() && !gone.error().is(Reason::kNotFound)) co_return std::move(gone).error();
+  co_return ok();
+}
+
+// The garbage collector of pods would delete them too, a minute later.
+rt::Task<Result<void>> remove_node(const Run& run, std::string node) {
+  MK_CO_TRY(co_await remove_at_once(run, api::resources::kNodes, api::Key("", node)));
+  MK_CO_ASSIGN(const auto pods, co_await run.list(api::resources::kPods));
+  for (const api::Object& pod : pods)
+    if (api::corev1::Pod(pod).spec().node_name() == node)
+      (void)co_await remove_at_once(run, api::resources::kPods, pod.key());
+  co_return ok();
+}
+
+}  // namespace
+
+int restore_site(instance::Options options, const Choice& choice) {
+  const std::string directory = options.data_dir + "/backup-restore";
+  auto done = make_dirs(options.data_dir, 0755);
+  instance::open_health_notes(options.data_dir);
+  if (done.ok() && ::geteuid() == 0 && instance::own_health_notes().empty())
+    done =
+        Error(Reason::kConflict, "mk runs with this data directory; stop it first with `systemctl stop mk`");
+  if (done.ok()) {
+    done = remove_tree(directory);
+    if (done.ok()) done = make_dirs(directory, 0700);
+    if (done.ok()) done = restore_site_from(options, choice, directory);
+    if (const auto removed = remove_tree(directory); done.ok()) done = removed;
+  }
+  std::fflush(stdout);
+  if (!done.ok()) fmt::print(stderr, "mk backup: {}\n", done.error().message());
+  return done.ok() ? 0 : 1;
+}
+
+rt::Task<Result<void>> continue_site_restore(const Run& run, std::string& replaced_node) {
+  const instance::Options& options = run.server.options;
+  if (!file_exists(site_plan_path(options))) co_return ok();
+  MK_CO_ASSIGN(const std::string text, read_file(site_plan_path(options)));
+  MK_CO_ASSIGN(const api::Json plan, api::parse_json(text));
+  MK_CO_ASSIGN(const Manifest manifest, Manifest::from_json(api::Json(api::object(plan, "manifest"))));
+  MK_CO_ASSIGN(const api::Object system,
+               co_await run.server.admin.get(api::resources::kNamespaces, api::Key("", "kube-system")));
+  if (system.uid() == manifest.site && api::str(plan, "formerCluster") != run.server.files.cluster_id) {
+    MK_CO_TRY(co_await mark_missing(run, manifest, ""));
+    MK_CO_TRY(co_await remove_at_once(run, api::resources::kLeases, kTurnLease));
+    // A machine with the name of a node is that node's successor, and no other's. A repeated attempt may find
+    // the Node that it has registered itself.
+    MK_CO_ASSIGN(const api::Object own,
+                 co_await run.find(api::resources::kNodes, api::Key("", snapshots::node_name_of(options))));
+    const bool is_stranger = !own || api::corev1::Node(own).metadata().creation_timestamp() > manifest.time;
+    if (api::flag(plan, "newMachine") && is_stranger && manifest.server != snapshots::node_name_of(options)) {
+      replaced_node = manifest.server;
+      MK_CO_TRY(co_await remove_node(run, manifest.server));
+    }
+  }
+  co_return remove_tree(site_plan_path(options));
+}
+
+}  // namespace mk::backup

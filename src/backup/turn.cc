@@ -1,0 +1,80 @@
+#include "turn.h"
+
+#include "mk/api/editors/coordinationv1.h"
+#include "mk/api/resource.h"
+
+namespace mk::backup {
+namespace {
+
+using api::resources::kLeases;
+using Lease = api::coordinationv1::Lease;
+
+constexpr std::chrono::seconds kTurnRenewal(10), kTurnGivenUp(45), kTurnExpiry(60);
+
+// The write is conditional on `present`, which may be empty.
+rt::Task<Result<api::Object>> write_turn(const Run& run, api::Object present, std::string holder) {
+  api::Draft<Lease> lease;
+  lease.set_kind();
+  lease.metadata().ns().set(kTurnLease.ns);
+  lease.metadata().name().set(kTurnLease.name);
+  if (present) lease.metadata().resource_version().set(present.resource_version());
+  lease.spec().holder_identity().set(holder);
+  lease.spec().lease_duration_seconds().set(kTurnExpiry.count());
+  lease.spec().renew_time().set(rt::format_micro_time(run.server.process.clock->now()));
+  client::Client& admin = run.server.admin;
+  if (present) co_return co_await admin.update(kLeases, lease.finish(), "", client::WriteOptions());
+  co_return co_await admin.create(kLeases, kTurnLease.ns, lease.finish(), client::WriteOptions());
+}
+
+// A Lease expires when this server has seen no change for a minute, so the servers' clocks need not agree.
+rt::Task<Result<api::Object>> take_turn(const Run& run, std::string self) {
+  rt::Clock& clock = *run.server.process.clock;
+  std::string version;
+  rt::MonoTime changed_at;
+  for (;; co_await clock.sleep_for(std::chrono::seconds(2))) {
+    MK_CO_ASSIGN(const api::Object present, co_await run.find(kLeases, kTurnLease));
+    if (present && std::exchange(version, present.resource_version()) != present.resource_version())
+      changed_at = clock.mono();
+    const auto holder = present ? Lease(present).spec().holder_identity() : "";
+    if (holder.empty() || holder == self || clock.mono() - changed_at > kTurnExpiry) {
+      auto taken = co_await write_turn(run, present, self);
+      if (taken.ok() || !(taken.error().is(Reason::kConflict) || taken.error().is(Reason::kAlreadyExists)))
+        co_return taken;
+    }
+    run.show("waiting for the job of another server");
+  }
+}
+
+rt::Task<> renew_turn(const Run& run, api::Object& lease, std::string self) {
+  rt::Clock& clock = *run.server.process.clock;
+  for (rt::MonoTime renewed_at = clock.mono(); clock.mono() - renewed_at < kTurnGivenUp;) {
+    co_await clock.sleep_for(kTurnRenewal);
+    // A write whose answer was lost has changed the version.
+    const auto present = co_await run.find(kLeases, kTurnLease);
+    if (!present.ok()) continue;
+    if (!*present || Lease(*present).spec().holder_identity() != self) co_return;
+    if (auto renewed = co_await write_turn(run, *present, self); renewed.ok()) {
+      lease = std::move(*renewed);
+      renewed_at = clock.mono();
+    }
+  }
+}
+
+rt::Task<> keep_result(rt::Task<Result<api::Json>> work, Result<api::Json>& result) {
+  result = co_await std::move(work);
+}
+
+}  // namespace
+
+rt::Task<Result<api::Json>> in_turn(const Run& run, rt::Task<Result<api::Json>> work) {
+  const std::string self = std::to_string(run.server.files.server_id);
+  MK_CO_ASSIGN(api::Object lease, co_await take_turn(run, self));
+  Result<api::Json> result =
+      Error(Reason::kServiceUnavailable, "this server could not renew the Lease kube-system/mk-backup");
+  // If the release fails, the Lease expires.
+  if (co_await rt::race(keep_result(std::move(work), result), renew_turn(run, lease, self)) == 0)
+    (void)co_await write_turn(run, lease, "");
+  co_return result;
+}
+
+}  // namespace mk::backup

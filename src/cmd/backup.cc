@@ -1,0 +1,219 @@
+#include "mk/backup/backup.h"
+
+#include <fmt/core.h>
+#include <unistd.h>
+
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+
+#include "admin.h"
+#include "backup_job.h"
+#include "json_output.h"
+#include "mk/api/cron.h"
+#include "mk/api/volume_backup.h"
+#include "mk/base/strings.h"
+#include "mk/base/terminal_text.h"
+#include "mk/cmd/verbs.h"
+#include "service_settings.h"
+#include "usage.h"
+
+// `mk backup`: list, password and the restore of a site need no running server.
+namespace mk::cmd {
+namespace {
+
+const Usage kBackupUsage{
+    "backup",
+    "usage: mk backup now [-o json]               makes a backup\n"
+    "       mk backup list [-o json]              lists the backups of the destination\n"
+    "       mk backup check                       reads all backups back\n"
+    "       mk backup password                    prints the password that a restore on a new machine needs\n"
+    "       mk backup delete NUMBER               deletes a backup\n"
+    "       mk backup restore --site              restores everything on this machine; mk must be stopped\n"
+    "       mk backup restore --node NODE         restores the volumes and images that a node has lost\n"
+    "       mk backup restore --claim NS/NAME     restores one claim\n"
+    "       mk backup restore --namespace NS      restores the claims of a namespace\n\n"
+    "Run it on a server that has --backup-destination. A restore takes the newest backup, unless --at or\n"
+    "--number selects another. The exit code is 1 if a volume has failed or is not consistent.\n",
+    {"at", "number", "in-place", "as", "to-namespace", "backup-destination", "backup-password-file",
+     "data-dir", "kubeconfig", "config"}};
+
+struct RestoreFlags {
+  bool site = false, in_place = false;
+  std::string node, claim, ns, as, to_ns, at;
+  int number = 0;
+
+  void declare(FlagSet& flags) {
+    flags.boolean("site", site, "restore the whole site");
+    flags.text("node", node, "restore what this node has lost");
+    flags.text("claim", claim, "restore this claim");
+    flags.text("namespace", ns, "restore the claims of this namespace");
+    flags.boolean("in-place", in_place, "stop the pods of a claim that exists, and replace its data");
+    flags.text("as", as, "restore the claim under this name");
+    flags.text("to-namespace", to_ns, "restore the claims into this namespace");
+    flags.text("at", at,
+               "restore the newest backup up to this local time, such as 2027-03-01 or \"2027-03-01 14:00\"");
+    flags.number("number", number, "restore this backup of `mk backup list`");
+  }
+
+  bool is_empty() const {
+    return !site && !in_place && number == 0 && (node + claim + ns + as + to_ns + at).empty();
+  }
+
+  Result<void> check() const {
+    const auto count = [](std::initializer_list<bool> given) { return std::ranges::count(given, true); };
+    if (count({site, !node.empty(), !claim.empty(), !ns.empty()}) != 1)
+      return Error(Reason::kInvalid, "give one of --site, --node, --claim and --namespace");
+    const bool is_beside = !as.empty() || !to_ns.empty();
+    if ((!as.empty() && claim.empty()) || ((is_beside || in_place) && claim.empty() && ns.empty()) ||
+        (is_beside && in_place))
+      return Error(Reason::kInvalid,
+                   "--as needs --claim; --to-namespace and --in-place need --claim or --namespace, and "
+                   "exclude each other");
+    return ok();
+  }
+};
+
+// A date stands for its end, and a minute for its last second.
+Result<std::string> parse_until(std::string text) {
+  constexpr std::string_view kEndOfDay = "0000-00-00T23:59:59";
+  if (text.empty()) return text;
+  if (text.size() > 10 && text[10] == ' ') text[10] = 'T';
+  if (const auto exact = rt::parse_time(text)) return rt::format_time(*exact);
+  const auto wall =
+      rt::parse_time(text + std::string(kEndOfDay.substr(std::min(text.size(), kEndOfDay.size()))) + "Z");
+  if (!wall || text.size() < 10)
+    return Error(Reason::kInvalid,
+                 "--at must be a time such as 2027-03-01, \"2027-03-01 14:00\" or 2027-03-01T13:00:00Z");
+  const api::Seconds instant =
+      api::TimeZone::local().from_local(std::chrono::seconds(rt::unix_seconds(*wall)));
+  return rt::format_time(rt::WallTime(instant.time_since_epoch()));
+}
+
+// `done` is the past tense of what happened to the entries.
+int print_entries(const Result<api::Json>& result, const char* done, bool is_json) {
+  if (!result.ok()) return fail("backup", result.error());
+  int exit_code = 0;
+  for (const api::Json& entry : api::list(*result, "items")) {
+    const auto text = [&entry](std::string_view key) { return terminal_text(api::str(entry, key)); };
+    const std::string subject = text("volume").empty()  ? "the images of node " + text("node")
+                                : text("claim").empty() ? "volume " + text("volume")
+                                                        : "claim " + text("namespace") + "/" + text("claim");
+    if (!text("error").empty() || !text("inconsistency").empty()) exit_code = 1;
+    if (is_json) continue;
+    if (!text("error").empty()) {
+      fmt::print("NOT {}: {}: {}\n", done, subject, text("error"));
+      continue;
+    }
+    const std::int64_t paused = api::num(entry, "pausedMilliseconds");
+    fmt::print("{} {}", done, subject);
+    if (api::num(*result, "number") > 0)
+      fmt::print(": {}, of which {} are new", size_text(api::num(entry, "bytes")),
+                 size_text(api::num(entry, "addedBytes")));
+    else if (!text("time").empty())
+      fmt::print(" from the backup of {}", text("time"));
+    if (paused > 0) fmt::print("; paused for {} ms", paused);
+    fmt::print("{}{}\n", text("inconsistency").empty() ? "" : "; NOT CONSISTENT: ", text("inconsistency"));
+  }
+  if (is_json) std::puts(api::to_json(*result).c_str());
+  return exit_code;
+}
+
+int back_up_now(const AdminFlags& flags, bool is_json) {
+  const auto result = run_backup_job(flags.kubeconfig(), "now", {});
+  const int exit_code = print_entries(result, "saved", is_json);
+  if (!result.ok() || is_json) return exit_code;
+  const std::int64_t number = api::num(*result, "number");
+  fmt::print("made backup {}\n", number);
+  if (number == 1)
+    std::puts(
+        "A restore on another machine needs the output of `mk backup password`. Keep it outside the "
+        "cluster.");
+  return exit_code;
+}
+
+int print_backups(const instance::Options& options, bool is_json) {
+  auto listed = backup::list_backups(options);
+  if (!listed.ok()) return fail("backup", listed.error());
+  if (is_json) {
+    print_json_items(std::move(*listed));
+    return 0;
+  }
+  fmt::print("{:>6}  {:<20}  {:>7}  {:>8}  {:>8}  {}\n", "NUMBER", "TIME", "VOLUMES", "SIZE", "PROBLEMS",
+             "SERVER");
+  for (const api::Json& each : *listed)
+    fmt::print("{:>6}  {:<20}  {:>7}  {:>8}  {:>8}  {}\n", api::num(each, "number"),
+               terminal_text(api::str(each, "time")), api::num(each, "volumes"),
+               size_text(api::num(each, "bytes")), api::num(each, "problems"),
+               terminal_text(api::str(each, "server")));
+  return 0;
+}
+
+int restore_backup(const AdminFlags& flags, const RestoreFlags& what, const std::string& until,
+                   bool is_json) {
+  if (what.site) return backup::restore_site(flags.options(), {what.number, until});
+  const api::Key claim = what.claim.empty() ? api::Key(what.ns, "") : claim_key(what.claim);
+  const auto result = run_backup_job(flags.kubeconfig(), "restore",
+                                     {{"number", what.number},
+                                      {"until", until},
+                                      {"namespace", claim.ns},
+                                      {"claim", claim.name},
+                                      {"node", what.node},
+                                      {"toNamespace", what.to_ns},
+                                      {"toClaim", what.as},
+                                      {"inPlace", what.in_place}});
+  const int exit_code = print_entries(result, "restored", is_json);
+  const auto has_failed = [](const api::Json& entry) { return !api::str(entry, "error").empty(); };
+  if (result.ok() && !is_json && std::ranges::any_of(api::list(*result, "items"), has_failed))
+    fmt::print(
+        "The server keeps trying, and new pods wait. To give up, run: mk kubectl annotate pv VOLUME {}-\n",
+        api::volume::kRestore);
+  return exit_code;
+}
+
+int run_quiet_job(const AdminFlags& flags, const std::string& verb, const api::JsonObject& request,
+                  const std::string& success, bool is_json) {
+  const auto result = run_backup_job(flags.kubeconfig(), verb, request);
+  if (!result.ok()) return fail("backup", result.error());
+  std::puts(is_json ? api::to_json(*result).c_str() : success.c_str());
+  return 0;
+}
+
+int print_password(const instance::Options& options) {
+  const auto password = backup::show_password(options);
+  if (!password.ok()) return fail("backup", password.error());
+  std::puts(password->c_str());
+  return 0;
+}
+
+}  // namespace
+
+int backups(std::vector<std::string> arguments) {
+  AdminFlags flags;
+  RestoreFlags what;
+  what.declare(flags.flags());
+  const bool is_json = take_json_flag(arguments);
+  auto read = flags.read(with_service_settings(std::move(arguments)));
+  const auto& words = flags.positional();
+  const std::string verb = words.empty() ? "" : words[0];
+  if (!read.ok() || flags.wants_help()) return show_usage(kBackupUsage, flags, read);
+  if (verb == "restore" && words.size() == 1) {
+    const auto until = parse_until(what.at);
+    read = until.ok() ? what.check() : until.error();
+    if (what.site && is_json) read = Error(Reason::kInvalid, "--site has no JSON output");
+    if (read.ok()) return restore_backup(flags, what, *until, is_json);
+  } else if (!what.is_empty()) {
+    read = Error(Reason::kInvalid, "only `mk backup restore` selects what to restore");
+  } else if (words.size() == 1) {
+    if (verb == "now") return back_up_now(flags, is_json);
+    if (verb == "list" || verb == "ls") return print_backups(flags.options(), is_json);
+    if (verb == "check")
+      return run_quiet_job(flags, verb, {}, "all backups were read, and are intact", is_json);
+    if (verb == "password") return print_password(flags.options());
+  } else if (verb == "delete" && words.size() == 2 && parse_int(words[1])) {
+    return run_quiet_job(flags, verb, {{"number", *parse_int(words[1])}}, "deleted backup " + words[1],
+                         is_json);
+  }
+  return show_usage(kBackupUsage, flags, read);
+}
+
+}  // namespace mk::cmd

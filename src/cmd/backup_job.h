@@ -1,0 +1,20 @@
+#pragma once
+
+#include <string>
+
+#include "mk/api/json.h"
+#include "mk/api/types.h"
+
+namespace mk::cmd {
+
+// Starts a job of the server's backup service and returns its result. A terminal shows the progress
+// meanwhile. The job continues if this process ends.
+Result<api::Json> run_backup_job(const std::string& kubeconfig, const std::string& verb,
+                                 const api::JsonObject& request);
+
+// "NAMESPACE/NAME", or a name in the namespace default.
+api::Key claim_key(const std::string& text);
+
+std::string size_text(std::int64_t bytes);  // "1.5Gi"
+
+}  // namespace mk::cmd
