@@ -26,6 +26,7 @@ Summary: Kubernetes cluster in one executable
 License: Apache-2.0
 AutoReqProv: no
 Recommends: ca-certificates, kmod
+Suggests: restic
 
 %description
 A server and node of a cluster, with the OCI runtime and the iptables that they use where the machine has none.

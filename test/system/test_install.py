@@ -318,6 +318,15 @@ class Package(Release):
                            "/var/lib/dpkg/info/mk.*", check=False)
         self.assertEqual(left, "")
 
+    def test_the_script_installs_restic_only_for_a_backup_destination(self):
+        self.host.run("cp", "-r", SCRIPT, self.release, "/mnt/root/")
+        self.host.run("mount", "--rbind", "/dev", "/mnt/root/dev")
+        self.inside("rm -f /usr/bin/restic /usr/bin/apt-get; sed s/systemctl/apt-get/ /usr/bin/systemctl > /usr/bin/apt-get; "
+                    "chmod 755 /usr/bin/apt-get")
+        install = "INSTALL_MK_URL=/release INSTALL_MK_SKIP='start exemptions' sh /install.sh server {}; cat /called"
+        self.assertNotIn("apt-get", self.inside(install.format("")))
+        self.assertRegex(self.inside(install.format("--backup-destination /mnt/usb")), "apt-get install .* restic")
+
     def test_the_package_has_the_man_page(self):
         page = self.inside("dpkg-deb --fsys-tarfile /mk.deb | tar -xO ./usr/share/man/man1/mk.1.gz | gzip -d")
         self.assertTrue(page.startswith(".TH MK 1"), page[:80])
