@@ -22,7 +22,8 @@ packages_of() {
     # An npm or containerd from another source stays: Debian's containerd would remove Docker's.
     test) echo python3 python3-cbor2 python3-grpcio python3-kubernetes python3-websocket prometheus ansible chromium util-linux iproute2 \
                openssl e2fsprogs crun containernetworking-plugins etcd-server python3-yaml python3-dnspython nfs-common nfs-ganesha-vfs pebble \
-               etcd-client rpm podman skopeo uidmap slirp4netns passt "$(command -v containerd > /dev/null || echo containerd)" \
+               etcd-client rpm podman skopeo uidmap slirp4netns passt restic openssh-server openssh-client postgresql \
+               "$(command -v containerd > /dev/null || echo containerd)" \
                "$(command -v npm > /dev/null || echo nodejs npm)" ;;
     sanitizers) echo libclang-rt-19-dev llvm-19 ;;
     format) echo clang-format python3 python3-pyflakes ;;

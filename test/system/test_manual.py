@@ -13,6 +13,7 @@ import sys
 import unittest
 
 from lab import fixture
+from lab.backups import debian_restic
 from lab.cluster import Cluster, must_be_ready
 from lab.laboratory import tools_image
 from lab.wait import eventually
@@ -55,7 +56,12 @@ class Manual(unittest.TestCase):
         host.run(fixture.lab.mk, "images", "import", self.images, "--data-dir", data, "--config", "/nonexistent")
 
     def test_tutorial(self):
-        nodes, deploy, publish, token, scale, save, delete = blocks("tutorial.md")
+        nodes, deploy, publish, token, scale, claim, save, restore, delete_agent, fetch = blocks("tutorial.md")
+        debian_restic()
+        disk = pathlib.Path(fixture.lab.folder, "tutorial-disk")
+        disk.mkdir()
+        (disk / ".mk-backup").touch()
+        self.cluster.flags += ["--backup-destination", str(disk), "--backup-schedule-cron="]
         cluster = self.cluster.start()
         cluster.wait_ready(cluster.host.name)
         self.import_busybox(cluster.host, cluster.data)
@@ -70,13 +76,19 @@ class Manual(unittest.TestCase):
         self.import_busybox(agent.host, agent.data)
         self.assertEqual(self.shell(scale).count("Running"), 4)
 
-        name = re.findall(r"^tutorial-\S+", self.shell(save), re.M)[-1]
-        self.assertTrue(os.path.exists(cluster.data + "/server/token"))
-        self.shell(delete)
-        cluster.stop()
-        self.shell("mk snapshot restore " + name)
-        cluster.start()
-        self.assertEqual(cluster.api.get("/apis/apps/v1/namespaces/default/deployments/web")["spec"]["replicas"], 4)
+        self.shell(claim)
+        self.shell(save)
+        for host in (cluster.host, agent.host):
+            host.end()
+        for data in (cluster.data, agent.data):
+            shutil.rmtree(data)
+        password = (self.folder / "password").read_text()
+        self.setUp()
+        (self.folder / "password").write_text(password)
+        self.shell(restore, f"MK_BACKUP_DESTINATION={disk}")
+        self.cluster.with_clock().start().wait_ready(self.cluster.host.name)
+        self.shell(delete_agent, f"AGENT={agent.host.name}")
+        self.cluster.clock.hurry(lambda: self.shell(fetch.replace("--retry 300", "--retry 0")) == "irreplaceable\n", 60)
 
     def test_air_gapped_installation(self):
         install, list_images = blocks("air-gap.md")

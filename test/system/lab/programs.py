@@ -20,6 +20,7 @@ DEBIAN = {
     "etcd": "etcd-server",
     "etcdctl": "etcd-client",
     "pebble": "pebble",
+    "sshd": "openssh-server",
     "skopeo": "skopeo",
     "podman": "podman",
 }
@@ -33,6 +34,7 @@ CONDA_FORGE = {
     "kubectl": "kubernetes-client=1.34.3",
     "kubelet": "kubernetes-server=1.34.3",
     "kustomize": "kustomize=5.8.1",
+    "restic": "restic=0.18.1",
     "traefik": "traefik=3.7.1",
     "weed": "seaweedfs=4.18",
 }
