@@ -9,7 +9,7 @@ from life.site import NO_ANSWER, Violation
 
 REPEAT_SECONDS = 20  # before the same advice is followed again
 # mk states no condition for these, or one that always holds here.
-UNCONDITIONAL = ("OutOfService", "SchedulingDisabled", "SnapshotsNeedPreviousToken")
+UNCONDITIONAL = ("OutOfService", "SchedulingDisabled", "SnapshotsNeedPreviousToken", "BackupPasswordNotSaved")
 
 
 class Operator:
@@ -83,6 +83,10 @@ class Operator:
             self._run(machine, f"systemctl stop mk && {command} && systemctl start mk")
         elif reason == "StoreDamaged" and site.working_server() and machine.has_started():
             self._run(machine, command)
+        elif reason in ("BackupFailed", "VolumeBackupFailed", "BackupPruneFailed") and not site.is_cluster_lost:
+            self._run(machine, command)
+        elif reason == "VolumeDataMissing" and command.startswith("mk backup restore"):
+            self._restore_node(machine, command)
         elif reason == "VolumeDataMissing":
             self._start_empty(machine, command)
         elif reason == "VolumeLeftOver":
@@ -107,6 +111,14 @@ class Operator:
         # The finding may be from before the last command.
         if (not volume or not volume.exists) and self._run(machine, command):
             self.site.volumes.pop(name, None)
+
+    def _restore_node(self, machine, command):
+        def accept():
+            name = self.site.volume_name(command.split()[-1])
+            if name in self.site.volumes and not self.site.volumes[name].exists:
+                self.site.backups.accept_restore(name)
+        if machine.role == "server":
+            self._run(machine, command, accept)
 
     def _discard(self, finding):
         """The owner has looked at the data, and does not need it."""

@@ -21,7 +21,7 @@ def check_safety(site):
     """These may be asked during a fault."""
     for name, volume in site.volumes.items():
         found = [set(path.read_text().split()) for path in volume.machine.data.glob("storage/*/records")]
-        if volume.exists and not any(volume.records <= each for each in found):
+        if volume.exists and not volume.is_restoring and not any(volume.records <= each for each in found):
             raise Violation("no volume is lost", f"the disk of {volume.machine} works, and has lost the records of {name}")
     if any(each.powered for each in site.servers):
         if lost := {each.name for each in site.own_snapshots()} - site.bucket_names():

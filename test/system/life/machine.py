@@ -66,15 +66,24 @@ class Machine:
         return ["env", f"MK_CONFIG={self.folder}/config.yaml", f"KUBECONFIG={self.kubeconfig}", f"HOME={self.folder}",
                 f"PATH={self.folder}/bin:{os.environ['PATH']}", *words]
 
-    def mk(self, *words, check=True):
-        return self.host.run(*self._words("mk", *words), check=check)
+    def mk(self, *words, **options):
+        return self.host.run(*self._words("mk", *words), **options)
+
+    def begin(self, *words):
+        return self.host.start(self.folder / "commands.log", *self._words(*words))
+
+    def kill(self):
+        """The service manager starts mk again."""
+        with self._lock:
+            if self._process:
+                self._process.kill()
 
     def shell(self, command):
         """Runs a command as mk has printed it. Returns "", or the output of the part that failed."""
         for part in command.split(" && "):
             if service := re.fullmatch(r"systemctl (start|stop|restart) mk", part):
                 getattr(self, service[1])()
-            elif (done := self.host.run(*self._words("sh", "-c", part), check=False)).returncode:
+            elif (done := self.host.run(*self._words("sh", "-c", part), check=False, timeout=200)).returncode:
                 return f"{part}: {done.stdout}{done.stderr}"
         return ""
 
@@ -129,10 +138,11 @@ class Machine:
             self.powered, self._process = False, None
             self.host.reboot(self.lab, plugged=False)
 
-    def power_on(self):
+    def power_on(self, starts=True):
         self.host.plug()
         self.powered = True
-        self.start()
+        if starts:
+            self.start()
 
     def ip(self, *words):
         return json.loads(self.host.run("ip", "-j", "-4", *words).stdout or "[]")

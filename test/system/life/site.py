@@ -44,6 +44,7 @@ class Volume:
     disk: int
     records: set = dataclasses.field(default_factory=set)
     discarded: bool = False  # the owner has deleted it
+    is_restoring: bool = False  # its records may not be on the disk yet
 
     @property
     def exists(self):
@@ -85,6 +86,7 @@ class Site:
         self.lost_servers = []  # gone for good; the owner has new machines for them when the cluster works again
         self.is_cluster_lost = False  # all servers have lost their disks
         self.credentials = None
+        self.backups = None  # of life/backups.py
         self.restored_at = float("-inf")
         self._numbers, self._ending, self._writing = itertools.count(1), threading.Event(), threading.Lock()
         self._threads = [threading.Thread(target=each) for each in (self._supervise, self._write)]
@@ -102,7 +104,7 @@ class Site:
                 "kube-controller-manager-arg": ["node-monitor-grace-period=20s"], "snapshot-retention": RETENTION,
                 "kube-apiserver-arg": ["default-unreachable-toleration-seconds=10", "default-not-ready-toleration-seconds=10"],
                 "s3": True, "s3-endpoint": self.bucket.at(9000), "s3-insecure": True, "s3-bucket": "backups",
-                "s3-access-key": "key", "s3-secret-key": "secret"}
+                "s3-access-key": "key", "s3-secret-key": "secret", **(self.backups.settings() if self.backups else {})}
 
     def start(self):
         log = os.path.join(self.bucket.folder, "s3.log")
