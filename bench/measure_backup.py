@@ -85,10 +85,7 @@ def measure(bench: Any, files: int) -> None:
         shutil.rmtree(folder / name)
     memory = PeakMemory(cluster.server.find())
     memory.start()
-    own = timed(lambda: mk("now")), timed(lambda: mk("restore", "--claim", "app", "--as", "copy"))
-    for name, seconds, reference in zip(("first backup", "restore"), own, alone, strict=True):
-        add(name, "s", seconds)
-        add(f"{name}, to restic alone", "times", seconds / reference)
+    first = timed(lambda: mk("now"))
     before = size_of(folder / "mk/volumes")
     add("backup without a change", "s", timed(lambda: mk("now")))
     add("upload without a change", "kB", (size_of(folder / "mk/volumes") - before) / 1000)
@@ -96,6 +93,11 @@ def measure(bench: Any, files: int) -> None:
     time.sleep(3)
     entries = json.loads(mk("now", "-o", "json"))["items"]
     add("pause of a pod that writes 1 MB/s", "s", max(each.get("pausedMilliseconds", 0) for each in entries) / 1000)
+    # The restore comes last, because its claim is a new volume that the next backup would save.
+    own = first, timed(lambda: mk("restore", "--claim", "app", "--as", "copy"))
+    for name, seconds, reference in zip(("first backup", "restore"), own, alone, strict=True):
+        add(name, "s", seconds)
+        add(f"{name}, to restic alone", "times", seconds / reference)
     memory.ended.set()
     add("peak anonymous memory of mk and restic", "MiB", memory.peak)
     cluster.host.end()
