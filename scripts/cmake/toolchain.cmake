@@ -154,8 +154,7 @@ target_compile_definitions(mk_flags INTERFACE
 target_link_libraries(mk_flags INTERFACE Threads::Threads)
 
 add_library(mk_warnings INTERFACE)
-target_compile_options(mk_warnings INTERFACE -Wall -Wextra -Wshadow -Wno-unused-parameter
-  $<$<CXX_COMPILER_ID:GNU>:-fcoroutines -Wno-mismatched-new-delete -Wno-maybe-uninitialized -Wno-dangling-pointer>)
+target_compile_options(mk_warnings INTERFACE -Wall -Wextra -Wshadow -Wno-unused-parameter)
 
 add_library(mk_nghttp2 INTERFACE)
 target_include_directories(mk_nghttp2 SYSTEM INTERFACE ${MK_NGHTTP2_INCLUDE})
