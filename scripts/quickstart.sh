@@ -2,9 +2,10 @@
 # From a clone to a running application, on Debian 12 or 13, as root:
 #
 #   ./scripts/quickstart.sh              installs what is missing, builds, starts mk, runs examples/guestbook
-#   ./scripts/quickstart.sh --fast       the same without optimization: sooner built, but slower and larger
+#   ./scripts/quickstart.sh --optimized  the same with an optimized build: faster and smaller, but three times as long to build
 #   ./scripts/quickstart.sh --down       stops it all: no process, mount, network namespace, interface or rule remains
 #
+# The default, also called --fast, is the build without optimization that scripts/test.sh uses.
 # Each may be run again without harm. What it keeps: build/, the cluster's state in /var/lib/mk, the kubeconfig
 # and registries.yaml in /etc/mk. Nothing is built with MK=/path/to/mk, nor with INSTALL_MK_URL=URL of a release.
 set -euo pipefail
@@ -14,7 +15,7 @@ source scripts/registry.sh
 
 MK=${MK:-}
 STATE=$PWD/build/quickstart
-LAST=$(cat "$STATE/program" 2> /dev/null || echo "$PWD/build/release/mk")  # that was started here
+LAST=$(cat "$STATE/program" 2> /dev/null || echo "$PWD/build/dev/mk")  # that was started here
 REGISTRY_PORT=${REGISTRY_PORT:-5000}
 KUBECONFIG=/etc/mk/mk.yaml
 REGISTRIES=/etc/mk/registries.yaml
@@ -128,13 +129,14 @@ get_program() {
     MK=$STATE/release/usr/local/bin/mk
     return
   fi
-  step "building mk; $0 --fast builds sooner, and INSTALL_MK_URL=URL $0 takes a release instead"
   scripts/build.sh "$1" mk
   MK=$PWD/build/$1/mk
 }
 
-# up PRESET
+# up PRESET MINUTES
 up() {
+  [ -n "$MK${INSTALL_MK_URL:-}" ] ||
+    step "the first run takes about $2 minutes on two cores, mostly to build mk; INSTALL_MK_URL=URL $0 takes a release instead"
   install_missing run guestbook
   mkdir -p "$STATE"
   [ -n "$MK" ] || get_program "$1"
@@ -154,7 +156,7 @@ up() {
   print_next_steps "$(node_address)"
   [ "$MK" != "$PWD/build/dev/mk" ] ||
     printf '\nThis mk is built without optimization: it is slower and larger than a release. To keep or measure it: %s\n' \
-      "./scripts/quickstart.sh"
+      "./scripts/quickstart.sh --optimized"
 }
 
 no_pods() { [ -z "$(kubectl_command get pods -l app=guestbook -o name)" ]; }
@@ -204,8 +206,8 @@ down() {
 
 [ "$(id -u)" -eq 0 ] || fail "run this as root: it makes containers and network rules"
 case "${1:-}" in
-  "" | --optimized) up release ;;
-  --fast) up dev ;;
+  "" | --fast) up dev 7 ;;
+  --optimized) up release 20 ;;
   --down) down ;;
-  *) echo "usage: $0 [--fast | --down]" >&2; exit 2 ;;
+  *) echo "usage: $0 [--optimized | --fast | --down]" >&2; exit 2 ;;
 esac
