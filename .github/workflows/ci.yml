@@ -1,0 +1,49 @@
+# Runs .ci/run for each pull request, and for release.yml before it publishes a tag.
+name: ci
+
+on:
+  pull_request:
+  workflow_call:
+
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    container:
+      # Debian 12 with micromamba, which the tests need for the programs that they compare mk with.
+      image: mambaorg/micromamba:2-debian12-slim
+      # The system tests create namespaces, cgroups and loop devices, and overlay mounts below /tmp and /var/tmp.
+      options: --user root --privileged --init --cgroupns host --volume /tmp --volume /var/tmp --volume /lib/modules:/lib/modules:ro
+    env:
+      CCACHE_DIR: /var/cache/ccache
+    steps:
+      - name: Install what the checkout needs
+        run: |
+          apt-get update
+          apt-get install -y --no-install-recommends ca-certificates git
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0  # scripts/lint.sh finds the new files in the history
+          persist-credentials: false
+      - uses: actions/cache@v4
+        with:
+          path: /var/cache/ccache
+          key: ccache-${{ github.sha }}
+          restore-keys: ccache-
+      - run: .ci/run
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs
+          path: |
+            build/*.log
+            build/*/*.unit.log
+            build/system-test-logs
