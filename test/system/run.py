@@ -25,6 +25,7 @@ sys.dont_write_bytecode = True
 
 from lab import fixture, npm, programs  # noqa: E402
 from lab.crew import follow, laboratories, work  # noqa: E402
+from lab.disk import roomy_disk  # noqa: E402
 from lab.laboratory import Laboratory, missing_features  # noqa: E402
 
 STRICT = os.environ.get("CI") == "true"
@@ -85,9 +86,10 @@ class Score:
 
     def __init__(self, classes):
         self.left = {number: [test.id() for test in tests] for number, tests in enumerate(classes)}
+        self.sizes = {tests[0].id().rpartition(".")[0].removeprefix("test_"): len(tests) for tests in classes}
         self.total = sum(map(len, classes))
         self.passed = self.failed = 0
-        self.skipped = []
+        self.skipped = collections.defaultdict(list)  # the tests' names, by reason
 
     def take(self, report):
         """Of one test, or of all that are left of a class that does not come to them."""
@@ -101,7 +103,7 @@ class Score:
             done = self.total - sum(map(len, self.left.values()))
             name = name.removeprefix("test_")
             if word == "SKIP":
-                self.skipped.append(f"{name}: {more}")
+                self.skipped[more].append(name)
             print(f"[{done:3}/{self.total}] {word:4} {report['took']:6.1f}s {name}" + (": " + more if word == "SKIP" else ""))
         if word == "FAIL":
             print("".join("             " + line + "\n" for line in more.splitlines()), end="")
@@ -113,21 +115,32 @@ class Score:
             if left:
                 self.take({"class": number, "test": None, "word": word, "took": 0.0, "more": more})
 
+    def shortened(self, names):
+        """A class stands for all of its tests."""
+        classes = collections.defaultdict(list)
+        for name in sorted(names):
+            classes[name.rpartition(".")[0]].append(name)
+        for name, tests in classes.items():
+            yield from [f"{name} ({len(tests)} tests)"] if 1 < len(tests) == self.sizes.get(name) else tests
+
     def summary(self):
         """The exit code. Skipped tests are told again: their reasons are something to do."""
-        for each in self.skipped:
-            print(f"{'FAIL skipped, which is a failure in CI:' if STRICT else 'SKIP'} {each}")
-        failed, skipped = (self.failed + len(self.skipped), 0) if STRICT else (self.failed, len(self.skipped))
+        for why, names in self.skipped.items():
+            print(f"{'FAIL skipped, which is a failure in CI:' if STRICT else 'SKIP'} {why}")
+            print("".join(f"     {each}\n" for each in self.shortened(names)), end="")
+        count = sum(map(len, self.skipped.values()))
+        failed, skipped = (self.failed + count, 0) if STRICT else (self.failed, count)
         print(f"{self.passed} passed, {failed} failed" + (f", {skipped} skipped" if skipped else ""), flush=True)
         return 1 if failed else 0
 
 
 def run_inside(arguments):
-    fixture.lab = Laboratory(os.path.abspath(arguments.mk), arguments.inside, os.path.basename(arguments.inside))
-    try:
-        work(load(arguments)[0], arguments.queue, arguments.reports)
-    finally:
-        fixture.lab.end()
+    with roomy_disk(arguments.inside):
+        fixture.lab = Laboratory(os.path.abspath(arguments.mk), arguments.inside, os.path.basename(arguments.inside))
+        try:
+            work(load(arguments)[0], arguments.queue, arguments.reports)
+        finally:
+            fixture.lab.end()
 
 
 def keep_logs(started):

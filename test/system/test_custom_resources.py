@@ -47,7 +47,6 @@ def definition(namespace):
 
 class CustomResources(OnSharedCluster):
     def setUp(self):
-        fixture.need_kubectl()
         super().setUp()
         self.group, self.resource, self.manifest = definition(self.namespace)
         self.path = f"/apis/{self.group}/v1/namespaces/{self.namespace}/crontabs"
@@ -57,7 +56,7 @@ class CustomResources(OnSharedCluster):
         self.kubectl("wait", "--for=condition=Established", "crd/" + self.resource, "--timeout=120s")
 
     def kubectl(self, *words, **options):
-        return self.cluster.real_kubectl("-n", self.namespace, *words, **options)
+        return self.cluster.kubectl("-n", self.namespace, *words, **options)
 
     def crontab(self, name="a", **spec):
         return json.dumps({"apiVersion": self.group + "/v1", "kind": "Crontab", "metadata": {"name": name},
@@ -85,7 +84,7 @@ class CustomResources(OnSharedCluster):
         self.assertEqual(self.api.get(self.path + "/b")["spec"]["replicas"], 4)
 
     def test_apply_diff_and_edit_change_what_was_applied(self):
-        for number, tool in enumerate((self.cluster.real_kubectl, self.cluster.mk_kubectl)):
+        for number, tool in enumerate((self.cluster.kubectl, self.cluster.mk_kubectl)):
             name = f"e{number}"
             self.assertIn("created", tool("-n", self.namespace, "apply", "-f", "-", stdin=self.crontab(name)).stdout)
             changed = self.crontab(name, replicas=2)

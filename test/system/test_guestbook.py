@@ -30,8 +30,7 @@ class Guestbook(unittest.TestCase):
         if not cls.from_registry:
             cls.cluster.import_images(cls.cluster.host, cls.cluster.data)
         eventually(lambda: cls.cluster.api.request("GET", "/api/v1/namespaces/default/serviceaccounts/default").status == 200)
-        tool = cls.cluster.real_kubectl if lab.kubectl else cls.cluster.mk_kubectl
-        cls.applied = tool("apply", "-f", EXAMPLE).stdout
+        cls.applied = cls.cluster.kubectl("apply", "-f", EXAMPLE).stdout
         for name, replicas in (("redis", 1), ("front", 3)):
             path = f"/apis/apps/v1/namespaces/default/deployments/{name}"
             ready = lambda: cls.cluster.api.get(path)["status"].get("readyReplicas") == replicas  # noqa: E731,B023

@@ -56,11 +56,10 @@ class Changing(Mk, real.Changing):
 
 
 class Applying(Mk, real.Applying):
-    def setUp(self):
-        super().setUp()
+    def test_prune_and_kustomize(self):
         os.symlink(programs.need("kustomize"), os.path.join(self.folder, "kustomize"))
-        self.addCleanup(os.environ.update, PATH=os.environ["PATH"])
-        os.environ["PATH"] = self.folder + ":" + os.environ["PATH"]
+        with mock.patch.dict(os.environ, PATH=self.folder + ":" + os.environ["PATH"]):
+            super().test_prune_and_kustomize()
 
 
 class ApplyingAlone(Mk, real.Kubectl):

@@ -80,18 +80,12 @@ class ClientsThatGo(PodsOnSharedCluster):
 
 
 class Streams(PodsOnSharedCluster):
-    """With the real kubectl."""
-
-    def setUp(self):
-        fixture.need_kubectl()
-        super().setUp()
-
     def kubectl(self, *words, **options):
-        return self.cluster.real_kubectl("-n", self.namespace, *words, **options)
+        return self.cluster.kubectl("-n", self.namespace, *words, **options)
 
     def test_attach_speaks_with_the_main_process(self):
         self.start(pod("p", ["/bin/sh", "-c", "read name; echo hello $name; exec sleep 1000"], stdin=True, stdinOnce=True))
-        words = [self.cluster.lab.kubectl, "-n", self.namespace, "attach", "-i", "p"]
+        words = [*self.cluster.lab.client, "-n", self.namespace, "attach", "-i", "p"]
         with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL,
                               env=dict(os.environ, KUBECONFIG=self.cluster.kubeconfig)) as client:
             client.stdin.write(b"anna\n")
@@ -107,7 +101,7 @@ class Streams(PodsOnSharedCluster):
 
     def test_a_terminal_has_the_size_of_the_window(self):
         self.start(pod("p"))
-        words = [self.cluster.lab.kubectl, "-n", self.namespace, "exec", "-it", "p", "--", "/bin/sh"]
+        words = [*self.cluster.lab.client, "-n", self.namespace, "exec", "-it", "p", "--", "/bin/sh"]
         terminal = Terminal(words, dict(os.environ, KUBECONFIG=self.cluster.kubeconfig, TERM="dumb"))
         self.addCleanup(terminal.end)
         terminal.resize(31, 97)

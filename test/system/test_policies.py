@@ -13,12 +13,8 @@ from lab.wait import eventually
 
 
 class Policies(OnSharedCluster):
-    def setUp(self):
-        fixture.need_kubectl()
-        super().setUp()
-
     def kubectl(self, *words, **options):
-        return self.cluster.real_kubectl("-n", self.namespace, *words, **options)
+        return self.cluster.kubectl("-n", self.namespace, *words, **options)
 
     def used(self, quota="q"):
         return self.api.get(f"{self.core}/resourcequotas/{quota}").get("status", {}).get("used", {})

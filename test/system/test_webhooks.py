@@ -286,8 +286,7 @@ class Aggregation(WithHooks):
         documents = self.api.get("/openapi/v3")["paths"]
         self.assertEqual(documents[f"apis/{self.group}/v1"], {"serverRelativeURL": self.document})
         self.assertEqual(self.api.get(self.document)["info"], {"title": "birds"})
-        if fixture.lab.kubectl:
-            self.assertIn("birds", self.cluster.real_kubectl("api-resources", "--api-group", self.group).stdout)
+        self.assertIn("birds", self.cluster.kubectl("api-resources", "--api-group", self.group).stdout)
 
     def test_a_server_that_is_gone_is_not_available(self):
         eventually(lambda: self.available()[0] == "True", 10, "the server is known")

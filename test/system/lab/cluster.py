@@ -144,6 +144,10 @@ class Cluster:
     def credentials(self):
         return Credentials.of_kubeconfig(self.kubeconfig)
 
+    def kubectl(self, *words, **options):
+        """For tests of the server, which do not compare the clients."""
+        return self.run_tool(self.lab.client, *words, **options)
+
     def real_kubectl(self, *words, **options):
         return self.run_tool([self.lab.kubectl], *words, **options)
 

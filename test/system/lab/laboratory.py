@@ -21,6 +21,7 @@ class Laboratory:
     def __init__(self, mk, folder, cgroup):
         self.mk, self.folder, self.cgroup = mk, folder, cgroup
         self.kubectl, self.helm = (programs.find(name) for name in ("kubectl", "helm"))
+        self.client = [self.kubectl] if self.kubectl else [mk, "kubectl"]
         self._hosts = []
         self._numbers = 0
         self._images = None
