@@ -1,8 +1,7 @@
 #include <catch2/catch.hpp>
 
-#include <cstdlib>
-
 #include "quiet.h"
+#include "seeds.h"
 #include "world.h"
 
 using namespace mk;
@@ -12,11 +11,6 @@ using namespace std::chrono_literals;
 namespace {
 
 enum class Harm { kFlip, kShorten, kRemove };
-
-std::uint64_t seeds() {
-  const char* text = std::getenv("MK_SEEDS");
-  return text == nullptr ? 10 : std::strtoull(text, nullptr, 10);
-}
 
 std::string newest_segment(Server& server) {
   return "/db/log/" + server.disk().list("/db/log").value().back();
@@ -67,7 +61,7 @@ void expect_no_loss(World& world) {
 
 TEST_CASE("damage: one of three servers loses its state, its log or both, and nothing is lost") {
   const Quiet quiet;
-  for (std::uint64_t seed = 1; seed <= seeds(); ++seed) {
+  for (std::uint64_t seed = 1; seed <= seeds(3); ++seed) {
     INFO("seed " << seed);
     World world(seed, {3, Plant::kNone, true});
     rt::Random& random = *world.house().random;
@@ -117,7 +111,7 @@ TEST_CASE("damage: a server that lost its log does not elect one that lacks ackn
 
 TEST_CASE("damage: a server that lost only its state keeps the quorum while the third is down") {
   const Quiet quiet;
-  for (std::uint64_t seed = 1; seed <= 2 * seeds(); ++seed) {
+  for (std::uint64_t seed = 1; seed <= 2 * seeds(2); ++seed) {
     INFO("seed " << seed);
     World world(seed, {.servers = 3, .calm = true, .witness = seed % 4 >= 2});
     world.pass(3s);
@@ -242,7 +236,7 @@ TEST_CASE("damage: one of two servers rebuilds from the other beside a learner")
 
 TEST_CASE("damage: a single server rebuilds its log and then its state from its own files") {
   const Quiet quiet;
-  for (std::uint64_t seed = 1; seed <= seeds(); ++seed) {
+  for (std::uint64_t seed = 1; seed <= seeds(4); ++seed) {
     INFO("seed " << seed);
     World world(seed, {1, Plant::kNone, true});
     Server& server = *world.leader();
@@ -311,7 +305,7 @@ TEST_CASE("damage: a single server with a failing disk serves reads until the di
 
 TEST_CASE("slow disks and links: three servers elect a leader, and another, within 30 s") {
   const Quiet quiet;
-  for (std::uint64_t seed = 1; seed <= seeds(); ++seed) {
+  for (std::uint64_t seed = 1; seed <= seeds(4); ++seed) {
     INFO("seed " << seed);
     World world(seed, {3, Plant::kNone, true});
     House& house = world.house();

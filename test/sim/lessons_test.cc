@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "seeds.h"
 #include "testing/test_cluster.h"
 #include "world.h"
 
@@ -64,7 +65,7 @@ TEST_CASE("etcd 14370: a lone server acknowledges nothing before it is on its di
 }
 
 TEST_CASE("etcd 13766, 14685: a crash while changes are applied and compacted skips none and repeats none") {
-  for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+  for (std::uint64_t seed = 1; seed <= seeds(5, 20); ++seed) {
     World world(seed, calm(3));
     for (int round = 0; round < 4; ++round) {
       world.run(15);

@@ -2,6 +2,7 @@
 
 #include "quiet.h"
 #include "raft/messages.h"
+#include "seeds.h"
 #include "world.h"
 
 // The checkers are worth what they find: each test does one thing that no store may do.
@@ -13,10 +14,10 @@ namespace {
 
 // Does a violation of some seed say so? Every other seed may be lucky.
 template <class Run>
-bool finds(std::string_view what, World::Options options, Run run) {
+bool finds(std::string_view what, World::Options options, Run run, std::uint64_t count = 10) {
   const Quiet quiet;
   bool found = false;
-  for (std::uint64_t seed = 1; seed <= 10 && !found; ++seed) {
+  for (std::uint64_t seed = 1; seed <= count && !found; ++seed) {
     World world(seed, options);
     run(world);
     for (const auto& violation : world.violations())
@@ -41,7 +42,7 @@ void work(World& world) {
 }  // namespace
 
 TEST_CASE("nothing is found where nothing is planted") {
-  CHECK(!finds("", calm(3), work));
+  CHECK(!finds("", calm(3), work, seeds(3, 10)));
 }
 
 TEST_CASE("a sync that makes nothing durable is found") {

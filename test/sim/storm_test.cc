@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "quiet.h"
+#include "seeds.h"
 #include "world.h"
 
 // MK_SEED=N runs that seed alone, with its log; MK_SEEDS=N so many, from 1 on.
@@ -85,7 +86,7 @@ TEST_CASE(
     "storms: whatever happens to servers, nothing acknowledged is lost, nothing happens twice, no watch has "
     "a gap") {
   const bool one = std::getenv("MK_SEED") != nullptr;
-  const std::uint64_t first = number_from("MK_SEED", 1), count = one ? 1 : number_from("MK_SEEDS", 50);
+  const std::uint64_t first = number_from("MK_SEED", 1), count = one ? 1 : seeds(12);
   Tally sum;
   if (one) {
     run_seed(first, sum);
@@ -99,6 +100,9 @@ TEST_CASE(
       sum.snapshots));
   CHECK(sum.seeds == count);
   CHECK(sum.failed == 0);
+  if (count < 12) return;
+  CHECK(sum.acknowledged > 0);
+  CHECK(sum.crashes > 0);
   if (count < 50) return;
   CHECK(sum.acknowledged > 20 * count);
   CHECK(sum.crashes > count);

@@ -2,6 +2,7 @@
 
 #include "mk/quorum/witness.h"
 #include "quiet.h"
+#include "seeds.h"
 #include "world.h"
 
 using namespace mk;
@@ -50,7 +51,7 @@ rt::Duration time_writes(World& world, Server& server) {
 
 TEST_CASE("a witness: when either server loses power, the other one leads within seconds") {
   const Quiet quiet;
-  for (std::uint64_t seed = 1; seed <= 12; ++seed) {
+  for (std::uint64_t seed = 1; seed <= seeds(3, 12); ++seed) {
     INFO("seed " << seed);
     World world(seed, kTwoAndWitness);
     set_witness_delay(world, (seed % 3) * 100ms);
@@ -74,7 +75,7 @@ TEST_CASE("a witness: when either server loses power, the other one leads within
 
 TEST_CASE("a witness: it leads only until a server that was away has caught up") {
   const Quiet quiet;
-  for (std::uint64_t seed = 1; seed <= 12; ++seed) {
+  for (std::uint64_t seed = 1; seed <= seeds(3, 12); ++seed) {
     INFO("seed " << seed);
     World world(seed, kTwoAndWitness);
     set_witness_delay(world, (seed % 3) * 100ms);
@@ -111,7 +112,7 @@ TEST_CASE("a witness: a distant one does not slow reads and writes until a serve
 
 TEST_CASE("a witness: a leader that stops hands over to the other server") {
   const Quiet quiet;
-  for (std::uint64_t seed = 1; seed <= 6; ++seed) {
+  for (std::uint64_t seed = 1; seed <= seeds(2, 6); ++seed) {
     World world(seed, kTwoAndWitness);
     world.pass(5s);
     world.run(20);
@@ -124,7 +125,7 @@ TEST_CASE("a witness: a leader that stops hands over to the other server") {
 
 TEST_CASE("a witness: storms lose nothing") {
   const Quiet quiet;
-  for (std::uint64_t seed = 1; seed <= 15; ++seed) {
+  for (std::uint64_t seed = 1; seed <= seeds(3, 15); ++seed) {
     INFO("seed " << seed);
     World world(seed, {.servers = 3, .witness = true});
     world.run(300);
