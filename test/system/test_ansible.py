@@ -6,7 +6,7 @@ import shutil
 import subprocess
 import unittest
 
-from lab.fixture import OnSharedCluster, deployment
+from lab.fixture import OnSharedCluster, deployment, long
 
 PLAY = """
 - hosts: localhost
@@ -47,6 +47,7 @@ PLAY = """
 
 
 @unittest.skipIf(shutil.which("ansible-playbook") is None, "needs the package ansible, which this machine does not have")
+@long
 class Ansible(OnSharedCluster):
     def test_a_play_deploys_scales_copies_runs_and_removes(self):
         folder = os.path.join(self.cluster.host.folder, "ansible")

@@ -138,6 +138,7 @@ class MkKubectl(Commands, OnSharedCluster):
         return self.cluster.mk_kubectl(*words, **options)
 
 
+@fixture.long
 class RealKubectl(Commands, OnSharedCluster):
     def setUp(self):
         fixture.need_kubectl()

@@ -10,6 +10,7 @@ from lab import fixture
 
 class Sample(unittest.TestCase):
     SHARE = 0.1  # of the generated cases; the scenarios always run whole
+    KINDS = ("Pod", "Service", "ConfigMap")  # whose generated writes are sent; None means all
 
     @classmethod
     def setUpClass(cls):
@@ -17,9 +18,9 @@ class Sample(unittest.TestCase):
         cls.addClassCleanup(stack.close)
         cls.pair = stack.enter_context(servers.start(fixture.lab.mk))
 
-    def compare(self, suite):
+    def compare(self, suite, *names):
         comparison = Comparison(self.pair, self.SHARE)
-        suite.run(comparison)
+        suite.run(comparison, *names)
         self.assertGreater(comparison.counts.total(), 100)
         return comparison
 
@@ -32,8 +33,8 @@ class Sample(unittest.TestCase):
         unseeded = {(version, kind) for version, kind in kinds.writable_kinds(self.pair) - seeded if ".test/" not in version}
         self.assertEqual(unseeded, set())
 
-    def test_generated_writes_of_every_kind(self):
-        comparison = self.compare(kinds)
+    def test_generated_writes(self):
+        comparison = self.compare(kinds, self.KINDS)
         self.assertTrue(comparison.meets_goals(), comparison.report())
 
     def test_patches_options_and_schemas(self):
@@ -77,4 +78,4 @@ class Observers(unittest.TestCase):
 
 @fixture.long
 class Whole(Sample):
-    SHARE = 1.0
+    SHARE, KINDS = 1.0, None

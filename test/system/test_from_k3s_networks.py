@@ -125,5 +125,6 @@ class TwoFamilies(unittest.TestCase):
     def test_ranges_addresses_and_services_stay(self):
         self.take_over(1)
 
+    @fixture.long
     def test_so_they_do_where_ipv6_is_first(self):
         self.take_over(-1)

@@ -32,6 +32,7 @@ class Seeds(unittest.TestCase):
         self.assertGreater(len(trial.played), len(schedule.rounds))
 
 
+@long
 class ShortSeed(Seeds):
     def test_three_servers(self):
         self.play(generate(SHORT_SEED, SHORT_ROUNDS))

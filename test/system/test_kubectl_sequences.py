@@ -83,8 +83,8 @@ class Sequences(unittest.TestCase):
                     self.assertEqual(ours.step(*step), theirs.step(*step), "\n".join(history))
 
     def test_a_few_seeds(self):
-        self.compare(range(4))
+        self.compare(range(2))
 
     @fixture.long
     def test_many_seeds(self):
-        self.compare(range(4, 40))
+        self.compare(range(2, 40))

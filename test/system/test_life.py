@@ -19,6 +19,7 @@ class Lives(unittest.TestCase):
         return trial
 
 
+@long
 class ShortSeed(Lives):
     def test_a_server_and_an_agent(self):
         self.assertTrue(self.play(SHORT_SEED, *plan(SHORT_SEED, SHORT_STEPS)).operator.followed)

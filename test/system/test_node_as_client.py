@@ -180,8 +180,8 @@ class NodeAsClient(unittest.TestCase):
             self.api.delete(NODES + "/later")
 
     def test_fixed_seeds(self):
-        self.play(range(14))
+        self.play(range(5))
 
     @fixture.long
     def test_many_seeds(self):
-        self.play(range(100, 200))
+        self.play([*range(5, 14), *range(100, 200)])

@@ -205,6 +205,7 @@ class Refusals(unittest.TestCase):
         self.assertIn("has lost its store", refusal(witness.host, "--witness", *witness.settings, *witness.flags))
 
 
+@fixture.long
 class PowerLoss(unittest.TestCase):
     def test_the_api_and_the_guestbook_answer_again(self):
         site = Site(fixture.lab, self.addCleanup)
