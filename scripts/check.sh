@@ -1,20 +1,34 @@
 #!/usr/bin/env bash
 # What a developer runs before every commit: format, tidy, floors, an incremental build, unit tests.
+# Only what the change can affect runs: the checks that read a changed file, and the unit test programs that have not
+# passed since they were linked.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/install_packages.sh
 source scripts/unit_tests.sh
 
-# Files that differ from main (or from HEAD, on main itself), committed or not, that exist.
-changed_files() {
-  local base
-  base=$(git merge-base HEAD main 2>/dev/null || git rev-parse HEAD)
-  { git diff --name-only --diff-filter=d "$base"; git ls-files --others --exclude-standard; } | sort -u
+BUILD_INPUTS='^(src|include|third_party|scripts/cmake|test/(fuzz|network|sim))/|^CMake|^test/run_task\.h|^scripts/api_views\.py'
+# What unit tests read when they run, by program; any of them may read the corpus.
+declare -A READS=([cmd_test]="docs packaging/install.sh" [controller_test]=src/apiserver/bootstrap/policy.yaml)
+
+# Files that differ from main (or from HEAD, on main itself), committed or not.
+base=$(git merge-base HEAD main 2>/dev/null || git rev-parse HEAD)
+changed=$({ git diff --name-only --no-renames "$base"; git ls-files --others --exclude-standard; } | sort -u)
+
+has_changed() { grep -qE "$1" <<< "$changed"; }
+
+# existing PATTERN: of the changed files
+existing() { grep -E "$1" <<< "$changed" | while read -r file; do [ ! -f "$file" ] || echo "$file"; done; }
+
+must_run() {
+  local inputs
+  read -ra inputs <<< "$1 test/fuzz/corpus ${READS[${1##*/}]:-}"
+  [ ! -e "$1.passed" ] || [ -n "$(find "${inputs[@]}" -newer "$1.passed" -print -quit)" ]
 }
 
 check_format() {
   local files
-  mapfile -t files < <(changed_files | grep -E '^(src|include)/.*\.(cc|h)$' || true)
+  mapfile -t files < <(existing '^(src|include)/.*\.(cc|h)$')
   [ "${#files[@]}" -gt 0 ] || return 0
   clang-format --dry-run --Werror "${files[@]}" 2> build/format.log && return 0
   echo "not formatted; clang-format -i mends it:" >&2
@@ -29,13 +43,16 @@ echo "==> format of changed files"
 check_format || failed+=(format)
 echo "==> tidy"
 /usr/bin/python3 scripts/tidy.py || failed+=(tidy)
-/usr/bin/python3 scripts/field_paths.py || failed+=("field paths")
-/usr/bin/python3 scripts/reference.py --check || failed+=(reference)
-scripts/console.sh --check || failed+=("console's pages")
-/usr/bin/python3 -m pyflakes test bench scripts || failed+=(python)
-scripts/build.sh dev mk unit_tests || { echo "check: the build fails (floors are checked while configuring)" >&2; exit 1; }
-echo "==> unit tests"
-run_unit_tests dev
+if has_changed '^(src|include|scripts)/'; then /usr/bin/python3 scripts/field_paths.py || failed+=("field paths"); fi
+if has_changed '^(src|include|scripts|docs)/'; then /usr/bin/python3 scripts/reference.py --check || failed+=(reference); fi
+if has_changed '^src/console/'; then scripts/console.sh --check || failed+=("console's pages"); fi
+mapfile -t python < <(existing '\.py$')
+[ "${#python[@]}" -eq 0 ] || /usr/bin/python3 -m pyflakes "${python[@]}" || failed+=(python)
+if has_changed "$BUILD_INPUTS|^docs/|^packaging/install\.sh"; then
+  scripts/build.sh dev mk unit_tests || { echo "check: the build fails (floors are checked while configuring)" >&2; exit 1; }
+  echo "==> unit tests that have not passed since their last change"
+  run_unit_tests dev must_run
+fi
 [ "$UNIT_FAILED" -eq 0 ] || failed+=("unit tests")
 if [ "${#failed[@]}" -gt 0 ]; then
   echo "check: these fail: ${failed[*]}" >&2

@@ -18,5 +18,6 @@ log=build/asan/generated.log status=0
 read -r passed failed < <(tail -n 1 "$log" | sed -n 's/^\([0-9]*\) passed, \([0-9]*\) failed.*/\1 \2/p') || true
 # A runner that did not reach its last line has failed.
 if [ -z "$failed" ] || { [ "$status" -ne 0 ] && [ "$failed" -eq 0 ]; }; then failed=1; fi
+echo "unit tests that were left out: $UNIT_LEFT_OUT that take long; scripts/test.sh --long runs them without sanitizers"
 echo "$((UNIT_PASSED + ${passed:-0})) passed, $((UNIT_FAILED + failed)) failed"
 [ $((UNIT_FAILED + failed)) -eq 0 ]

@@ -1,7 +1,9 @@
 #!/usr/bin/env bash
 # Runs the unit tests of build/$1, room by room; sourced. Afterwards UNIT_PASSED and UNIT_FAILED count test cases.
+# Those with the tag [.long] run if UNIT_LONG is set, and are counted in UNIT_LEFT_OUT otherwise.
 UNIT_PASSED=0
 UNIT_FAILED=0
+UNIT_LEFT_OUT=0
 
 # Catch2's last lines: "All tests passed (9 assertions in 3 test cases)" or
 # "test cases: 3 | 2 passed | 1 failed"; a program that died has neither.
@@ -21,7 +23,8 @@ count_unit_tests() {
 run_unit_test_program() {
   local program=$1 log=$2 room began=$SECONDS result=0
   room=$(basename "$program" _test)
-  timeout "${UNIT_SECONDS:-600}" "$program" > "$log" 2>&1 || result=$?
+  timeout "${UNIT_SECONDS:-600}" "$program" ${UNIT_LONG:+'~[.],[long]'} > "$log" 2>&1 || result=$?
+  if [ "$result" -eq 0 ]; then touch "$program.passed"; else rm -f "$program.passed"; fi  # for check.sh
   {
     if [ "$result" -eq 0 ]; then
       printf 'unit %-12s ok   %3ss  %s\n' "$room" $((SECONDS - began)) "$(tail -n 2 "$log" | tr -d '\n')"
@@ -35,15 +38,18 @@ run_unit_test_program() {
   cat "$log.told"  # at once, so that rooms do not mix
 }
 
-# Three rooms at a time, as some wait for the kernel; those that take longest first.
+# run_unit_tests PRESET [CONDITION]: CONDITION is a command that gets a program's path, and fails to leave it out.
+# One more room at a time than there are processors, as some wait for the kernel; those that take longest first.
 run_unit_tests() {
-  local build=build/$1 program log skipped programs=() running=() others
+  local build=build/$1 program log skipped long programs=() running=() others
   others=$(jobs -rp)  # of whoever calls
-  for program in "$build"/test/sim/sim_test "$build"/src/*/{apiserver,kubelet,networkpolicy,proxy,quorum}_test "$build"/{src,test}/*/*_test; do
-    [[ ! -x $program || " ${programs[*]} " == *" $program "* ]] || programs+=("$program")
+  for program in "$build"/src/*/{kubelet,apiserver}_test "$build"/test/sim/sim_test \
+      "$build"/src/*/{controller,networkpolicy,proxy,quorum,gateway,snapshots,net,store}_test "$build"/{src,test}/*/*_test; do
+    if [[ -x $program && " ${programs[*]} " != *" $program "* ]] && "${2:-true}" "$program"; then programs+=("$program"); fi
   done
+  [ "${#programs[@]}" -gt 0 ] || return 0
   for program in "${programs[@]}"; do
-    if [ "${#running[@]}" -ge 3 ]; then
+    if [ "${#running[@]}" -ge $(($(nproc) + 1)) ]; then
       wait -n "${running[@]}" || true
       mapfile -t running < <(jobs -rp | grep -vxF "${others:-none}")
     fi
@@ -54,6 +60,10 @@ run_unit_tests() {
   for program in "${programs[@]}"; do
     log=$build/$(basename "$program" _test).unit.log
     count_unit_tests "$log"
+    if [ -z "${UNIT_LONG:-}" ]; then
+      long=$("$program" --list-tests '[long]' | sed -n 's/^\([0-9]*\) matching test case.*/\1/p') || true  # its exit code counts too
+      UNIT_LEFT_OUT=$((UNIT_LEFT_OUT + ${long:-0}))
+    fi
     skipped=$(grep -ac 'SKIPPED' "$log" || true)
     if [ "${CI:-}" = true ] && [ "$skipped" -gt 0 ]; then
       echo "unit $(basename "$program" _test): $skipped skipped, which is a failure in CI; the reasons are above"
