@@ -3,14 +3,16 @@
 # included; mypy on Python outside tests; actionlint on the workflows. Needs a configured build/dev, for clang-tidy's flags.
 # Exit code 1: offences.
 #
-# clang-tidy takes minutes for all of them, so it reads only what this clone has changed since origin's main branch. With
-# MK_LINT=all, as in .ci/run, or without an origin, it reads all.
+# clang-tidy takes minutes for all of them, so it reads only what this clone has changed since origin's main branch.
+# MK_LINT=recent, as in .ci/run, adds what the last 50 commits have changed. With MK_LINT=all, as in scripts/qualify.py,
+# without a commit to compare with, or after a change of .clang-tidy, it reads all.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/huge_pages.sh
 
 FIRST=68344e721987f112f8721fb3d6ad9a1ec6c2a6fc  # files of this commit are left as they are
 ACTIONLINT=actionlint-1.7.12
+RECENT=HEAD~50
 
 git cat-file -e "$FIRST" 2> /dev/null ||
   { echo "lint: this clone lacks the history that tells new files; git fetch --unshallow brings it" >&2; exit 1; }
@@ -21,13 +23,16 @@ new_files() {
     sort -u | while read -r file; do [ ! -f "$file" ] || echo "$file"; done
 }
 
-# Of the files on standard input, those that origin has otherwise, or not at all.
+# Of the files on standard input, those that have changed.
 changed_files() {
-  local base
-  if [ "${MK_LINT:-}" = all ] || ! base=$(git merge-base HEAD origin/HEAD 2> /dev/null); then
+  local bases base changed
+  bases=$(git merge-base HEAD origin/HEAD 2> /dev/null || true)
+  [ "${MK_LINT:-}" != recent ] || bases+=" $(git rev-parse "$RECENT")"
+  changed=$(for base in $bases; do git diff --name-only "$base"; done; git ls-files --others --exclude-standard)
+  if [ "${MK_LINT:-}" = all ] || [ -z "$bases" ] || grep -qxF .clang-tidy <<< "$changed"; then
     cat
   else
-    grep -xFf <(git diff --name-only "$base"; git ls-files --others --exclude-standard) || true
+    grep -xFf <(echo "$changed") || true
   fi
 }
 
@@ -55,11 +60,14 @@ check_workflows() {
   fi
 }
 
-mapfile -t cpp < <(new_files 'src/*.cc' 'test/*.cc' | changed_files)
+mapfile -t all_cpp < <(new_files 'src/*.cc' 'test/*.cc')
+mapfile -t cpp < <(printf '%s\n' "${all_cpp[@]}" | changed_files)
 mapfile -t python < <(new_files '*.py')
 mapfile -t typed < <(new_files '*.py' ':!test/' ':!*_test.py')
 mapfile -t shell < <(new_files '*.sh' .ci/run)
 check clang-tidy "${#cpp[@]}" /usr/bin/python3 scripts/tidy_cpp.py "${cpp[@]}"
+unread=$((${#all_cpp[@]} - ${#cpp[@]}))
+[ "$unread" -eq 0 ] || echo "files that clang-tidy left out: $unread that have not changed; MK_LINT=all reads them too"
 check flake8 "${#python[@]}" /usr/bin/python3 -m flake8 --max-line-length 130 --extend-ignore E203,W503 "${python[@]}"
 check mypy "${#typed[@]}" mypy --strict --cache-dir build/mypy "${typed[@]}"
 check shellcheck "${#shell[@]}" shellcheck --severity warning "${shell[@]}"

@@ -57,10 +57,11 @@ def tests(folder: Path, previous: str, minutes: int) -> list[Step]:
         Step("previous", 6, f"rm -rf {clone}; git clone --quiet --no-checkout . {clone}; cd {clone}; "
                             f"git checkout --quiet --detach {previous}; {DEV}", obstacle=needs_nothing),
         Step("upgrade", 4, f"{DEV}; {other} {SYSTEM} test_previous_release test_rolling_upgrade UpgradedStorage", ("previous",)),
-        Step("long-unit", 16, f"{DEV} unit_tests; build/dev/src/gateway/gateway_test '[long]'; source scripts/unit_tests.sh; "
-                              'export MK_SEEDS=200 UNIT_SECONDS=3600; run_unit_tests dev; '
+        Step("lint", 12, f"scripts/install_packages.sh unit lint; {DEV} mk_test_pch; MK_LINT=all scripts/lint.sh"),
+        Step("long-unit", 16, f"{DEV} unit_tests; source scripts/unit_tests.sh; "
+                              'export MK_SEEDS=200 UNIT_LONG=1 UNIT_SECONDS=3600; run_unit_tests dev; '
                               'echo "$UNIT_PASSED passed, $UNIT_FAILED failed"; [ "$UNIT_FAILED" -eq 0 ]'),
-        Step("long-system", 10, f"{DEV}; {other} {SYSTEM} --only-long --skip test_differential --skip test_pairs "
+        Step("long-system", 25, f"{DEV}; {other} {SYSTEM} --only-long --skip differential.Whole --skip test_pairs "
                                 "--skip test_ingress_generated --skip test_generated --skip test_growth", ("previous",)),
         Step("growth", 50, "scripts/build.sh release mk; bench/run.py --only growth"),
         Step("differential", 8, f"{DEV}; test/system/differential/run.py"),

@@ -2,8 +2,9 @@
 # Installs what is missing, builds, and runs all tests: system tests with the real binary, unit tests, and the linters.
 #
 #   scripts/test.sh --fast      the unit tests and a short set of system tests, without the linters
-#   scripts/test.sh --long      more storms in the unit tests, and the system tests that take long
+#   scripts/test.sh --long      also the tests that take long, and more seeds in the others
 #
+# MK_UNIT_TESTS="rt client" builds and runs the unit tests of these modules only.
 # The last line is "N passed, N failed". A test that could not run here says why, and has failed if CI=true is in the
 # environment. scripts/qualify.py runs what a release needs besides.
 set -euo pipefail
@@ -22,9 +23,14 @@ install_missing build unit run guestbook test
 [ "$mode" = --fast ] || install_missing lint
 scripts/build.sh dev mk
 
+read -ra modules <<< "${MK_UNIT_TESTS:-}"
+units=("${modules[@]/%/_test}")
+[ "${#units[@]}" -gt 0 ] || units=(unit_tests)
+is_selected() { [[ ${#modules[@]} -eq 0 || " ${units[*]} " == *" ${1##*/} "* ]]; }
+
 # The system tests wait for much of their time, so the unit tests are compiled beside them. The linters follow, because
 # clang-tidy reads the tests' precompiled header.
-(source scripts/huge_pages.sh; exec nice -n 19 cmake --build build/dev --target unit_tests linktests) > build/unit-build.log 2>&1 &
+(source scripts/huge_pages.sh; exec nice -n 19 cmake --build build/dev --target "${units[@]}" linktests) > build/unit-build.log 2>&1 &
 building=$!
 if [ "$mode" != --fast ]; then
   (tail --pid "$building" -f /dev/null; exec nice -n 19 scripts/lint.sh) > build/lint.log 2>&1 &
@@ -44,9 +50,9 @@ if [ -z "$system_passed" ]; then
 fi
 
 echo "==> unit tests"
-[ "$mode" != --long ] || export MK_SEEDS=200
+[ "$mode" != --long ] || export MK_SEEDS=200 UNIT_LONG=1 UNIT_SECONDS=3600
 if wait "$building"; then
-  run_unit_tests dev
+  run_unit_tests dev is_selected
 else
   tail -n 60 build/unit-build.log
   echo "the unit tests do not build; see build/unit-build.log"
@@ -65,7 +71,16 @@ if [ "$system_failed" -gt 0 ]; then
   echo "==> system tests that failed"
   awk '/^[^ ]/ {failed = 0} /^FAIL | FAIL / {failed = 1} failed' build/system-tests.log
 fi
+if [ -n "$skipped" ]; then
+  echo "==> system tests that were skipped"
+  awk '/^[^ ]/ {skipped = 0} /^SKIP / {skipped = 1} skipped' build/system-tests.log
+fi
+grep -ahs 'SKIPPED' build/dev/*.unit.log | sort -u || true
+[ "$mode" = --fast ] || grep -aE 'SKIPPED|^files that clang-tidy left out' build/lint.log || true
 grep -a '^tests that were left out' build/system-tests.log || true
+[ "$UNIT_LEFT_OUT" -eq 0 ] || echo "unit tests that were left out: $UNIT_LEFT_OUT that take long; --long runs them too"
+[ "${#modules[@]}" -eq 0 ] ||
+  echo "unit tests that were left out: those of all modules but ${modules[*]} (MK_UNIT_TESTS); scripts/test_sanitizers.sh runs all"
 echo "==> all: $UNIT_PASSED unit tests and $system_passed system tests passed${skipped:+; $skipped skipped, see above}"
 passed=$((UNIT_PASSED + system_passed))
 failed=$((UNIT_FAILED + system_failed + lint_failed))
