@@ -114,9 +114,8 @@ class Definitions(OnSharedCluster):
         self.assertTrue(self.published("v2"))
 
     def test_kubectl_explains_and_checks_by_what_is_published(self):
-        fixture.need_kubectl()
         self.define(SCHEMA)
-        kubectl = lambda *words, **more: self.cluster.real_kubectl("-n", self.namespace, *words, **more)
+        kubectl = lambda *words, **more: self.cluster.kubectl("-n", self.namespace, *words, **more)
         eventually(lambda: kubectl("explain", self.name, check=False).returncode == 0, what="kubectl knows the kind")
         told = kubectl("explain", self.name + ".spec").stdout
         self.assertRegex(told, r"(?s)DESCRIPTION:.*Specification of Foo.*FIELDS:.*bars\s+<\[\]Object>.*List of Bars")

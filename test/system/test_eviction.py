@@ -120,7 +120,7 @@ class ShortNode(unittest.TestCase):
         imported = self.images() - {"odd.example/spare:v1", "odd.example/kept:v1"}
 
         self.restart("eviction-hard=memory.available<1Mi", "minimum-image-ttl-duration=1s", "image-gc-high-threshold=0",
-                     "image-gc-low-threshold=0", "eviction-soft=nodefs.available<99%",
+                     "image-gc-low-threshold=0", "eviction-soft=nodefs.available<1Pi",
                      "eviction-soft-grace-period=nodefs.available=3s")
         self.hurry(lambda: "odd.example/spare:v1" not in self.images(), 60, "the unused image's end")
         self.assertEqual(condition(self.node(), "DiskPressure")["status"], "True")

@@ -4,7 +4,7 @@ import unittest
 
 from lab import fixture
 from lab.cluster import Cluster, is_ready
-from lab.fixture import deployment, need_kubectl, pod
+from lab.fixture import deployment, pod
 from lab.wait import eventually
 
 METRICS = "/apis/metrics.k8s.io/v1beta1"
@@ -36,18 +36,16 @@ class Metrics(unittest.TestCase):
         eventually(lambda: is_ready(self.cluster.pod(self.space, name)), 30, "pod " + name)
 
     def test_kubectl_top_lists_a_node_without_metrics(self):
-        need_kubectl()
         self.api.create("/api/v1/nodes", {"metadata": {"name": "silent"}, "spec": {"unschedulable": True}})
         self.addCleanup(self.api.request, "DELETE", "/api/v1/nodes/silent")
-        for kubectl in (self.cluster.real_kubectl, self.cluster.mk_kubectl):
+        for kubectl in self.cluster.kubectls():
             self.assertEqual(kubectl("top", "node").stdout.splitlines()[-1].split(), ["silent"] + ["<unknown>"] * 4)
 
     def test_kubectl_top_tells_of_both_nodes(self):
-        need_kubectl()
         nodes = {self.cluster.host.name, self.agent.host.name}
         self.make("busy", self.cluster.host.name, BUSY, resources=SMALL)
         self.make("calm", self.agent.host.name)
-        for kubectl in (self.cluster.real_kubectl, self.cluster.mk_kubectl):
+        for kubectl in self.cluster.kubectls():
             lines = kubectl("top", "node", "--no-headers").stdout.splitlines()
             self.assertEqual({line.split()[0] for line in lines}, nodes)
             for line in lines:
@@ -65,7 +63,7 @@ class Metrics(unittest.TestCase):
             chosen = kubectl("-n", self.space, "top", "pod", "-l", "app=busy", "--containers", "--no-headers").stdout.split()
             self.assertEqual(chosen[:2], ["busy", "main"])
             self.assertIn("busy", kubectl("top", "pod", "-A").stdout)
-        table = self.cluster.real_kubectl("get", "nodes.metrics.k8s.io").stdout.splitlines()
+        table = self.cluster.kubectl("get", "nodes.metrics.k8s.io").stdout.splitlines()
         self.assertEqual(table[0].split(), ["NAME", "CPU", "MEMORY", "WINDOW"])
         one = self.api.get(f"{METRICS}/namespaces/{self.space}/pods/busy")
         self.assertEqual((one["kind"], one["metadata"]["labels"]), ("PodMetrics", {"app": "busy"}))

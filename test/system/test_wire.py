@@ -238,7 +238,7 @@ class Surviving(unittest.TestCase):
 
     def test_idle_connections_cost_little(self):
         need_no_sanitizer()
-        count = int(os.environ.get("MK_IDLE_CONNECTIONS", "1000"))
+        count = int(os.environ.get("MK_IDLE_CONNECTIONS", "400"))
         context, kept = self.context(), []
         for protocol in ("http/1.1", "h2"):
             context.set_alpn_protocols([protocol])

@@ -6,6 +6,7 @@ import re
 import subprocess
 
 from clock import Clock
+from lab import programs
 from lab.client import Client, Credentials
 from lab.wait import BUSY, eventually
 
@@ -148,8 +149,12 @@ class Cluster:
         """For tests of the server, which do not compare the clients."""
         return self.run_tool(self.lab.client, *words, **options)
 
+    def kubectls(self):
+        """Each client that this machine has."""
+        return [self.real_kubectl, self.mk_kubectl] if self.lab.kubectl else [self.mk_kubectl]
+
     def real_kubectl(self, *words, **options):
-        return self.run_tool([self.lab.kubectl], *words, **options)
+        return self.run_tool([programs.need("kubectl")], *words, **options)
 
     def mk_kubectl(self, *words, **options):
         return self.run_tool([self.lab.mk, "kubectl"], *words, **options)
