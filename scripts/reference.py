@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Generates docs/reference.md: mk's own labels, annotations, metrics, images and exit codes.
+"""Generates docs/reference/labels-and-metrics.md: mk's own labels, annotations, metrics, images and exit codes.
 
   scripts/reference.py            writes the page
   scripts/reference.py --check    exits with 1 if the page is out of date
@@ -15,25 +15,25 @@ from collections.abc import Iterable
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
-PAGE = ROOT / "docs" / "reference.md"
+PAGE = ROOT / "docs" / "reference" / "labels-and-metrics.md"
 
 # Each key has its place and its meaning.
 USER_KEYS = {
-    "mk.io/adopted": ("HelmChart annotation", "k3s installed it, and [no Job runs](from-k3s.md#helmcharts) until it changes"),
+    "mk.io/adopted": ("HelmChart annotation", "k3s installed it, and [no Job runs](k3s.md#helmcharts) until it changes"),
     "mk.io/backup": ("annotation of a claim or a class",
-                     "`false` leaves its volumes [out of backups](backup.md#what-is-in-a-backup)"),
+                     "`false` leaves its volumes [out of backups](../backup.md#what-is-in-a-backup)"),
     "mk.io/backup-node": ("PersistentVolume label", "the node that backs up this `local` volume"),
-    "mk.io/default-time-zone": ("CronJob annotation", "`Local` or `UTC`: the [default time zone](workloads.md#cronjobs)"),
-    "mk.io/ignore-annotations": ("Ingress annotation", "annotations that the [ingress controller](ingress.md) may ignore"),
+    "mk.io/default-time-zone": ("CronJob annotation", "`Local` or `UTC`: the [default time zone](../workloads.md#cronjobs)"),
+    "mk.io/ignore-annotations": ("Ingress annotation", "annotations that the [ingress controller](../ingress.md) may ignore"),
     "mk.io/offline-secrets": ("annotation of the Namespace `kube-system`",
-                              "`true` lets nodes [save Secrets](unattended.md#a-node-starts-without-a-server)"),
+                              "`true` lets nodes [save Secrets](../unattended.md#a-node-starts-without-a-server)"),
     "mk.io/unreadable": ("annotation of a placeholder",
-                         "why [a stored object cannot be read](troubleshooting.md#an-object-cannot-be-read)"),
+                         "why [a stored object cannot be read](../troubleshooting.md#an-object-cannot-be-read)"),
     "mk.io/replace-pods-after": ("Node label",
-                                 "a duration or `never`: when an [unreachable node](unattended.md#unreachable-nodes) loses pods"),
+                                 "a duration or `never`: when an [unreachable node](../unattended.md#unreachable-nodes) loses pods"),
 }
 MANAGED_KEYS = {
-    "mk.io/acme": ("Secret label", "`certificate`: the gateway serves and renews this [certificate](ingress.md#lets-encrypt)"),
+    "mk.io/acme": ("Secret label", "`certificate`: the gateway serves and renews this [certificate](../ingress.md#lets-encrypt)"),
     "mk.io/acme-server": ("Secret annotation", "the ACME server that issued the certificate"),
     "mk.io/certificate-expiry": ("`extra` of a SubjectAccessReview", "identifies a certificate, to detect a removed node"),
     "mk.io/exclusive-cpus": ("runtime annotation of a container", "its exclusive CPUs"),
@@ -41,7 +41,7 @@ MANAGED_KEYS = {
     "mk.io/former-pod-networks": ("Node annotation", "the pod ranges that the machine had before; it gets those that are free"),
     "mk.io/last-backup": ("PersistentVolume annotation", "the time of its newest backup"),
     "mk.io/move-from": ("PersistentVolume annotation",
-                        "the node that it is [moving](storage.md#moving-a-volume) from, or was on before a restore"),
+                        "the node that it is [moving](../storage.md#moving-a-volume) from, or was on before a restore"),
     "mk.io/move-to": ("PersistentVolume annotation", "the node that it is moving to"),
     "mk.io/requested-in-cluster": ("PersistentVolume annotation", "the cluster id under which its move or its restore began"),
     "mk.io/restore": ("PersistentVolume annotation",
@@ -72,12 +72,12 @@ MANAGED_KEYS = {
     "mk.io/pod-priority": ("runtime annotation", "the pod's priority, for the order of a shutdown"),
     "mk.io/pre-stop": ("runtime annotation", "what a shutdown needs to run the `preStop` hook"),
     "mk.io/sidecar-position": ("runtime annotation", "a sidecar's position, for the order of a shutdown"),
-    "mk.io/built-in": ("RuntimeClass label", "mk created it, and you can [replace it](devices.md#runtimes)"),
-    "mk.io/devices": ("runtime annotation of a container", "the [devices](devices.md#unplugging) that it was created with"),
+    "mk.io/built-in": ("RuntimeClass label", "mk created it, and you can [replace it](../devices.md#runtimes)"),
+    "mk.io/devices": ("runtime annotation of a container", "the [devices](../devices.md#unplugging) that it was created with"),
     "mk.io/disable-kube-proxy": ("label of the EndpointSlice `kubernetes`", "another program implements Services"),
     "mk.io/flannel-external-ip": ("Node annotation; label of the EndpointSlice `kubernetes`",
                                   "tunnels use external addresses; a server with it can relay"),
-    "mk.io/simulated": ("Node label", "a [simulated node](laptops-and-ci.md#simulated-nodes) of `mk run`"),
+    "mk.io/simulated": ("Node label", "a [simulated node](../laptops-and-ci.md#simulated-nodes) of `mk run`"),
     "mk.io/check-network": ("Node annotation", "any new value makes the node repeat its network check; the node then removes it"),
     "mk.io/unapplied-protections": ("Node annotation", "security settings of the node that are not in force"),
     "mk.io/vtep-mac": ("Node annotation", "the MAC address of the node's VXLAN device"),
@@ -87,10 +87,10 @@ MANAGED_KEYS = {
 }
 METRICS = {
     "mk_allocations_total": "allocations of memory; only development builds have it, for the test of growth",
-    "mk_contained_faults_total": "[internal errors](troubleshooting.md#internal-errors) by `component`",
-    "mk_gateway_request_duration_seconds": "duration of requests by `route`, at the [gateway's port](ingress.md#settings)",
+    "mk_contained_faults_total": "[internal errors](../troubleshooting.md#internal-errors) by `component`",
+    "mk_gateway_request_duration_seconds": "duration of requests by `route`, at the [gateway's port](../ingress.md#settings)",
     "mk_gateway_requests_total": "requests by `route` and `code`, at the same port",
-    "mk_memory_limit_bytes": "the server's [memory limit](overload.md)",
+    "mk_memory_limit_bytes": "the server's [memory limit](../overload.md)",
     "mk_memory_refused_requests_total": "requests rejected for lack of memory",
     "mk_memory_reserved_bytes": "memory reserved by large requests in progress",
     "mk_memory_used_bytes": "memory that counts towards the limit",
@@ -102,24 +102,24 @@ METRICS = {
     "mk_raft_peer_differs": "1 for each `server` that exited because its state diverged",
     "mk_raft_peer_lag_entries": "log entries that each `server` has not stored yet; only the leader reports it",
     "mk_raft_proposals_total": "log entries that this server proposed; one entry can hold many commits",
-    "mk_backup_failing": "1 if the last [backup](backup.md#checks-and-limits), its pruning or the last check has failed",
+    "mk_backup_failing": "1 if the last [backup](../backup.md#checks-and-limits), its pruning or the last check has failed",
     "mk_backup_timestamp_seconds": "the time of the newest backup",
     "mk_backup_volume_consistent": "1 if the newest backup of a volume is of one instant",
     "mk_backup_volume_timestamp_seconds": "the time of the newest backup of a volume; 0 if it has none",
     "mk_raft_term": "the current Raft term",
-    "mk_snapshot_s3_failing": "1 while snapshots [do not reach the bucket](backup.md#monitoring); only with `--s3`",
+    "mk_snapshot_s3_failing": "1 while snapshots [do not reach the bucket](../backup.md#monitoring); only with `--s3`",
     "mk_storage_fsync_total": "syncs of the datastore's files, by `class`",
     "mk_storage_written_bytes_total": "bytes that the datastore wrote to its log, state and snapshots, by `class`",
     "mk_store_commits_total": "commits, by `durability`; `lazy` ones (heartbeats, Events) are acknowledged before the sync",
 }
 
 TEMPLATE = """\
-# Reference
+# Labels, metrics and exit codes
 
 <!-- Generated by scripts/reference.py; do not edit. -->
 
 [Configuration](configuration.md) lists the flags, and [Commands](commands.md) the commands. mk's only own API kind is the
-[Plan](upgrade.md#several-machines), which `kubectl explain plan.spec` describes.
+[Plan](../upgrade.md#several-machines), which `kubectl explain plan.spec` describes.
 
 ## Labels and annotations that you can set
 
@@ -131,14 +131,14 @@ TEMPLATE = """\
 
 ## Metrics
 
-These metrics supplement [those with Kubernetes' names](monitoring.md).
+These metrics supplement [those with Kubernetes' names](../monitoring.md).
 
 {metrics}
 
 ## Images
 
 The only image that mk itself chooses is `{helm_image}`, for
-[HelmChart objects](workloads.md#charts-as-objects).
+[HelmChart objects](../workloads.md#charts-as-objects).
 
 ## Exit codes
 
@@ -211,7 +211,7 @@ def main() -> int:
     if not check:
         PAGE.write_text(text, encoding="utf-8")
     elif not PAGE.exists() or PAGE.read_text(encoding="utf-8") != text:
-        print("reference: docs/reference.md is out of date; run scripts/reference.py", file=sys.stderr)
+        print("reference: docs/reference/labels-and-metrics.md is out of date; run scripts/reference.py", file=sys.stderr)
         return 1
     return 0
 

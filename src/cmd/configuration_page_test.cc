@@ -31,23 +31,23 @@ void check_page(const std::string& name, const std::string& table, const std::st
 
 }  // namespace
 
-TEST_CASE("docs/configuration.md lists every flag as the program has it", "[docs]") {
+TEST_CASE("docs/reference/configuration.md lists every flag as the program has it", "[docs]") {
   cmd::NodeFlags flags;
-  check_page("configuration.md", flags.flags().tables());
+  check_page("reference/configuration.md", flags.flags().tables());
 }
 
-TEST_CASE("docs/from-k3s.md says of every flag of k3s what the program does with it", "[docs]") {
-  check_page("from-k3s.md", cmd::k3s_flags_table());
+TEST_CASE("docs/reference/k3s.md says of every flag of k3s what the program does with it", "[docs]") {
+  check_page("reference/k3s.md", cmd::k3s_flags_table());
 }
 
-TEST_CASE("docs/overload.md lists the limits of lists and maps", "[docs]") {
+TEST_CASE("docs/reference/bounds.md lists the limits of lists and maps", "[docs]") {
   std::map<std::size_t, std::vector<std::string>> by_limit;
   for (const auto& [field, entries] : api::default_list_limits())
     by_limit[entries].push_back(field == "*" ? "all others" : "`" + std::string(field) + "`");
   std::string table = "| limit | fields |\n|---|---|\n";
   for (const auto& [limit, fields] : by_limit)
     table += "| " + std::to_string(limit) + " | " + join(fields, ", ") + " |\n";
-  check_page("overload.md", table, "limits");
+  check_page("reference/bounds.md", table, "limits");
 }
 
 TEST_CASE("the install script keeps every secret setting out of the service's arguments") {
