@@ -21,7 +21,7 @@ PAGE = ROOT / "docs" / "reference" / "commands.md"
 ELSEWHERE = {
     "server": "configuration.md#flags",
     "agent": "configuration.md#flags",
-    "kubectl": "../tools.md#mk-kubectl",
+    "kubectl": "compatibility.md#mk-kubectl",
     "crictl": "k3s.md#commands",
 }
 COMMON_FLAGS = ("--config", "--data-dir", "--kubeconfig")
