@@ -33,7 +33,7 @@ USER_KEYS = {
                                  "a duration or `never`: when an [unreachable node](../unattended.md#unreachable-nodes) loses pods"),
 }
 MANAGED_KEYS = {
-    "mk.io/acme": ("Secret label", "`certificate`: the gateway serves and renews this [certificate](../ingress.md#lets-encrypt)"),
+    "mk.io/acme": ("Secret label", "`certificate`: the gateway serves and renews this [certificate](gateway.md#lets-encrypt)"),
     "mk.io/acme-server": ("Secret annotation", "the ACME server that issued the certificate"),
     "mk.io/certificate-expiry": ("`extra` of a SubjectAccessReview", "identifies a certificate, to detect a removed node"),
     "mk.io/exclusive-cpus": ("runtime annotation of a container", "its exclusive CPUs"),
@@ -88,7 +88,7 @@ MANAGED_KEYS = {
 METRICS = {
     "mk_allocations_total": "allocations of memory; only development builds have it, for the test of growth",
     "mk_contained_faults_total": "[internal errors](../troubleshooting.md#internal-errors) by `component`",
-    "mk_gateway_request_duration_seconds": "duration of requests by `route`, at the [gateway's port](../ingress.md#settings)",
+    "mk_gateway_request_duration_seconds": "duration of requests by `route`, at the [gateway's port](gateway.md#settings)",
     "mk_gateway_requests_total": "requests by `route` and `code`, at the same port",
     "mk_memory_limit_bytes": "the server's [memory limit](../overload.md)",
     "mk_memory_refused_requests_total": "requests rejected for lack of memory",

@@ -1,4 +1,4 @@
-"""Each annotation and Middleware that docs/ingress.md lists as supported has an effect: a route with it gives the expected
+"""Each annotation and Middleware that docs/reference/ lists as supported has an effect: a route with it gives the expected
 observation, and the same route without it gives another one."""
 
 import collections
@@ -228,7 +228,8 @@ def route_names(name):
 
 def supported_in_manual(heading, first_cell=""):
     """The names in the column "supported" of the first table below a heading."""
-    table = re.search(r"^(\|.*\n)+", (DOCS / "ingress.md").read_text(encoding="utf-8").split(f"## {heading}\n")[1], re.M)
+    page = DOCS / "reference" / ("traefik.md" if heading == OF_TRAEFIK else "ingress-nginx.md")
+    table = re.search(r"^(\|.*\n)+", page.read_text(encoding="utf-8").split(f"# {heading}\n")[1], re.M)
     head, _, *rows = ([cell.strip() for cell in line.split("|")[1:-1]] for line in table[0].splitlines())
     cells = [row[head.index("supported")] for row in rows if row[0].startswith(first_cell)]
     return {name for cell in cells for name in re.findall(r"`([\w.*-]+)[^`]*`", cell)}
