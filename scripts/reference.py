@@ -28,7 +28,7 @@ USER_KEYS = {
     "mk.io/offline-secrets": ("annotation of the Namespace `kube-system`",
                               "`true` lets nodes [save Secrets](../unattended.md#a-node-starts-without-a-server)"),
     "mk.io/unreadable": ("annotation of a placeholder",
-                         "why [a stored object cannot be read](../troubleshooting.md#an-object-cannot-be-read)"),
+                         "why [a stored object cannot be read](findings.md#an-object-cannot-be-read)"),
     "mk.io/replace-pods-after": ("Node label",
                                  "a duration or `never`: when an [unreachable node](../unattended.md#unreachable-nodes) loses pods"),
 }
@@ -87,7 +87,7 @@ MANAGED_KEYS = {
 }
 METRICS = {
     "mk_allocations_total": "allocations of memory; only development builds have it, for the test of growth",
-    "mk_contained_faults_total": "[internal errors](../troubleshooting.md#internal-errors) by `component`",
+    "mk_contained_faults_total": "[internal errors](findings.md#internal-errors) by `component`",
     "mk_gateway_request_duration_seconds": "duration of requests by `route`, at the [gateway's port](gateway.md#settings)",
     "mk_gateway_requests_total": "requests by `route` and `code`, at the same port",
     "mk_memory_limit_bytes": "the server's [memory limit](../overload.md)",
@@ -102,12 +102,12 @@ METRICS = {
     "mk_raft_peer_differs": "1 for each `server` that exited because its state diverged",
     "mk_raft_peer_lag_entries": "log entries that each `server` has not stored yet; only the leader reports it",
     "mk_raft_proposals_total": "log entries that this server proposed; one entry can hold many commits",
-    "mk_backup_failing": "1 if the last [backup](../backup.md#checks-and-limits), its pruning or the last check has failed",
+    "mk_backup_failing": "1 if the last [backup](backup.md#checks-and-limits), its pruning or the last check has failed",
     "mk_backup_timestamp_seconds": "the time of the newest backup",
     "mk_backup_volume_consistent": "1 if the newest backup of a volume is of one instant",
     "mk_backup_volume_timestamp_seconds": "the time of the newest backup of a volume; 0 if it has none",
     "mk_raft_term": "the current Raft term",
-    "mk_snapshot_s3_failing": "1 while snapshots [do not reach the bucket](../backup.md#monitoring); only with `--s3`",
+    "mk_snapshot_s3_failing": "1 while snapshots [do not reach the bucket](backup.md#monitoring-snapshots); only with `--s3`",
     "mk_storage_fsync_total": "syncs of the datastore's files, by `class`",
     "mk_storage_written_bytes_total": "bytes that the datastore wrote to its log, state and snapshots, by `class`",
     "mk_store_commits_total": "commits, by `durability`; `lazy` ones (heartbeats, Events) are acknowledged before the sync",
