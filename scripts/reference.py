@@ -30,7 +30,8 @@ USER_KEYS = {
     "mk.io/unreadable": ("annotation of a placeholder",
                          "why [a stored object cannot be read](findings.md#an-object-cannot-be-read)"),
     "mk.io/replace-pods-after": ("Node label",
-                                 "a duration or `never`: when an [unreachable node](../unattended.md#unreachable-nodes) loses pods"),
+                                 "a duration or `never`: when an [unreachable node](../unattended.md#unreachable-nodes) "
+                                 "loses pods"),
 }
 MANAGED_KEYS = {
     "mk.io/acme": ("Secret label", "`certificate`: the gateway serves and renews this [certificate](gateway.md#lets-encrypt)"),
