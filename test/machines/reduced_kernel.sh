@@ -3,8 +3,9 @@
 #
 #   reduced_kernel.sh FOLDER     writes FOLDER/vmlinuz and FOLDER/config; a kernel that is there already is kept
 #
-# The configuration starts from tinyconfig, so every feature that is not listed below is off. docs/machines.md names those that
-# matter to mk. The build takes about ten minutes on one processor; MAKEFLAGS=-j8 uses more.
+# The configuration starts from tinyconfig, so every feature that is not listed below is off.
+# docs/reference/kernel-features.md names those that matter to mk.
+# The build takes about ten minutes on one processor; MAKEFLAGS=-j8 uses more.
 set -euo pipefail
 
 MACHINE="64BIT PCI PCI_MSI ACPI X86_LOCAL_APIC PRINTK TTY SERIAL_8250 SERIAL_8250_CONSOLE BLOCK BLK_DEV VIRTIO_MENU VIRTIO_PCI

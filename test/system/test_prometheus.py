@@ -68,8 +68,8 @@ QUESTIONS = (
 )
 
 # Everything that kubernetes-mixin's dashboards, rules and alerts read of the parts mk has: a metric, then the labels
-# that they choose or group by. Left out is what docs/tools.md names as empty, and what this cluster has no cause for:
-# evictions, ended requests, errors of volumes, the runtime and certificates, API servers behind this one, and the
+# that they choose or group by. Left out is what docs/reference/compatibility.md names as empty, and what this cluster has no
+# cause for: evictions, ended requests, errors of volumes, the runtime and certificates, API servers behind this one, and the
 # certificates of an agent's kubelet (a server's uses those of the server).
 CLIENT = """
     rest_client_requests_total code
