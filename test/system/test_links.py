@@ -7,6 +7,7 @@ import tempfile
 import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
+POINTERS = {"commands.md", "machines.md", "tools.md"}  # former pages, which say where their text is now
 
 
 def prose(page):
@@ -55,7 +56,7 @@ class Links(unittest.TestCase):
             if page.suffix == ".md" and page not in reached:
                 reached.add(page)
                 waiting += [file for _, file, _ in links(page)]
-        self.assertEqual(set((ROOT / "docs").rglob("*.md")) - reached, set())
+        self.assertEqual(set((ROOT / "docs").rglob("*.md")) - reached - {ROOT / "docs" / name for name in POINTERS}, set())
 
     def test_the_pages_and_sections_that_the_code_names_exist(self):
         code = ["src", "include", "packaging", "scripts", "examples"]
