@@ -3,6 +3,7 @@
 import os
 import pathlib
 import re
+import textwrap
 
 DOCS = pathlib.Path(__file__).resolve().parents[3] / "docs"
 
@@ -10,6 +11,11 @@ DOCS = pathlib.Path(__file__).resolve().parents[3] / "docs"
 def section_blocks(page, heading, language="sh"):
     text = (DOCS / page).read_text(encoding="utf-8").split(f"# {heading}\n")[1].split("\n##")[0]
     return re.findall(rf"^ *```{language}\n(.*?)^ *```$", text, re.M | re.S)
+
+
+def page_blocks(page, language="sh"):
+    found = re.findall(rf"^ *```{language}\n(.*?)^ *```$", (DOCS / page).read_text(encoding="utf-8"), re.M | re.S)
+    return [textwrap.dedent(block) for block in found]
 
 
 def shell(cluster, script, check=True, **variables):
