@@ -14,6 +14,7 @@
 #   INSTALL_MK_SKIP           what is not to be done: "packages" (crun and iptables for machines without them, and restic
 #                             for a backup destination), "start", "signature" (the check with the kept key), "exemptions"
 #                             (of mk's interfaces in firewalld and in network managers; later runs keep this choice)
+#   INSTALL_MK_DRBD           "true" installs the distribution's drbd-utils, for mirrored volumes
 #   INSTALL_MK_WAIT           how many seconds the script waits for the node to be Ready (120)
 #   INSTALL_MK_GO_BACK        a file: if mk has not made it by then, the release that was here comes back
 #   INSTALL_MK_ROOT           another root directory than /, to make an image: starts nothing
@@ -616,19 +617,27 @@ go_back_or_stay() {
   fail "the node did not become Ready with the new release, so the previous release was restored"
 }
 
-# restic comes from the distribution, and an image gets it from its own build.
+# An image gets such packages from its own build.
+install_package() {
+  if has apt-get; then apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$1"
+  elif has dnf; then dnf install -y -q "$1"
+  elif has zypper; then zypper -n -q install "$1"
+  elif has apk; then apk add -q "$1"
+  else false
+  fi
+} < /dev/null
+
 install_restic() {
   if [ -n "$ROOT" ] || skips packages || has restic; then return; fi
   grep -qsE '^[^#]*(backup-destination|MK_BACKUP_DESTINATION)' "$WORDS" "$VARIABLES" /etc/mk/config.yaml /etc/mk/config.yaml.d/* || return 0
   say "installing restic for the backups"
-  {
-    if has apt-get; then apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends restic
-    elif has dnf; then dnf install -y -q restic
-    elif has zypper; then zypper -n -q install restic
-    elif has apk; then apk add -q restic
-    else false
-    fi
-  } < /dev/null || say "restic was not installed; backups fail until you install 0.14 or later"
+  install_package restic || say "restic was not installed; backups fail until you install 0.14 or later"
+}
+
+install_drbd() {
+  if [ -n "$ROOT" ] || [ "${INSTALL_MK_DRBD:-}" != true ] || has drbdsetup; then return; fi
+  say "installing drbd-utils for mirrored volumes"
+  install_package drbd-utils || say "drbd-utils was not installed; this node holds no mirrored volumes until you install it"
 }
 
 start_service() {
@@ -662,6 +671,7 @@ link_kubectl
 write_variables
 write_words
 install_restic
+install_drbd
 data=$(data_dir "$ROOT")
 if [ -n "$ROOT" ] || [ -d /run/systemd/system ]; then write_unit; else write_init; fi
 write_uninstall

@@ -100,7 +100,7 @@ def machines(folder: Path) -> list[Step]:
         command = f"test/machines/{script} --release {shlex.quote(str(folder / 'dist'))} {words}"
         return Step(name, minutes, command.strip(), ("release-amd64",))
 
-    traits = sorted(each.stem for each in ROOT.glob("test/machines/traits/*.sh") if each.stem != "laptop")
+    traits = sorted(each.stem for each in ROOT.glob("test/machines/traits/*.sh") if each.stem not in ("laptop", "drbd"))
     return [
         *(with_release(f"vm-{system}", 21 if system in ("reduced-kernel", "selinux") else 12, "first_hour.py",
                        f"--system {system}") for system in ("debian-11", "debian-12", "openrc", *traits)),
@@ -109,6 +109,7 @@ def machines(folder: Path) -> list[Step]:
         with_release("vm-laptop", 20, "laptop.py"),
         with_release("vm-stories", 41, "stories.py"),
         with_release("vm-damage", 5, "damage.py"),
+        with_release("vm-mirrored", 75, "mirrored.py"),
         Step("vm-devices", 5, f"{DEV}; test/machines/devices.py", obstacle=needs_build_host),
         *(Step(f"kernel-{name}", 25 if name == "wireguard" else 5, f"{DEV}; test/machines/kernel.py {words}",
                obstacle=needs_build_host) for name, words in KERNEL_TESTS.items()),

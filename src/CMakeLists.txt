@@ -27,6 +27,7 @@ add_subdirectory(gateway)
 add_subdirectory(kubectl)
 add_subdirectory(console)
 add_subdirectory(upgrade)
+add_subdirectory(mirror)
 # floor 5
 add_subdirectory(instance)
 # floor 6

@@ -136,6 +136,15 @@ void set_claim_reference(Editor<corev1::ObjectReference> reference, const Object
   reference.resource_version().set(claim.resource_version());
 }
 
+void require_hosts(Editor<corev1::VolumeNodeAffinity> affinity, const std::vector<std::string>& hosts) {
+  const auto terms = affinity.required().node_selector_terms();
+  terms.clear();
+  const auto expression = terms.append().match_expressions().append();
+  expression.key().set("kubernetes.io/hostname");
+  expression.op().set(corev1::NodeSelectorOperator::kIn);
+  for (const std::string& host : hosts) expression.values().append().set(host);
+}
+
 std::string claim_of_volume(std::string_view pod, corev1::Volume volume) {
   if (const auto name = volume.persistent_volume_claim().claim_name(); !name.empty())
     return std::string(name);

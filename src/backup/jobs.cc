@@ -143,7 +143,8 @@ rt::Task<Result<api::Json>> run_requested_job(const Run& run, Status& status, st
     const api::Key claim(std::string(api::str(request, "namespace")),
                          std::string(api::str(request, "claim")));
     MK_CO_ASSIGN(const std::string volume,
-                 co_await begin_move(run, claim, std::string(api::str(request, "node"))));
+                 co_await begin_move(run, claim, std::string(api::str(request, "node")),
+                                     api::flag(request, "mirrored")));
     MK_CO_TRY(co_await follow_move(run, status, volume));
     co_return job_result({});
   }

@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include "mk/api/mirror.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
@@ -33,7 +34,7 @@ class Move {
 
   // Ends when the volume belongs to the new node.
   rt::Task<Result<void>> transfer() {
-    if (data_node(volume_) == to_) co_return ok();
+    if (has_moved(volume_)) co_return ok();
     MK_CO_TRY(
         co_await run_.blocking([destination = destination_, name = entry_.repository,
                                 control = run_.control.get()] { return destination.ensure(name, control); }));
@@ -54,7 +55,7 @@ class Move {
   // Pods that replaced the stopped ones were scheduled to the old node, where they wait.
   rt::Task<Result<void>> discard_source() {
     MK_CO_ASSIGN(const api::Object source, co_await run_.find(api::resources::kNodes, api::Key("", from_)));
-    for (int attempt = 0; source; ++attempt) {
+    for (int attempt = 0; source && !api::mirror::record_of(volume_); ++attempt) {
       MK_CO_ASSIGN(const std::size_t left, co_await stop_users(run_, volume_, from_, {}));
       if (left == 0) break;
       if (attempt == kStopAttempts || !is_ready_node(source))
@@ -109,7 +110,9 @@ class Move {
     if (present.annotation(kRestore) != kRestoreMove ||
         present.annotation(kRestoreFrom) != volume_.annotation(kRestoreFrom))
       co_return Error(Reason::kConflict, "the move was cancelled");
-    MK_CO_ASSIGN(const api::Object placed, placed_on(present, node));
+    const bool mirrors = !present.annotation(api::mirror::kRecord).empty();
+    MK_CO_ASSIGN(const api::Object placed,
+                 mirrors ? api::mirror::as_mirrored(present) : placed_on(present, node));
     api::Draft<corev1::PersistentVolume> released(placed);
     released.metadata().annotations()[kRestore].erase();
     released.metadata().annotations()[kRestoreFrom].erase();
@@ -130,7 +133,7 @@ std::vector<std::string> recorded_moves(const instance::Options& options) {
   return names_in(moves_directory(options));
 }
 
-rt::Task<Result<std::string>> begin_move(const Run& run, api::Key claim, std::string node) {
+rt::Task<Result<std::string>> begin_move(const Run& run, api::Key claim, std::string node, bool mirrors) {
   client::Client& admin = run.server.admin;
   const auto refuse = [&claim](std::string_view why) {
     return Error(Reason::kConflict, fmt::format("claim {} {}", claim.str(), why));
@@ -145,10 +148,15 @@ rt::Task<Result<std::string>> begin_move(const Run& run, api::Key claim, std::st
   // A move to the same node may be one whose server is gone.
   if (const auto to = volume.annotation(kMoveTo); to != node) {
     if (!to.empty() || !volume.annotation(kRestore).empty()) co_return refuse("is being restored or moved");
-    if (from == node) co_return refuse("is on node " + node + " already");
+    if (from == node)
+      co_return refuse(mirrors ? "is on node " + node + "; name the other node of the pair"
+                               : "is on node " + node + " already");
+    if (!volume.annotation(api::mirror::kRecord).empty())
+      co_return refuse("still has the copies of a failed move; repeat the command");
     if (!is_ready_node(target))
       co_return Error(Reason::kServiceUnavailable, "node " + node + " is not Ready");
     MK_CO_TRY(placed_on(volume, target));
+    if (mirrors) MK_CO_TRY(check_can_mirror(target));
     MK_CO_TRY(co_await replaceable_users(run, volume, from));
   }
   MK_CO_TRY(
@@ -156,9 +164,15 @@ rt::Task<Result<std::string>> begin_move(const Run& run, api::Key claim, std::st
         MK_TRY(restic::installed_version());
         return make_dirs(directory, 0700);
       }));
-  if (from != node)
-    MK_CO_TRY(co_await run.annotate(
-        volume, {{kMoveFrom, from}, {kMoveTo, node}, {kRequestedIn, run.server.files.cluster_id}}));
+  if (from == node) co_return name;
+  const bool is_new_mirror = mirrors && volume.annotation(kMoveTo).empty();
+  const api::Object source =
+      is_new_mirror ? api::mirror::with_record(volume, api::mirror::new_record(node)) : volume;
+  api::Draft<corev1::PersistentVolume> marked(source);
+  marked.metadata().annotations()[kMoveFrom].set(from);
+  marked.metadata().annotations()[kMoveTo].set(node);
+  marked.metadata().annotations()[kRequestedIn].set(run.server.files.cluster_id);
+  MK_CO_TRY(co_await admin.update(kVolumes, marked.finish(), "", client::WriteOptions()));
   co_return name;
 }
 
@@ -171,7 +185,7 @@ rt::Task<Result<void>> continue_move(const Run& run, std::string name) {
     // A write that has failed may have taken effect, so the API decides where the volume is.
     MK_CO_ASSIGN(const api::Object now, co_await run.server.admin.get(kVolumes, volume.key()));
     Move rest(run, now, directory);
-    if (data_node(now) == now.annotation(kMoveTo)) {
+    if (has_moved(now)) {
       transferred = ok();
       if (auto discarded = co_await rest.discard_source(); !discarded.ok())
         co_return std::move(discarded).error().wrap(

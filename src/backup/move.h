@@ -8,8 +8,8 @@
 namespace mk::backup {
 
 // Checks the claim and the node, and records the move in the API and on this server. Returns the volume's
-// name.
-rt::Task<Result<std::string>> begin_move(const Run& run, api::Key claim, std::string node);
+// name. `mirrors`: it becomes a mirrored volume, whose first copy is on that node.
+rt::Task<Result<std::string>> begin_move(const Run& run, api::Key claim, std::string node, bool mirrors);
 
 // Takes a recorded move to its end. After a failure the volume is in use on one of the two nodes again. The
 // record stays only if that is the new one and the old directory is still to be deleted.

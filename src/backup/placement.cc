@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "mk/api/any_object.h"
+#include "mk/api/mirror.h"
 #include "mk/api/pods.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_backup.h"
@@ -14,7 +16,23 @@ namespace mk::backup {
 using namespace api::volume;
 namespace corev1 = api::corev1;
 
+Result<void> check_can_mirror(const api::Object& node) {
+  if (node.label(api::mirror::kCapable) == "true") return ok();
+  return Error(
+      Reason::kServiceUnavailable,
+      fmt::format(
+          "node {} lacks DRBD, which mirrored volumes need; install drbd-utils, and see `mk check` there",
+          node.name()));
+}
+
 Result<api::Object> placed_on(const api::Object& volume, const api::Object& node) {
+  const std::vector hosts{std::string(node.label("kubernetes.io/hostname"))};
+  if (api::mirror::record_of(volume)) {
+    MK_TRY(check_can_mirror(node));
+    const api::Object renewed = api::mirror::with_record(volume, api::mirror::new_record(node.name()));
+    return api::edited(corev1::PersistentVolume(renewed),
+                       [&hosts](auto& draft) { require_hosts(draft.spec().node_affinity(), hosts); });
+  }
   if (volume.label(kLocalPathNode).empty())
     return Error(
         Reason::kInvalid,
@@ -25,12 +43,7 @@ Result<api::Object> placed_on(const api::Object& volume, const api::Object& node
   const api::Object moved = in_folder(volume, node.annotation(kLocalPathFolder));
   api::Draft<corev1::PersistentVolume> out(moved);
   out.metadata().labels()[kLocalPathNode].set(node.name());
-  const auto terms = out.spec().node_affinity().required().node_selector_terms();
-  terms.clear();
-  const auto expression = terms.append().match_expressions().append();
-  expression.key().set("kubernetes.io/hostname");
-  expression.op().set(corev1::NodeSelectorOperator::kIn);
-  expression.values().append().set(node.label("kubernetes.io/hostname"));
+  require_hosts(out.spec().node_affinity(), hosts);
   return out.finish();
 }
 
@@ -78,7 +91,9 @@ api::Object restored_volume(const Entry& entry, const api::Object& claim) {
   out.spec().persistent_volume_reclaim_policy().set(
       old.persistent_volume_reclaim_policy().value_or(corev1::PersistentVolumeReclaimPolicy::kRetain));
   set_claim_reference(out.spec().claim_ref(), claim);
-  return out.finish();
+  if (!api::mirror::record_of(saved)) return out.finish();
+  return api::mirror::with_record(api::mirror::as_mirrored(out.finish()),
+                                  api::mirror::new_record(entry.node));
 }
 
 rt::Task<Result<api::Object>> default_node(const Run& run) {

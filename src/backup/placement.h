@@ -9,12 +9,13 @@
 // Gives volumes a node, and ends the pods that are in the way.
 namespace mk::backup {
 
-// The local-path volume as it is on that node. Pure.
+Result<void> check_can_mirror(const api::Object& node);
+// The local-path volume as it is on that node. A mirrored one gets an empty first copy there.
 Result<api::Object> placed_on(const api::Object& volume, const api::Object& node);
 
 // A claim like that of the entry, which has one, bound to `volume`. Pure.
 api::Object restored_claim(const Entry& entry, const api::Key& key, const std::string& volume);
-// A local-path volume for that claim, with the entry's kind of directory. placed_on() completes it. Pure.
+// A volume for that claim, of the entry's kind. placed_on() completes it.
 api::Object restored_volume(const Entry& entry, const api::Object& claim);
 
 // The node for the data of machines that are gone: this server's, or else the first that is Ready.

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <boost/json/array.hpp>
 
+#include "mk/api/mirror.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
@@ -138,15 +139,43 @@ rt::Task<Result<api::Object>> create_target(const Run& run, Target target) {
 
 // Only the deletion of a Node shows that its machine is gone. Until then, it may return with newer data.
 // A machine that was installed again joins soon after that deletion, and then gets its own data.
-rt::Task<Result<std::string>> node_for(const Run& run, Entry entry, std::set<std::string>& gone) {
+rt::Task<Result<bool>> is_gone(const Run& run, std::string node, std::set<std::string>& gone) {
   rt::Clock& clock = *run.server.process.clock;
   for (const auto until = clock.mono() + kRegistrationPatience;;
        co_await clock.sleep_for(std::chrono::seconds(1))) {
-    MK_CO_ASSIGN(const api::Object own, co_await run.find(api::resources::kNodes, api::Key("", entry.node)));
-    if (own) co_return entry.node;
-    if (gone.contains(entry.node) || clock.mono() > until) break;
+    MK_CO_ASSIGN(const api::Object own, co_await run.find(api::resources::kNodes, api::Key("", node)));
+    if (own) co_return false;
+    if (gone.contains(node) || clock.mono() > until) break;
   }
-  gone.insert(entry.node);
+  gone.insert(node);
+  co_return true;
+}
+
+// A mirrored volume starts anew only if neither copy is left. A node that returns keeps its former copy.
+rt::Task<Result<std::string>> node_for_mirror(const Run& run, api::Object volume, api::mirror::Record record,
+                                              std::set<std::string>& gone) {
+  using api::mirror::Disk;
+  for (const api::mirror::Copy& copy : record.copies) {
+    const bool is_empty = !copy.is_current() && (copy.key.empty() || copy.report.disk == Disk::kInconsistent);
+    if (is_empty || copy.report.disk == Disk::kMissing) continue;
+    MK_CO_ASSIGN(const bool is_lost, co_await is_gone(run, copy.node, gone));
+    if (!is_lost) co_return std::string(data_node(volume));
+  }
+  MK_CO_ASSIGN(const api::Object node, co_await default_node(run));
+  MK_CO_ASSIGN(const api::Object placed, placed_on(volume, node));
+  MK_CO_TRY(co_await run.server.admin.update(kVolumes, placed, "", client::WriteOptions()));
+  co_return std::string(node.name());
+}
+
+rt::Task<Result<std::string>> node_for(const Run& run, Entry entry, std::set<std::string>& gone) {
+  if (!entry.volume.empty()) {
+    MK_CO_ASSIGN(const api::Object volume,
+                 co_await run.server.admin.get(kVolumes, api::Key("", entry.volume)));
+    if (const auto record = api::mirror::record_of(volume))
+      co_return co_await node_for_mirror(run, volume, *record, gone);
+  }
+  MK_CO_ASSIGN(const bool is_lost, co_await is_gone(run, entry.node, gone));
+  if (!is_lost) co_return entry.node;
   MK_CO_ASSIGN(const api::Object node, co_await default_node(run));
   if (!entry.volume.empty()) {
     MK_CO_ASSIGN(const api::Object volume,
@@ -165,15 +194,22 @@ rt::Task<Result<void>> restore_entry(const Run& run, Destination destination, En
                                      std::set<std::string>& gone) {
   if (!entry.error.empty()) co_return Error(Reason::kInvalid, entry.error);
   run.show(entry.subject());
-  MK_CO_ASSIGN(const std::string node, co_await node_for(run, entry, gone));
+  MK_CO_ASSIGN(std::string node, co_await node_for(run, entry, gone));
   for (int attempt = 0; attempt < kStopAttempts; ++attempt) {
     restic::Outcome outcome{entry.volume};
     if (!entry.snapshot.empty())
       outcome = (co_await run.on_node(node, restic::NodeJob::Action::kRestore, {entry}, destination)).front();
-    if (!outcome.error.empty()) co_return Error(Reason::kServiceUnavailable, outcome.error);
-    if (entry.volume.empty()) co_return set_pending_images(run, Entry{.node = entry.node});
+    if (entry.volume.empty() && outcome.error.empty())
+      co_return set_pending_images(run, Entry{.node = entry.node});
+    if (entry.volume.empty()) co_return Error(Reason::kServiceUnavailable, outcome.error);
     MK_CO_ASSIGN(const api::Object volume,
                  co_await run.server.admin.get(kVolumes, api::Key("", entry.volume)));
+    // The node of a mirrored volume has now reported whether it has its copy.
+    if (!outcome.error.empty() && attempt == 0 && api::mirror::record_of(volume)) {
+      MK_CO_ASSIGN(node, co_await node_for(run, entry, gone));
+      continue;
+    }
+    if (!outcome.error.empty()) co_return Error(Reason::kServiceUnavailable, outcome.error);
     if (outcome.users.empty()) {
       std::map<std::string_view, std::string> marks{{kRestore, ""}, {kRestoreFrom, ""}, {kRequestedIn, ""}};
       if (entry.snapshot.empty() && !volume.label(kLocalPathNode).empty())
@@ -220,9 +256,10 @@ rt::Task<Result<std::vector<Entry>>> mark_missing(const Run& run, Manifest manif
   for (const api::Object& volume : volumes) {
     const auto saved = by_uid.find(volume.uid());
     // A volume that has opted out, or that had no data yet, gets an empty directory.
-    const bool starts_empty =
-        !volume.label(kLocalPathNode).empty() && (std::ranges::count(manifest.excluded, volume.uid()) > 0 ||
-                                                  volume.annotation(kLocalPathData).empty());
+    const bool is_excluded = std::ranges::count(manifest.excluded, volume.uid()) > 0;
+    const bool starts_empty = volume.label(kLocalPathNode).empty()
+                                  ? is_excluded && api::mirror::record_of(volume)
+                                  : is_excluded || volume.annotation(kLocalPathData).empty();
     if ((saved == by_uid.end() && !starts_empty) || (!node.empty() && data_node(volume) != node)) continue;
     const Entry entry = saved == by_uid.end() ? entry_of(volume) : saved->second;
     MK_CO_TRY(co_await run.annotate(volume, {{kRestore, std::string(kRestoreIfMissing)},

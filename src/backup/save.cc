@@ -57,7 +57,8 @@ rt::Task<Result<void>> select_volume(const Run& run, api::Object volume, Selecti
   if (claim) entry.claim_object = without_managed_fields(claim);
   if (entry.node.empty())
     entry.error = fmt::format(
-        "mk backs up only local-path volumes, and `local` directories with the label {}", kBackupNode);
+        "mk backs up only local-path and mirrored volumes, and `local` directories with the label {}",
+        kBackupNode);
   else if (!volume.annotation(kRestore).empty())
     entry.error = "it is being restored or moved";
   else

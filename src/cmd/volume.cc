@@ -7,6 +7,7 @@
 #include "admin.h"
 #include "backup_job.h"
 #include "json_output.h"
+#include "mk/api/mirror.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/strings.h"
@@ -19,8 +20,13 @@ namespace {
 
 const Usage kVolumeUsage{
     "volume",
-    "usage: mk volume list [-o json]        lists the local volumes with their node, usage and last backup\n"
-    "       mk volume move NS/CLAIM NODE    moves a local-path volume to another node\n\n"
+    "usage: mk volume list [-o json]         lists the local and mirrored volumes with their nodes and last "
+    "backup\n"
+    "       mk volume move NS/CLAIM NODE     moves a local-path volume to another node\n"
+    "           [--mirrored]                 and makes it a mirrored volume\n"
+    "       mk volume recover NS/CLAIM NODE  says what a mirrored volume loses if only that node's copy is "
+    "kept\n"
+    "           [--accept-data-loss]         and goes on with that copy\n\n"
     "A move deletes the claim's pods, and their controllers create them again on the new node. It needs "
     "restic\n"
     "on the server and on both nodes, and room on the server for a compressed copy.\n",
@@ -50,13 +56,37 @@ std::string_view volume_state(const api::Object& volume) {
   return api::corev1::PersistentVolume(volume).status().phase().text();
 }
 
+// Adds a mirrored volume's copies to its item, and returns them as lines below its row.
+std::string describe_copies(const api::Object& volume, api::JsonObject& item) {
+  const auto record = api::mirror::record_of(volume);
+  if (!record) return "";
+  api::JsonArray copies;
+  std::string out;
+  for (const api::mirror::Copy& copy : record->copies) {
+    if (copy.node.empty()) continue;
+    const std::string state = api::mirror::describe(copy);
+    const bool is_primary = copy.node == record->primary;
+    copies.push_back(api::JsonObject{{"node", copy.node},
+                                     {"state", state},
+                                     {"primary", is_primary},
+                                     {"outdatedSince", copy.since},
+                                     {"problem", copy.report.problem}});
+    out += fmt::format(
+        "{:<32} {:<16} {}{}{}\n", is_primary ? "  copy, in use" : "  copy", copy.node, state,
+        copy.since.empty() || copy.report.percent >= 0 ? "" : " since " + terminal_text(copy.since),
+        copy.report.problem.empty() ? "" : ": " + terminal_text(copy.report.problem));
+  }
+  item["copies"] = std::move(copies);
+  return out;
+}
+
 int list_volumes(const std::string& kubeconfig, bool is_json) {
   const auto listed = ask_server(kubeconfig, Question{"GET", "/api/v1/persistentvolumes"});
   if (!listed.ok()) return fail("volume", listed.error());
   std::map<std::string, UsedBytes> by_node;
   api::JsonArray items;
-  static constexpr char kRow[] = "{:<32} {:<16} {:<11} {:>8}  {:<20}  {}\n";
-  if (!is_json) fmt::print(kRow, "CLAIM", "NODE", "STATE", "USED", "LAST BACKUP", "VOLUME");
+  static constexpr char kRow[] = "{:<32} {:<16} {:<11} {:>8}  {:<20}  {}\n{}";
+  if (!is_json) fmt::print(kRow, "CLAIM", "NODE", "STATE", "USED", "LAST BACKUP", "VOLUME", "");
   for (const api::Json& each : api::list(*listed, "items")) {
     const api::Object volume(each);
     const std::string node(api::volume::data_node(volume)), claim = api::volume::reserved_for(volume);
@@ -65,28 +95,67 @@ int list_volumes(const std::string& kubeconfig, bool is_json) {
     const auto used = by_node[node].find(claim);
     const bool is_measured = used != by_node[node].end();
     const std::string backup(volume.annotation(api::volume::kLastBackup));
-    if (is_json)
-      items.push_back(api::JsonObject{{"claim", claim},
-                                      {"node", node},
-                                      {"state", api::text(volume_state(volume))},
-                                      {"usedBytes", is_measured ? api::Json(used->second) : api::Json()},
-                                      {"lastBackup", backup},
-                                      {"volume", api::text(volume.name())}});
-    else
+    api::JsonObject item{{"claim", claim},
+                         {"node", node},
+                         {"state", api::text(volume_state(volume))},
+                         {"usedBytes", is_measured ? api::Json(used->second) : api::Json()},
+                         {"lastBackup", backup},
+                         {"volume", api::text(volume.name())}};
+    const std::string copies = describe_copies(volume, item);
+    items.push_back(std::move(item));
+    if (!is_json)
       fmt::print(kRow, terminal_text(claim), node, volume_state(volume),
                  is_measured ? size_text(used->second) : "-", backup.empty() ? "none" : terminal_text(backup),
-                 volume.name());
+                 volume.name(), copies);
   }
   if (is_json) print_json_items(std::move(items));
   return 0;
 }
 
-int move_volume(const std::string& kubeconfig, const api::Key& claim, const std::string& node) {
+int move_volume(const std::string& kubeconfig, const api::Key& claim, const std::string& node, bool mirrors) {
   const auto moved =
-      run_backup_job(kubeconfig, "move", {{"namespace", claim.ns}, {"claim", claim.name}, {"node", node}});
+      run_backup_job(kubeconfig, "move",
+                     {{"namespace", claim.ns}, {"claim", claim.name}, {"node", node}, {"mirrored", mirrors}});
   if (!moved.ok()) return fail("volume", moved.error());
-  fmt::print("claim {} is now on node {}\n", claim.str(), node);
+  fmt::print("claim {} is now {}on node {}\n", claim.str(), mirrors ? "mirrored, with its first copy " : "",
+             node);
   return 0;
+}
+
+Result<void> recover_volume(const std::string& kubeconfig, const api::Key& claim, const std::string& node,
+                            bool is_accepted) {
+  MK_ASSIGN(
+      const api::Json found,
+      ask_server(kubeconfig, Question{"GET", fmt::format("/api/v1/namespaces/{}/persistentvolumeclaims/{}",
+                                                         url_encode(claim.ns), url_encode(claim.name))}));
+  const std::string name(api::str(found, "spec.volumeName")),
+      path = "/api/v1/persistentvolumes/" + url_encode(name);
+  MK_ASSIGN(const api::Json stored, name.empty() ? found : ask_server(kubeconfig, Question{"GET", path}));
+  const api::Object volume(stored);
+  const auto record = api::mirror::record_of(volume);
+  if (name.empty() || !record)
+    return Error(Reason::kInvalid, fmt::format("claim {} has no mirrored volume", claim.str()));
+  MK_ASSIGN(const api::mirror::Record alone, api::mirror::recovered(*record, node));
+  const std::size_t index = record->index_of(node).value_or(0);
+  const api::mirror::Copy &kept = record->copies[index], &other = record->copies[1 - index];
+  if (other.node.empty())
+    return Error(Reason::kConflict, fmt::format("node {} has the only copy already", node));
+  if (kept.is_current())
+    fmt::print(
+        "The copy on node {} is recorded as current. It lacks writes only if its disk failed just before the "
+        "outage, or if the cluster's state was restored.\n",
+        node);
+  else
+    fmt::print("The copy on node {} lacks all writes since {}.\n", node, terminal_text(kept.since));
+  fmt::print(
+      "The copy on node {} would leave the volume. That node would keep its files until you delete them.\n",
+      other.node);
+  if (!is_accepted)
+    return Error(Reason::kConflict, "nothing was changed; add --accept-data-loss to go on with that copy");
+  MK_TRY(ask_server(kubeconfig,
+                    Question{"PUT", path, api::to_json(api::mirror::with_record(volume, alone).json())}));
+  fmt::print("claim {} now uses the copy on node {}\n", claim.str(), node);
+  return ok();
 }
 
 }  // namespace
@@ -94,13 +163,20 @@ int move_volume(const std::string& kubeconfig, const api::Key& claim, const std:
 int volumes(std::vector<std::string> arguments) {
   AdminFlags flags;
   const bool is_json = take_json_flag(arguments);
+  const bool mirrors = std::erase(arguments, "--mirrored") > 0,
+             is_accepted = std::erase(arguments, "--accept-data-loss") > 0;
   const auto read = flags.read(std::move(arguments));
   const auto& words = flags.positional();
   if (read.ok() && !flags.wants_help() && !words.empty()) {
-    if ((words[0] == "list" || words[0] == "ls") && words.size() == 1)
+    if ((words[0] == "list" || words[0] == "ls") && words.size() == 1 && !mirrors && !is_accepted)
       return list_volumes(flags.kubeconfig(), is_json);
-    if (words[0] == "move" && words.size() == 3 && !is_json)
-      return move_volume(flags.kubeconfig(), claim_key(words[1]), words[2]);
+    if (words[0] == "move" && words.size() == 3 && !is_json && !is_accepted)
+      return move_volume(flags.kubeconfig(), claim_key(words[1]), words[2], mirrors);
+    if (words[0] == "recover" && words.size() == 3 && !is_json && !mirrors) {
+      const auto done = recover_volume(flags.kubeconfig(), claim_key(words[1]), words[2], is_accepted);
+      std::fflush(stdout);
+      return done.ok() ? 0 : fail("volume", done.error());
+    }
   }
   return show_usage(kVolumeUsage, flags, read);
 }

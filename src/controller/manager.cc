@@ -21,6 +21,7 @@
 #include "kit/controller.h"
 #include "loadbalancer/load_balancer_controller.h"
 #include "localpath/provisioner.h"
+#include "mirror/mirror_controller.h"
 #include "namespace/namespace_controller.h"
 #include "nodeipam/nodeipam_controller.h"
 #include "nodelifecycle/node_eviction_controller.h"
@@ -97,6 +98,7 @@ class ManagerImpl : public Manager {
     add<VolumeExpander>();
     add<LocalPathClass>();
     add<LocalPathProvisioner>();
+    add<MirrorController>();
     if (context_.options.helm_charts) add<HelmChartController>();
     add<UpgradePlanController>();
     add<PodGcController>();

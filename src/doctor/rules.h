@@ -16,6 +16,7 @@ Findings examine_clocks(const Cluster& cluster);
 Findings examine_pods(const Cluster& cluster);
 Findings examine_workloads(const Cluster& cluster);
 Findings examine_storage(const Cluster& cluster);
+Findings examine_mirrors(const Cluster& cluster);
 Findings examine_services(const Cluster& cluster);
 Findings examine_ingresses(const Cluster& cluster);
 Findings examine_gateway_findings(const Cluster& cluster);  // what the gateways report themselves

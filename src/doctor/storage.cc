@@ -105,7 +105,7 @@ void examine_local_volumes(const Cluster& cluster, Findings& out) {
 }  // namespace
 
 Findings examine_storage(const Cluster& cluster) {
-  Findings out;
+  Findings out = examine_mirrors(cluster);
   examine_local_volumes(cluster, out);
   for (const Json& each : items(cluster, "deployments")) {
     const api::Object deployment(each);

@@ -154,6 +154,9 @@ class NodeKubelet : public Kubelet {
   }
 
   rt::Task<> drain() override { co_await pods_.drain(); }
+  void evict(const std::string& uid, const std::string& message) override {
+    if (PodWorker* worker = pods_.by_uid(uid)) worker->evict("Evicted", message, std::chrono::seconds(0));
+  }
   Result<void> set_identity(net::TlsIdentity identity, pki::KeyPair client_certificate) override {
     options_.identity = identity;
     options_.client_certificate = std::move(client_certificate);

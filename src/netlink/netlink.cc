@@ -1,5 +1,6 @@
 #include "mk/netlink/netlink.h"
 
+#include <linux/genetlink.h>
 #include <sys/socket.h>
 
 #include <cerrno>
@@ -82,6 +83,18 @@ Result<void> NetlinkSocket::perform(NetlinkMessage& message, const std::string& 
   const int code = transact(message);
   if (code == 0 || code == harmless) return ok();
   return Error(Reason::kInternalError, what + ": " + std::strerror(code));
+}
+
+int NetlinkSocket::generic_family(const std::string& name) {
+  NetlinkMessage ask(GENL_ID_CTRL, 0);
+  ask.body(genlmsghdr{CTRL_CMD_GETFAMILY, 1, 0}).text(CTRL_ATTR_FAMILY_NAME, name);
+  std::vector<std::string> answers;
+  int family = 0;
+  if (transact(ask, &answers) == 0 && !answers.empty())
+    walk_answer<genlmsghdr>(answers[0], [&family](const rtattr* attribute) {
+      if (attribute->rta_type == CTRL_ATTR_FAMILY_ID) family = number_of<std::uint16_t>(attribute);
+    });
+  return family;
 }
 
 }  // namespace mk::netlink

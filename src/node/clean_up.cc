@@ -5,6 +5,7 @@
 #include "mk/instance/options.h"
 #include "mk/instance/runtime_options.h"
 #include "mk/kubelet/leftovers.h"
+#include "mk/mirror/mirrors.h"
 #include "mk/net/client.h"
 #include "mk/networkpolicy/network_policies.h"
 #include "mk/node/commands.h"
@@ -31,6 +32,8 @@ class CleanUp : public instance::OneOff {
     }
     record_kernel_settings();
     co_await remove_pods(*runtime->containers);
+    if (auto done = mirror::shut_down(options_.storage_path()); !done.ok())
+      note("mirrored volumes", done.error());
     co_await runtime->trial->clean_up();
     if (auto done = co_await runtime->network->tear_down(); !done.ok()) note("pod network", done.error());
     co_await remove_rules();

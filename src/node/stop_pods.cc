@@ -3,6 +3,7 @@
 #include "mk/instance/runtime_options.h"
 #include "mk/kubelet/node_runtime.h"
 #include "mk/kubelet/shutdown.h"
+#include "mk/mirror/mirrors.h"
 #include "mk/node/commands.h"
 #include "mk/proxy/proxy.h"
 #include "mk/rt/server_process.h"
@@ -33,6 +34,8 @@ class Stopping : public instance::OneOff {
     for (const auto& [sandbox, error] : co_await kubelet::shut_down_pods(
              process_.loop, *process_.clock, containers, limit, options_.kubelet_arg))
       note(sandbox, error);
+    if (auto done = mirror::shut_down(options_.storage_path()); !done.ok())
+      note("mirrored volumes", done.error());
   }
 };
 

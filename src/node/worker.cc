@@ -9,6 +9,7 @@
 #include "mk/base/strings.h"
 #include "mk/base/version.h"
 #include "mk/client/measured_client.h"
+#include "mk/firewall/interfaces.h"
 #include "mk/instance/host.h"
 #include "mk/instance/network_settings.h"
 #include "mk/instance/own_addresses.h"
@@ -42,11 +43,6 @@ std::string local_address(const WorkerOptions& worker, IpFamily family) {
 constexpr auto kTryAgain = std::chrono::seconds(10);
 
 constexpr Metric kNodeName{"kubelet_node_name", "gauge", "The node's name. The count is always 1."};
-
-std::string local_path_folder(const instance::Options& options) {
-  const auto& given = options.default_local_storage_path;
-  return given.empty() ? options.paths().local_volumes() : given;
-}
 
 // --resolv-conf, or the kubelet's flag of that name: the cluster's DNS and pods ask the same servers.
 std::string resolv_conf(const instance::Options& options) {
@@ -166,7 +162,7 @@ kubelet::KubeletOptions kubelet_options(const WorkerOptions& worker) {
   out.log_dir = instance::log_dir(options);
   if (out.log_dir == instance::kPodLogs) out.log_links = "/var/log/containers";
   out.shown_dir = instance::plugin_dir(options);
-  out.local_path_folder = local_path_folder(options);
+  out.local_path_folder = options.storage_path();
   out.root_cgroup = options.root_cgroup;
   out.cluster_dns = kubelet::cluster_dns_of(options.kubelet_arg);
   if (out.cluster_dns.empty()) out.cluster_dns = worker.cluster.cluster_dns;
@@ -222,6 +218,8 @@ Worker::Worker(rt::Loop& loop, rt::Clock& clock, rt::Random& random, rt::Blockin
   gateway_ = gateway_mode(options_) == "full"
                  ? gateway::make_gateway(loop, clock, random, clients_.gateway, gateway_options(options_))
                  : gateway::make_relay(loop, clock, clients_.gateway, gateway_options(options_));
+  mirrors_ = mirror::make_mirrors(loop, clock, random, pool, clients_.kubelet, mirror_options());
+  kubelet_metrics_.add_source([this] { return mirrors_->metrics(); });
   kubelet_metrics_.set(kNodeName, metric_label("node", options_.node_name), 1);
 }
 
@@ -241,6 +239,7 @@ rt::Task<Result<void>> Worker::start() {
   // The gateway's first requests would delay the node. Without a server, the node may have to wait instead.
   const bool offline = options_.state->offline();
   if (offline) start_gateway();
+  mirrors_->start();
   co_await start_again();
   if (!offline) start_gateway();
   tasks_.spawn("look after the node", look_after());
@@ -361,6 +360,27 @@ proxy::ProxyOptions Worker::proxy_options() {
   return out;
 }
 
+// Where WireGuard encrypts the pod network, the copies use its addresses.
+mirror::MirrorOptions Worker::mirror_options() {
+  mirror::MirrorOptions out;
+  out.node_name = options_.node_name;
+  out.storage_path = options_.options.storage_path();
+  out.address = [this]() -> std::string {
+    if (options_.options.flannel_backend != kubelet::kWireGuard) return options_.node_ips.front();
+    for (const netlink::Device& device : netlink::network_devices())
+      for (const netlink::DeviceAddress& each : device.addresses)
+        if (device.name == firewall::kWireGuardDevice &&
+            options_.cluster.cluster_cidr.front().contains(each.range.address))
+          return each.range.address.str();
+    return "";
+  };
+  out.offline = [this] { return options_.state->offline(); };
+  out.evict_pod = [this](const std::string& uid, const std::string& message) {
+    if (kubelet_) kubelet_->evict(uid, message);
+  };
+  return out;
+}
+
 rt::Task<Result<void>> Worker::start_parts() {
   MK_CO_TRY(kubelet::check_options(kubelet_options(options_)));
   const auto runtime = instance::runtime_options(options_.options, options_.node_name);
@@ -390,7 +410,12 @@ rt::Task<Result<void>> Worker::start_parts() {
   kubelet.offline = [this] { return options_.state->offline(); };
   kubelet.saved_pod_ips = options_.state->saved_pod_ips();
   kubelet.see_node = [this](const api::Object& node) {
-    if (!options_.state->offline()) upgrade_.see(node);
+    if (options_.state->offline()) return;
+    upgrade_.see(node);
+    mirrors_->see_node(node);
+  };
+  kubelet.open_mirrored = [this](api::Object volume, std::shared_ptr<void>& hold) {
+    return mirrors_->open(std::move(volume), hold);
   };
   if (options_.options.disable_network_policy) {
     MK_CO_TRY(co_await networkpolicy::remove_rules(pool_));
@@ -444,6 +469,7 @@ rt::Task<> Worker::stop() {
   co_await tasks_.stop();
   co_await stop_parts();
   co_await gateway_->stop();
+  co_await mirrors_->stop();
   co_await upgrade_.stop();  // after the kubelet, whose news of the node start its tasks
 }
 

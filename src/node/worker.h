@@ -11,6 +11,7 @@
 #include "mk/instance/options.h"
 #include "mk/instance/runtime_options.h"
 #include "mk/kubelet/kubelet.h"
+#include "mk/mirror/mirrors.h"
 #include "mk/networkpolicy/network_policies.h"
 #include "mk/proxy/proxy.h"
 #include "mk/rt/blocking.h"
@@ -67,6 +68,7 @@ class Worker {
  private:
   rt::Task<Result<void>> start_parts();
   proxy::ProxyOptions proxy_options();
+  mirror::MirrorOptions mirror_options();
   rt::Task<> stop_parts();
   rt::Task<> drop_parts();
   rt::Task<> start_again();
@@ -92,6 +94,7 @@ class Worker {
   std::unique_ptr<dns::Dns> dns_;
   std::unique_ptr<networkpolicy::NetworkPolicies> network_policies_;  // nullptr: not enforced here
   std::unique_ptr<gateway::Gateway> gateway_;  // or a relay; it outlives restarts of the parts above
+  std::unique_ptr<mirror::Mirrors> mirrors_;   // it outlives them too
   ProxyDoors proxy_doors_;
   upgrade::NodeUpgrade upgrade_;
   std::string failure_;  // the last one

@@ -33,6 +33,7 @@ class Machine:
         self.services = services
         self.link: tuple[int, int] | None = None  # eth1 leads to another machine: the UDP ports of this end and of that one
         self.usb = False  # it has a USB controller, to which `device_add` can plug devices
+        self.devices: list[str] = []  # further arguments of QEMU
         self.process: subprocess.Popen[bytes] | None = None
         self.shell = socket.socket()
         folder.mkdir(parents=True, exist_ok=True)
@@ -62,6 +63,7 @@ class Machine:
         command += ["-drive", f"file={self.disk},if=virtio", "-device", "virtio-rng-pci"]
         command += ["-netdev", net, "-device", "virtio-net-pci,netdev=net,id=card"]
         command += ["-device", "qemu-xhci"] if self.usb else []
+        command += self.devices
         if self.link:
             own, other = self.link
             command += ["-netdev", f"socket,id=link,localaddr=127.0.0.1:{own},udp=127.0.0.1:{other}"]

@@ -26,8 +26,11 @@ inline constexpr std::string_view kMoveFrom = "mk.io/move-from", kMoveTo = "mk.i
 // Annotation of a volume during a move or a restore in place: the id of the cluster that was asked for it.
 inline constexpr std::string_view kRequestedIn = "mk.io/requested-in-cluster";
 
-// The node that has the directory of a local-path volume, or of one with kBackupNode; "" for other volumes.
+// The node that has the directory of a local-path volume or of one with kBackupNode, or that can mount a
+// mirrored volume; "" for other volumes.
 std::string_view data_node(const Object& volume MK_INSIDE);
+// For a volume with kMoveTo: its data has arrived, and the old node no longer serves it.
+bool has_moved(const Object& volume);
 
 // The local-path volume with the path that it has on a node whose default directory is `folder`. The path of
 // a class with parameters is the same on all nodes.

@@ -68,6 +68,8 @@ Object choose(const Object& claim, const std::vector<Object>& volumes, bool rese
 bool fully_bound(const Object& claim);
 // Writes the claimRef that reserves a volume for the claim.
 void set_claim_reference(Editor<corev1::ObjectReference> reference, const Object& claim);
+// Limits a volume to the nodes with these values of the label kubernetes.io/hostname.
+void require_hosts(Editor<corev1::VolumeNodeAffinity> affinity, const std::vector<std::string>& hosts);
 // The name of the claim that a pod's volume uses, also of one made for an ephemeral volume; "" if none.
 std::string claim_of_volume(std::string_view pod, corev1::Volume volume);
 

@@ -115,7 +115,10 @@ struct Options {
   bool disable_default_registry_endpoint = false;
   std::string resolv_conf = "/etc/resolv.conf";
   std::string default_local_storage_path;  // of local-path volumes; "": <data_dir>/storage
-  std::string pod_log_dir;                 // "": /var/log/pods, or below data_dir if that is not the default
+  std::string storage_path() const {
+    return default_local_storage_path.empty() ? paths().local_volumes() : default_local_storage_path;
+  }
+  std::string pod_log_dir;  // "": /var/log/pods, or below data_dir if that is not the default
   int kubelet_port = 10250;
   int heartbeat_seconds = 10;
   int shutdown_seconds = 80;     // service managers kill what is left after 90

@@ -60,6 +60,8 @@ struct KubeletOptions {
   std::vector<std::string> saved_pod_ips;  // the addresses of the pods in that list
   // On a server: a repository of its backup destination, by name and without its password. Blocking.
   std::function<Result<restic::Repository>(const std::string& name)> backup_repository;
+  // Returns when a mirrored volume is mounted at its path, where it stays while `hold` exists.
+  std::function<rt::Task<Result<void>>(api::Object volume, std::shared_ptr<void>& hold)> open_mirrored;
   MetricSet* metrics = nullptr;  // shown beside the kubelet's own, and where it counts; outlives the kubelet
 };
 
@@ -83,6 +85,8 @@ class Kubelet {
   virtual rt::Task<> stop() = 0;
   // Stops every pod of this node and removes what they leave: for `--down`, not for restarts.
   virtual rt::Task<> drain() = 0;
+  // Ends a pod at once, with the phase Failed. A uid that the node does not have is ignored.
+  virtual void evict(const std::string& uid, const std::string& message) = 0;
   // For a renewed certificate: new connections see it.
   virtual Result<void> set_identity(net::TlsIdentity identity, pki::KeyPair client_certificate) = 0;
   // Stopped answering, or Ready as last written to the API.

@@ -54,6 +54,8 @@ class NetlinkSocket {
   int transact(NetlinkMessage& message, std::vector<std::string>* answers = nullptr);
   // `harmless`: an errno that is none here.
   Result<void> perform(NetlinkMessage& message, const std::string& what, int harmless = 0);
+  // On a socket of NETLINK_GENERIC: the message type of that family; 0 if the kernel lacks it.
+  int generic_family(const std::string& name);
 
  private:
   explicit NetlinkSocket(UniqueFd fd) : fd_(std::move(fd)) {}

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "auth/node_authorizer.h"
+#include "mk/api/mirror.h"
 #include "mk/api/node_annotations.h"
 #include "mk/api/upgrade_plan.h"
 #include "mk/api/volume_matching.h"
@@ -286,24 +287,36 @@ class NodeWrite {
   }
 
   // A node reports whether it has a local volume's directory, and removes mk's finalizer when it has removed
-  // it.
+  // it. Of a mirrored volume it writes its part of the record.
   Result<void> check_volume() {
     using namespace api::volume;
     if (object_ != nullptr && old_ != nullptr && context_.subresource.empty()) {
       const auto finalizers = api::strings(*object_, "metadata.finalizers");
       auto remaining = api::strings(*old_, "metadata.finalizers");
-      if (finalizers != remaining) std::erase(remaining, kLocalPathFinalizer);
+      const Json* holder = api::object(*old_, "metadata.labels").if_contains(kLocalPathNode);
+      const bool has_directory = holder != nullptr && *holder == api::text(node_);
+      if (has_directory && finalizers != remaining) std::erase(remaining, kLocalPathFinalizer);
       const api::JsonObject& annotations = api::object(*object_, "metadata.annotations");
       api::JsonObject allowed = api::object(*old_, "metadata.annotations");
       if (const Json* data = annotations.if_contains(kLocalPathData);
-          data != nullptr && (*data == api::text(kDataPresent) || *data == api::text(kDataMissing)))
+          has_directory && data != nullptr &&
+          (*data == api::text(kDataPresent) || *data == api::text(kDataMissing)))
         allowed[kLocalPathData] = *data;
+      const auto record_in = [](const api::JsonObject& all) {
+        const Json* text = all.if_contains(api::mirror::kRecord);
+        return text != nullptr && text->is_string() ? api::mirror::parse_record(text->get_string())
+                                                    : std::nullopt;
+      };
+      if (const auto before = record_in(allowed), after = record_in(annotations);
+          before && after && api::mirror::may_write(*before, *after, node_))
+        allowed[api::mirror::kRecord] = *annotations.if_contains(api::mirror::kRecord);
       if (finalizers == remaining && annotations == allowed &&
           same_except(*object_, *old_, {"metadata.finalizers", "metadata.annotations", "status"}))
         return ok();
     }
-    return refuse("node \"{}\" may only remove the finalizer {} from a volume, and report {}", node_,
-                  kLocalPathFinalizer, kLocalPathData);
+    return refuse(
+        "node \"{}\" may only remove the finalizer {} from a volume, and report {} or its copy in {}", node_,
+        kLocalPathFinalizer, kLocalPathData, api::mirror::kRecord);
   }
 
   Result<void> check_token() {

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "auth/rules.h"
+#include "mk/api/mirror.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/strings.h"
@@ -135,12 +136,15 @@ Decision NodeAuthorizer::read_one(const Attributes& attributes, const std::strin
   return refuse(unrelated(node));
 }
 
-// Beyond Kubernetes' rules: a node sees, and takes the finalizer off, the local volumes whose directories it
-// has.
+// Beyond Kubernetes' rules: a node sees and patches the local volumes whose directories it has, and the
+// mirrored volumes of which it has a copy.
 bool NodeAuthorizer::holds_directory(const Attributes& attributes, const std::string& node) const {
   if (!attributes.subresource.empty()) return false;
+  const std::array labels{api::volume::kLocalPathNode, api::mirror::kNodeLabels[0],
+                          api::mirror::kNodeLabels[1]};
   if (any_of(attributes.verb, {"list", "watch"}))
-    return attributes.label_selector == fmt::format("{}={}", api::volume::kLocalPathNode, node);
+    return std::ranges::any_of(
+        labels, [&](auto label) { return attributes.label_selector == fmt::format("{}={}", label, node); });
   if (!any_of(attributes.verb, {"get", "patch"}) || attributes.name.empty()) return false;
   const api::Object volume = cacher_.get(kPersistentVolumes, api::Key("", attributes.name));
   // A volume that has gone meanwhile: "not found" tells the node that its work is done.
@@ -148,7 +152,8 @@ bool NodeAuthorizer::holds_directory(const Attributes& attributes, const std::st
   const bool copies = api::volume::data_node(volume) == node ||
                       volume.annotation(api::volume::kMoveTo) == node ||
                       volume.annotation(api::volume::kMoveFrom) == node;
-  return volume.label(api::volume::kLocalPathNode) == node || (attributes.verb == "get" && copies);
+  return std::ranges::any_of(labels, [&](auto label) { return volume.label(label) == node; }) ||
+         (attributes.verb == "get" && copies);
 }
 
 Decision NodeAuthorizer::use_volume(const Attributes& attributes, const std::string& node) const {

@@ -420,6 +420,12 @@ controllers:
     - {apiGroups: [storage.k8s.io], resources: [storageclasses], resourceNames: [local-path], verbs: [update]}
     - {apiGroups: [""], resources: [configmaps], resourceNames: [local-path-config], verbs: [get]}
     - {apiGroups: ["", events.k8s.io], resources: [events], verbs: [create, patch, update]}
+  mirror-controller:
+    - {apiGroups: [""], resources: [persistentvolumes], verbs: [create, delete, update]}
+    - {apiGroups: [""], resources: [persistentvolumeclaims/status], verbs: [update]}
+    - {apiGroups: [""], resources: [pods], verbs: [delete]}
+    - {apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [create]}
+    - {apiGroups: ["", events.k8s.io], resources: [events], verbs: [create, patch, update]}
   persistent-volume-binder:
     - {apiGroups: [""], resources: [persistentvolumes], verbs: [create, delete, get, list, update, watch]}
     - {apiGroups: [""], resources: [persistentvolumes/status], verbs: [update]}

@@ -1,6 +1,7 @@
 // What a tenant of one namespace, one node or a backend cannot do to the rest of the cluster.
 #include "backends/addresses.h"
 #include "mk/api/conditions.h"
+#include "mk/api/mirror.h"
 #include "mk/base/strings.h"
 #include "testing/policy_cluster.h"
 #include "testing/test_server.h"
@@ -55,6 +56,34 @@ spec: {capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], hostPath: {path: 
   CHECK(patch(server, *one, path, "metadata: {annotations: {mk.io/local-path-data: null}}") == 403);
   CHECK(patch(server, *one, path, "metadata: {finalizers: [" + join(others, ", ") + "]}") == 200);
   CHECK(api::strings(server.get(path).json(), "metadata.finalizers") == others);
+}
+
+TEST_CASE("only the nodes of a mirrored volume see it, and each writes only its part of the record") {
+  TestServer server;
+  api::mirror::Record record = api::mirror::new_record("one");
+  record.copies[1] = api::mirror::new_copy("two");
+  const api::Object plain(
+      api::parse_yaml("{metadata: {name: v}, spec: {capacity: {storage: 1Gi}, accessModes: "
+                      "[ReadWriteOnce], hostPath: {path: /v}}}")
+          .value());
+  const std::string all = "/api/v1/persistentvolumes", path = all + "/v";
+  REQUIRE(server.post(all, api::to_json(api::mirror::with_record(plain, record).json())).status == 201);
+  const auto write = [&](const char* node) {
+    return patch(server, *server.node(node), path,
+                 "metadata: {annotations: {mk.io/mirror: '" + api::mirror::to_text(record) + "'}}");
+  };
+  const auto read = [&](const char* node, const std::string& target) {
+    return server.send(*server.node(node), TestServer::request("GET", target)).status;
+  };
+  CHECK(read("two", all + "?labelSelector=mk.io/mirror-node-1%3Dtwo") == 200);
+  CHECK(read("three", all + "?labelSelector=mk.io/mirror-node-1%3Dtwo") == 403);
+  CHECK(read("three", path) == 403);
+  CHECK(patch(server, *server.node("one"), path, "metadata: {labels: {mk.io/mirror-node-1: three}}") == 403);
+  ++record.sequence;
+  record.copies[1].state = api::mirror::State::kCurrent;
+  CHECK(write("three") == 403);
+  CHECK(write("two") == 403);
+  CHECK(write("one") == 200);
 }
 
 TEST_CASE("a node cannot name other resource claims in the status of its pod") {

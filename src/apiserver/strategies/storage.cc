@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include "mk/api/mirror.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/strings.h"
@@ -135,8 +136,10 @@ class PersistentVolumeStrategy : public Strategy {
                        "spec.persistentvolumesource is immutable after creation");
     }
     check_immutable(spec_of(volume), spec_of(old), "volumeMode", report);
+    // The affinity of a mirrored volume follows its copies.
     if (const Json* before = api::find(old, "spec.nodeAffinity");
-        before && !may_move && !same_affinity(value_at(volume, "spec.nodeAffinity"), *before))
+        before && !may_move && !find_annotation(old, api::mirror::kRecord) &&
+        !same_affinity(value_at(volume, "spec.nodeAffinity"), *before))
       report.invalid(Path("nodeAffinity"), value_at(volume, "spec.nodeAffinity"),
                      "field is immutable, except for updating from beta label to GA");
     if (api::find(old, kAttributes) && !api::find(volume, kAttributes))

@@ -65,6 +65,8 @@ std::vector<std::string> controller_index(const api::Object& object);
 // Index of pods by their node, and of EndpointSlices by their Service (api::service_index).
 inline const std::string kByNode = "node", kByService = "service";
 std::vector<std::string> node_index(const api::Object& pod);
+// Index of pods by their claims (pod_claims).
+inline const std::string kPodsByClaim = "pods-by-claim";
 
 // Names of the identities that controllers act as (ManagerOptions: client_for).
 inline const std::string kSharedInformers = "kube-controller-manager";

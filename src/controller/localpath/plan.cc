@@ -26,19 +26,7 @@ Error never(std::string why) {
 }
 
 Result<void> check_claim(const Object& claim, const Object& storage_class) {
-  for (const auto mode : corev1::PersistentVolumeClaim(claim).spec().access_modes()) {
-    if (mode != corev1::PersistentVolumeAccessMode::kReadWriteOnce &&
-        mode != corev1::PersistentVolumeAccessMode::kReadWriteOncePod)
-      return never(
-          "only support ReadWriteOnce and ReadWriteOncePod access modes: a directory is on one node");
-  }
-  if (corev1::PersistentVolumeClaim(claim).spec().selector())
-    return never("claim.spec.selector is not supported");
-  if (corev1::PersistentVolumeClaim(claim).spec().data_source_ref())
-    return never("volumes cannot be made from a data source");
-  if (corev1::PersistentVolumeClaim(claim).spec().volume_mode().value_or(
-          corev1::PersistentVolumeMode::kFilesystem) != corev1::PersistentVolumeMode::kFilesystem)
-    return never("block volumes are not supported");
+  MK_TRY(check_plain_claim(claim));
   for (const auto& [name, value] : storagev1::StorageClass(storage_class).parameters()) {
     if (name != "nodePath" && name != "pathPattern" && name != "allowUnsafePathPattern" &&
         name != kEnforceCapacity)
@@ -50,13 +38,6 @@ Result<void> check_claim(const Object& claim, const Object& storage_class) {
       return never(fmt::format(R"(storage class parameter {} must be "true" or "false")", name));
   }
   return ok();
-}
-
-void require_node(api::Editor<corev1::VolumeNodeAffinity> affinity, const Object& node) {
-  const auto expression = affinity.required().node_selector_terms().append().match_expressions().append();
-  expression.key().set("kubernetes.io/hostname");
-  expression.op().set(corev1::NodeSelectorOperator::kIn);
-  expression.values().append().set(node.label("kubernetes.io/hostname"));
 }
 
 // The kubelet of mk's first release knows no base directories. It is the one that lacks this annotation.
@@ -132,6 +113,38 @@ std::string volume_name(const Object& claim) {
   return "pvc-" + std::string(claim.uid());
 }
 
+Result<void> check_plain_claim(const Object& claim) {
+  for (const auto mode : corev1::PersistentVolumeClaim(claim).spec().access_modes()) {
+    if (mode != corev1::PersistentVolumeAccessMode::kReadWriteOnce &&
+        mode != corev1::PersistentVolumeAccessMode::kReadWriteOncePod)
+      return never(
+          "only support ReadWriteOnce and ReadWriteOncePod access modes: a directory is on one node");
+  }
+  if (corev1::PersistentVolumeClaim(claim).spec().selector())
+    return never("claim.spec.selector is not supported");
+  if (corev1::PersistentVolumeClaim(claim).spec().data_source_ref())
+    return never("volumes cannot be made from a data source");
+  if (corev1::PersistentVolumeClaim(claim).spec().volume_mode().value_or(
+          corev1::PersistentVolumeMode::kFilesystem) != corev1::PersistentVolumeMode::kFilesystem)
+    return never("block volumes are not supported");
+  return ok();
+}
+
+void fit_to_claim(api::Editor<corev1::PersistentVolume> volume, const Object& claim,
+                  const Object& storage_class) {
+  volume.spec().access_modes().set(corev1::PersistentVolumeClaim(claim).spec().access_modes());
+  volume.spec().capacity()["storage"].set(
+      corev1::PersistentVolumeClaim(claim).spec().resources().requests()["storage"].value_or(
+          api::Quantity()));
+  volume.spec().volume_mode().set(corev1::PersistentVolumeMode::kFilesystem);
+  volume.spec().storage_class_name().set(storage_class.name());
+  volume.spec().persistent_volume_reclaim_policy().set(
+      storagev1::StorageClass(storage_class)
+          .reclaim_policy()
+          .value_or(corev1::PersistentVolumeReclaimPolicy::kDelete));
+  set_claim_reference(volume.spec().claim_ref(), claim);
+}
+
 Result<Object> plan_volume(const Object& claim, const Object& storage_class, const Object& node,
                            const Object& config) {
   MK_TRY(check_claim(claim, storage_class));
@@ -161,18 +174,8 @@ Result<Object> plan_volume(const Object& claim, const Object& storage_class, con
   }
 
   MK_TRY(set_source(volume, claim, storage_class, folder + "/" + *directory));
-  volume.spec().access_modes().set(corev1::PersistentVolumeClaim(claim).spec().access_modes());
-  volume.spec().capacity()["storage"].set(
-      corev1::PersistentVolumeClaim(claim).spec().resources().requests()["storage"].value_or(
-          api::Quantity()));
-  volume.spec().volume_mode().set(corev1::PersistentVolumeMode::kFilesystem);
-  volume.spec().storage_class_name().set(storage_class.name());
-  volume.spec().persistent_volume_reclaim_policy().set(
-      storagev1::StorageClass(storage_class)
-          .reclaim_policy()
-          .value_or(corev1::PersistentVolumeReclaimPolicy::kDelete));
-  require_node(volume.spec().node_affinity(), node);
-  set_claim_reference(volume.spec().claim_ref(), claim);
+  fit_to_claim(volume, claim, storage_class);
+  require_hosts(volume.spec().node_affinity(), {std::string(node.label("kubernetes.io/hostname"))});
   return volume.finish();
 }
 

@@ -3,6 +3,7 @@
 #include <optional>
 #include <string>
 
+#include "mk/api/editors/corev1.h"
 #include "mk/api/object.h"
 #include "mk/base/result.h"
 
@@ -24,5 +25,11 @@ std::string volume_name(const api::Object& claim);
 // why; kServiceUnavailable: not on this node. `config` is the ConfigMap local-path-config, if there is one.
 Result<api::Object> plan_volume(const api::Object& claim, const api::Object& storage_class,
                                 const api::Object& node, const api::Object& config = {});
+
+// kInvalid: the claim asks for more than an empty file system on one node.
+Result<void> check_plain_claim(const api::Object& claim);
+// Gives a new volume the claim's size and access modes and the class's policy, and reserves it.
+void fit_to_claim(api::Editor<api::corev1::PersistentVolume> volume, const api::Object& claim,
+                  const api::Object& storage_class);
 
 }  // namespace mk::controller::localpath

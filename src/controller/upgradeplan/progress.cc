@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "mk/api/conditions.h"
+#include "mk/api/mirror.h"
 #include "mk/api/selector.h"
 #include "mk/base/strings.h"
 
@@ -76,6 +77,20 @@ Census take_census(const api::Object& plan, const api::LabelSelector& selector,
   return out;
 }
 
+// The node has the only current copy of a volume, and a Ready node is bringing the other one up to date.
+bool is_sync_source(std::string_view name, const std::vector<api::Object>& nodes,
+                    const std::vector<api::Object>& volumes) {
+  return std::ranges::any_of(volumes, [&](const api::Object& volume) {
+    const auto record = api::mirror::record_of(volume);
+    const auto index = record ? record->index_of(name) : std::nullopt;
+    if (!record || !index) return false;
+    const api::mirror::Copy& other = record->copies[1 - *index];
+    return !other.is_current() && other.report.problem.empty() &&
+           std::ranges::any_of(
+               nodes, [&](const api::Object& node) { return node.name() == other.node && node_ready(node); });
+  });
+}
+
 bool is_finished(const Census& census) {
   return census.done + census.newer.size() == census.all;
 }
@@ -118,7 +133,8 @@ std::optional<std::string> resolve_failure(const api::Object& plan) {
   return std::string(api::str(*resolved, "message"));
 }
 
-Progress next_step(const api::Object& plan, std::vector<api::Object> nodes) {
+Progress next_step(const api::Object& plan, std::vector<api::Object> nodes,
+                   const std::vector<api::Object>& volumes) {
   Progress out;
   const api::Json* const chosen = api::find(plan.json(), "spec.nodeSelector");
   const auto selector = chosen == nullptr ? api::LabelSelector() : api::LabelSelector::from_json(chosen);
@@ -136,8 +152,13 @@ Progress next_step(const api::Object& plan, std::vector<api::Object> nodes) {
     return out;
   }
   const auto at_once = static_cast<std::size_t>(api::num(plan.json(), "spec.concurrency", 1));
+  std::vector<std::string> sources;
   for (const auto& node : census.waiting) {
     if (census.busy.size() >= at_once) break;
+    if (is_sync_source(node.name, nodes, volumes)) {
+      sources.push_back(node.name);
+      break;  // the order stays, so that no agent gets ahead of a server
+    }
     out.begin.push_back(node);
     census.busy.push_back(node.name);
   }
@@ -145,6 +166,7 @@ Progress next_step(const api::Object& plan, std::vector<api::Object> nodes) {
       fmt::format("{} of {} nodes run {}", census.done, census.all, api::planned_release(plan).version);
   if (!census.newer.empty()) message += "; newer, and not downgraded: " + join(census.newer, ", ");
   if (!census.busy.empty()) message += "; now: " + join(census.busy, ", ");
+  if (!sources.empty()) message += "; waiting for mirrored volumes to be copied from: " + sources.front();
   if (!census.away.empty())
     message += "; waiting for servers and nodes to be Ready: " + join(census.away, ", ");
   const bool finished = is_finished(census);

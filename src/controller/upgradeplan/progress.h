@@ -24,6 +24,8 @@ std::optional<std::string> resolve_failure(const api::Object& plan);
 
 // Servers come first, and one that is not Ready keeps the others from being upgraded: most of them must be
 // there. A node that went back to its release ends the plan, and a channel that cannot be read pauses it.
-Progress next_step(const api::Object& plan, std::vector<api::Object> nodes);
+// A node waits while the other copy of one of its mirrored `volumes` catches up.
+Progress next_step(const api::Object& plan, std::vector<api::Object> nodes,
+                   const std::vector<api::Object>& volumes = {});
 
 }  // namespace mk::controller::upgradeplan

@@ -4,6 +4,7 @@
 #include <catch2/catch.hpp>
 
 #include "kit/own_kinds.h"
+#include "mk/api/mirror.h"
 #include "upgradeplan/definition.h"
 
 using namespace mk;
@@ -82,6 +83,20 @@ TEST_CASE("nodes have their turns one by one, servers first", "[upgradeplan]") {
   CHECK(names(step(plan("concurrency: 2"), nodes).begin) == Names{"s", "a"});
   const auto last = step(plan(), {{"a", kNew}, {"b", kNew}, {"s", kNew, true, true}});
   CHECK((last.begin.empty() && last.end.empty() && last.complete.status == "True"));
+}
+
+TEST_CASE("a node waits while a mirrored volume is copied from it", "[upgradeplan]") {
+  api::mirror::Record record = api::mirror::new_record("a");
+  record.copies[1] = api::mirror::new_copy("b");
+  const auto next = [&record](bool is_b_ready) {
+    return next_step(plan(), {Node{"a"}.object(), Node{"b", kNew, is_b_ready}.object()},
+                     {api::mirror::with_record(parsed("{metadata: {name: v}}"), record)});
+  };
+  CHECK(next(true).begin.empty());
+  CHECK_THAT(next(true).complete.message, Catch::Contains("mirrored volumes to be copied from: a"));
+  CHECK(names(next(false).begin) == Names{"a"});
+  record.copies[1].state = api::mirror::State::kCurrent;
+  CHECK(names(next(true).begin) == Names{"a"});
 }
 
 TEST_CASE("a node that went back ends the plan until it is changed", "[upgradeplan]") {

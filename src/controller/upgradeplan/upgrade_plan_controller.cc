@@ -3,7 +3,9 @@
 #include "kit/defined_resources.h"
 #include "kit/objects.h"
 #include "kit/own_kinds.h"
+#include "mk/api/mirror.h"
 #include "mk/api/upgrade_plan.h"
+#include "mk/api/volume_matching.h"
 #include "mk/rt/backoff.h"
 #include "upgradeplan/definition.h"
 #include "upgradeplan/progress.h"
@@ -23,6 +25,12 @@ UpgradePlanController::UpgradePlanController(Context& context_)
                      for (const auto& plan : plans_.all()) enqueue_batched(plan.key(), std::ssize(nodes_));
                      return Keys();
                    })),
+      volumes_(watch(api::volume::kVolumes,
+                     [this](const api::Object& before, const api::Object& after) {
+                       if (!(after ? after : before).annotation(api::mirror::kRecord).empty())
+                         for (const auto& plan : plans_.all()) enqueue(plan.key());
+                       return Keys();
+                     })),
       channels_(context_.clock) {
   woken_by(plans_, self);
 }
@@ -72,7 +80,7 @@ rt::Task<Result<void>> UpgradePlanController::reconcile(api::Key key) {
     release = std::move(answer.release);
   }
   const api::Object resolved = upgradeplan::with_release(plan, release, clock().now());
-  const auto step = upgradeplan::next_step(resolved, nodes_.all());
+  const auto step = upgradeplan::next_step(resolved, nodes_.all(), volumes_.all());
   // The status comes first, because a node reads the channel's release there when its turn begins.
   auto changed = with_condition(resolved, step.complete, clock().now());
   MK_CO_TRY(co_await write_status(api::kUpgradePlans, plan, std::move(changed)));

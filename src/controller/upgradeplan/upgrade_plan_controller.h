@@ -20,6 +20,7 @@ class UpgradePlanController : public Controller {
 
   client::Informer plans_;
   client::Informer& nodes_;
+  client::Informer& volumes_;
   upgradeplan::Channels channels_;
 };
 

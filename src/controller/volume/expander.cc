@@ -1,6 +1,7 @@
 #include "volume/expander.h"
 
 #include "kit/objects.h"
+#include "mk/api/mirror.h"
 #include "mk/api/quantity.h"
 #include "mk/api/volume_matching.h"
 
@@ -47,7 +48,12 @@ rt::Task<Result<void>> VolumeExpander::reconcile(api::Key key) {
   if (!found.ok()) co_return found.error().is(Reason::kNotFound) ? ok() : Result<void>(found.error());
   Object volume = *found;
   if (!refers_to(volume, claim)) co_return ok();
-  if (volume.label(kLocalPathNode).empty()) {
+  const bool is_mirrored = api::mirror::record_of(volume).has_value();
+  if (is_mirrored && requested_size(claim).value() > api::mirror::kBytesMax) {
+    event(claim, "Warning", "VolumeResizeFailed", "the request exceeds the size limit of mirrored volumes");
+    co_return ok();
+  }
+  if (volume.label(kLocalPathNode).empty() && !is_mirrored) {
     event(claim, "Normal", "ExternalExpanding", "waiting for an external controller to expand this PVC");
     co_return ok();
   }
@@ -57,6 +63,7 @@ rt::Task<Result<void>> VolumeExpander::reconcile(api::Key key) {
     });
     MK_CO_ASSIGN(volume, co_await client().update(kVolumes, bigger, "", client::WriteOptions()));
   }
+  if (is_mirrored) co_return ok();  // MirrorController reports the size when the nodes have it
   api::Draft<corev1::PersistentVolumeClaim> grown(claim);
   grown.status().capacity()["storage"].set(size_of(volume));
   MK_CO_TRY(co_await write_status(kClaims, claim, grown.finish()));

@@ -16,7 +16,6 @@ using api::volume::kVolumes;
 
 namespace {
 
-const std::string kPodsByClaim = "pods-by-claim";
 constexpr std::string_view kClaimFinalizer = "kubernetes.io/pvc-protection",
                            kVolumeFinalizer = "kubernetes.io/pv-protection",
                            kClassFinalizer = "kubernetes.io/vac-protection";

@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include "mk/api/mirror.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 
@@ -34,6 +35,16 @@ rt::Task<Result<api::Object>> VolumeJob::volume(std::string name) const {
   if (context.options.offline())
     co_return Error(Reason::kServiceUnavailable, "the node has not reached a server yet");
   co_return co_await context.client.get(api::volume::kVolumes, api::Key("", std::move(name)));
+}
+
+rt::Task<Result<void>> VolumeJob::hold(api::Object volume) {
+  if (!api::mirror::record_of(volume) || !context.options.open_mirrored) co_return ok();
+  std::shared_ptr<void> held;
+  MK_CO_TRY(co_await context.options.open_mirrored(volume, held));
+  holds.push_back(std::move(held));
+  co_return co_await step([scratch = scratch, name = std::string(volume.name())] {
+    return scratch.remove_unrecorded(name, fmt::format("{}/{}", api::mirror::kMountRoot, name));
+  });
 }
 
 std::vector<api::Object> VolumeJob::users(const api::Object& volume) const {

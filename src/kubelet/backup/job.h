@@ -22,10 +22,13 @@ struct VolumeJob {
   const BackupScratch scratch{context.options.data_dir};
   const restic::ControlScope control = {};
   std::string current = {};  // the volume whose progress is reported
+  std::vector<std::shared_ptr<void>> holds = {};
 
   rt::Task<Result<restic::Restic>> open(restic::JobItem item);
   // The PersistentVolume as the API has it now. A server's word is not enough to choose a path on this node.
   rt::Task<Result<api::Object>> volume(std::string name) const;
+  // Keeps a mirrored volume mounted until the job ends. Other volumes need nothing.
+  rt::Task<Result<void>> hold(api::Object volume);
   // The pods that have mounted the volume.
   std::vector<api::Object> users(const api::Object& volume) const;
 

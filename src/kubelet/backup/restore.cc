@@ -7,6 +7,7 @@
 #include "backup/job.h"
 #include "files/fs.h"
 #include "files/walk_tree.h"
+#include "mk/api/mirror.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
@@ -71,7 +72,7 @@ struct Download {
                       mark = read_file(place + kDownloadedMark).value_or("");
     if (mark == download_mark(item.snapshot, directory.path())) return std::string();
     if (mark == download_mark(item.snapshot, data)) return data;
-    if (is_move && file_exists(directory.path()))
+    if (is_move && directory.has_data())
       return Error(Reason::kAlreadyExists,
                    "the node already has a directory " + directory.path() + "; move that away");
     MK_ASSIGN(const int version, restic::installed_version());
@@ -110,7 +111,10 @@ rt::Task<Result<void>> restore_volume(VolumeJob& job, restic::JobItem item, rest
   if (is_move ? replaces && mode != kRestoreMove
               : !is_own || (mode != kRestoreReplace && mode != kRestoreIfMissing))
     co_return Error(Reason::kForbidden, "the volume is not marked for a restore on this node");
-  if (is_move) volume = in_folder(volume, options.local_path_folder);
+  if (is_move)
+    volume = volume.annotation(api::mirror::kRecord).empty() ? in_folder(volume, options.local_path_folder)
+                                                             : api::mirror::as_mirrored(volume);
+  MK_CO_TRY(co_await job.hold(volume));
   const LocalDirectory directory(options, volume);
   const auto may_replace = [directory, mode]() -> Result<bool> {
     return mode != kRestoreIfMissing || !directory.has_data();
@@ -141,16 +145,17 @@ rt::Task<Result<void>> discard_volume(VolumeJob& job, restic::JobItem item) {
   using namespace api::volume;
   const KubeletOptions& options = job.context.options;
   MK_CO_ASSIGN(const api::Object volume, co_await job.volume(item.volume));
-  const auto holder = data_node(volume);
-  if (volume.annotation(kMoveFrom) != options.node_name || holder == options.node_name ||
-      holder != volume.annotation(kMoveTo))
+  if (volume.annotation(kMoveFrom) != options.node_name || volume.annotation(kMoveTo).empty() ||
+      volume.label(kLocalPathNode) == options.node_name || !has_moved(volume))
     co_return Error(Reason::kForbidden, "the volume has not moved away from this node");
-  co_return co_await job.step(
-      [directory = LocalDirectory(options, in_folder(volume, options.local_path_folder))]() -> Result<void> {
-        if (!directory.is_recorded()) return ok();  // a directory at another path is reported as left over
-        MK_TRY(directory.remove());
-        return directory.has_data() ? ok() : directory.forget();
-      });
+  co_return co_await job.step([options, volume]() -> Result<void> {
+    const LocalDirectory directory(options, api::mirror::record_of(volume)
+                                                ? recorded_volume(options, volume.name())
+                                                : in_folder(volume, options.local_path_folder));
+    if (!directory.is_recorded()) return ok();  // a directory at another path is reported as left over
+    MK_TRY(directory.remove());
+    return directory.has_data() ? ok() : directory.forget();
+  });
 }
 
 rt::Task<Result<void>> restore_images(VolumeJob& job, restic::JobItem item) {

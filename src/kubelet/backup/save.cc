@@ -7,6 +7,7 @@
 #include "backup/pause.h"
 #include "backup/staged_copy.h"
 #include "files/digest.h"
+#include "mk/api/mirror.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
@@ -74,10 +75,11 @@ rt::Task<Result<std::shared_ptr<StagedCopy>>> begin_capture(VolumeJob& job, api:
   const bool is_new = !volume.label(api::volume::kLocalPathNode).empty() &&
                       volume.annotation(api::volume::kLocalPathData).empty();
   return job.step([directory = LocalDirectory(job.context.options, volume), name = std::string(volume.name()),
-                   is_new, is_unused, scratch = job.scratch,
+                   is_new, is_unused, is_mirrored = api::mirror::record_of(volume).has_value(),
+                   scratch = job.scratch,
                    control = job.control.get()]() -> Result<std::shared_ptr<StagedCopy>> {
     if (!directory.has_data() && is_new) return std::shared_ptr<StagedCopy>();
-    if (!directory.has_data())
+    if (is_mirrored ? !file_exists(directory.path()) : !directory.has_data())
       return Error(Reason::kNotFound, "its directory " + directory.path() + " is missing or empty");
     MK_ASSIGN(const UniqueFd parent, directory.open_parent(false));
     MK_ASSIGN(UniqueFd source, directory.open_directory());
@@ -260,6 +262,8 @@ rt::Task<Result<void>> save_volumes(VolumeJob& job, std::vector<restic::JobItem>
       outcome.error = volume.error().message();
     else if (api::volume::data_node(*volume) != job.context.options.node_name)
       outcome.error = "the volume is not on this node";
+    else if (const auto held = co_await job.hold(*volume); !held.ok())
+      outcome.error = held.error().message();
     else if (job.request.action == restic::NodeJob::Action::kSaveUnused)
       for (const api::Object& pod : job.users(*volume)) outcome.users.emplace_back(pod.uid());
     if (outcome.error.empty() && outcome.users.empty())

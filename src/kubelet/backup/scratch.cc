@@ -35,6 +35,14 @@ Result<void> BackupScratch::remove(Kind kind, const std::string& volume) const {
   return remove_tree(record);
 }
 
+Result<void> BackupScratch::remove_unrecorded(const std::string& volume, const std::string& parent) const {
+  const std::string download = read_file(records(Kind::kRestore) + "/" + volume).value_or("");
+  for (const std::string& name : names_in(parent))
+    if (name.starts_with(".mk-backup-") && !download.ends_with("/" + name))
+      MK_TRY(remove_tree(parent + "/" + name));
+  return ok();
+}
+
 std::vector<std::string> BackupScratch::volumes(Kind kind) const {
   return names_in(records(kind));
 }

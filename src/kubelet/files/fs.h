@@ -9,18 +9,11 @@
 #include <unistd.h>
 
 #include "mk/base/result.h"
+#include "mk/base/sys_error.h"
 #include "mk/base/unique_fd.h"
 
 // What the lower half of the kubelet shares for talking to the kernel.
 namespace mk::kubelet {
-
-// errno as an Error; call it before anything else changes errno.
-inline Error sys_error(std::string_view what, std::string_view subject) {
-  const int code = errno;
-  const Reason reason = code == ENOENT ? Reason::kNotFound : Reason::kInternalError;
-  std::string hint = code == ENOSPC ? " (free space or move the data directory)" : "";
-  return Error(reason, std::string(what) + " " + std::string(subject) + ": " + std::strerror(code) + hint);
-}
 
 bool write_fully(int fd, std::string_view bytes);
 

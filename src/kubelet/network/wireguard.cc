@@ -33,14 +33,7 @@ class WireGuard {
  public:
   static Result<WireGuard> open() {
     MK_ASSIGN(auto netlink, netlink::NetlinkSocket::open(NETLINK_GENERIC));
-    netlink::NetlinkMessage ask(GENL_ID_CTRL, 0);
-    ask.body(genlmsghdr{CTRL_CMD_GETFAMILY, 1, 0}).text(CTRL_ATTR_FAMILY_NAME, WG_GENL_NAME);
-    std::vector<std::string> answers;
-    int family = 0;
-    if (netlink.transact(ask, &answers) == 0 && !answers.empty())
-      netlink::walk_answer<genlmsghdr>(answers[0], [&family](const rtattr* attribute) {
-        if (attribute->rta_type == CTRL_ATTR_FAMILY_ID) family = netlink::number_of<std::uint16_t>(attribute);
-      });
+    const int family = netlink.generic_family(WG_GENL_NAME);
     if (family == 0) return Error(Reason::kNotFound, "the kernel's WireGuard interface is unavailable");
     return WireGuard(std::move(netlink), family);
   }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "mk/api/mirror.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/strings.h"
@@ -35,6 +36,9 @@ rt::Task<SetUp> sync_claim(PodSite& site, Volume& volume, VolumeSource source) {
     co_return Error(Reason::kConflict,
                     fmt::format("persistent volume \"{}\" is not bound to the claim {}; check its claimRef",
                                 bound, key.str()));
+  if (const auto& open = site.context.options.open_mirrored;
+      open && api::mirror::record_of(source.persistent) && volume.path.empty())
+    MK_CO_TRY(co_await open(source.persistent, volume.hold));
   if (const auto mode = source.persistent.annotation(kRestore); !mode.empty() && volume.path.empty()) {
     auto has_data = [directory = LocalDirectory(site.context.options, source.persistent)] {
       return directory.has_data();

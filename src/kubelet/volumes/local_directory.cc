@@ -256,6 +256,15 @@ Result<void> LocalDirectory::set_aside() const {
   return record(State::kFound, file_exists(aside) ? aside : path_);
 }
 
+api::Object recorded_volume(const KubeletOptions& options, std::string_view name) {
+  const std::string text = read_file(options.data_dir + kLocalPathRecords + std::string(name)).value_or("?");
+  api::Draft<corev1::PersistentVolume> out;
+  out.metadata().name().set(name);
+  out.metadata().labels()[api::volume::kLocalPathNode].set(options.node_name);
+  out.spec().local().path().set(text.substr(std::min<std::size_t>(1, text.size())));
+  return out.finish();
+}
+
 std::vector<std::string> find_leftovers(const std::string& data_dir,
                                         const std::vector<api::Object>& volumes) {
   std::set<std::string_view> names, paths;

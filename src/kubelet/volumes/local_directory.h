@@ -59,6 +59,9 @@ class LocalDirectory {
   bool is_provisioned_;                // by local-path
 };
 
+// The local-path volume that this node had under that name, as far as its record tells. Blocking.
+api::Object recorded_volume(const KubeletOptions& options, std::string_view name);
+
 // The directories that this node has records of, and that none of these volumes has. Sorted. Blocking.
 std::vector<std::string> find_leftovers(const std::string& data_dir, const std::vector<api::Object>& volumes);
 

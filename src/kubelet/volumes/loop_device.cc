@@ -8,42 +8,13 @@
 
 #include "files/fs.h"
 #include "mk/base/files.h"
+#include "mk/base/loop_device.h"
 #include "mk/base/real_path.h"
-#include "mk/base/strings.h"
 
 namespace mk::kubelet {
 namespace {
 
 constexpr char kNotes[] = "/loops";
-constexpr int kTries = 20;  // others may take the free device first
-
-std::string device_of(const std::string& path) {
-  const std::string file = real_path(path);  // as the kernel names it
-  for (const auto& name : names_in("/sys/block")) {
-    if (!name.starts_with("loop")) continue;
-    const auto backing = read_file("/sys/block/" + name + "/loop/backing_file");
-    if (backing.ok() && trim(*backing) == file) return "/dev/" + name;
-  }
-  return "";
-}
-
-Result<std::string> attach(const std::string& file) {
-  const UniqueFd control(::open("/dev/loop-control", O_RDWR | O_CLOEXEC)),
-      backing(::open(file.c_str(), O_RDWR | O_CLOEXEC));
-  if (!control) return sys_error("open", "/dev/loop-control");
-  if (!backing) return sys_error("open", file);
-  for (int i = 0; i < kTries; ++i) {
-    const int number = ::ioctl(control.get(), LOOP_CTL_GET_FREE);
-    if (number < 0) return sys_error("find a free loop device for", file);
-    const std::string path = "/dev/loop" + std::to_string(number);
-    const UniqueFd device(::open(path.c_str(), O_RDWR | O_CLOEXEC));
-    loop_config config{};
-    config.fd = static_cast<__u32>(backing.get());
-    if (device && ::ioctl(device.get(), LOOP_CONFIGURE, &config) == 0) return path;
-    if (errno != EBUSY && errno != ENXIO) return sys_error("attach a loop device to", file);
-  }
-  return Error(Reason::kServiceUnavailable, "all loop devices are in use");
-}
 
 std::set<std::string> files_of(const std::string& pod_folder) {
   std::set<std::string> out;
@@ -59,8 +30,9 @@ Result<std::string> attach_loop_device(const std::string& pod_folder, const std:
                                        const std::string& file) {
   MK_TRY(make_dirs(pod_folder + kNotes));
   MK_TRY(write_file(pod_folder + kNotes + "/" + volume, file));
-  if (auto device = device_of(file); !device.empty()) return device;
-  return attach(file);
+  if (auto device = find_loop_device(file); !device.empty()) return device;
+  MK_ASSIGN(LoopDevice created, create_loop_device(file));
+  return std::move(created.path);
 }
 
 void detach_loop_devices(const std::string& pods_folder, const std::string& uid) {
@@ -70,7 +42,7 @@ void detach_loop_devices(const std::string& pods_folder, const std::string& uid)
     if (other != uid)
       for (const auto& file : files_of(pods_folder + "/" + other)) files.erase(file);
   for (const auto& file : files) {
-    const auto path = device_of(file);
+    const auto path = find_loop_device(file);
     const UniqueFd device(path.empty() ? -1 : ::open(path.c_str(), O_RDWR | O_CLOEXEC));
     if (device) ::ioctl(device.get(), LOOP_CLR_FD, 0);  // when the last who has it open closes it
   }

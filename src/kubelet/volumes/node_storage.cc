@@ -5,6 +5,7 @@
 #include "context/events.h"
 #include "files/fs.h"
 #include "files/mounter.h"
+#include "mk/api/mirror.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
 #include "mk/base/real_path.h"
@@ -150,8 +151,10 @@ rt::Task<SetUp> sync_node_storage(PodSite& site, Volume& volume, VolumeSource so
   const corev1::PersistentVolume persistent = source.persistent;
   const std::string path(path_on_node(source.persistent));
   if (volume.path.empty()) MK_CO_TRY(co_await set_up_node_storage(site, volume, source, path));
-  // Claims of local-path grow without a pod (LocalPaths).
-  if (!persistent.spec().local() || !source.persistent.label(kLocalPathNode).empty()) co_return ok();
+  // Claims of local-path grow without a pod (LocalPaths), and mirrored volumes in their own module.
+  if (!persistent.spec().local() || !source.persistent.label(kLocalPathNode).empty() ||
+      api::mirror::record_of(source.persistent))
+    co_return ok();
   volume.look_again = site.context.clock.now() + kLookAgain;
   Grow grow = [&site, &volume, path](std::int64_t) { return grow_local(site.context, volume, path); };
   co_return co_await grow_with_claim(site.context, volume, std::move(source), std::move(grow));

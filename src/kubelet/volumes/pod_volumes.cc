@@ -278,6 +278,7 @@ rt::Task<Result<void>> PodVolumes::tear_down() {
     volume.tokens.clear();
     volume.certificates.clear();
     volume.look_again.reset();
+    volume.hold.reset();
   }
   co_return co_await remove_pod_dir(site_.context, paths().uid);
 }

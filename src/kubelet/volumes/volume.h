@@ -72,6 +72,7 @@ struct Volume {
   std::map<std::string, VolumeToken> tokens;  // by their place in the volume
   std::map<std::size_t, PodCertificate> certificates;  // by their place among the sources
   std::optional<rt::WallTime> look_again;
+  std::shared_ptr<void> hold;  // on a mirrored volume
   // A thread that measures its file system holds a copy.
   std::shared_ptr<int> measured = std::make_shared<int>();
 };

@@ -50,6 +50,7 @@ class Check : public instance::OneOff {
     }
     tell(check_ports(options_));
     if (!options_.witness) tell(check_restic(options_));
+    if (!options_.witness) tell(check_drbd(options_));
     if (!options_.witness) tell(check_room(options_.data_dir));
     tell(
         {check_clock(), check_name(options_.node_name.empty() ? instance::host_name() : options_.node_name)});

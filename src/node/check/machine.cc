@@ -15,6 +15,7 @@
 #include "mk/instance/own_addresses.h"
 #include "mk/kubelet/kubelet.h"
 #include "mk/kubelet/network_check.h"
+#include "mk/mirror/mirrors.h"
 #include "mk/netlink/firewall.h"
 #include "mk/restic/restic.h"
 #include "mk/rt/process.h"
@@ -115,6 +116,14 @@ Findings check_restic(const instance::Options& options) {
   return {{options.backup_destination.empty() ? Mark::kNote : Mark::kMissing, "restic",
            "0.14 or later is not installed; backups and moves of volumes need it",
            install_command("restic")}};
+}
+
+Findings check_drbd(const instance::Options& options) {
+  if (options.rootless) return {};
+  const auto usable = mirror::check_host();
+  if (usable.ok()) return {{Mark::kOk, "DRBD", "this node can hold mirrored volumes", ""}};
+  return {{Mark::kNote, "DRBD", usable.error().message() + ", so this node holds no mirrored volumes",
+           usable.error().is(Reason::kNotFound) ? install_command("drbd-utils e2fsprogs") : ""}};
 }
 
 Finding check_rules(IpFamily family) {

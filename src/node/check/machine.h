@@ -9,8 +9,9 @@
 namespace mk::node {
 
 Findings check_programs(const kubelet::NodeRuntimeOptions& options);
-// Of iptables: whether program and kernel have the parts that mk's rules use.
 Findings check_restic(const instance::Options& options);
+Findings check_drbd(const instance::Options& options);
+// Of iptables: whether program and kernel have the parts that mk's rules use.
 Finding check_rules(IpFamily family);
 Finding check_network(const instance::Options& options, const std::vector<IpFamily>& families);
 Finding check_api_port(const instance::Options& options);

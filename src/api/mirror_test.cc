@@ -1,0 +1,94 @@
+#include "mk/api/mirror.h"
+
+#include <catch2/catch.hpp>
+
+#include <random>
+
+using namespace mk;
+using namespace mk::api::mirror;
+
+namespace {
+
+Record pair_record(State second = State::kCurrent) {
+  Record out{7, 3, "a", 1 << 25};
+  out.copies[0] = {"a",        "00000000000a",   State::kCurrent, "", std::string(64, 'a'),
+                   "10.0.0.1", {Disk::kUpToDate}};
+  out.copies[1] = {"b", "00000000000b", second, "", std::string(64, 'b'), "fd00::2", {Disk::kConsistent}};
+  return out;
+}
+
+bool allows(const Record& before, std::string_view node, void (*change)(Record&)) {
+  Record after = before;
+  ++after.sequence;
+  change(after);
+  return may_write(before, after, node);
+}
+
+}  // namespace
+
+TEST_CASE("a mirrored volume's record has a fixed text") {
+  Record record = pair_record(State::kJoining);
+  record.copies[0].key = record.copies[1].key = "";
+  record.copies[1].since = "2026-01-01T00:00:00Z";
+  record.copies[1].report = {Disk::kInconsistent, 40, "slow"};
+  const std::string text =
+      R"({"slot":7,"sequence":3,"primary":"a","bytes":33554432,"copies":[{"node":"a","id":"00000000000a",)"
+      R"("state":"Current","address":"10.0.0.1","disk":"UpToDate"},{"node":"b","id":"00000000000b",)"
+      R"("state":"Joining","since":"2026-01-01T00:00:00Z","address":"fd00::2","disk":"Inconsistent",)"
+      R"("problem":"slow","percent":40}]})";
+  CHECK(api::parse_json(to_text(record)).value() == api::parse_json(text).value());
+  CHECK(parse_record(text) == record);
+}
+
+TEST_CASE("a damaged record is refused, or is a valid one") {
+  const std::string text = to_text(pair_record());
+  std::mt19937 random(1);
+  int accepted = 0;
+  for (int round = 0; round < 5000; ++round) {
+    std::string changed = text;
+    for (std::size_t edits = 1 + random() % 2; edits > 0; --edits)
+      changed.replace(random() % changed.size(), random() % 3, random() % 2, text[random() % text.size()]);
+    const auto record = parse_record(changed);
+    if (!record) continue;
+    ++accepted;
+    INFO(changed);
+    REQUIRE(parse_record(to_text(*record)) == record);
+    REQUIRE_FALSE(record->usable_nodes().empty());
+    REQUIRE(record->slot <= kVolumesMax);
+    for (const Copy& copy : record->copies)
+      REQUIRE(copy.id.find_first_not_of("0123456789abcdef") == std::string::npos);  // It is part of a path.
+  }
+  CHECK(accepted > 100);
+}
+
+TEST_CASE("the node of an outdated copy cannot make it current, or stop the other one") {
+  const Record record = pair_record(State::kOutdated);
+  CHECK(allows(record, "b", [](Record& r) { r.copies[1].state = State::kWaiting; }));
+  CHECK(allows(record, "b", [](Record& r) { r.copies[1].report.percent = 10; }));
+  CHECK_FALSE(allows(record, "b", [](Record& r) { r.copies[1].state = State::kCurrent; }));
+  CHECK_FALSE(allows(record, "b", [](Record& r) { r.copies[0].state = State::kOutdated; }));
+  CHECK_FALSE(allows(record, "b", [](Record& r) { r.primary = "b"; }));
+  CHECK_FALSE(allows(record, "c", [](Record&) {}));
+}
+
+TEST_CASE("the node of a current copy takes a claim only by fencing its peer, and moves no copy") {
+  const Record record = pair_record();
+  CHECK(allows(record, "b", [](Record& r) { r.primary = "b", r.copies[0].state = State::kFenced; }));
+  CHECK_FALSE(allows(record, "b", [](Record& r) { r.primary = "b"; }));
+  CHECK_FALSE(allows(record, "a", [](Record& r) { r.slot = 8; }));
+  CHECK_FALSE(allows(record, "a", [](Record& r) { r.copies[1].node = "c"; }));
+  CHECK_FALSE(allows(record, "a", [](Record& r) { r.copies[1].address = "10.0.0.9"; }));
+  CHECK_FALSE(allows(record, "a", [](Record& r) { r.copies[0].key[0] = '0'; }));
+  CHECK_FALSE(allows(record, "a", [](Record& r) { --r.sequence; }));
+}
+
+TEST_CASE("a recovery keeps only a whole copy that its node has released") {
+  Record record = pair_record(State::kOutdated);
+  const Record alone = recovered(record, "b").value();
+  CHECK(alone.usable_nodes() == std::vector<std::string>{"b"});
+  CHECK(alone.copies[0].node.empty());
+  CHECK_FALSE(recovered(record, "c").ok());
+  CHECK_FALSE(recovered(pair_record(State::kFenced), "b").ok());
+  record.copies[1].report.disk = Disk::kInconsistent;
+  CHECK_FALSE(recovered(record, "b").ok());
+}

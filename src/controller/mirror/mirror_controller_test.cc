@@ -1,0 +1,152 @@
+#include <fmt/core.h>
+
+#include "kit/test_world.h"
+#include "mirror/plan.h"
+#include "mk/api/volume_matching.h"
+
+using namespace mk;
+using namespace mk::controller;
+using namespace mk::controller::testing;
+using namespace mk::api::resources;
+using namespace mk::api::volume;
+using api::mirror::Disk;
+using api::mirror::Record;
+using api::mirror::State;
+
+namespace {
+
+struct MirrorWorld : World {
+  void put_node(const std::string& name, bool is_ready = true, bool is_capable = true) {
+    put(kNodes, fmt::format("{{metadata: {{name: {}, labels: {{mk.io/mirrored-volumes: '{}'}}}}, status: "
+                            "{{conditions: [{{type: Ready, status: '{}'}}]}}}}",
+                            name, is_capable, is_ready ? "True" : "False"));
+  }
+
+  void put_claim(const std::string& name = "data", const std::string& mode = "ReadWriteOnce") {
+    put(kClaims,
+        fmt::format("{{metadata: {{name: {0}, namespace: default, uid: {0}, annotations: {{{1}: a}}}}, spec: "
+                    "{{storageClassName: mirrored, accessModes: [{2}], resources: {{requests: {{storage: "
+                    "1Gi}}}}}}, status: {{phase: Pending}}}}",
+                    name, kSelectedNode, mode));
+  }
+
+  void put_pair() {
+    put_node("a");
+    put_node("b");
+    put_claim();
+  }
+
+  api::Object volume(const std::string& claim = "data") {
+    return server.find(kVolumes, api::Key("", "pvc-" + claim));
+  }
+  Record record(const std::string& claim = "data") {
+    return api::mirror::record_of(volume(claim)).value_or(Record());
+  }
+
+  // What the nodes would write.
+  void write(const std::string& primary, State first, State second, Disk disk = Disk::kUpToDate) {
+    Record next = record();
+    next.primary = primary;
+    next.copies[0].state = first;
+    next.copies[1].state = second;
+    next.copies[0].report.disk = next.copies[1].report.disk = disk;
+    server.put(kVolumes, api::mirror::with_record(volume(), next).json());
+    settle();
+  }
+
+  std::string hosts() {
+    const api::Object found = volume();
+    const auto& terms = api::list(found.json(), "spec.nodeAffinity.required.nodeSelectorTerms");
+    return api::to_json(api::list(api::list(terms.at(0), "matchExpressions").at(0), "values"));
+  }
+
+  void remove(const api::Gvr& gvr, api::Key key) {
+    const auto go = [](client::Client& client, api::Gvr of, api::Key name) -> rt::Task<> {
+      const auto done = co_await client.remove(of, name, client::DeleteOptions());
+      CHECK(done.ok());
+    };
+    group.spawn("remove", go(server, gvr, std::move(key)));
+    settle(std::chrono::seconds(5));
+  }
+
+  std::string messages() {
+    std::string out;
+    for (const api::Object& event : server.all(kEvents)) out += api::str(event.json(), "message");
+    return out;
+  }
+};
+
+}  // namespace
+
+TEST_CASE("mirrored: the class appears with the first node that has DRBD, and a claim needs two") {
+  MirrorWorld world;
+  world.put_node("b", true, false);
+  CHECK_FALSE(world.server.find(kClasses, api::Key("", "mirrored")));
+  world.put_node("a");
+  REQUIRE(world.server.find(kClasses, api::Key("", "mirrored")));
+  CHECK_FALSE(is_default_class(world.server.find(kClasses, api::Key("", "mirrored"))));
+  world.put_claim();
+  CHECK_FALSE(world.volume());
+  CHECK_THAT(world.messages(), Catch::Contains("drbd-utils"));
+  world.put_node("b");
+  world.settle(std::chrono::seconds(16));
+  CHECK(world.record().copies[1].node == "b");
+}
+
+TEST_CASE("mirrored: each volume gets a slot of its own, and a shared claim is refused") {
+  MirrorWorld world;
+  world.put_pair();
+  world.put_claim("more");
+  world.put_claim("shared", "ReadWriteMany");
+  CHECK(world.record().slot == 1);
+  CHECK(world.record("more").slot == 2);
+  CHECK_FALSE(world.volume("shared"));
+}
+
+TEST_CASE("mirrored: pods may run only where the record lets the volume be mounted") {
+  MirrorWorld world;
+  world.put_pair();
+  CHECK(world.hosts() == R"(["a"])");
+  world.write("", State::kCurrent, State::kCurrent);
+  CHECK(world.hosts() == R"(["a","b"])");
+  world.write("b", State::kCurrent, State::kCurrent);
+  CHECK(world.hosts() == R"(["b"])");
+}
+
+TEST_CASE("mirrored: the pod of a lost node is deleted only after the other node has fenced it") {
+  MirrorWorld world;
+  world.put_pair();
+  world.write("a", State::kCurrent, State::kCurrent);
+  const api::Object owner = world.put(kConfigMaps, "{metadata: {name: o, namespace: default}}");
+  world.put(kPods,
+            fmt::format("{{metadata: {{name: p, namespace: default, ownerReferences: [{{apiVersion: v1, "
+                        "kind: ConfigMap, name: o, uid: '{}', controller: true}}]}}, spec: {{nodeName: "
+                        "a, volumes: [{{name: v, persistentVolumeClaim: {{claimName: data}}}}]}}}}",
+                        owner.uid()));
+  world.put_node("a", false);
+  CHECK(world.pods() == 1);
+  world.write("", State::kFenced, State::kCurrent);
+  CHECK(world.pods() == 0);
+}
+
+TEST_CASE("mirrored: a removed node's copy is replaced only if it is not needed") {
+  MirrorWorld world;
+  world.put_pair();
+  world.put_node("c");
+  world.write("a", State::kCurrent, State::kCurrent);
+  world.remove(kNodes, api::Key("", "b"));
+  CHECK(world.record().copies[1].node == "b");
+  world.write("a", State::kCurrent, State::kOutdated);
+  CHECK(world.record().copies[1].node == "c");
+  CHECK(world.volume().label(api::mirror::kNodeLabels[1]) == "c");
+}
+
+TEST_CASE("mirrored: a deleted claim's volume stays until its nodes have removed their copies") {
+  MirrorWorld world;
+  world.put_pair();
+  world.remove(kClaims, api::Key("default", "data"));
+  REQUIRE(world.volume());
+  CHECK(world.volume().deleting());
+  world.write("", State::kCurrent, State::kCurrent, Disk::kRemoved);
+  CHECK_FALSE(world.volume());
+}

@@ -1,0 +1,86 @@
+#include "mirror/plan.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "kit/objects.h"
+#include "localpath/plan.h"
+#include "mk/api/editors/storagev1.h"
+#include "mk/api/volume_matching.h"
+
+namespace mk::controller::mirror {
+
+using api::Object;
+using api::storagev1::StorageClass;
+
+Object storage_class() {
+  api::Draft<StorageClass> draft;
+  draft.set_kind();
+  draft.metadata().name().set(api::mirror::kClassName);
+  draft.metadata().labels()["app.kubernetes.io/managed-by"].set("mk");
+  draft.provisioner().set(api::mirror::kProvisioner);
+  draft.reclaim_policy().set(corev1::PersistentVolumeReclaimPolicy::kDelete);
+  draft.volume_binding_mode().set(api::storagev1::VolumeBindingMode::kWaitForFirstConsumer);
+  draft.allow_volume_expansion().set(true);
+  const auto expression = draft.allowed_topologies().append().match_label_expressions().append();
+  expression.key().set(api::mirror::kCapable);
+  expression.values().append().set("true");
+  return draft.finish();
+}
+
+bool is_capable(const Object& node) {
+  return node && node.label(api::mirror::kCapable) == "true";
+}
+
+bool can_hold(const Object& node, const Object& storage_class) {
+  const auto terms = StorageClass(storage_class).allowed_topologies();
+  const auto matches = [&node](auto term) {
+    return std::ranges::all_of(term.match_label_expressions(), [&node](auto expression) {
+      return node.find_label(expression.key()) && expression.values().contains(node.label(expression.key()));
+    });
+  };
+  return is_capable(node) && (terms.empty() || std::ranges::any_of(terms, matches));
+}
+
+Result<void> check_claim(const Object& claim, const Object& storage_class) {
+  MK_TRY(localpath::check_plain_claim(claim));
+  if (!StorageClass(storage_class).parameters().empty() ||
+      !StorageClass(storage_class).mount_options().empty())
+    return Error(Reason::kInvalid, "a class of mirrored volumes takes no parameters and no mountOptions");
+  const auto size = corev1::PersistentVolumeClaim(claim).spec().resources().requests()["storage"];
+  if (size.value_or(api::Quantity()).value() > api::mirror::kBytesMax)
+    return Error(Reason::kInvalid,
+                 fmt::format("a mirrored volume has at most {}Ti", api::mirror::kBytesMax >> 40));
+  return ok();
+}
+
+Object plan_volume(const Object& claim, const Object& storage_class, std::string_view node) {
+  api::Draft<corev1::PersistentVolume> volume;
+  volume.set_kind();
+  volume.metadata().name().set(localpath::volume_name(claim));
+  localpath::fit_to_claim(volume, claim, storage_class);
+  return api::mirror::with_record(api::mirror::as_mirrored(volume.finish()), api::mirror::new_record(node));
+}
+
+std::optional<std::string> choose_node(const std::vector<Object>& nodes, const Object& storage_class,
+                                       std::string_view other) {
+  std::optional<std::string> out;
+  const auto order = [other](std::string_view name) { return std::pair(name < other, name); };
+  for (const Object& node : nodes)
+    if (node.name() != other && can_hold(node, storage_class) && node_ready(node) &&
+        !corev1::Node(node).spec().unschedulable() && (!out || order(node.name()) < order(*out)))
+      out = node.name();
+  return out;
+}
+
+// Deleting a pod by force is safe once the record keeps its node from writing to the volume.
+Removal removal_of(const Object& pod, const Record& record, bool is_node_ready, bool is_other_ready) {
+  const std::string_view node = node_name_of(pod);
+  if (node.empty() || pod_finished(pod) || node == record.primary || !is_other_ready) return Removal::kNone;
+  const bool is_misplaced = std::ranges::count(record.usable_nodes(), node) == 0 && controller_ref(pod);
+  if (!is_node_ready) return is_misplaced || pod.deleting() ? Removal::kForced : Removal::kNone;
+  return is_misplaced && !pod.deleting() ? Removal::kGraceful : Removal::kNone;
+}
+
+}  // namespace mk::controller::mirror

@@ -1,0 +1,32 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "mk/api/mirror.h"
+
+// Where the copies and the pods of mirrored volumes go. All pure.
+namespace mk::controller::mirror {
+
+using api::mirror::Record;
+
+api::Object storage_class();
+bool is_capable(const api::Object& node);
+// The node is capable, and allowedTopologies of the class, which may be empty, include it.
+bool can_hold(const api::Object& node, const api::Object& storage_class);
+
+// kInvalid: no mirrored volume can serve the claim.
+Result<void> check_claim(const api::Object& claim, const api::Object& storage_class);
+api::Object plan_volume(const api::Object& claim, const api::Object& storage_class, std::string_view node);
+
+// The Ready and schedulable node that follows `other` by name. So the volumes of one pod get the same pair.
+std::optional<std::string> choose_node(const std::vector<api::Object>& nodes,
+                                       const api::Object& storage_class, std::string_view other);
+
+enum class Removal { kNone, kGraceful, kForced };
+// What happens to a pod that uses the volume. `is_other_ready`: a Ready node other than the pod's has a
+// current copy.
+Removal removal_of(const api::Object& pod, const Record& record, bool is_node_ready, bool is_other_ready);
+
+}  // namespace mk::controller::mirror

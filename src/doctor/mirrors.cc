@@ -1,0 +1,122 @@
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+
+#include "mk/api/mirror.h"
+#include "mk/api/volume_backup.h"
+#include "rules.h"
+
+namespace mk::doctor {
+namespace {
+
+using api::mirror::Copy;
+using api::mirror::Disk;
+
+class MirrorExamination {
+ public:
+  MirrorExamination(const api::Json& volume, api::mirror::Record record,
+                    const std::set<std::string_view>& ready)
+      : record_(std::move(record)),
+        ready_(ready),
+        claim_(fmt::format("{}/{}", api::str(volume, "spec.claimRef.namespace"),
+                           api::str(volume, "spec.claimRef.name"))),
+        has_backup_(!entry(volume, "metadata.annotations", api::volume::kLastBackup).empty()) {}
+
+  std::optional<Finding> finding() const {
+    const auto& copies = record_.copies;
+    const auto serves = [this](const Copy& copy) { return copy.is_current() && trouble(copy).empty(); };
+    const std::size_t index = serves(copies[0]) || (!serves(copies[1]) && copies[0].is_current()) ? 0 : 1;
+    const Copy &best = copies[index], &other = copies[1 - index];
+    if (!serves(best)) return unavailable(best, other);
+    const std::string why = trouble(other);
+    if (other.is_needed() && !why.empty() && best.report.disk == Disk::kConsistent)
+      return unavailable(other, best);
+    if (other.node.empty())
+      return degraded(best, "no other Ready node has DRBD", "mk check    # on another node");
+    if (!why.empty())
+      return degraded(
+          best, why,
+          fmt::format("{}    # on {}",
+                      ready_.contains(other.node) ? "journalctl -u mk" : "systemctl start mk", other.node));
+    if (!best.report.problem.empty())
+      return Finding{
+          "volume claim " + claim_,
+          fmt::format("its copy on node {} has a problem: {}", best.node, reason(best.report.problem)),
+          "journalctl -u mk    # on " + best.node, "MirrorProblem"};
+    if (other.is_current()) return std::nullopt;
+    return degraded(
+        best,
+        other.report.percent >= 0
+            ? fmt::format("the copy on node {} has caught up by {} %", other.node, other.report.percent)
+            : fmt::format("the copy on node {} has not reached it yet; TCP port {} must be open between them",
+                          other.node, record_.port()),
+        "mk volume list");
+  }
+
+ private:
+  // Why the copy cannot be used or cannot catch up; "" if nothing is known.
+  std::string trouble(const Copy& copy) const {
+    if (!ready_.contains(copy.node)) return fmt::format("node {} is not Ready", copy.node);
+    if (copy.report.disk == Disk::kMissing)
+      return fmt::format("node {} has lost the files of its copy", copy.node);
+    if (copy.report.problem.empty() || (copy.is_current() && copy.report.disk != Disk::kFailed)) return "";
+    return fmt::format("the copy on node {} has a problem: {}", copy.node, reason(copy.report.problem));
+  }
+
+  Finding degraded(const Copy& best, const std::string& why, std::string cure) const {
+    return {"volume claim " + claim_,
+            fmt::format("only its copy on node {} is current, and {}", best.node, why), std::move(cure),
+            "MirrorDegraded"};
+  }
+
+  Finding unavailable(const Copy& lost, const Copy& left) const {
+    Finding out{"volume claim " + claim_, fmt::format("its pods wait, because {}", trouble(lost)),
+                "systemctl start mk    # on " + lost.node, "MirrorUnavailable"};
+    if (trouble(left).empty() && api::mirror::recovered(record_, left.node).ok()) {
+      out.what +=
+          left.is_current()
+              ? fmt::format(". The copy on node {} has not been compared with it since it was last attached",
+                            left.node)
+              : fmt::format(". The copy on node {} is outdated since {}", left.node, reason(left.since));
+      out.cure = fmt::format(
+          "mk volume recover {} {}    # only if that copy is lost for good; it says what would be lost",
+          shell_word(claim_), left.node);
+    } else if (has_backup_) {
+      out.what += fmt::format(
+          ". If both copies are lost, delete the Nodes of machines that are gone, and run `mk backup restore "
+          "--node {}`",
+          lost.node);
+    }
+    return out;
+  }
+
+  const api::mirror::Record record_;
+  const std::set<std::string_view>& ready_;
+  const std::string claim_;
+  const bool has_backup_;
+};
+
+}  // namespace
+
+Findings examine_mirrors(const Cluster& cluster) {
+  Findings out;
+  if (!cluster.lists.contains("nodes")) return out;
+  std::set<std::string_view> ready;
+  for (const api::Json& node : items(cluster, "nodes"))
+    if (api::condition_holds(node, "Ready")) ready.insert(api::str(node, "metadata.name"));
+  for (const api::Json& volume : items(cluster, "volumes")) {
+    const auto text = entry(volume, "metadata.annotations", api::mirror::kRecord);
+    if (text.empty() || api::str(volume, "status.phase") != "Bound") continue;
+    const auto record = api::mirror::parse_record(text);
+    const auto found =
+        record ? MirrorExamination(volume, *record, ready).finding()
+               : Finding{about("volume", volume),
+                         "its annotation mk.io/mirror is malformed, so its nodes do nothing with it",
+                         "mk kubectl get -o yaml " + argument_of(volume, "pv"), "MirrorProblem"};
+    if (found) out.push_back(*found);
+  }
+  return out;
+}
+
+}  // namespace mk::doctor

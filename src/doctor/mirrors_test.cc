@@ -1,0 +1,54 @@
+#include <catch2/catch.hpp>
+
+#include "mk/api/mirror.h"
+#include "mk/doctor/doctor.h"
+
+using namespace mk;
+using api::mirror::Disk;
+using api::mirror::State;
+using Catch::Contains;
+
+namespace {
+
+// Node a has a current copy. Returns the findings about the claim, with their commands.
+std::string mirror_findings(bool is_a_ready, State state, api::mirror::Report report) {
+  api::mirror::Record record{1};
+  record.copies = {{{"a", "00000000000a", State::kCurrent}, {"b", "00000000000b", state, "noon"}}};
+  record.copies[0].report.disk = Disk::kUpToDate;
+  record.copies[1].report = std::move(report);
+  const api::Object volume(
+      api::parse_yaml(
+          "{metadata: {name: v}, spec: {claimRef: {namespace: shop, name: data}}, status: {phase: Bound}}")
+          .value());
+  doctor::Cluster cluster;
+  cluster.lists["volumes"] =
+      api::JsonObject{{"items", api::JsonArray(1, api::mirror::with_record(volume, record).json())}};
+  cluster.lists["nodes"] =
+      api::parse_yaml(
+          std::string("items: [{metadata: {name: b}, status: {conditions: [{type: Ready, status: 'True'}]}}, "
+                      "{metadata: {name: a}, status: {conditions: [{type: Ready, status: '") +
+          (is_a_ready ? "True" : "Unknown") + "'}]}}]")
+          .value();
+  std::string out;
+  for (const doctor::Finding& each : doctor::examine(cluster))
+    if (each.about == "volume claim shop/data") out += each.summary() + " -> " + each.cure;
+  return out;
+}
+
+}  // namespace
+
+TEST_CASE("A mirrored volume is reported unless both copies are current", "[doctor]") {
+  CHECK(mirror_findings(true, State::kCurrent, {Disk::kUpToDate}).empty());
+  CHECK_THAT(mirror_findings(true, State::kJoining, {Disk::kInconsistent, 40}),
+             Contains("MirrorDegraded") && Contains("by 40 %"));
+  CHECK_THAT(mirror_findings(true, State::kWaiting, {Disk::kConsistent}), Contains("TCP port 10301"));
+  CHECK_THAT(mirror_findings(true, State::kOutdated, {Disk::kFailed, -1, "no room"}), Contains("no room"));
+}
+
+TEST_CASE("A recovery is advised only for a whole copy, and never accepts the loss", "[doctor]") {
+  CHECK_THAT(mirror_findings(false, State::kWaiting, {Disk::kConsistent}),
+             Contains("outdated since noon") && Contains("mk volume recover shop/data b") &&
+                 !Contains("--accept-data-loss"));
+  CHECK_THAT(mirror_findings(false, State::kJoining, {Disk::kInconsistent}),
+             Contains("MirrorUnavailable") && !Contains("recover"));
+}

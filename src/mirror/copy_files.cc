@@ -1,0 +1,154 @@
+#include "copy_files.h"
+
+#include <fcntl.h>
+#include <fmt/core.h>
+#include <linux/loop.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+
+#include <charconv>
+#include <cstdio>
+
+#include "mk/api/mirror.h"
+#include "mk/base/files.h"
+#include "mk/base/ids.h"
+#include "mk/base/loop_device.h"
+#include "mk/base/strings.h"
+#include "mk/base/sys_error.h"
+#include "mk/pki/key_agreement.h"
+#include "mk/pki/sha256.h"
+#include "tool.h"
+
+namespace mk::mirror {
+namespace {
+
+constexpr int kMinorBefore = 10000;
+constexpr std::int64_t kMiB = 1 << 20;
+constexpr char kKeyFile[] = "/key", kUnfinished[] = ".tmp";
+
+// The bitmap has one bit for each 4 KiB.
+std::int64_t metadata_bytes(std::int64_t bytes) {
+  return (bytes / 32768 / kMiB + 2) * kMiB;
+}
+
+// The kubelet evicts pods when the disk is nearly full, so a claim must not take the last tenth.
+Result<void> allocate_file(const std::string& path, std::int64_t bytes) {
+  const UniqueFd file(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+  struct stat info {};
+  struct statvfs disk {};
+  if (!file || ::fstat(file.get(), &info) != 0 || ::fstatvfs(file.get(), &disk) != 0)
+    return sys_error("open", path);
+  const std::int64_t spare =
+      (static_cast<std::int64_t>(disk.f_bavail) - static_cast<std::int64_t>(disk.f_blocks / 10)) *
+      static_cast<std::int64_t>(disk.f_frsize);
+  if (bytes > info.st_size && bytes - info.st_size > spare)
+    return Error(
+        Reason::kServiceUnavailable,
+        fmt::format("the copy needs {} MiB more, which would leave less than a tenth of its disk free",
+                    (bytes - info.st_size) / kMiB));
+  if (::fallocate(file.get(), 0, 0, bytes) != 0 || ::fsync(file.get()) != 0)
+    return sys_error("allocate", path);
+  if (const std::string loop = bytes > info.st_size ? find_loop_device(path) : ""; !loop.empty()) {
+    const UniqueFd device(::open(loop.c_str(), O_RDWR | O_CLOEXEC));
+    if (!device || ::ioctl(device.get(), LOOP_SET_CAPACITY, 0) != 0) return sys_error("grow", loop);
+  }
+  return ok();
+}
+
+Result<void> fill_copy(const std::string& path, std::int64_t bytes, bool is_first) {
+  const std::string data = path + "/data.img", metadata = path + "/drbd-metadata.img";
+  MK_TRY(make_dirs(path, 0700));
+  MK_TRY(allocate_file(data, bytes));
+  MK_TRY(allocate_file(metadata, metadata_bytes(bytes)));
+  // The kernel would initialize the inode tables later, and punch holes into the file for that.
+  if (is_first)
+    MK_TRY(run_tool({"mkfs.ext4", "-q", "-F", "-m0", "-b4096", "-E", "nodiscard,lazy_itable_init=0", data},
+                    kFileSystemLimit));
+  MK_TRY(allocate_file(data, bytes));
+  MK_ASSIGN(const LoopDevice loop, create_loop_device(metadata, LO_FLAGS_AUTOCLEAR));
+  MK_TRY(run_tool({"drbdmeta", "--force", "-", "v08", loop.path, "flex-external", "create-md"}));
+  // These are the current UUID, three empty ones, and the flags "consistent" and "was up to date".
+  if (is_first)
+    MK_TRY(run_tool({"drbdmeta", "--force", "-", "v08", loop.path, "flex-external", "set-gi",
+                     "1" + random_token(14) + "0:0:0:0:1:1"}));
+  if (::fsync(loop.fd.get()) != 0) return sys_error("sync", metadata);
+  return write_file(path + kKeyFile, random_bytes(pki::kAgreementKeySize), 0600);
+}
+
+Result<void> rename_durably(const std::string& directory, const std::string& from, const std::string& to) {
+  const UniqueFd parent(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!parent || ::rename(from.c_str(), to.c_str()) != 0 || ::fsync(parent.get()) != 0)
+    return sys_error("rename", from);
+  return ok();
+}
+
+}  // namespace
+
+std::string CopyName::text() const {
+  return fmt::format("{}_{}_{}", volume, slot, id);
+}
+
+int CopyName::minor_number() const {
+  return kMinorBefore + slot;
+}
+
+int CopyName::port() const {
+  return api::mirror::kPortBefore + slot;
+}
+
+std::vector<CopyName> copies_in(const std::string& directory) {
+  std::vector<CopyName> out;
+  for (const std::string& name : names_in(directory)) {
+    const auto parts = split(name, '_');
+    const std::int64_t slot = parts.size() == 3 ? parse_int(parts[1]).value_or(0) : 0;
+    if (slot > 0 && slot <= api::mirror::kVolumesMax && !name.ends_with(kUnfinished))
+      out.push_back({std::string(parts[0]), static_cast<int>(slot), std::string(parts[2])});
+  }
+  return out;
+}
+
+Result<void> CopyFiles::create(std::int64_t bytes, bool is_first) const {
+  const std::string unfinished = path_ + kUnfinished;
+  MK_TRY(make_dirs(directory_, 0700));
+  MK_TRY(remove_tree(unfinished));
+  auto done = fill_copy(unfinished, bytes, is_first);
+  if (done.ok()) done = rename_durably(directory_, unfinished, path_);
+  if (!done.ok()) (void)remove_tree(unfinished);
+  return done;
+}
+
+Result<void> CopyFiles::allocate(std::int64_t bytes) const {
+  if (!file_exists(data()) || !file_exists(metadata()))
+    return Error(Reason::kNotFound, "a file is missing in " + path_);
+  MK_TRY(allocate_file(metadata(), metadata_bytes(bytes)));
+  return allocate_file(data(), bytes);
+}
+
+// The key goes last, so that an interrupted removal is repeated.
+Result<void> CopyFiles::remove() const {
+  MK_TRY(remove_tree(data()));
+  MK_TRY(remove_tree(metadata()));
+  return remove_tree(path_);
+}
+
+Result<std::string> CopyFiles::public_key() const {
+  const auto own = read_file(path_ + kKeyFile);
+  if (!own.ok()) return own.error().is(Reason::kNotFound) ? Result<std::string>(std::string()) : own;
+  MK_ASSIGN(const std::string key, pki::agreement_public_key(*own));
+  return hex(key);
+}
+
+Result<std::string> CopyFiles::secret_with(const std::string& peer_key) const {
+  constexpr std::size_t kDigits = 60;  // DRBD takes 63 characters
+  std::string peer(peer_key.size() / 2, '\0');
+  for (std::size_t i = 0; i < peer.size(); ++i)
+    std::from_chars(&peer_key[2 * i], &peer_key[2 * i] + 2, reinterpret_cast<unsigned char&>(peer[i]), 16);
+  MK_ASSIGN(const std::string own, read_file(path_ + kKeyFile));
+  MK_ASSIGN(const std::string agreed, pki::agree_on_secret(own, peer));
+  pki::Sha256 digest;
+  digest.update(agreed);
+  return digest.hex().substr(0, kDigits);
+}
+
+}  // namespace mk::mirror

@@ -1,0 +1,51 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "mk/base/result.h"
+
+namespace mk::mirror {
+
+// The name of a copy on its node, and what follows from it.
+struct CopyName {
+  std::string volume;
+  int slot = 0;
+  std::string id;
+
+  std::string text() const;  // "VOLUME_SLOT_ID"
+  int minor_number() const;
+  int port() const;
+  std::string resource() const { return "mk-" + id; }
+  auto operator<=>(const CopyName&) const = default;
+};
+
+// The copies in a node's directory. Blocking.
+std::vector<CopyName> copies_in(const std::string& directory);
+
+// The directory of one copy. It appears whole, in one rename. All methods block.
+class CopyFiles {
+ public:
+  CopyFiles(const std::string& directory, const CopyName& name)
+      : directory_(directory), path_(directory + "/" + name.text()) {}
+
+  const std::string& path() const { return path_; }
+  std::string data() const { return path_ + "/data.img"; }
+  std::string metadata() const { return path_ + "/drbd-metadata.img"; }
+
+  // `is_first`: it gets a file system, and counts as consistent.
+  Result<void> create(std::int64_t bytes, bool is_first) const;
+  // Allocates the files for a device of this size. They never shrink.
+  Result<void> allocate(std::int64_t bytes) const;
+  Result<void> remove() const;
+
+  // In hexadecimal digits; "" if the copy does not exist.
+  Result<std::string> public_key() const;
+  Result<std::string> secret_with(const std::string& peer_key) const;
+
+ private:
+  std::string directory_, path_;
+};
+
+}  // namespace mk::mirror

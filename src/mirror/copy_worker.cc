@@ -1,0 +1,359 @@
+#include "copy_worker.h"
+
+#include <fmt/core.h>
+
+#include "mk/api/volume_matching.h"
+#include "mk/base/log.h"
+#include "mk/base/strings.h"
+#include "mk/rt/contain.h"
+
+namespace mk::mirror {
+namespace {
+
+using std::chrono::seconds;
+
+constexpr Log kLog("mirror");
+constexpr auto kPoll = std::chrono::milliseconds(500);
+constexpr seconds kWriteLimit(4), kOpenPatience(10), kRetry(5), kHealthyAfter(60);
+constexpr std::size_t kProblemMax = 300;
+constexpr std::array kActionNames{"",        "create",  "format",     "attach",  "",        "",
+                                  "connect", "connect", "disconnect", "promote", "promote", "resume",
+                                  "mount",   "unmount", "demote",     "stop",    "remove"};
+static_assert(kActionNames.size() == static_cast<std::size_t>(Action::kRemove) + 1);
+
+bool is_to_be_deleted(const api::Object& volume) {
+  const api::corev1::PersistentVolume view = volume;
+  return volume.deleting() && !view.metadata().finalizers().contains("kubernetes.io/pv-protection") &&
+         view.spec().persistent_volume_reclaim_policy() ==
+             api::corev1::PersistentVolumeReclaimPolicy::kDelete;
+}
+
+// What one thread finds on the machine.
+struct Findings {
+  std::string key;
+  std::optional<DeviceStatus> status = {};
+  bool is_verified = false, is_mounted = false, has_users = false;
+};
+
+}  // namespace
+
+CopyWorker::CopyWorker(NodeContext& context, CopyName name)
+    : context_(context),
+      name_(std::move(name)),
+      files_(context.directory, name_),
+      resource_(context.directory, name_),
+      file_system_(name_) {}
+
+void CopyWorker::wake() {
+  is_woken_ = true;
+  woken_.notify_all();
+}
+
+// The watch may deliver a version that precedes the answer to this node's own write.
+void CopyWorker::see(api::Object volume) {
+  const bool is_older = volume && volume_ && volume.uid() == volume_.uid() &&
+                        parse_int(volume.resource_version()) < parse_int(volume_.resource_version());
+  if (!is_older) volume_ = std::move(volume);
+  wake();
+}
+
+Assignment CopyWorker::assignment() const {
+  if (!context_.is_informed || context_.options.offline()) return {};
+  if (!volume_) return {Kind::kLeftOver};
+  const auto record = api::mirror::parse_record(volume_.annotation(api::mirror::kRecord));
+  if (!record) return {};
+  const auto index = record->index_of(context_.options.node_name);
+  if (!index || record->copies[*index].id != name_.id || record->slot != name_.slot) return {Kind::kLeftOver};
+  return {is_to_be_deleted(volume_) ? Kind::kDeleted : Kind::kKept, *record, *index};
+}
+
+rt::Task<> CopyWorker::run() {
+  for (;;) {
+    is_woken_ = false;
+    const auto contained = co_await rt::contain("mirror", "PersistentVolume " + name_.volume, pass());
+    const Result<bool> acted = contained.ok() ? *contained : Result<bool>(contained.error());
+    passed_.notify_all();
+    const bool is_left_over = acted.ok() && assignment().kind == Kind::kLeftOver && !seen_.device;
+    if (is_left_over && seen_.key.empty()) co_return;
+    if (is_left_over)
+      problems_.report("", {"", "MirrorLeftOver",
+                            fmt::format("it keeps a copy that the mirrored volume {} no longer has, in {}",
+                                        name_.volume, files_.path()),
+                            fmt::format("mount -o ro,noload,loop {} /mnt    # on that machine; copy what you "
+                                        "need, then delete the directory",
+                                        files_.data())});
+    else
+      problems_.resolve("");
+    if (!acted.ok()) co_await context_.clock.sleep_for(kPoll);
+    if (acted.ok() && !*acted && !is_woken_)
+      co_await context_.clock.wait_until(woken_, context_.clock.mono() + (is_left_over ? kRetry : kPoll));
+  }
+}
+
+// Returns whether it has done something.
+rt::Task<Result<bool>> CopyWorker::pass() {
+  const api::Object volume = volume_;
+  const Assignment assigned = assignment();
+  if (auto observed = co_await observe(assigned); !observed.ok()) {
+    set_problem(observed);
+    co_return std::move(observed).error();
+  }
+  const Step step = decide(assigned, seen_);
+  is_ready_ = seen_.is_mounted && !is_busy_ && seen_.is_wanted && step.action != Action::kAbort;
+  if (must_wait(step.action)) co_return false;
+  if (step.write) MK_CO_TRY(co_await write(volume, *step.write));
+  if (step.action != Action::kNone) {
+    const Result<void> done = co_await perform(step.action);
+    if (!done.ok() || step.action == Action::kAttach) set_problem(done);
+    MK_CO_TRY(done);
+  }
+  if (step.write || step.action != Action::kNone) co_return true;
+  if (assigned.kind == Kind::kKept && seen_.device && context_.clock.mono() >= grow_at_)
+    if (const auto grown = co_await grow(assigned.record); !grown.ok()) set_problem(grown);
+  co_return false;
+}
+
+rt::Task<Result<void>> CopyWorker::observe(Assignment assignment) {
+  const bool is_held = holds_.use_count() > 1, was_busy = is_busy_;
+  auto look = [files = files_, resource = resource_, file_system = file_system_, is_held, key = seen_.key,
+               is_left_over = assignment.kind == Kind::kLeftOver]() -> Result<Findings> {
+    Findings out{key};
+    auto status = resource.status();
+    if (status.ok()) out.status = *std::move(status);
+    if (!status.ok() && !(is_left_over && status.error().is(Reason::kConflict))) return status.error();
+    if (!out.status || key.empty()) out.key = files.public_key().value_or("");
+    if (!out.status) return out;
+    out.is_verified = resource.is_verified();
+    out.is_mounted = file_system.is_mounted();
+    if (is_held || !out.status->device.is_primary) return out;
+    MK_ASSIGN(const auto users, file_system.users());
+    out.has_users = !users.empty();
+    return out;
+  };
+  MK_CO_ASSIGN(Findings found, co_await context_.pool.run(std::move(look)));
+  const api::mirror::Copy& peer = assignment.record.copies[1 - assignment.index];
+  if (peer.key != peer_key_ || found.key != seen_.key) {
+    secret_ = co_await context_.pool.run(
+        [files = files_, key = peer.key] { return files.secret_with(key).value_or(""); });
+    peer_key_ = peer.key;
+  }
+  const std::string address = context_.options.address();
+  const auto own = IpAddress::parse(address), other = IpAddress::parse(peer.address);
+  const std::optional<Link> link = own && other && !secret_.empty()
+                                       ? std::optional(Link{*own, *other, name_.port(), secret_})
+                                       : std::nullopt;
+  if (link != std::exchange(link_, link)) retry_at_ = {};
+  status_ = std::move(found.status);
+  const auto present = status_ ? status_->link : std::nullopt;
+  seen_ = {found.key,
+           address,
+           status_ ? std::optional(status_->device) : std::nullopt,
+           present && (link ? present != link : present->secret != secret_),
+           found.is_verified,
+           holds_.use_count() > 1 || is_held || found.has_users,
+           found.is_mounted,
+           was_busy || is_busy_,
+           problem_,
+           rt::format_time(context_.clock.now())};
+  stopwatch_.measure(seen_, context_.clock.mono());
+  if (present && context_.clock.mono() >= protect_at_) {
+    protect_at_ = context_.clock.mono() + 2 * kRetry;
+    const auto kept =
+        co_await context_.pool.run([ports = context_.ports, present] { return ports->protect(*present); });
+    if (!kept.ok()) set_problem(kept);
+  }
+  co_return ok();
+}
+
+bool CopyWorker::must_wait(Action action) {
+  const rt::MonoTime now = context_.clock.mono();
+  if (action == Action::kMount || action == Action::kUnmount) return now < work_at_;
+  if (now > retry_at_ + kHealthyAfter) retries_.reset();
+  const bool is_connect = action == Action::kConnect || action == Action::kConnectAsSource;
+  if (!is_connect && action != Action::kAttach && action != Action::kCreate && action != Action::kFormat)
+    return false;
+  if (now < retry_at_) return true;
+  if (is_connect && retries_.failures() > 4 && problem_.empty())
+    set_problem(
+        Error(Reason::kConflict, "DRBD keeps ending the connection to the other copy; `dmesg` says why"));
+  retry_at_ = now + retries_.next();
+  return false;
+}
+
+rt::Task<Result<void>> CopyWorker::write(api::Object volume, Record record) {
+  api::Draft<api::corev1::PersistentVolume> change;
+  change.metadata().annotations()[api::mirror::kRecord].set(api::mirror::to_text(record));
+  change.metadata().uid().set(volume.uid());
+  change.metadata().resource_version().set(volume.resource_version());
+  auto written = co_await rt::with_timeout(
+      context_.clock, kWriteLimit,
+      context_.client.patch(api::volume::kVolumes, volume.key(), "", client::PatchType::kMerge,
+                            change.patch(), client::WriteOptions()));
+  if (written && written->ok()) {
+    if (volume_) see(**std::move(written));
+    co_return ok();
+  }
+  retry_at_ = {};
+  // The watch may be broken for longer than a frozen volume can wait.
+  if (written && written->error().is(Reason::kConflict)) {
+    auto newest = co_await rt::with_timeout(context_.clock, kWriteLimit,
+                                            context_.client.get(api::volume::kVolumes, volume.key()));
+    if (newest && newest->ok() && volume_) volume_ = **std::move(newest);
+  }
+  co_return written ? std::move(*written).error() : Error(Reason::kTimeout, "no server answers");
+}
+
+std::function<Result<void>()> CopyWorker::work_of(Action action) {
+  const std::int64_t bytes = volume_ ? api::mirror::device_bytes(volume_) : 0;
+  return [action, bytes, files = files_, resource = resource_, name = name_, link = link_,
+          ports = context_.ports]() -> Result<void> {
+    switch (action) {
+      case Action::kCreate:
+      case Action::kFormat:
+        return files.create(bytes, action == Action::kFormat);
+      case Action::kAttach:
+        (void)files.allocate(bytes);  // A copy that cannot grow still serves; grow() reports it.
+        return resource.attach(files);
+      case Action::kVerify:
+      case Action::kUnverify:
+        return resource.set_verified(action == Action::kVerify);
+      case Action::kConnectAsSource:
+        MK_TRY(resource.promote_alone());
+        MK_TRY(resource.demote());
+        [[fallthrough]];
+      case Action::kConnect:
+        if (!link) return Error(Reason::kInvalid, "the other copy has no valid key or address");
+        MK_TRY(ports->protect(*link));
+        return connect_resource(name.resource(), *link);
+      case Action::kDisconnect:
+        return resource.disconnect();
+      case Action::kPromote:
+        return resource.promote();
+      case Action::kPromoteAlone:
+        return resource.promote_alone();
+      case Action::kResume:
+        return resource.resume();
+      case Action::kDemote:
+        return resource.demote();
+      case Action::kRemove:
+        return files.remove();
+      default:
+        return ok();
+    }
+  };
+}
+
+rt::Task<Result<void>> CopyWorker::perform(Action action) {
+  if (const std::string_view name = kActionNames.at(static_cast<std::size_t>(action));
+      !name.empty() && problem_.empty())
+    kLog.info("changing a copy of a mirrored volume", "volume", name_.volume, "step", name);
+  if (action == Action::kAbort) co_return co_await abort();
+  if (action != Action::kMount && action != Action::kUnmount)
+    co_return co_await context_.pool.run(work_of(action));
+  is_busy_ = true;
+  auto work = [file_system = file_system_, action] {
+    return action == Action::kMount ? file_system.mount() : file_system.unmount();
+  };
+  context_.tasks.spawn("mount a mirrored volume", run_beside(std::move(work), 0));
+  co_return ok();
+}
+
+rt::Task<> CopyWorker::run_beside(std::function<Result<void>()> work, std::int64_t grown_bytes) {
+  const auto alive = shared_from_this();
+  const Result<void> done = co_await context_.pool.run(std::move(work));
+  is_busy_ = false;
+  set_problem(done);
+  if (done.ok()) grown_bytes_ = grown_bytes;
+  if (!done.ok()) work_at_ = grow_at_ = context_.clock.mono() + kRetry;
+  wake();
+}
+
+rt::Task<Result<void>> CopyWorker::abort() {
+  const bool is_primary = seen_.device && seen_.device->is_primary;
+  const bool has_disk = seen_.device && seen_.device->disk != DiskState::kNone;
+  if (is_primary) {
+    MK_CO_ASSIGN(const auto users,
+                 co_await context_.pool.run([mounted = file_system_] { return mounted.users(); }));
+    const std::string why = fmt::format(
+        "The node has stopped using the mirrored volume {}, because {}.", name_.volume,
+        !has_disk                        ? "its disk has failed"
+        : seen_.frozen_for >= kStopAfter ? "it reaches neither the other copy nor a quorum of servers"
+                                         : "its copy is no longer current");
+    for (const std::string& uid : users) context_.options.evict_pod(uid, why);
+    MK_CO_TRY(co_await context_.pool.run(
+        [users, resource = resource_, file_system = file_system_]() -> Result<void> {
+          kill_pods(users);
+          MK_TRY(resource.fail_io());
+          return file_system.unmount_everywhere();
+        }));
+  }
+  co_return co_await context_.pool.run(
+      [resource = resource_, ports = context_.ports, port = name_.port()]() -> Result<void> {
+        MK_TRY(resource.down());
+        return ports->release(port);
+      });
+}
+
+// The files grow on both nodes, then the device, and then the primary's file system.
+rt::Task<Result<void>> CopyWorker::grow(Record record) {
+  const std::int64_t wanted = api::mirror::device_bytes(volume_), present = status_ ? status_->bytes : 0;
+  const Device device = seen_.device.value_or(Device());
+  const bool may_resize =
+      present < wanted && device.is_mirrored() && (device.is_primary || device.is_peer_primary);
+  if (allocated_bytes_ < wanted || may_resize) {
+    grow_at_ = context_.clock.mono() + kRetry;
+    MK_CO_TRY(co_await context_.pool.run(
+        [files = files_, resource = resource_, wanted, may_resize]() -> Result<void> {
+          MK_TRY(files.allocate(wanted));
+          return may_resize ? resource.resize() : ok();
+        }));
+    allocated_bytes_ = wanted;
+  }
+  if (device.is_mirrored() && !is_busy_ && seen_.is_mounted == device.is_primary) set_problem(ok());
+  if (!is_ready_ || record.bytes >= present) co_return ok();
+  if (grown_bytes_ < present) {
+    is_busy_ = true;
+    context_.tasks.spawn("grow a mirrored volume",
+                         run_beside([file_system = file_system_] { return file_system.grow(); }, present));
+  } else if (assignment().record == record) {
+    record.bytes = present;
+    ++record.sequence;
+    (void)co_await write(volume_, std::move(record));
+  }
+  co_return ok();
+}
+
+void CopyWorker::set_problem(const Result<void>& result) {
+  std::string text = result.ok() ? "" : result.error().message().substr(0, kProblemMax);
+  std::erase_if(text, [](char c) { return c < ' ' || c > '~'; });
+  if (!text.empty() && text != problem_)
+    kLog.warn("a copy of a mirrored volume has a problem, will retry", "volume", name_.volume, "error", text);
+  problem_ = std::move(text);
+}
+
+std::string CopyWorker::obstacle() const {
+  const Assignment assigned = assignment();
+  if (assigned.kind == Kind::kUnknown) return "the node has not reached a server yet";
+  if (!problem_.empty()) return problem_;
+  const auto &own = assigned.record.copies[assigned.index],
+             &peer = assigned.record.copies[1 - assigned.index];
+  if (!own.is_current()) return "the copy on this node is outdated";
+  if (own.report.disk == api::mirror::Disk::kMissing) return "the copy on this node is missing";
+  if (!peer.node.empty() && assigned.record.primary == peer.node) return "node " + peer.node + " is using it";
+  if (!peer.is_needed() || seen_.is_verified) return "the node is preparing its copy";
+  return "the copy on this node must be compared with that on node " + peer.node + "; see `mk doctor`";
+}
+
+rt::Task<Result<void>> CopyWorker::open(std::shared_ptr<void>& hold) {
+  const auto alive = shared_from_this();
+  if (holds_.use_count() == 1) is_ready_ = false;
+  hold = holds_;
+  wake();
+  const rt::MonoTime until = context_.clock.mono() + kOpenPatience;
+  while (!is_ready_ && context_.clock.mono() < until) co_await context_.clock.wait_until(passed_, until);
+  if (is_ready_) co_return ok();
+  co_return Error(Reason::kServiceUnavailable,
+                  fmt::format("the mirrored volume {} is not available: {}", name_.volume, obstacle()));
+}
+
+}  // namespace mk::mirror

@@ -1,0 +1,173 @@
+#include "drbd.h"
+
+#include <fcntl.h>
+#include <fmt/core.h>
+#include <linux/loop.h>
+
+#include <mutex>
+
+#include "mk/api/mirror.h"
+#include "mk/base/files.h"
+#include "mk/base/loop_device.h"
+#include "mk/base/strings.h"
+#include "mk/base/sys_error.h"
+#include "tool.h"
+
+namespace mk::mirror {
+namespace {
+
+using api::mirror::kMountRoot;
+
+constexpr std::size_t kHelperPathMax = 79;
+
+// The kernel has one helper for all resources. Exit status 4 of fence-peer says that the peer is outdated,
+// and 1 leaves the I/O frozen.
+constexpr char kHelperScript[] = R"sh(#!/bin/sh
+# The kernel runs this program for DRBD's events. mk writes it.
+case $1:$2 in
+  fence-peer:mk-*) [ -e "{0}/.$2.alone" ] && exit 4; exit 1 ;;
+  *:mk-* | *:minor-10[0-5][0-9][0-9]) exit 0 ;;
+esac
+exec "$(cat {0}/.helper)" "$@"
+)sh";
+
+Result<void> write_kernel_file(const std::string& path, std::string_view text) {
+  const UniqueFd file(::open(path.c_str(), O_WRONLY | O_CLOEXEC));
+  return file && ::write(file.get(), text.data(), text.size()) >= 0 ? ok() : sys_error("write", path);
+}
+
+std::string former_helper_path() {
+  return fmt::format("{}/.helper", kMountRoot);
+}
+
+// The script is not in /run, which most systems mount with noexec.
+Result<void> install_helper(const std::string& directory) {
+  static std::mutex one_at_a_time;
+  const std::lock_guard lock(one_at_a_time);
+  const std::string path = directory + "/helper", script = fmt::format(kHelperScript, kMountRoot);
+  if (path.size() > kHelperPathMax)
+    return Error(Reason::kInvalid, fmt::format("the path {} is too long for DRBD; use a shorter "
+                                               "--default-local-storage-path",
+                                               path));
+  if (read_file(path).value_or("") != script) MK_TRY(write_file(path, script, 0700));
+  if (::access(path.c_str(), X_OK) != 0) return sys_error("the kernel cannot execute", path);
+  MK_ASSIGN(const std::string present, read_file(kHelperParameter));
+  if (trim(present) == path) return ok();
+  if (!file_exists(former_helper_path())) MK_TRY(write_file(former_helper_path(), trim(present), 0600));
+  return write_kernel_file(kHelperParameter, path);
+}
+
+// A discard would punch a hole into the file, and a later write could then find the disk full.
+Result<LoopDevice> backing_device(const std::string& file) {
+  MK_ASSIGN(LoopDevice out, create_loop_device(file, LO_FLAGS_AUTOCLEAR | LO_FLAGS_DIRECT_IO));
+  MK_TRY(write_kernel_file(
+      fmt::format("/sys/block{}/queue/discard_max_bytes", out.path.substr(out.path.rfind('/'))), "0"));
+  return out;
+}
+
+}  // namespace
+
+std::string Resource::mark(const char* kind) const {
+  return fmt::format("{}/.{}.{}", kMountRoot, name_.resource(), kind);
+}
+
+Result<void> Resource::run(const char* command, std::vector<std::string> flags) const {
+  flags.insert(flags.begin(), {"drbdsetup", command, std::to_string(name_.minor_number())});
+  return run_tool(std::move(flags));
+}
+
+Result<std::optional<DeviceStatus>> Resource::status() const {
+  MK_ASSIGN(std::optional<DeviceStatus> out, read_device_status(name_.minor_number()));
+  if (out && out->resource != name_.resource())
+    return Error(Reason::kConflict, fmt::format("/dev/drbd{} belongs to the DRBD resource {}",
+                                                name_.minor_number(), out->resource));
+  // A process that was killed in promote_alone() has left its mark.
+  ::unlink(mark("alone").c_str());
+  return out;
+}
+
+Result<void> Resource::attach(const CopyFiles& files) const {
+  const std::string minor = std::to_string(name_.minor_number());
+  MK_TRY(make_dirs(std::string(kMountRoot), 0700));
+  MK_TRY(set_verified(false));
+  MK_TRY(install_helper(directory_));
+  MK_ASSIGN(const LoopDevice data, backing_device(files.data()));
+  MK_ASSIGN(const LoopDevice metadata, backing_device(files.metadata()));
+  MK_TRY(run_tool({"drbdmeta", "--force", minor, "v08", metadata.path, "flex-external", "apply-al"}));
+  // Without the option, a primary whose disk has failed would acknowledge writes that only this disk has.
+  MK_TRY(run_tool({"drbdsetup", "new-resource", name_.resource(), "--on-no-data-accessible=suspend-io"}));
+  MK_TRY(run_tool({"drbdsetup", "new-minor", name_.resource(), minor, "0"}));
+  // A crashed primary copies its whole activity log to its peer, and each extent has 4 MiB.
+  return run("attach",
+             {data.path, metadata.path, "flexible", "--fencing=resource-and-stonith", "--on-io-error=detach",
+              "--al-extents=257", "--c-fill-target=4096", "--c-min-rate=4096"});
+}
+
+// Without --force, DRBD would let a primary go on without a record.
+Result<void> Resource::disconnect() const {
+  MK_ASSIGN(const auto now, status());
+  if (!now || !now->link) return ok();
+  const auto endpoint = [&now](const IpAddress& address) {
+    return (address.is_v4() ? "ipv4:" : "ipv6:") + endpoint_text(address.str(), now->link->port);
+  };
+  return run_tool(
+      {"drbdsetup", "disconnect", endpoint(now->link->own), endpoint(now->link->peer), "--force"});
+}
+
+Result<void> Resource::promote() const {
+  return run("primary");
+}
+
+// Only an operator's decision makes a copy current that DRBD has as Outdated.
+Result<void> Resource::promote_alone() const {
+  MK_ASSIGN(const auto now, status());
+  MK_TRY(write_file(mark("alone"), "", 0600));
+  auto done = now && now->device.disk == DiskState::kOutdated ? run("primary", {"--force"}) : promote();
+  ::unlink(mark("alone").c_str());
+  return done;
+}
+
+Result<void> Resource::demote() const {
+  return run("secondary");
+}
+
+Result<void> Resource::resume() const {
+  return run("resume-io");
+}
+
+// Both copies have zeros in the new part.
+Result<void> Resource::resize() const {
+  return run("resize", {"--assume-clean"});
+}
+
+// The disk goes before the I/O resumes, so that DRBD does not take this copy for the newer one.
+Result<void> Resource::fail_io() const {
+  MK_TRY(disconnect());
+  MK_ASSIGN(const auto now, status());
+  if (now && now->device.disk != DiskState::kNone) MK_TRY(run("detach", {"--force"}));
+  return resume();
+}
+
+Result<void> Resource::down() const {
+  MK_TRY(set_verified(false));
+  MK_TRY(disconnect());
+  return run_tool({"drbdsetup", "down", name_.resource()});
+}
+
+bool Resource::is_verified() const {
+  return file_exists(mark("verified"));
+}
+
+Result<void> Resource::set_verified(bool value) const {
+  return value ? write_file(mark("verified"), "", 0600) : remove_tree(mark("verified"));
+}
+
+void restore_helper(const std::string& directory) {
+  const auto former = read_file(former_helper_path());
+  const std::string present = read_file(kHelperParameter).value_or("");
+  if (former.ok() && trim(present) == directory + "/helper" &&
+      write_kernel_file(kHelperParameter, *former).ok())
+    ::unlink(former_helper_path().c_str());
+}
+
+}  // namespace mk::mirror

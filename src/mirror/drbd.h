@@ -1,0 +1,49 @@
+#pragma once
+
+#include <string>
+
+#include "copy_files.h"
+#include "drbd_netlink.h"
+
+namespace mk::mirror {
+
+inline constexpr char kHelperParameter[] = "/sys/module/drbd/parameters/usermode_helper";
+
+// The DRBD resource of one copy. All methods block.
+class Resource {
+ public:
+  Resource(const std::string& directory, CopyName name) : directory_(directory), name_(std::move(name)) {}
+
+  // kConflict: another resource has the device's number.
+  Result<std::optional<DeviceStatus>> status() const;
+
+  Result<void> attach(const CopyFiles& files) const;
+  Result<void> disconnect() const;
+  Result<void> promote() const;
+  // Only for the copy that the record names as the only current one.
+  Result<void> promote_alone() const;
+  Result<void> demote() const;
+  Result<void> resume() const;
+  // Makes the device as large as the smaller copy.
+  Result<void> resize() const;
+  // Ends frozen and later I/O. A write that has reached the local disk still succeeds, so its process must
+  // have been killed before.
+  Result<void> fail_io() const;
+  Result<void> down() const;
+
+  // The mark of Observation::is_verified. It lasts until the next attach() or boot.
+  bool is_verified() const;
+  Result<void> set_verified(bool value) const;
+
+ private:
+  std::string mark(const char* kind) const;
+  Result<void> run(const char* command, std::vector<std::string> flags = {}) const;
+
+  std::string directory_;
+  CopyName name_;
+};
+
+// Gives DRBD the helper program that it had before the first attach().
+void restore_helper(const std::string& directory);
+
+}  // namespace mk::mirror

@@ -1,0 +1,36 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "decision.h"
+#include "mk/base/ip.h"
+#include "mk/base/result.h"
+
+// The two requests to DRBD 8.4 that do not go through drbdsetup: the status, which is read twice a second,
+// and the connection, whose secret drbdsetup takes only as an argument. Blocking.
+namespace mk::mirror {
+
+struct Link {
+  IpAddress own, peer;
+  int port = 0;
+  std::string secret;
+  bool operator==(const Link&) const = default;
+};
+
+struct DeviceStatus {
+  std::string resource;
+  Device device;
+  std::optional<Link> link;
+  std::int64_t bytes = 0, bytes_out_of_sync = 0;
+};
+
+// The states in DRBD's state word.
+Device device_of_state(std::uint32_t word);
+
+// nullopt: the kernel has no such device.
+Result<std::optional<DeviceStatus>> read_device_status(int minor);
+Result<void> connect_resource(const std::string& resource, const Link& link);
+
+}  // namespace mk::mirror
