@@ -89,7 +89,8 @@ MANAGED_KEYS = {
     "mk.io/unapplied-protections": ("Node annotation", "security settings of the node that are not in force"),
     "mk.io/vtep-mac": ("Node annotation", "the MAC address of the node's VXLAN device"),
     "mk.io/wireguard-public-key": ("Node annotation", "the node's WireGuard public key"),
-    "upgrade.mk.io/failed": ("Node annotation", "the Plan whose upgrade the node rolled back, and the cause"),
+    "upgrade.mk.io/cordoned": ("Node annotation", "the Plan that has cordoned the node, and when"),
+    "upgrade.mk.io/failed": ("Node annotation", "the Plan whose drain or upgrade of the node has failed, and the cause"),
     "upgrade.mk.io/plan": ("Node annotation", "the Plan that the node must apply now"),
 }
 METRICS = {

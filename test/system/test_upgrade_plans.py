@@ -213,6 +213,49 @@ class UpgradePlans(Releases):
         self.assertEqual((said()["reason"], runs()), ("InProgress", best))
 
 
+class Drains(unittest.TestCase):
+    """The controller alone. The test stands in for the node."""
+
+    def test_a_node_is_drained_before_its_turn_and_uncordoned_after_it(self):
+        cluster = Cluster(fixture.lab, "drainer", agent=False, flags=["--kube-controller-manager-arg",
+                                                                      "node-monitor-grace-period=1h"]).start()
+        self.addCleanup(cluster.host.end)
+        api, node, pods = cluster.api, "/api/v1/nodes/till", "/api/v1/namespaces/default/pods"
+        budgets = "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
+        ready = {"conditions": [{"type": "Ready", "status": "True"}]}
+        api.create("/api/v1/nodes", {"metadata": {"name": "till"}, "status": {**ready, "nodeInfo": {"kubeletVersion": "v1.0.0"}}})
+        pod = fixture.pod("p")
+        pod["spec"]["nodeName"] = "till"
+        eventually(lambda: api.create(pods, pod), 30, "the service account")
+        api.patch("merge", pods + "/p/status", {"status": {**ready, "phase": "Running"}})
+        api.create(budgets, {"metadata": {"name": "b"}, "spec": {"minAvailable": 1, "selector": {}}})
+
+        def state():
+            found = api.get(node)
+            return found["spec"].get("unschedulable", False), "upgrade.mk.io/plan" in found["metadata"].get("annotations", {})
+
+        def said():
+            return api.get(PLANS + "/all")["status"]["conditions"][0]["message"]
+
+        eventually(lambda: api.create(PLANS, plan("all", version="v2.0.0", url="https://r", drain={})), 30, "Plans")
+        eventually(lambda: "till cannot be drained: pod default/p has no controller" in said() and state() == (False, False))
+        api.patch("merge", PLANS + "/all", {"spec": {"drain": {"force": True, "gracePeriod": 0}}})
+        self.assertIn("disruption budget", eventually(lambda: events(cluster, "DrainBlocked"), 30, "the event")[0])
+        self.assertEqual(state(), (True, False))
+        api.delete(budgets + "/b")
+        eventually(lambda: state() == (True, True), 30, "the node's turn")
+        self.assertEqual(api.get(pods)["items"], [])
+        api.patch("merge", node + "/status", {"status": {"nodeInfo": {"kubeletVersion": "v2.0.0"}}})
+        eventually(lambda: state() == (False, False), 30, "the end of the turn")
+
+        api.patch("merge", node, {"spec": {"unschedulable": True}})
+        api.patch("merge", PLANS + "/all", {"spec": {"version": "v3.0.0"}})
+        eventually(lambda: state() == (True, True), 30, "the second turn")
+        api.delete(PLANS + "/all")
+        eventually(lambda: "upgrade.mk.io/cordoned" not in api.get(node)["metadata"]["annotations"])
+        self.assertTrue(state()[0], "the operator's cordon stays")
+
+
 class Channels(unittest.TestCase):
     """The controller alone, with a clock that the test advances to the next poll."""
 

@@ -524,6 +524,8 @@ controllers:
     - {apiGroups: [apiextensions.k8s.io], resources: [customresourcedefinitions], verbs: [create, get]}
     - {apiGroups: [apiextensions.k8s.io], resources: [customresourcedefinitions], resourceNames: [plans.upgrade.mk.io], verbs: [patch]}
     - {apiGroups: [""], resources: [nodes], verbs: [get, list, patch, watch]}
+    - {apiGroups: [""], resources: [pods], verbs: [delete]}
+    - {apiGroups: [""], resources: [pods/eviction], verbs: [create]}
     - {apiGroups: ["", events.k8s.io], resources: [events], verbs: [create, patch, update]}
   validatingadmissionpolicy-status-controller:
     - {apiGroups: [admissionregistration.k8s.io], resources: [validatingadmissionpolicies], verbs: [get, list, watch]}

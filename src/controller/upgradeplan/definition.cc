@@ -56,7 +56,7 @@ const char* const kDefinition = R"(
                 nodeSelector:
                   description: Selects the nodes to upgrade by their labels. By default all are upgraded.
                   type: object
-                  properties:
+                  properties: &selector
                     matchLabels: {type: object, additionalProperties: {type: string}}
                     matchExpressions:
                       type: array
@@ -67,6 +67,38 @@ const char* const kDefinition = R"(
                           key: {type: string}
                           operator: {type: string, enum: [In, NotIn, Exists, DoesNotExist]}
                           values: {type: array, items: {type: string}}
+                window:
+                  description: The times at which a node may begin its upgrade. By default it may always.
+                  type: object
+                  properties:
+                    days:
+                      description: The days of the week. By default the window is open on all.
+                      type: array
+                      minItems: 1
+                      items:
+                        type: string
+                        enum: ['0', su, sun, sunday, '1', mo, mon, monday, '2', tu, tue, tuesday, '3', we, wed,
+                          wednesday, '4', th, thu, thursday, '5', fr, fri, friday, '6', sa, sat, saturday]
+                    startTime: {description: 'A time such as 22:30 or 10pm.', type: string}
+                    endTime: {description: If it precedes startTime then the window spans midnight., type: string}
+                    timeZone: {description: A name such as Europe/Berlin. The default is UTC., type: string}
+                cordon:
+                  description: Cordons each node during its upgrade.
+                  type: boolean
+                drain:
+                  description: Cordons and drains each node before its upgrade. The fields are flags of kubectl
+                    drain. ignoreDaemonSets and deleteEmptydirData are true by default.
+                  type: object
+                  properties:
+                    timeout: {x-kubernetes-int-or-string: true}
+                    gracePeriod: {type: integer}
+                    deleteLocalData: {type: boolean}
+                    deleteEmptydirData: {type: boolean}
+                    ignoreDaemonSets: {type: boolean}
+                    force: {type: boolean}
+                    disableEviction: {type: boolean}
+                    skipWaitForDeleteTimeout: {type: integer}
+                    podSelector: {type: object, properties: *selector}
             status:
               type: object
               properties:

@@ -8,6 +8,7 @@
 #include "mk/api/mirror.h"
 #include "mk/api/selector.h"
 #include "mk/base/strings.h"
+#include "upgradeplan/window.h"
 
 namespace mk::controller::upgradeplan {
 namespace {
@@ -35,7 +36,7 @@ struct Census {
   std::vector<std::string> busy, away, newer, unable;
   std::vector<api::Key> waiting;
   std::vector<api::Key> turn_over;  // also nodes that are not selected
-  std::string failed;
+  std::string failed, undrained;
 };
 
 Census take_census(const api::Object& plan, const api::LabelSelector& selector,
@@ -64,6 +65,8 @@ Census take_census(const api::Object& plan, const api::LabelSelector& selector,
       ++out.done;
     else if (is_unable)
       out.unable.emplace_back(node.name());
+    else if (why.starts_with(kDrainFailed))
+      out.undrained = fmt::format("{} {}; change the plan to try again", node.name(), why);
     else if (!why.empty())
       out.failed =
           fmt::format("{} went back to {}: {}; change the plan to try again", node.name(), version, why);
@@ -100,6 +103,7 @@ std::optional<Condition> obstacle(const api::Object& plan, const Census& census)
   if (const auto refusal = api::upgrade_plan_refusal(plan); !refusal.empty() && !is_finished(census))
     return Condition("Complete", "False", "InsecureURL", refusal);
   if (!census.failed.empty()) return Condition("Complete", "False", "WentBack", census.failed);
+  if (!census.undrained.empty()) return Condition("Complete", "False", "DrainFailed", census.undrained);
   if (const auto why = resolve_failure(plan))
     return Condition("Complete", "False", "NotResolved", "cannot read the channel: " + *why);
   if (census.unable.empty()) return std::nullopt;
@@ -133,7 +137,7 @@ std::optional<std::string> resolve_failure(const api::Object& plan) {
   return std::string(api::str(*resolved, "message"));
 }
 
-Progress next_step(const api::Object& plan, std::vector<api::Object> nodes,
+Progress next_step(const api::Object& plan, std::vector<api::Object> nodes, rt::WallTime now,
                    const std::vector<api::Object>& volumes) {
   Progress out;
   const api::Json* const chosen = api::find(plan.json(), "spec.nodeSelector");
@@ -147,25 +151,32 @@ Progress next_step(const api::Object& plan, std::vector<api::Object> nodes,
   });
   Census census = take_census(plan, *selector, nodes);
   out.end = census.turn_over;
+  out.busy = census.busy;
   if (auto stopped = obstacle(plan, census)) {
     out.complete = std::move(*stopped);
+    return out;
+  }
+  const auto is_open = is_in_window(plan, now);
+  if (!is_open.ok()) {
+    out.complete = {"Complete", "False", "InvalidWindow", is_open.error().message()};
     return out;
   }
   const auto at_once = static_cast<std::size_t>(api::num(plan.json(), "spec.concurrency", 1));
   std::vector<std::string> sources;
   for (const auto& node : census.waiting) {
-    if (census.busy.size() >= at_once) break;
+    if (!*is_open || out.busy.size() >= at_once) break;
     if (is_sync_source(node.name, nodes, volumes)) {
       sources.push_back(node.name);
       break;  // the order stays, so that no agent gets ahead of a server
     }
     out.begin.push_back(node);
-    census.busy.push_back(node.name);
+    out.busy.push_back(node.name);
   }
   std::string message =
       fmt::format("{} of {} nodes run {}", census.done, census.all, api::planned_release(plan).version);
   if (!census.newer.empty()) message += "; newer, and not downgraded: " + join(census.newer, ", ");
-  if (!census.busy.empty()) message += "; now: " + join(census.busy, ", ");
+  if (!out.busy.empty()) message += "; now: " + join(out.busy, ", ");
+  if (!*is_open && !census.waiting.empty()) message += "; waiting for the window";
   if (!sources.empty()) message += "; waiting for mirrored volumes to be copied from: " + sources.front();
   if (!census.away.empty())
     message += "; waiting for servers and nodes to be Ready: " + join(census.away, ", ");

@@ -8,10 +8,14 @@
 
 namespace mk::controller::upgradeplan {
 
+// The cause in a node's annotation api::kUpgradeFailed begins so if its upgrade has not begun.
+inline constexpr char kDrainFailed[] = "cannot be drained: ";
+
 // How far a plan has come, and what its next step is.
 struct Progress {
-  std::vector<api::Key> begin;  // nodes whose turn it is
-  std::vector<api::Key> end;    // nodes whose turn is over
+  std::vector<api::Key> begin;    // nodes whose turn it is
+  std::vector<api::Key> end;      // nodes whose turn is over
+  std::vector<std::string> busy;  // nodes that have or get their turn
   Condition complete{"Complete", "False", "", ""};
 };
 
@@ -25,7 +29,7 @@ std::optional<std::string> resolve_failure(const api::Object& plan);
 // Servers come first, and one that is not Ready keeps the others from being upgraded: most of them must be
 // there. A node that went back to its release ends the plan, and a channel that cannot be read pauses it.
 // A node waits while the other copy of one of its mirrored `volumes` catches up.
-Progress next_step(const api::Object& plan, std::vector<api::Object> nodes,
+Progress next_step(const api::Object& plan, std::vector<api::Object> nodes, rt::WallTime now,
                    const std::vector<api::Object>& volumes = {});
 
 }  // namespace mk::controller::upgradeplan

@@ -54,7 +54,7 @@ auto step(const api::Object& of, const std::vector<Node>& nodes) {
   std::vector<api::Object> objects;
   objects.reserve(nodes.size());
   for (const auto& node : nodes) objects.push_back(node.object());
-  return next_step(of, std::move(objects));
+  return next_step(of, std::move(objects), rt::WallTime());
 }
 
 constexpr const char *kSecond = "v1.37.3+mk.2", *kThird = "v1.37.3+mk.3", *kFourth = "v1.37.3+mk.4";
@@ -89,7 +89,7 @@ TEST_CASE("a node waits while a mirrored volume is copied from it", "[upgradepla
   api::mirror::Record record = api::mirror::new_record("a");
   record.copies[1] = api::mirror::new_copy("b");
   const auto next = [&record](bool is_b_ready) {
-    return next_step(plan(), {Node{"a"}.object(), Node{"b", kNew, is_b_ready}.object()},
+    return next_step(plan(), {Node{"a"}.object(), Node{"b", kNew, is_b_ready}.object()}, rt::WallTime(),
                      {api::mirror::with_record(parsed("{metadata: {name: v}}"), record)});
   };
   CHECK(next(true).begin.empty());
@@ -97,6 +97,15 @@ TEST_CASE("a node waits while a mirrored volume is copied from it", "[upgradepla
   CHECK(names(next(false).begin) == Names{"a"});
   record.copies[1].state = api::mirror::State::kCurrent;
   CHECK(names(next(true).begin) == Names{"a"});
+}
+
+TEST_CASE("no node begins outside the window, and one that has begun goes on", "[upgradeplan]") {
+  const auto closed = step(plan("window: {startTime: '5'}"), {{"a", kOld, true, false, kTurn}, {"b"}});
+  CHECK((closed.begin.empty() && closed.end.empty() && closed.busy == Names{"a"}));
+  CHECK(closed.complete.message.ends_with("now: a; waiting for the window"));
+  CHECK(step(plan("window: {startTime: '5'}"), {{"a"}}).begin.empty());
+  CHECK(names(step(plan("window: {endTime: '5'}"), {{"a"}}).begin) == Names{"a"});
+  CHECK(step(plan("window: {endTime: late}"), {{"a"}}).complete.reason == "InvalidWindow");
 }
 
 TEST_CASE("a node that went back ends the plan until it is changed", "[upgradeplan]") {

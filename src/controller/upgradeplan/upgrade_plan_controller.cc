@@ -1,5 +1,7 @@
 #include "upgradeplan/upgrade_plan_controller.h"
 
+#include <algorithm>
+
 #include "kit/defined_resources.h"
 #include "kit/objects.h"
 #include "kit/own_kinds.h"
@@ -8,12 +10,14 @@
 #include "mk/api/volume_matching.h"
 #include "mk/rt/backoff.h"
 #include "upgradeplan/definition.h"
+#include "upgradeplan/drain.h"
 #include "upgradeplan/progress.h"
 
 namespace mk::controller {
 namespace {
 
 constexpr int kPlanWorkers = 4;  // a slow channel holds one of them
+constexpr std::chrono::seconds kDrainPoll(2), kWindowPoll(30);
 
 }  // namespace
 
@@ -21,9 +25,12 @@ UpgradePlanController::UpgradePlanController(Context& context_)
     : Controller(context_, "upgrade-plan-controller", kPlanWorkers),
       plans_(client(), context_.clock, context_.random, api::kUpgradePlans, "", client::ListOptions()),
       nodes_(watch(api::resources::kNodes,
-                   [this](const api::Object&, const api::Object&) {
+                   [this](const api::Object&, const api::Object& after) {
                      for (const auto& plan : plans_.all()) enqueue_batched(plan.key(), std::ssize(nodes_));
-                     return Keys();
+                     // The plan of a cordoned node may have been deleted while no server led.
+                     const auto mark = after ? after.annotation(upgradeplan::kCordoned) : "";
+                     return mark.empty() ? Keys()
+                                         : Keys{api::Key("", std::string(mark.substr(0, mark.find(' '))))};
                    })),
       volumes_(watch(api::volume::kVolumes,
                      [this](const api::Object& before, const api::Object& after) {
@@ -31,7 +38,9 @@ UpgradePlanController::UpgradePlanController(Context& context_)
                          for (const auto& plan : plans_.all()) enqueue(plan.key());
                        return Keys();
                      })),
+      pods_(cache(api::resources::kPods)),
       channels_(context_.clock) {
+  context().informers.indexed(api::resources::kPods, kByNode, node_index);
   woken_by(plans_, self);
 }
 
@@ -71,7 +80,7 @@ rt::Task<Result<void>> UpgradePlanController::reconcile(api::Key key) {
   const api::Object plan = plans_.get(key);
   if (!plan || plan.deleting()) {
     channels_.forget(key.name);
-    co_return ok();
+    co_return co_await uncordon(key.name, {});
   }
   Result<api::PlannedRelease> release = api::planned_release(plan);
   if (api::follows_channel(plan)) {
@@ -80,16 +89,72 @@ rt::Task<Result<void>> UpgradePlanController::reconcile(api::Key key) {
     release = std::move(answer.release);
   }
   const api::Object resolved = upgradeplan::with_release(plan, release, clock().now());
-  const auto step = upgradeplan::next_step(resolved, nodes_.all(), volumes_.all());
+  const auto step = upgradeplan::next_step(resolved, nodes_.all(), clock().now(), volumes_.all());
+  if (step.complete.status != "True" && api::find(plan.json(), "spec.window") != nullptr)
+    enqueue_after(key, kWindowPoll);
   // The status comes first, because a node reads the channel's release there when its turn begins.
   auto changed = with_condition(resolved, step.complete, clock().now());
   MK_CO_TRY(co_await write_status(api::kUpgradePlans, plan, std::move(changed)));
   if (api::follows_channel(plan)) report_channel(plan, release);
-  for (const auto& node : step.end) MK_CO_TRY(co_await set_turn(node, nullptr));
+  for (const auto& node : step.end) MK_CO_TRY(co_await annotate(node, api::kUpgradePlan, nullptr));
+  MK_CO_TRY(co_await uncordon(key.name, step.busy));
   for (const auto& node : step.begin) {
+    MK_CO_ASSIGN(const bool is_prepared, co_await prepare(resolved, nodes_.get(node)));
+    if (!is_prepared) {
+      enqueue_after(key, kDrainPoll);
+      continue;
+    }
     log().info("upgrading a node", "node", node.name, "version", api::planned_release(resolved).version);
-    MK_CO_TRY(co_await set_turn(node, api::text(key.name)));
+    MK_CO_TRY(co_await annotate(node, api::kUpgradePlan, api::text(key.name)));
   }
+  co_return ok();
+}
+
+// Takes the next step of the cordon and the drain. Returns whether the node's upgrade may begin.
+rt::Task<Result<bool>> UpgradePlanController::prepare(api::Object plan, api::Object node) {
+  if (!node || !upgradeplan::wants_cordon(plan)) co_return bool(node);
+  if (node.annotation(upgradeplan::kCordoned).empty())
+    MK_CO_TRY(co_await patch_node(node.key(), upgradeplan::cordon_patch(node, plan.name(), clock().now())));
+  if (!upgradeplan::is_cordoned_by(node, plan.name())) co_return false;
+  const auto pods = upgradeplan::pods_to_drain(plan, node, pods_.by_index(kByNode, std::string(node.name())),
+                                               clock().now());
+  if (!pods.ok()) {
+    const std::string why = upgradeplan::kDrainFailed + pods.error().message();
+    MK_CO_TRY(co_await annotate(node.key(), api::kUpgradeFailed,
+                                api::text(api::upgrade_plan_id(plan) + ": " + why)));
+    co_return false;
+  }
+  for (const api::Object& pod : *pods) {
+    if (pod.deleting()) continue;
+    if (const auto evicted = co_await evict(plan, pod);
+        !evicted.ok() && !evicted.error().is(Reason::kNotFound))
+      event(plan, "Warning", "DrainBlocked", "pod " + pod.key().str() + ": " + evicted.error().message());
+  }
+  co_return pods->empty();
+}
+
+rt::Task<Result<void>> UpgradePlanController::evict(api::Object plan, api::Object pod) {
+  const std::int64_t grace = api::num(plan.json(), "spec.drain.gracePeriod", -1);
+  if (api::flag(plan.json(), "spec.drain.disableEviction")) {
+    client::DeleteOptions options;
+    options.uid = pod.uid();
+    if (grace >= 0) options.grace_period_seconds = grace;
+    MK_CO_TRY(co_await client().remove(api::resources::kPods, pod.key(), std::move(options)));
+    co_return ok();
+  }
+  api::Json eviction(api::JsonObject{{"apiVersion", "policy/v1"}, {"kind", "Eviction"}});
+  api::set(eviction, "metadata.name", api::text(pod.name()));
+  api::set(eviction, "deleteOptions.preconditions.uid", api::text(pod.uid()));
+  if (grace >= 0) api::set(eviction, "deleteOptions.gracePeriodSeconds", grace);
+  MK_CO_TRY(co_await client().create_subresource(api::resources::kPods, pod.key(), "eviction",
+                                                 api::Object(std::move(eviction))));
+  co_return ok();
+}
+
+rt::Task<Result<void>> UpgradePlanController::uncordon(std::string plan, std::vector<std::string> except) {
+  for (const api::Object& node : std::vector<api::Object>(nodes_.all()))
+    if (upgradeplan::is_cordoned_by(node, plan) && std::ranges::count(except, node.name()) == 0)
+      MK_CO_TRY(co_await patch_node(node.key(), upgradeplan::uncordon_patch(node)));
   co_return ok();
 }
 
@@ -108,11 +173,15 @@ void UpgradePlanController::report_channel(const api::Object& plan,
   }
 }
 
-rt::Task<Result<void>> UpgradePlanController::set_turn(api::Key node, api::Json plan) {
+rt::Task<Result<void>> UpgradePlanController::annotate(api::Key node, const char* name, api::Json value) {
   api::Json change(api::JsonObject{});
   api::JsonObject annotations;
-  annotations[api::kUpgradePlan] = std::move(plan);
+  annotations[name] = std::move(value);
   api::set(change, "metadata.annotations", std::move(annotations));
+  return patch_node(std::move(node), std::move(change));
+}
+
+rt::Task<Result<void>> UpgradePlanController::patch_node(api::Key node, api::Json change) {
   auto done = co_await client().patch(api::resources::kNodes, node, "", client::PatchType::kMerge,
                                       std::move(change), client::WriteOptions());
   if (!done.ok() && !done.error().is(Reason::kNotFound)) co_return std::move(done).error();

@@ -16,11 +16,16 @@ class UpgradePlanController : public Controller {
   rt::Task<Result<void>> update_definition(api::Object wanted);
   rt::Task<Result<void>> reconcile(api::Key key) override;
   void report_channel(const api::Object& plan, const Result<api::PlannedRelease>& answer);
-  rt::Task<Result<void>> set_turn(api::Key node, api::Json plan);
+  rt::Task<Result<bool>> prepare(api::Object plan, api::Object node);
+  rt::Task<Result<void>> evict(api::Object plan, api::Object pod);
+  rt::Task<Result<void>> uncordon(std::string plan, std::vector<std::string> except);
+  rt::Task<Result<void>> annotate(api::Key node, const char* name, api::Json value);
+  rt::Task<Result<void>> patch_node(api::Key node, api::Json change);
 
   client::Informer plans_;
   client::Informer& nodes_;
   client::Informer& volumes_;
+  client::Informer& pods_;
   upgradeplan::Channels channels_;
 };
 

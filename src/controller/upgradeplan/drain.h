@@ -1,0 +1,26 @@
+#pragma once
+
+#include <vector>
+
+#include "mk/api/object.h"
+#include "mk/rt/clock.h"
+
+// What a Plan does with a node's pods before the node's upgrade. All pure.
+namespace mk::controller::upgradeplan {
+
+// Annotation of a Node, "PLAN TIME" or "PLAN TIME kept": that Plan has cordoned it at that time. "kept" says
+// that it was cordoned before, and stays so.
+inline constexpr char kCordoned[] = "upgrade.mk.io/cordoned";
+
+bool wants_cordon(const api::Object& plan);
+bool is_cordoned_by(const api::Object& node, std::string_view plan);
+// Merge patches of the node.
+api::Json cordon_patch(const api::Object& node, std::string_view plan, rt::WallTime now);
+api::Json uncordon_patch(const api::Object& node);
+
+// Those of the cordoned node's `pods` that must be gone before its upgrade. An error ends the drain, as it
+// does that of kubectl.
+Result<std::vector<api::Object>> pods_to_drain(const api::Object& plan, const api::Object& node,
+                                               const std::vector<api::Object>& pods, rt::WallTime now);
+
+}  // namespace mk::controller::upgradeplan
