@@ -87,7 +87,9 @@ WantedNodes::WantedNodes(const Object& service, const std::vector<Object>& slice
 }
 
 bool WantedNodes::has(const Object& node) const {
-  return (pool_.empty() || node.label(kPool) == pool_) && (!local_ || with_pods_.contains(node.name()));
+  const bool is_in_pool = pool_.empty() || node.label(kPool) == pool_ ||
+                          node.label("lbpool.svccontroller.k3s.cattle.io/" + std::string(pool_)) == "true";
+  return is_in_pool && (!local_ || with_pods_.contains(node.name()));
 }
 
 }  // namespace mk::api

@@ -94,8 +94,11 @@ TEST_CASE("labels choose nodes as with k3s, and a local policy those with a pod"
   World world;
   add_node(world, "a", "10.0.0.1",
            "svccontroller.k3s.cattle.io/enablelb: 'true', svccontroller.k3s.cattle.io/lbpool: shop");
-  add_node(world, "b", "10.0.0.2", "svccontroller.k3s.cattle.io/enablelb: 'true'");
+  add_node(world, "b", "10.0.0.2",
+           "svccontroller.k3s.cattle.io/enablelb: 'true', lbpool.svccontroller.k3s.cattle.io/mail: 'true'");
   add_node(world, "c", "10.0.0.3");
+  add_service(world, "mail", "25", "", "svccontroller.k3s.cattle.io/lbpool: mail");
+  CHECK(addresses(world, "mail") == "10.0.0.2 ");
   add_service(world, "web", "80");
   add_service(world, "pool", "81", "", "svccontroller.k3s.cattle.io/lbpool: shop");
   add_service(world, "local", "82", ", externalTrafficPolicy: Local");
