@@ -121,13 +121,22 @@ std::int64_t share_of(const std::string& id) {
 bool follow_moved_devices(PodAllotment& pod, const std::string& resource,
                           const std::set<std::string>& offered, std::set<std::string>& arrived) {
   const auto identity = [](const std::string& id) { return id.substr(0, id.find_first_of("@#")); };
+  // A device that has loaded its firmware returns at its port as another product.
+  const auto is_reborn = [](std::string_view lost, std::string_view found) {
+    constexpr std::size_t kProduct = std::string_view("usb-1a6e:089a").size();
+    const auto port = [](std::string_view id) { return id.substr(std::min(id.rfind('@'), id.size())); };
+    return !port(lost).empty() && port(lost) == port(found) &&
+           lost.substr(0, kProduct) != found.substr(0, kProduct);
+  };
   std::map<std::string, std::string> moved;  // an init container shares its IDs with later containers
   for (auto& [container, given] : pod) {
     if (!given.ids.contains(resource)) continue;
     for (std::string& id : given.ids[resource]) {
       if (offered.contains(id)) continue;
       if (!moved.contains(id)) {
-        const auto same = std::ranges::find(arrived, identity(id), identity);
+        auto same = std::ranges::find(arrived, identity(id), identity);
+        if (same == arrived.end())
+          same = std::ranges::find_if(arrived, [&](const std::string& each) { return is_reborn(id, each); });
         if (same == arrived.end()) continue;
         moved[id] = *same;
         arrived.erase(same);

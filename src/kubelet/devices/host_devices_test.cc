@@ -193,6 +193,16 @@ TEST_CASE("a container is killed if its access to a removed device cannot be rev
   CHECK(node.actions() == Texts{"stop p"});
 }
 
+TEST_CASE("a pod follows a device that returns at its port as another product of its resource") {
+  PodAllotment pod;
+  pod["c"].ids[kMeter] = {"usb-1a6e:089a@2-1"};
+  std::set<std::string> arrived{"usb-18d1:9302@2-2", "usb-1a6e:089a-other@2-1"};
+  CHECK_FALSE(follow_moved_devices(pod, kMeter, std::set(arrived), arrived));
+  arrived.insert("usb-18d1:9302@2-1");
+  CHECK(follow_moved_devices(pod, kMeter, std::set(arrived), arrived));
+  CHECK(pod["c"].ids[kMeter] == Texts{"usb-18d1:9302@2-1"});
+}
+
 TEST_CASE("a pod does not move to an identical device that was attached all the time") {
   NodeWithDevices node;
   node.machine.plug("/dev/ttyUSB0", "/dev/null", {.serial = ""});
