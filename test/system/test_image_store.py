@@ -77,6 +77,12 @@ class ImageStore(unittest.TestCase):
         self.assertIn("imported example.com/piped:v1", cluster.host.run("sh", "-c", f"gzip -1 < {tarball} | {words}").stdout)
         self.assertIn("example.com/piped:v1", self.images("list").stdout)
 
+    def test_the_images_of_a_list_are_pulled(self):
+        name = self.private.endpoint + "/listed:v1"
+        with open(self.cluster.data + "/agent/images/list.txt", "w", encoding="utf-16", newline="\r\n") as out:
+            out.write(f"# for the tills\n127.0.0.1:1/unreachable:v1\n\n  {name}\n")
+        eventually(lambda: name in self.images("list").stdout, 30, "the listed image")
+
     def test_a_damaged_layer_is_unpacked_again(self):
         cluster = Cluster(fixture.lab, "layers")
         self.addCleanup(cluster.host.end)

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <sys/stat.h>
 
+#include "mk/api/encoding.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
@@ -14,6 +15,12 @@ namespace {
 constexpr Log kLog("kubelet");
 constexpr auto kProgressEvery = std::chrono::seconds(30);
 constexpr auto kQuiet = std::chrono::seconds(1);  // a file that was written so lately may grow still
+
+constexpr auto kPullRetry = std::chrono::minutes(5);
+
+bool is_image_list(const std::string& name) {
+  return name.front() != '.' && name.ends_with(".txt");
+}
 
 bool is_tarball(const std::string& name) {
   return name.front() != '.' && (name.find(".tar") != std::string::npos || name.ends_with(".tgz"));
@@ -29,7 +36,7 @@ std::string mark_of(const std::string& path) {
 std::map<std::string, std::string> tarballs_in(const std::string& folder) {
   std::map<std::string, std::string> out;
   for (const auto& name : names_in(folder)) {
-    if (!is_tarball(name)) continue;
+    if (!is_tarball(name) && !is_image_list(name)) continue;
     if (const auto mark = mark_of(folder + "/" + name); !mark.empty()) out[name] = mark;
   }
   return out;
@@ -45,6 +52,7 @@ ImageFolder::ImageFolder(Context& context, std::string folder)
 void ImageFolder::start(rt::Group& group) {
   known_ = imported_ = remembered();
   group.spawn("image folder", run());
+  group.spawn("image lists", pull_lists());
 }
 
 ImageFolder::Tarballs ImageFolder::remembered() const {
@@ -79,6 +87,11 @@ rt::Task<> ImageFolder::look() {
     const std::string path = folder_ + "/" + name;
     if (!co_await whole(path)) continue;
     const std::string mark = mark_of(path);
+    if (is_image_list(name)) {
+      known_[name] = lists_[name] = mark;
+      lists_changed_.notify_all();
+      continue;
+    }
     const ProgressReport log_progress = [&path](const std::string& text) {
       kLog.info("importing images", "file", path, "progress", text);
     };
@@ -93,6 +106,49 @@ rt::Task<> ImageFolder::look() {
     imported_[name] = mark;
     remember();
   }
+}
+
+// A list is read again until all of its images are there, because the registry may be unreachable at boot.
+rt::Task<> ImageFolder::pull_lists() {
+  for (;;) {
+    while (lists_.empty()) co_await lists_changed_.wait();
+    const Tarballs tried = lists_;
+    bool has_failed = false;
+    for (const auto& [name, mark] : tried) {
+      if (!co_await pull_list(folder_ + "/" + name)) {
+        has_failed = true;
+      } else if (lists_.at(name) == mark) {
+        lists_.erase(name);
+        imported_[name] = mark;
+        remember();
+      }
+    }
+    if (has_failed && lists_ == tried)
+      co_await context_.clock.wait_until(lists_changed_, context_.clock.mono() + kPullRetry);
+  }
+}
+
+// Returns whether nothing is left to do.
+rt::Task<bool> ImageFolder::pull_list(std::string path) {
+  const auto text = co_await context_.pool.run([path]() -> Result<std::string> {
+    MK_ASSIGN(const std::string bytes, read_file(path));
+    return api::file_to_utf8(bytes);
+  });
+  if (!text.ok()) {
+    kLog.warn("cannot read a list of images", "file", path, "error", text.error().message());
+    co_return text.error().is(Reason::kNotFound);
+  }
+  bool is_complete = true;
+  const std::string lines = replace_all(*text, "\r", "\n");
+  for (const std::string_view line : split(lines, '\n')) {
+    const std::string name(trim(line.substr(0, line.find('#'))));
+    if (name.empty() || context_.runtime.images->find(name)) continue;
+    const auto pulled = co_await context_.runtime.images->pull(name, {});
+    if (pulled.ok()) continue;
+    kLog.warn("cannot pull an image of a list, will retry", "file", path, "error", pulled.error().message());
+    is_complete = false;
+  }
+  co_return is_complete;
 }
 
 // Waits until nobody writes it any more; false: it has gone.

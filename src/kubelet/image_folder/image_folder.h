@@ -5,12 +5,14 @@
 
 #include "context/context.h"
 #include "files/folder_watch.h"
+#include "mk/rt/event.h"
 #include "mk/rt/group.h"
 
 namespace mk::kubelet {
 
 // Tarballs of images that somebody puts into a folder of the node are imported, each once: `imported` in the
-// same folder says which were. What is taken out of the folder stays imported.
+// same folder says which were. What is taken out of the folder stays imported. A file *.txt lists
+// images to pull.
 class ImageFolder {
  public:
   ImageFolder(Context& context, std::string folder);
@@ -21,6 +23,8 @@ class ImageFolder {
 
   rt::Task<> run();
   rt::Task<> look();
+  rt::Task<> pull_lists();
+  rt::Task<bool> pull_list(std::string path);
   rt::Task<bool> whole(std::string path);
   Tarballs remembered() const;
   void remember() const;
@@ -30,6 +34,8 @@ class ImageFolder {
   FolderWatch watch_;
   Tarballs known_;  // imported, or refused since mk started
   Tarballs imported_;
+  Tarballs lists_;  // whose images are not all here yet
+  rt::Event lists_changed_;
 };
 
 }  // namespace mk::kubelet
