@@ -103,7 +103,7 @@ Result<std::string> sign_leaf(const Authority& ca, EVP_PKEY* subject_key, const 
   set_serial(leaf.get());
   set_times(leaf.get(), request.not_before, request.not_after);
   X509_set_issuer_name(leaf.get(), X509_get_subject_name(ca.certificate.get()));
-  MK_TRY(write_subject(X509_get_subject_name(leaf.get()), request));
+  MK_TRY(write_subject(leaf.get(), request));
   MK_ASSERT(X509_set_pubkey(leaf.get(), subject_key) == 1);
   X509* const issuer = ca.certificate.get();
   add_extension(leaf.get(), issuer, NID_basic_constraints, "critical,CA:FALSE");
@@ -141,7 +141,7 @@ KeyPair make_ca(const std::string& common_name, std::int64_t not_before, std::in
   set_times(ca.get(), not_before, not_after);
   CertificateRequest subject;
   subject.common_name = common_name;
-  MK_ASSERT(write_subject(X509_get_subject_name(ca.get()), subject).ok());
+  MK_ASSERT(write_subject(ca.get(), subject).ok());
   MK_ASSERT(X509_set_pubkey(ca.get(), key.get()) == 1);
   return {sign_authority(ca.get(), ca.get(), key.get()), key_to_pem(key.get())};
 }
@@ -194,7 +194,7 @@ Result<KeyPair> make_alpn_challenge(const std::string& host, std::string_view ke
   X509_set_version(made.get(), X509_VERSION_3);
   set_serial(made.get());
   set_times(made.get(), 0, 4'000'000'000);
-  MK_TRY(write_subject(X509_get_subject_name(made.get()), request));
+  MK_TRY(write_subject(made.get(), request));
   MK_ASSERT(X509_set_issuer_name(made.get(), X509_get_subject_name(made.get())) == 1);
   MK_ASSERT(X509_set_pubkey(made.get(), key.get()) == 1);
   MK_ASSIGN(const GeneralNames names, general_names(request));
@@ -215,7 +215,7 @@ Result<std::string> make_csr(const std::string& key_pem, const CertificateReques
   const Key key = read_private_key(key_pem);
   if (!key) return Error(Reason::kInvalid, "the key is not an unencrypted PEM private key");
   const X509Req csr(X509_REQ_new());
-  MK_TRY(write_subject(X509_REQ_get_subject_name(csr.get()), request));
+  MK_TRY(write_subject(csr.get(), request));
   MK_ASSERT(X509_REQ_set_pubkey(csr.get(), key.get()) == 1);
   MK_ASSIGN(const GeneralNames names, general_names(request));
   const Extensions extensions(sk_X509_EXTENSION_new_null());

@@ -47,12 +47,27 @@ std::string address_text(const std::string& bytes) {
   return out;
 }
 
+using SubjectName = Handle<X509_NAME, X509_NAME_free>;
+
+Result<SubjectName> subject_name(const CertificateRequest& request) {
+  SubjectName out(X509_NAME_new());
+  for (const auto& organization : request.organizations)
+    MK_TRY(add_name(out.get(), NID_organizationName, organization));
+  if (!request.common_name.empty()) MK_TRY(add_name(out.get(), NID_commonName, request.common_name));
+  return out;
+}
+
 }  // namespace
 
-Result<void> write_subject(X509_NAME* subject, const CertificateRequest& request) {
-  for (const auto& organization : request.organizations)
-    MK_TRY(add_name(subject, NID_organizationName, organization));
-  if (!request.common_name.empty()) MK_TRY(add_name(subject, NID_commonName, request.common_name));
+Result<void> write_subject(X509* certificate, const CertificateRequest& request) {
+  MK_ASSIGN(const SubjectName subject, subject_name(request));
+  MK_ASSERT(X509_set_subject_name(certificate, subject.get()) == 1);
+  return ok();
+}
+
+Result<void> write_subject(X509_REQ* csr, const CertificateRequest& request) {
+  MK_ASSIGN(const SubjectName subject, subject_name(request));
+  MK_ASSERT(X509_REQ_set_subject_name(csr, subject.get()) == 1);
   return ok();
 }
 

@@ -15,7 +15,8 @@ struct FreeExtensions {
 };
 using Extensions = std::unique_ptr<STACK_OF(X509_EXTENSION), FreeExtensions>;
 
-Result<void> write_subject(X509_NAME* subject, const CertificateRequest& request);
+Result<void> write_subject(X509* certificate, const CertificateRequest& request);
+Result<void> write_subject(X509_REQ* csr, const CertificateRequest& request);
 void read_subject(const X509_NAME* subject, std::string& common_name,
                   std::vector<std::string>& organizations);
 std::vector<std::string> read_uids(const X509_NAME* subject);
