@@ -34,6 +34,11 @@ constexpr const char* kDefaultRules = R"(
   signal (receive) peer=crun,
   signal (send,receive) peer=mk-default,
   ptrace (trace,read,tracedby,readby) peer=mk-default,
+  # With no_new_privs, this profile is stacked on that of the runtime.
+  signal (send,receive) peer="crun//&mk-default",
+  signal (send,receive) peer="mk-default//&{crun,runc,unconfined}",
+  ptrace (trace,read,tracedby,readby) peer="crun//&mk-default",
+  ptrace (trace,read,tracedby,readby) peer="mk-default//&{crun,runc,unconfined}",
   deny mount,
   deny /proc/{kcore,sysrq-trigger} rwklx,
   # In /proc, only the directories of processes and /proc/sys/kernel/shm* are writable.
