@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Installs the packages of Debian 12 or 13 that mk and its tests need and that are missing. A machine that has them all is
-# left alone: no apt-get, no network. On any other distribution the script prints what to install, and changes nothing.
+# Installs the packages that mk and its tests need and that are missing, on Debian 12 and 13, Raspberry Pi OS, and Ubuntu 24.04 or
+# later. A machine that has them all is left alone: no apt-get, no network.
+# On any other distribution the script prints what to install, and changes nothing.
 #
 #   scripts/install_packages.sh build|unit|run|release|test|sanitizers|guestbook|format|lint|machines ...
 set -euo pipefail
@@ -63,6 +64,16 @@ codename() {
   sed -n 's/^VERSION_CODENAME=//p' /etc/os-release 2> /dev/null || true
 }
 
+is_recent_ubuntu() {
+  grep -qsx ID=ubuntu /etc/os-release &&
+    dpkg --compare-versions "$(sed -n 's/^VERSION_ID="\(.*\)"/\1/p' /etc/os-release)" ge 24.04
+}
+
+# Ubuntu and 32-bit systems lack some packages, such as chromium. The tests that need one say so.
+has_candidate() {
+  [[ $(LC_ALL=C apt-cache policy "$1") == *"Candidate: "[0-9]* ]]
+}
+
 # debian_source RELEASE TYPES SUITE...: the machine's own source of a release of Debian, its mirror and key, once more for
 # other types (deb, deb-src) and suites: in deb822.
 debian_source() {
@@ -86,13 +97,13 @@ debian_source() {
 
 # install_missing GROUP...: nothing at all when nothing is missing.
 install_missing() {
-  local group package packages missing=()
-  case $(codename) in
-    bookworm | trixie) ;;
+  local group package packages missing=() available=()
+  case $(is_recent_ubuntu && echo ubuntu || codename) in
+    bookworm | trixie | ubuntu) ;;
     *)
       packages=$(for group in "$@"; do packages_of "$group" trixie || exit; done | xargs)
-      echo "This is not Debian 12 or 13, so nothing is installed. If the next step fails, install what your distribution" \
-        "has for these Debian packages (docs/building.md): $packages" >&2
+      echo "This is not Debian 12 or 13, or Ubuntu 24.04 or later, so nothing is installed. If the next step fails, install what" \
+        "your distribution has for these Debian packages (docs/building.md): $packages" >&2
       return 0
       ;;
   esac
@@ -110,7 +121,10 @@ install_missing() {
   echo "==> installing Debian packages: ${missing[*]}"
   export DEBIAN_FRONTEND=noninteractive
   apt-get update -qq
-  without_starting_services apt-get install -y -qq --no-install-recommends "${missing[@]}" > /dev/null
+  for package in "${missing[@]}"; do
+    if has_candidate "$package"; then available+=("$package"); else echo "this system has no package $package" >&2; fi
+  done
+  without_starting_services apt-get install -y -qq --no-install-recommends "${available[@]}" > /dev/null
 }
 
 if [ "${BASH_SOURCE[0]}" = "$0" ]; then
