@@ -29,6 +29,7 @@ SKIP=${INSTALL_MK_SKIP:-}
 [ -z "$ROOT" ] || SKIP="$SKIP start"
 case "${INSTALL_K3S_SKIP_START:-} ${INSTALL_K3S_SKIP_ENABLE:-}" in *true*) SKIP="$SKIP start" ;; esac
 PREFIX=${INSTALL_MK_PREFIX:-/usr/local}
+if [ -z "${INSTALL_MK_PREFIX:-}$ROOT" ] && [ ! -w /usr/local ] && [ ! -w /usr/local/bin ]; then PREFIX=/opt; fi  # as on Flatcar
 BIN=$PREFIX/bin/mk
 PROGRAMS=$PREFIX/lib/mk  # mk looks for them there, seen from its own folder
 EXEMPT=$PROGRAMS/exempt-interfaces
@@ -41,6 +42,7 @@ VARIABLES=/etc/mk/service.env
 KEY=/etc/mk/release.pub  # mk verifies Plans with it too
 LAST_DATA=/etc/mk/uninstalled-data-dir  # for a purge after the service's settings are gone
 LOG=/var/log/mk.log  # with OpenRC
+LOGROTATE=/etc/logrotate.d/mk
 SECRETS="token agent-token s3-access-key s3-secret-key s3-session-token"
 changed=
 
@@ -70,11 +72,20 @@ DATA_DIR_FUNCTION='data_dir() (
 )'
 eval "$DATA_DIR_FUNCTION"
 
+# A 64-bit kernel also runs a 32-bit installation, which stays one. 183 is ARM64's number in an ELF header.
+machine() {
+  if [ "$(uname -m)" = aarch64 ] && [ -s "$ROOT$BIN" ] && [ "$(od -An -j 18 -N 1 -tu1 "$ROOT$BIN" | tr -d ' ')" != 183 ]; then
+    echo arm
+  else
+    uname -m
+  fi
+}
+
 architecture() {
-  case "${INSTALL_MK_ARCHITECTURE:-$(uname -m)}" in
+  case "${INSTALL_MK_ARCHITECTURE:-$(machine)}" in
     x86_64 | amd64) echo amd64 ;;
     aarch64 | arm64) echo arm64 ;;
-    armv7l | arm | armhf) echo arm ;;
+    armv7l | armv8l | arm | armhf) echo arm ;;
     *) fail "there is no mk for ${INSTALL_MK_ARCHITECTURE:-$(uname -m)}" ;;
   esac
 }
@@ -128,6 +139,7 @@ install_programs() {
   files=$BIN
   folder=$(mktemp -d)
   trap 'rm -rf "$folder" "$ROOT$BIN.new" "$ROOT$PROGRAMS/crun.new" "$ROOT$PROGRAMS/xtables/iptables.new"' EXIT
+  architecture > /dev/null  # Its failure would end only a subshell below.
   get_checksums
   get "mk-linux-$(architecture)" "$BIN"
   if ! skips packages; then
@@ -349,6 +361,7 @@ END
 }
 
 write_init() {
+  (printf '%s {\n  size 10M\n  rotate 3\n  missingok\n  copytruncate\n}\n' "$LOG" | replace "$LOGROTATE" 644)
   replace "$INIT" 755 << END
 #!/sbin/openrc-run
 description="mk, a Kubernetes cluster in one executable"
@@ -509,7 +522,7 @@ if [ -x $BIN ]; then
   (set -a; [ ! -e $VARIABLES ] || . $VARIABLES; exec $BIN cleanup "\$@")
 fi
 [ ! -x $EXEMPT ] || $EXEMPT remove
-rm -f $UNIT $SHUTDOWN_UNIT $INIT $WORDS $VARIABLES
+rm -f $UNIT $SHUTDOWN_UNIT $INIT $LOGROTATE $WORDS $VARIABLES
 [ "\$(readlink ${BIN%/*}/kubectl)" != mk ] || rm -f ${BIN%/*}/kubectl
 rm -rf $BIN $PROGRAMS
 if [ "\$what" = --purge ]; then
@@ -529,7 +542,7 @@ if [ "\$what" = --purge ]; then
   elif [ "\$data" != /var/lib/mk ]; then
     echo "\$data holds no data of mk; if its disk is not mounted, the cluster's keys and Secrets are still on that disk" >&2
   fi
-  rm -rf /var/lib/mk /etc/mk /run/mk $LOG /var/log/pods /var/log/containers
+  rm -rf /var/lib/mk /etc/mk /run/mk $LOG $LOG.[0-9]* /var/log/pods /var/log/containers
   rm -f $UNINSTALL
 else
   echo "the cluster's state stays in \$data and /etc/mk; $UNINSTALL --purge removes it too"
@@ -634,6 +647,12 @@ install_restic() {
   install_package restic || say "restic was not installed; backups fail until you install 0.14 or later"
 }
 
+# RHEL 10 keeps the modules that iptables needs in a package of their own.
+check_modules() {
+  if [ -n "$ROOT" ] || ! has dnf || ! has modprobe || modprobe -qn xt_comment; then return; fi
+  say "the node needs modules that this kernel lacks; run: dnf install kernel-modules-extra-$(uname -r)"
+}
+
 install_drbd() {
   if [ -n "$ROOT" ] || [ "${INSTALL_MK_DRBD:-}" != true ] || has drbdsetup; then return; fi
   say "installing drbd-utils for mirrored volumes"
@@ -672,6 +691,7 @@ write_variables
 write_words
 install_restic
 install_drbd
+check_modules
 data=$(data_dir "$ROOT")
 if [ -n "$ROOT" ] || [ -d /run/systemd/system ]; then write_unit; else write_init; fi
 write_uninstall

@@ -25,7 +25,7 @@ Release: ${3:-1}
 Summary: Kubernetes cluster in one executable
 License: Apache-2.0
 AutoReqProv: no
-Recommends: ca-certificates, kmod
+Recommends: ca-certificates, kmod, (kernel-modules-extra if redhat-release >= 10)
 Suggests: restic
 
 %description

@@ -192,6 +192,25 @@ class Install(Release):
         self.assertEqual(self.words(), ["server", "--kubelet-arg", "'eviction-hard=memory.available<5%'", "--debug",
                                         "--join", url])
 
+    def test_a_32_bit_installation_stays_one(self):
+        for path in glob.glob(self.release + "/*-linux-*"):
+            os.rename(path, path.removesuffix(ARCHITECTURE) + "arm")
+        with open(self.release + "/mk-linux-arm", "r+b") as program:
+            program.seek(18)
+            program.write(bytes([40]))  # ARM
+        self.publish()
+
+        def install(machine):
+            with open(self.release + "/uname", "w", encoding="ascii") as out:
+                out.write(f"#!/bin/sh\necho {machine}\n")
+            os.chmod(self.release + "/uname", 0o755)
+            return self.install(check=False, PATH=f"{self.release}:{os.environ['PATH']}").stderr
+
+        self.assertEqual(install("riscv64"), "mk: there is no mk for riscv64\n")
+        self.assertIn("has no mk-linux-arm64", install("aarch64"))
+        self.assertEqual(install("armv8l"), "")
+        self.assertEqual(install("aarch64"), "")
+
     def test_the_units_wait_for_the_disk_of_the_data_directory(self):
         def required(*words, **variables):
             self.install("server", *words, **variables)
@@ -326,6 +345,9 @@ class Package(Release):
         install = "INSTALL_MK_URL=/release INSTALL_MK_SKIP='start exemptions' sh /install.sh server {}; cat /called"
         self.assertNotIn("apt-get", self.inside(install.format("")))
         self.assertRegex(self.inside(install.format("--backup-destination /mnt/usb")), "apt-get install .* restic")
+        self.assertNotIn("drbd", self.inside(install.format("")))
+        self.assertRegex(self.inside("rm -f /usr/sbin/drbdsetup; INSTALL_MK_DRBD=true " + install.format("")),
+                         "apt-get install .* drbd-utils")
 
     def test_the_package_has_the_man_page(self):
         page = self.inside("dpkg-deb --fsys-tarfile /mk.deb | tar -xO ./usr/share/man/man1/mk.1.gz | gzip -d")

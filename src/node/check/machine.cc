@@ -141,7 +141,8 @@ Finding check_rules(IpFamily family) {
                 firewall::iptables_program(family) + "-legacy"};
   if (!wrong.empty())
     return {Mark::kMissing, subject,
-            "Services need rules that this kernel or iptables does not support (" + wrong + ")", ""};
+            "Services need rules that this kernel or iptables does not support (" + wrong + ")",
+            rt::find_program("dnf").empty() ? "" : "dnf install kernel-modules-extra-$(uname -r)"};
   if (!kept.empty()) return {Mark::kNote, subject, "the chain MK-CHECK could not be removed: " + kept, ""};
   return {Mark::kOk, subject, "all rule types that Services use are supported", ""};
 }

@@ -9,6 +9,7 @@
 
 #include "check/machine.h"
 #include "mk/base/files.h"
+#include "mk/base/real_path.h"
 #include "mk/base/strings.h"
 #include "mk/instance/runtime_options.h"
 #include "mk/netlink/sysctl.h"
@@ -63,10 +64,13 @@ Findings missing_for_user_namespace() {
       out.push_back(lacking("user namespaces", "the sysctl " + dotted + " forbids them",
                             fmt::format("sysctl -w {}={}", dotted, permits)));
   if (is_restricted_by_app_armor())
-    out.push_back(lacking("user namespaces",
-                          "AppArmor restricts them; give mk's executable a profile with flags=(unconfined) "
-                          "and the rule `userns,`",
-                          ""));
+    out.push_back(
+        lacking("user namespaces",
+                "AppArmor restricts them; give mk's executable a profile with flags=(unconfined) "
+                "and the rule `userns,`",
+                fmt::format("sh -c 'echo \"abi <abi/4.0>, profile mk {} flags=(unconfined) {{ userns, }}\" "
+                            "> /etc/apparmor.d/mk && apparmor_parser -r /etc/apparmor.d/mk'",
+                            real_path("/proc/self/exe"))));
   if (rt::find_program("newuidmap").empty() || rt::find_program("newgidmap").empty())
     out.push_back(lacking("newuidmap", "is not installed",
                           rt::find_program("apt-get").empty() ? "" : install_command("uidmap")));
