@@ -204,8 +204,10 @@ rt::Task<Result<void>> restore_entry(const Run& run, Destination destination, En
     if (entry.volume.empty()) co_return Error(Reason::kServiceUnavailable, outcome.error);
     MK_CO_ASSIGN(const api::Object volume,
                  co_await run.server.admin.get(kVolumes, api::Key("", entry.volume)));
-    // The node of a mirrored volume has now reported whether it has its copy.
-    if (!outcome.error.empty() && attempt == 0 && api::mirror::record_of(volume)) {
+    // The node of a mirrored volume has now reported whether it has its copy, or a pod has taken the other
+    // one.
+    if (!outcome.error.empty() && api::mirror::record_of(volume) &&
+        (attempt == 0 || data_node(volume) != node)) {
       MK_CO_ASSIGN(node, co_await node_for(run, entry, gone));
       continue;
     }

@@ -40,7 +40,7 @@ constexpr Verb kVerbs[] = {
     {"snapshot", "back up and restore the cluster's state", snapshot, "save, list, restore, delete, prune"},
     {"backup", "back up and restore the whole site, with its volumes", backups,
      "now, list, check, restore, delete, password"},
-    {"volume", "manage local volumes", volumes, "list, move"},
+    {"volume", "manage local and mirrored volumes", volumes, "list, move, recover"},
     {"secrets-encrypt", "manage the encryption of Secrets on disk", secrets_encrypt,
      "status, enable, disable, rotate-keys"},
     {"certificate", "manage certificates, CAs and service account keys", certificate,

@@ -118,8 +118,8 @@ rt::Task<Result<void>> CopyWorker::observe(Assignment assignment) {
   auto look = [files = files_, resource = resource_, file_system = file_system_, is_held, key = seen_.key,
                is_left_over = assignment.kind == Kind::kLeftOver]() -> Result<Findings> {
     Findings out{key};
-    auto status = resource.status();
-    if (status.ok()) out.status = *std::move(status);
+    const auto status = resource.status();
+    if (status.ok()) out.status = *status;
     if (!status.ok() && !(is_left_over && status.error().is(Reason::kConflict))) return status.error();
     if (!out.status || key.empty()) out.key = files.public_key().value_or("");
     if (!out.status) return out;

@@ -166,5 +166,6 @@ TEST_CASE("the model reaches the states that test/machines/drbd_states.txt lists
     play(site, seed);
     for (const std::string& state : site.states) missing.erase(state);
   }
-  CHECK(missing == std::set<std::string>());
+  CAPTURE(missing);
+  CHECK(missing.empty());
 }

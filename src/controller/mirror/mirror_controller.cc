@@ -54,8 +54,7 @@ Controller::Keys MirrorController::keys_of_node(const Object& before, const Obje
   Keys out;
   if (!mirror::is_capable(before) && !mirror::is_capable(after)) return out;
   const auto facts = [](const Object& node) {
-    return std::tuple(mirror::is_capable(node), node_ready(node),
-                      bool(corev1::Node(node).spec().unschedulable()));
+    return std::tuple(mirror::is_capable(node), node_ready(node), corev1::Node(node).spec().unschedulable());
   };
   if (before && after && facts(before) == facts(after)) return out;
   if (!mirror::is_capable(before)) out.push_back(kMirrorClassKey);

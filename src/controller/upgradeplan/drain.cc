@@ -67,7 +67,7 @@ bool is_cordoned_by(const api::Object& node, std::string_view plan) {
 }
 
 api::Json cordon_patch(const api::Object& node, std::string_view plan, rt::WallTime now) {
-  const bool is_kept = bool(corev1::Node(node).spec().unschedulable());
+  const bool is_kept = corev1::Node(node).spec().unschedulable();
   api::Json out =
       node_patch(api::text(fmt::format("{} {}{}", plan, rt::format_time(now), is_kept ? " kept" : "")), true);
   // A cache that lacks this very patch would otherwise take the cordon for the operator's.
@@ -76,8 +76,8 @@ api::Json cordon_patch(const api::Object& node, std::string_view plan, rt::WallT
 }
 
 api::Json uncordon_patch(const api::Object& node) {
-  return node_patch(nullptr, node.annotation(kCordoned).ends_with(" kept") &&
-                                 bool(corev1::Node(node).spec().unschedulable()));
+  return node_patch(
+      nullptr, node.annotation(kCordoned).ends_with(" kept") && corev1::Node(node).spec().unschedulable());
 }
 
 Result<std::vector<api::Object>> pods_to_drain(const api::Object& plan, const api::Object& node,

@@ -186,7 +186,7 @@ TEST_CASE("only the definition of an earlier release is replaced", "[upgradeplan
   const api::Object ours = controller::read_definitions(kDefinition).front();
   const api::Object later = ours.with([](api::Json& json) {
     api::set(json.at("spec").at("versions").at(0),
-             "schema.openAPIV3Schema.properties.spec.properties.window.type", "object");
+             "schema.openAPIV3Schema.properties.spec.properties.future.type", "object");
   });
   CHECK(lacks_fields(ours, later));
   CHECK_FALSE(lacks_fields(later, ours));

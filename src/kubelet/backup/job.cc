@@ -2,6 +2,8 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
+
 #include "mk/api/mirror.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
@@ -35,6 +37,12 @@ rt::Task<Result<api::Object>> VolumeJob::volume(std::string name) const {
   if (context.options.offline())
     co_return Error(Reason::kServiceUnavailable, "the node has not reached a server yet");
   co_return co_await context.client.get(api::volume::kVolumes, api::Key("", std::move(name)));
+}
+
+bool VolumeJob::is_own(const api::Object& volume) const {
+  const auto record = api::mirror::record_of(volume);
+  return record ? std::ranges::count(record->usable_nodes(), context.options.node_name) > 0
+                : api::volume::data_node(volume) == context.options.node_name;
 }
 
 rt::Task<Result<void>> VolumeJob::hold(api::Object volume) {

@@ -27,6 +27,8 @@ struct VolumeJob {
   rt::Task<Result<restic::Restic>> open(restic::JobItem item);
   // The PersistentVolume as the API has it now. A server's word is not enough to choose a path on this node.
   rt::Task<Result<api::Object>> volume(std::string name) const;
+  // This node has its data. A mirrored volume that is not in use belongs to both of its nodes.
+  bool is_own(const api::Object& volume) const;
   // Keeps a mirrored volume mounted until the job ends. Other volumes need nothing.
   rt::Task<Result<void>> hold(api::Object volume);
   // The pods that have mounted the volume.

@@ -105,7 +105,7 @@ rt::Task<Result<void>> restore_volume(VolumeJob& job, restic::JobItem item, rest
   const KubeletOptions& options = job.context.options;
   MK_CO_ASSIGN(api::Object volume, co_await job.volume(item.volume));
   const std::string mode(volume.annotation(kRestore));
-  const bool is_own = data_node(volume) == options.node_name,
+  const bool is_own = job.is_own(volume),
              is_move = !is_own && volume.annotation(kMoveTo) == options.node_name;
   const bool replaces = job.request.action == restic::NodeJob::Action::kRestore;
   if (is_move ? replaces && mode != kRestoreMove

@@ -260,7 +260,7 @@ rt::Task<Result<void>> save_volumes(VolumeJob& job, std::vector<restic::JobItem>
     const auto volume = co_await job.volume(item.volume);
     if (!volume.ok())
       outcome.error = volume.error().message();
-    else if (api::volume::data_node(*volume) != job.context.options.node_name)
+    else if (!job.is_own(*volume))
       outcome.error = "the volume is not on this node";
     else if (const auto held = co_await job.hold(*volume); !held.ok())
       outcome.error = held.error().message();
