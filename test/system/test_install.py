@@ -337,17 +337,16 @@ class Package(Release):
                            "/var/lib/dpkg/info/mk.*", check=False)
         self.assertEqual(left, "")
 
-    def test_the_script_installs_restic_only_for_a_backup_destination(self):
+    def test_the_script_installs_restic_and_drbd_only_on_request(self):
         self.host.run("cp", "-r", SCRIPT, self.release, "/mnt/root/")
         self.host.run("mount", "--rbind", "/dev", "/mnt/root/dev")
         self.inside("rm -f /usr/bin/restic /usr/bin/apt-get; sed s/systemctl/apt-get/ /usr/bin/systemctl > /usr/bin/apt-get; "
                     "chmod 755 /usr/bin/apt-get")
         install = "INSTALL_MK_URL=/release INSTALL_MK_SKIP='start exemptions' sh /install.sh server {}; cat /called"
+        self.inside("rm -f /usr/sbin/drbdsetup")
         self.assertNotIn("apt-get", self.inside(install.format("")))
         self.assertRegex(self.inside(install.format("--backup-destination /mnt/usb")), "apt-get install .* restic")
-        self.assertNotIn("drbd", self.inside(install.format("")))
-        self.assertRegex(self.inside("rm -f /usr/sbin/drbdsetup; INSTALL_MK_DRBD=true " + install.format("")),
-                         "apt-get install .* drbd-utils")
+        self.assertRegex(self.inside("INSTALL_MK_DRBD=true " + install.format("")), "apt-get install .* drbd-utils")
 
     def test_the_package_has_the_man_page(self):
         page = self.inside("dpkg-deb --fsys-tarfile /mk.deb | tar -xO ./usr/share/man/man1/mk.1.gz | gzip -d")
