@@ -289,8 +289,15 @@ class Site {
           peer_of(node).end.device().disk == DiskState::kConsistent)
         return acknowledge(node, node.end.resume(uuids_));
     connect_ends();
+    if (direction != 0 && chance(8)) return break_before_resync(target);
     if (direction != 0) begin_resync(source, target, std::abs(direction) == 2, uuids_);
     for (Node& node : nodes_) node.end.store_flags();
+  }
+
+  // The target is Outdated while the two exchange their bitmaps.
+  void break_before_resync(End& target) {
+    target.device().disk = std::min(target.device().disk, DiskState::kOutdated);
+    for (Node& node : nodes_) acknowledge(node, node.end.lose_connection(Connection::kConnecting, uuids_));
   }
 
   void connect_ends() {
