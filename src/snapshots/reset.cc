@@ -39,7 +39,7 @@ std::string mark_of(const instance::Options& options) {
 // The path of a snapshot that is named by path, or by its name in the folder or the bucket.
 Result<std::string> find_snapshot(const instance::Options& options) {
   const std::string& name = options.cluster_reset_restore_path;
-  if (file_exists(name)) return name;
+  if (file_exists(name) && !file_exists(name + "/.")) return name;  // a directory is no snapshot
   const std::string here = Places::local(options).folder() + "/" + name;
   if (file_exists(here)) return here;
   for (const std::string& left : names_in(options.paths().left_servers()))

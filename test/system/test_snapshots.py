@@ -11,6 +11,7 @@ import unittest
 from lab import fixture, s3
 from lab.cluster import Cluster, is_ready, tail
 from lab.fixture import deployment
+from lab.manual import shell
 from lab.redirector import Redirector
 from lab.wait import eventually
 
@@ -177,6 +178,15 @@ class Snapshots(unittest.TestCase):
         cluster.stop()
         run(cluster, "snapshot", "restore", name)
         cluster.start()
+
+    def test_a_directory_with_the_name_of_a_snapshot_does_not_hide_it(self):
+        cluster = self.start("hidden")
+        name = saved_name(run(cluster, "snapshot", "save"))
+        cluster.api.create(MAPS, {"metadata": {"name": "later"}})
+        cluster.stop()
+        shell(cluster, f"cd && mkdir {name} && mk snapshot restore {name}")
+        cluster.start()
+        self.assertNotIn("later", [each["metadata"]["name"] for each in cluster.api.get(MAPS)["items"]])
 
 
 class InABucket(unittest.TestCase):
