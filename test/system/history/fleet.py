@@ -50,7 +50,8 @@ class Fleet:
         roles = ["server"] * self.layout.servers + ["witness"] * self.layout.witnesses + ["server"]
         self.servers += [Machine(self.lab, each) for each in roles]
         self.agents += [Machine(self.lab, "agent") for _ in range(self.layout.agents)]
-        for each in self.servers[1:1 + self.layout.previous]:
+        # The previous release creates a mixed cluster, as before an upgrade. It cannot use all keys that this one makes.
+        for each in self.servers[:self.layout.previous]:
             each.mk = self.previous_release
         first = self.servers[0]
         first.configure()
