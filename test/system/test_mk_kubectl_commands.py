@@ -79,6 +79,9 @@ class ApplyingAlone(Mk, real.Kubectl):
         self.assertEqual((done.returncode, done.stdout), (1, "configmap/new created\n"))
         self.assertRegex(done.stderr, r"(?s)error parsing \S+old.yaml.*values.yaml\": error validating data: kind not set")
         self.api.get(self.core + "/configmaps/old")
+        done = self.kubectl("apply", "--prune", "-l", "set", "-f", self.file("old.yaml", "{}"), "-f", files[2], check=False)
+        self.assertRegex(done.stderr, r"old.yaml\": error validating data: kind not set")
+        self.api.get(self.core + "/configmaps/old")
 
     def test_a_null_is_absent_from_a_new_object(self):
         quota = {"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "q"}, "spec": {"hard": {"pods": None}}}

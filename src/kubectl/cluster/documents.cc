@@ -112,7 +112,7 @@ void add_text(const std::string& text, const std::string& source, Reading& out) 
   if (!documents)
     return out.problems.push_back(usage_error("error parsing {}: {}", source, documents.error().message()));
   for (auto& document : *documents) {
-    if (document.is_null() || (document.is_object() && document.as_object().empty())) continue;
+    if (document.is_null()) continue;
     if (document.is_object() && !api::str(document, "kind").empty()) {
       add_object(std::move(document), source, out.documents);
     } else if (out.flags.are_manifests) {
