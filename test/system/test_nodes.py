@@ -304,7 +304,9 @@ class DirectRoutes(unittest.TestCase):
         agent.start()
         wait_route("eth0")
         cluster.flags = []
+        agent.process.pause()  # a server answers before it has published its settings, and an agent reads them once
         cluster.start()
+        agent.process.resume()
         self.assertEqual(agent.process.wait(60), 1)  # its service would start it again
         agent.start()
         wait_route("mkvx.1")
