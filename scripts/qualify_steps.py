@@ -113,7 +113,7 @@ def machines(folder: Path) -> list[Step]:
 
     traits = sorted(each.stem for each in ROOT.glob("test/machines/traits/*.sh") if each.stem not in ("laptop", "drbd"))
     return [
-        *(with_release(f"vm-{system}", 21 if system in ("reduced-kernel", "selinux") else 12, "first_hour.py",
+        *(with_release(f"vm-{system}", 21 if system in ("apparmor", "reduced-kernel", "selinux") else 12, "first_hour.py",
                        f"--system {system}") for system in ("debian-11", "debian-12", "openrc", *traits)),
         with_release("vm-debian-13-package", 12, "first_hour.py", "--system debian-13 --package"),
         with_release("vm-clone", 8, "first_hour.py", "--clone"),

@@ -15,6 +15,7 @@ import subprocess
 import sys
 from collections.abc import Callable
 
+import app_armor_steps
 import neighbor_steps
 import reduced_kernel_steps
 import selinux_steps
@@ -59,7 +60,8 @@ INSTALL_PACKAGE = (
 VARIABLES = {"reduced-kernel": "export MK_FLANNEL_BACKEND=host-gw; "}
 STEPS: dict[str, Callable[[Machine, Story], None]] = {
     "selinux": selinux_steps.tell, "reduced-kernel": reduced_kernel_steps.tell, "firewalld": neighbor_steps.tell_of_firewalld,
-    "networkd": neighbor_steps.tell_of_networkd, "neighbors": neighbor_steps.tell_of_neighbors}
+    "networkd": neighbor_steps.tell_of_networkd, "neighbors": neighbor_steps.tell_of_neighbors,
+    "apparmor": app_armor_steps.tell}
 
 
 def tell(machine: Machine, story: Story, system: str, line: str = INSTALL, removal: str = "mk-uninstall.sh --purge") -> None:

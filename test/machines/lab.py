@@ -26,6 +26,7 @@ SYSTEMS: dict[str, tuple[str, ...]] = {
     "openrc": ("bookworm", "openrc")}
 SYSTEMS.update({trait.stem: ("bookworm", "systemd", trait.stem) for trait in (ROOT / "test/machines/traits").glob("*.sh")})
 SYSTEMS["laptop"] = ("trixie", "systemd", "laptop")
+SYSTEMS["apparmor"] = ("trixie", "systemd", "apparmor")
 SYSTEMS["selinux"] = ("trixie", "systemd", "selinux")  # the policy of Debian 12 has no container module
 USUAL = "debian-12"
 
