@@ -259,7 +259,7 @@ class Claims(BackupCase):
                 "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}, "storageClassName": "",
                 "volumeName": name}})
             eventually(lambda: cluster.api.get(f"{VOLUMES}/{name}")["status"]["phase"] == "Bound")
-        self.assertIn("backs up only local-path", self.back_up(cluster, 1)["share"]["error"])
+        self.assertIn("only local-path and mirrored volumes", self.back_up(cluster, 1)["share"]["error"])
         (path / "file").unlink()
         self.assertIn("missing or empty", self.back_up(cluster, 1)["photos"]["error"])
         shell(cluster, f"mk backup restore --node {cluster.host.name}")
