@@ -19,6 +19,7 @@
 #include "mk/api/editors/networkingv1.h"
 #include "mk/api/endpoints.h"
 #include "mk/api/resource.h"
+#include "mk/base/assert.h"
 #include "mk/base/log.h"
 #include "mk/base/retried_work.h"
 #include "mk/base/strings.h"
@@ -167,7 +168,7 @@ class GatewayImpl final : public Gateway {
   rt::Task<> wait_for_news();
   rt::Task<> make(api::Gvr resource, std::function<Object()> wanted, rt::Duration delay = {});
   rt::Task<> know_gateway_api();
-  rt::Task<bool> has_gateway_api();
+  rt::Task<> find_served_kinds();
   rt::Task<> know(std::vector<client::Informer*> informers);
   rt::Task<> know_kinds(bool first);
   rt::Task<Result<void>> open_front();
@@ -259,39 +260,49 @@ rt::Task<> GatewayImpl::make(api::Gvr resource, std::function<Object()> wanted, 
   group_.spawn("create the gateway's class", make(std::move(resource), std::move(wanted), next_retry(delay)));
 }
 
-// Makes the definitions that are not there. Those that somebody made, maybe of another release, stay as they
-// are.
-rt::Task<bool> GatewayImpl::has_gateway_api() {
-  for (const Object& wanted : gateway_definitions()) {
-    auto found = co_await client_.get(kDefinitions, wanted.key());
+// Creates the missing definitions. An existing one stays unchanged, even if it is of another release.
+rt::Task<> GatewayImpl::find_served_kinds() {
+  std::vector<Object> own;  // parsed only if one is missing
+  for (const Kind& kind : kKinds) {
+    if (served_.contains(kind.name)) continue;
+    const api::Key key("", api::Gvr(kGatewayGroup, kind.version, kind.resource).qualified());
+    auto found = co_await client_.get(kDefinitions, key);
     if (!found.ok() && found.error().is(Reason::kNotFound)) {
+      if (own.empty()) own = gateway_definitions();
+      const auto wanted = std::ranges::find(own, key, &Object::key);
+      MK_ASSERT(wanted != own.end());
       // By the name under which kubectl applies files, so that a later release of them meets no conflict.
       client::WriteOptions options;
       options.field_manager = "kubectl";
-      found = co_await client_.patch(kDefinitions, wanted.key(), "", client::PatchType::kApply, wanted.json(),
+      found = co_await client_.patch(kDefinitions, key, "", client::PatchType::kApply, wanted->json(),
                                      std::move(options));
       if (!found.ok())
-        kLog.warn("cannot create a CustomResourceDefinition", "name", wanted.name(), "error",
+        kLog.warn("cannot create a CustomResourceDefinition, will retry", "name", key.name, "error",
                   found.error().message());
     }
-    const auto resources = found.ok() ? api::defined_resources(*found) : std::vector<api::ResourceInfo>();
-    for (const Kind& kind : kKinds)
-      for (const auto& each : resources)
-        if (each.gvr.resource == kind.resource && each.gvr.version == kind.version) served_.insert(kind.name);
+    if (!found.ok()) continue;
+    for (const auto& each : api::defined_resources(*found))
+      if (each.gvr.version == kind.version) served_.insert(kind.name);
   }
-  co_return std::all_of(std::begin(kKinds), std::end(kKinds),
-                        [this](const Kind& kind) { return !kind.needed || served_.count(kind.name) > 0; });
 }
 
+// The API works as soon as the needed kinds are served. The others may be established or upgraded later.
 rt::Task<> GatewayImpl::know_gateway_api() {
-  rt::Backoff retry(kTogether, kLastRetry);
-  while (!co_await has_gateway_api()) co_await clock_.sleep_for(retry.next());
-  co_await know_kinds(true);
-  const client::Informer& classes = *gateway_api_.at("GatewayClass");
-  if (!classes.get(api::Key("", kClassName)))
-    co_await make(classes.resource(), [] { return Object(gateway_class()); });
-  knows_gateway_api_ = true;
-  change();
+  const auto is_missing = [this](const Kind& kind) { return kind.needed && !served_.contains(kind.name); };
+  for (rt::Backoff retry(kTogether, kLastRetry);;) {
+    const std::size_t before = served_.size();
+    co_await find_served_kinds();
+    if (served_.size() > before && std::ranges::none_of(kKinds, is_missing)) {
+      co_await know_kinds(true);
+      const client::Informer& classes = *gateway_api_.at("GatewayClass");
+      if (!knows_gateway_api_ && !classes.get(api::Key("", kClassName)))
+        co_await make(classes.resource(), [] { return Object(gateway_class()); });
+      knows_gateway_api_ = true;
+      change();
+    }
+    if (served_.size() == std::size(kKinds)) co_return;
+    co_await clock_.sleep_for(retry.next());
+  }
 }
 
 rt::Task<> GatewayImpl::know(std::vector<client::Informer*> informers) {

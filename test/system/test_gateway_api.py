@@ -138,3 +138,40 @@ class OwnDefinitions(unittest.TestCase):
         kept = cluster.api.get(DEFINITIONS + "/gateways.gateway.networking.k8s.io")
         self.assertEqual(kept["metadata"]["generation"], made["metadata"]["generation"])
         self.assertEqual(kept["metadata"]["annotations"][VERSION], "v9.9.9")
+
+    def test_a_kind_that_is_served_later_than_the_others_needs_no_restart(self):
+        cluster = Cluster(fixture.lab, "late", flags=["--disable", "gateway"]).start()
+        self.addCleanup(cluster.host.end)
+        late = {"TLSRoute": "tlsroutes", "ListenerSet": "listenersets"}
+        schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+        for kind, plural in late.items():
+            cluster.api.create(DEFINITIONS, {
+                "metadata": {"name": f"{plural}.gateway.networking.k8s.io",
+                             "annotations": {"api-approved.kubernetes.io": "https://example.com"}},
+                "spec": {"group": "gateway.networking.k8s.io", "scope": "Namespaced", "names": {"plural": plural, "kind": kind},
+                         "versions": [{"name": "v1", "served": False, "storage": True, "schema": schema,
+                                       "subresources": {"status": {}}}]}})
+        cluster.stop()
+        cluster.flags = []
+        cluster.start()
+        eventually(lambda: cluster.api.request("GET", GROUP + "/gatewayclasses/mk").status == 200, 20, "the GatewayClass")
+        objects = GROUP + "/namespaces/default/"
+        listener = {"name": "tls", "port": 9443, "protocol": "TLS", "tls": {"mode": "Passthrough"}}
+        cluster.api.create(objects + "gateways", {"metadata": {"name": "front"}, "spec": {
+            "gatewayClassName": "mk", "allowedListeners": {"namespaces": {"from": "Same"}}, "listeners": [listener]}})
+        specs = {"tlsroutes": {"parentRefs": [{"name": "front"}], "hostnames": ["a.test"],
+                               "rules": [{"backendRefs": [{"name": "kubernetes", "port": 443}]}]},
+                 "listenersets": {"parentRef": {"name": "front"}, "listeners": [{**listener, "port": 9444}]}}
+        for plural, spec in specs.items():
+            path = f"{DEFINITIONS}/{plural}.gateway.networking.k8s.io"
+            definition = cluster.api.get(path)
+            definition["spec"]["versions"][0]["served"] = True
+            cluster.api.replace(path, definition)
+            eventually(lambda at=objects + plural: cluster.api.request("GET", at).status == 200, 10, plural)
+            cluster.api.create(objects + plural, {"metadata": {"name": "late"}, "spec": spec})
+
+        def attached():
+            status = cluster.api.get(objects + "gateways/front")["status"]
+            return status["attachedListenerSets"], status["listeners"][0]["attachedRoutes"]
+
+        eventually(lambda: attached() == (1, 1), 30, "the ListenerSet and the route")
