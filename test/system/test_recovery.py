@@ -171,16 +171,17 @@ class BadDisks(unittest.TestCase):
     def test_a_data_directory_of_another_version(self):
         cluster = self.make("version").start()
         cluster.stop()
-        changed = 0
+        changed, databases = 0, []
         for folder, _, names in os.walk(os.path.join(cluster.data, "server", "db")):
             for name in names:
                 with open(os.path.join(folder, name), "rb") as opened:
-                    if opened.read(15) != b"SQLite format 3":
-                        continue
-                database = sqlite3.connect(os.path.join(folder, name))
-                changed += self.make_newer(database)
-                database.commit()
-                database.close()
+                    if opened.read(15) == b"SQLite format 3":
+                        databases.append(opened.name)
+        for path in databases:  # SQLite deletes a database's journal, which the walk has listed too
+            database = sqlite3.connect(path)
+            changed += self.make_newer(database)
+            database.commit()
+            database.close()
         self.assertGreater(changed, 0, "no format version found in the store")
         text = self.complaint(cluster)
         self.assertRegex(text, "(?i)version|format|newer")
