@@ -1,5 +1,7 @@
 #include "registry/subresources.h"
 
+#include <fmt/format.h>
+
 #include "errors/errors.h"
 #include "errors/status.h"
 #include "registry/tries.h"
