@@ -13,8 +13,12 @@ install_missing build run guestbook test sanitizers
 scripts/build.sh tsan mk
 reports=$(mktemp -d /var/tmp/mk-races-XXXXXX)
 trap 'rm -rf "$reports"' EXIT
+cat > "$reports/suppressions" << 'END'
 # Boost.JSON writes the size 0 over the size 0 of its shared empty array when it erases an empty range.
-echo 'race:boost::json::array::empty_' > "$reports/suppressions"
+race:boost::json::array::empty_
+# libstdc++ is not instrumented, so ThreadSanitizer misses the atomic reference count of an exception that two threads hold.
+race:std::__exception_ptr::exception_ptr::_M_release
+END
 
 status=0
 TSAN_OPTIONS="log_path=$reports/race suppressions=$reports/suppressions" \
