@@ -25,6 +25,17 @@ const api::Gvr& levels_gvr() {
   return gvr;
 }
 
+bool is_mandatory(std::string_view name) {
+  return name == "exempt" || name == "catch-all";
+}
+
+PriorityLevel::Config mandatory_level(std::string_view name) {
+  PriorityLevel::Config config;
+  config.exempt = name == "exempt";
+  config.shares = config.exempt ? 0 : 5;
+  return config;
+}
+
 // A level between what it must have and what it may have.
 struct Share {
   PriorityLevel* level;
@@ -53,58 +64,56 @@ double fair_fraction(const std::vector<Share>& shares, double seats) {
 
 Fairness::Fairness(Cacher& cacher, rt::Clock& clock, int seats)
     : cacher_(cacher), clock_(clock), seats_(seats) {
-  follow(schemas_gvr());
-  follow(levels_gvr());
+  follow(schemas_gvr(), &Fairness::set_schema);
+  follow(levels_gvr(), &Fairness::set_level);
 }
 
 // The handler stays with the cache, which may outlive us. A status is no change of what we do.
-void Fairness::follow(const api::Gvr& gvr) {
-  cacher_.resource(gvr).on_change([this, weak = std::weak_ptr<bool>(alive_)](const CacheEvent& event) {
+void Fairness::follow(const api::Gvr& gvr, Setter set) {
+  for (const char* name : {"exempt", "catch-all"}) (this->*set)(name, api::Object());
+  cacher_.resource(gvr).for_each("", [&](const api::Object& object) {
+    (this->*set)(std::string(object.name()), object);
+    return true;
+  });
+  cacher_.resource(gvr).on_change([this, set, weak = std::weak_ptr<bool>(alive_)](const CacheEvent& event) {
     if (weak.expired()) return;
     if (event.before && !event.removed && event.before.generation() == event.after.generation() &&
         event.before.uid() == event.after.uid())
       return;
+    (this->*set)(event.key.name, event.removed ? api::Object() : event.after);
     stale_ = true;
     changed_.notify_all();
   });
 }
 
+void Fairness::set_level(const std::string& name, const api::Object& object) {
+  if (!object && !is_mandatory(name)) {
+    levels_.erase(name);
+    return;
+  }
+  auto& level = levels_[name];
+  if (!level) level = std::make_shared<PriorityLevel>(name, clock_);
+  level->configure(object ? PriorityLevel::Config(object) : mandatory_level(name), level->nominal_seats());
+}
+
+void Fairness::set_schema(const std::string& name, const api::Object& object) {
+  if (!object && !is_mandatory(name)) {
+    schemas_.erase(name);
+    return;
+  }
+  schemas_[name] =
+      std::make_shared<const FlowSchema>(object ? FlowSchema(object) : FlowSchema::built_in(name));
+}
+
 void Fairness::rebuild() {
   stale_ = false;
   known_.clear();
-  std::map<std::string, PriorityLevel::Config> configs;
-  cacher_.resource(levels_gvr()).for_each("", [&](const api::Object& object) {
-    configs[std::string(object.name())] = PriorityLevel::Config(object);
-    return true;
-  });
-  if (const auto [at, made] = configs.try_emplace("exempt"); made) {
-    at->second.exempt = true;
-    at->second.shares = 0;
-  }
-  if (const auto [at, made] = configs.try_emplace("catch-all"); made) at->second.shares = 5;
   double total = 0;
-  for (const auto& [name, config] : configs) total += config.shares;
-  std::erase_if(levels_, [&](const auto& level) { return configs.count(level.first) == 0; });
-  for (auto& [name, config] : configs) {
-    auto& level = levels_[name];
-    if (!level) level = std::make_shared<PriorityLevel>(name, clock_);
-    const double nominal = total > 0 ? std::ceil(seats_ * config.shares / total) : 0;
-    level->configure(std::move(config), static_cast<int>(nominal));
+  for (const auto& [name, level] : levels_) total += level->config().shares;
+  for (const auto& [name, level] : levels_) {
+    const int nominal = total > 0 ? static_cast<int>(std::ceil(seats_ * level->config().shares / total)) : 0;
+    if (nominal != level->nominal_seats()) level->configure(level->config(), nominal);
   }
-  schemas_.clear();
-  bool exempt = false, catch_all = false;
-  cacher_.resource(schemas_gvr()).for_each("", [&](const api::Object& object) {
-    auto schema = std::make_shared<const FlowSchema>(object);
-    exempt = exempt || schema->name == "exempt";
-    catch_all = catch_all || schema->name == "catch-all";
-    if (levels_.count(schema->level) > 0) schemas_.push_back(std::move(schema));
-    return true;
-  });
-  if (!exempt) schemas_.push_back(std::make_shared<const FlowSchema>(FlowSchema::built_in("exempt")));
-  if (!catch_all) schemas_.push_back(std::make_shared<const FlowSchema>(FlowSchema::built_in("catch-all")));
-  std::stable_sort(schemas_.begin(), schemas_.end(), [](const auto& a, const auto& b) {
-    return a->precedence != b->precedence ? a->precedence < b->precedence : a->name < b->name;
-  });
 }
 
 const Fairness::Class& Fairness::classify(const UserInfo& user, const RequestInfo& info) {
@@ -125,11 +134,16 @@ const Fairness::Class& Fairness::classify(const UserInfo& user, const RequestInf
   return known_[key_] = match(user, info);
 }
 
+// The lowest precedence wins, and among equal ones the first name. A schema without its level is ignored.
 Fairness::Class Fairness::match(const UserInfo& user, const RequestInfo& info) {
-  for (const auto& schema : schemas_)
-    if (schema->matches(user, info)) return {schema, levels_.at(schema->level)};
-  const auto& last = schemas_.back();  // nobody is left without a level
-  return {last, levels_.at(last->level)};
+  Class best;
+  for (const auto& [name, schema] : schemas_) {
+    if ((best.schema && schema->precedence >= best.schema->precedence) || !schema->matches(user, info))
+      continue;
+    if (const auto level = levels_.find(schema->level); level != levels_.end())
+      best = {schema, level->second};
+  }
+  return best.schema ? best : Class{schemas_.at("catch-all"), levels_.at("catch-all")};
 }
 
 int Fairness::seats_of(const RequestInfo& info, const PriorityLevel& level) const {

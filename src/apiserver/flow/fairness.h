@@ -18,6 +18,7 @@ namespace mk::apiserver {
 class Fairness {
  public:
   // `seats`: how many requests may run at once, all levels together (Kubernetes: 400 reads and 200 writes).
+  // The cacher must be loaded, because its load has no events.
   Fairness(Cacher& cacher, rt::Clock& clock, int seats = 600);
 
   struct Class {
@@ -46,7 +47,11 @@ class Fairness {
 
  private:
   Class match(const UserInfo& user, const RequestInfo& info);
-  void follow(const api::Gvr& gvr);
+  // Each takes one object into account. `object` is empty if none has that name.
+  using Setter = void (Fairness::*)(const std::string& name, const api::Object& object);
+  void set_level(const std::string& name, const api::Object& object);
+  void set_schema(const std::string& name, const api::Object& object);
+  void follow(const api::Gvr& gvr, Setter set);
   void rebuild();
 
   Cacher& cacher_;
@@ -54,7 +59,8 @@ class Fairness {
   const int seats_;
   bool stale_ = true;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
-  std::vector<std::shared_ptr<const FlowSchema>> schemas_;  // by precedence
+  // Both have "exempt" and "catch-all", whether or not those are stored.
+  std::map<std::string, std::shared_ptr<const FlowSchema>> schemas_;
   std::map<std::string, std::shared_ptr<PriorityLevel>> levels_;
   // What was matched since the last change, by all that matching looks at. Most requests are like one before.
   std::unordered_map<std::string, Class> known_;

@@ -142,6 +142,33 @@ TEST_CASE("what was classified is remembered until a schema or a level changes")
   CHECK(level(jane) == "catch-all");
 }
 
+TEST_CASE("classification follows the schemas and levels that are created and deleted later") {
+  testing::TestApi api;
+  Fairness fairness(api.cacher(), api.clock, 65);
+  UserInfo jane;
+  jane.name = "jane";
+  const auto classify = [&] { return fairness.classify(jane, parse_request("GET", "/api/v1/pods")); };
+  CHECK(classify().level->nominal_seats() == 65);
+  api.create(schema_manifest("a", "second", 900, "jane"));
+  api.create(schema_manifest("c", "first", 800, "jane"));
+  const auto schema = api.create(schema_manifest("b", "first", 800, "jane"));
+  CHECK(classify().schema->name == "catch-all");
+
+  api.create(level_manifest("second", 30, "{type: Reject}", 0));
+  const auto first_match = classify().schema;
+  CHECK(first_match->name == "a");
+  CHECK(classify().level->nominal_seats() == 56);
+  const auto level = api.create(level_manifest("first", 30, "{type: Reject}", 0));
+  CHECK(classify().schema->name == "b");
+  CHECK(classify().level->nominal_seats() == 30);
+
+  REQUIRE(api.try_remove(schema).ok());
+  CHECK(classify().schema->name == "c");
+  REQUIRE(api.try_remove(level).ok());
+  CHECK(classify().schema == first_match);  // changes of other objects did not compile it again
+  CHECK(classify().level->nominal_seats() == 56);
+}
+
 TEST_CASE("a list takes more seats the more there is to list, but never a whole level") {
   testing::TestApi api;
   for (int i = 0; i < 250; ++i)
