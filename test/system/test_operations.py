@@ -177,5 +177,6 @@ class AnotherAddress(unittest.TestCase):
         create = lambda: first.client().request("POST", MAPS, {"metadata": {"name": "x"}}, timeout=5).status in (201, 409)  # noqa: E731
         eventually(create, 30, "a write")
         self.assertEqual(maps(third.api), {"x"})
-        listed = run(first, "members").stdout
-        self.assertEqual(listed.count(third.api.get("/version")["gitVersion"]), 2, listed)
+        version = third.api.get("/version")["gitVersion"]
+        # `mk members` waits only two seconds for each version.
+        eventually(lambda: run(first, "members").stdout.count(version) == 2, 30, "the versions of the two running servers")
