@@ -169,6 +169,31 @@ TEST_CASE("classification follows the schemas and levels that are created and de
   CHECK(classify().level->nominal_seats() == 56);
 }
 
+TEST_CASE("classification follows an edit, and a new object of the same name") {
+  testing::TestApi api;
+  Fairness fairness(api.cacher(), api.clock, 100);
+  UserInfo jane;
+  jane.name = "jane";
+  const auto classify = [&] { return fairness.classify(jane, parse_request("GET", "/api/v1/pods")); };
+  const auto level = api.create(level_manifest("level", 5, "{type: Reject}", 0));
+  api.create(schema_manifest("a", "level", 800, "jane"));
+  const auto schema = api.create(schema_manifest("b", "level", 900, "jane"));
+  CHECK(classify().schema->name == "a");
+  CHECK(classify().level->nominal_seats() == 50);
+
+  api.patch(client::PatchType::kMerge, schema, "{spec: {matchingPrecedence: 700}}");
+  CHECK(classify().schema->name == "b");
+  api.patch(client::PatchType::kMerge, level, "{spec: {limited: {nominalConcurrencyShares: 15}}}");
+  CHECK(classify().level->nominal_seats() == 75);
+
+  REQUIRE(api.try_remove(schema).ok());
+  api.create(schema_manifest("b", "level", 700, "john"));
+  CHECK(classify().schema->name == "a");
+  REQUIRE(api.try_remove(level).ok());
+  api.create(level_manifest("level", 45, "{type: Reject}", 0));
+  CHECK(classify().level->nominal_seats() == 90);
+}
+
 TEST_CASE("a list takes more seats the more there is to list, but never a whole level") {
   testing::TestApi api;
   for (int i = 0; i < 250; ++i)
