@@ -3,5 +3,5 @@
 
 "$here/reduced_kernel.sh" "${folder%/*}/reduced-linux"
 cp "${folder%/*}/reduced-linux/vmlinuz" "$folder/vmlinuz"
-apt_install iptables runc  # crun cannot run without CONFIG_USER_NS
+apt_install iptables runc  # Debian 12's crun cannot run without CONFIG_USER_NS
 chroot "$root" update-alternatives --set iptables /usr/sbin/iptables-legacy
