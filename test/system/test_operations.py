@@ -176,7 +176,8 @@ class AnotherAddress(unittest.TestCase):
         second.kill()  # so that the one that moved is needed
         create = lambda: first.client().request("POST", MAPS, {"metadata": {"name": "x"}}, timeout=5).status in (201, 409)  # noqa: E731
         eventually(create, 30, "a write")
-        self.assertEqual(maps(third.api), {"x"})
+        # A stall of either server starts an election, which fails a read. The first answer must have the write.
+        self.assertEqual(eventually(lambda: [maps(third.api)], 30, "a read"), [{"x"}])
         version = third.api.get("/version")["gitVersion"]
         # `mk members` waits only two seconds for each version.
         eventually(lambda: run(first, "members").stdout.count(version) == 2, 30, "the versions of the two running servers")
