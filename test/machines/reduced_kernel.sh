@@ -5,7 +5,7 @@
 #
 # The configuration starts from tinyconfig, so every feature that is not listed below is off.
 # docs/reference/kernel-features.md names those that matter to mk.
-# The build takes about ten minutes on one processor; MAKEFLAGS=-j8 uses more.
+# The build takes ten to thirty minutes on one processor; MAKEFLAGS=-j8 uses more.
 set -euo pipefail
 
 MACHINE="64BIT PCI PCI_MSI ACPI X86_LOCAL_APIC PRINTK TTY SERIAL_8250 SERIAL_8250_CONSOLE BLOCK BLK_DEV VIRTIO_MENU VIRTIO_PCI
