@@ -263,7 +263,7 @@ apiserver::ServerOptions ServerRole::server_options() {
     return authorities_.operate(std::move(call), quorum::has_witness(store_->status().members));
   };
   out.operations["service-account-keys"] = [this](apiserver::OperationCall call) {
-    return account_keys_.operate(std::move(call));
+    return account_keys_.operate(std::move(call), group_->check_rsa_token_keys());
   };
   out.operations["nodes"] = [this](apiserver::OperationCall call) {
     return operate_on_nodes(std::move(call));

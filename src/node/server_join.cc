@@ -4,6 +4,7 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/retried_work.h"
+#include "mk/base/version.h"
 #include "mk/client/https_client.h"
 #include "mk/instance/cluster_secrets.h"
 #include "mk/instance/join.h"
@@ -75,6 +76,7 @@ rt::Task<Result<void>> ask_to_be_added(instance::Process& process, const instanc
   api::JsonObject body;
   body["id"] = api::text(std::to_string(self.id));
   body["peerAddress"] = api::text(self.peer_address);
+  body["version"] = api::text(kVersion);
   const std::string text = api::to_json(api::Json(std::move(body)));
   RetriedWork work("node", "JoinFailed", "cannot join the cluster yet");
   for (;;) {

@@ -13,7 +13,7 @@
 //
 //   POST   /v1-mk/server            with the server token: what every server shares, for one that joins
 //   GET    /mk/v1/servers           the servers, as JSON {"items": [...]}
-//   POST   /mk/v1/servers           {"id", "peerAddress"}: takes it in
+//   POST   /mk/v1/servers           {"id", "peerAddress", "version"}: takes it in
 //   DELETE /mk/v1/servers/ID        for good: it must join again under another id
 //   POST   /mk/v1/servers/ID/lead   hands it the leadership
 //
@@ -23,6 +23,7 @@ namespace mk::apiserver {
 struct ServerInfo {
   std::uint64_t id = 0;
   std::string peer_address, api_address;  // host:port
+  std::string version;                    // only for add(); empty before v1.37.3+mk.3
   bool voter = false, leader = false, reachable = false;
   bool self = false;
   bool witness = false;  // it has no API, and `api_address` is empty

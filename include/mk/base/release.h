@@ -44,6 +44,7 @@ namespace capability {
 inline constexpr Capability kHealthReports(Release::kMk2);  // mk/quorum/health.h
 // As a leader, it sends a witness no log entries from before Secrets were encrypted.
 inline constexpr Capability kWitnesses(Release::kMk2);
+inline constexpr Capability kRsaTokenKeys(Release::kMk3);  // it signs service account tokens with RS256
 
 // Nodes.
 inline constexpr Capability kLocalPathParameters(Release::kMk1SecondBuild);  // nodePath and pathPattern

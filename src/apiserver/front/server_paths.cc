@@ -41,6 +41,7 @@ Result<ServerInfo> server_of(const net::Request& request) {
   ServerInfo out;
   out.id = static_cast<std::uint64_t>(parse_int(api::str(body, "id")).value_or(0));
   out.peer_address = api::str(body, "peerAddress");
+  out.version = api::str(body, "version");
   if (out.id == 0 || out.peer_address.rfind(':') == std::string::npos)
     return Error(Reason::kInvalid, "a server needs an id above 0 and a peerAddress (host:port)");
   return out;
