@@ -13,6 +13,7 @@
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "mk/base/sys_error.h"
+#include "mk/base/unique_fd.h"
 #include "tool.h"
 
 namespace mk::mirror {
