@@ -24,7 +24,7 @@ from pathlib import Path
 import qualify_steps
 from qualify_steps import ROOT, Step
 
-LAST_UNTAGGED_RELEASE = "67bfab3c"
+LAST_UNTAGGED_RELEASE = "abd65d31"
 PASSED, FAILED, TIMED_OUT, CANNOT_RUN, NOT_RUN = "passed", "FAILED", "TIMED OUT", "CANNOT RUN", "not run"
 CLEANUP_SECONDS = 60
 HOST_LOGS = ROOT / "build" / "system-test-logs"  # of failed system tests; the next failure would replace them
