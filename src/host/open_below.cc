@@ -9,6 +9,7 @@
 #include <climits>
 #include <vector>
 
+#include "mk/base/c_string.h"
 #include "mk/base/strings.h"
 
 namespace mk::host {
@@ -40,6 +41,7 @@ class PathWalk {
 
   int go_on_with(std::string_view path) {
     if (path.empty()) return ENOENT;
+    if (has_nul(path)) return EINVAL;
     if (path.size() >= PATH_MAX) return ENAMETOOLONG;
     if (path.front() == '/') {
       if (way_out_ == WayOut::kRefused) return EXDEV;
@@ -99,6 +101,10 @@ UniqueFd walk_below(int folder, const std::string& path, int flags, WayOut way_o
 }
 
 UniqueFd open_below(int folder, const std::string& path, int flags, WayOut way_out) {
+  if (has_nul(path)) {
+    errno = EINVAL;
+    return {};
+  }
   open_how how{};
   how.flags = static_cast<unsigned>(flags | O_CLOEXEC);
   how.resolve = RESOLVE_NO_MAGICLINKS | (way_out == WayOut::kRefused ? RESOLVE_BENEATH : RESOLVE_IN_ROOT);

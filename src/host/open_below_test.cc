@@ -103,3 +103,12 @@ TEST_CASE("open_below: renames elsewhere do not disturb a path with ..") {
     if (!open_below(volume.fd.get(), "a/b/l", O_PATH, WayOut::kTurnsBack)) ++failed;
   CHECK(failed == 0);
 }
+
+TEST_CASE("a path with a NUL byte opens nothing") {
+  using namespace std::string_literals;
+  const Volume volume;
+  for (const auto open : {open_below, walk_below})
+    for (const WayOut way_out : {WayOut::kRefused, WayOut::kTurnsBack})
+      for (const std::string& path : {"..\0/outside/f"s, "f\0more"s})
+        CHECK(volume.told(open(volume.fd.get(), path, O_PATH, way_out)) == std::strerror(EINVAL));
+}

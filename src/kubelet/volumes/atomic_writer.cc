@@ -12,6 +12,7 @@
 #include <set>
 #include <vector>
 
+#include "mk/base/c_string.h"
 #include "mk/base/files.h"
 #include "mk/base/ids.h"
 #include "mk/base/strings.h"
@@ -154,6 +155,7 @@ Result<void> write_one(const VolumeDirectory& directory, const std::string& path
 
 // The limit of the length also bounds the depth to which the functions of this file recurse.
 Result<std::string> clean_volume_path(const std::string& path) {
+  if (has_nul(path)) return Error(Reason::kInvalid, "a path in a volume must not contain a NUL byte");
   std::vector<std::string> names;
   for (const auto name : split(path, '/'))
     if (!name.empty() && name != ".") names.emplace_back(name);

@@ -4,6 +4,7 @@
 #include <fmt/core.h>
 #include <sys/stat.h>
 
+#include "mk/base/c_string.h"
 #include "mk/base/files.h"
 #include "mk/host/fs.h"
 #include "volumes/volume.h"
@@ -11,6 +12,7 @@
 namespace mk::kubelet {
 
 Result<void> prepare_host_path(const std::string& path, const std::string& type) {
+  if (has_nul(path)) return Error(Reason::kInvalid, "a path on the host must not contain a NUL byte");
   struct stat info;
   const bool exists = ::stat(path.c_str(), &info) == 0;
   if (type.empty())

@@ -11,6 +11,7 @@
 #include <set>
 
 #include "mk/api/volume_matching.h"
+#include "mk/base/c_string.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/real_path.h"
@@ -30,7 +31,8 @@ constexpr const char* kLocalPathRecords = "/local-path/";
 std::mutex local_directory_mutex;
 
 bool is_plain_name(std::string_view name) {
-  return !name.empty() && name != "." && name != ".." && name.find('/') == std::string::npos;
+  return !name.empty() && name != "." && name != ".." && name.find('/') == std::string::npos &&
+         !has_nul(name);
 }
 
 Error missing_directory(const std::string& path) {

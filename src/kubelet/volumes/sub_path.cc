@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "mk/base/c_string.h"
 #include "mk/base/strings.h"
 #include "mk/host/open_below.h"
 #include "names/kubelet.h"
@@ -50,6 +51,7 @@ bool set_directory_mode(int parent, const std::string& name, unsigned mode) {
 
 std::string check_sub_path(const std::string& sub_path) {
   if (!sub_path.empty() && sub_path.front() == '/') return "must not be an absolute path";
+  if (has_nul(sub_path)) return "must not contain a NUL byte";
   if (sub_path.find('`') != std::string::npos) return "must not contain backticks";
   for (const auto part : split(sub_path, '/'))
     if (part == "..") return "must not contain '..'";

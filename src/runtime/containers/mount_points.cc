@@ -7,6 +7,7 @@
 #include <climits>
 #include <filesystem>
 
+#include "mk/base/c_string.h"
 #include "mk/base/strings.h"
 #include "mk/host/fs.h"
 #include "mk/host/open_below.h"
@@ -64,6 +65,7 @@ Result<std::string> resolve_in_rootfs(int rootfs, const std::string& path) {
 }  // namespace
 
 Result<void> check_mount_point(std::string_view mount_path, std::string_view source) {
+  if (has_nul(mount_path)) return Error(Reason::kInvalid, "a mount path must not contain a NUL byte");
   std::string path = std::filesystem::path("/./" + std::string(mount_path)).lexically_normal().string();
   if (path.ends_with('/')) path.pop_back();
   const bool inside = path.starts_with("/proc/") || (path == "/proc" && source != "/proc");
