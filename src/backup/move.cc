@@ -157,6 +157,12 @@ rt::Task<Result<std::string>> begin_move(const Run& run, api::Key claim, std::st
       co_return Error(Reason::kServiceUnavailable, "node " + node + " is not Ready");
     MK_CO_TRY(placed_on(volume, target));
     if (mirrors) MK_CO_TRY(check_can_mirror(target));
+    MK_CO_ASSIGN(const api::Object trusted, co_await with_trusted_base(run, volume, target));
+    if (!mirrors && trusted.annotation(kLocalPathFolder) != volume.annotation(kLocalPathFolder))
+      co_return refuse(
+          fmt::format("has a base directory that is neither the nodePath of its class nor the "
+                      "default-local-storage-path of node {}",
+                      node));
     MK_CO_TRY(co_await replaceable_users(run, volume, from));
   }
   MK_CO_TRY(

@@ -3,11 +3,13 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <filesystem>
 
 #include "mk/api/any_object.h"
 #include "mk/api/mirror.h"
 #include "mk/api/pods.h"
 #include "mk/api/resource.h"
+#include "mk/api/views/storagev1.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 
@@ -45,6 +47,28 @@ Result<api::Object> placed_on(const api::Object& volume, const api::Object& node
   out.metadata().labels()[kLocalPathNode].set(node.name());
   require_hosts(out.spec().node_affinity(), hosts);
   return out.finish();
+}
+
+rt::Task<Result<api::Object>> with_trusted_base(const Run& run, api::Object volume, api::Object node) {
+  const auto base = volume.annotation(kLocalPathFolder), own = node.annotation(kLocalPathFolder);
+  // The base itself is not normalized, because ".." after a link leads elsewhere than its text says.
+  const auto is_base = [base](std::string_view trusted) {
+    return trusted == base ||
+           (std::filesystem::path(trusted) / "").lexically_normal().string() == fmt::format("{}/", base);
+  };
+  if (base.empty() || is_base(own)) co_return volume;
+  if (const std::string name = class_of(volume); !name.empty()) {
+    MK_CO_ASSIGN(const api::Object storage_class, co_await run.find(kClasses, api::Key("", name)));
+    if (storage_class && is_base(api::storagev1::StorageClass(storage_class).parameters()["nodePath"]))
+      co_return volume;
+  }
+  const auto spec = corev1::PersistentVolume(volume).spec();
+  const std::string_view path = spec.local() ? spec.local().path() : spec.host_path().path();
+  api::Draft<corev1::PersistentVolume> out(volume);
+  out.metadata().annotations()[kLocalPathFolder].set(own);
+  (spec.local() ? out.spec().local().path() : out.spec().host_path().path())
+      .set(fmt::format("{}{}", own, path.substr(path.starts_with(base) ? base.size() : 0)));
+  co_return out.finish();
 }
 
 api::Object restored_claim(const Entry& entry, const api::Key& key, const std::string& volume) {

@@ -130,7 +130,9 @@ rt::Task<Result<api::Object>> create_target(const Run& run, Target target) {
     const api::Object changed = bound.finish();
     MK_CO_ASSIGN(target.claim, co_await admin.update(kClaims, changed, "", client::WriteOptions()));
   }
-  MK_CO_ASSIGN(const api::Object placed, placed_on(restored_volume(target.entry, target.claim), node));
+  MK_CO_ASSIGN(const api::Object trusted,
+               co_await with_trusted_base(run, restored_volume(target.entry, target.claim), node));
+  MK_CO_ASSIGN(const api::Object placed, placed_on(trusted, node));
   api::Draft<corev1::PersistentVolume> volume(placed);
   volume.metadata().annotations()[kRestore].set(kRestoreIfMissing);
   volume.metadata().annotations()[kRestoreFrom].set(restore_source(target.entry));
@@ -179,7 +181,8 @@ rt::Task<Result<std::string>> node_for(const Run& run, Entry entry, std::set<std
   if (!is_lost) co_return entry.node;
   MK_CO_ASSIGN(const api::Object node, co_await default_node(run));
   if (volume) {
-    MK_CO_ASSIGN(const api::Object placed, placed_on(volume, node));
+    MK_CO_ASSIGN(const api::Object trusted, co_await with_trusted_base(run, volume, node));
+    MK_CO_ASSIGN(const api::Object placed, placed_on(trusted, node));
     api::Draft<corev1::PersistentVolume> moved(placed);
     moved.metadata().annotations()[kMoveFrom].set(
         entry.node);  // a machine of that name then mounts no substitute

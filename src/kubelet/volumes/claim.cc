@@ -51,6 +51,11 @@ rt::Task<SetUp> sync_claim(PodSite& site, Volume& volume, VolumeSource source) {
       source.persistent.annotation(kMoveFrom) == node && data_node(source.persistent) != node)
     co_return Error(Reason::kConflict,
                     fmt::format("persistent volume \"{}\" has moved to another node", bound));
+  // Its node has chosen the path and the host name in its affinity, so neither counts on another machine.
+  if (const auto owner = source.persistent.label(kLocalPathNode);
+      !owner.empty() && owner != site.context.options.node_name)
+    co_return Error(Reason::kConflict,
+                    fmt::format("persistent volume \"{}\" belongs to node {}", bound, owner));
   volume.persistent = bound;
   volume.group = parse_int(source.persistent.annotation("pv.beta.kubernetes.io/gid"));
   if (volume.group && (*volume.group < 0 || *volume.group > INT32_MAX)) volume.group.reset();
