@@ -19,7 +19,8 @@ constexpr std::pair<const char*, std::string Entry::*> kEntryTexts[] = {
     {"node", &Entry::node},         {"repository", &Entry::repository},
     {"snapshot", &Entry::snapshot}, {"base", &Entry::base},
     {"time", &Entry::time},         {"inconsistency", &Entry::inconsistency},
-    {"error", &Entry::error},       {"fingerprint", &Entry::fingerprint}};
+    {"error", &Entry::error},       {"fingerprint", &Entry::fingerprint},
+    {"skipped", &Entry::skipped}};
 constexpr std::pair<const char*, std::int64_t Entry::*> kEntryNumbers[] = {
     {"bytes", &Entry::bytes}, {"addedBytes", &Entry::added}, {"pausedMilliseconds", &Entry::paused_ms}};
 constexpr std::pair<const char*, api::Json Entry::*> kEntryObjects[] = {
@@ -49,6 +50,7 @@ api::Json Entry::to_json() const {
   for (const auto& [key, member] : kEntryObjects)
     if (!(this->*member).is_null()) out[key] = this->*member;
   if (is_sparse) out["sparse"] = true;
+  if (is_from_server) out["fromServer"] = true;
   return out;
 }
 
@@ -59,6 +61,7 @@ Result<Entry> Entry::from_json(const api::Json& json) {
   for (const auto& [key, member] : kEntryObjects)
     if (const api::Json* object = api::find(json, key)) out.*member = *object;
   out.is_sparse = api::flag(json, "sparse");
+  out.is_from_server = api::flag(json, "fromServer");
   if (!is_data_repository(out.repository) || (!out.snapshot.empty() && !restic::is_snapshot_id(out.snapshot)))
     return Error(Reason::kInvalid, "an entry of the backup has no valid repository or snapshot");
   return out;

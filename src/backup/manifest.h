@@ -19,6 +19,8 @@ struct Entry {
   std::string inconsistency = {}, error = {}, fingerprint = {};
   std::int64_t bytes = 0, added = 0, paused_ms = 0;
   bool is_sparse = false;
+  bool is_from_server = false;                      // only of images
+  std::string skipped = {};                         // why a restore has left it out on purpose
   api::Json volume_object = {}, claim_object = {};  // the claim's is null if the volume was not bound
 
   std::string subject() const;  // "volume claim shop/db", or "images of node till"

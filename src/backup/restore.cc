@@ -11,6 +11,7 @@
 #include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
 #include "mk/base/ids.h"
+#include "mk/base/log.h"
 #include "placement.h"
 #include "save.h"
 
@@ -44,6 +45,24 @@ Result<void> set_pending_images(const Run& run, Entry images) {
   images.error.clear();  // it is that of a later backup
   if (!images.snapshot.empty()) out.push_back(images.to_json());
   return write_file(pending_images_path(run), api::to_json(api::Json(std::move(out))), 0600);
+}
+
+// A backup has an image's names and unpacked layers as its node has stored them, so no digest can verify
+// them.
+constexpr const char* kImagesStayOnNode =
+    "its Node is deleted, and only images that are known to be a server's go to another node; import them "
+    "again with `mk images import`";
+
+rt::Task<Result<Entry>> mark_images(const Run& run, Entry images) {
+  MK_CO_ASSIGN(const api::Object node, co_await run.find(api::resources::kNodes, api::Key("", images.node)));
+  // The backups of v1.37.3+mk.3 do not record the role, but the restored store has it.
+  if (const Entry present = node ? images_of(node) : Entry(); present.repository == images.repository)
+    images.is_from_server = images.is_from_server || present.is_from_server;
+  if (node || images.is_from_server)
+    MK_CO_TRY(set_pending_images(run, images));
+  else
+    images.skipped = kImagesStayOnNode;
+  co_return images;
 }
 
 bool is_requested(const Entry& entry, const RestoreRequest& request) {
@@ -197,6 +216,10 @@ rt::Task<Result<void>> restore_entry(const Run& run, Destination destination, En
   if (!entry.error.empty()) co_return Error(Reason::kInvalid, entry.error);
   run.show(entry.subject());
   MK_CO_ASSIGN(std::string node, co_await node_for(run, entry, gone));
+  if (entry.volume.empty() && node != entry.node && !entry.is_from_server) {
+    Log("node").warn("the images of a node are not restored", "node", entry.node, "why", kImagesStayOnNode);
+    co_return set_pending_images(run, Entry{.node = entry.node});
+  }
   for (int attempt = 0; attempt < kStopAttempts; ++attempt) {
     restic::Outcome outcome{entry.volume};
     if (!entry.snapshot.empty())
@@ -253,8 +276,12 @@ rt::Task<Result<std::vector<Entry>>> mark_missing(const Run& run, Manifest manif
   std::map<std::string, Entry, std::less<>> by_uid;
   for (const Entry& entry : manifest.entries) {
     if (entry.snapshot.empty()) continue;
-    if (entry.volume.empty()) MK_CO_TRY(set_pending_images(run, entry));
-    entry.volume.empty() ? out.push_back(entry) : (void)by_uid.emplace(entry.uid, entry);
+    if (entry.volume.empty()) {
+      MK_CO_ASSIGN(Entry images, co_await mark_images(run, entry));
+      out.push_back(std::move(images));
+    } else {
+      by_uid.emplace(entry.uid, entry);
+    }
   }
   MK_CO_ASSIGN(const auto volumes, co_await run.list(kVolumes));
   for (const api::Object& volume : volumes) {

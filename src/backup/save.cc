@@ -71,11 +71,8 @@ rt::Task<Result<Selection>> select_entries(const Run& run) {
   Selection out;
   MK_CO_ASSIGN(const auto nodes, co_await run.list(api::resources::kNodes));
   for (const api::Object& node : nodes) {
-    // The uid keeps a later machine of this name from reading the images of this one.
-    const std::string name(node.name());
-    out.by_node[name].push_back(out.manifest.entries.size());
-    out.manifest.entries.push_back(
-        {.node = name, .repository = fmt::format("images/{}_{}", name.substr(0, 200), node.uid())});
+    out.by_node[std::string(node.name())].push_back(out.manifest.entries.size());
+    out.manifest.entries.push_back(images_of(node));
   }
   MK_CO_ASSIGN(const auto volumes, co_await run.list(kVolumes));
   for (const api::Object& volume : volumes) MK_CO_TRY(co_await select_volume(run, volume, out));
@@ -146,6 +143,14 @@ rt::Task<Result<void>> save_cluster(const Run& run, std::string directory) {
 }
 
 }  // namespace
+
+// The uid keeps a later machine of this name from reading the images of this one. An agent cannot give itself
+// the label.
+Entry images_of(const api::Object& node) {
+  return {.node = std::string(node.name()),
+          .repository = fmt::format("images/{}_{}", node.name().substr(0, 200), node.uid()),
+          .is_from_server = node.find_label("node-role.kubernetes.io/control-plane").has_value()};
+}
 
 Entry entry_of(const api::Object& volume) {
   const auto claim = corev1::PersistentVolume(volume).spec().claim_ref();

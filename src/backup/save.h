@@ -16,5 +16,6 @@ rt::Task<Result<Manifest>> save_backup(const Run& run, Catalog catalog, std::opt
 
 // The entry of a volume before it is saved.
 Entry entry_of(const api::Object& volume);
+Entry images_of(const api::Object& node);
 
 }  // namespace mk::backup

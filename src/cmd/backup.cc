@@ -97,6 +97,10 @@ int print_entries(const Result<api::Json>& result, const char* done, bool is_jso
       fmt::print("NOT {}: {}: {}\n", done, subject, text("error"));
       continue;
     }
+    if (!text("skipped").empty()) {
+      fmt::print("skipped {}: {}\n", subject, text("skipped"));
+      continue;
+    }
     const std::int64_t paused = api::num(entry, "pausedMilliseconds");
     fmt::print("{} {}", done, subject);
     if (api::num(*result, "number") > 0)

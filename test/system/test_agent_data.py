@@ -46,6 +46,20 @@ class AgentData(BackupCase):
         for claim in ("far", "copy"):
             self.assertEqual((self.path(cluster, claim) / "file").read_text(), "rows")
 
+    def test_the_images_of_a_lost_agent_are_not_restored_on_the_server(self):
+        cluster = self.machine({"backup-destination": self.directory(), "backup-schedule-cron": ""}).start()
+        cluster.wait_ready(cluster.host.name)
+        agent = self.agent(cluster)
+        self.assertTrue(self.back_up(cluster)[agent.host.name]["snapshot"])
+        before, restore = shell(cluster, "mk images list").stdout, "mk backup restore --node " + agent.host.name
+        agent.process.stop()
+        self.assertIn("NOT restored", self.refusal(cluster, restore))  # this restore waits for the node
+        self.lose(cluster, agent)
+
+        self.assertIn("skipped the images of node " + agent.host.name, shell(cluster, restore).stdout)
+        self.assertEqual(shell(cluster, "mk images list").stdout, before)
+        self.assertFalse(os.listdir(cluster.data + "/agent/layers"))
+
     def lose(self, cluster, agent):
         agent.process.stop()
         cluster.api.delete("/api/v1/nodes/" + agent.host.name)
