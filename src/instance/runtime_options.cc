@@ -1,6 +1,7 @@
 #include "mk/instance/runtime_options.h"
 
 #include "mk/base/real_path.h"
+#include "mk/pki/sha256.h"
 #include "mk/podnetwork/pod_network.h"
 
 namespace mk::instance {
@@ -33,6 +34,11 @@ runtime::NodeRuntimeOptions runtime_options(const Options& options, const std::s
   runtime::NodeRuntimeOptions out;
   out.data_dir = options.paths().agent();
   out.run_dir = run_dir(options);
+  if (!is_default(options)) {
+    pki::Sha256 hash;
+    hash.update(options.data_dir);
+    out.memory_dir = "/run/mk/agent-" + hash.hex().substr(0, 16);
+  }
   out.root_cgroup = options.root_cgroup;
   out.registries_yaml = options.private_registry;
   out.disable_default_registry_endpoint = options.disable_default_registry_endpoint;

@@ -104,7 +104,7 @@ class Leaks(unittest.TestCase):
             "cgroups": sorted(set(line for top in tops for line in run(f"find {top} -type d 2>/dev/null || true"))),
             "rules": sorted(line for line in run("iptables-save") if "HOSTPORT" in line),
             "addresses": leases,
-            "folders": sorted(run(f"find {agent}/pods {agent}/containers {agent}/run/pods {agent}/run/runc "
+            "folders": sorted(run(f"find {agent}/pods {agent}/containers {agent}/run/pods {agent}/run/runc/ /run/mk/agent-*/pods "
                                   f"{agent}/log/pods {data}/storage -mindepth 1 -maxdepth 1 2>/dev/null || true")),
         }
 

@@ -34,7 +34,8 @@ class RuntimeChoice(fixture.PodsOnSharedCluster):
         """Returns the runtime that created its container, by the name of the runtime's state file."""
         started = self.start(pod(name, ENDS_WHEN_TOLD, resources={"requests": {"cpu": "10m"}}))
         container = started["status"]["containerStatuses"][0]["containerID"].split("://")[1]
-        return "runc" if os.path.exists(f"{self.cluster.data}/agent/run/runc/{container}/state.json") else "crun"
+        state = self.cluster.host.run("ls", f"{self.cluster.data}/agent/run/runc/{container}").stdout
+        return "runc" if "state.json" in state else "crun"
 
     def restart(self):
         self.cluster.stop()

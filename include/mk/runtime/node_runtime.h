@@ -17,6 +17,7 @@ namespace mk::runtime {
 struct NodeRuntimeOptions {
   std::string data_dir;     // "/var/lib/mk/agent": images, overlay, pods
   std::string run_dir;      // "/run/mk/agent" or below data_dir: sockets, namespaces, runc state
+  std::string memory_dir;   // on a tmpfs, for the pods' state if run_dir is on a disk; otherwise ""
   std::string root_cgroup;  // --root-cgroup: "" or "mk-a": every cgroup of this node lives below it
   std::string registries_yaml = "/etc/mk/registries.yaml";  // k3s' format; need not exist
   bool disable_default_registry_endpoint = false;

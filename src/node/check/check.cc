@@ -85,7 +85,8 @@ class Check : public instance::OneOff {
     instance::Options apart = options_;
     apart.data_dir += "/check";
     apart.root_cgroup += apart.root_cgroup.empty() ? "mk-check" : "/mk-check";
-    const auto settings = instance::runtime_options(apart, "check");
+    auto settings = instance::runtime_options(apart, "check");
+    settings.memory_dir.clear();  // the trial container does not use it
     Findings out = co_await run_container(settings);
     if (auto removed = runtime::remove_leftovers(settings); !removed.ok()) note("leftovers", removed.error());
     if (auto removed = remove_tree(had_folder ? apart.data_dir : options_.data_dir); !removed.ok())

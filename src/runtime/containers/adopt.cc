@@ -1,3 +1,4 @@
+#include "containers/run_directory.h"
 #include "containers/runtime.h"
 #include "images/rootfs.h"
 #include "mk/base/files.h"
@@ -14,26 +15,6 @@ namespace {
 constexpr Log kLog("kubelet");
 constexpr int kExitUnknown = 137;  // killed, as far as anybody can tell
 
-struct FolderWork {
-  std::string run_dir, data_dir;
-
-  // A reboot has ended everything, but on some systems /run keeps its files.
-  Result<void> operator()() const {
-    MK_TRY(make_dirs(run_dir, 0700));
-    MK_ASSIGN(const std::string boot, read_file("/proc/sys/kernel/random/boot_id"));
-    const auto last = read_file(run_dir + "/boot_id");
-    if (!last.ok() || *last != boot) {
-      MK_TRY(remove_tree(run_dir + "/pods"));
-      MK_TRY(remove_tree(run_dir + "/runc"));
-      MK_TRY(remove_tree(data_dir + "/containers"));
-      MK_TRY(write_file(run_dir + "/boot_id", boot));
-    }
-    MK_TRY(make_dirs(run_dir + "/pods", 0700));
-    MK_TRY(make_dirs(run_dir + "/runc", 0700));
-    return make_dirs(data_dir + "/containers", 0700);
-  }
-};
-
 // A supervisor of any version is adopted, because rejecting it would kill a running pod.
 void report_protocol_version(const std::string& sandbox, const PodLink::Answer& listed) {
   const std::int64_t version =
@@ -47,9 +28,8 @@ void report_protocol_version(const std::string& sandbox, const PodLink::Answer& 
 
 rt::Task<Result<void>> RuncRuntime::start() {
   if (settings_.load_modules) co_await pool_.run(load_kernel_modules);
-  FolderWork folders{settings_.options.run_dir, settings_.options.data_dir};
-  auto prepared = co_await pool_.run(std::move(folders));
-  if (!prepared.ok()) co_return prepared;
+  auto prepare = [directory = RunDirectory(settings_.options)] { return directory.prepare(); };
+  MK_CO_ASSIGN(const auto runtime_state, co_await pool_.run(std::move(prepare)));
   // Not from the run directory if it can be helped: many systems mount /run noexec.
   const auto& options = settings_.options;
   std::vector<std::string> programs = settings_.program_dirs;
@@ -57,6 +37,12 @@ rt::Task<Result<void>> RuncRuntime::start() {
   MK_CO_ASSIGN(supervisor_, place_supervisor(programs));
   for (const auto& name : names_in(settings_.options.run_dir + "/pods"))
     co_await adopt(settings_.options.run_dir + "/pods/" + name);
+  // A container that has not started waits at a FIFO, which a copy cannot replace. The kubelet creates
+  // another.
+  if (runtime_state == RunDirectory::RuntimeState::kMoved)
+    for (const auto& pod : co_await snapshot())
+      for (const auto& container : pod.containers)
+        if (container.state == ContainerState::kCreated) MK_CO_TRY(co_await remove_container(container.id));
   sweep_rootfs();
   std::vector<std::string> ids;
   for (const auto& [id, sandbox] : sandboxes_) ids.push_back(id);
@@ -78,7 +64,8 @@ rt::Task<> RuncRuntime::adopt(std::string folder) {
   auto loaded = load_sandbox(folder);
   if (!loaded.ok()) {  // made so far only that nothing can be running in it
     unmount(folder + "/shm");
-    if (auto removed = remove_tree(folder); !removed.ok())
+    if (auto removed = RunDirectory(settings_.options).remove_pod(folder.substr(folder.rfind('/') + 1));
+        !removed.ok())
       kLog.warn("cannot delete", "path", folder, "error", removed.error().message());
     co_return;
   }

@@ -188,7 +188,7 @@ rt::Task<Result<std::unique_ptr<ExecSession>>> RuncRuntime::exec(std::string id,
   const std::string name = "e" + std::to_string(::getpid()) + "-" + std::to_string(next_exec_++);
   MK_CO_ASSIGN(const std::string config_text, read_file(container_folder(*sandbox, id) + "/config.json"));
   MK_CO_ASSIGN(const api::Json config, api::parse_json(config_text));
-  const std::string process = folder + "/" + name + ".json";
+  const std::string process = container_folder(*sandbox, id) + "/" + name + ".json";
   MK_CO_TRY(replace_file(process, api::to_json(build_exec_process(config, options.argv, options.tty))));
   ConsoleSocket console;
   if (options.tty) MK_CO_TRY(console.open(folder, name + ".tty"));

@@ -16,6 +16,10 @@ Result<void> remove_leftovers(const NodeRuntimeOptions& options) {
   MK_TRY(remove_shared_mount(data_dir));
   MK_TRY(remove_tree(options.data_dir + "/pods"));
   MK_TRY(remove_tree(options.run_dir));
+  if (!options.memory_dir.empty()) {
+    MK_TRY(kernel_mounter().unmount_below(options.memory_dir));
+    MK_TRY(remove_tree(options.memory_dir));
+  }
   MK_ASSIGN(const Cgroups cgroups, Cgroups::detect(options.root_cgroup));
   cgroups.remove_node();
   return ok();

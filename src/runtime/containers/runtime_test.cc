@@ -275,6 +275,36 @@ TEST_CASE("a restarted agent finds its pods", "[root]") {
   CHECK(run(node.loop, node.runtime->pod(pod.pod_uid))->containers.size() == 2);
 }
 
+TEST_CASE("the state of a running pod moves from the disk to the memory directory", "[root]") {
+  if (skip_without_runtime()) return;
+  TestNode node;
+  const auto pod = node.sandbox({});
+  const auto runs = node.start(pod.id, node.config("runs", sh("sleep 1000")));
+  const auto waits = node.create(pod.id, node.config("waits", sh("true")));
+  const std::string disk = node.dir + "/run/pods/" + pod.id, memory = node.dir + "/memory/pods/" + pod.id;
+  REQUIRE(write_file(disk + "/e1-1.json", "an environment").ok());
+  SECTION("at the first attempt") {}
+  SECTION("after a crash during the copy") {
+    REQUIRE(make_dirs(memory + "/containers/" + runs).ok());
+  }
+  SECTION("after a crash before the link") {
+    REQUIRE(make_dirs(memory).ok());
+    REQUIRE(::rename((disk + "/containers").c_str(), (memory + "/containers").c_str()) == 0);
+    REQUIRE(make_dirs(disk + "/containers.copied").ok());
+  }
+  node.options.memory_dir = node.dir + "/memory";
+  node.make_runtime();
+  CHECK(node.status(runs).state == ContainerState::kRunning);
+  CHECK(node.status(waits).id.empty());
+  CHECK(run(node.loop, node.runtime->exec_sync(runs, {"/bin/true"}, 5s))->exit_code == 0);
+  CHECK(node.script(pod.id, node.config("waits", sh("exit 3"))).exit_code == 3);
+  const auto on_disk = rt::run_process_blocking(
+      rt::Command({"find", node.dir + "/run", "-name", "*.json", "-o", "-name", "*.copied"}));
+  CHECK(on_disk->out == disk + "/sandbox.json\n");
+  REQUIRE(run(node.loop, node.runtime->remove_sandbox(pod.id)).ok());
+  CHECK_FALSE((file_exists(disk) || file_exists(memory)));
+}
+
 TEST_CASE("a pod whose supervisor dies is ended", "[root]") {
   if (skip_without_runtime()) return;
   TestNode node;

@@ -1,5 +1,6 @@
 #include <fcntl.h>
 
+#include "containers/run_directory.h"
 #include "containers/runtime.h"
 #include "images/rootfs.h"
 #include "mk/base/files.h"
@@ -110,7 +111,7 @@ rt::Task<Result<void>> RuncRuntime::make_sandbox(Sandbox sandbox) {
                    sandbox->runtime,    options.run_dir + "/runc", settings_.log_size,
                    settings_.log_files, settings_.cgroups,         runtime_environment()};
   // The record first: whatever is made from here on is found again after a crash.
-  MK_CO_TRY(make_dirs(sandbox->folder, 0700));
+  MK_CO_TRY(RunDirectory(options).create_pod(sandbox->status.id));
   MK_CO_TRY(save(*sandbox));
   auto made = co_await pool_.run(std::move(work));
   if (!made.ok()) co_return made;
@@ -211,11 +212,11 @@ rt::Task<Result<void>> RuncRuntime::remove_sandbox(std::string sandbox_id) {
   bool shared = false;  // the pod's next sandbox uses the same groups
   for (const auto& [id, other] : sandboxes_)
     shared |= other != sandbox && other->config.cgroup_parent == sandbox->config.cgroup_parent;
-  auto work = [cgroups = settings_.cgroups, parent = sandbox->config.cgroup_parent, folder = sandbox->folder,
-               shared]() -> Result<void> {
+  auto work = [cgroups = settings_.cgroups, parent = sandbox->config.cgroup_parent,
+               directory = RunDirectory(settings_.options), sandbox_id, shared]() -> Result<void> {
     if (!shared) cgroups.kill_all(cgroups.path(parent));
     if (!shared) MK_TRY(cgroups.remove_pod(parent));
-    return remove_tree(folder);
+    return directory.remove_pod(sandbox_id);
   };
   auto removed = co_await pool_.run(std::move(work));
   if (!removed.ok()) co_return removed;

@@ -35,6 +35,7 @@ RuncRuntime::Settings below(RuncRuntime::Settings settings) {
   settings.program_dirs = {settings.options.data_dir + "/bin", settings.options.run_dir + "/bin"};
   settings.options.data_dir += "/trial";
   settings.options.run_dir += "/trial";
+  settings.options.memory_dir.clear();  // the trial container has no Secrets
   settings.load_modules = false;
   // A default runtime that is missing must not make the node NotReady, which would evict its running pods.
   settings.options.default_handler.clear();
