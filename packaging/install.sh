@@ -521,6 +521,7 @@ if [ -x $BIN ]; then
   eval "set -- \$(cat $WORDS 2> /dev/null || echo server)"
   shift
   (set -a; [ ! -e $VARIABLES ] || . $VARIABLES; exec $BIN cleanup "\$@")
+  [ \$? != 3 ] || exit 1  # an mk runs outside the service
 fi
 [ ! -x $EXEMPT ] || $EXEMPT remove
 rm -f $UNIT $SHUTDOWN_UNIT $INIT $LOGROTATE $WORDS $VARIABLES

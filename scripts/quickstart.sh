@@ -8,6 +8,7 @@
 # The default, also called --fast, is the build without optimization that scripts/test.sh uses.
 # Each may be run again without harm. What it keeps: build/, the cluster's state in /var/lib/mk, the kubeconfig
 # and registries.yaml in /etc/mk. Nothing is built with MK=/path/to/mk, nor with INSTALL_MK_URL=URL of a release.
+# Beside an mk or k3s that it did not start, the script refuses to run.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/install_packages.sh
@@ -204,7 +205,24 @@ down() {
   step "all is gone; the cluster's state stays in /var/lib/mk (rm -r /var/lib/mk /etc/mk/mk.yaml for a fresh start)"
 }
 
+# The script would apply the guestbook to that cluster, and --down would kill its pods.
+refuse_other_cluster() {
+  local process words own
+  own=$(cat "$STATE/mk.pid" 2> /dev/null || true)
+  for process in /proc/[0-9]*; do
+    if [ "${process#/proc/}" = "$own" ] || [ ! "$process/ns/net" -ef /proc/self/ns/net ]; then continue; fi
+    mapfile -d '' -n 2 words 2> /dev/null < "$process/cmdline" || continue
+    [[ ${words[*]} =~ (^|/)((mk|mk-[^/\ ]*|k3s)\ (server|agent))(\ |$) ]] || continue
+    # A child of this script's mk has the same command line until it runs its program.
+    ! grep -qsx "PPid:.$own" "$process/status" || continue
+    fail "${BASH_REMATCH[2]} (process ${process#/proc/}) runs here, and this script did not start it; nothing was changed"
+  done
+  [ ! -e /etc/mk/service.args ] ||
+    fail "mk is installed here as a service (/etc/mk/service.args), and this script would use its cluster; nothing was changed"
+}
+
 [ "$(id -u)" -eq 0 ] || fail "run this as root: it makes containers and network rules"
+refuse_other_cluster
 case "${1:-}" in
   "" | --fast) up dev "7 to 15" ;;
   --optimized) up release "15 to 30" ;;

@@ -67,6 +67,7 @@ int run_with_options(const char* command, std::vector<std::string> arguments, Ru
   instance::Options options = flags.options();
   if (run == node::run_server || run == node::run_agent) {
     instance::open_health_notes(options.data_dir);
+    if (!options.disable_agent && !options.witness) instance::note_node_network();
     node::note_start_inputs(flags.config_file());
     if (!options.cluster_reset) node::note_start_method();
     auto checked = check_protections(flags, run == node::run_server);
@@ -82,7 +83,7 @@ int run_with_options(const char* command, std::vector<std::string> arguments, Ru
   if (run == node::stop_pods) progress.emplace("stopping pods");
   const int code = run(std::move(options));
   progress.reset();
-  if (code != 0 && ends_pods)
+  if (code == 1 && ends_pods)
     std::fprintf(stderr, "  (worked on %s; --data-dir names another data directory)\n",
                  flags.options().data_dir.c_str());
   return code;

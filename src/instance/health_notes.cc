@@ -1,4 +1,8 @@
 #include <fcntl.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <optional>
 
 #include "mk/base/files.h"
 #include "mk/base/unique_fd.h"
@@ -11,7 +15,7 @@ namespace {
 
 constexpr const char* kNoteFiles[] = {"/failure",       "/quorum",         "/snapshot",     "/faults",
                                       "/crashes",       "/former-members", "/start-inputs", "/predecessor",
-                                      "/other-cluster", "/problems",       "/start-method"};
+                                      "/other-cluster", "/problems",       "/start-method", "/node-network"};
 
 std::string g_notes_directory;
 
@@ -19,6 +23,21 @@ std::string notes_directory(const std::string& data_dir) {
   pki::Sha256 hash;
   hash.update(data_dir);
   return runtime_directory() + "/health-" + hash.hex().substr(0, 16);
+}
+
+// Empty if no mk has used the directory since the boot.
+std::optional<bool> are_notes_locked(const std::string& directory) {
+  const UniqueFd file(::open((directory + "/lock").c_str(), O_RDONLY | O_CLOEXEC));
+  struct flock lock {};
+  lock.l_type = F_RDLCK;
+  if (::fcntl(file.get(), F_OFD_GETLK, &lock) != 0) return std::nullopt;
+  return lock.l_type != F_UNLCK;
+}
+
+std::string own_network_namespace() {
+  struct stat info {};
+  ::stat("/proc/self/ns/net", &info);
+  return std::to_string(info.st_ino);
 }
 
 }  // namespace
@@ -32,8 +51,8 @@ void open_health_notes(const std::string& data_dir) {
   if (::fcntl(file.get(), F_OFD_SETLK, &lock) != 0) return;
   file.release();  // the lock ends with the process
   g_notes_directory = directory;
-  for (const auto note :
-       {HealthNote::kQuorum, HealthNote::kFormerMembers, HealthNote::kPredecessor, HealthNote::kOtherCluster})
+  for (const auto note : {HealthNote::kQuorum, HealthNote::kFormerMembers, HealthNote::kPredecessor,
+                          HealthNote::kOtherCluster, HealthNote::kNodeNetwork})
     set_health_note(note, "");
 }
 
@@ -61,10 +80,20 @@ void clear_health_note(const std::string& data_dir, HealthNote note) {
 }
 
 bool has_mk_exited(const std::string& data_dir) {
-  const UniqueFd file(::open((notes_directory(data_dir) + "/lock").c_str(), O_RDONLY | O_CLOEXEC));
-  struct flock lock {};
-  lock.l_type = F_RDLCK;
-  return ::fcntl(file.get(), F_OFD_GETLK, &lock) == 0 && lock.l_type == F_UNLCK;
+  return !are_notes_locked(notes_directory(data_dir)).value_or(true);
+}
+
+void note_node_network() {
+  set_health_note(HealthNote::kNodeNetwork, own_network_namespace());
+}
+
+bool is_node_in_use(const std::string& data_dir) {
+  return std::ranges::any_of(names_in(runtime_directory()), [&data_dir](const std::string& name) {
+    const std::string directory = runtime_directory() + "/" + name;
+    if (!are_notes_locked(directory).value_or(false)) return false;
+    const auto network = read_file(directory + kNoteFiles[static_cast<int>(HealthNote::kNodeNetwork)]);
+    return directory == notes_directory(data_dir) || network.value_or("") == own_network_namespace();
+  });
 }
 
 }  // namespace mk::instance

@@ -1,5 +1,6 @@
 #include "kernel_settings.h"
 #include "mk/client/https_client.h"
+#include "mk/instance/health_notes.h"
 #include "mk/instance/host.h"
 #include "mk/instance/one_off.h"
 #include "mk/instance/options.h"
@@ -85,6 +86,11 @@ class CleanUp : public instance::OneOff {
 }  // namespace
 
 int clean_up(instance::Options options) {
+  if (instance::is_node_in_use(options.data_dir)) {
+    constexpr int kStillRunning = 3;  // mk-uninstall.sh stops at this exit code
+    std::fputs("mk cleanup: mk is running on this machine, so nothing was changed; stop it first\n", stderr);
+    return kStillRunning;
+  }
   return instance::run_one_off<CleanUp>(std::move(options));
 }
 

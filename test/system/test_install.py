@@ -366,6 +366,12 @@ class Package(Release):
             self.assertEqual(self.inside("cat /disk/file"), "kept\n")
         self.assertEqual(self.inside(f"umount {volume} && dpkg -P mk > /dev/null && [ ! -e /var/lib/mk ] && ls /disk"), "file\n")
 
+    def test_nothing_is_uninstalled_beside_a_running_mk(self):
+        self.install()
+        self.host.run("sh", "-c", f"cp -r {self.root}/. /mnt/root/")
+        self.inside("mkdir -p /var/lib/mk/server; printf '#!/bin/sh\\nexit 3\\n' > /usr/local/bin/mk")
+        self.inside("! /usr/local/bin/mk-uninstall.sh --purge && ls /usr/local/bin/mk /var/lib/mk/server")
+
     def test_a_purge_deletes_only_the_files_of_mk_in_another_data_directory(self):
         self.install(MK_DATA_DIR="/my disk")
         self.host.run("sh", "-c", f"cp -r {self.root}/. /mnt/root/")

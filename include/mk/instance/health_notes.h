@@ -17,7 +17,8 @@ enum class HealthNote {
   kPredecessor,
   kOtherCluster,
   kProblems,
-  kStartMethod
+  kStartMethod,
+  kNodeNetwork
 };
 
 // Call this before threads start. Without it, without root, or beside another mk with this data directory,
@@ -30,5 +31,10 @@ std::string own_health_notes();  // their directory, or "" if the process writes
 std::string read_health_note(const std::string& data_dir, HealthNote note);
 void clear_health_note(const std::string& data_dir, HealthNote note);
 bool has_mk_exited(const std::string& data_dir);  // it has run since the boot, and does not run now
+
+// Records that this process is a node in its network namespace.
+void note_node_network();
+// Whether an mk runs with this data directory, or as a node whose interfaces and rules the caller shares.
+bool is_node_in_use(const std::string& data_dir);
 
 }  // namespace mk::instance
