@@ -4,6 +4,7 @@ import base64
 import os
 import subprocess
 
+from clock import Clock
 from lab import fixture, programs
 from lab.fixture import OnSharedCluster
 from lab.laboratory import tools_layer
@@ -20,7 +21,14 @@ export HOME=/tmp
 if [ "$action" = delete ]; then exec helm uninstall "$NAME" --namespace "$TARGET_NAMESPACE" --ignore-not-found; fi
 base64 -d "/chart/$NAME.tgz.base64" > /tmp/chart.tgz
 values=$(for each in /config/values-*.yaml; do echo "--values $each"; done)
-exec helm upgrade --install "$NAME" /tmp/chart.tgz --namespace "$TARGET_NAMESPACE" $values "$@"
+failure=1
+if helm status "$NAME" --namespace "$TARGET_NAMESPACE" | grep -q "STATUS: failed"; then
+  case $FAILURE_POLICY in
+    reinstall) helm uninstall "$NAME" --namespace "$TARGET_NAMESPACE" ;;
+    retry) failure=0 ;;
+  esac
+fi
+helm upgrade --install "$NAME" /tmp/chart.tgz --namespace "$TARGET_NAMESPACE" $values "$@" || exit $failure
 """
 PAGE = """
 apiVersion: v1
@@ -77,3 +85,24 @@ class HelmCharts(OnSharedCluster):
         self.assertIsNone(self.page())
         binding = f"/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/helm-{self.namespace}-page"
         self.assertEqual(self.api.request("GET", binding).status, 404)
+
+    def test_a_failed_upgrade_deletes_nothing_and_is_reported_and_repeated(self):
+        charts, page = f"/apis/helm.cattle.io/v1/namespaces/{self.namespace}/helmcharts", f"{self.core}/configmaps/page"
+
+        def failure():
+            conditions = self.api.get(charts + "/page")["status"]["conditions"]
+            return [each["reason"] for each in conditions if (each["type"], each["status"]) == ("Failed", "True")]
+
+        self.api.create(charts, {"apiVersion": "helm.cattle.io/v1", "kind": "HelmChart", "metadata": {"name": "page"}, "spec": {
+            "chartContent": self.packed(), "jobImage": IMAGE, "valuesContent": "title: first",
+            "podSecurityContext": {"runAsUser": 1000}}})
+        job = f"/apis/batch/v1/namespaces/{self.namespace}/jobs/helm-install-page"
+        eventually(lambda: self.api.get(job)["status"]["succeeded"], 60, "the chart installed")
+        self.api.patch("merge", page, {"immutable": True})
+        self.api.patch("merge", charts + "/page", {"spec": {"valuesContent": "title: second"}})
+        self.assertEqual(eventually(failure, 60, "the failure"), ["ReleaseFailed"])
+        self.assertEqual(self.page()["title"], "first")
+        doctor, later = (fixture.lab.mk, "doctor", "--kubeconfig", self.cluster.kubeconfig), Clock(self.cluster.host.folder, 150)
+        eventually(lambda: "ReleaseFailed" in self.cluster.host.run(*doctor, check=False, environment=later.environment()).stdout)
+        self.api.delete(page)
+        eventually(lambda: self.page() == {"title": "second", "size": "1"} and not failure(), 90, "the repeated upgrade")

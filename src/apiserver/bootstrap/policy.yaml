@@ -379,6 +379,7 @@ controllers:
     - {apiGroups: [apiextensions.k8s.io], resources: [customresourcedefinitions], verbs: [create, get]}
     - {apiGroups: [batch], resources: [jobs], verbs: [create, delete, get, list, watch]}
     - {apiGroups: [""], resources: [configmaps, secrets, serviceaccounts], verbs: [create, get, patch]}
+    - {apiGroups: [""], resources: [configmaps, secrets], verbs: [list]}
     - {apiGroups: [rbac.authorization.k8s.io], resources: [clusterrolebindings], verbs: [create, delete, get, patch]}
     - {apiGroups: [rbac.authorization.k8s.io], resources: [clusterroles], resourceNames: [cluster-admin], verbs: [bind]}
     - {apiGroups: ["", events.k8s.io], resources: [events], verbs: [create, patch, update]}

@@ -1,5 +1,7 @@
 #include "helmchart/helm_chart_controller.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstdlib>
 
@@ -7,6 +9,7 @@
 #include "kit/finalizers.h"
 #include "kit/objects.h"
 #include "kit/own_kinds.h"
+#include "mk/api/conditions.h"
 #include "mk/api/schema.h"
 #include "mk/base/strings.h"
 #include "mk/controller/adopted_chart.h"
@@ -24,6 +27,8 @@ constexpr std::string_view kFinalizer = "wrangler.cattle.io/on-helm-chart-remove
 constexpr std::string_view kUnmanaged = "helmcharts.helm.cattle.io/unmanaged";
 constexpr std::string_view kManagedBy = "helmcharts.cattle.io/managed-by";
 constexpr rt::Duration kLookAgain = std::chrono::minutes(1);  // at Secrets that charts take values from
+constexpr rt::Duration kFirstRepeat = std::chrono::seconds(10), kLastRepeat = std::chrono::minutes(10);
+constexpr const char* kReleaseFailed = "ReleaseFailed";
 
 // Other helm-controllers of a cluster mark their charts.
 bool is_ours(const Object& chart) {
@@ -45,6 +50,43 @@ std::map<std::string, std::string> proxies_of_environment() {
 
 bool has_succeeded(const Object& job) {
   return batchv1::Job(job).status().succeeded() > 0;
+}
+
+bool is_installed(std::string_view release_status) {
+  return !release_status.empty() && release_status != "uninstalled";
+}
+
+// The hash does not tell the default failure policy from "reinstall", which is also the default in the Jobs
+// of earlier releases.
+bool is_wanted_job(const Object& job, const Object& wanted) {
+  return job.annotation(kHash) == wanted.annotation(kHash) &&
+         (has_succeeded(job) ||
+          job_variable(job, "FAILURE_POLICY") == job_variable(wanted, "FAILURE_POLICY"));
+}
+
+// The chart's condition Failed if it reports a failed release, or null.
+const Json* release_failure(const Object& chart) {
+  const Json* const failed = api::find_condition(chart.json(), "Failed");
+  return failed != nullptr && api::str(*failed, "reason") == kReleaseFailed ? failed : nullptr;
+}
+
+// A failed release stays reported while the next Job runs.
+Condition failed_condition(const Object& chart, const Object& job) {
+  const auto failed =
+      api::condition_of(batchv1::Job(job).status().conditions(), batchv1::JobConditionType::kFailed);
+  if (holds(failed)) return {"Failed", "True", std::string(failed.reason()), std::string(failed.message())};
+  if (const Json* const earlier = release_failure(chart); earlier != nullptr && !has_succeeded(job))
+    return {"Failed", "True", kReleaseFailed, std::string(api::str(*earlier, "message"))};
+  return {"Failed", "False", "", ""};
+}
+
+// The delay after a Job is as long as the failure had lasted by then, so it doubles without a counter.
+rt::Duration until_repeat(const Object& chart, const Object& job, rt::WallTime now) {
+  const Json* const failure = release_failure(chart);
+  if (failure == nullptr) return kFirstRepeat;
+  const rt::WallTime ended = time_of(batchv1::Job(job).status().completion_time()).value_or(now);
+  const rt::WallTime since = time_of(api::str(*failure, "lastTransitionTime")).value_or(ended);
+  return std::clamp<rt::Duration>(ended - since, kFirstRepeat, kLastRepeat) - (now - ended);
 }
 
 // Records `hash` if the chart is as the migration found it, and ends the adoption otherwise.
@@ -114,7 +156,13 @@ rt::Task<Result<void>> HelmChartController::reconcile(api::Key key) {
   MK_CO_TRY(co_await prepare(std::move(plan)));
   MK_CO_ASSIGN(Object running, co_await run(chart, std::move(job)));
   if (!running) co_return ok();
-  co_return co_await tell(chart, std::move(running));
+  // The image's script exits with 0 after a failed retry.
+  if (has_succeeded(running) && job_variable(running, "FAILURE_POLICY") == "retry") {
+    MK_CO_ASSIGN(const std::string status, co_await release_status(running));
+    if (is_installed(status) && status != "deployed") co_return co_await repeat(chart, running, status);
+  }
+  Condition failed = failed_condition(chart, running);
+  co_return co_await tell(chart, std::move(running), std::move(failed));
 }
 
 rt::Task<Result<std::string>> HelmChartController::followed_secrets(std::string ns,
@@ -153,7 +201,7 @@ rt::Task<Result<Object>> HelmChartController::run(Object chart, Json job) {
   const Object wanted(job);
   const Object there = jobs_.get(wanted.key());
   if (there && there.deleting()) co_return Object();  // its end wakes us
-  if (there && there.annotation(kHash) == wanted.annotation(kHash)) co_return there;
+  if (there && is_wanted_job(there, wanted)) co_return there;
   if (there) {
     MK_CO_TRY(co_await end(there));
     co_return Object();
@@ -174,24 +222,44 @@ rt::Task<Result<Object>> HelmChartController::run(Object chart, Json job) {
 rt::Task<Result<void>> HelmChartController::end(Object job) {
   client::DeleteOptions options;
   options.propagation = "Foreground";  // two of them would work on one release
+  options.uid = job.uid();
   auto gone = co_await client().remove(api::resources::kJobs, job.key(), std::move(options));
   if (!gone.ok() && !gone.error().is(Reason::kNotFound)) co_return std::move(gone).error();
   co_return ok();
 }
 
-rt::Task<Result<void>> HelmChartController::tell(Object chart, Object job) {
-  const auto failed =
-      api::condition_of(batchv1::Job(job).status().conditions(), batchv1::JobConditionType::kFailed);
+rt::Task<Result<std::string>> HelmChartController::release_status(Object job) {
+  const api::Gvr storage = job_variable(job, "HELM_DRIVER") == "configmap" ? api::resources::kConfigMaps
+                                                                           : api::resources::kSecrets;
+  client::ListOptions of_release;
+  of_release.label_selector = "owner=helm,name=" + job_variable(job, "NAME");
+  MK_CO_ASSIGN(const client::ObjectList revisions,
+               co_await client().list(storage, job_variable(job, "TARGET_NAMESPACE"), std::move(of_release)));
+  if (revisions.items.empty()) co_return std::string();
+  const auto number = [](const Object& each) { return parse_int(each.label("version")).value_or(0); };
+  co_return std::string(std::ranges::max_element(revisions.items, {}, number)->label("status"));
+}
+
+rt::Task<Result<void>> HelmChartController::repeat(Object chart, Object job, std::string status) {
+  const rt::Duration delay = until_repeat(chart, job, clock().now());
+  if (delay <= rt::Duration::zero()) co_return co_await end(job);
+  enqueue_after(chart.key(), delay);
+  Condition failed(
+      "Failed", "True", kReleaseFailed,
+      fmt::format(
+          "Helm has left the release in the state {}, and will run again; the log of Job {} has the cause",
+          status, job.key().str()));
+  if (release_failure(chart) == nullptr) event(chart, "Warning", kReleaseFailed, failed.message);
+  co_return co_await tell(std::move(chart), std::move(job), std::move(failed));
+}
+
+rt::Task<Result<void>> HelmChartController::tell(Object chart, Object job, Condition failed) {
   const std::string name(job.name());
   Object changed = chart.with([&name](Json& json) { api::set(json, "status.jobName", api::text(name)); });
   changed = with_condition(
       changed, {"JobCreated", "True", "Job created", "Applying HelmChart using Job " + job.key().str()},
       clock().now());
-  changed = with_condition(
-      changed,
-      holds(failed) ? Condition("Failed", "True", std::string(failed.reason()), std::string(failed.message()))
-                    : Condition("Failed", "False", "", ""),
-      clock().now());
+  changed = with_condition(changed, failed, clock().now());
   co_return co_await write_status(kCharts, std::move(chart), std::move(changed));
 }
 
@@ -209,7 +277,12 @@ rt::Task<Result<void>> HelmChartController::uninstall(Object chart) {
   // A namespace that goes takes the release with it, and lets nobody run a Job.
   const bool all_goes = !removal.ok() && namespace_terminating(removal.error());
   if (!removal.ok() && !all_goes) co_return std::move(removal).error();
-  if (!all_goes && (!*removal || !has_succeeded(*removal))) co_return ok();
+  if (!all_goes) {
+    if (!*removal || !has_succeeded(*removal)) co_return ok();
+    // The image's script exits with 0 after a failed removal.
+    MK_CO_ASSIGN(const std::string status, co_await release_status(*removal));
+    if (is_installed(status)) co_return co_await repeat(chart, *removal, status);
+  }
   auto unbound =
       co_await client().remove(api::resources::kClusterRoleBindings, binding, client::DeleteOptions());
   if (!unbound.ok() && !unbound.error().is(Reason::kNotFound)) co_return std::move(unbound).error();

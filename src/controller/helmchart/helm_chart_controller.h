@@ -1,6 +1,7 @@
 #pragma once
 
 #include "helmchart/plan.h"
+#include "kit/conditions.h"
 #include "kit/controller.h"
 
 namespace mk::controller {
@@ -24,7 +25,11 @@ class HelmChartController : public Controller {
   // The Job as it is; no object while an earlier one is on its way out.
   rt::Task<Result<api::Object>> run(api::Object chart, api::Json job);
   rt::Task<Result<void>> end(api::Object job);
-  rt::Task<Result<void>> tell(api::Object chart, api::Object job);
+  // The status of the newest revision of the Job's release, such as "deployed"; "" if there is none.
+  rt::Task<Result<std::string>> release_status(api::Object job);
+  // Reports a Job that has succeeded although Helm has failed, and replaces it after a delay.
+  rt::Task<Result<void>> repeat(api::Object chart, api::Object job, std::string status);
+  rt::Task<Result<void>> tell(api::Object chart, api::Object job, Condition failed);
 
   client::Informer charts_, configs_;
   client::Informer& jobs_;

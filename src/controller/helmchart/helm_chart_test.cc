@@ -1,6 +1,7 @@
 #include "helmchart/definitions.h"
 #include "helmchart/helm_chart_controller.h"
 #include "kit/test_world.h"
+#include "mk/api/conditions.h"
 
 using namespace mk;
 using namespace mk::controller;
@@ -77,6 +78,34 @@ struct Alone {
   }
 };
 
+// The chart "shop", for whose Jobs and release the test stands in.
+struct Shop : Alone {
+  const api::Key key{"kube-system", "shop"};
+  api::Key job_key{"kube-system", "helm-install-shop"};
+
+  api::Object job() { return server.find(kJobs, job_key); }
+  bool has_failed() { return api::condition_holds(server.find(kCharts, key).json(), "Failed"); }
+
+  void put_revision(int number, const std::string& status, const api::Gvr& storage = kSecrets) {
+    const std::string version = std::to_string(number);
+    server.put(storage, object("metadata: {namespace: web, name: v" + version +
+                               ", labels: {owner: helm, name: shop, version: '" + version +
+                               "', status: " + status + "}}")
+                            .json());
+  }
+
+  // Returns the Job's uid.
+  std::string complete_job() {
+    const api::Object running = job();
+    api::Json done = running.json();
+    api::set(done, "status.succeeded", 1);
+    api::set(done, "status.completionTime", api::text(rt::format_time(clock.now())));
+    server.put(kJobs, done);
+    settle();
+    return std::string(running.uid());
+  }
+};
+
 }  // namespace
 
 TEST_CASE("A chart's settings become Helm's arguments", "[helmchart]") {
@@ -87,7 +116,7 @@ TEST_CASE("A chart's settings become Helm's arguments", "[helmchart]") {
         std::vector<std::string>{"install", "--namespace", "shop", "--create-namespace", "--version", "1.2.3",
                                  "--set", "a=3", "--set-string", "b=x\\,y\\,z", "--set", "c=true"});
   CHECK(variable(plan.job, "CHART") == "shop/web");
-  CHECK(variable(plan.job, "FAILURE_POLICY") == "reinstall");
+  CHECK(variable(plan.job, "FAILURE_POLICY") == "retry");
   // A proxy's password stands in the Secret alone.
   CHECK(variable(plan.job, "HTTPS_PROXY") == "(from a Secret)");
   CHECK(api::str(plan.values, "stringData.HTTPS_PROXY") == "http://me:pw@proxy");
@@ -212,4 +241,63 @@ TEST_CASE("a chart's Job omits unknown fields of its security contexts, and an e
                                            Catch::Contains("spec.securityContext.privileged"));
   world.settle();
   CHECK(world.server.find(kJobs, install).uid() == job.uid());
+}
+
+TEST_CASE("A Job is repeated with a growing delay until its release is deployed", "[helmchart]") {
+  const std::string driver = GENERATE("secret", "configmap");
+  const api::Gvr storage = driver == "secret" ? kSecrets : kConfigMaps;
+  Shop shop;
+  shop.server.put(kCharts, chart("{chart: web, targetNamespace: web, driver: " + driver + "}").json());
+  shop.serve_definitions();
+  shop.put_revision(9, "deployed", storage);
+  shop.put_revision(10, "failed", storage);
+  for (const int delay : {10, 20, 50}) {
+    const std::string uid = shop.complete_job();
+    CHECK(shop.has_failed());
+    shop.settle(std::chrono::seconds(delay - 5));
+    CHECK(shop.job().uid() == uid);
+    shop.settle(std::chrono::seconds(13));
+    CHECK(shop.job().uid() != uid);
+    CHECK(shop.has_failed());
+  }
+  shop.put_revision(11, "deployed", storage);
+  shop.complete_job();
+  CHECK_FALSE(shop.has_failed());
+}
+
+TEST_CASE("A Job that would reinstall unasked is replaced, unless it has succeeded", "[helmchart]") {
+  const bool is_asked = GENERATE(false, true), has_succeeded = GENERATE(false, true);
+  const auto asking = chart("{chart: web, targetNamespace: web, failurePolicy: reinstall}");
+  api::Json earlier = plan_install(asking, api::Object(), "", {}).job;
+  Shop shop;
+  shop.server.put(kCharts, (is_asked ? asking : chart("{chart: web, targetNamespace: web}")).json());
+  shop.server.put(kJobs, earlier);
+  shop.put_revision(2, "failed");
+  if (has_succeeded) shop.complete_job();
+  const api::Object before = shop.job();
+  shop.serve_definitions();
+  shop.settle(std::chrono::seconds(20));
+  const bool stays = is_asked || has_succeeded;
+  CHECK((shop.job().uid() == before.uid()) == stays);
+  CHECK(job_variable(shop.job(), "FAILURE_POLICY") == (stays ? "reinstall" : "retry"));
+}
+
+TEST_CASE("A deleted chart stays until its release is gone", "[helmchart]") {
+  Shop shop;
+  shop.server.put(kCharts, chart("{chart: web, targetNamespace: web}").json());
+  shop.serve_definitions();
+  shop.put_revision(1, "uninstalling");
+  rt::run_until_done(shop.loop, [](Shop& s) -> rt::Task<> {
+    (void)co_await s.server.remove(kCharts, s.key, client::DeleteOptions());
+  }(shop));
+  shop.settle();
+  shop.job_key.name = "helm-delete-shop";
+  const std::string uid = shop.complete_job();
+  shop.settle(std::chrono::seconds(15));
+  REQUIRE(shop.server.find(kCharts, shop.key));
+  CHECK(shop.has_failed());
+  CHECK(shop.job().uid() != uid);
+  shop.server.erase(kSecrets, {"web", "v1"});
+  shop.complete_job();
+  CHECK_FALSE(shop.server.find(kCharts, shop.key));
 }

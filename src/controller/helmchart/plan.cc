@@ -93,6 +93,13 @@ class JobMaker {
   void variable(const std::string& name, const std::string& value) {
     variables_.push_back(JsonObject{{"name", api::text(name)}, {"value", api::text(value)}});
   }
+  // Without a `value`, the Job gets `fallback`, and its hash covers `hashed` instead. Installed and adopted
+  // charts have stored that hash, and another one would run Helm for each of them.
+  void variable_or(const std::string& name, const std::string& value, const char* fallback,
+                   const char* hashed) {
+    variable(name, value.empty() ? hashed : value);
+    if (value.empty()) defaults_[name] = fallback;
+  }
   void secret_variable(const std::string& name, const std::string& secret) {
     const JsonObject from{
         {"secretKeyRef", JsonObject{{"name", api::text(secret)}, {"key", api::text(name)}}}};
@@ -120,25 +127,23 @@ class JobMaker {
     set("spec.template.spec.volumes", std::move(volumes_));
     const std::string hash = pki::sha256_hex(canonical_json(*api::find(job_, "spec")) + runs_with);
     set("metadata.annotations", JsonObject{{kHash, api::text(hash)}});
-    default_server_side();
+    apply_defaults();
     return std::move(job_);
   }
 
  private:
-  // Only with "auto" does the image's script drop --force-conflicts for a release that was applied
-  // client-side. The hash does not cover this default: installed and adopted charts have stored their hash
-  // without it, and another hash would run Helm for each of them.
-  void default_server_side() {
+  void apply_defaults() {
     Json container = api::list(job_, "spec.template.spec.containers")[0];
     for (Json& variable : container.at("env").as_array())
-      if (api::str(variable, "name") == "SERVER_SIDE" && api::str(variable, "value").empty())
-        api::set(variable, "value", "auto");
+      if (const auto found = defaults_.find(api::str(variable, "name")); found != defaults_.end())
+        api::set(variable, "value", api::text(found->second));
     set("spec.template.spec.containers", JsonArray{std::move(container)});
   }
 
   const Object& chart_;
   Json job_, container_;
   JsonArray variables_, arguments_, mounts_, volumes_;
+  std::map<std::string, std::string, std::less<>> defaults_;
 };
 
 // Helm reads "a,b" as two values unless the comma is escaped; what is no text stays typed.
@@ -173,9 +178,9 @@ void add_arguments(const Object& chart, JobMaker& job) {
 }
 
 void add_variables(const Object& chart, const Object& config, JobMaker& job) {
-  const auto either = [&](const char* name, const char* otherwise) {
+  const auto either = [&](const char* name) {
     const std::string stronger = config ? field(config, name) : "", own = field(chart, name);
-    return !stronger.empty() ? stronger : !own.empty() ? own : otherwise;
+    return stronger.empty() ? own : stronger;
   };
   const std::string name(chart.name()), repo = field(chart, "repo"), target = field(chart, "targetNamespace");
   const std::string driver = field(chart, "driver"), timeout = field(chart, "timeout");
@@ -191,8 +196,11 @@ void add_variables(const Object& chart, const Object& config, JobMaker& job) {
   job.variable("AUTH_PASS_CREDENTIALS", flag_text(chart, "authPassCredentials"));
   job.variable("INSECURE_SKIP_TLS_VERIFY", flag_text(chart, "insecureSkipTLSVerify"));
   job.variable("PLAIN_HTTP", flag_text(chart, "plainHTTP"));
-  job.variable("FAILURE_POLICY", either("failurePolicy", "reinstall"));
-  job.variable("SERVER_SIDE", either("serverSide", ""));
+  // With k3s' default "reinstall", a failed upgrade deletes the release's claims.
+  job.variable_or("FAILURE_POLICY", either("failurePolicy"), "retry", "reinstall");
+  // Only with "auto" does the image's script drop --force-conflicts for a release that was applied
+  // client-side.
+  job.variable_or("SERVER_SIDE", either("serverSide"), "auto", "");
   job.variable("FORCE_CONFLICTS", flag_text(forced ? config : chart, "forceConflicts"));
   if (!timeout.empty()) job.variable("TIMEOUT", timeout);
 }
@@ -354,6 +362,13 @@ Plan plan_removal(const Object& chart, const std::string& default_image) {
   if (api::flag(chart.json(), "spec.bootstrap")) begin_on_a_server(job);
   out.job = job.finish("", default_image);
   return out;
+}
+
+std::string job_variable(const Object& job, std::string_view name) {
+  for (const Json& container : api::list(job.json(), "spec.template.spec.containers"))
+    for (const Json& variable : api::list(container, "env"))
+      if (api::str(variable, "name") == name) return std::string(api::str(variable, "value"));
+  return "";
 }
 
 }  // namespace mk::controller::helmchart

@@ -44,4 +44,7 @@ std::map<std::string, std::string> with_cluster_exempt(std::map<std::string, std
 // What removes its release.
 Plan plan_removal(const api::Object& chart, const std::string& default_image);
 
+// The value of a variable of a Job's container, such as FAILURE_POLICY; "" if it has none.
+std::string job_variable(const api::Object& job, std::string_view name);
+
 }  // namespace mk::controller::helmchart
