@@ -90,6 +90,8 @@ MANAGED_KEYS = {
     "mk.io/vtep-mac": ("Node annotation", "the MAC address of the node's VXLAN device"),
     "mk.io/wireguard-public-key": ("Node annotation", "the node's WireGuard public key"),
     "upgrade.mk.io/cordoned": ("Node annotation", "the Plan that has cordoned the node, and when"),
+    "upgrade.mk.io/download": ("Node annotation", "the Plan whose release the node must download before it is cordoned"),
+    "upgrade.mk.io/downloaded": ("Node annotation", "the node has downloaded and verified that release"),
     "upgrade.mk.io/failed": ("Node annotation", "the Plan whose drain or upgrade of the node has failed, and the cause"),
     "upgrade.mk.io/plan": ("Node annotation", "the Plan that the node must apply now"),
 }

@@ -1,5 +1,6 @@
 #include "mk/upgrade/node_upgrade.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -87,6 +88,13 @@ Result<void> verify_download(const Release& release, std::string_view sums, cons
                   " is damaged: its checksum is not the one in sha256sums");
 }
 
+Result<std::string> install_prefix() {
+  const std::string self = real_path("/proc/self/exe");
+  if (!self.ends_with(kProgram) || !file_exists("/etc/mk/service.args"))
+    return hopeless("this mk was not installed by its install script");
+  return self.substr(0, self.size() - kProgram.size());
+}
+
 // No file is made executable or run before all of them are verified.
 Result<void> get_release(const Release& release) {
   MK_TRY(remove_tree(release.folder));
@@ -122,9 +130,7 @@ Result<void> get_release(const Release& release) {
 
 // It goes on when this process ends, and writes nowhere that ends with it.
 Result<void> start_script(const std::string& folder) {
-  const std::string self = real_path("/proc/self/exe");
-  if (!self.ends_with(kProgram) || !file_exists("/etc/mk/service.args"))
-    return hopeless("this mk was not installed by its install script");
+  MK_ASSIGN(const std::string prefix, install_prefix());
   rt::Command command(
       {"sh", "-c",
        "(sh \"$0\"/install.sh > \"$0\"/output 2>&1; echo > \"$0\"/result) < /dev/null > /dev/null 2>&1 &",
@@ -136,9 +142,18 @@ Result<void> start_script(const std::string& folder) {
                  "INSTALL_MK_WAIT=60",
                  "INSTALL_MK_SKIP=signature",  // get_release() has verified it, and the node may lack openssl
 
-                 "INSTALL_MK_PREFIX=" + self.substr(0, self.size() - kProgram.size())};
+                 "INSTALL_MK_PREFIX=" + prefix};
   MK_ASSIGN(const auto done, rt::run_process_blocking(command));
   return done.success() ? ok() : hopeless("cannot start a shell: " + done.err);
+}
+
+// The plan whose turn the node has, and the one whose release it must download.
+std::vector<std::string> plans_of(const api::Object& node) {
+  std::vector<std::string> out;
+  for (const char* key : {api::kUpgradePlan, api::kUpgradeDownload})
+    if (const auto name = node.annotation(key); !name.empty() && std::ranges::count(out, name) == 0)
+      out.emplace_back(name);
+  return out;
 }
 
 }  // namespace
@@ -150,7 +165,7 @@ NodeUpgrade::NodeUpgrade(rt::Executor executor, rt::Clock& clock, rt::BlockingPo
 void NodeUpgrade::see(const api::Object& node) {
   node_ = node;
   news_ = true;
-  if (clean_ && node.annotation(api::kUpgradePlan).empty()) return;
+  if (clean_ && plans_of(node).empty()) return;
   if (!std::exchange(busy_, true)) tasks_.spawn("upgrade this node", follow());
 }
 
@@ -158,12 +173,13 @@ void NodeUpgrade::see(const api::Object& node) {
 rt::Task<> NodeUpgrade::follow() {
   if (!std::exchange(confirmed_, true)) co_await confirm();
   while (std::exchange(news_, false)) {
-    clean_ = node_.annotation(api::kUpgradePlan).empty();
+    const std::vector<std::string> plans = plans_of(node_);
+    clean_ = plans.empty();
     if (clean_) {
       (void)remove_tree(folder_);
-    } else {
-      co_await take_turn(node_);
+      downloaded_.clear();
     }
+    for (const std::string& name : plans) co_await follow_plan(name);
   }
   busy_ = false;
 }
@@ -187,13 +203,15 @@ rt::Task<> NodeUpgrade::confirm() {
   }
 }
 
-rt::Task<> NodeUpgrade::take_turn(api::Object node) {
+rt::Task<> NodeUpgrade::follow_plan(std::string name) {
   for (;; co_await clock_.sleep_for(kTryUpgradeAgain)) {
-    const api::Key key("", std::string(node.annotation(api::kUpgradePlan)));
+    const api::Object node = node_;
+    if (std::ranges::count(plans_of(node), name) == 0) break;
+    const api::Key key("", name);
     const auto plan = co_await client_.get(api::kUpgradePlans, key);
     auto done = plan.ok() ? co_await upgrade(node, *plan) : Result<void>(plan.error());
     if (!done.ok() && done.error().is(Reason::kInvalid))
-      done = co_await report(node, api::upgrade_plan_id(*plan), done.error().message());
+      done = co_await report(api::upgrade_plan_id(*plan), done.error().message());
     if (done.ok() || done.error().is(Reason::kNotFound)) break;
     kLog.warn("cannot upgrade this node yet, will retry", "plan", key.name, "why", done.error().message());
     if (plan.ok())
@@ -227,8 +245,7 @@ bool NodeUpgrade::refuses(const api::Object& node, const api::Object& plan) {
 
 rt::Task<Result<void>> NodeUpgrade::upgrade(const api::Object& node, const api::Object& plan) {
   const std::string id = api::upgrade_plan_id(plan);
-  const api::PlannedRelease planned = api::planned_release(plan);
-  const Release release{planned.url, planned.version, std::string(plan.text_at("spec.publicKey")), folder_};
+  const api::PlannedRelease release = api::planned_release(plan);
   const bool is_newer = api::follows_channel(plan) && is_newer_release(kVersion, release.version);
   const bool was_told = node.annotation(api::kUpgradeFailed).starts_with(id + ": ");
   if (release.version == kVersion || is_newer || was_told || refuses(node, plan)) co_return ok();
@@ -236,18 +253,37 @@ rt::Task<Result<void>> NodeUpgrade::upgrade(const api::Object& node, const api::
     co_return Error(Reason::kServiceUnavailable, "the controller has not read the Plan's channel");
   const bool came_back = read_file(folder_ + kAttempt).value_or("") == id;
   if (!came_back) {
+    const bool is_reported = downloaded_ == id && node.annotation(api::kUpgradeDownloaded) == id;
+    if (downloaded_ != id) MK_CO_TRY(co_await fetch(plan));
+    // The answer changes the Node, which then shows whether it has its turn.
+    if (node.annotation(api::kUpgradeDownload) == plan.name() && !is_reported)
+      co_return co_await annotate(api::kUpgradeDownloaded, api::text(id));
+    if (node_.annotation(api::kUpgradePlan) != plan.name()) co_return ok();
     kLog.info("upgrading this node", "from", std::string(kVersion), "to", release.version, "url",
               release.url);
-    auto get = [release] { return get_release(release); };
-    if (auto got = co_await pool_.run(std::move(get)); !got.ok()) {
-      (void)remove_tree(folder_);  // unverified files must not take the store's disk space
-      co_return got;
-    }
     MK_CO_TRY(write_file(folder_ + kAttempt, id, 0600));
     auto start = [folder = folder_] { return start_script(folder); };
     MK_CO_TRY(co_await pool_.run(std::move(start)));
   }
   co_return hopeless(co_await result(came_back ? kScriptEnd : kScriptMax));
+}
+
+// Takes each step that can fail without a change to the machine.
+rt::Task<Result<void>> NodeUpgrade::fetch(const api::Object& plan) {
+  downloaded_.clear();
+  if (!node_.annotation(api::kUpgradeDownloaded).empty())
+    MK_CO_TRY(co_await annotate(api::kUpgradeDownloaded, nullptr));
+  MK_CO_TRY(install_prefix());
+  const api::PlannedRelease planned = api::planned_release(plan);
+  const Release release{planned.url, planned.version, std::string(plan.text_at("spec.publicKey")), folder_};
+  kLog.info("downloading a release", "version", release.version, "url", release.url);
+  auto get = [release] { return get_release(release); };
+  if (auto got = co_await pool_.run(std::move(get)); !got.ok()) {
+    (void)remove_tree(folder_);  // unverified files must not take the store's disk space
+    co_return got;
+  }
+  downloaded_ = api::upgrade_plan_id(plan);
+  co_return ok();
 }
 
 // Who reads it is the release that was there before.
@@ -261,17 +297,21 @@ rt::Task<std::string> NodeUpgrade::result(rt::Duration patience) {
   co_return output.empty() ? "its installation was interrupted" : join({said.begin(), said.end()}, "; ");
 }
 
-rt::Task<Result<void>> NodeUpgrade::report(const api::Object& node, const std::string& plan_id,
-                                           const std::string& why) {
+rt::Task<Result<void>> NodeUpgrade::report(const std::string& plan_id, const std::string& why) {
   kLog.error("this node was not upgraded", "why", why);
-  api::Json change(api::JsonObject{});
-  api::JsonObject annotations;
-  annotations[api::kUpgradeFailed] = api::text(plan_id + ": " + why);
-  api::set(change, "metadata.annotations", std::move(annotations));
-  auto done = co_await client_.patch(api::resources::kNodes, node.key(), "", client::PatchType::kMerge,
-                                     std::move(change), client::WriteOptions());
+  auto done = co_await annotate(api::kUpgradeFailed, api::text(plan_id + ": " + why));
   // kForbidden: the turn has ended meanwhile.
   if (!done.ok() && !done.error().is(Reason::kForbidden)) co_return std::move(done).error();
+  co_return ok();
+}
+
+rt::Task<Result<void>> NodeUpgrade::annotate(const char* key, api::Json value) {
+  api::Json change(api::JsonObject{});
+  api::JsonObject annotations;
+  annotations[key] = std::move(value);
+  api::set(change, "metadata.annotations", std::move(annotations));
+  MK_CO_TRY(co_await client_.patch(api::resources::kNodes, node_.key(), "", client::PatchType::kMerge,
+                                   std::move(change), client::WriteOptions()));
   co_return ok();
 }
 

@@ -170,7 +170,7 @@ class UpgradePlans(Releases):
 
         spec = {"version": good, "url": self.release(good, lambda path: self.program(path, good))}
         self.sign(good, key)
-        cluster.api.patch("merge", PLANS + "/all", {"spec": {**spec, "publicKey": other}})
+        cluster.api.patch("merge", PLANS + "/all", {"spec": {**spec, "publicKey": other, "cordon": True}})
         eventually(lambda: "not signed with the plan's publicKey" in said()["message"], 60, "the refusal")
         program, marker = os.path.join(self.releases, good, "mk-linux-" + ARCHITECTURE), os.path.join(host.folder, "marker")
         os.rename(program, program + ".real")
@@ -211,6 +211,8 @@ class UpgradePlans(Releases):
         cluster.api.patch("merge", PLANS + "/all", {"spec": {"channel": self.url + "/stable"}})
         self.assertIn("is not a list of checksums", eventually(lambda: events(cluster, "UpgradeDelayed"), 30, "the event")[0])
         self.assertEqual((said()["reason"], runs()), ("InProgress", best))
+        self.assertIn("waiting for the download on: " + host.name, said()["message"])
+        self.assertFalse(cluster.api.get(node)["spec"].get("unschedulable"))
 
 
 class Drains(unittest.TestCase):
@@ -258,6 +260,38 @@ class Drains(unittest.TestCase):
         api.delete(PLANS + "/all")
         eventually(lambda: "upgrade.mk.io/cordoned" not in api.get(node)["metadata"]["annotations"])
         self.assertTrue(state()[0], "the operator's cordon stays")
+
+    def test_a_node_is_cordoned_only_while_it_has_the_release(self):
+        cluster = Cluster(fixture.lab, "fetcher", agent=False, flags=["--kube-controller-manager-arg",
+                                                                      "node-monitor-grace-period=1h"]).start()
+        self.addCleanup(cluster.host.end)
+        api, node, prefix = cluster.api, "/api/v1/nodes/till", "upgrade.mk.io/"
+        api.create("/api/v1/nodes", {"metadata": {"name": "till"}, "status": {
+            "conditions": [{"type": "Ready", "status": "True"}], "nodeInfo": {"kubeletVersion": "v1.37.3+mk.4"}}})
+
+        def annotate(key, value, code=200):
+            api.expect(code, "PATCH", node, {"metadata": {"annotations": {prefix + key: value}}},
+                       headers={"Impersonate-User": "system:node:till", "Impersonate-Group": "system:nodes"},
+                       content_type="application/merge-patch+json")
+
+        def wait_annotations(*keys):
+            def present():
+                return {key.removeprefix(prefix) for key in api.get(node)["metadata"].get("annotations", {}) if prefix in key}
+
+            eventually(lambda: present() == set(keys), 30, f"the annotations {keys}")
+            self.assertEqual(api.get(node)["spec"].get("unschedulable", False), "cordoned" in keys)
+
+        annotate("download", "all", 403)
+        made = eventually(lambda: api.create(PLANS, plan("all", version="v2.0.0", url="https://r", drain={})), 30, "Plans")
+        wait_annotations("download")
+        annotate("downloaded", "another/1")
+        wait_annotations("download")
+        annotate("downloaded", made["metadata"]["uid"] + "/1")
+        wait_annotations("download", "downloaded", "cordoned", "plan")
+        annotate("downloaded", None)  # as after a restart
+        wait_annotations("download")
+        api.delete(PLANS + "/all")
+        wait_annotations()
 
 
 class Channels(unittest.TestCase):

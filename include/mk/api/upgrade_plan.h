@@ -17,6 +17,10 @@ inline constexpr const char* kUpgradePlan = "upgrade.mk.io/plan";  // annotation
 inline constexpr const char* kUpgradeFailed = "upgrade.mk.io/failed";
 // And of one that a Plan has cordoned.
 inline constexpr const char* kUpgradeCordoned = "upgrade.mk.io/cordoned";
+// Before it cordons a node, the controller writes the plan's name here. The node answers with the plan's id
+// for as long as it has the verified release.
+inline constexpr const char* kUpgradeDownload = "upgrade.mk.io/download";
+inline constexpr const char* kUpgradeDownloaded = "upgrade.mk.io/downloaded";
 
 struct PlannedRelease {
   std::string version, url;

@@ -50,6 +50,7 @@ inline constexpr Capability kRsaTokenKeys(Release::kMk3);  // it signs service a
 inline constexpr Capability kLocalPathParameters(Release::kMk1SecondBuild);  // nodePath and pathPattern
 inline constexpr Capability kLocalPathQuotas(Release::kMk2);                 // enforceCapacity
 inline constexpr Capability kPlanChannels(Release::kMk2);
+inline constexpr Capability kPlanDownloads(Release::kMk4);  // it downloads a release before its turn
 
 }  // namespace capability
 }  // namespace mk

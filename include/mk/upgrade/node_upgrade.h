@@ -26,12 +26,14 @@ class NodeUpgrade {
  private:
   rt::Task<> follow();
   rt::Task<> confirm();
-  rt::Task<> take_turn(api::Object node);
+  rt::Task<> follow_plan(std::string name);
   void warn(const api::Object& plan, std::string reason, std::string message);
   bool refuses(const api::Object& node, const api::Object& plan);
   rt::Task<Result<void>> upgrade(const api::Object& node, const api::Object& plan);
+  rt::Task<Result<void>> fetch(const api::Object& plan);
   rt::Task<std::string> result(rt::Duration patience);
-  rt::Task<Result<void>> report(const api::Object& node, const std::string& plan_id, const std::string& why);
+  rt::Task<Result<void>> report(const std::string& plan_id, const std::string& why);
+  rt::Task<Result<void>> annotate(const char* key, api::Json value);
 
   rt::Clock& clock_;
   rt::BlockingPool& pool_;
@@ -39,7 +41,8 @@ class NodeUpgrade {
   const std::string folder_;
   api::Object node_;  // as last seen
   bool busy_ = false, news_ = false, clean_ = false, confirmed_ = false;
-  std::string refused_;  // the last refusal that was recorded
+  std::string refused_;     // the last refusal that was recorded
+  std::string downloaded_;  // the id of the plan whose release this process has verified in the folder
   rt::Group tasks_;
   std::optional<client::EventRecorder> events_;
 };

@@ -256,12 +256,13 @@ class NodeWrite {
 
   // Each of these annotations can stop the upgrade of all other nodes.
   Result<void> check_upgrade_turn() const {
-    const std::string_view turn = old_.annotation(api::kUpgradePlan),
-                           failure = object_.annotation(api::kUpgradeFailed);
-    for (const char* key : {api::kUpgradePlan, api::kUpgradeCordoned})
+    const bool has_turn =
+        !old_.annotation(api::kUpgradePlan).empty() || !old_.annotation(api::kUpgradeDownload).empty();
+    const std::string_view failure = object_.annotation(api::kUpgradeFailed);
+    for (const char* key : {api::kUpgradePlan, api::kUpgradeCordoned, api::kUpgradeDownload})
       if (object_.annotation(key) != old_.annotation(key))
         return refuse("node \"{}\" is not allowed to modify {}, which the servers assign", node_, key);
-    if (turn.empty() && !failure.empty() && failure != old_.annotation(api::kUpgradeFailed))
+    if (!has_turn && !failure.empty() && failure != old_.annotation(api::kUpgradeFailed))
       return refuse("node \"{}\" is not allowed to set {} while it has no turn", node_, api::kUpgradeFailed);
     return ok();
   }

@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include "kit/node_release.h"
 #include "kit/objects.h"
 #include "mk/api/drain.h"
 #include "mk/api/duration.h"
@@ -61,6 +62,12 @@ Cordon cordon_of(const api::Object& node) {
 
 bool wants_cordon(const api::Object& plan) {
   return api::flag(plan.json(), "spec.cordon") || api::find(plan.json(), "spec.drain") != nullptr;
+}
+
+bool awaits_download(const api::Object& plan, const api::Object& node) {
+  return wants_cordon(plan) && capability::kPlanDownloads.is_in(node_release(node)) &&
+         (node.annotation(api::kUpgradeDownload) != plan.name() ||
+          node.annotation(api::kUpgradeDownloaded) != api::upgrade_plan_id(plan));
 }
 
 bool is_cordoned_by(const api::Object& node, std::string_view plan) {

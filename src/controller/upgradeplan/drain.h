@@ -19,6 +19,8 @@ struct Cordon {
 Cordon cordon_of(const api::Object& node);
 
 bool wants_cordon(const api::Object& plan);
+// Whether the plan's cordon has to wait, because the node has not reported that it has the release.
+bool awaits_download(const api::Object& plan, const api::Object& node);
 bool is_cordoned_by(const api::Object& node, std::string_view plan);
 // Merge patches of the node.
 api::Json cordon_patch(const api::Object& node, std::string_view plan, rt::WallTime now);

@@ -10,6 +10,7 @@
 #include "mk/api/selector.h"
 #include "mk/base/release.h"
 #include "mk/base/strings.h"
+#include "upgradeplan/drain.h"
 #include "upgradeplan/window.h"
 
 namespace mk::controller::upgradeplan {
@@ -25,6 +26,16 @@ bool is_server(const api::Object& node) {
 std::string_view failure_of(const api::Object& node, const std::string& plan_id) {
   const std::string_view text = node.annotation(api::kUpgradeFailed);
   return text.starts_with(plan_id + ": ") ? text.substr(plan_id.size() + 2) : std::string_view();
+}
+
+bool is_asked_to_download(const api::Object& plan, const api::Object& node) {
+  return node.annotation(api::kUpgradeDownload) == plan.name();
+}
+
+// After a restart or a change of the plan, a node downloads again. It must not stay drained meanwhile.
+bool has_lost_release(const api::Object& plan, const api::Object& node) {
+  return wants_cordon(plan) && is_asked_to_download(plan, node) &&
+         node.annotation(api::kUpgradeDownloaded).empty();
 }
 
 // The selected nodes, by what the plan does with them.
@@ -53,7 +64,9 @@ Census take_census(const api::Object& plan, const api::LabelSelector& selector,
         by_channel && !version.empty() && !capability::kPlanChannels.is_in(node_release(node));
     const auto why = failure_of(node, id);
     const bool counts = selector.matches(node);
-    if (has_turn && (!counts || is_there || is_unable || !why.empty() || refused))
+    const bool is_over = !counts || is_there || is_unable || !why.empty() || refused;
+    if (((has_turn || is_asked_to_download(plan, node)) && is_over) ||
+        (has_turn && has_lost_release(plan, node)))
       out.turn_over.push_back(node.key());
     if (!counts) continue;
     ++out.all;
@@ -90,6 +103,16 @@ bool is_sync_source(std::string_view name, const std::vector<api::Object>& nodes
            std::ranges::any_of(
                nodes, [&](const api::Object& node) { return node.name() == other.node && node_ready(node); });
   });
+}
+
+// The part of the plan's message that names the nodes which do not have the release yet.
+std::string download_remark(const api::Object& plan, const std::vector<api::Object>& nodes,
+                            const std::vector<api::Key>& beginning) {
+  std::vector<std::string> names;
+  for (const api::Object& node : nodes)
+    if (std::ranges::count(beginning, node.key()) > 0 && awaits_download(plan, node))
+      names.emplace_back(node.name());
+  return names.empty() ? "" : "; waiting for the download on: " + join(names, ", ");
 }
 
 bool is_finished(const Census& census) {
@@ -173,7 +196,8 @@ Progress next_step(const api::Object& plan, std::vector<api::Object> nodes, rt::
   std::string message =
       fmt::format("{} of {} nodes run {}", census.done, census.all, api::planned_release(plan).version);
   if (!census.newer.empty()) message += "; newer, and not downgraded: " + join(census.newer, ", ");
-  if (!out.busy.empty()) message += "; now: " + join(out.busy, ", ");
+  if (!out.busy.empty())
+    message += "; now: " + join(out.busy, ", ") + download_remark(plan, nodes, out.begin);
   if (!*is_open && !census.waiting.empty()) message += "; waiting for the window";
   if (!sources.empty()) message += "; waiting for mirrored volumes to be copied from: " + sources.front();
   if (!census.away.empty())

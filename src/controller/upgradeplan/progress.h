@@ -14,7 +14,7 @@ inline constexpr char kDrainFailed[] = "cannot be drained: ";
 // How far a plan has come, and what its next step is.
 struct Progress {
   std::vector<api::Key> begin;    // nodes whose turn it is
-  std::vector<api::Key> end;      // nodes whose turn is over
+  std::vector<api::Key> end;      // nodes whose turn or download is over
   std::vector<std::string> busy;  // nodes that have or get their turn
   Condition complete{"Complete", "False", "", ""};
 };

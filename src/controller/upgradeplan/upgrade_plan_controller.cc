@@ -20,6 +20,12 @@ namespace {
 constexpr int kPlanWorkers = 4;  // a slow channel holds one of them
 constexpr std::chrono::seconds kDrainPoll(2), kWindowPoll(30);
 
+api::Json annotations_patch(api::JsonObject annotations) {
+  api::Json out(api::JsonObject{});
+  api::set(out, "metadata.annotations", std::move(annotations));
+  return out;
+}
+
 }  // namespace
 
 UpgradePlanController::UpgradePlanController(Context& context_)
@@ -28,8 +34,10 @@ UpgradePlanController::UpgradePlanController(Context& context_)
       nodes_(watch(api::resources::kNodes,
                    [this](const api::Object&, const api::Object& after) {
                      for (const auto& plan : plans_.all()) enqueue_batched(plan.key(), std::ssize(nodes_));
-                     // The plan of a cordoned node may have been deleted while no server led.
-                     const std::string plan = after ? upgradeplan::cordon_of(after).plan : "";
+                     if (!after) return Keys();
+                     // The node's plan may have been deleted while no server led.
+                     std::string plan = upgradeplan::cordon_of(after).plan;
+                     if (plan.empty()) plan = after.annotation(api::kUpgradeDownload);
                      return plan.empty() ? Keys() : Keys{api::Key("", plan)};
                    })),
       volumes_(watch(api::volume::kVolumes,
@@ -80,6 +88,8 @@ rt::Task<Result<void>> UpgradePlanController::reconcile(api::Key key) {
   const api::Object plan = plans_.get(key);
   if (!plan || plan.deleting()) {
     channels_.forget(key.name);
+    for (const api::Object& node : std::vector<api::Object>(nodes_.all()))
+      if (node.annotation(api::kUpgradeDownload) == key.name) MK_CO_TRY(co_await end_turn(key.name, node));
     co_return co_await uncordon(key.name, {});
   }
   Result<api::PlannedRelease> release = api::planned_release(plan);
@@ -96,7 +106,7 @@ rt::Task<Result<void>> UpgradePlanController::reconcile(api::Key key) {
   auto changed = with_condition(resolved, step.complete, clock().now());
   MK_CO_TRY(co_await write_status(api::kUpgradePlans, plan, std::move(changed)));
   if (api::follows_channel(plan)) report_channel(plan, release);
-  for (const auto& node : step.end) MK_CO_TRY(co_await annotate(node, api::kUpgradePlan, nullptr));
+  for (const auto& node : step.end) MK_CO_TRY(co_await end_turn(key.name, nodes_.get(node)));
   MK_CO_TRY(co_await uncordon(key.name, step.busy));
   for (const auto& node : step.begin) {
     MK_CO_ASSIGN(const bool is_prepared, co_await prepare(resolved, nodes_.get(node)));
@@ -110,9 +120,14 @@ rt::Task<Result<void>> UpgradePlanController::reconcile(api::Key key) {
   co_return ok();
 }
 
-// Takes the next step of the cordon and the drain. Returns whether the node's upgrade may begin.
+// Takes the next step of the download, the cordon and the drain. Returns whether the node's upgrade may
+// begin.
 rt::Task<Result<bool>> UpgradePlanController::prepare(api::Object plan, api::Object node) {
   if (!node || !upgradeplan::wants_cordon(plan)) co_return bool(node);
+  if (upgradeplan::awaits_download(plan, node)) {
+    MK_CO_TRY(co_await ask_for_download(plan, node));
+    co_return false;
+  }
   if (upgradeplan::cordon_of(node).plan.empty())
     MK_CO_TRY(co_await patch_node(node.key(), upgradeplan::cordon_patch(node, plan.name(), clock().now())));
   if (!upgradeplan::is_cordoned_by(node, plan.name())) co_return false;
@@ -131,6 +146,27 @@ rt::Task<Result<bool>> UpgradePlanController::prepare(api::Object plan, api::Obj
       event(plan, "Warning", "DrainBlocked", "pod " + pod.key().str() + ": " + evicted.error().message());
   }
   co_return pods->empty();
+}
+
+// A node does not watch Plans. It reads a changed one when its outdated answer is removed.
+rt::Task<Result<void>> UpgradePlanController::ask_for_download(api::Object plan, api::Object node) {
+  if (upgradeplan::is_cordoned_by(node, plan.name()))
+    co_return co_await patch_node(node.key(), upgradeplan::uncordon_patch(node));
+  const std::string_view asked_by = node.annotation(api::kUpgradeDownload);
+  const bool is_outdated = asked_by == plan.name() && !node.annotation(api::kUpgradeDownloaded).empty();
+  if (!asked_by.empty() && !is_outdated) co_return ok();
+  api::Json change = annotations_patch(
+      {{api::kUpgradeDownload, api::text(plan.name())}, {api::kUpgradeDownloaded, nullptr}});
+  co_return co_await patch_node(node.key(), std::move(change));
+}
+
+rt::Task<Result<void>> UpgradePlanController::end_turn(std::string plan, api::Object node) {
+  if (!node) co_return ok();
+  api::JsonObject removed;
+  for (const char* key : {api::kUpgradePlan, api::kUpgradeDownload})
+    if (node.annotation(key) == plan) removed[key] = nullptr;
+  if (removed.contains(api::kUpgradeDownload)) removed[api::kUpgradeDownloaded] = nullptr;
+  co_return co_await patch_node(node.key(), annotations_patch(std::move(removed)));
 }
 
 rt::Task<Result<void>> UpgradePlanController::evict(api::Object plan, api::Object pod) {
@@ -174,11 +210,9 @@ void UpgradePlanController::report_channel(const api::Object& plan,
 }
 
 rt::Task<Result<void>> UpgradePlanController::annotate(api::Key node, const char* name, api::Json value) {
-  api::Json change(api::JsonObject{});
   api::JsonObject annotations;
   annotations[name] = std::move(value);
-  api::set(change, "metadata.annotations", std::move(annotations));
-  return patch_node(std::move(node), std::move(change));
+  return patch_node(std::move(node), annotations_patch(std::move(annotations)));
 }
 
 rt::Task<Result<void>> UpgradePlanController::patch_node(api::Key node, api::Json change) {

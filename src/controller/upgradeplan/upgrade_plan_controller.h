@@ -18,6 +18,8 @@ class UpgradePlanController : public Controller {
   void report_channel(const api::Object& plan, const Result<api::PlannedRelease>& answer);
   rt::Task<Result<bool>> prepare(api::Object plan, api::Object node);
   rt::Task<Result<void>> evict(api::Object plan, api::Object pod);
+  rt::Task<Result<void>> ask_for_download(api::Object plan, api::Object node);
+  rt::Task<Result<void>> end_turn(std::string plan, api::Object node);
   rt::Task<Result<void>> uncordon(std::string plan, std::vector<std::string> except);
   rt::Task<Result<void>> annotate(api::Key node, const char* name, api::Json value);
   rt::Task<Result<void>> patch_node(api::Key node, api::Json change);

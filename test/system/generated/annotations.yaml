@@ -172,6 +172,8 @@ Node:
     mk.io/wireguard-public-key: text
     scheduler.alpha.kubernetes.io/preferAvoidPods: json
     scheduler.alpha.kubernetes.io/taints: json
+    upgrade.mk.io/download: json
+    upgrade.mk.io/downloaded: json
     upgrade.mk.io/failed: json
     upgrade.mk.io/plan: json
     volumes.kubernetes.io/controller-managed-attach-detach: flag
