@@ -145,7 +145,8 @@ rt::Task<> IngressSources::prepare() {
 
 Settings IngressSources::own_settings() const {
   std::vector<Finding> unused;
-  return read_settings(sources_.at("ConfigMap").informer->get({kSystemNamespace, kSettingsName}), {}, unused);
+  return read_settings(sources_.at("ConfigMap").informer->get({kSystemNamespace, kSettingsName}), {}, {},
+                       unused);
 }
 
 bool IngressSources::has_routes(const api::Objects& classes) const {
@@ -165,8 +166,12 @@ Environment IngressSources::environment(const api::Objects& classes, const Clust
                                         std::vector<Finding>& findings) {
   Environment out;
   const api::Object chart = sources_.at("HelmChartConfig").informer->get({kSystemNamespace, "traefik"});
-  out.settings = read_settings(sources_.at("ConfigMap").informer->get({kSystemNamespace, kSettingsName}),
-                               runs_traefik(classes) ? api::Object() : chart, findings, facts.defaults);
+  const auto find_secret = [this](const api::Key& key) {
+    return lookups_.get(api::resources::kSecrets, key);
+  };
+  out.settings =
+      read_settings(sources_.at("ConfigMap").informer->get({kSystemNamespace, kSettingsName}),
+                    runs_traefik(classes) ? api::Object() : chart, find_secret, findings, facts.defaults);
   for (const TraefikKind& kind : kTraefikKinds)
     for (const api::Object& each : sources_.at(kind.name).informer->all())
       if (is_our_traefik_object(each, classes)) out.traefik[kind.name].push_back(each);

@@ -1,6 +1,5 @@
 #include "review.h"
 
-#include "mk/base/strings.h"
 #include "mk/compat/longhorn.h"
 #include "mk/controller/adopted_chart.h"
 #include "mk/dns/review.h"
@@ -18,11 +17,7 @@ void ObjectReview::see_settings(const K3sObject& object) {
       (only_observes ? remarks_.notes : remarks_.losses).push_back(title + ": " + problem);
     }
   } else if (title == "HelmChartConfig kube-system/traefik") {
-    about_traefik_.notes.push_back(title + ": mk's gateway reads its valuesContent");
-    has_resolver_ = to_lower(object.text("spec.valuesContent")).find("resolvers") != std::string::npos;
-    if (!api::list(object.json, "spec.valuesSecrets").empty() ||
-        !api::object(object.json, "spec.values").empty())
-      about_traefik_.losses.push_back(title + ": mk's gateway reads neither values nor valuesSecrets");
+    about_traefik_.notes.push_back(title + ": mk's gateway reads its values");
   } else if (object.is("deployments.apps")) {
     if (const api::Object deployment(object.json); compat::lacks_longhorn_kubelet_directory(deployment))
       remarks_.notes.push_back(title + ": " + std::string(compat::kLonghornKubeletProblem) +
@@ -32,6 +27,11 @@ void ObjectReview::see_settings(const K3sObject& object) {
                                           ? ": it has no Job that succeeded, so mk runs Helm for it"
                                           : ": mk adopts the release without running Helm"));
   }
+  // k3s stores this default, so it cannot be told from the owner's choice.
+  if (object.resource.group == "helm.cattle.io" && object.text("spec.failurePolicy") == "reinstall")
+    remarks_.notes.push_back(title +
+                             ": with its failurePolicy reinstall, a failed upgrade deletes the chart's "
+                             "claims; remove that field to keep them");
 }
 
 void ObjectReview::see_converted(const K3sObject& object) {
@@ -84,6 +84,10 @@ std::optional<K3sObject> ObjectReview::inherited_class() const {
   if (ingress_classes_.contains(out.name())) return std::nullopt;
   api::set(out.json, "metadata.creationTimestamp", api::text(*traefik_default_since_));
   return out;
+}
+
+bool ObjectReview::used_acme() const {
+  return replaces_traefik_ && gateway::names_certificate_resolver(for_gateway_);
 }
 
 std::vector<std::string> ObjectReview::traefik_volumes() const {

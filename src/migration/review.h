@@ -28,7 +28,7 @@ class ObjectReview {
   // creates it as the default anyway.
   std::optional<K3sObject> inherited_class() const;
   // Whether the HelmChartConfig of the replaced Traefik names a certificate resolver.
-  bool used_acme() const { return replaces_traefik_ && has_resolver_; }
+  bool used_acme() const;
   // The directories of Traefik's volumes, on whichever node it ran.
   std::vector<std::string> traefik_volumes() const;
 
@@ -45,7 +45,7 @@ class ObjectReview {
   std::vector<std::string> traefik_claims_{"kube-system/traefik"}, traefik_empty_dirs_;
   std::set<std::string> ingress_classes_;
   std::optional<std::string> traefik_default_since_;  // the creation time of its class, if that is a default
-  bool replaces_traefik_ = false, has_resolver_ = false;
+  bool replaces_traefik_ = false;
 };
 
 }  // namespace mk::migration

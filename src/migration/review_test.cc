@@ -60,6 +60,20 @@ TEST_CASE("what needs Traefik is a loss, unless Traefik is kept") {
   CHECK(k3s.losses(true).empty());
 }
 
+TEST_CASE("the structured values of Traefik's chart are reviewed like valuesContent") {
+  Datastore k3s;
+  k3s.add("helm.cattle.io/v1", "HelmChartConfig", "traefik",
+          "spec: {values: {certResolvers: {le: {email: a@b}}}, valuesSecrets: [{name: absent, keys: [a]}]}");
+  CHECK_THAT(k3s.losses(), Catch::Contains("--acme-file") && Catch::Contains("Secret kube-system/absent"));
+}
+
+TEST_CASE("a chart that a failed upgrade would uninstall is named") {
+  Datastore k3s;
+  k3s.add("helm.cattle.io/v1", "HelmChart", "wiki", "spec: {failurePolicy: reinstall}");
+  CHECK_THAT(join(migration::read_cluster(k3s, {})->remarks.notes, "\n"),
+             Catch::Contains("wiki: with its failurePolicy reinstall"));
+}
+
 TEST_CASE("a Middleware from the values of Traefik's chart is converted") {
   Datastore k3s;
   k3s.add("traefik.io/v1alpha1", "Middleware", "office" + kOfRelease, "spec: {compress: {}}");

@@ -50,6 +50,21 @@ class Routes(WithCertificates):
         self.answers("http://shop.example/admin", 403, headers=basic("bob", "winter"))
         self.assertNotIn("HvQa9", read(self.cluster.log))
 
+    def test_the_middlewares_of_traefiks_chart_follow_a_secret_with_values(self):
+        configs = "/apis/helm.cattle.io/v1/namespaces/kube-system/helmchartconfigs"
+        self.traefik_object("Middleware", "all", {"addPrefix": {"prefix": "/all"}})
+        self.ingress("chart")
+        self.answers("http://chart.example/")
+        self.api.create(configs, {"apiVersion": "helm.cattle.io/v1", "kind": "HelmChartConfig", "metadata": {"name": "traefik"},
+                                  "spec": {"valuesSecrets": [{"name": "values", "keys": ["a"]}]}})
+        self.addCleanup(eventually, lambda: self.answers("http://chart.example/x").seen["target"] == "/x")
+        self.addCleanup(self.api.delete, configs + "/traefik")
+        self.answers("http://chart.example/", 403)
+        self.sees_event("traefik", "ProtectionNotEnforced", "Secret kube-system/values: it does not exist", "kube-system")
+        self.api.create("/api/v1/namespaces/kube-system/secrets", {"metadata": {"name": "values"}, "stringData": {
+            "a": "ports: {web: {middlewares: [default-all@kubernetescrd]}}"}})
+        self.assertEqual(self.answers("http://chart.example/x").seen["target"], "/all/x")
+
     def test_a_stripped_prefix_cannot_leave_a_dot_segment(self):
         self.traefik_object("Middleware", "strip", {"stripPrefix": {"prefixes": ["/app"]}})
         self.ingress("strip", {TRAEFIK + "router.middlewares": "default-strip@kubernetescrd"})

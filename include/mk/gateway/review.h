@@ -29,6 +29,9 @@ bool is_reviewed(std::string_view qualified_resource);
 // Each object must have its `kind`.
 std::vector<Finding> review(const std::vector<api::Object>& objects);
 
+// Whether Traefik's HelmChartConfig is among the objects, and its values name a certificate resolver.
+bool names_certificate_resolver(const std::vector<api::Object>& objects);
+
 // The gateway's IngressClass as the default class of a cluster that has these objects.
 api::Object default_class_for(const std::vector<api::Object>& objects);
 

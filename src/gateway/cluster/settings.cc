@@ -114,15 +114,16 @@ Result<void> apply_setting(const std::string& name, const std::string& value, Se
   return ok();
 }
 
-void read_chart_config(const api::Object& config, Settings& out, std::vector<Finding>& findings) {
-  const auto parsed = api::parse_yaml_documents(config.text_at("spec.valuesContent"));
-  if (!parsed.ok()) {
+void read_chart_config(const api::Object& config, const SecretLookup& find_secret, Settings& out,
+                       std::vector<Finding>& findings) {
+  const MergedValues merged = merge_chart_values(config, find_secret);
+  out.lacks_chart_values = !merged.unreadable.empty();
+  if (out.lacks_chart_values)
     findings.push_back({config, Finding::Kind::kRefused,
-                        "mk's gateway cannot read valuesContent: " + parsed.error().message()});
-    return;
-  }
+                        "Ingresses and IngressRoutes answer 403, because mk's gateway cannot read " +
+                            join(merged.unreadable, "; ")});
   ChartValues values;
-  for (const api::Json& each : *parsed) flatten_values("", each, values);
+  flatten_values("", merged.values, values);
   std::map<std::string, std::string> settings = take_chart_ports(values);
   std::map<Finding::Kind, std::vector<std::string>> unused;
   std::vector<std::shared_ptr<const re2::RE2>> patterns;
@@ -179,10 +180,10 @@ Enforcement Settings::ranking() const {
 }
 
 Settings read_settings(const api::Object& config_map, const api::Object& chart_config,
-                       std::vector<Finding>& findings, Settings defaults) {
+                       const SecretLookup& find_secret, std::vector<Finding>& findings, Settings defaults) {
   Settings out = std::move(defaults);
   out.options.metrics_clients = ip_ranges("127.0.0.0/8,::1/128");
-  if (chart_config) read_chart_config(chart_config, out, findings);
+  if (chart_config) read_chart_config(chart_config, find_secret, out, findings);
   if (!config_map) return out;
   for (const auto& [key, value] : api::corev1::ConfigMap(config_map).data()) {
     const std::string name(key);

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "cluster/chart_values.h"
 #include "cluster/entry_points.h"
 #include "mk/gateway/review.h"
 #include "table/table.h"
@@ -35,6 +36,7 @@ struct Settings {
   std::vector<IpRange> proxy_protocol;
   api::Key default_certificate;
   std::vector<std::string> middlewares;  // for every Ingress and IngressRoute
+  bool lacks_chart_values = false;       // they may name middlewares, so those routes are closed
   bool serves_nginx = false, follows_external_names = true, crosses_namespaces = false;
   AcmeSettings acme;
   bool enforces_isolation = true;  // false: what earlier releases permitted between namespaces is reported
@@ -51,6 +53,7 @@ struct Settings {
 // Reads k3s' HelmChartConfig for Traefik, and then the ConfigMap, whose keys take precedence. Either object
 // may be empty.
 Settings read_settings(const api::Object& config_map, const api::Object& chart_config,
-                       std::vector<Finding>& findings, Settings defaults = {});
+                       const SecretLookup& find_secret, std::vector<Finding>& findings,
+                       Settings defaults = {});
 
 }  // namespace mk::gateway

@@ -3,6 +3,7 @@
 
 #include "gateway_api/cluster_fixture.h"
 #include "ingress/ingresses.h"
+#include "mk/base/strings.h"
 #include "mk/gateway/review.h"
 #include "table/traefik_rule.h"
 
@@ -28,9 +29,10 @@ std::string ingress(const std::string& name, const std::string& annotations, con
 const std::string kUsesM = ingress("i", kTraefik + "router.middlewares: shop-m@kubernetescrd");
 
 struct Site {
-  explicit Site(const std::vector<std::string>& texts) {
+  explicit Site(const std::vector<std::string>& texts, Settings settings = {}) {
     std::vector<api::Object> ingresses;
     Environment environment;
+    environment.settings = std::move(settings);
     for (const std::string& text : texts) {
       const api::Object object = object_of(text);
       (object.kind() == "Ingress" ? ingresses : environment.traefik[std::string(object.kind())])
@@ -242,7 +244,7 @@ TEST_CASE("the values and arguments of Traefik's chart become settings") {
       "- --certificatesResolvers.le.acme.email=Ops@shop.example\r\n- "
       "--certificatesresolvers.le.acme.tlschallenge\r\n"
       "tlsOptions: {default: {minVersion: VersionTLS13}}\r\nresources: {limits: {cpu: 1}}\r\n");
-  const Settings read = read_settings({}, config, findings);
+  const Settings read = read_settings({}, config, {}, findings);
   CHECK(read.options.redirects_to_https);
   CHECK(ranges_text(read.options.trusted_proxies) == "10.0.0.0/8,192.0.2.1/32,fd00::/8");
   CHECK((read.acme.email == "Ops@shop.example" && read.acme.challenge == "tls-alpn-01" &&
@@ -252,8 +254,43 @@ TEST_CASE("the values and arguments of Traefik's chart become settings") {
          findings[0].message.ends_with("tlsoptions.default.minversion")));
   CHECK(
       (findings[1].kind == Finding::Kind::kIgnored && findings[1].message.ends_with("resources.limits.cpu")));
-  CHECK_FALSE(read_settings(object_of("{data: {redirect-to-https: 'False'}}"), config, findings)
+  CHECK_FALSE(read_settings(object_of("{data: {redirect-to-https: 'False'}}"), config, {}, findings)
                   .options.redirects_to_https);
+}
+
+TEST_CASE("the values of Traefik's chart come from all sources, and an unreadable one closes the routes") {
+  const auto naming = [](const std::string& name) { return "{ports: {web: {middlewares: [" + name + "]}}}"; };
+  const auto find_secret = [&](const api::Key& key) {
+    if (key.str() != "kube-system/s") return api::Object();
+    return object_of("{data: {good: '" + base64_encode(naming("c")) + "', empty: '', bad: '" +
+                     base64_encode("a: *hunter2") + "'}}");
+  };
+  std::vector<Finding> findings;
+  const auto read = [&](const std::string& spec) {
+    findings.clear();
+    return read_settings({}, object_of("{metadata: {namespace: kube-system}, spec: {" + spec + "}}"),
+                         find_secret, findings);
+  };
+  const std::string two =
+      "valuesContent: '{ports: {web: {middlewares: [a], redirectTo: websecure}}}', values: " + naming("b");
+  CHECK(join(read(two).middlewares, ",") == "b");
+  const Settings three = read(two + ", valuesSecrets: [{name: s, keys: [good, empty]}]");
+  CHECK(join(three.middlewares, ",") == "c");
+  CHECK(three.options.redirects_to_https);
+  CHECK(findings.empty());
+
+  const auto is_closed = [&](const std::string& spec) {
+    return Site({ingress("i", "")}, read(spec)).route("/") == "403";
+  };
+  CHECK_FALSE(is_closed("valuesContent: '# nothing'"));
+  CHECK_FALSE(is_closed("valuesSecrets: [{name: absent, keys: [good], ignoreUpdates: true}]"));
+  for (const char* spec :
+       {"valuesContent: '{'", "valuesContent: text", "valuesSecrets: [{name: absent, keys: [good]}]",
+        "valuesSecrets: [{name: s, keys: [absent]}]", "valuesSecrets: [{name: s, keys: [bad]}]"}) {
+    INFO(spec);
+    CHECK(is_closed(spec));
+    CHECK_THAT(findings.at(0).message, Catch::Contains("cannot read") && !Catch::Contains("hunter2"));
+  }
 }
 
 TEST_CASE("a review reports the objects that the gateway would refuse") {

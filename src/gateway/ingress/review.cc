@@ -4,6 +4,7 @@
 
 #include "ingress/ingress_hosts.h"
 #include "ingress/ingresses.h"
+#include "mk/base/strings.h"
 
 namespace mk::gateway {
 
@@ -35,7 +36,7 @@ std::vector<Finding> review(const std::vector<api::Object>& objects) {
   defaults.enforces_isolation = false;  // as in every cluster that has served Ingresses before
   environment.settings =
       read_settings(world.config_map({kSystemNamespace, kSettingsName}),
-                    getter("HelmChartConfig")({kSystemNamespace, "traefik"}), out, defaults);
+                    getter("HelmChartConfig")({kSystemNamespace, "traefik"}), world.secret, out, defaults);
   const api::Objects classes(std::vector{ingress_class(true, false)});
   std::vector<api::Object> ingresses;
   for (const api::Object& each : objects)
@@ -45,6 +46,19 @@ std::vector<Finding> review(const std::vector<api::Object>& objects) {
   for (Finding& each : add_ingresses(std::move(ingresses), world, table, environment).findings)
     if (each.about) out.push_back(std::move(each));
   return out;
+}
+
+bool names_certificate_resolver(const std::vector<api::Object>& objects) {
+  const auto find = [&objects](std::string_view kind, const api::Key& key) {
+    const auto found = std::ranges::find_if(
+        objects, [&](const api::Object& each) { return each.kind() == kind && each.key() == key; });
+    return found == objects.end() ? api::Object() : *found;
+  };
+  const api::Object config = find("HelmChartConfig", {kSystemNamespace, "traefik"});
+  if (!config) return false;
+  const auto merged =
+      merge_chart_values(config, [&find](const api::Key& key) { return find("Secret", key); });
+  return to_lower(api::to_json(merged.values)).find("resolvers") != std::string::npos;
 }
 
 // Routes that Traefik has served may rely on references between namespaces.

@@ -258,6 +258,8 @@ void add_tls_option(const std::string& source, const Result<api::Object>& tls_op
 void begin_policy(const std::string& source, const Result<api::Object>& tls_option, Translation& translation,
                   Policy& policy) {
   add_tls_option(source, tls_option, translation, policy);
+  if (translation.settings.lacks_chart_values)
+    policy.refuse("the HelmChartConfig kube-system/traefik", "some of its values cannot be read");
   for (const std::string& id : translation.settings.middlewares)
     add_middleware("the setting middlewares", translation.find_by_id("Middleware", id, {}), translation,
                    policy);
