@@ -44,14 +44,14 @@ rt::Task<> serve(console::Door& door) {
   co_await door.stop();
 }
 
-Result<void> run(const RenewingClient::Read& read, int port) {
+Result<void> run(const RenewingClient::Read& read, int port, const doctor::Target& target) {
   MK_ASSIGN(const pki::Kubeconfig config, read());
   rt::Loop loop;
   const auto clock = rt::make_real_clock();
   MK_ASSIGN(auto connection, client::connection_of(*clock, config));
   MK_ASSIGN(auto client, net::make_http_client(loop, *clock, std::move(connection)));
   RenewingClient api(std::move(client), read);
-  MK_ASSIGN(const auto door, console::open_door(loop, *clock, api, port, random_token(32)));
+  MK_ASSIGN(const auto door, console::open_door(loop, *clock, api, port, random_token(32), target));
   std::printf("the console of %s:\n\n  %s\n\n", config.server.c_str(), door->address().c_str());
   std::fflush(stdout);
   const TempDir folder;
@@ -73,10 +73,9 @@ int console(std::vector<std::string> arguments) {
   if (call.exit_code) return *call.exit_code;
   const FlagSet& given = flags.flags();
   const bool named = given.is_named("kubeconfig") || given.is_named("data-dir");
-  const auto read_config = [file = named ? flags.kubeconfig() : "", context] {
-    return kubectl::find_cluster(file, context);
-  };
-  const auto served = run(read_config, port);
+  const std::string file = named ? flags.kubeconfig() : "";
+  const auto read_config = [file, context] { return kubectl::find_cluster(file, context); };
+  const auto served = run(read_config, port, {named ? file : kubectl::default_kubeconfig(), context});
   return served.ok() ? 0 : fail("console", served.error());
 }
 

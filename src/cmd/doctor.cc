@@ -8,6 +8,7 @@
 #include "mk/client/connection.h"
 #include "mk/cmd/verbs.h"
 #include "mk/doctor/examine.h"
+#include "mk/doctor/target.h"
 #include "mk/instance/witness_files.h"
 #include "mk/kubectl/kubectl.h"
 #include "mk/node/health.h"
@@ -155,6 +156,8 @@ int doctor(std::vector<std::string> arguments) {
   auto findings = checks_network ? check_networks(flags.kubeconfig()) : std::vector<doctor::Finding>();
   Verdict verdict = examine_all(flags, is_agent);
   std::ranges::move(verdict.findings, std::back_inserter(findings));
+  if (!is_agent)
+    for (auto& each : findings) doctor::name_target(each, {flags.kubeconfig()});
   if (is_json) {
     print_json_items(doctor::findings_json(findings));
   } else {

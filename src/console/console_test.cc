@@ -38,7 +38,7 @@ class FakeApi : public net::HttpClient {
 
 struct Visitor {
   Visitor() {
-    door = console::open_door(loop, *clock, api, 0, "secret").value();
+    door = console::open_door(loop, *clock, api, 0, "secret", {"/shop.yaml"}).value();
     const std::string address = door->address();
     net::ClientOptions options;
     options.base_url = address.substr(0, address.find("/console/"));
@@ -119,7 +119,8 @@ TEST_CASE("findings are the doctor's, of what may be read") {
       visitor.get("/console/findings", {kKey}).body ==
       R"({"findings":[{"about":"node van","reason":"SchedulingDisabled",)"
       R"("what":"SchedulingDisabled: it is cordoned, so no new pods are scheduled on it",)"
-      R"("cure":"mk kubectl uncordon van","repairs":true,"object":{"apiVersion":"v1","kind":"Node",)"
+      R"("cure":"mk kubectl uncordon van --kubeconfig /shop.yaml","repairs":true,)"
+      R"("object":{"apiVersion":"v1","kind":"Node",)"
       R"("resource":"nodes","namespace":"","name":"van"}}],"unchecked":[)"
       R"-("custom resources (discovery failed)",)-"
       R"-("the components, ports and volumes of node van (it runs an earlier release)"],"unread":["pods"]})-");

@@ -15,6 +15,7 @@ void add_replacements(const api::Json& value, const std::string& path, const Rep
                       api::JsonArray& out) {
   const auto ends_path = [&path](const std::string& field) { return path.ends_with(field); };
   if (std::ranges::any_of(wanted.fields, ends_path) && value == wanted.from) {
+    out.push_back(api::JsonObject{{"op", "test"}, {"path", path}, {"value", wanted.from}});
     out.push_back(api::JsonObject{{"op", "replace"}, {"path", path}, {"value", wanted.to}});
   } else if (value.is_object()) {
     for (const auto& [key, member] : value.get_object())

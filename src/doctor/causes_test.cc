@@ -3,6 +3,8 @@
 
 #include "mk/base/strings.h"
 #include "mk/doctor/examine.h"
+#include "mk/doctor/target.h"
+#include "mk/pki/certificate.h"
 
 using namespace mk;
 using Catch::Contains;
@@ -180,4 +182,55 @@ TEST_CASE("Advice fits the way in which mk was started", "[doctor]") {
   CHECK(adapted("systemctl restart mk", kContainer) == "docker restart CONTAINER");
   CHECK(adapted("journalctl -u mk -n 50", kUserSystemd) == "journalctl --user -u mk-rootless -n 50");
   CHECK(adapted("systemctl start mk    # on van", kTerminal) == "# start mk with its usual command, on van");
+}
+
+TEST_CASE("A pending certificate request is shown with its subject, and is not approved", "[doctor]") {
+  pki::CertificateRequest asked;
+  asked.common_name = "admin";
+  asked.organizations = {"ops"};
+  const std::string request = base64_encode(pki::make_csr(pki::make_private_key(), asked).value());
+  doctor::Cluster cluster = cluster_of("{}");
+  cluster.add("requests", api::parse_yaml("[{metadata: {name: r, creationTimestamp: '2026-01-01T00:00:00Z'}, "
+                                          "spec: {username: edge, request: " +
+                                          request + "}}]")
+                              .value()
+                              .as_array());
+  const doctor::Finding found = doctor::examine(cluster).at(0);
+  CHECK_THAT(found.what, Contains("for 60m; edge asked for a certificate as admin in the groups ops"));
+  CHECK_THAT(found.cure, Catch::StartsWith("mk kubectl describe csr/r    # "));
+}
+
+TEST_CASE("No repair publishes a port that may not be the application's", "[doctor]") {
+  const auto with = [](const std::string& spec) {
+    doctor::Cluster cluster = cluster_of(R"(
+services: [{metadata: {name: web, OLD}, spec: {selector: {app: web}, ports: [{protocol: TCP, targetPort: 80}]}}]
+slices: []
+pods:
+- metadata: {name: p, uid: p, labels: {app: web}}
+  status: {phase: Running, conditions: [{type: Ready, status: 'True', lastTransitionTime: '2026-01-01T00:00:00Z'}]}
+  spec: {nodeName: van, )" + spec + "}");
+    cluster.diagnoses["van"] = api::parse_yaml("listeners: {p: {reachable: [6379]}}").value();
+    return doctor::examine(cluster).at(0);
+  };
+  CHECK(with("containers: [{name: web}]").repairs);
+  CHECK_FALSE(with("containers: [{name: web}, {name: cache}]").repairs);
+  for (const std::string more :
+       {"initContainers: [{restartPolicy: Always}]", "ephemeralContainers: [{}]", "hostNetwork: true"})
+    CHECK_FALSE(with("containers: [{name: web}], " + more).repairs);
+  const doctor::Finding starting = with("containers: [{ports: [{containerPort: 80}]}]");
+  CHECK_FALSE(starting.repairs);
+  CHECK_THAT(starting.what, Contains("does not listen on it yet"));
+}
+
+TEST_CASE("Each command that calls the API names the examined cluster", "[doctor]") {
+  // @ marks the places of the flags.
+  for (const char* cure :
+       {"mk members remove 7@    # then rejoin it", "echo '{}' | mk kubectl create -f -@",
+        R"(mk kubectl patch a -p 'b'\'' && mk members `mk members`    # on c'@ && mk kubectl delete d@)",
+        "mk kubectl get node a@    # or `mk kubectl delete node a@`", "mk snapshot save    # on that machine",
+        "systemctl stop mk && mk leave", ""}) {
+    doctor::Finding finding{"", "", replace_all(cure, "@", "")};
+    name_target(finding, doctor::Target{"/my site.yaml", "shop"});
+    CHECK(finding.cure == replace_all(cure, "@", " --kubeconfig '/my site.yaml' --context shop"));
+  }
 }

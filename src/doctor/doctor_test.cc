@@ -178,10 +178,6 @@ services: [{metadata: {name: web, namespace: shop, creationTimestamp: "2026-01-0
 slices: []
 )") == "service shop/web: no endpoints: no ready pod has the labels app=web -> "
        "mk kubectl get pods --show-labels -n shop");
-  CHECK(only(R"(
-requests: [{metadata: {name: r1, creationTimestamp: "2026-01-01T00:00:00Z"}, spec: {username: mia}}]
-)") == "certificate request r1: it has been pending approval for 60m; mia asked -> mk kubectl "
-       "certificate approve r1");
 }
 
 TEST_CASE("A server with a damaged state is reported while it is a member", "[doctor]") {
@@ -225,7 +221,8 @@ TEST_CASE("An Ingress whose Service or port does not exist is reported", "[docto
   CHECK(with_backend("{name: wbe, port: {number: 80}}") ==
         "ingress shop/site: the Service wbe does not exist, but web does -> mk kubectl patch -n shop "
         "ingress/site --type json -p "
-        R"('[{"op":"replace","path":"/spec/rules/0/http/paths/0/backend/service/name","value":"web"}]')"
+        R"('[{"op":"test","path":"/spec/rules/0/http/paths/0/backend/service/name","value":"wbe"},)"
+        R"({"op":"replace","path":"/spec/rules/0/http/paths/0/backend/service/name","value":"web"}]')"
         "    # if that one was meant: corrects the name");
   CHECK(with_backend("{name: web, port: {number: 8080}}")
             .starts_with("ingress shop/site: the Service web has no port 8080"));

@@ -133,6 +133,12 @@ std::optional<Listeners> listeners_of(const Cluster& cluster, corev1::Pod pod) {
   return Listeners{ports("reachable"), ports("loopback")};
 }
 
+bool has_one_program(corev1::Pod pod) {
+  const auto spec = pod.spec();
+  return spec.containers().size() == 1 && spec.ephemeral_containers().empty() && !spec.host_network() &&
+         !spec.init_containers().find_if([](corev1::Container each) { return api::is_sidecar(each); });
+}
+
 std::string ports_text(const std::set<std::int64_t>& ports) {
   if (ports.empty()) return "no port";
   return fmt::format("port{} {}", ports.size() == 1 ? "" : "s", fmt::join(ports, ", "));

@@ -38,6 +38,8 @@ struct Listeners {
   std::set<std::int64_t> reachable, loopback;
 };
 std::optional<Listeners> listeners_of(const Cluster& cluster, corev1::Pod pod);
+// Whether all of the pod's listeners belong to one container.
+bool has_one_program(corev1::Pod pod);
 std::string ports_text(const std::set<std::int64_t>& ports);  // "port 80", "ports 80, 443", "no port"
 
 Names names_in(const Cluster& cluster, std::string_view collection, std::string_view ns);

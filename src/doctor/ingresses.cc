@@ -47,9 +47,9 @@ std::optional<Explanation> backend_problem(const Cluster& cluster, const Object&
   if (ports.size() != 1) return out;
   const api::JsonObject corrected{{"name", api::text(backend.name())},
                                   {"port", api::JsonObject{{"number", *ports.begin()}}}};
-  out.advice =
-      replace_value(cluster, ingress, {{"/service"}, backend.as_value().parse(), corrected}, "uses that port")
-          .value_or(out.advice);
+  out.advice = replace_value(cluster, ingress, {{"/service"}, backend.as_value().parse(), corrected},
+                             "if clients may reach that port: uses it")
+                   .value_or(out.advice);
   return out;
 }
 
@@ -204,7 +204,7 @@ Advice class_advice(const Cluster& cluster, const Object& ingress) {
   if (!cluster.find("ingressclasses", "", "mk") || cluster.find("ingressclasses", "", name))
     return describe(ingress);
   return replace_value(cluster, ingress, {{"/ingressClassName"}, api::text(name), "mk"},
-                       "publishes it through the gateway of mk")
+                       "if all clients of the gateway of mk may reach it: publishes it there")
       .value_or(describe(ingress));
 }
 

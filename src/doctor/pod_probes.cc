@@ -38,7 +38,7 @@ void add_port_facts(const PodCase& pod, std::string_view type, corev1::Probe pro
   }
   const Listeners listeners = listeners_of(pod.cluster, pod.pod()).value_or(Listeners());
   // The listeners of a pod with several containers may be another container's.
-  const bool knows_listeners = !listeners.reachable.empty() && pod.pod().spec().containers().size() == 1;
+  const bool knows_listeners = !listeners.reachable.empty() && has_one_program(pod.pod());
   const auto& served = knows_listeners ? listeners.reachable : declared;
   if (listeners.loopback.contains(port)) {
     out.what += "; the program listens on that port only at 127.0.0.1, and must listen at 0.0.0.0";

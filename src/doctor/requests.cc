@@ -1,3 +1,5 @@
+#include "mk/base/strings.h"
+#include "mk/pki/certificate.h"
 #include "rules.h"
 
 namespace mk::doctor {
@@ -44,6 +46,17 @@ void examine_damage(const Cluster& cluster, Findings& out) {
   }
 }
 
+// The requester chooses the identity, which need not be its own.
+std::string requested_identity(const Json& request) {
+  const auto asked = pki::parse_csr(base64_decode(api::str(request, "spec.request")).value_or(""));
+  if (!asked.ok()) return "a certificate whose subject cannot be read";
+  std::string out = "a certificate as " + asked->common_name;
+  if (!asked->organizations.empty()) out += " in the groups " + join(asked->organizations, ", ");
+  if (!asked->dns_names.empty()) out += " with the names " + join(asked->dns_names, ", ");
+  if (!asked->ip_addresses.empty()) out += " with the addresses " + join(asked->ip_addresses, ", ");
+  return out;
+}
+
 }  // namespace
 
 Findings examine_requests(const Cluster& cluster) {
@@ -63,8 +76,11 @@ Findings examine_requests(const Cluster& cluster) {
     if (age > kPatience && api::list(request, "status.conditions").empty())
       out.push_back({about("certificate request", request),
                      "it has been pending approval" + for_how_long(age) + "; " +
-                         std::string(api::str(request, "spec.username")) + " asked",
-                     "mk kubectl certificate approve " + argument_of(request)});
+                         std::string(api::str(request, "spec.username")) + " asked for " +
+                         requested_identity(request),
+                     "mk kubectl describe " + argument_of(request, "csr") +
+                         "    # an approval gives the requester all rights of that identity, so deny a "
+                         "request that you do not expect"});
   }
   return out;
 }

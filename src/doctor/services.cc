@@ -97,6 +97,11 @@ class PortCheck {
             fmt::format("pod {} listens on port {} only at 127.0.0.1; its program must listen at 0.0.0.0",
                         pod_.name(), target),
             describe(pod_)};
+      if (declared_.contains(target))
+        return Explanation{
+            fmt::format("pod {} declares the targetPort {}, but does not listen on it yet; it listens on {}",
+                        pod_.name(), target, ports_text(listeners->reachable)),
+            inspect(kubectl("logs --all-containers", pod_))};
       Explanation out{fmt::format("its targetPort is {}, but pod {} listens on {}", target, pod_.name(),
                                   ports_text(listeners->reachable)),
                       describe(pod_)};
@@ -105,9 +110,10 @@ class PortCheck {
                                port.target_port().string(), pod_.name(), ports_text(listeners->reachable));
       const api::Json from =
           port.target_port().integer() ? api::Json(target) : api::text(port.target_port().string());
-      if (unused.size() == 1)
+      // The repair publishes the port, which must not be that of a cache or a proxy beside the application.
+      if (unused.size() == 1 && has_one_program(corev1::Pod(pod_)))
         out.advice = replace_value(cluster_, service_, {{"/targetPort"}, from, *unused.begin()},
-                                   "sends the traffic to that port")
+                                   "if clients may reach that port: sends them there")
                          .value_or(out.advice);
       return out;
     }

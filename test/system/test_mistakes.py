@@ -82,7 +82,8 @@ class Mistakes(WithDoctor):
         self.host.run("sh", "-c", f"mkdir {disk} && mount -t tmpfs -o size=1m full {disk} && fallocate -l 1M {disk}/orders")
 
     def run_advice(self, command):
-        environment = dict(os.environ, KUBECONFIG=self.cluster.kubeconfig, MK_DATA_DIR=self.cluster.data, HOME=self.host.folder,
+        """The shell has no default cluster, so the command must name the examined one."""
+        environment = dict(os.environ, KUBECONFIG="/nonexistent", MK_DATA_DIR=self.cluster.data, HOME=self.host.folder,
                            KUBE_EDITOR="true")
         self.host.run("sh", "-c", f'mk() {{ {fixture.lab.mk} "$@"; }}; {command}', environment=environment)
 

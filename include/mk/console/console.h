@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "mk/doctor/target.h"
 #include "mk/net/client.h"
 #include "mk/net/server.h"
 #include "mk/rt/blocking.h"
@@ -22,8 +23,8 @@ struct SignIn {
 class Pages {
  public:
   // `api` is asked for the objects that findings are about.
-  Pages(net::HttpClient& api, rt::Clock& clock, SignIn sign_in = {})
-      : api_(api), clock_(clock), sign_in_(std::move(sign_in)) {}
+  Pages(net::HttpClient& api, rt::Clock& clock, SignIn sign_in = {}, doctor::Target target = {})
+      : api_(api), clock_(clock), sign_in_(std::move(sign_in)), target_(std::move(target)) {}
 
   static bool handles(std::string_view path);
   // `authorization` is the header with the rights to look with; nullopt: `api` has them by itself.
@@ -35,6 +36,7 @@ class Pages {
   net::HttpClient& api_;
   rt::Clock& clock_;
   const SignIn sign_in_;
+  const doctor::Target target_;
   rt::BlockingPool pool_{1};
 };
 
@@ -47,6 +49,6 @@ class Door {
   virtual rt::Task<> stop() = 0;
 };
 Result<std::unique_ptr<Door>> open_door(rt::Loop& loop, rt::Clock& clock, net::HttpClient& api, int port,
-                                        std::string secret);
+                                        std::string secret, doctor::Target target = {});
 
 }  // namespace mk::console

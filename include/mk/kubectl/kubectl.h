@@ -20,4 +20,7 @@ Result<void> check_server_kubeconfig_readable(const std::string& path);
 // that the environment and the user's folder name. kNotFound if none names a cluster.
 Result<pki::Kubeconfig> find_cluster(const std::string& kubeconfig, const std::string& context);
 
+// The file that kubectl reads without --kubeconfig; "" if it reads none, or merges several.
+std::string default_kubeconfig();
+
 }  // namespace mk::kubectl

@@ -260,4 +260,9 @@ Result<pki::Kubeconfig> find_cluster(const std::string& kubeconfig, const std::s
   return config;
 }
 
+std::string default_kubeconfig() {
+  const auto paths = kubeconfig_paths(Globals());
+  return paths.size() == 1 && file_exists(paths.front()) ? paths.front() : "";
+}
+
 }  // namespace mk::kubectl
