@@ -14,6 +14,9 @@
 namespace mk::backup {
 namespace {
 
+// The record is in the destination, so that it holds for every server and for the right one of two disks.
+constexpr char kDamagedFile[] = "damaged";
+
 using SnapshotsByRepository = std::map<std::string, std::set<std::string>>;
 
 void add_snapshots(SnapshotsByRepository& into, const std::vector<Entry>& entries) {
@@ -80,10 +83,10 @@ Result<std::vector<Manifest>> Catalog::load_all(const std::vector<Listed>& liste
   return out;
 }
 
-Result<void> Catalog::save(const Manifest& manifest, const std::string& directory) const {
+Result<void> Catalog::save(const Manifest& manifest, const std::string& directory, bool is_damaged) const {
   const std::string text = api::to_pretty_json(manifest.to_json());
   MK_TRY(write_file(directory + "/" + kManifestFile, text, 0600));
-  std::int64_t volumes = 0, bytes = 0, problems = 0;
+  std::int64_t volumes = 0, bytes = 0, problems = is_damaged ? 1 : 0;
   for (const Entry& entry : manifest.entries) {
     volumes += !entry.volume.empty() && !entry.snapshot.empty() ? 1 : 0;
     bytes += std::clamp<std::int64_t>(entry.bytes, 0, std::int64_t{1} << 48);
@@ -102,65 +105,125 @@ Result<void> Catalog::save(const Manifest& manifest, const std::string& director
   return Error(Reason::kInternalError, saved.unread);
 }
 
+Result<std::set<std::string>> Catalog::damaged() const {
+  std::set<std::string> out;
+  const auto text = destination_.store()->read(kDamagedFile);
+  if (!text.ok() && text.error().is(Reason::kNotFound)) return out;
+  if (!text.ok()) return text.error();
+  for (const auto line : split(*text, '\n'))
+    if (!line.empty()) out.emplace(line);
+  return out;
+}
+
+Result<void> Catalog::record_damaged(const std::set<std::string>& repositories) const {
+  if (repositories.empty()) return destination_.store()->remove(kDamagedFile);
+  std::string text;
+  for (const std::string& repository : repositories) text += repository + "\n";
+  return destination_.store()->write(kDamagedFile, text);
+}
+
+// A backup that cannot be read may name the same snapshots as one that is deleted.
+Result<void> Catalog::check_all_listed(const std::vector<Listed>& listed) const {
+  const std::string directory = std::string(kSiteRepository) + "/snapshots";
+  MK_ASSIGN(auto files, destination_.store()->list(directory));
+  std::erase_if(files, [&listed](const FileStore::File& file) {
+    return file.name.size() != 64 ||
+           std::ranges::count(listed, file.name.substr(0, 8), &Listed::snapshot) > 0;
+  });
+  if (files.empty()) return ok();
+  MK_ASSIGN(const auto snapshots, program(kSiteRepository).snapshots());
+  for (const FileStore::File& file : files) {
+    const auto found = std::ranges::find(snapshots, file.name.substr(0, 8), &restic::Snapshot::id);
+    if (found == snapshots.end() || !found->tag("number").empty())
+      return Error(Reason::kInternalError,
+                   fmt::format("the backup in the file {}/{} could not be read", directory, file.name));
+  }
+  return ok();
+}
+
+Result<void> Catalog::prune_repository(const std::string& repository, const SnapshotUses& uses,
+                                       const std::set<std::string>& own_clusters) const {
+  // Listing the files is much quicker than opening the repository.
+  MK_ASSIGN(const auto files, destination_.store()->list(repository + "/snapshots"));
+  if (std::ranges::all_of(
+          files, [&uses](const FileStore::File& file) { return uses.kept.contains(file.name.substr(0, 8)); }))
+    return ok();
+  MK_ASSIGN(const auto snapshots, program(repository).snapshots());
+  const auto unused = unused_snapshots(snapshots, uses, own_clusters);
+  return unused.empty() ? ok() : program(repository).forget(unused);
+}
+
 // The backups go before their data, so an interruption leaves no backup that cannot be restored.
 Result<void> Catalog::prune(const Pruning& pruning) const {
   MK_ASSIGN(const auto listed, list());
   MK_ASSIGN(const auto manifests, load_all(listed));
-  std::set<std::size_t> expired = expired_backups(manifests, pruning.own_clusters, pruning.keep);
-  SnapshotsByRepository kept, dropped;
+  const std::set<std::size_t> expired = expired_backups(manifests, pruning.own_clusters, pruning.keep);
+  std::map<std::string, SnapshotUses> repositories;
   std::vector<std::string> backups;
   for (std::size_t i = 0; i < listed.size(); ++i) {
     const bool goes = expired.contains(i) || listed[i].number == pruning.number;
-    add_snapshots(goes ? dropped : kept, manifests[i].entries);
     if (goes) backups.push_back(listed[i].snapshot);
     for (const Entry& entry : manifests[i].entries) {
-      dropped.try_emplace(entry.repository);
-      if (!goes && i + 1 == listed.size()) kept[entry.repository].insert(entry.base);
+      SnapshotUses& uses = repositories[entry.repository];
+      (goes ? uses.dropped : uses.kept).insert(entry.snapshot);
+      uses.bases.insert(entry.base);
+      if (!goes && i + 1 == listed.size()) uses.kept.insert(entry.base);
+      if (expired.contains(i) && !entry.snapshot.empty() && entry.inconsistency.empty()) uses.expires = true;
     }
   }
   if (pruning.number != 0 && backups.empty())
     return Error(Reason::kNotFound,
                  fmt::format("there is no backup {}; `mk backup list` shows them", pruning.number));
-  add_snapshots(kept, pruning.in_use);
-  if (!backups.empty()) MK_TRY(program(kSiteRepository).forget(backups));
+  if (pruning.number == 0) {
+    MK_ASSIGN(const auto spared, damaged());
+    for (const std::string& repository : spared)
+      if ((repositories.erase(repository) > 0 || repository == kSiteRepository) && !backups.empty())
+        return Error(
+            Reason::kInternalError,
+            "repository " + repository + " is damaged, so they may be the only ones that can be restored");
+  }
+  for (const Entry& entry : pruning.in_use)
+    if (repositories.contains(entry.repository)) repositories[entry.repository].kept.insert(entry.snapshot);
+  if (!backups.empty()) {
+    MK_TRY(check_all_listed(listed));
+    MK_TRY(program(kSiteRepository).forget(backups));
+  }
   for (const std::string& snapshot : backups)
     MK_TRY(cache_.empty() ? ok() : remove_tree(cache_ + "/manifests/" + snapshot));
   Result<void> first_error;
-  for (const auto& [repository, named] : dropped) {
-    const auto prune_one = [&]() -> Result<void> {
-      // Listing the files is much quicker than opening the repository.
-      MK_ASSIGN(const auto files, destination_.store()->list(repository + "/snapshots"));
-      if (std::ranges::all_of(files, [&](const FileStore::File& file) {
-            return kept[repository].contains(file.name.substr(0, 8));
-          }))
-        return ok();
-      MK_ASSIGN(const auto snapshots, program(repository).snapshots());
-      std::vector<std::string> unused;
-      for (const restic::Snapshot& each : snapshots)
-        if (!kept[repository].contains(each.id) &&
-            (named.contains(each.id) || pruning.own_clusters.contains(each.tag("cluster"))))
-          unused.push_back(each.id);
-      return unused.empty() ? ok() : program(repository).forget(unused);
-    };
-    if (auto pruned = prune_one(); !pruned.ok() && first_error.ok())
+  for (const auto& [repository, uses] : repositories)
+    if (auto pruned = prune_repository(repository, uses, pruning.own_clusters);
+        !pruned.ok() && first_error.ok())
       first_error = std::move(pruned).error().wrap("repository " + repository);
-  }
   return first_error;
 }
 
 Result<void> Catalog::check(const std::string& part) const {
   MK_ASSIGN(const auto listed, list());
   if (listed.empty()) return Error(Reason::kNotFound, destination_.text() + " holds no backup");
-  MK_ASSIGN(const auto manifests, load_all(listed));
+  MK_ASSIGN(auto known, damaged());
   SnapshotsByRepository named{{kSiteRepository, {}}};
-  for (const Manifest& manifest : manifests) add_snapshots(named, manifest.entries);
+  std::map<std::string, Error> unreadable;  // by repository
+  for (const Listed& each : listed) {
+    if (const auto manifest = load(each); manifest.ok())
+      add_snapshots(named, manifest->entries);
+    else
+      unreadable.try_emplace(kSiteRepository, manifest.error());
+  }
   std::vector<std::string> problems;
   for (auto& [repository, snapshots] : named) {
     MK_ASSIGN(const auto files, destination_.store()->list(repository + "/snapshots"));
     for (const FileStore::File& file : files) snapshots.erase(file.name.substr(0, 8));
-    const auto checked = snapshots.empty()
-                             ? program(repository).check(part)
-                             : Error(Reason::kNotFound, "snapshot " + *snapshots.begin() + " is missing");
+    if (!snapshots.empty())
+      unreadable.try_emplace(repository, Reason::kNotFound, "snapshot " + *snapshots.begin() + " is missing");
+    auto checked = program(repository).check(known.contains(repository) ? kAllData : part);
+    const bool is_news = checked.ok()
+                             ? known.erase(repository) > 0
+                             : checked.error().is(Reason::kInvalid) && known.insert(repository).second;
+    if (auto recorded = is_news ? record_damaged(known) : ok(); !recorded.ok())
+      return std::move(recorded).error().wrap(
+          fmt::format("record that repository {} is {}", repository, checked.ok() ? "repaired" : "damaged"));
+    if (checked.ok() && unreadable.contains(repository)) checked = unreadable.at(repository);
     if (!checked.ok()) problems.push_back("repository " + repository + ": " + checked.error().message());
   }
   if (problems.empty()) return ok();

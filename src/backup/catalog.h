@@ -11,6 +11,7 @@
 namespace mk::backup {
 
 inline constexpr char kManifestFile[] = "manifest.json";
+inline constexpr char kAllData[] = "1/1";  // as the part that a check reads
 
 // A backup as the tags of its snapshot describe it.
 struct Listed {
@@ -40,8 +41,11 @@ class Catalog {
 
   Result<std::vector<Listed>> list() const;  // the oldest first; empty if there is no repository
   Result<Manifest> load(const Listed& backup) const;
-  // Adds the manifest to `directory`, and saves that as a backup.
-  Result<void> save(const Manifest& manifest, const std::string& directory) const;
+  // Adds the manifest to `directory`, and saves that as a backup. `is_damaged`: the site's repository is.
+  Result<void> save(const Manifest& manifest, const std::string& directory, bool is_damaged) const;
+  // The repositories in which a check has found damage, and which have not been read whole without an error
+  // since.
+  Result<std::set<std::string>> damaged() const;
 
   struct Pruning {
     std::set<std::string> own_clusters;
@@ -49,13 +53,18 @@ class Catalog {
     std::int64_t number = 0;         // a backup to delete, whoever made it
     std::vector<Entry> in_use = {};  // by restores
   };
-  // Deletes backups, and the snapshots that no backup names and that are those backups' or this cluster's.
+  // Deletes backups, and then the unused_snapshots(). Retention deletes no backup while one may be damaged.
   Result<void> prune(const Pruning& pruning) const;
-  // Checks that each backup has its snapshots, and reads a part of all data, such as "3/10".
+  // Checks that each backup has its snapshots, and reads a part of all data, such as "3/10". It reads all of
+  // a damaged repository.
   Result<void> check(const std::string& part) const;
 
  private:
   Result<std::vector<Manifest>> load_all(const std::vector<Listed>& listed) const;
+  Result<void> check_all_listed(const std::vector<Listed>& listed) const;
+  Result<void> prune_repository(const std::string& repository, const SnapshotUses& uses,
+                                const std::set<std::string>& own_clusters) const;
+  Result<void> record_damaged(const std::set<std::string>& repositories) const;
 
   Destination destination_;
   std::string cache_;

@@ -64,7 +64,8 @@ rt::Task<Result<void>> try_backup(const Run& run, Status& status, bool only_if_d
   if (only_if_due && previous && status.other_writer.empty() && previous->time <= run.now() &&
       status.due(1, now) > now)
     co_return ok();
-  const auto saved = co_await save_backup(run, catalog, previous);
+  MK_CO_ASSIGN(const auto damaged, co_await run.blocking([catalog] { return catalog.damaged(); }));
+  const auto saved = co_await save_backup(run, catalog, previous, damaged);
   if (saved.ok()) {
     status.newest = saved->summary();
     kLog.info("made a backup", "number", saved->number, "destination", catalog.destination().text());
@@ -76,7 +77,11 @@ rt::Task<Result<void>> try_backup(const Run& run, Status& status, bool only_if_d
     kLog.info("a locked repository is pruned after the next backup", "why", pruned.error().message());
   else if (saved.ok())
     status.prune_error = error_text(pruned);
-  co_return saved.ok() ? ok() : saved.error();
+  if (!saved.ok()) co_return saved.error();
+  if (!damaged.contains(kSiteRepository)) co_return ok();
+  // A scheduled job goes on to its check, which may find the repository repaired.
+  if (status.check_error.empty()) status.check_error = damage_warning(kSiteRepository);
+  co_return only_if_due ? ok() : Error(Reason::kInternalError, damage_warning(kSiteRepository));
 }
 
 rt::Task<Result<api::Json>> back_up(const Run& run, Status& status, bool only_if_due) {
@@ -91,11 +96,11 @@ rt::Task<Result<api::Json>> check(const Run& run, Status& status, bool reads_all
   MK_CO_ASSIGN(const Catalog catalog, co_await run.open_catalog());
   run.show("reading the backups");
   const std::string part =
-      reads_all ? "1/1" : fmt::format("{}/{}", status.checks % kCheckParts + 1, kCheckParts);
+      reads_all ? kAllData : fmt::format("{}/{}", status.checks % kCheckParts + 1, kCheckParts);
   const auto checked = co_await run.blocking([catalog, part] { return catalog.check(part); });
   status.check_error = error_text(checked);
-  MK_CO_TRY(checked);  // the next check reads the same part again
-  status.checked = run.now();
+  if (checked.ok() || reads_all) status.checked = run.now();
+  MK_CO_TRY(checked);
   ++status.checks;
   co_return job_result({});
 }
@@ -162,9 +167,9 @@ rt::Task<Result<api::Json>> run_scheduled_job(const Run& run, Status& status) {
   MK_CO_ASSIGN(api::Json result, co_await back_up(run, status, true));
   const auto checked = rt::parse_time(status.checked);
   const rt::WallTime now = run.server.process.clock->now();
-  // The status has the check's result.
+  // The status has the check's result. Only a check of all data can show that an earlier failure has ended.
   if (!checked || *checked > now || now - *checked >= kCheckInterval)
-    (void)co_await check(run, status, false);
+    (void)co_await check(run, status, !status.check_error.empty());
   co_return result;
 }
 

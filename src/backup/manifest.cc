@@ -5,7 +5,7 @@
 #include <boost/json/object.hpp>
 
 #include "mk/base/strings.h"
-#include "mk/restic/restic.h"
+#include "mk/rt/clock.h"
 #include "mk/snapshots/snapshots.h"
 
 namespace mk::backup {
@@ -112,6 +112,34 @@ std::set<std::size_t> expired_backups(const std::vector<Manifest>& all,
       if (!entry.snapshot.empty() && entry.inconsistency.empty() && wanted.erase(entry.repository) > 0)
         is_needed = true;
     if (own_clusters.contains(all[i].cluster) && ++own > keep && !is_needed) out.insert(i);
+  }
+  return out;
+}
+
+std::vector<std::string> unused_snapshots(const std::vector<restic::Snapshot>& all, const SnapshotUses& uses,
+                                          const std::set<std::string>& own_clusters) {
+  const auto is_own = [&](const restic::Snapshot& each) {
+    return own_clusters.contains(each.tag("cluster"));
+  };
+  std::set<rt::WallTime> named_times;
+  bool has_expired = false;
+  for (const restic::Snapshot& each : all) {
+    if (!is_own(each) || (!uses.kept.contains(each.id) && !uses.dropped.contains(each.id))) continue;
+    named_times.insert(rt::parse_time(each.time).value_or(rt::WallTime::min()));
+    has_expired = has_expired || (uses.expires && !uses.kept.contains(each.id));
+  }
+  std::vector<std::string> out;
+  for (const restic::Snapshot& each : all) {
+    if (uses.kept.contains(each.id)) continue;
+    // Only the snapshot of a staged copy has a parent from another host, which is the base of the same
+    // backup.
+    const auto parent = std::ranges::find(all, each.parent, &restic::Snapshot::id);
+    const bool is_staged = parent != all.end() && parent->host != each.host;
+    const bool is_temporary = uses.bases.contains(is_staged ? each.parent : each.id);
+    const bool is_outdated =
+        has_expired && rt::parse_time(each.time).value_or(rt::WallTime::max()) < *named_times.begin();
+    if (uses.dropped.contains(each.id) || (is_own(each) && (is_temporary || is_outdated)))
+      out.push_back(each.id);
   }
   return out;
 }

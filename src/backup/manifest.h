@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "mk/api/json.h"
+#include "mk/restic/restic.h"
 
 namespace mk::backup {
 
@@ -49,5 +50,16 @@ struct Manifest {
 // of 0 keeps all.
 std::set<std::size_t> expired_backups(const std::vector<Manifest>& all,
                                       const std::set<std::string>& own_clusters, std::size_t keep);
+
+// What the readable backups and the waiting restores say of the snapshots of one repository.
+struct SnapshotUses {
+  std::set<std::string> kept = {}, dropped = {}, bases = {};
+  bool expires = false;  // retention deletes a backup that has a consistent snapshot here
+};
+
+// The snapshots that pruning deletes. One that nothing names may be left from an interruption, but it may
+// also belong to a backup that is missing. It therefore stays until retention would have deleted that backup.
+std::vector<std::string> unused_snapshots(const std::vector<restic::Snapshot>& all, const SnapshotUses& uses,
+                                          const std::set<std::string>& own_clusters);
 
 }  // namespace mk::backup

@@ -152,6 +152,12 @@ Entry images_of(const api::Object& node) {
           .is_from_server = node.find_label("node-role.kubernetes.io/control-plane").has_value()};
 }
 
+std::string damage_warning(const std::string& repository) {
+  return "repository " + repository +
+         " is damaged, so a new backup in it may not be restorable; repair it and run `mk backup check`, or "
+         "choose another --backup-destination";
+}
+
 Entry entry_of(const api::Object& volume) {
   const auto claim = corev1::PersistentVolume(volume).spec().claim_ref();
   Entry out{std::string(volume.name()), std::string(volume.uid()), std::string(claim.ns()),
@@ -183,7 +189,8 @@ rt::Task<Result<std::optional<Manifest>>> newest_backup(const Run& run, Catalog 
   });
 }
 
-rt::Task<Result<Manifest>> save_backup(const Run& run, Catalog catalog, std::optional<Manifest> previous) {
+rt::Task<Result<Manifest>> save_backup(const Run& run, Catalog catalog, std::optional<Manifest> previous,
+                                       std::set<std::string> damaged) {
   const instance::Options& options = run.server.options;
   const std::string directory = options.paths().backup() + "/site", began = run.now();
   MK_CO_TRY(co_await run.blocking([catalog]() -> Result<void> {
@@ -201,17 +208,21 @@ rt::Task<Result<Manifest>> save_backup(const Run& run, Catalog catalog, std::opt
   if (previous) carry_forward(manifest, *previous);
   std::erase_if(manifest.entries,
                 [](const Entry& each) { return each.snapshot.empty() && each.error.empty(); });
+  for (Entry& entry : manifest.entries)
+    if (entry.error.empty() && damaged.contains(entry.repository))
+      entry.error = damage_warning(entry.repository);
   manifest.number = previous ? previous->number + 1 : 1;
   manifest.time = began;
   MK_CO_ASSIGN(manifest.site, co_await site_id(run));
   manifest.cluster = run.server.files.cluster_id;
   manifest.server = snapshots::node_name_of(options);
   run.show("the cluster's state");
-  MK_CO_TRY(co_await run.blocking([catalog, manifest, directory]() -> Result<void> {
-    auto saved = catalog.save(manifest, directory);
-    MK_TRY(remove_tree(directory));
-    return saved;
-  }));
+  MK_CO_TRY(co_await run.blocking(
+      [catalog, manifest, directory, is_damaged = damaged.contains(kSiteRepository)]() -> Result<void> {
+        auto saved = catalog.save(manifest, directory, is_damaged);
+        MK_TRY(remove_tree(directory));
+        return saved;
+      }));
   // The annotation only informs, and its volume may be gone.
   for (const Entry& entry : manifest.entries)
     if (!entry.volume.empty() && entry.error.empty())

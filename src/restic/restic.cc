@@ -52,8 +52,10 @@ std::string summarize_errors(std::string_view errors) {
 
 Error error_of(const std::string& verb, const ChildExit& exit) {
   const auto says = [&exit](const char* text) { return exit.errors.find(text) != std::string::npos; };
+  const bool is_damaged = says("repository contains errors") || says("LoadIndex returned errors");
   const Reason reason = says("wrong password")   ? Reason::kUnauthorized
                         : says("already locked") ? Reason::kConflict
+                        : is_damaged             ? Reason::kInvalid
                                                  : Reason::kInternalError;
   const std::string why =
       exit.code == 128 + 9 ? "it was killed, probably for lack of memory" : summarize_errors(exit.errors);
@@ -176,7 +178,9 @@ Result<std::vector<Snapshot>> Restic::snapshots() const {
   std::vector<Snapshot> out;
   if (!listed.is_array()) return out;
   for (const api::Json& each : listed.get_array())
-    out.push_back({std::string(api::str(each, "id").substr(0, kIdDigits)), api::strings(each, "tags")});
+    out.push_back({std::string(api::str(each, "id").substr(0, kIdDigits)), api::strings(each, "tags"),
+                   std::string(api::str(each, "time")), std::string(api::str(each, "hostname")),
+                   std::string(api::str(each, "parent").substr(0, kIdDigits))});
   return out;
 }
 

@@ -64,6 +64,8 @@ struct Saved {
 struct Snapshot {
   std::string id;  // the first eight digits, as all ids of this module
   std::vector<std::string> tags;
+  std::string time = {};  // RFC 3339, in the zone of its host
+  std::string host = {}, parent = {};
   std::string tag(std::string_view name) const;  // the value of "name=value"
 };
 
@@ -84,6 +86,7 @@ class Restic {
   Result<Saved> backup(const BackupRequest& request) const;
   Result<void> restore(const std::string& snapshot, const std::string& target,
                        std::vector<std::string> flags = {}, const Confined& confined = {}) const;
+  // restic leaves out the snapshots that it cannot read, and still succeeds.
   Result<std::vector<Snapshot>> snapshots() const;
   Result<std::string> read(const std::string& snapshot, const std::string& path) const;
   // Visits the paths that `to` has added, or whose content or type differs. Invalid UTF-8 in them is
@@ -92,7 +95,7 @@ class Restic {
                     const std::function<void(std::string_view path)>& visit) const;
   // Deletes the snapshots, and the data that no other snapshot needs.
   Result<void> forget(const std::vector<std::string>& snapshots) const;
-  // Checks the structure, and reads a part of the data, such as "3/10".
+  // Checks the structure, and reads a part of the data, such as "3/10". kInvalid: it has found damage.
   Result<void> check(const std::string& part) const;
 
  private:
