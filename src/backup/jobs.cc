@@ -178,6 +178,7 @@ rt::Task<Result<api::Json>> run_pending_jobs(const Run& run, Status& status, std
     if (const auto moved = co_await follow_move(run, status, volume);
         !moved.ok() && !status.move_errors.contains(volume))
       kLog.warn("an interrupted move has failed", "volume", volume, "error", moved.error().message());
+  MK_CO_TRY(co_await spread_cancellations(run));
   MK_CO_ASSIGN(auto pending, co_await pending_restores(run));
   if (pending.empty()) {
     status.restores.clear();

@@ -23,6 +23,18 @@ namespace corev1 = api::corev1;
 
 constexpr auto kRegistrationPatience = std::chrono::seconds(30);
 
+// Each step includes those before it.
+enum class RestoreStep { kDownload, kStopPods, kExchange };
+
+// The namespace of the restore in place that the volume is part of, or was until its mark was removed; else
+// "".
+std::string restore_group(const api::Object& volume) {
+  const bool is_part = volume.annotation(kRestore) == kRestoreReplace ||
+                       (!volume.annotation(kRequestedIn).empty() &&
+                        !volume.annotation(kRestoreFrom).empty() && volume.annotation(kMoveTo).empty());
+  return is_part ? entry_of(volume).ns : "";
+}
+
 // Nodes can write their own annotations, so the images that they get are not recorded there.
 std::string pending_images_path(const Run& run) {
   return run.server.options.paths().backup() + "/pending-images.json";
@@ -127,7 +139,7 @@ rt::Task<Result<Target>> examine_target(const Run& run, Entry entry, const Resto
 }
 
 // The claim comes first. If the volume is not created, the next restore finds a claim that waits for it.
-rt::Task<Result<api::Object>> create_target(const Run& run, Target target) {
+rt::Task<Result<api::Object>> create_target(const Run& run, Target target, bool is_in_group) {
   client::Client& admin = run.server.admin;
   MK_CO_ASSIGN(api::Object node, co_await run.find(api::resources::kNodes, api::Key("", target.entry.node)));
   if (!is_ready_node(node)) {
@@ -155,6 +167,7 @@ rt::Task<Result<api::Object>> create_target(const Run& run, Target target) {
   api::Draft<corev1::PersistentVolume> volume(placed);
   volume.metadata().annotations()[kRestore].set(kRestoreIfMissing);
   volume.metadata().annotations()[kRestoreFrom].set(restore_source(target.entry));
+  if (is_in_group) volume.metadata().annotations()[kRequestedIn].set(run.server.files.cluster_id);
   co_return co_await admin.create(kVolumes, "", volume.finish(), client::WriteOptions());
 }
 
@@ -211,7 +224,7 @@ rt::Task<Result<std::string>> node_for(const Run& run, Entry entry, std::set<std
   co_return std::string(node.name());
 }
 
-rt::Task<Result<void>> restore_entry(const Run& run, Destination destination, Entry entry,
+rt::Task<Result<void>> restore_entry(const Run& run, Destination destination, Entry entry, RestoreStep step,
                                      std::set<std::string>& gone) {
   if (!entry.error.empty()) co_return Error(Reason::kInvalid, entry.error);
   run.show(entry.subject());
@@ -220,10 +233,11 @@ rt::Task<Result<void>> restore_entry(const Run& run, Destination destination, En
     Log("node").warn("the images of a node are not restored", "node", entry.node, "why", kImagesStayOnNode);
     co_return set_pending_images(run, Entry{.node = entry.node});
   }
+  const auto action =
+      step == RestoreStep::kExchange ? restic::NodeJob::Action::kRestore : restic::NodeJob::Action::kDownload;
   for (int attempt = 0; attempt < kStopAttempts; ++attempt) {
     restic::Outcome outcome{entry.volume};
-    if (!entry.snapshot.empty())
-      outcome = (co_await run.on_node(node, restic::NodeJob::Action::kRestore, {entry}, destination)).front();
+    if (!entry.snapshot.empty()) outcome = (co_await run.on_node(node, action, {entry}, destination)).front();
     if (entry.volume.empty() && outcome.error.empty())
       co_return set_pending_images(run, Entry{.node = entry.node});
     if (entry.volume.empty()) co_return Error(Reason::kServiceUnavailable, outcome.error);
@@ -237,6 +251,8 @@ rt::Task<Result<void>> restore_entry(const Run& run, Destination destination, En
       continue;
     }
     if (!outcome.error.empty()) co_return Error(Reason::kServiceUnavailable, outcome.error);
+    if (step == RestoreStep::kDownload || (step == RestoreStep::kStopPods && outcome.users.empty()))
+      co_return ok();
     if (outcome.users.empty()) {
       std::map<std::string_view, std::string> marks{{kRestore, ""}, {kRestoreFrom, ""}, {kRequestedIn, ""}};
       if (entry.snapshot.empty() && !volume.label(kLocalPathNode).empty())
@@ -248,6 +264,25 @@ rt::Task<Result<void>> restore_entry(const Run& run, Destination destination, En
     co_await run.server.process.clock->sleep_for(std::chrono::seconds(1));
   }
   co_return Error(Reason::kTimeout, "its pods have not ended in ten minutes");
+}
+
+// Takes all entries through each step before the next, and gives an error to those that are not finished.
+rt::Task<Result<void>> restore_together(const Run& run, Destination destination, std::vector<Entry*> group,
+                                        std::set<std::string>& gone) {
+  for (const RestoreStep step : {RestoreStep::kDownload, RestoreStep::kStopPods, RestoreStep::kExchange}) {
+    const bool is_last = step == RestoreStep::kExchange;
+    if (group.size() == 1 && !is_last) continue;
+    if (group.size() > 1) MK_CO_TRY(co_await spread_cancellations(run));
+    for (std::size_t i = 0; i < group.size(); ++i) {
+      const auto done = co_await restore_entry(run, destination, *group[i], step, gone);
+      if (done.ok()) continue;
+      for (std::size_t other = is_last ? i : 0; other < group.size(); ++other)
+        group[other]->error =
+            other == i ? done.error().message() : "it waits for the restore of " + group[i]->subject();
+      co_return ok();
+    }
+  }
+  co_return ok();
 }
 
 }  // namespace
@@ -305,12 +340,20 @@ rt::Task<Result<std::vector<Entry>>> mark_for_restore(const Run& run, Catalog ca
                                                       RestoreRequest request) {
   MK_CO_ASSIGN(const Manifest manifest,
                co_await run.blocking([catalog, request] { return choose_backup(catalog, request); }));
+  MK_CO_TRY(co_await spread_cancellations(run));  // an earlier cancellation must not end this restore
   if (!request.node.empty()) co_return co_await mark_missing(run, manifest, request.node);
   std::vector<Target> targets;
   for (const Entry& entry : manifest.entries) {
     MK_CO_ASSIGN(Target target, co_await examine_target(run, entry, request));
     targets.push_back(std::move(target));
   }
+  // Until the last volume has its mark, the request looks cancelled, so an interruption replaces no data.
+  const auto is_new = [](const Target& each) { return !each.volume; };
+  const bool replaces = !std::ranges::stable_partition(targets, is_new).empty();
+  for (const Target& target : targets)
+    if (target.volume && target.volume.annotation(kRestore).empty())
+      MK_CO_TRY(co_await run.annotate(target.volume, {{kRequestedIn, run.server.files.cluster_id},
+                                                      {kRestoreFrom, restore_source(target.entry)}}));
   std::vector<Entry> out;
   for (Target& target : targets) {
     MK_CO_ASSIGN(const api::Object volume,
@@ -318,7 +361,7 @@ rt::Task<Result<std::vector<Entry>>> mark_for_restore(const Run& run, Catalog ca
                      ? co_await run.annotate(target.volume, {{kRestore, std::string(kRestoreReplace)},
                                                              {kRequestedIn, run.server.files.cluster_id},
                                                              {kRestoreFrom, restore_source(target.entry)}})
-                     : co_await create_target(run, target));
+                     : co_await create_target(run, target, replaces));
     MK_CO_ASSIGN(Entry entry, marked_entry(volume));
     entry.inconsistency = target.entry.inconsistency;
     out.push_back(std::move(entry));
@@ -340,6 +383,22 @@ rt::Task<Result<void>> withdraw_outdated_marks(const Run& run) {
   co_return ok();
 }
 
+rt::Task<Result<void>> spread_cancellations(const Run& run) {
+  MK_CO_ASSIGN(const auto volumes, co_await run.list(kVolumes));
+  std::set<std::string> cancelled;
+  for (const api::Object& volume : volumes)
+    if (volume.annotation(kRestore).empty()) cancelled.insert(restore_group(volume));
+  cancelled.erase("");
+  // The volumes that show the cancellation come last, so that it continues after an interruption.
+  const std::map<std::string_view, std::string> cleared{
+      {kRestore, ""}, {kRestoreFrom, ""}, {kRequestedIn, ""}};
+  for (const std::string_view mode : {kRestoreReplace, std::string_view()})
+    for (const api::Object& volume : volumes)
+      if (volume.annotation(kRestore) == mode && cancelled.contains(restore_group(volume)))
+        MK_CO_TRY(co_await run.annotate(volume, cleared));
+  co_return ok();
+}
+
 rt::Task<Result<std::vector<Entry>>> pending_restores(const Run& run) {
   std::vector<Entry> out = read_pending_images(run);  // first, so that pods find their images
   MK_CO_ASSIGN(const auto volumes, co_await run.list(kVolumes));
@@ -356,10 +415,23 @@ rt::Task<Result<std::vector<Entry>>> pending_restores(const Run& run) {
 rt::Task<Result<std::vector<Entry>>> continue_restores(const Run& run, Catalog catalog,
                                                        std::set<std::string> gone) {
   MK_CO_ASSIGN(auto pending, co_await pending_restores(run));
+  MK_CO_ASSIGN(const auto volumes, co_await run.list(kVolumes));
+  std::map<std::string, std::string> group_of;
+  for (const api::Object& volume : volumes) group_of.emplace(volume.name(), restore_group(volume));
+  // A volume that was cancelled just before the lists is not among them, so the rest of its group must fail.
+  MK_CO_TRY(co_await spread_cancellations(run));
+  std::map<std::string, std::vector<Entry*>> groups;
   for (Entry& entry : pending) {
-    const auto restored = co_await restore_entry(run, catalog.destination(), entry, gone);
+    if (const std::string group = group_of[entry.volume]; !group.empty()) {
+      groups[group].push_back(&entry);
+      continue;
+    }
+    const auto restored =
+        co_await restore_entry(run, catalog.destination(), entry, RestoreStep::kExchange, gone);
     entry.error = restored.ok() ? "" : restored.error().message();
   }
+  for (const auto& [ns, group] : groups)
+    MK_CO_TRY(co_await restore_together(run, catalog.destination(), group, gone));
   std::erase_if(pending, [](const Entry& each) { return each.error.empty(); });
   co_return pending;
 }

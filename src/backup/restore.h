@@ -28,6 +28,10 @@ rt::Task<Result<std::vector<Entry>>> mark_missing(const Run& run, Manifest manif
 // delete today's data.
 rt::Task<Result<void>> withdraw_outdated_marks(const Run& run);
 
+// The restores in place of one namespace are done together or not at all, because its pods may keep one
+// database in several claims. If an operator has removed the mark of one, this cancels the others.
+rt::Task<Result<void>> spread_cancellations(const Run& run);
+
 // The restores that are not finished.
 rt::Task<Result<std::vector<Entry>>> pending_restores(const Run& run);
 // Tries each of them once, and returns those that remain, with their errors. Data whose Node is deleted gets

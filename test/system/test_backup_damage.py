@@ -97,6 +97,31 @@ class Damage(BackupCase):
         eventually(lambda: json.loads(status.read_text())["checked"], 60, "the scheduled check")
         self.assertIn("restic check failed", cluster.wait_finding("BackupCheckFailed")["what"])
 
+    def test_the_claims_of_a_namespace_are_replaced_together_or_not_at_all(self):
+        cluster, claims = self.site(str(self.destination)), ["data", "wal"]
+        first = self.run_app(cluster, "db", claims=claims)
+        shell(cluster, f"kubectl exec {first} -- sh -c 'echo monday | tee /data/day /wal/day'")
+        self.back_up(cluster)
+        shell(cluster, f"kubectl exec {first} -- sh -c 'echo friday | tee /data/day /wal/day'")
+
+        def days(pod):
+            return cluster.exec("default", pod, "cat", "/data/day", "/wal/day").stdout.split()
+
+        # The volume that mk downloads last is the damaged one.
+        (_, intact), (volume, damaged) = sorted((self.volume(cluster, each)["metadata"]["name"], each) for each in claims)
+        index = self.repository(damaged) / "index"
+        hidden = index.rename(self.destination / "index")
+        said = self.refusal(cluster, "mk backup restore --namespace default --in-place")
+        self.assertIn(f"default/{intact}: it waits for the restore of volume claim default/{damaged}", said)
+        cluster.wait_finding("RestoreWaiting", intact)
+        cluster.mk_kubectl("annotate", "pv", volume, "mk.io/restore-")
+        eventually(lambda: "mk.io/restore" not in self.volume(cluster, intact)["metadata"]["annotations"])
+        self.assertEqual(days(first), ["friday", "friday"])
+
+        hidden.rename(index)
+        shell(cluster, "mk backup restore --namespace default --in-place")
+        self.assertEqual(days(self.ready_pod(cluster, "db", other_than=first)), ["monday", "monday"])
+
 
 @long
 class DamageWithNewestRestic(Damage):

@@ -125,7 +125,6 @@ rt::Task<Result<void>> restore_volume(VolumeJob& job, restic::JobItem item, rest
   const Download download{program, item, directory, job.scratch, is_move};
   MK_CO_ASSIGN(const std::string data, co_await job.step([download] { return download.run(); }));
   outcome.snapshot = item.snapshot;
-  if (!replaces) co_return ok();
   if (!data.empty()) {
     // The operator may have cancelled the restore meanwhile, and pods could then start at any time.
     MK_CO_ASSIGN(const api::Object now, co_await job.volume(item.volume));
@@ -134,6 +133,7 @@ rt::Task<Result<void>> restore_volume(VolumeJob& job, restic::JobItem item, rest
     for (const api::Object& pod : job.users(volume)) outcome.users.emplace_back(pod.uid());
     if (!outcome.users.empty()) co_return ok();
   }
+  if (!replaces) co_return ok();
   // A move keeps its mark, by which a repeated attempt knows the directory for its own.
   co_return co_await job.step([download, data, may_replace]() -> Result<void> {
     if (!data.empty() && *may_replace()) MK_TRY(download.directory.replace_with(data));
