@@ -7,6 +7,7 @@
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
+#include "mk/base/release.h"
 #include "placement.h"
 #include "restore.h"
 #include "save.h"
@@ -40,10 +41,18 @@ class Move {
                                 control = run_.control.get()] { return destination.ensure(name, control); }));
     if (volume_.annotation(kRestore).empty()) {
       MK_CO_TRY(co_await save(NodeAction::kSave));
-      if (!entry_.snapshot.empty()) MK_CO_TRY(co_await ask(to_, NodeAction::kDownload));
-      MK_CO_ASSIGN(volume_, co_await run_.annotate(volume_, {{kRestore, std::string(kRestoreMove)}}));
+      MK_CO_ASSIGN(const api::Object node,
+                   co_await run_.server.admin.get(api::resources::kNodes, api::Key("", to_)));
+      const Release release = release_of(corev1::Node(node).status().node_info().kubelet_version());
+      if (!entry_.snapshot.empty() && capability::kMoveComparesContent.is_in(release))
+        MK_CO_TRY(co_await ask(to_, NodeAction::kDownload));
+      // A cancelled restore or move leaves its source behind.
+      MK_CO_ASSIGN(volume_, co_await run_.annotate(
+                                volume_, {{kRestore, std::string(kRestoreMove)}, {kRestoreFrom, ""}}));
     }
-    if (volume_.annotation(kRestoreFrom).empty()) {
+    if (volume_.annotation(kRestore) != kRestoreMove)
+      co_return Error(Reason::kConflict, "it is being restored");
+    if (!has_last_copy()) {
       MK_CO_TRY(co_await save(NodeAction::kSaveUnused));
       MK_CO_ASSIGN(volume_, co_await run_.annotate(volume_, {{kRestoreFrom, restore_source(entry_)}}));
     }
@@ -62,7 +71,13 @@ class Move {
         co_return Error(Reason::kTimeout, "its pods on node " + from_ + " have not ended");
       co_await run_.server.process.clock->sleep_for(std::chrono::seconds(1));
     }
-    if (source) MK_CO_TRY(co_await ask(from_, NodeAction::kDiscard));
+    if (!source) co_return ok();
+    MK_CO_ASSIGN(const api::Object present, co_await run_.server.admin.get(kVolumes, volume_.key()));
+    if (!api::mirror::record_of(present) && present.annotation(kLocalPathData) == kDataMissing)
+      co_return Error(
+          Reason::kConflict,
+          fmt::format("its directory is missing on node {}, so node {} may have the only copy", to_, from_));
+    MK_CO_TRY(co_await ask(from_, NodeAction::kDiscard));
     co_return ok();
   }
 
@@ -76,6 +91,13 @@ class Move {
   }
 
  private:
+  // Only a backup's record has a time. A record without a snapshot does not show that there is nothing to
+  // copy.
+  bool has_last_copy() const {
+    const auto recorded = marked_entry(volume_);
+    return recorded.ok() && !recorded->snapshot.empty() && recorded->time.empty();
+  }
+
   rt::Task<Result<restic::Outcome>> ask(std::string node, NodeAction action) {
     run_.show(entry_.subject());
     restic::Outcome outcome =
@@ -83,6 +105,8 @@ class Move {
     if (!outcome.error.empty()) co_return Error(Reason::kServiceUnavailable, outcome.error);
     if (action == NodeAction::kRestore && !outcome.users.empty())
       co_return Error(Reason::kConflict, "a pod on the new node uses the claim");
+    if (action == NodeAction::kRestore && outcome.snapshot != entry_.snapshot)
+      co_return Error(Reason::kConflict, "the new node has not confirmed its copy");
     co_return outcome;
   }
 
@@ -138,6 +162,7 @@ rt::Task<Result<std::string>> begin_move(const Run& run, api::Key claim, std::st
   const auto refuse = [&claim](std::string_view why) {
     return Error(Reason::kConflict, fmt::format("claim {} {}", claim.str(), why));
   };
+  MK_CO_TRY(co_await spread_cancellations(run));  // the move overwrites the annotations that show one
   MK_CO_ASSIGN(const api::Object found, co_await admin.get(kClaims, claim));
   if (!fully_bound(found)) co_return refuse("has no volume yet");
   const std::string name(corev1::PersistentVolumeClaim(found).spec().volume_name());

@@ -1,10 +1,12 @@
 """`mk volume move`, without a backup destination."""
 
 import json
+import mmap
 import os
 import pathlib
+import time
 
-from lab.backups import BackupCase, fill_with_odd_files, newest_restic, tree
+from lab.backups import VOLUMES, BackupCase, fill_with_odd_files, newest_restic, tree
 from lab.fixture import long
 from lab.manual import shell
 from lab.wait import eventually
@@ -64,6 +66,72 @@ class Move(BackupCase):
             cluster.start()
             eventually(lambda: not os.listdir(f"{cluster.data}/server/backup/moves"), 120)
             self.check_on(self.other, len(log.readlines()))
+
+
+class MoveKeepsData(BackupCase):
+    restic = staticmethod(newest_restic)
+
+    def setUp(self):
+        self.cluster = self.site(None)
+        self.other = self.agent(self.cluster)
+        self.move = f"mk volume move app {self.other.host.name}"
+
+    def test_changes_that_keep_the_size_and_the_time_arrive(self):
+        # Only the first write to a mapped page sets the file's times, until the page is flushed, which tmpfs never does.
+        cluster = self.cluster
+        cluster.host.run("mount", "--mkdir", "-t", "tmpfs", "storage", f"{cluster.data}/storage")
+        self.run_app(cluster, "app", spec={"terminationGracePeriodSeconds": 600}, command=[
+            "sh", "-c", "trap 'until [ -e /app/go ]; do sleep 0.1; done; exit' TERM; sleep 9999 & wait"])
+        source = pathlib.Path(f"/proc/{cluster.host.first_pid}/root{self.path(cluster, 'app')}")
+
+        def write(name, text):
+            (source / name).write_text(text)
+            os.utime(source / name, (0, 0))
+
+        for name in ("tags", "mapped"):
+            write(name, "old")
+        with open(source / "mapped", "r+b") as file, mmap.mmap(file.fileno(), 0) as page:
+            page[:] = b"old"
+            time.sleep(2.1)  # the first pass alters the time of a file that has changed in the last two seconds
+            move = cluster.host.start(cluster.host.folder + "/move.log", cluster.mk, *self.move.split()[1:],
+                                      "--data-dir", cluster.data)
+            eventually(lambda: "mk.io/restore" in self.volume(cluster, "app")["metadata"]["annotations"], 120)
+            page[:] = b"new"
+        write("tags", "new")
+        write("go", "")
+        self.assertEqual(move.wait(300), 0)
+        self.assertEqual([(self.path(cluster, "app") / name).read_text() for name in ("tags", "mapped")], ["new", "new"])
+
+    def test_what_a_cancelled_restore_has_left_is_not_taken_for_the_last_copy(self):
+        cluster = self.cluster
+        self.run_app(cluster, "app")
+        (self.path(cluster, "app") / "file").write_text("kept")
+        annotate = ("annotate", "pv", self.volume(cluster, "app")["metadata"]["name"],
+                    'mk.io/restore-from={"repository": "volumes/app"}')
+        cluster.mk_kubectl(*annotate)
+        shell(cluster, self.move)
+        self.assertEqual((self.path(cluster, "app") / "file").read_text(), "kept")
+
+        # A move that is under way may have such a record too.
+        cluster.mk_kubectl(*annotate, "mk.io/restore=move", f"mk.io/move-from={self.other.host.name}",
+                           f"mk.io/move-to={cluster.host.name}")
+        shell(cluster, f"mk volume move app {cluster.host.name}")
+        self.assertEqual((self.path(cluster, "app") / "file").read_text(), "kept")
+
+    def test_the_source_stays_while_the_new_node_lacks_the_directory(self):
+        cluster, node = self.cluster, self.other.host.name
+        self.run_app(cluster, "app")
+        source, volume = self.path(cluster, "app"), VOLUMES + "/" + self.volume(cluster, "app")["metadata"]["name"]
+        cluster.api.patch("merge", volume, {"metadata": {"annotations": {
+            "mk.io/restore": "move", "mk.io/move-from": cluster.host.name, "mk.io/move-to": node}}})
+        cluster.api.patch("merge", volume, {
+            "metadata": {"labels": {"mk.io/local-path-node": node}, "annotations": {"mk.io/restore": None}},
+            "spec": {"local": {"path": f"{self.other.data}/storage/{source.name}"}}})
+        cluster.mk_kubectl("delete", "deployment/app")
+        cluster.wait_finding("VolumeDataMissing")
+        self.assertIn("may have the only copy", self.refusal(cluster, self.move))
+        cluster.wait_finding("MoveWaiting")
+        self.assertTrue(source.exists())
 
 
 @long

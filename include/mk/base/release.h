@@ -51,6 +51,8 @@ inline constexpr Capability kLocalPathParameters(Release::kMk1SecondBuild);  // 
 inline constexpr Capability kLocalPathQuotas(Release::kMk2);                 // enforceCapacity
 inline constexpr Capability kPlanChannels(Release::kMk2);
 inline constexpr Capability kPlanDownloads(Release::kMk4);  // it downloads a release before its turn
+// In a move, it compares the content of the files that it has already downloaded.
+inline constexpr Capability kMoveComparesContent(Release::kMk4);
 
 }  // namespace capability
 }  // namespace mk

@@ -80,13 +80,9 @@ struct Download {
     if (item.is_sparse && version >= kSparseVersion) flags.emplace_back("--sparse");
     if (is_move) flags.emplace_back("--verify");
     MK_TRY(write_file(place + kDownloadedMark, ""));
-    if (version < kIncrementalVersion) {
-      MK_TRY(remove_tree(tree));
-    } else {
-      flags.emplace_back("--delete");
-      if (is_move && mark == download_mark(mark.substr(0, mark.find(' ')), data))
-        flags.emplace_back("--overwrite=if-changed");
-    }
+    // restic compares the content of the files that it finds, because a change may keep a size and a time.
+    if (version >= kIncrementalVersion) flags.emplace_back("--delete");
+    if (version < kIncrementalVersion) MK_TRY(remove_tree(tree));
     MK_TRY(download_tree(program, scratch, item.snapshot, tree, std::move(flags)));
     if (download_mark("", data) == "none")
       return Error(Reason::kInvalid, "snapshot " + item.snapshot + " holds no volume");

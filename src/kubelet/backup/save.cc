@@ -101,9 +101,12 @@ void take_snapshot(restic::Outcome& outcome, const restic::Saved& saved) {
 
 rt::Task<Result<void>> save_live(VolumeJob& job, Capture& capture) {
   MK_CO_ASSIGN(const restic::Restic program, co_await job.open(capture.item));
-  const restic::BackupRequest request{
+  restic::BackupRequest request{
       job.scratch.view(), {"data"}, job.context.options.node_name,
       {job.request.tag},  {},       {capture.copy->source(), job.scratch.view() + "/data"}};
+  // A write to a mapped page that is already dirty changes no time, so the last pass of a move reads every
+  // file.
+  if (job.request.action == restic::NodeJob::Action::kSaveUnused) request.flags = {"--force"};
   MK_CO_ASSIGN(const restic::Saved saved, co_await job.step([program, request, open = capture.copy] {
     return program.backup(request);
   }));

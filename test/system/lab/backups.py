@@ -137,7 +137,7 @@ class BackupCase(unittest.TestCase):
             cluster.api.create(CLAIMS.format(namespace), {"metadata": {"name": claim, "annotations": selected}, "spec": {
                 "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}})
             spec["volumes"] = [*spec.get("volumes", []), {"name": claim, "persistentVolumeClaim": {"claimName": claim}}]
-        made = fixture.deployment(name, 1, command, spec | {"terminationGracePeriodSeconds": 1},
+        made = fixture.deployment(name, 1, command, {"terminationGracePeriodSeconds": 1} | spec,
                                   volumeMounts=mounts + [{"name": each, "mountPath": "/" + each} for each in claims], **more)
         made["spec"]["template"]["metadata"]["annotations"] = annotations or {}
         cluster.api.create(f"/apis/apps/v1/namespaces/{namespace}/deployments", made)
