@@ -107,3 +107,10 @@ class Backup1(BackupCase):
         self.back_up(cluster)
         shell(cluster, "mk backup check")
         self.assertEqual(self.numbers(cluster), [1, 2])
+
+    def test_a_machine_with_another_name_gets_the_images_of_the_server(self):
+        cluster = self.cluster
+        cluster.flags = flags_of("spare")
+        shell(cluster, f"mk backup restore --site --backup-password-file {self.old}/password")
+        cluster.start()
+        eventually(lambda: IMAGE.partition(":")[0] in shell(cluster, "mk images list").stdout, 90, "the image")
