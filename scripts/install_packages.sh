@@ -21,7 +21,8 @@ packages_of() {
     libraries) echo "$([ "$release" = bookworm ] && echo libboost1.81-dev || echo libboost-dev)" libsqlite3-dev libssl-dev \
                     libcurl4-openssl-dev libyaml-cpp-dev libspdlog-dev libfmt-dev libarchive-dev liblzma-dev libbz2-dev \
                     libnghttp2-dev zlib1g-dev libzstd-dev libre2-dev libyaml-dev libcrypt-dev ;;
-    unit) [[ $release == bookworm || $release == noble ]] && echo catch2 nftables || echo libcatch2-dev nftables ;;
+    unit) [[ $release == bookworm || $release == noble ]] && echo catch2 nftables e2fsprogs xz-utils ||
+            echo libcatch2-dev nftables e2fsprogs xz-utils ;;
     run) echo "$(unless_present runc runc)" iptables iproute2 conntrack ca-certificates ;;
     release) echo make dpkg-dev rpm python3 openssl binutils llvm-19 ;;
     guestbook) echo python3 busybox-static redis-server docker-registry curl ;;

@@ -17,6 +17,8 @@ Result<LoopDevice> create_loop_device(const std::string& file, unsigned flags) {
   if (!control) return sys_error("open", "/dev/loop-control");
   const UniqueFd backing(::open(file.c_str(), O_RDWR | O_CLOEXEC));
   if (!backing) return sys_error("open", file);
+  // This fails on a file system without direct I/O, where the device uses the page cache anyway.
+  if ((flags & LO_FLAGS_DIRECT_IO) != 0) (void)::fcntl(backing.get(), F_SETFL, O_DIRECT);
   for (int i = 0; i < kTries; ++i) {
     const int number = ::ioctl(control.get(), LOOP_CTL_GET_FREE);
     if (number < 0) return sys_error("find a free loop device for", file);

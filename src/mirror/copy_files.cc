@@ -1,7 +1,9 @@
 #include "copy_files.h"
 
+#include <endian.h>
 #include <fcntl.h>
 #include <fmt/core.h>
+#include <linux/fs.h>
 #include <linux/loop.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
@@ -9,6 +11,7 @@
 
 #include <charconv>
 #include <cstdio>
+#include <utility>
 
 #include "mk/api/mirror.h"
 #include "mk/base/files.h"
@@ -56,6 +59,22 @@ Result<void> allocate_file(const std::string& path, std::int64_t bytes) {
   return ok();
 }
 
+// This is `chattr +S`. The loop driver does not pass O_DSYNC on to its direct I/O.
+Result<void> make_synchronous(const std::string& path) {
+  const UniqueFd file(::open(path.c_str(), O_RDWR | O_CLOEXEC));
+  if (!file) return sys_error("open", path);
+  int flags = 0;
+  if (::ioctl(file.get(), FS_IOC_GETFLAGS, &flags) == 0) {
+    flags |= FS_SYNC_FL;
+    if (::ioctl(file.get(), FS_IOC_SETFLAGS, &flags) == 0)
+      return ::fsync(file.get()) == 0 ? ok() : sys_error("sync", path);
+  }
+  if (errno != ENOTTY && errno != EOPNOTSUPP) return sys_error("set the attributes of", path);
+  return Error(Reason::kInvalid,
+               "the file system of default-local-storage-path has no synchronous files (chattr +S); use "
+               "ext4, XFS or btrfs");
+}
+
 Result<void> fill_copy(const std::string& path, std::int64_t bytes, bool is_first) {
   const std::string data = path + "/data.img", metadata = path + "/drbd-metadata.img";
   MK_TRY(make_dirs(path, 0700));
@@ -66,6 +85,7 @@ Result<void> fill_copy(const std::string& path, std::int64_t bytes, bool is_firs
     MK_TRY(run_tool({"mkfs.ext4", "-q", "-F", "-m0", "-b4096", "-E", "nodiscard,lazy_itable_init=0", data},
                     kFileSystemLimit));
   MK_TRY(allocate_file(data, bytes));
+  MK_TRY(make_synchronous(data));
   MK_ASSIGN(const LoopDevice loop, create_loop_device(metadata, LO_FLAGS_AUTOCLEAR));
   MK_TRY(run_tool({"drbdmeta", "--force", "-", "v08", loop.path, "flex-external", "create-md"}));
   // These are the current UUID, three empty ones, and the flags "consistent" and "was up to date".
@@ -119,10 +139,33 @@ Result<void> CopyFiles::create(std::int64_t bytes, bool is_first) const {
 }
 
 Result<void> CopyFiles::allocate(std::int64_t bytes) const {
-  if (!file_exists(data()) || !file_exists(metadata()))
-    return Error(Reason::kNotFound, "a file is missing in " + path_);
+  MK_ASSIGN(const bool is_short, is_truncated());
+  if (is_short) return Error(Reason::kNotFound, "a file is missing or too short in " + path_);
   MK_TRY(allocate_file(metadata(), metadata_bytes(bytes)));
   return allocate_file(data(), bytes);
+}
+
+Result<void> CopyFiles::write_through() const {
+  return make_synchronous(data());
+}
+
+// DRBD's metadata begins with the device's size in sectors. The files are synced before the device grows.
+Result<bool> CopyFiles::is_truncated() const {
+  constexpr std::int64_t kBytesPerSector = 512;
+  const UniqueFd file(::open(metadata().c_str(), O_RDONLY | O_CLOEXEC));
+  std::uint64_t stored = 0;
+  struct stat of_data {
+  }, of_metadata{};
+  if (!file || ::pread(file.get(), &stored, sizeof stored, 0) < 0 || ::fstat(file.get(), &of_metadata) != 0 ||
+      ::stat(data().c_str(), &of_data) != 0)
+    return errno == ENOENT ? Result<bool>(true) : Result<bool>(sys_error("read the files in", path_));
+  const std::uint64_t sectors = be64toh(stored);
+  return std::cmp_less(of_data.st_size / kBytesPerSector, sectors) ||
+         of_metadata.st_size < metadata_bytes(static_cast<std::int64_t>(sectors) * kBytesPerSector);
+}
+
+Result<void> CopyFiles::rename_to(const CopyName& name) const {
+  return rename_durably(directory_, path_, CopyFiles(directory_, name).path());
 }
 
 // The key goes last, so that an interrupted removal is repeated.

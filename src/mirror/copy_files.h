@@ -36,8 +36,15 @@ class CopyFiles {
 
   // `is_first`: it gets a file system, and counts as consistent.
   Result<void> create(std::int64_t bytes, bool is_first) const;
-  // Allocates the files for a device of this size. They never shrink.
+  // Allocates the files for a device of this size. They never shrink, and a truncated copy is refused.
   Result<void> allocate(std::int64_t bytes) const;
+  // Makes all writes to the data durable, and later ones when they complete, also on an attached device.
+  // kInvalid: the file system cannot do that.
+  Result<void> write_through() const;
+  // Whether a file is missing, or too short for the device that DRBD has last had on it.
+  Result<bool> is_truncated() const;
+  // Gives the directory the name of another copy, which must not exist.
+  Result<void> rename_to(const CopyName& name) const;
   Result<void> remove() const;
 
   // In hexadecimal digits; "" if the copy does not exist.

@@ -16,9 +16,10 @@ constexpr Log kLog("mirror");
 constexpr auto kPoll = std::chrono::milliseconds(500);
 constexpr seconds kWriteLimit(4), kOpenPatience(10), kRetry(5), kHealthyAfter(60);
 constexpr std::size_t kProblemMax = 300;
-constexpr std::array kActionNames{"",        "create",  "format",     "attach",  "",        "",
-                                  "connect", "connect", "disconnect", "promote", "promote", "resume",
-                                  "mount",   "unmount", "demote",     "stop",    "remove"};
+constexpr char kUnsafeStorage[] = "storage";  // the key of a problem
+constexpr std::array kActionNames{"",        "create",  "format",     "attach",  "",          "",
+                                  "connect", "connect", "disconnect", "promote", "promote",   "resume",
+                                  "mount",   "unmount", "demote",     "stop",    "set aside", "remove"};
 static_assert(kActionNames.size() == static_cast<std::size_t>(Action::kRemove) + 1);
 
 bool is_to_be_deleted(const api::Object& volume) {
@@ -31,6 +32,8 @@ bool is_to_be_deleted(const api::Object& volume) {
 // What one thread finds on the machine.
 struct Findings {
   std::string key;
+  bool is_truncated = false;
+  Result<void> write_through = ok();
   std::optional<DeviceStatus> status = {};
   bool is_verified = false, is_mounted = false, has_users = false;
 };
@@ -116,13 +119,18 @@ rt::Task<Result<bool>> CopyWorker::pass() {
 rt::Task<Result<void>> CopyWorker::observe(Assignment assignment) {
   const bool is_held = holds_.use_count() > 1, was_busy = is_busy_;
   auto look = [files = files_, resource = resource_, file_system = file_system_, is_held, key = seen_.key,
+               was_truncated = seen_.is_truncated, had_device = seen_.device.has_value(),
                is_left_over = assignment.kind == Kind::kLeftOver]() -> Result<Findings> {
-    Findings out{key};
+    Findings out{key, was_truncated};
     const auto status = resource.status();
     if (status.ok()) out.status = *status;
     if (!status.ok() && !(is_left_over && status.error().is(Reason::kConflict))) return status.error();
     if (!out.status || key.empty()) out.key = files.public_key().value_or("");
+    // The disk of a known device is not touched, because it may hang.
+    if (!out.status || !had_device)
+      out.is_truncated = !out.key.empty() && files.is_truncated().value_or(false);
     if (!out.status) return out;
+    if (!had_device) out.write_through = files.write_through();
     out.is_verified = resource.is_verified();
     out.is_mounted = file_system.is_mounted();
     if (is_held || !out.status->device.is_primary) return out;
@@ -131,6 +139,16 @@ rt::Task<Result<void>> CopyWorker::observe(Assignment assignment) {
     return out;
   };
   MK_CO_ASSIGN(Findings found, co_await context_.pool.run(std::move(look)));
+  if (!found.status) problems_.resolve(kUnsafeStorage);
+  if (!found.write_through.ok())
+    problems_.report(kUnsafeStorage,
+                     {"", "MirrorProblem",
+                      fmt::format("a power cut can damage its copy of the mirrored volume {}: {}",
+                                  name_.volume, found.write_through.error().message()),
+                      ""});
+  if (found.is_truncated && !seen_.is_truncated)
+    kLog.warn("a copy of a mirrored volume is not used, because a file is missing or too short", "path",
+              files_.path());
   const api::mirror::Copy& peer = assignment.record.copies[1 - assignment.index];
   if (peer.key != peer_key_ || found.key != seen_.key) {
     secret_ = co_await context_.pool.run(
@@ -154,7 +172,8 @@ rt::Task<Result<void>> CopyWorker::observe(Assignment assignment) {
            found.is_mounted,
            was_busy || is_busy_,
            problem_,
-           rt::format_time(context_.clock.now())};
+           rt::format_time(context_.clock.now()),
+           found.is_truncated};
   stopwatch_.measure(seen_, context_.clock.mono());
   if (present && context_.clock.mono() >= protect_at_) {
     protect_at_ = context_.clock.mono() + 2 * kRetry;
@@ -248,6 +267,7 @@ rt::Task<Result<void>> CopyWorker::perform(Action action) {
       !name.empty() && problem_.empty())
     kLog.info("changing a copy of a mirrored volume", "volume", name_.volume, "step", name);
   if (action == Action::kAbort) co_return co_await abort();
+  if (action == Action::kSetAside) co_return co_await set_aside();
   if (action != Action::kMount && action != Action::kUnmount)
     co_return co_await context_.pool.run(work_of(action));
   is_busy_ = true;
@@ -270,7 +290,7 @@ rt::Task<> CopyWorker::run_beside(std::function<Result<void>()> work, std::int64
 
 rt::Task<Result<void>> CopyWorker::abort() {
   const bool is_primary = seen_.device && seen_.device->is_primary;
-  const bool has_disk = seen_.device && seen_.device->disk != DiskState::kNone;
+  const bool has_disk = seen_.device && seen_.device->disk != DiskState::kNone && !seen_.is_truncated;
   if (is_primary) {
     MK_CO_ASSIGN(const auto users,
                  co_await context_.pool.run([mounted = file_system_] { return mounted.users(); }));
@@ -292,6 +312,15 @@ rt::Task<Result<void>> CopyWorker::abort() {
         MK_TRY(resource.down());
         return ports->release(port);
       });
+}
+
+rt::Task<Result<void>> CopyWorker::set_aside() {
+  CopyName aside = name_;
+  aside.id = api::mirror::new_copy(context_.options.node_name).id;
+  auto rename = [files = files_, aside] { return files.rename_to(aside); };
+  MK_CO_TRY(co_await context_.pool.run(std::move(rename)));
+  context_.add_worker(aside);
+  co_return ok();
 }
 
 // The files grow on both nodes, then the device, and then the primary's file system.

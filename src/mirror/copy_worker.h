@@ -24,6 +24,7 @@ struct NodeContext {
   client::Client& client;
   const MirrorOptions options;
   rt::Group& tasks;
+  const std::function<void(const CopyName&)> add_worker;
   const std::string directory = copies_directory(options.storage_path);
   const std::shared_ptr<PortFilter> ports = std::make_shared<PortFilter>();
   bool is_informed = false;  // the volumes have been listed
@@ -53,6 +54,7 @@ class CopyWorker : public std::enable_shared_from_this<CopyWorker> {
   rt::Task<Result<void>> perform(Action action);
   std::function<Result<void>()> work_of(Action action);
   rt::Task<Result<void>> abort();
+  rt::Task<Result<void>> set_aside();
   rt::Task<> run_beside(std::function<Result<void>()> work, std::int64_t grown_bytes);
   rt::Task<Result<void>> grow(Record record);
   bool must_wait(Action action);

@@ -39,7 +39,7 @@ class Decision {
   bool is_peer_claiming() const { return !record_.primary.empty() && record_.primary == peer_.node; }
   bool has_link() const { return device_.connection != Connection::kStandAlone; }
   bool has_claim() const { return record_.primary == own_.node; }
-  bool has_files() const { return !seen_.key.empty() && seen_.key == own_.key; }
+  bool has_files() const { return !seen_.key.empty() && seen_.key == own_.key && !seen_.is_truncated; }
 
   Report report() const {
     Report out{Disk::kConsistent, device_.percent, seen_.problem};
@@ -97,6 +97,7 @@ class Decision {
     if (has_files()) return Step{Action::kAttach};
     if (!own_.key.empty() && own_.is_needed()) return publish().value_or(Step());
     if (seen_.key.empty()) return Step{own_.is_current() ? Action::kFormat : Action::kCreate};
+    if (seen_.is_truncated && !own_.is_needed()) return Step{Action::kSetAside};
     Step out = write();
     out.write->copies[index_].key = seen_.key;
     out.write->copies[index_].report = {};
@@ -203,7 +204,8 @@ void Stopwatch::measure(Observation& seen, rt::MonoTime now) {
 }
 
 Step decide(const Assignment& assignment, const Observation& seen) {
-  if (seen.device && (seen.device->disk == DiskState::kNone || seen.frozen_for >= kStopAfter))
+  if (seen.device &&
+      (seen.device->disk == DiskState::kNone || seen.is_truncated || seen.frozen_for >= kStopAfter))
     return {Action::kAbort};
   if (assignment.kind == Kind::kUnknown) return {};
   if (assignment.kind == Kind::kKept) return Decision(assignment, seen).step();

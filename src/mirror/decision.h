@@ -49,6 +49,7 @@ struct Observation {
   bool is_busy = false;  // a mount or an unmount has not ended
   std::string problem = {};
   std::string now = {};
+  bool is_truncated = false;  // the files have a key, and lack a part of the data or the metadata
   rt::Duration frozen_for = {}, unmirrored_for = {}, connecting_for = {};
 };
 
@@ -92,7 +93,8 @@ enum class Action {
   kMount,
   kUnmount,
   kDemote,
-  kAbort,  // kills the volume's users, fails their I/O and removes the device
+  kAbort,     // kills the volume's users, fails their I/O and removes the device
+  kSetAside,  // keeps the files as a copy that no volume has
   kRemove,
 };
 

@@ -154,6 +154,22 @@ TEST_CASE("a current copy whose files are gone is reported, and not created agai
   CHECK(step.write.value_or(record).copies[0].report.disk == api::mirror::Disk::kMissing);
 }
 
+TEST_CASE("a truncated copy is never attached, and is set aside only when its peer has every write") {
+  Record record = healthy_site(1).record();
+  Observation seen{record.copies[1].key};
+  seen.is_truncated = true;
+  for (const State needed : {State::kCurrent, State::kJoining}) {
+    record.copies[1].state = needed;
+    const Step step = decide({Kind::kKept, record, 1}, seen);
+    CHECK(step.action == Action::kNone);
+    CHECK(step.write.value_or(record).copies[1].report.disk == api::mirror::Disk::kMissing);
+  }
+  record.copies[1].state = State::kOutdated;
+  CHECK(decide({Kind::kKept, record, 1}, seen).action == Action::kSetAside);
+  seen.device = Device{.disk = DiskState::kUpToDate};
+  CHECK(decide({Kind::kKept, record, 1}, seen).action == Action::kAbort);
+}
+
 // test/machines/mirrored.py checks the other half: the real module stays within the file's states.
 TEST_CASE("the model reaches the states that test/machines/drbd_states.txt lists") {
   const std::string text = read_file(mk::source_path("test/machines/drbd_states.txt")).value();

@@ -3,12 +3,12 @@
 #include <fcntl.h>
 #include <fmt/core.h>
 #include <linux/loop.h>
+#include <sys/utsname.h>
 
 #include <mutex>
 
 #include "mk/api/mirror.h"
 #include "mk/base/files.h"
-#include "mk/base/loop_device.h"
 #include "mk/base/strings.h"
 #include "mk/base/sys_error.h"
 #include "tool.h"
@@ -58,14 +58,23 @@ Result<void> install_helper(const std::string& directory) {
 }
 
 // A discard would punch a hole into the file, and a later write could then find the disk full.
-Result<LoopDevice> backing_device(const std::string& file) {
-  MK_ASSIGN(LoopDevice out, create_loop_device(file, LO_FLAGS_AUTOCLEAR | LO_FLAGS_DIRECT_IO));
-  MK_TRY(write_kernel_file(
-      fmt::format("/sys/block{}/queue/discard_max_bytes", out.path.substr(out.path.rfind('/'))), "0"));
-  return out;
+Result<void> disable_discards(const LoopDevice& device) {
+  return write_kernel_file(
+      fmt::format("/sys/block{}/queue/discard_max_bytes", device.path.substr(device.path.rfind('/'))), "0");
 }
 
 }  // namespace
+
+Result<LoopDevice> open_data_device(const CopyFiles& files) {
+  // An existing copy on an unsuitable file system still serves, and its worker reports the risk.
+  if (auto done = files.write_through(); !done.ok() && !done.error().is(Reason::kInvalid))
+    return std::move(done).error();
+  // Before Linux 6.0, the direct I/O of a loop device ignores that its file is synchronous.
+  utsname system{};
+  ::uname(&system);
+  const bool syncs_direct_io = parse_int(split(system.release, '.').at(0)).value_or(0) >= 6;
+  return create_loop_device(files.data(), LO_FLAGS_AUTOCLEAR | (syncs_direct_io ? LO_FLAGS_DIRECT_IO : 0));
+}
 
 std::string Resource::mark(const char* kind) const {
   return fmt::format("{}/.{}.{}", kMountRoot, name_.resource(), kind);
@@ -91,8 +100,11 @@ Result<void> Resource::attach(const CopyFiles& files) const {
   MK_TRY(make_dirs(std::string(kMountRoot), 0700));
   MK_TRY(set_verified(false));
   MK_TRY(install_helper(directory_));
-  MK_ASSIGN(const LoopDevice data, backing_device(files.data()));
-  MK_ASSIGN(const LoopDevice metadata, backing_device(files.metadata()));
+  MK_ASSIGN(const LoopDevice data, open_data_device(files));
+  MK_ASSIGN(const LoopDevice metadata,
+            create_loop_device(files.metadata(), LO_FLAGS_AUTOCLEAR | LO_FLAGS_DIRECT_IO));
+  MK_TRY(disable_discards(data));
+  MK_TRY(disable_discards(metadata));
   MK_TRY(run_tool({"drbdmeta", "--force", minor, "v08", metadata.path, "flex-external", "apply-al"}));
   // Without the option, a primary whose disk has failed would acknowledge writes that only this disk has.
   MK_TRY(run_tool({"drbdsetup", "new-resource", name_.resource(), "--on-no-data-accessible=suspend-io"}));

@@ -4,10 +4,14 @@
 
 #include "copy_files.h"
 #include "drbd_netlink.h"
+#include "mk/base/loop_device.h"
 
 namespace mk::mirror {
 
 inline constexpr char kHelperParameter[] = "/sys/module/drbd/parameters/usermode_helper";
+
+// The device to which DRBD writes a copy's data. A write is durable when it completes. Blocking.
+Result<LoopDevice> open_data_device(const CopyFiles& files);
 
 // The DRBD resource of one copy. All methods block.
 class Resource {

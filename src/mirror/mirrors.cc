@@ -33,7 +33,11 @@ class NodeMirrors : public Mirrors {
  public:
   NodeMirrors(rt::Loop& loop, rt::Clock& clock, rt::Random& random, rt::BlockingPool& pool,
               client::Client& client, MirrorOptions options)
-      : context_{clock, pool, client, std::move(options), tasks_}, random_(random), tasks_(loop.executor()) {}
+      : context_{clock,  pool,
+                 client, std::move(options),
+                 tasks_, [this](const CopyName& name) { add_worker(name); }},
+        random_(random),
+        tasks_(loop.executor()) {}
 
   void start() override { tasks_.spawn("mirrored volumes", run()); }
   rt::Task<> stop() override { return tasks_.stop(); }
