@@ -59,6 +59,8 @@ MANAGED_KEYS = {
                                "a project quota holds the volume to its capacity; the node's kubelet obeys that"),
     "mk.io/mirror": ("PersistentVolume annotation and finalizer",
                      "the [record](mirrored-volumes.md#the-record) of a mirrored volume; its nodes have not removed it yet"),
+    "mk.io/mirror-lineage": ("PersistentVolume annotation",
+                             "changes with each [restore or reset](mirrored-volumes.md#after-a-restored-snapshot) of the store"),
     "mk.io/mirror-node-0": ("PersistentVolume label", "the node of a mirrored volume's first copy"),
     "mk.io/mirror-node-1": ("PersistentVolume label", "the node of its second copy"),
     "mk.io/mirrored": ("StorageClass provisioner", "creates [mirrored volumes](../mirrored-volumes.md)"),

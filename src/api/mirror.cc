@@ -190,6 +190,12 @@ Result<Record> recovered(Record record, std::string_view node) {
   return record;
 }
 
+Record after_reset(Record record) {
+  for (Copy& copy : record.copies)
+    if (!copy.node.empty() && !copy.is_current()) copy.state = State::kJoining;
+  return record;
+}
+
 std::int64_t device_bytes(const Object& volume) {
   constexpr std::int64_t kMiB = 1 << 20, kBytesMin = 32 * kMiB;
   const auto capacity = corev1::PersistentVolume(volume).spec().capacity()["storage"].value_or(Quantity());

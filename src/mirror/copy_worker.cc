@@ -97,12 +97,15 @@ rt::Task<> CopyWorker::run() {
 rt::Task<Result<bool>> CopyWorker::pass() {
   const api::Object volume = volume_;
   const Assignment assigned = assignment();
+  lineage_ = volume ? volume.annotation(api::mirror::kLineage) : "";
   if (auto observed = co_await observe(assigned); !observed.ok()) {
     set_problem(observed);
     co_return std::move(observed).error();
   }
   const Step step = decide(assigned, seen_);
-  is_ready_ = seen_.is_mounted && !is_busy_ && seen_.is_wanted && step.action != Action::kAbort;
+  // The peer of a frozen device may have taken over, even if a restored record does not say so.
+  const bool is_frozen = seen_.device && seen_.device->is_frozen;
+  is_ready_ = seen_.is_mounted && !is_frozen && !is_busy_ && seen_.is_wanted && step.action != Action::kAbort;
   if (must_wait(step.action)) co_return false;
   if (step.write) MK_CO_TRY(co_await write(volume, *step.write));
   if (step.action != Action::kNone) {
@@ -119,7 +122,7 @@ rt::Task<Result<bool>> CopyWorker::pass() {
 rt::Task<Result<void>> CopyWorker::observe(Assignment assignment) {
   const bool is_held = holds_.use_count() > 1, was_busy = is_busy_;
   auto look = [files = files_, resource = resource_, file_system = file_system_, is_held, key = seen_.key,
-               was_truncated = seen_.is_truncated, had_device = seen_.device.has_value(),
+               lineage = lineage_, was_truncated = seen_.is_truncated, had_device = seen_.device.has_value(),
                is_left_over = assignment.kind == Kind::kLeftOver]() -> Result<Findings> {
     Findings out{key, was_truncated};
     const auto status = resource.status();
@@ -131,7 +134,7 @@ rt::Task<Result<void>> CopyWorker::observe(Assignment assignment) {
       out.is_truncated = !out.key.empty() && files.is_truncated().value_or(false);
     if (!out.status) return out;
     if (!had_device) out.write_through = files.write_through();
-    out.is_verified = resource.is_verified();
+    out.is_verified = resource.is_verified(lineage);
     out.is_mounted = file_system.is_mounted();
     if (is_held || !out.status->device.is_primary) return out;
     MK_ASSIGN(const auto users, file_system.users());
@@ -224,7 +227,7 @@ rt::Task<Result<void>> CopyWorker::write(api::Object volume, Record record) {
 
 std::function<Result<void>()> CopyWorker::work_of(Action action) {
   const std::int64_t bytes = volume_ ? api::mirror::device_bytes(volume_) : 0;
-  return [action, bytes, files = files_, resource = resource_, name = name_, link = link_,
+  return [action, bytes, files = files_, resource = resource_, name = name_, link = link_, lineage = lineage_,
           ports = context_.ports]() -> Result<void> {
     switch (action) {
       case Action::kCreate:
@@ -234,8 +237,9 @@ std::function<Result<void>()> CopyWorker::work_of(Action action) {
         (void)files.allocate(bytes);  // A copy that cannot grow still serves; grow() reports it.
         return resource.attach(files);
       case Action::kVerify:
+        return resource.set_verified(lineage);
       case Action::kUnverify:
-        return resource.set_verified(action == Action::kVerify);
+        return resource.clear_verified();
       case Action::kConnectAsSource:
         MK_TRY(resource.promote_alone());
         MK_TRY(resource.demote());

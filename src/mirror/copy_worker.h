@@ -72,6 +72,7 @@ class CopyWorker : public std::enable_shared_from_this<CopyWorker> {
   std::optional<DeviceStatus> status_;
   std::optional<Link> link_;  // as the record has it
   std::string peer_key_, secret_;
+  std::string lineage_;  // of the record on which the present pass decides
   std::string problem_;
   std::int64_t allocated_bytes_ = 0, grown_bytes_ = 0;
   const std::shared_ptr<int> holds_ = std::make_shared<int>();

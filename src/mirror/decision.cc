@@ -84,7 +84,7 @@ class Decision {
 
   // The write also happens if the peer is outdated already, because an earlier write may still arrive.
   Choice go_on_alone() const {
-    if (!device_.is_primary) return std::nullopt;
+    if (!device_.is_primary || !seen_.is_verified) return std::nullopt;
     if (device_.is_frozen && !device_.is_connected()) return exclude_peer(Action::kResume);
     if (!device_.is_mirrored() && peer_.is_current()) return exclude_peer(Action::kNone);
     return std::nullopt;
@@ -113,6 +113,8 @@ class Decision {
       return Step{Action::kUnverify};
     if (seen_.is_verified) return std::nullopt;
     if (is_up_to_date && device_.peer_disk != DiskState::kNone) return Step{Action::kVerify};
+    // Only a reset of the store leaves a primary unverified. It would be frozen if its peer had taken over.
+    if (is_up_to_date && device_.is_primary && !device_.is_frozen) return Step{Action::kVerify};
     if (is_whole && own_.is_current() && !peer_.is_needed()) return write(Action::kVerify);
     return std::nullopt;
   }

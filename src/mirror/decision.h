@@ -42,7 +42,8 @@ struct Observation {
   std::string address = {};
   std::optional<Device> device = {};
   bool has_other_peer = false;  // the device's connection is not to the record's peer
-  // Since the disk was attached, a handshake or the record has shown that it has all of its peer's writes.
+  // Since the disk was attached and the store was last reset, a handshake or the record has shown that it has
+  // all of its peer's writes.
   bool is_verified = false;
   bool is_wanted = false;  // by a pod or a backup
   bool is_mounted = false;

@@ -11,6 +11,7 @@
 
 using namespace mk;
 using namespace mk::mirror;
+using api::mirror::Copy;
 using api::mirror::State;
 using model::Site;
 
@@ -85,6 +86,37 @@ TEST_CASE("faults: no acknowledged row is lost, no brain splits, and the volume 
     rows += site.acknowledged();
   }
   CHECK(rows > 20 * seed_count(150));
+}
+
+TEST_CASE("a store that goes back to any earlier record loses no row, and the volume comes back") {
+  for (std::uint64_t seed = 1; seed <= seed_count(300); ++seed) {
+    std::mt19937_64 random(seed);
+    Site site = healthy_site(seed);
+    const std::size_t first = site.writes_to_store() - 1;
+    const Record before = site.record();
+    try {
+      for (std::uint64_t faults = 1 + random() % 8; faults > 0; --faults) {
+        site.add_fault();
+        site.run(static_cast<int>(random() % 60));
+        site.heal(random() % 2);
+        site.run(static_cast<int>(random() % 30));
+      }
+      site.expire_connections();
+      // An earlier record does not know the key of a rebuilt copy.
+      const bool is_rebuilt =
+          !std::ranges::equal(before.copies, site.record().copies, {}, &Copy::key, &Copy::key);
+      const std::size_t count = site.writes_to_store();
+      site.reset_store(is_rebuilt ? count - 1 : first + random() % (count - first));
+      site.heal(random() % 2);
+      site.run(static_cast<int>(random() % 90));
+      site.heal(0);
+      site.heal(1);
+      if (!becomes_healthy(site)) throw model::Violation("the volume does not come back");
+    } catch (const model::Violation& found) {
+      FAIL("seed " << seed << ": " << found.what() << "\n"
+                   << join(std::vector(site.log.begin(), site.log.end()), "\n"));
+    }
+  }
 }
 
 TEST_CASE("planted: a promotion without the record is found") {

@@ -98,7 +98,7 @@ Result<std::optional<DeviceStatus>> Resource::status() const {
 Result<void> Resource::attach(const CopyFiles& files) const {
   const std::string minor = std::to_string(name_.minor_number());
   MK_TRY(make_dirs(std::string(kMountRoot), 0700));
-  MK_TRY(set_verified(false));
+  MK_TRY(clear_verified());
   MK_TRY(install_helper(directory_));
   MK_ASSIGN(const LoopDevice data, open_data_device(files));
   MK_ASSIGN(const LoopDevice metadata,
@@ -161,17 +161,22 @@ Result<void> Resource::fail_io() const {
 }
 
 Result<void> Resource::down() const {
-  MK_TRY(set_verified(false));
+  MK_TRY(clear_verified());
   MK_TRY(disconnect());
   return run_tool({"drbdsetup", "down", name_.resource()});
 }
 
-bool Resource::is_verified() const {
-  return file_exists(mark("verified"));
+bool Resource::is_verified(std::string_view lineage) const {
+  const auto marked = read_file(mark("verified"));
+  return marked.ok() && *marked == lineage;
 }
 
-Result<void> Resource::set_verified(bool value) const {
-  return value ? write_file(mark("verified"), "", 0600) : remove_tree(mark("verified"));
+Result<void> Resource::set_verified(std::string_view lineage) const {
+  return write_file(mark("verified"), lineage, 0600);
+}
+
+Result<void> Resource::clear_verified() const {
+  return remove_tree(mark("verified"));
 }
 
 void restore_helper(const std::string& directory) {

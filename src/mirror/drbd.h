@@ -35,9 +35,11 @@ class Resource {
   Result<void> fail_io() const;
   Result<void> down() const;
 
-  // The mark of Observation::is_verified. It lasts until the next attach() or boot.
-  bool is_verified() const;
-  Result<void> set_verified(bool value) const;
+  // The mark of Observation::is_verified. It lasts until the next attach() or boot, and holds only for one
+  // value of api::mirror::kLineage.
+  bool is_verified(std::string_view lineage) const;
+  Result<void> set_verified(std::string_view lineage) const;
+  Result<void> clear_verified() const;
 
  private:
   std::string mark(const char* kind) const;

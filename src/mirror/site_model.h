@@ -100,6 +100,20 @@ class Site {
     return true;
   }
 
+  // The store goes back to an earlier version. A node notices that only when it reads the record again.
+  void reset_store(std::size_t version) {
+    lineage_ = versions_.size();
+    versions_.push_back(record_ = api::mirror::after_reset(versions_.at(version)));
+    note(nodes_[0], "reset to " + api::mirror::to_text(record_));
+  }
+
+  // Each node runs until it has noticed a connection that its peer has ended.
+  void expire_connections() {
+    for (Node& node : nodes_) node.is_paused = false;
+    const auto session = [](const Node& node) { return node.end.kernel ? node.end.kernel->session : 0; };
+    while (session(nodes_[0]) != session(nodes_[1])) run(1);
+  }
+
   void cut_power(std::size_t index) { cut_power(nodes_.at(index)); }
   const Record& record() const { return record_; }
   std::size_t acknowledged() const { return acknowledged_.count(); }
@@ -121,6 +135,7 @@ class Site {
     End end;
     bool is_on = true, is_paused = false, hears_peer = true, reaches_store = true;
     bool is_verified = false, is_mounted = false, has_user = false;
+    std::size_t verified_in = 0;  // a lineage
     // The rest is the memory of mk.
     bool is_running = true, is_watching = true;
     std::optional<std::size_t> version;
@@ -141,6 +156,7 @@ class Site {
   bool chance(std::size_t one_in) { return below(one_in) == 0; }
   std::size_t index_of(const Node& node) const { return &node == nodes_.data() ? 0 : 1; }
   Node& peer_of(const Node& node) { return nodes_.at(1 - index_of(node)); }
+  std::size_t lineage_of(const Node& node) const { return node.version >= lineage_ ? lineage_ : 0; }
   static bool is_awake(const Node& node) { return node.is_on && !node.is_paused; }
 
   void note(const Node& node, const std::string& text) {
@@ -192,7 +208,8 @@ class Site {
     const auto usable = record_.usable_nodes();
     if (node.reaches_store && usable == std::vector{record_.copies.at(index_of(node)).node} && chance(40))
       pod_at_ = index_of(node);
-    const bool has_user = is_wanted(node) && node.is_mounted;
+    const bool has_user =
+        is_wanted(node) && node.is_mounted && (node.has_user || !node.end.device().is_frozen);
     if (has_user && !node.has_user) require_rows(node);
     if (has_user || !node.end.kernel || node.end.kernel->pending.none()) node.has_user = has_user;
   }
@@ -325,7 +342,7 @@ class Site {
       if (keeps_states) states.insert(state_text(*seen.device));
       seen.has_other_peer = kernel->peer_key != peer_key;
     }
-    seen.is_verified = node.is_verified;
+    seen.is_verified = node.is_verified && node.verified_in == lineage_of(node);
     seen.is_wanted = is_wanted(node) || node.has_user;
     seen.is_mounted = node.is_mounted;
     node.stopwatch.measure(seen, now_);
@@ -385,7 +402,10 @@ class Site {
         return {always([&node] { node.is_verified = false, node.end.attach(); })};
       case Action::kVerify:
       case Action::kUnverify:
-        return {always([&node, action] { node.is_verified = action == Action::kVerify; })};
+        return {always([&node, action, lineage = lineage_of(node)] {
+          node.is_verified = action == Action::kVerify;
+          node.verified_in = lineage;
+        })};
       case Action::kConnectAsSource:
         return {promote_alone, demote, connect};
       case Action::kConnect:
@@ -425,6 +445,7 @@ class Site {
   std::array<Node, 2> nodes_;
   Record record_;
   std::vector<Record> versions_;
+  std::size_t lineage_ = 0;  // the first version after the only reset
   std::deque<Request> requests_;
   std::uint64_t requests_sent_ = 0;
   int uuids_ = 0, sessions_ = 0;

@@ -22,7 +22,7 @@ rt::Task<Result<void>> ComponentManager::start(std::vector<Component> components
 rt::Task<> ComponentManager::stop() {
   for (; !started_.empty(); started_.pop_back()) {
     kLog.debug("stopping a component", "name", started_.back().name);
-    co_await started_.back().stop();
+    if (started_.back().stop) co_await started_.back().stop();
   }
 }
 

@@ -11,7 +11,7 @@ namespace mk::node {
 struct Component {
   const char* name;
   std::function<rt::Task<Result<void>>()> start;
-  std::function<rt::Task<>()> stop;  // also runs after a start that failed or was cancelled
+  std::function<rt::Task<>()> stop;  // optional; also runs after a start that failed or was cancelled
 };
 
 // Starts components in order, each ready before the next, and stops them in reverse.

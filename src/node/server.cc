@@ -47,6 +47,7 @@
 #include "mk/rt/group.h"
 #include "mk/rt/server_process.h"
 #include "mk/snapshots/keeper.h"
+#include "mk/snapshots/mirror_records.h"
 #include "mk/snapshots/store_recovery.h"
 #include "revocation_keeper.h"
 #include "rootless_network.h"
@@ -399,6 +400,8 @@ rt::Task<Result<void>> ServerRole::start() {
   return manager_.start({
       {"store", [this] { return start_store(); }, [this] { return stop_store(); }},
       {"encryption", [this] { return start_encryption(); }, [this] { return encryption_->stop(); }},
+      {"mirror records", [this] { return snapshots::renew_mirror_records(*encrypted_, options_.paths()); },
+       nullptr},
       {"API server", [this] { return start_api(); }, [this] { return stop_api(); }},
       {"host ports", [this] { return publish_ports(); }, [this] { return stop_if_created(rootless_); }},
       {"snapshots", [this] { return start_snapshots(); }, [this] { return snapshots_->stop(); }},

@@ -20,6 +20,7 @@
 #include "mk/instance/server_files.h"
 #include "mk/pki/token.h"
 #include "mk/quorum/reset.h"
+#include "mk/snapshots/mirror_records.h"
 #include "mk/snapshots/places.h"
 #include "mk/snapshots/snapshot_file.h"
 #include "mk/snapshots/snapshots.h"
@@ -201,6 +202,7 @@ rt::Task<Result<void>> change(instance::Process& process, instance::Options opti
   };
   auto worker = store::make_thread_worker(process.loop, "state");
   MK_CO_TRY(co_await quorum::reset_cluster(process.loop, *disk, std::move(worker), std::move(reset)));
+  MK_CO_TRY(mark_mirror_records_stale(options.paths()));
   if (had_store) MK_CO_TRY(record_former_id(options.paths(), files.cluster_id));
   // From here on the former members are strangers.
   MK_CO_TRY(write_file(options.paths().cluster_id(), random_token(16) + "\n", 0600));

@@ -5,9 +5,14 @@ snapshot in it, and `worker`, what an agent called worker2 keeps of its membersh
 
 released/format-1-latin-1.tar.xz is such a `server` from commit 42f3913b. Its objects were written by a field manager
 whose name is in Latin-1, which that release stored unchanged.
+
+released/mirrored-volume.tar.xz is from commit abd65d31 on DRBD 8.4.11: `volume.json`, a PersistentVolume of the nodes a and b,
+and `a` and `b`, their directories of copies. Its file `data/note` was written on a.
+src/mirror/copy_files_test.cc opens the copies.
 """
 
 import glob
+import json
 import os
 import subprocess
 import unittest
@@ -72,6 +77,44 @@ class Format1(Released):
         self.restore_snapshot()
         self.cluster.start()
         self.check_objects()
+
+
+class MirroredVolume(Released):
+    ARCHIVE = "mirrored-volume.tar.xz"
+    VOLUMES = "/api/v1/persistentvolumes"
+
+    def restart(self, *words):
+        """Runs mk with these words while the server is stopped. Returns each volume's lineage and record."""
+        self.cluster.stop()
+        if words:
+            self.cluster.host.run(fixture.lab.mk, *words, "--data-dir", self.cluster.data, "--config", "/nonexistent")
+        found = [each["metadata"]["annotations"] for each in self.cluster.start().api.get(self.VOLUMES)["items"]]
+        return [each.get("mk.io/mirror-lineage") for each in found], [json.loads(each["mk.io/mirror"]) for each in found]
+
+    def test_only_a_restore_or_a_reset_has_the_copies_compared_again(self):
+        count = 10
+        self.cluster.flags += ["--secrets-encryption", "--secrets-encryption-resources", "persistentvolumes"]
+        self.cluster.start()
+        with open(self.old + "/volume.json", encoding="utf-8") as stored:
+            volume = json.load(stored)
+        del volume["spec"]["claimRef"]
+        records = [json.loads(volume["metadata"]["annotations"]["mk.io/mirror"]) for _ in range(count)]
+        records[-1]["copies"][1]["state"] = "Outdated"
+        for number, record in enumerate(records):
+            metadata = {"name": f"v{number}", "annotations": {"mk.io/mirror": json.dumps(record)}}
+            self.cluster.api.create(self.VOLUMES, {"metadata": metadata, "spec": volume["spec"]})
+        self.cluster.host.run(fixture.lab.mk, "snapshot", "save", "--data-dir", self.cluster.data, "--config", "/nonexistent")
+        snapshot = max(glob.glob(self.cluster.data + "/server/snapshots/*"), key=os.path.getmtime)
+        self.assertEqual(self.restart(), ([None] * count, records))
+
+        records[-1]["copies"][1]["state"] = "Joining"
+        earlier = {None}
+        for words in (("snapshot", "restore", snapshot), ("snapshot", "restore", snapshot), ("server", "--cluster-reset")):
+            lineages, found = self.restart(*words)
+            self.assertEqual(found, records)
+            self.assertFalse(earlier.intersection(lineages))
+            earlier.update(lineages)
+        self.assertEqual(self.restart(), (lineages, records))
 
 
 class InvalidUtf8(Released):

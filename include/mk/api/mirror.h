@@ -15,6 +15,9 @@ namespace mk::api::mirror {
 inline constexpr std::string_view kProvisioner = "mk.io/mirrored", kClassName = "mirrored";
 // Annotation of a PersistentVolume: the record, as JSON. Also the finalizer that waits for the nodes.
 inline constexpr std::string_view kRecord = "mk.io/mirror";
+// Annotation of that volume, which each restore or reset of the store changes. It is not a part of the
+// record, because nodes of earlier releases would drop it there.
+inline constexpr std::string_view kLineage = "mk.io/mirror-lineage";
 // Labels of that volume: the node of each copy. A node may read and patch the volumes that name it.
 inline constexpr std::array<std::string_view, 2> kNodeLabels{"mk.io/mirror-node-0", "mk.io/mirror-node-1"};
 // Label of a Node, "true": it has the kernel module and its tools.
@@ -100,6 +103,10 @@ bool may_write(const Record& before, const Record& after, std::string_view node)
 
 // The record in which that node's copy is the only one, whatever it lacks.
 Result<Record> recovered(Record record, std::string_view node);
+
+// The record for a store that has gone back in time: either copy may since have taken over, so both are
+// needed.
+Record after_reset(Record record);
 
 // The size of the device for a volume's capacity.
 std::int64_t device_bytes(const Object& volume);

@@ -3,8 +3,10 @@
 #include <string>
 
 #include "mk/api/json.h"
+#include "mk/api/object.h"
 #include "mk/api/types.h"
 #include "mk/base/bytes.h"
+#include "mk/store/store.h"
 
 namespace mk::apiserver {
 
@@ -16,5 +18,7 @@ struct StoredObject {
 
 // `resource`: whose it is, in the version that `object` has. The object has metadata, and a name in it.
 StoredObject stored_object(const api::Gvr& resource, const api::Json& object);
+// The reverse. A value that cannot be read gives a placeholder (api/readable.h).
+api::Object object_of_entry(const store::Entry& entry);
 
 }  // namespace mk::apiserver

@@ -11,4 +11,8 @@ StoredObject stored_object(const api::Gvr& resource, const api::Json& object) {
   return {Cacher::store_key(resource, key), encode_stored(object)};
 }
 
+api::Object object_of_entry(const store::Entry& entry) {
+  return keep_stored(entry.key, entry.value, entry.revision);
+}
+
 }  // namespace mk::apiserver
