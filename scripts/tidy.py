@@ -2,7 +2,8 @@
 """House rules that no compiler checks. Prints one line per offence; exit 1 if there is one.
 
   files under 600 lines, functions under 75; co_spawn only in rt, Beast and asio/ssl only in net, no detached work,
-  no catch (...) that swallows a cancellation; no circle of includes between the folders of a room
+  no catch (...) that swallows a cancellation; no circle of includes between the folders of a room;
+  no unchecked string in a call of C (checked_calls.py)
 """
 
 import collections
@@ -10,6 +11,8 @@ import glob
 import os
 import re
 import sys
+
+import checked_calls
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 FILE_LINES = 600
@@ -56,6 +59,7 @@ def swallows(lines, number):
 def offences(path):
     with open(path, encoding="utf-8") as opened:
         lines = opened.read().splitlines()
+    yield from checked_calls.offences(os.path.relpath(path, ROOT), "\n".join(lines))
     room = room_of(path)
     if len(lines) > FILE_LINES:
         yield 1, f"{len(lines)} lines; a file has at most {FILE_LINES}"

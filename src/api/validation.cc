@@ -7,6 +7,7 @@
 #include <set>
 
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 
 namespace mk::api {
 namespace {
@@ -200,8 +201,7 @@ Mistakes check_ip(std::string_view text) {
   unsigned char buffer[sizeof(in6_addr)];
   const std::string copy(text);
   // Leading zeros ("010.0.0.1") are refused by inet_pton, as by Kubernetes.
-  if (inet_pton(AF_INET, copy.c_str(), buffer) == 1 || inet_pton(AF_INET6, copy.c_str(), buffer) == 1)
-    return {};
+  if (sys::inet_pton(AF_INET, copy, buffer) == 1 || sys::inet_pton(AF_INET6, copy, buffer) == 1) return {};
   return {"must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"};
 }
 

@@ -45,6 +45,7 @@ TEST_CASE("names") {
   for (const auto* wrong : {"-", "a/b", "a "}) CHECK(!check_label_value(wrong).empty());
   for (const auto* right : {"10.0.0.1", "::1", "2001:db8::ffff"}) CHECK(check_ip(right).empty());
   for (const auto* wrong : {"", "10.0.0", "010.0.0.1", "1.2.3.4/8", "x"}) CHECK(!check_ip(wrong).empty());
+  CHECK(!check_ip(std::string("10.0.0.1\0x", 10)).empty());
 }
 
 TEST_CASE("metadata") {

@@ -11,6 +11,7 @@
 #include "mk/backup/backup.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/pki/sha256.h"
 #include "mk/snapshots/bucket.h"
 
@@ -65,7 +66,7 @@ Result<DestinationAddress> parse_sftp(std::string_view text) {
 
 dev_t device_of(const std::string& path) {
   struct stat info {};
-  return ::stat(path.c_str(), &info) == 0 ? info.st_dev : 0;
+  return sys::stat(path, &info) == 0 ? info.st_dev : 0;
 }
 
 Result<restic::Repository> bucket_repository(const instance::S3Settings& s3, const std::string& scratch) {
@@ -179,7 +180,7 @@ Result<void> Destination::check_writable() const {
                              "this is the disk that you want, create the file {0}{1}",
                              directory_, kSameDiskMark));
   struct statvfs disk {};
-  if (::statvfs(directory_.c_str(), &disk) == 0 &&
+  if (sys::statvfs(directory_, &disk) == 0 &&
       std::uint64_t{disk.f_bavail} * disk.f_frsize < kDestinationFreeMin)
     return Error(Reason::kServiceUnavailable, "the disk of " + directory_ + " is full");
   return ok();

@@ -9,6 +9,7 @@
 #include "mk/base/files.h"
 #include "mk/base/ids.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/base/utf8.h"
 #include "mk/restic/node_job.h"
 #include "mk/rt/process.h"
@@ -25,7 +26,7 @@ class TransitFile {
  public:
   explicit TransitFile(std::string directory)
       : directory_(std::move(directory)), path_(directory_ + "/" + random_token(16)) {}
-  ~TransitFile() { ::unlink(path_.c_str()); }
+  ~TransitFile() { sys::unlink(path_); }
   TransitFile(const TransitFile&) = delete;
   TransitFile& operator=(const TransitFile&) = delete;
 
@@ -33,7 +34,7 @@ class TransitFile {
   // The file is not synced, so it usually never reaches the disk.
   Result<void> fill(const std::string& bytes) const {
     MK_TRY(make_dirs(directory_, 0700));
-    std::ofstream file(path_, std::ios::binary);
+    std::ofstream file(c_string(path_), std::ios::binary);
     file << bytes << std::flush;
     if (!file) return Error(Reason::kInternalError, "cannot write " + path_);
     return ok();
@@ -53,7 +54,7 @@ class DirectoryStore : public FileStore {
 
   // Only one level is created, so nothing is written below the mount point of a disk that has gone.
   Result<void> write(const std::string& path, const std::string& bytes) const override {
-    ::mkdir(parent_of(root_ + path).c_str(), 0700);
+    sys::mkdir(parent_of(root_ + path), 0700);
     return write_file(root_ + path, bytes, 0600);
   }
 
@@ -61,7 +62,7 @@ class DirectoryStore : public FileStore {
     std::vector<File> out;
     struct stat info {};
     for (const std::string& name : names_in(root_ + directory))
-      if (::stat((root_ + directory + "/" + name).c_str(), &info) == 0 && S_ISREG(info.st_mode))
+      if (sys::stat(root_ + directory + "/" + name, &info) == 0 && S_ISREG(info.st_mode))
         out.push_back({name, info.st_size});
     return out;
   }

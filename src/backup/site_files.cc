@@ -12,6 +12,7 @@
 #include "mk/base/files.h"
 #include "mk/base/real_path.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/instance/settings.h"
 
 namespace mk::backup {
@@ -72,10 +73,9 @@ struct FileCopy {
     for (const std::string& name : names_in(from)) {
       const std::string source = from + "/" + name, target = to + "/" + name;
       struct stat info {};
-      if (skipped.contains(source) || skipped.contains(target) || ::lstat(source.c_str(), &info) != 0)
-        continue;
+      if (skipped.contains(source) || skipped.contains(target) || sys::lstat(source, &info) != 0) continue;
       if (S_ISDIR(info.st_mode)) MK_TRY(run(source, target));
-      if (::stat(source.c_str(), &info) != 0 || !S_ISREG(info.st_mode) || file_exists(target)) continue;
+      if (sys::stat(source, &info) != 0 || !S_ISREG(info.st_mode) || file_exists(target)) continue;
       const auto size = static_cast<std::size_t>(info.st_size);
       if (size > std::min(file_max, budget)) continue;
       budget -= std::min(budget, std::max<std::size_t>(size, 4096));

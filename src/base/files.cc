@@ -10,6 +10,7 @@
 #include <memory>
 
 #include "mk/base/ids.h"
+#include "mk/base/sys.h"
 #include "mk/base/unique_fd.h"
 
 #include "errno_error.h"
@@ -47,7 +48,7 @@ Result<std::string> read_file(const std::string& path) {
 }
 
 Result<std::string> read_foreign_file(const std::string& path, std::size_t size_max) {
-  const UniqueFd fd(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  const UniqueFd fd(sys::open(path, O_RDONLY | O_CLOEXEC));
   if (fd.get() < 0) return errno_error("open", path);
   std::string content;
   char buffer[16384];
@@ -66,45 +67,45 @@ Result<std::string> read_foreign_file(const std::string& path, std::size_t size_
 Result<void> write_file(const std::string& path, std::string_view content, unsigned mode) {
   const std::string temporary = path + ".tmp-" + random_token(8);
   {
-    const UniqueFd fd(::open(temporary.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode));
+    const UniqueFd fd(sys::open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode));
     if (fd.get() < 0) return errno_error("create", temporary);
     ::fchmod(fd.get(), mode);  // the mode asked for, whatever the umask
     if (!write_all(fd.get(), content) || ::fsync(fd.get()) != 0) {
       Error error = errno_error("write", temporary);
-      ::unlink(temporary.c_str());
+      sys::unlink(temporary);
       return error;
     }
   }
-  if (::rename(temporary.c_str(), path.c_str()) != 0) {
+  if (sys::rename(temporary, path) != 0) {
     Error error = errno_error("rename to", path);
-    ::unlink(temporary.c_str());
+    sys::unlink(temporary);
     return error;
   }
-  const UniqueFd folder(::open(parent_of(path).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  const UniqueFd folder(sys::open(parent_of(path), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (folder.get() < 0 || ::fsync(folder.get()) != 0) return errno_error("sync the folder of", path);
   return ok();
 }
 
 Result<void> make_dirs(const std::string& path, unsigned mode) {
-  if (path.empty() || ::mkdir(path.c_str(), mode) == 0) return ok();
+  if (path.empty() || sys::mkdir(path, mode) == 0) return ok();
   if (errno == EEXIST) {
     struct stat info;
-    if (::stat(path.c_str(), &info) == 0 && S_ISDIR(info.st_mode)) return ok();
+    if (sys::stat(path, &info) == 0 && S_ISDIR(info.st_mode)) return ok();
     return Error(Reason::kConflict, "create " + path + ": it exists and is not a folder");
   }
   if (errno != ENOENT) return errno_error("create", path);
   MK_TRY(make_dirs(parent_of(path), mode));
-  if (::mkdir(path.c_str(), mode) != 0 && errno != EEXIST) return errno_error("create", path);
+  if (sys::mkdir(path, mode) != 0 && errno != EEXIST) return errno_error("create", path);
   return ok();
 }
 
 bool file_exists(const std::string& path) {
-  return ::access(path.c_str(), F_OK) == 0;
+  return sys::access(path, F_OK) == 0;
 }
 
 std::vector<std::string> names_in(const std::string& folder) {
   std::vector<std::string> out;
-  const std::unique_ptr<DIR, int (*)(DIR*)> dir(::opendir(folder.c_str()), ::closedir);
+  const std::unique_ptr<DIR, int (*)(DIR*)> dir(sys::opendir(folder), ::closedir);
   while (dir) {
     const dirent* entry = ::readdir(dir.get());
     if (entry == nullptr) break;

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 
 namespace mk {
 namespace {
@@ -34,11 +35,10 @@ bool is_of(IpFamily family, std::string_view text) {
 
 std::optional<IpAddress> IpAddress::parse(std::string_view text) {
   const std::string whole(text);
-  if (whole.find('\0') != std::string::npos) return std::nullopt;
   IpAddress out;
   const bool v4 = family_of(text) == IpFamily::kV4;
   out.size_ = v4 ? 4 : 16;
-  if (::inet_pton(v4 ? AF_INET : AF_INET6, whole.c_str(), out.bytes_.data()) != 1) return std::nullopt;
+  if (sys::inet_pton(v4 ? AF_INET : AF_INET6, whole, out.bytes_.data()) != 1) return std::nullopt;
   return out;
 }
 

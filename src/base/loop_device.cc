@@ -7,15 +7,16 @@
 #include "mk/base/files.h"
 #include "mk/base/real_path.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/base/sys_error.h"
 
 namespace mk {
 
 Result<LoopDevice> create_loop_device(const std::string& file, unsigned flags) {
   constexpr int kTries = 20;  // others may take the free device first
-  const UniqueFd control(::open("/dev/loop-control", O_RDWR | O_CLOEXEC));
+  const UniqueFd control(sys::open("/dev/loop-control", O_RDWR | O_CLOEXEC));
   if (!control) return sys_error("open", "/dev/loop-control");
-  const UniqueFd backing(::open(file.c_str(), O_RDWR | O_CLOEXEC));
+  const UniqueFd backing(sys::open(file, O_RDWR | O_CLOEXEC));
   if (!backing) return sys_error("open", file);
   // This fails on a file system without direct I/O, where the device uses the page cache anyway.
   if ((flags & LO_FLAGS_DIRECT_IO) != 0) (void)::fcntl(backing.get(), F_SETFL, O_DIRECT);
@@ -23,7 +24,7 @@ Result<LoopDevice> create_loop_device(const std::string& file, unsigned flags) {
     const int number = ::ioctl(control.get(), LOOP_CTL_GET_FREE);
     if (number < 0) return sys_error("find a free loop device for", file);
     std::string path = "/dev/loop" + std::to_string(number);
-    UniqueFd device(::open(path.c_str(), O_RDWR | O_CLOEXEC));
+    UniqueFd device(sys::open(path, O_RDWR | O_CLOEXEC));
     loop_config config{};
     config.fd = static_cast<__u32>(backing.get());
     config.info.lo_flags = flags;

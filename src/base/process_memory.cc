@@ -10,6 +10,7 @@
 #include "mk/base/files.h"
 #include "mk/base/heap.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/base/unique_fd.h"
 
 namespace mk {
@@ -43,7 +44,7 @@ class KernelMemoryMeter final : public MemoryMeter {
 
  private:
   using Clock = std::chrono::steady_clock;
-  const UniqueFd statm_{::open("/proc/self/statm", O_RDONLY | O_CLOEXEC)};
+  const UniqueFd statm_{sys::open("/proc/self/statm", O_RDONLY | O_CLOEXEC)};
   Clock::time_point next_read_, next_release_;
   std::size_t used_ = 0;
 };
@@ -86,7 +87,7 @@ std::size_t memory_capacity(const std::string& root) {
 
 bool protect_from_oom_killer() {
   constexpr std::string_view kScore = "-999";
-  const UniqueFd file(::open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC));
+  const UniqueFd file(sys::open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC));
   return file.get() >= 0 && ::write(file.get(), kScore.data(), kScore.size()) > 0;
 }
 

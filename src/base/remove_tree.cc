@@ -9,6 +9,8 @@
 #include <vector>
 
 #include "mk/base/files.h"
+#include "mk/base/sys.h"
+#include "mk/base/sys_error.h"
 #include "mk/base/unique_fd.h"
 
 namespace mk {
@@ -18,7 +20,7 @@ namespace {
 // directory open. It leaves mount points alone, goes on after an error and reports the first one.
 class TreeRemover {
  public:
-  explicit TreeRemover(dev_t device) : device_(device) {}
+  TreeRemover(int root, dev_t device) : root_(root), device_(device) {}
 
   Result<void> remove(const std::string& path) {
     if (needs_emptying(path.c_str())) enter(path);
@@ -43,7 +45,7 @@ class TreeRemover {
   };
   static constexpr int kOpenFlags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
 
-  int here() const { return levels_.empty() ? AT_FDCWD : current_.get(); }
+  int here() const { return levels_.empty() ? root_ : current_.get(); }
 
   void fail(std::string_view name, int code) {
     if (code == ENOENT || !result_.ok()) return;
@@ -110,6 +112,7 @@ class TreeRemover {
     if (::unlinkat(here(), name.c_str(), AT_REMOVEDIR) != 0) fail(name, errno);
   }
 
+  const int root_;
   const dev_t device_;
   UniqueFd current_;
   std::vector<Level> levels_;
@@ -119,10 +122,18 @@ class TreeRemover {
 }  // namespace
 
 Result<void> remove_tree(const std::string& path) {
+  if (has_nul(path)) return Error(Reason::kInvalid, "remove: the path contains a NUL byte");
   const auto slash = path.rfind('/');
   struct stat parent {};
   if (::stat(slash == std::string::npos ? "." : path.substr(0, slash + 1).c_str(), &parent) != 0) return ok();
-  return TreeRemover(parent.st_dev).remove(path);
+  return TreeRemover(AT_FDCWD, parent.st_dev).remove(path);
+}
+
+Result<void> sys::remove_tree_at(int directory, const std::string& name) {
+  if (!is_file_name(name)) return Error(Reason::kInvalid, "remove: the name is not a file name");
+  struct ::stat parent {};
+  if (::fstat(directory, &parent) != 0) return sys_error("remove", name);
+  return TreeRemover(directory, parent.st_dev).remove(name);
 }
 
 }  // namespace mk

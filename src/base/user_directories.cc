@@ -4,6 +4,7 @@
 
 #include <cstdlib>
 
+#include "mk/base/sys.h"
 #include "mk/base/user_namespace.h"
 
 namespace mk {
@@ -35,7 +36,7 @@ std::string user_data_directory() {
 }
 
 std::string runtime_directory() {
-  if (::access(kSystemRuntime, W_OK) == 0 && !is_rootless()) return kSystemRuntime;
+  if (sys::access(kSystemRuntime, W_OK) == 0 && !is_rootless()) return kSystemRuntime;
   const std::string own = user_directory("XDG_RUNTIME_DIR", "/.local/state");
   return own.empty() ? kSystemRuntime : own;
 }

@@ -12,6 +12,7 @@
 
 #include "errno_error.h"
 #include "mk/base/crash.h"
+#include "mk/base/sys.h"
 #include "mk/base/unique_fd.h"
 #include "mk/base/utf8.h"
 
@@ -73,7 +74,7 @@ WorkTable& work_table() {
 
 Result<LastWork> record_work_in(const std::string& path) {
   constexpr off_t kSize = sizeof(detail::WorkTable);
-  const UniqueFd file(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
+  const UniqueFd file(sys::open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
   if (!file) return errno_error("open", path);
   const auto previous = std::make_unique<detail::WorkTable>();
   const bool has_previous = ::read(file.get(), previous.get(), kSize) == kSize;

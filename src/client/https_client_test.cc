@@ -64,6 +64,7 @@ TEST_CASE("paths of resources") {
   CHECK(client::resource_path(kPods, "x", "y", "status") == "/api/v1/namespaces/x/pods/y/status");
   CHECK(client::resource_path(kDeployments, "", "", "") == "/apis/apps/v1/deployments");
   CHECK(client::resource_path(api::resources::kNodes, "", "n", "") == "/api/v1/nodes/n");
+  CHECK(client::resource_path(kPods, "x", "y/exec", "") == "/api/v1/namespaces/x/pods/y%252Fexec");
 }
 
 TEST_CASE("a Status becomes the error it describes") {

@@ -65,9 +65,11 @@ std::string resource_path(const api::Gvr& resource, const std::string& ns, const
                           const std::string& subresource) {
   std::string path = resource.group.empty() ? "/api/" + resource.version
                                             : "/apis/" + resource.group + "/" + resource.version;
-  if (!ns.empty()) path += "/namespaces/" + url_encode(ns);
+  // The server decodes the path before it splits it, so a slash must stay encoded to remain part of the name.
+  const auto segment = [](const std::string& text) { return url_encode(replace_all(text, "/", "%2F")); };
+  if (!ns.empty()) path += "/namespaces/" + segment(ns);
   path += "/" + resource.resource;
-  if (!name.empty()) path += "/" + url_encode(name);
+  if (!name.empty()) path += "/" + segment(name);
   if (!subresource.empty()) path += "/" + subresource;
   return path;
 }

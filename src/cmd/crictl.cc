@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <cstring>
 
+#include "mk/base/sys.h"
 #include "mk/cmd/verbs.h"
 #include "mk/rt/process.h"
 
@@ -28,12 +29,9 @@ int crictl(std::vector<std::string> arguments) {
     return 1;
   }
   for (const char* variable : {"CONTAINER_RUNTIME_ENDPOINT", "IMAGE_SERVICE_ENDPOINT"})
-    ::setenv(variable, kSocket, 0);
-  std::string name = "crictl";
-  std::vector<char*> words{name.data()};
-  for (auto& argument : arguments) words.push_back(argument.data());
-  words.push_back(nullptr);
-  ::execv(program.c_str(), words.data());
+    sys::setenv(variable, kSocket, 0);
+  arguments.insert(arguments.begin(), "crictl");
+  ::execv(c_string(program), c_strings(arguments).data());
   std::fprintf(stderr, "mk crictl: %s: %s\n", program.c_str(), std::strerror(errno));
   return 1;
 }

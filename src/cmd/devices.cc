@@ -8,6 +8,7 @@
 
 #include "json_output.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/cmd/verbs.h"
 #include "mk/kubelet/devices.h"
 #include "node_flags.h"
@@ -74,7 +75,7 @@ int devices(std::vector<std::string> arguments) {
   const Invocation call = read_invocation("devices", flags, std::move(arguments));
   if (call.exit_code) return *call.exit_code;
   const std::string data_dir = flags.options().paths().agent();
-  if (::access((data_dir + "/pods").c_str(), R_OK) != 0 && errno == EACCES)
+  if (sys::access(data_dir + "/pods", R_OK) != 0 && errno == EACCES)
     fmt::print(stderr, "mk devices: only root can see which devices are offered and used\n");
   const auto found = kubelet::list_devices(data_dir);
   if (call.is_json) {

@@ -7,6 +7,7 @@
 
 #include "help.h"
 #include "mk/api/settings_file.h"
+#include "mk/base/c_string.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/spelling.h"
@@ -224,7 +225,7 @@ Result<void> FlagSet::read_config(const std::string& path) {
   if (file_exists(path)) files.push_back(path);
   std::vector<std::string> drop_ins;
   std::error_code ignored;
-  for (const auto& entry : std::filesystem::directory_iterator(path + ".d", ignored)) {
+  for (const auto& entry : std::filesystem::directory_iterator(c_string(path + ".d"), ignored)) {
     if (entry.path().extension() == ".yaml" || entry.path().extension() == ".yml")
       drop_ins.push_back(entry.path());
   }
@@ -269,7 +270,7 @@ Result<void> FlagSet::read_config_text(const std::string& path, const std::strin
 
 Result<void> FlagSet::read_environment() {
   const auto take = [](Flag& flag, const std::string& variable) -> Result<void> {
-    const char* value = std::getenv(variable.c_str());
+    const char* value = std::getenv(c_string(variable));
     if (value == nullptr) return ok();
     clear(flag);
     if (auto done = set(flag, value); !done.ok()) return std::move(done).error().wrap(variable);

@@ -6,6 +6,7 @@
 
 #include "json_output.h"
 #include "mk/base/files.h"
+#include "mk/base/sys.h"
 #include "mk/base/terminal_text.h"
 #include "mk/cmd/verbs.h"
 #include "mk/instance/runtime_options.h"
@@ -192,7 +193,7 @@ rt::Task<> remove_images(runtime::ImageStore& store, rt::Clock& clock, ImageRemo
 // The node of such a data directory is rootless.
 bool belongs_to_ordinary_user(const std::string& data_dir) {
   struct stat info {};
-  return ::geteuid() != 0 && ::stat(data_dir.c_str(), &info) == 0 && info.st_uid == ::geteuid();
+  return ::geteuid() != 0 && sys::stat(data_dir, &info) == 0 && info.st_uid == ::geteuid();
 }
 
 int fail_at(const std::string& data_dir, const Error& error) {

@@ -5,6 +5,7 @@
 #include <cstdlib>
 
 #include "json_output.h"
+#include "mk/base/c_string.h"
 #include "mk/base/journal.h"
 #include "mk/cmd/flags.h"
 #include "mk/cmd/verbs.h"
@@ -63,7 +64,7 @@ int run_with_options(const char* command, std::vector<std::string> arguments, Ru
   if ((run == node::run_server || is_check) && needs_namespaces(flags.options()))
     return run_rootless(command, std::move(arguments), flags.options(), run);
   // Programs that mk starts have no use for them.
-  for (const std::string& variable : flags.flags().secret_variables()) ::unsetenv(variable.c_str());
+  for (const std::string& variable : flags.flags().secret_variables()) ::unsetenv(c_string(variable));
   instance::Options options = flags.options();
   if (run == node::run_server || run == node::run_agent) {
     instance::open_health_notes(options.data_dir);

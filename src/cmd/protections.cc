@@ -9,6 +9,7 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/base/user_namespace.h"
 #include "mk/kubelet/kubelet.h"
 
@@ -125,7 +126,7 @@ Result<instance::Options> check_protections(const NodeFlags& flags, bool is_serv
   options.unapplied_protections = join(unapplied, "\n");
   const std::string file = unapplied_protections_file(options);
   if (unapplied.empty() || !is_server || !options.disable_agent) {
-    ::unlink(file.c_str());
+    sys::unlink(file);
   } else if (const auto written = write_file(file, options.unapplied_protections + "\n", 0600);
              !written.ok()) {
     kLog.warn("cannot record these settings for mk doctor", "error", written.error().message());

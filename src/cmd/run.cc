@@ -13,6 +13,7 @@
 #include "commands.h"
 #include "mk/base/files.h"
 #include "mk/base/real_path.h"
+#include "mk/base/sys.h"
 #include "mk/base/wait_status.h"
 #include "mk/cmd/verbs.h"
 #include "protections.h"
@@ -58,23 +59,19 @@ class RunFlags : public NodeFlags {
 
 // The directory comes last in PATH, so a kubectl that is installed wins.
 void export_cluster(const ThrowawayServer& server) {
-  ::setenv("KUBECONFIG", server.kubeconfig().c_str(), 1);
-  ::setenv("USE_EXISTING_CLUSTER", "true", 1);  // for controller-runtime's envtest
+  sys::setenv("KUBECONFIG", server.kubeconfig(), 1);
+  sys::setenv("USE_EXISTING_CLUSTER", "true", 1);  // for controller-runtime's envtest
   const std::string programs = server.directory() + "/bin";
   const char* const path = std::getenv("PATH");
-  if (make_dirs(programs).ok() &&
-      ::symlink(real_path("/proc/self/exe").c_str(), (programs + "/kubectl").c_str()) == 0)
-    ::setenv("PATH", (std::string(path == nullptr ? "/usr/bin:/bin" : path) + ":" + programs).c_str(), 1);
+  if (make_dirs(programs).ok() && sys::symlink(real_path("/proc/self/exe"), programs + "/kubectl") == 0)
+    sys::setenv("PATH", std::string(path == nullptr ? "/usr/bin:/bin" : path) + ":" + programs, 1);
 }
 
 [[noreturn]] void become_program(std::vector<std::string> words, const sigset_t& mask) {
   ::prctl(PR_SET_PDEATHSIG, SIGTERM);
   std::signal(SIGPIPE, SIG_DFL);
   ::sigprocmask(SIG_SETMASK, &mask, nullptr);
-  std::vector<char*> argv;
-  argv.reserve(words.size() + 1);
-  for (std::string& word : words) argv.push_back(word.data());
-  argv.push_back(nullptr);
+  const std::vector<char*> argv = c_strings(words);
   ::execvp(argv[0], argv.data());
   const int cause = errno;
   std::fprintf(stderr, "mk run: %s: %s\n", argv[0], std::strerror(cause));

@@ -7,6 +7,7 @@
 #include "mk/base/files.h"
 #include "mk/base/real_path.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/cmd/shell_words.h"
 #include "node_flags.h"
 
@@ -42,7 +43,7 @@ void export_service_variables(const std::vector<std::string>& assignments) {
     const std::string name = word.substr(0, word.find('='));
     const bool needed = to_lower(name).ends_with("_proxy") || name == "SSL_CERT_FILE" ||
                         name == "AWS_PROFILE" || name == "AWS_SHARED_CREDENTIALS_FILE";
-    if (needed && name != word) ::setenv(name.c_str(), word.c_str() + name.size() + 1, 0);
+    if (needed && name != word) sys::setenv(name, c_string(word) + name.size() + 1, 0);
   }
 }
 

@@ -5,6 +5,7 @@
 
 #include "admin.h"
 #include "json_output.h"
+#include "mk/base/sys.h"
 #include "mk/cmd/verbs.h"
 #include "mk/snapshots/snapshots.h"
 #include "progress.h"
@@ -130,7 +131,7 @@ int snapshot(std::vector<std::string> arguments) {
   if (call.exit_code) return *call.exit_code;
   const instance::Options& options = flags.options();
   if (call.subcommand == "save") return save(flags.kubeconfig(), options, kind, call.is_json);
-  if (const std::string own = options.paths().server(); ::access(own.c_str(), X_OK) != 0 && errno == EACCES)
+  if (const std::string own = options.paths().server(); sys::access(own, X_OK) != 0 && errno == EACCES)
     return fail("snapshot", Error(Reason::kForbidden, "only root may read " + own + "; use sudo"));
   if (call.subcommand == "restore") return restore(options, call.operands[0]);
   if (call.subcommand == "delete") return remove(flags, call.operands);

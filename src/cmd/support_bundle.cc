@@ -7,6 +7,7 @@
 
 #include "admin.h"
 #include "mk/base/files.h"
+#include "mk/base/sys.h"
 #include "mk/base/version.h"
 #include "mk/cmd/verbs.h"
 #include "progress.h"
@@ -78,10 +79,9 @@ class Collector {
 };
 
 Result<void> check_new_file(const std::filesystem::path& path) {
-  std::error_code ignored;
-  if (std::filesystem::exists(std::filesystem::symlink_status(path, ignored)))
+  if (struct stat info{}; sys::lstat(path, &info) == 0)
     return Error(Reason::kAlreadyExists, path.string() + " exists; remove it, or name another file");
-  if (::access((path.parent_path() / ".").c_str(), W_OK) != 0)
+  if (sys::access(path.parent_path() / ".", W_OK) != 0)
     return Error(Reason::kForbidden, "the directory of " + path.string() + " is missing or not writable");
   return ok();
 }

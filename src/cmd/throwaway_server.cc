@@ -20,6 +20,7 @@
 #include "mk/base/files.h"
 #include "mk/base/real_path.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/base/unique_fd.h"
 #include "mk/node/commands.h"
 
@@ -90,11 +91,11 @@ bool has_reported_ready(int socket, pid_t sender) {
   ::setsid();
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (::getppid() != parent) std::_Exit(1);
-  const UniqueFd nothing(::open("/dev/null", O_RDONLY | O_CLOEXEC));
+  const UniqueFd nothing(sys::open("/dev/null", O_RDONLY | O_CLOEXEC));
   ::dup2(nothing.get(), STDIN_FILENO);
   ::dup2(log, STDOUT_FILENO);
   ::dup2(log, STDERR_FILENO);
-  ::setenv("NOTIFY_SOCKET", socket.c_str(), 1);
+  sys::setenv("NOTIFY_SOCKET", socket, 1);
   ::unsetenv("WATCHDOG_USEC");
   std::_Exit(node::run_server(std::move(options)));
 }
@@ -115,7 +116,7 @@ Result<void> ThrowawayServer::start(instance::Options options, std::string log_f
   if (::mkdtemp(pattern.data()) == nullptr) return failure_of("create a directory in " + parent);
   directory_ = real_path(pattern);
   log_file_ = log_file.empty() ? directory_ + "/mk.log" : std::move(log_file);
-  const UniqueFd log(::open(log_file_.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
+  const UniqueFd log(sys::open(log_file_, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
   if (!log) return failure_of("open " + log_file_);
   const UniqueFd notifications(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0));
   MK_ASSIGN(const std::string socket, bind_notification_socket(notifications.get()));

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "mk/base/files.h"
+#include "mk/base/sys.h"
 #include "mk/base/user_directories.h"
 
 namespace mk::cmd {
@@ -13,11 +14,11 @@ std::string parent_of(const std::string& path) {
 }
 
 bool is_writable(const std::string& directory) {
-  return ::access((file_exists(directory) ? directory : parent_of(directory)).c_str(), W_OK) == 0;
+  return sys::access(file_exists(directory) ? directory : parent_of(directory), W_OK) == 0;
 }
 
 void prefer_own_file(std::string& path, const std::string& own) {
-  if (file_exists(own) || ::access(path.c_str(), R_OK) != 0) path = own;
+  if (file_exists(own) || sys::access(path, R_OK) != 0) path = own;
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <arpa/inet.h>
 
+#include "mk/base/sys.h"
 #include "names.h"
 
 namespace mk::dns {
@@ -334,8 +335,8 @@ std::string soa_rdata(std::string_view primary, std::string_view mailbox, const 
 std::optional<std::string> address_bytes(std::string_view text) {
   const std::string copy(text);
   char bytes[16];
-  if (inet_pton(AF_INET, copy.c_str(), bytes) == 1) return std::string(bytes, 4);
-  if (inet_pton(AF_INET6, copy.c_str(), bytes) == 1) return std::string(bytes, 16);
+  if (sys::inet_pton(AF_INET, copy, bytes) == 1) return std::string(bytes, 4);
+  if (sys::inet_pton(AF_INET6, copy, bytes) == 1) return std::string(bytes, 16);
   return std::nullopt;
 }
 

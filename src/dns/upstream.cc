@@ -12,6 +12,7 @@
 #include "mk/base/ids.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/rt/fd.h"
 
 namespace mk::dns {
@@ -40,9 +41,9 @@ Result<int> connect_to(const Server& server, int type) {
   auto* v6 = reinterpret_cast<sockaddr_in6*>(&storage);
   const auto port = htons(static_cast<std::uint16_t>(server.port));
   const auto scope = server.address.find('%');
-  if (inet_pton(AF_INET, server.address.c_str(), &v4->sin_addr) == 1) {
+  if (sys::inet_pton(AF_INET, server.address, &v4->sin_addr) == 1) {
     v4->sin_family = AF_INET, v4->sin_port = port;
-  } else if (inet_pton(AF_INET6, server.address.substr(0, scope).c_str(), &v6->sin6_addr) == 1) {
+  } else if (sys::inet_pton(AF_INET6, server.address.substr(0, scope), &v6->sin6_addr) == 1) {
     v6->sin6_family = AF_INET6, v6->sin6_port = port, size = sizeof(sockaddr_in6);
     if (scope != std::string::npos)
       v6->sin6_scope_id = static_cast<std::uint32_t>(parse_int(server.address.substr(scope + 1)).value_or(0));
@@ -76,13 +77,14 @@ Result<Message> decode_truncated(std::string packet, const Message& query) {
 
 // Besides the usual forms, glibc accepts "127.1" and a link-local address with its interface.
 Result<Server> parse_nameserver(const std::string& text) {
-  if (in_addr v4{}; inet_aton(text.c_str(), &v4) != 0)
+  if (has_nul(text)) return Error(Reason::kInvalid, "a nameserver contains a NUL byte");
+  if (in_addr v4{}; inet_aton(c_string(text), &v4) != 0)
     return Server{address_text({reinterpret_cast<const char*>(&v4), sizeof v4})};
   const auto scope = text.find('%');
   MK_ASSIGN(Server server, parse_server(text.substr(0, scope)));
   if (scope == std::string::npos) return server;
   const std::string interface = text.substr(scope + 1);
-  server.address += "%" + std::to_string(parse_int(interface).value_or(if_nametoindex(interface.c_str())));
+  server.address += "%" + std::to_string(parse_int(interface).value_or(if_nametoindex(c_string(interface))));
   return server;
 }
 

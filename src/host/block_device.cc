@@ -6,6 +6,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 
 namespace mk::host {
 
@@ -19,7 +20,7 @@ std::string device_name(std::string_view number) {
 
 std::string device_of(const std::string& path) {
   struct stat info;
-  if (::stat(path.c_str(), &info) != 0) return "";
+  if (sys::stat(path, &info) != 0) return "";
   return device_name(fmt::format("{}:{}", major(info.st_dev), minor(info.st_dev)));
 }
 

@@ -11,6 +11,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/host/fs.h"
 
 namespace mk::host {
@@ -38,12 +39,12 @@ class TreeCopy {
   Result<void> copy_entries(const std::string& from, const std::string& to) {
     for (const std::string& name : names_in(from)) {
       Entry entry{from + "/" + name, to + "/" + name};
-      if (::lstat(entry.from.c_str(), &entry.info) != 0) return sys_error("look at", entry.from);
+      if (sys::lstat(entry.from, &entry.info) != 0) return sys_error("look at", entry.from);
       if (!S_ISDIR(entry.info.st_mode)) {
         MK_TRY(copy_file(entry));
         continue;
       }
-      if (::mkdir(entry.to.c_str(), 0700) != 0) return sys_error("create", entry.to);
+      if (sys::mkdir(entry.to, 0700) != 0) return sys_error("create", entry.to);
       directories_.push_back(std::move(entry));
     }
     return ok();
@@ -53,15 +54,14 @@ class TreeCopy {
     const struct stat& info = entry.info;
     if (info.st_nlink > 1) {
       const auto [first, is_new] = linked_.try_emplace({info.st_dev, info.st_ino}, entry.to);
-      if (!is_new)
-        return ::link(first->second.c_str(), entry.to.c_str()) == 0 ? ok() : sys_error("link", entry.to);
+      if (!is_new) return sys::link(first->second, entry.to) == 0 ? ok() : sys_error("link", entry.to);
     }
     std::error_code failed;
     if (S_ISREG(info.st_mode))
-      std::filesystem::copy_file(entry.from, entry.to, failed);
+      std::filesystem::copy_file(c_string(entry.from), c_string(entry.to), failed);
     else if (S_ISLNK(info.st_mode))
-      std::filesystem::copy_symlink(entry.from, entry.to, failed);
-    else if (::mknod(entry.to.c_str(), info.st_mode, info.st_rdev) != 0)
+      std::filesystem::copy_symlink(c_string(entry.from), c_string(entry.to), failed);
+    else if (sys::mknod(entry.to, info.st_mode, info.st_rdev) != 0)
       return sys_error("create", entry.to);
     if (failed) return Error(Reason::kInternalError, "create " + entry.to + ": " + failed.message());
     return copy_attributes(entry.from, entry.to, info);
@@ -72,9 +72,8 @@ class TreeCopy {
 };
 
 std::vector<std::string> attribute_names(const std::string& path) {
-  std::string names(static_cast<std::size_t>(std::max<ssize_t>(0, ::llistxattr(path.c_str(), nullptr, 0))),
-                    '\0');
-  const ssize_t listed = names.empty() ? 0 : ::llistxattr(path.c_str(), names.data(), names.size());
+  std::string names(static_cast<std::size_t>(std::max<ssize_t>(0, sys::llistxattr(path, nullptr, 0))), '\0');
+  const ssize_t listed = names.empty() ? 0 : sys::llistxattr(path, names.data(), names.size());
   if (listed <= 0) return {};
   const auto parts = split(std::string_view(names).substr(0, static_cast<std::size_t>(listed) - 1), '\0');
   return {parts.begin(), parts.end()};
@@ -84,17 +83,16 @@ std::vector<std::string> attribute_names(const std::string& path) {
 
 // The owner comes before the rest, because a change of it clears the set-user-ID bit and file capabilities.
 Result<void> copy_attributes(const std::string& from, const std::string& to, const struct stat& info) {
-  for (const std::string& name : attribute_names(to)) ::lremovexattr(to.c_str(), name.c_str());
+  for (const std::string& name : attribute_names(to)) sys::lremovexattr(to, name);
   const timespec times[] = {info.st_atim, info.st_mtim};
-  if (::lchown(to.c_str(), info.st_uid, info.st_gid) != 0 ||
-      (!S_ISLNK(info.st_mode) && ::chmod(to.c_str(), info.st_mode & 07777) != 0) ||
-      ::utimensat(AT_FDCWD, to.c_str(), times, AT_SYMLINK_NOFOLLOW) != 0)
+  if (sys::lchown(to, info.st_uid, info.st_gid) != 0 ||
+      (!S_ISLNK(info.st_mode) && sys::chmod(to, info.st_mode & 07777) != 0) || sys::lutimens(to, times) != 0)
     return sys_error("set the attributes of", to);
   for (const std::string& name : attribute_names(from)) {
     std::vector<char> value(XATTR_SIZE_MAX);
-    const ssize_t size = ::lgetxattr(from.c_str(), name.c_str(), value.data(), value.size());
+    const ssize_t size = sys::lgetxattr(from, name, value.data(), value.size());
     // As with cp, an attribute that the target's file system refuses is dropped.
-    if (size >= 0) ::lsetxattr(to.c_str(), name.c_str(), value.data(), static_cast<std::size_t>(size), 0);
+    if (size >= 0) sys::lsetxattr(to, name, value.data(), static_cast<std::size_t>(size), 0);
   }
   return ok();
 }

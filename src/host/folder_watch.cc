@@ -10,6 +10,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/log.h"
+#include "mk/base/sys.h"
 
 namespace mk::host {
 
@@ -49,7 +50,7 @@ FolderWatch::FolderWatch(rt::Executor executor, rt::Clock& clock, std::string fo
 bool FolderWatch::begin() {
   const bool looked_at = seen_.has_value();
   const int fd = ::inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
-  if (fd >= 0 && ::inotify_add_watch(fd, folder_.c_str(), kEvents | IN_DELETE_SELF | IN_MOVE_SELF) >= 0) {
+  if (fd >= 0 && sys::inotify_add_watch(fd, folder_, kEvents | IN_DELETE_SELF | IN_MOVE_SELF) >= 0) {
     notify_.emplace(executor_, fd);
     seen_.reset();
     return true;
@@ -70,7 +71,7 @@ FolderWatch::Marks FolderWatch::look() const {
   Marks out;
   struct stat info;
   for (const auto& name : names_in(folder_))
-    if (::lstat((folder_ + "/" + name).c_str(), &info) == 0)
+    if (sys::lstat(folder_ + "/" + name, &info) == 0)
       out[name] =
           fmt::format("{} {} {}.{:09}", info.st_ino, info.st_size, info.st_ctim.tv_sec, info.st_ctim.tv_nsec);
   return out;

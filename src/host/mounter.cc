@@ -16,6 +16,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 
 namespace mk::host {
 
@@ -27,7 +28,7 @@ Error mount_error(std::string_view what, const std::string& path) {
 
 bool is_mount_point(const std::string& path) {
   struct stat here, above;
-  if (::stat(path.c_str(), &here) != 0 || ::stat((path + "/..").c_str(), &above) != 0) return false;
+  if (sys::stat(path, &here) != 0 || sys::stat(path + "/..", &above) != 0) return false;
   return here.st_dev != above.st_dev;
 }
 
@@ -55,11 +56,11 @@ bool is_below(const std::string& path, const std::string& directory) {
 bool remove_stacked_mount_point(const std::string& point) {
   bool removed = false;
   std::thread([&] {  // the new namespace ends with this thread
-    if (::unshare(CLONE_NEWNS) != 0 || ::mount(nullptr, "/", nullptr, MS_PRIVATE | MS_REC, nullptr) != 0)
+    if (::unshare(CLONE_NEWNS) != 0 || sys::mount(nullptr, "/", nullptr, MS_PRIVATE | MS_REC, nullptr) != 0)
       return;
-    while (::umount2(point.c_str(), MNT_DETACH | UMOUNT_NOFOLLOW) == 0) {
+    while (sys::umount2(point, MNT_DETACH | UMOUNT_NOFOLLOW) == 0) {
     }
-    removed = std::remove(point.c_str()) == 0;
+    removed = sys::rmdir(point) == 0 || sys::unlink(point) == 0;
   })
       .join();
   return removed;
@@ -73,26 +74,26 @@ class KernelMounter : public Mounter {
     if (size > 0) options += fmt::format(",size={}", size);
     // Secrets must not reach a swap device. Linux has the option since 6.4.
     for (const auto& tried : {options + ",noswap", options})
-      if (::mount("tmpfs", path.c_str(), "tmpfs", MS_NOSUID | MS_NODEV, tried.c_str()) == 0) return ok();
+      if (sys::mount("tmpfs", path, "tmpfs", MS_NOSUID | MS_NODEV, tried) == 0) return ok();
     return mount_error("mount tmpfs on", path);
   }
 
   Result<void> huge_pages(const std::string& path, const std::string& page) override {
     if (is_mount_point(path)) return ok();
     const std::string options = fmt::format("mode=0777,pagesize={}", page.substr(0, page.size() - 1));
-    if (::mount("nodev", path.c_str(), "hugetlbfs", MS_NOSUID | MS_NODEV, options.c_str()) != 0)
+    if (sys::mount("nodev", path, "hugetlbfs", MS_NOSUID | MS_NODEV, options) != 0)
       return mount_error("mount hugetlbfs on", path);
     return ok();
   }
 
   Result<void> bind_fd(int fd, const std::string& target, Propagation propagation) override {
     const std::string source = fmt::format("/proc/self/fd/{}", fd);
-    if (::mount(source.c_str(), target.c_str(), nullptr, MS_BIND, nullptr) != 0)
+    if (sys::mount(source, target, nullptr, MS_BIND, nullptr) != 0)
       return mount_error("bind mount on", target);
     if (propagation == Propagation::kBothWays) return ok();
     // A slave that is also shared passes mounts on to containers, and none back to its source.
     for (const unsigned long type : {MS_SLAVE, MS_SHARED})
-      if (::mount(nullptr, target.c_str(), nullptr, type, nullptr) != 0)
+      if (sys::mount(nullptr, target, nullptr, type, nullptr) != 0)
         return mount_error("set the propagation of", target);
     return ok();
   }
@@ -112,7 +113,7 @@ class KernelMounter : public Mounter {
         // A mount without children is only unmounted: any other call may wait for a dead NFS server.
         const auto next = points.lower_bound(point + "/");
         if (next != points.end() && is_below(*next, point)) MK_TRY(make_private(point));
-        if (::umount2(point.c_str(), MNT_DETACH | UMOUNT_NOFOLLOW) == 0)
+        if (sys::umount2(point, MNT_DETACH | UMOUNT_NOFOLLOW) == 0)
           detached = true;
         else if (errno != EINVAL && errno != ENOENT)
           return mount_error("unmount", point);
@@ -130,7 +131,7 @@ Mounter& kernel_mounter() {
 }
 
 Result<void> make_private(const std::string& path) {
-  if (::mount(nullptr, path.c_str(), nullptr, MS_PRIVATE | MS_REC, nullptr) == 0) return ok();
+  if (sys::mount(nullptr, path, nullptr, MS_PRIVATE | MS_REC, nullptr) == 0) return ok();
   const bool not_mounted = errno == EINVAL || errno == ENOENT;
   return not_mounted ? ok() : Result<void>(mount_error("stop the propagation of", path));
 }

@@ -9,8 +9,8 @@
 #include <climits>
 #include <vector>
 
-#include "mk/base/c_string.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 
 namespace mk::host {
 namespace {
@@ -129,7 +129,7 @@ UniqueFd open_regular_below(int folder, const std::string& path, WayOut way_out)
 
 UniqueFd open_regular(const std::string& path) {
   const auto name = path.rfind('/') + 1;
-  const UniqueFd folder(::open(path.substr(0, name).c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+  const UniqueFd folder(sys::open(path.substr(0, name), O_PATH | O_DIRECTORY | O_CLOEXEC));
   return folder ? open_regular_below(folder.get(), path.substr(name), WayOut::kRefused) : UniqueFd();
 }
 

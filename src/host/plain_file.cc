@@ -7,10 +7,12 @@
 #include <cerrno>
 #include <cstring>
 
+#include "mk/base/sys.h"
+
 namespace mk::host {
 
 Result<void> write_plain_file(const std::string& path, std::string_view content, unsigned mode) {
-  const int fd = ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, mode);
+  const int fd = sys::open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, mode);
   if (fd < 0) return Error(Reason::kInternalError, "create " + path + ": " + std::strerror(errno));
   bool good = ::fchmod(fd, mode) == 0;
   while (good && !content.empty()) {

@@ -12,6 +12,7 @@
 #include "mk/base/files.h"
 #include "mk/base/real_path.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/host/fs.h"
 #include "mk/host/mounter.h"
 
@@ -51,8 +52,8 @@ bool is_bound_onto_itself(const std::string& path) {
   std::thread([&] {  // the new namespace ends with this thread
     struct stat above {
     }, below{};
-    same = ::unshare(CLONE_NEWNS) == 0 && make_private("/").ok() && ::stat(path.c_str(), &above) == 0 &&
-           ::umount2(path.c_str(), MNT_DETACH | UMOUNT_NOFOLLOW) == 0 && ::stat(path.c_str(), &below) == 0 &&
+    same = ::unshare(CLONE_NEWNS) == 0 && make_private("/").ok() && sys::stat(path, &above) == 0 &&
+           sys::umount2(path, MNT_DETACH | UMOUNT_NOFOLLOW) == 0 && sys::stat(path, &below) == 0 &&
            above.st_dev == below.st_dev && above.st_ino == below.st_ino;
   })
       .join();
@@ -63,13 +64,13 @@ bool is_bound_onto_itself(const std::string& path) {
 // detached through `original`, because they would keep their mount points from being removed.
 Result<void> bind_onto_itself(const std::string& directory, const UniqueFd& original) {
   MK_ASSIGN(const auto below, mounted_below(directory));
-  if (::mount(directory.c_str(), directory.c_str(), nullptr, MS_BIND | MS_REC, nullptr) != 0)
+  if (sys::mount(directory, directory, nullptr, MS_BIND | MS_REC, nullptr) != 0)
     return sys_error("bind mount on", directory);
   for (const auto& point : std::multiset<std::string>(below.begin(), below.end())) {
     const std::string covered =
         fmt::format("/proc/self/fd/{}{}", original.get(), point.substr(directory.size()));
     MK_TRY(make_private(covered));
-    ::umount2(covered.c_str(), MNT_DETACH | UMOUNT_NOFOLLOW);  // it may have gone with its parent
+    sys::umount2(covered, MNT_DETACH | UMOUNT_NOFOLLOW);  // it may have gone with its parent
   }
   return ok();
 }
@@ -78,12 +79,12 @@ Result<void> bind_onto_itself(const std::string& directory, const UniqueFd& orig
 
 Result<void> make_shared_mount(const std::string& directory) {
   const std::string path = real_path(directory);
-  const UniqueFd file(::open(path.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+  const UniqueFd file(sys::open(path, O_PATH | O_DIRECTORY | O_CLOEXEC));
   if (!file) return sys_error("open", path);
   MK_ASSIGN(const HoldingMount holding, mount_holding(file));
   if (holding.shared) return ok();
   if (!is_mounted_at(path)) MK_TRY(bind_onto_itself(path, file));
-  if (::mount(nullptr, path.c_str(), nullptr, MS_SHARED | MS_REC, nullptr) != 0)
+  if (sys::mount(nullptr, path, nullptr, MS_SHARED | MS_REC, nullptr) != 0)
     return sys_error("set the propagation of", path);
   return ok();
 }
@@ -92,14 +93,14 @@ Result<void> remove_shared_mount(const std::string& directory) {
   const std::string path = real_path(directory);
   MK_ASSIGN(const auto points, mounted_below(path));
   if (points != std::vector{path} || !is_bound_onto_itself(path)) return ok();
-  if (::umount2(path.c_str(), MNT_DETACH | UMOUNT_NOFOLLOW) != 0) return sys_error("unmount", path);
+  if (sys::umount2(path, MNT_DETACH | UMOUNT_NOFOLLOW) != 0) return sys_error("unmount", path);
   return ok();
 }
 
 Result<void> check_propagation(const std::string& source, std::string_view propagation) {
   const bool both_ways = propagation == "Bidirectional";
   if (!both_ways && propagation != "HostToContainer") return ok();
-  const UniqueFd file(::open(source.c_str(), O_PATH | O_CLOEXEC));
+  const UniqueFd file(sys::open(source, O_PATH | O_CLOEXEC));
   if (!file) return sys_error("open", source);
   auto holding = mount_holding(file);
   if (!holding.ok()) return std::move(holding).error().wrap("cannot propagate mounts of " + source);

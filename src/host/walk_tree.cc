@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "mk/base/sys.h"
 #include "mk/base/unique_fd.h"
 
 namespace mk::host {
@@ -22,7 +23,7 @@ class TreeWalk {
 
   int run(const std::string& path) {
     struct stat info {};
-    if (::lstat(path.c_str(), &info) != 0) return errno;
+    if (sys::lstat(path, &info) != 0) return errno;
     visit_(AT_FDCWD, path.c_str(), info);
     device_ = info.st_dev;
     enter(AT_FDCWD, path);

@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "mk/base/files.h"
+#include "mk/base/sys.h"
 #include "mk/base/unique_fd.h"
 #include "mk/base/user_directories.h"
 #include "mk/instance/health_notes.h"
@@ -27,7 +28,7 @@ std::string notes_directory(const std::string& data_dir) {
 
 // Empty if no mk has used the directory since the boot.
 std::optional<bool> are_notes_locked(const std::string& directory) {
-  const UniqueFd file(::open((directory + "/lock").c_str(), O_RDONLY | O_CLOEXEC));
+  const UniqueFd file(sys::open(directory + "/lock", O_RDONLY | O_CLOEXEC));
   struct flock lock {};
   lock.l_type = F_RDLCK;
   if (::fcntl(file.get(), F_OFD_GETLK, &lock) != 0) return std::nullopt;
@@ -36,7 +37,7 @@ std::optional<bool> are_notes_locked(const std::string& directory) {
 
 std::string own_network_namespace() {
   struct stat info {};
-  ::stat("/proc/self/ns/net", &info);
+  sys::stat("/proc/self/ns/net", &info);
   return std::to_string(info.st_ino);
 }
 
@@ -45,7 +46,7 @@ std::string own_network_namespace() {
 void open_health_notes(const std::string& data_dir) {
   const std::string directory = notes_directory(data_dir);
   if (!make_dirs(runtime_directory()).ok() || !make_dirs(directory, 0700).ok()) return;
-  UniqueFd file(::open((directory + "/lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+  UniqueFd file(sys::open(directory + "/lock", O_RDWR | O_CREAT | O_CLOEXEC, 0600));
   struct flock lock {};
   lock.l_type = F_WRLCK;
   if (::fcntl(file.get(), F_OFD_SETLK, &lock) != 0) return;
@@ -59,7 +60,7 @@ void open_health_notes(const std::string& data_dir) {
 void set_health_note(HealthNote note, const std::string& text) {
   if (g_notes_directory.empty()) return;
   const std::string path = g_notes_directory + kNoteFiles[static_cast<int>(note)];
-  if (text.empty() || !write_file(path, text, 0600).ok()) ::unlink(path.c_str());
+  if (text.empty() || !write_file(path, text, 0600).ok()) sys::unlink(path);
 }
 
 std::string read_own_health_note(HealthNote note) {
@@ -76,7 +77,7 @@ std::string read_health_note(const std::string& data_dir, HealthNote note) {
 }
 
 void clear_health_note(const std::string& data_dir, HealthNote note) {
-  ::unlink((notes_directory(data_dir) + kNoteFiles[static_cast<int>(note)]).c_str());
+  sys::unlink(notes_directory(data_dir) + kNoteFiles[static_cast<int>(note)]);
 }
 
 bool has_mk_exited(const std::string& data_dir) {

@@ -3,6 +3,7 @@
 #include <filesystem>
 
 #include "mk/api/resource.h"
+#include "mk/base/c_string.h"
 #include "mk/base/strings.h"
 #include "mk/pki/certificate.h"
 
@@ -41,7 +42,7 @@ Result<std::vector<K3sObject>> acme_secrets(std::string_view acme_json) {
 std::vector<std::string> acme_files_in(const std::string& volume) {
   std::vector<std::string> out;
   std::error_code code;
-  for (std::filesystem::recursive_directory_iterator at(volume, code), end; !code && at != end;
+  for (std::filesystem::recursive_directory_iterator at(c_string(volume), code), end; !code && at != end;
        at.increment(code))
     if (at->path().extension() == ".json" && std::filesystem::is_regular_file(at->symlink_status(code)))
       out.push_back(at->path());

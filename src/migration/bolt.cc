@@ -8,6 +8,8 @@
 #include <cerrno>
 #include <cstring>
 
+#include "mk/base/sys.h"
+
 namespace mk::migration {
 namespace {
 
@@ -34,7 +36,7 @@ std::uint64_t fnv(std::string_view bytes) {
 }  // namespace
 
 Result<std::unique_ptr<Bolt>> Bolt::open(const std::string& path) {
-  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  const int fd = sys::open(path, O_RDONLY | O_CLOEXEC);
   if (fd < 0)
     return Error(errno == ENOENT ? Reason::kNotFound : Reason::kForbidden,
                  path + ": " + std::strerror(errno));

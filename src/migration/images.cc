@@ -10,6 +10,7 @@
 #include "mk/api/json.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 
 namespace mk::migration {
 namespace {
@@ -96,7 +97,7 @@ Result<void> show_as_layout(const K3sImage& image, const std::string& k3s_data_d
   MK_TRY(write_file(folder + "/index.json", api::to_json(api::JsonObject{
                                                 {"schemaVersion", 2}, {"manifests", std::move(manifests)}})));
   const std::string blobs = folder + "/blobs", content = k3s_data_dir + kContent;
-  if (::symlink(content.c_str(), blobs.c_str()) != 0 && errno != EEXIST)
+  if (sys::symlink(content, blobs) != 0 && errno != EEXIST)
     return Error(Reason::kInternalError, "cannot make " + blobs + ": " + std::strerror(errno));
   return ok();
 }

@@ -4,6 +4,7 @@
 
 #include <filesystem>
 
+#include "mk/base/c_string.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 
@@ -73,7 +74,7 @@ std::string untouched(const std::string& path) {
 
 Result<std::unique_ptr<K3sStore>> open_kine(const std::string& path, const std::string& scratch) {
   std::error_code failed;
-  const auto journal = std::filesystem::file_size(path + "-wal", failed);
+  const auto journal = std::filesystem::file_size(c_string(path + "-wal"), failed);
   std::string name = untouched(path);
   // What k3s could not put into the file before it ended is in the journal, and SQLite puts it there when it
   // looks.
@@ -81,7 +82,7 @@ Result<std::unique_ptr<K3sStore>> open_kine(const std::string& path, const std::
     MK_TRY(make_dirs(scratch, 0700));
     name = scratch + "/state.db";
     for (const char* suffix : {"", "-wal"}) {
-      std::filesystem::copy_file(path + suffix, name + suffix,
+      std::filesystem::copy_file(c_string(path + suffix), c_string(name + suffix),
                                  std::filesystem::copy_options::overwrite_existing, failed);
       if (failed)
         return Error(Reason::kInternalError,
@@ -90,7 +91,7 @@ Result<std::unique_ptr<K3sStore>> open_kine(const std::string& path, const std::
   }
   sqlite3* opened = nullptr;
   const int mode = name.starts_with("file:") ? SQLITE_OPEN_READONLY | SQLITE_OPEN_URI : SQLITE_OPEN_READWRITE;
-  const int code = sqlite3_open_v2(name.c_str(), &opened, mode | SQLITE_OPEN_NOMUTEX, nullptr);
+  const int code = sqlite3_open_v2(c_string(name), &opened, mode | SQLITE_OPEN_NOMUTEX, nullptr);
   SqliteFile file(opened);
   if (code != SQLITE_OK) return Error(Reason::kInvalid, "cannot open " + path + ": " + sqlite3_errstr(code));
   return std::unique_ptr<K3sStore>(std::make_unique<Kine>(path, std::move(file)));

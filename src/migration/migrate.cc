@@ -5,6 +5,7 @@
 #include "mk/api/json.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/instance/join.h"
 #include "mk/instance/process.h"
 #include "mk/instance/runtime_options.h"
@@ -194,7 +195,7 @@ Result<void> give_back(const instance::Options& options, bool start, CleanUp cle
   // What has happened since then is kept: somebody may miss it.
   std::string kept = options.paths().undone_server();
   for (int i = 2; file_exists(kept); ++i) kept = options.paths().undone_server() + "-" + std::to_string(i);
-  if (::rename((options.paths().server()).c_str(), kept.c_str()) == 0)
+  if (sys::rename(options.paths().server(), kept) == 0)
     std::printf("the cluster as mk has left it is kept in %s\n", kept.c_str());
   MK_TRY(remove_tree(options.paths().membership()));
   MK_TRY(remove_tree(std::string(api::str(record, "config"))));

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "mk/base/c_string.h"
 #include "mk/base/strings.h"
 #include "mk/instance/runtime_options.h"
 #include "mk/runtime/runtime_handlers.h"
@@ -25,7 +26,7 @@ void review_kubelet_dir(MigrationPlan& plan) {
   const std::string path = k3s.root + k3s.kubelet_dir;
   const bool is_default = k3s.kubelet_dir == K3s().kubelet_dir;
   std::error_code code;
-  const bool is_link = std::filesystem::is_symlink(path, code);
+  const bool is_link = std::filesystem::is_symlink(c_string(path), code);
   if (is_default && !is_link && !is_mount_point(path)) return;
   std::vector<std::string> plugins;
   for (const auto& pod : plan.cluster.pods)

@@ -14,6 +14,7 @@
 #include "mk/base/files.h"
 #include "mk/base/real_path.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/netlink/netlink.h"
 #include "old_rules.h"
 #include "pod_shutdown.h"
@@ -113,10 +114,9 @@ void remove_mounts(std::initializer_list<std::string_view> prefixes) {
       return other.starts_with(prefix);
     };
     if (std::any_of(places.begin(), places.end(), is_child))
-      (void)::mount(nullptr, place.c_str(), nullptr, MS_PRIVATE | MS_REC, nullptr);
+      (void)sys::mount(nullptr, place, nullptr, MS_PRIVATE | MS_REC, nullptr);
   }
-  for (auto place = places.rbegin(); place != places.rend(); ++place)
-    (void)::umount2(place->c_str(), MNT_DETACH);
+  for (auto place = places.rbegin(); place != places.rend(); ++place) (void)sys::umount2(*place, MNT_DETACH);
 }
 
 void remove_device(const char* name) {
@@ -166,7 +166,7 @@ Result<void> end_k3s_pods(const K3s& k3s, const std::vector<OldPod>& pods) {
   end_processes();
   remove_mounts({"/run/k3s/", "/run/netns/cni-"});
   for (const auto& name : names_in("/run/netns"))
-    if (name.starts_with("cni-")) (void)::unlink(("/run/netns/" + name).c_str());
+    if (name.starts_with("cni-")) (void)sys::unlink("/run/netns/" + name);
   for (const char* device :
        {"cni0", "flannel.1", "flannel-v6.1", "flannel-wg", "flannel-wg-v6", "kube-ipvs0"})
     remove_device(device);

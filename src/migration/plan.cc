@@ -12,6 +12,7 @@
 #include "mk/base/argument.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/instance/network_settings.h"
 #include "node_review.h"
 #include "old_pods.h"
@@ -69,7 +70,7 @@ Result<void> read_datastore(MigrationPlan& plan) {
     store->reset();
   }
   MK_TRY(remove_tree(data + kMigrationScratch));
-  if (!there) (void)::rmdir(data.c_str());
+  if (!there) (void)sys::rmdir(data);
   MK_ASSIGN(plan.cluster, std::move(cluster));
   return ok();
 }
@@ -215,7 +216,7 @@ void plan_disk_space(MigrationPlan& plan) {
   std::error_code code;
   auto directory = std::filesystem::absolute(plan.to_do.options.data_dir, code);
   struct statvfs disk {};
-  while (::statvfs(directory.c_str(), &disk) != 0 && directory.has_relative_path())
+  while (sys::statvfs(directory, &disk) != 0 && directory.has_relative_path())
     directory = directory.parent_path();
   plan.bytes_free = std::uint64_t{disk.f_bavail} * disk.f_frsize;
   if (plan.images.empty()) return;

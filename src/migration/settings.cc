@@ -11,6 +11,7 @@
 #include "mk/api/json.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/base/unique_fd.h"
 #include "mk/pki/token.h"
 
@@ -35,26 +36,27 @@ using Copies = std::vector<std::pair<std::string, std::string>>;  // from, to
 Result<void> copy_privately(const std::string& from, const std::string& to) {
   MK_TRY(make_dirs(to.substr(0, to.rfind('/')), 0700));
   const std::string partial = to + ".partial";
-  const UniqueFd source(::open(from.c_str(), O_RDONLY | O_CLOEXEC)),
-      target(::open(partial.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
+  const UniqueFd source(sys::open(from, O_RDONLY | O_CLOEXEC)),
+      target(sys::open(partial, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
   ssize_t sent = source && target ? 1 : -1;
   while (sent > 0) sent = ::sendfile(target.get(), source.get(), nullptr, 1 << 30);
-  if (sent == 0 && ::fsync(target.get()) == 0 && ::rename(partial.c_str(), to.c_str()) == 0) return ok();
+  if (sent == 0 && ::fsync(target.get()) == 0 && sys::rename(partial, to) == 0) return ok();
   Error error(Reason::kInternalError, "cannot copy " + from + " to " + to + ": " + std::strerror(errno));
-  (void)::unlink(partial.c_str());
+  (void)sys::unlink(partial);
   return error;
 }
 
 std::uint64_t size_of_file(const std::string& path) {
   std::error_code code;
-  const auto size = fs::file_size(path, code);
+  const auto size = fs::file_size(c_string(path), code);
   return code ? 0 : size;
 }
 
 std::vector<std::string> files_below(const std::string& folder) {
   std::vector<std::string> out;
   std::error_code code;
-  for (fs::recursive_directory_iterator at(folder, fs::directory_options::follow_directory_symlink, code),
+  for (fs::recursive_directory_iterator
+           at(c_string(folder), fs::directory_options::follow_directory_symlink, code),
        end;
        !code && at != end; at.increment(code))
     if (at->is_regular_file(code)) out.push_back(at->path().lexically_relative(folder));

@@ -18,6 +18,7 @@
 #include "mk/base/ids.h"
 #include "mk/base/loop_device.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/base/sys_error.h"
 #include "mk/pki/key_agreement.h"
 #include "mk/pki/sha256.h"
@@ -37,7 +38,7 @@ std::int64_t metadata_bytes(std::int64_t bytes) {
 
 // The kubelet evicts pods when the disk is nearly full, so a claim must not take the last tenth.
 Result<void> allocate_file(const std::string& path, std::int64_t bytes) {
-  const UniqueFd file(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+  const UniqueFd file(sys::open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600));
   struct stat info {};
   struct statvfs disk {};
   if (!file || ::fstat(file.get(), &info) != 0 || ::fstatvfs(file.get(), &disk) != 0)
@@ -53,7 +54,7 @@ Result<void> allocate_file(const std::string& path, std::int64_t bytes) {
   if (::fallocate(file.get(), 0, 0, bytes) != 0 || ::fsync(file.get()) != 0)
     return sys_error("allocate", path);
   if (const std::string loop = bytes > info.st_size ? find_loop_device(path) : ""; !loop.empty()) {
-    const UniqueFd device(::open(loop.c_str(), O_RDWR | O_CLOEXEC));
+    const UniqueFd device(sys::open(loop, O_RDWR | O_CLOEXEC));
     if (!device || ::ioctl(device.get(), LOOP_SET_CAPACITY, 0) != 0) return sys_error("grow", loop);
   }
   return ok();
@@ -61,7 +62,7 @@ Result<void> allocate_file(const std::string& path, std::int64_t bytes) {
 
 // This is `chattr +S`. The loop driver does not pass O_DSYNC on to its direct I/O.
 Result<void> make_synchronous(const std::string& path) {
-  const UniqueFd file(::open(path.c_str(), O_RDWR | O_CLOEXEC));
+  const UniqueFd file(sys::open(path, O_RDWR | O_CLOEXEC));
   if (!file) return sys_error("open", path);
   int flags = 0;
   if (::ioctl(file.get(), FS_IOC_GETFLAGS, &flags) == 0) {
@@ -97,9 +98,8 @@ Result<void> fill_copy(const std::string& path, std::int64_t bytes, bool is_firs
 }
 
 Result<void> rename_durably(const std::string& directory, const std::string& from, const std::string& to) {
-  const UniqueFd parent(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (!parent || ::rename(from.c_str(), to.c_str()) != 0 || ::fsync(parent.get()) != 0)
-    return sys_error("rename", from);
+  const UniqueFd parent(sys::open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!parent || sys::rename(from, to) != 0 || ::fsync(parent.get()) != 0) return sys_error("rename", from);
   return ok();
 }
 
@@ -152,12 +152,12 @@ Result<void> CopyFiles::write_through() const {
 // DRBD's metadata begins with the device's size in sectors. The files are synced before the device grows.
 Result<bool> CopyFiles::is_truncated() const {
   constexpr std::int64_t kBytesPerSector = 512;
-  const UniqueFd file(::open(metadata().c_str(), O_RDONLY | O_CLOEXEC));
+  const UniqueFd file(sys::open(metadata(), O_RDONLY | O_CLOEXEC));
   std::uint64_t stored = 0;
   struct stat of_data {
   }, of_metadata{};
   if (!file || ::pread(file.get(), &stored, sizeof stored, 0) < 0 || ::fstat(file.get(), &of_metadata) != 0 ||
-      ::stat(data().c_str(), &of_data) != 0)
+      sys::stat(data(), &of_data) != 0)
     return errno == ENOENT ? Result<bool>(true) : Result<bool>(sys_error("read the files in", path_));
   const std::uint64_t sectors = be64toh(stored);
   return std::cmp_less(of_data.st_size / kBytesPerSector, sectors) ||

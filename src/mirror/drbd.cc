@@ -10,6 +10,7 @@
 #include "mk/api/mirror.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/base/sys_error.h"
 #include "tool.h"
 
@@ -32,7 +33,7 @@ exec "$(cat {0}/.helper)" "$@"
 )sh";
 
 Result<void> write_kernel_file(const std::string& path, std::string_view text) {
-  const UniqueFd file(::open(path.c_str(), O_WRONLY | O_CLOEXEC));
+  const UniqueFd file(sys::open(path, O_WRONLY | O_CLOEXEC));
   return file && ::write(file.get(), text.data(), text.size()) >= 0 ? ok() : sys_error("write", path);
 }
 
@@ -50,7 +51,7 @@ Result<void> install_helper(const std::string& directory) {
                                                "--default-local-storage-path",
                                                path));
   if (read_file(path).value_or("") != script) MK_TRY(write_file(path, script, 0700));
-  if (::access(path.c_str(), X_OK) != 0) return sys_error("the kernel cannot execute", path);
+  if (sys::access(path, X_OK) != 0) return sys_error("the kernel cannot execute", path);
   MK_ASSIGN(const std::string present, read_file(kHelperParameter));
   if (trim(present) == path) return ok();
   if (!file_exists(former_helper_path())) MK_TRY(write_file(former_helper_path(), trim(present), 0600));
@@ -91,7 +92,7 @@ Result<std::optional<DeviceStatus>> Resource::status() const {
     return Error(Reason::kConflict, fmt::format("/dev/drbd{} belongs to the DRBD resource {}",
                                                 name_.minor_number(), out->resource));
   // A process that was killed in promote_alone() has left its mark.
-  ::unlink(mark("alone").c_str());
+  sys::unlink(mark("alone"));
   return out;
 }
 
@@ -135,7 +136,7 @@ Result<void> Resource::promote_alone() const {
   MK_ASSIGN(const auto now, status());
   MK_TRY(write_file(mark("alone"), "", 0600));
   auto done = now && now->device.disk == DiskState::kOutdated ? run("primary", {"--force"}) : promote();
-  ::unlink(mark("alone").c_str());
+  sys::unlink(mark("alone"));
   return done;
 }
 
@@ -184,7 +185,7 @@ void restore_helper(const std::string& directory) {
   const std::string present = read_file(kHelperParameter).value_or("");
   if (former.ok() && trim(present) == directory + "/helper" &&
       write_kernel_file(kHelperParameter, *former).ok())
-    ::unlink(former_helper_path().c_str());
+    sys::unlink(former_helper_path());
 }
 
 }  // namespace mk::mirror

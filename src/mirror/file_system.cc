@@ -12,6 +12,7 @@
 #include "mk/api/mirror.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/base/sys_error.h"
 #include "mk/base/unique_fd.h"
 #include "tool.h"
@@ -58,7 +59,7 @@ Result<std::vector<std::string>> FileSystem::mount_points() const {
 
 bool FileSystem::is_mounted() const {
   struct stat info {};
-  return ::stat(path_.c_str(), &info) == 0 &&
+  return sys::stat(path_, &info) == 0 &&
          fmt::format("{}:{}", major(info.st_dev), minor(info.st_dev)) == number_;
 }
 
@@ -74,24 +75,22 @@ Result<std::set<std::string>> FileSystem::users() const {
 Result<void> FileSystem::mount() const {
   constexpr int kCorrected = 1;
   // A file system that another mount namespace still holds cannot be opened exclusively, nor checked.
-  if (UniqueFd(::open(device_.c_str(), O_RDONLY | O_EXCL | O_CLOEXEC)))
+  if (UniqueFd(sys::open(device_, O_RDONLY | O_EXCL | O_CLOEXEC)))
     MK_TRY(run_tool({"e2fsck", "-p", device_}, kFileSystemLimit, kCorrected));
   MK_TRY(make_dirs(path_, 0700));
-  if (::mount(device_.c_str(), path_.c_str(), "ext4", 0, "errors=remount-ro") != 0)
-    return sys_error("mount", device_);
+  if (sys::mount(device_, path_, "ext4", 0, "errors=remount-ro") != 0) return sys_error("mount", device_);
   const std::string data = path_ + "/data";
   if (file_exists(data)) return ok();
   const std::string unfinished = data + ".tmp";
   MK_TRY(make_dirs(unfinished));
-  return ::chmod(unfinished.c_str(), 0777) == 0 && ::rename(unfinished.c_str(), data.c_str()) == 0
-             ? ok()
-             : sys_error("create", data);
+  return sys::chmod(unfinished, 0777) == 0 && sys::rename(unfinished, data) == 0 ? ok()
+                                                                                 : sys_error("create", data);
 }
 
 // Removing the mount point also ends the copies of the mount in other mount namespaces.
 Result<void> FileSystem::unmount() const {
-  if (::umount2(path_.c_str(), UMOUNT_NOFOLLOW) != 0) return sys_error("unmount", path_);
-  ::rmdir(path_.c_str());
+  if (sys::umount2(path_, UMOUNT_NOFOLLOW) != 0) return sys_error("unmount", path_);
+  sys::rmdir(path_);
   return ok();
 }
 
@@ -99,8 +98,8 @@ Result<void> FileSystem::unmount_everywhere() const {
   MK_ASSIGN(const auto points, mount_points());
   for (auto point = points.rbegin(); point != points.rend(); ++point)
     if (*point == path_ || !pod_of_mount_point(*point).empty())
-      ::umount2(point->c_str(), UMOUNT_NOFOLLOW | MNT_DETACH);
-  if (std::ranges::count(points, path_) > 0) ::rmdir(path_.c_str());
+      sys::umount2(*point, UMOUNT_NOFOLLOW | MNT_DETACH);
+  if (std::ranges::count(points, path_) > 0) sys::rmdir(path_);
   return ok();
 }
 

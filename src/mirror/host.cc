@@ -3,6 +3,7 @@
 
 #include "copy_worker.h"
 #include "mk/base/files.h"
+#include "mk/base/sys.h"
 #include "mk/mirror/mirrors.h"
 #include "mk/rt/process.h"
 #include "tool.h"
@@ -51,7 +52,7 @@ Result<void> check_host() {
   if (!version.starts_with("version: 8.4."))
     return Error(Reason::kInvalid,
                  "the kernel module drbd is not of version 8.4, the only one that mk supports");
-  if (::access(kHelperParameter, W_OK) != 0)
+  if (sys::access(kHelperParameter, W_OK) != 0)
     return Error(Reason::kInvalid, "mk may not configure the kernel module drbd");
   return ok();
 }
@@ -65,7 +66,7 @@ Result<void> shut_down(const std::string& storage_path) {
       done = std::move(one).error().wrap(name.volume);
   MK_TRY(done);
   restore_helper(directory);
-  ::rmdir(std::string(api::mirror::kMountRoot).c_str());
+  sys::rmdir(std::string(api::mirror::kMountRoot));
   return remove_port_filter();
 }
 

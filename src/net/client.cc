@@ -13,6 +13,7 @@
 #include "fd_stream.h"
 #include "http_text.h"
 #include "listen.h"
+#include "mk/base/c_string.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
 #include "mk/net/heartbeat.h"
@@ -405,7 +406,8 @@ Result<Url> parse_url(std::string_view text) {
     if (!number || *number < 1 || *number > 65535) return bad;
     url.port = static_cast<int>(*number);
   }
-  if (url.host.empty() || url.host.find_first_of("@ \r\n") != std::string::npos) return bad;
+  if (url.host.empty() || has_nul(url.host) || url.host.find_first_of("@ \r\n") != std::string::npos)
+    return bad;
   return url;
 }
 

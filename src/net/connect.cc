@@ -5,6 +5,7 @@
 #include <boost/asio/this_coro.hpp>
 #include <boost/asio/use_awaitable.hpp>
 
+#include "mk/base/c_string.h"
 #include "mk/base/ip.h"
 #include "mk/base/strings.h"
 #include "mk/net/resolve.h"
@@ -20,6 +21,8 @@ constexpr auto kAttemptDelay = std::chrono::milliseconds(250);
 constexpr std::size_t kAttemptsMax = 32;
 
 rt::Task<Result<std::vector<asio::ip::tcp::endpoint>>> resolve(std::string host, int port) {
+  if (has_nul(host) || port < 0 || port > UINT16_MAX)
+    co_return Error(Reason::kInvalid, "the host or the port to connect to is not valid");
   boost::system::error_code code;
   const auto number = static_cast<unsigned short>(port);
   const auto address = asio::ip::make_address(host, code);

@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "curl_library.h"
+#include "mk/base/c_string.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "mk/net/machine_roots.h"
@@ -115,12 +116,12 @@ void set_tls(CURL* handle, const CurlTls& tls, bool may_use_tls) {
     set_pem(CURLOPT_CAINFO_BLOB, *own + "\n" + read_machine_roots());
   } else {
     set(CURLOPT_CAINFO,
-        tls.ca_file.c_str());  // libcurl copies the path, and reports a file that it cannot read
+        c_string(tls.ca_file));  // libcurl copies the path, and reports a file that it cannot read
   }
   set_pem(CURLOPT_SSLCERT_BLOB, tls.cert_pem);
   set_pem(CURLOPT_SSLKEY_BLOB, tls.key_pem);
-  if (!tls.cert_file.empty()) set(CURLOPT_SSLCERT, tls.cert_file.c_str());
-  if (!tls.key_file.empty()) set(CURLOPT_SSLKEY, tls.key_file.c_str());
+  if (!tls.cert_file.empty()) set(CURLOPT_SSLCERT, c_string(tls.cert_file));
+  if (!tls.key_file.empty()) set(CURLOPT_SSLKEY, c_string(tls.key_file));
   if (!tls.insecure_skip_verify) return;
   set(CURLOPT_SSL_VERIFYPEER, 0L);
   set(CURLOPT_SSL_VERIFYHOST, 0L);
@@ -129,7 +130,7 @@ void set_tls(CURL* handle, const CurlTls& tls, bool may_use_tls) {
 void set_body(Transfer& transfer) {
   const auto set = [&](CURLoption option, auto value) { curl().setopt(transfer.handle, option, value); };
   const auto& request = transfer.request;
-  if (!request.form.empty()) set(CURLOPT_POSTFIELDS, request.form.c_str());
+  if (!request.form.empty()) set(CURLOPT_POSTFIELDS, c_string(request.form));
   if (request.body) {
     set(CURLOPT_UPLOAD, 1L);
     set(CURLOPT_INFILESIZE_LARGE, static_cast<curl_off_t>(request.body_size));
@@ -141,15 +142,15 @@ void set_body(Transfer& transfer) {
   if (request.method == "HEAD")
     set(CURLOPT_NOBODY, 1L);
   else if (!request.method.empty())
-    set(CURLOPT_CUSTOMREQUEST, request.method.c_str());
+    set(CURLOPT_CUSTOMREQUEST, c_string(request.method));
 }
 
 void sign(CURL* handle, const AwsSignature& by) {
   // libcurl copies both.
   const std::string provider = "aws:amz:" + by.region + ":" + by.service;
-  curl().setopt(handle, CURLOPT_AWS_SIGV4, provider.c_str());
-  curl().setopt(handle, CURLOPT_USERNAME, by.access_key.c_str());
-  curl().setopt(handle, CURLOPT_PASSWORD, by.secret_key.c_str());
+  curl().setopt(handle, CURLOPT_AWS_SIGV4, c_string(provider));
+  curl().setopt(handle, CURLOPT_USERNAME, c_string(by.access_key));
+  curl().setopt(handle, CURLOPT_PASSWORD, c_string(by.secret_key));
 }
 
 bool is_https(std::string_view url) {
@@ -174,14 +175,14 @@ void set_options(Transfer& transfer, const CurlLimits& limits, curl_slist* heade
                  bool follow) {
   CURL* handle = transfer.handle;
   const auto set = [&](CURLoption option, auto value) { curl().setopt(handle, option, value); };
-  set(CURLOPT_URL, transfer.request.url.c_str());
+  set(CURLOPT_URL, c_string(transfer.request.url));
   set(CURLOPT_PROTOCOLS_STR, "http,https");
   set(CURLOPT_REDIR_PROTOCOLS_STR, must_stay_on_tls(transfer.request) ? "https" : "http,https");
   set(CURLOPT_NOSIGNAL, 1L);
   set(CURLOPT_FOLLOWLOCATION, follow ? 1L : 0L);  // libcurl keeps Authorization from other hosts
   set(CURLOPT_MAXREDIRS, static_cast<long>(kRedirectsMax));
   // Ours, and nothing of the environment behind it; libcurl copies both.
-  set(CURLOPT_PROXY, proxy_for(transfer.request.url, environment_variable).c_str());
+  set(CURLOPT_PROXY, c_string(proxy_for(transfer.request.url, environment_variable)));
   set(CURLOPT_NOPROXY, "");
   set(CURLOPT_USERAGENT, "mk");
   set(CURLOPT_HTTPHEADER, headers);
@@ -230,6 +231,16 @@ Error explain(CURLcode code, const CurlRequest& request, const CurlLimits& limit
   return Error(Reason::kServiceUnavailable, text);
 }
 
+// libcurl sends these texts as they are, so a line break in a registry's token would begin another request.
+// Go's HTTP client refuses them too.
+Result<void> check_request_text(const CurlRequest& request) {
+  std::string all = request.method + request.url + request.form + request.tls.ca_file +
+                    request.tls.cert_file + request.tls.key_file + join(request.headers, "");
+  if (const auto& by = request.signature) all += by->access_key + by->secret_key + by->region + by->service;
+  if (!has_nul(all) && all.find_first_of("\r\n") == std::string::npos) return ok();
+  return Error(Reason::kInvalid, "a URL, a header or a credential contains a line break or a NUL byte");
+}
+
 // "https://host:port".
 std::string_view origin_of(std::string_view url) {
   const auto mark = url.find("://");
@@ -259,11 +270,12 @@ Result<CurlAnswer> Curl::perform(const CurlRequest& request) const {
 
 Result<Curl::Hop> Curl::transfer(const CurlRequest& request, bool follow) const {
   if (!curl().failure.empty()) return Error(Reason::kServiceUnavailable, curl().failure);
+  MK_TRY(check_request_text(request));
   CURL* handle = curl().easy_init();
   if (handle == nullptr) return Error(Reason::kServiceUnavailable, "libcurl cannot start a transfer");
   Transfer transfer{request, stop_.get(), handle, {}, {}};
   curl_slist* headers = nullptr;
-  for (const auto& header : request.headers) headers = curl().slist_append(headers, header.c_str());
+  for (const auto& header : request.headers) headers = curl().slist_append(headers, c_string(header));
   char detail[CURL_ERROR_SIZE] = "";
   set_options(transfer, limits_, headers, detail, follow);
   const CURLcode code = curl().perform(handle);

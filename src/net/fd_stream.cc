@@ -8,6 +8,8 @@
 #include <cerrno>
 #include <cstring>
 
+#include "mk/base/sys.h"
+
 namespace mk::net {
 namespace {
 
@@ -26,7 +28,7 @@ class FdStream : public RawStream {
 sockaddr_un address_of(const std::string& name) {
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
-  std::strncpy(address.sun_path, name.c_str(), sizeof address.sun_path - 1);
+  std::strncpy(address.sun_path, c_string(name), sizeof address.sun_path - 1);
   return address;
 }
 
@@ -40,7 +42,7 @@ std::unique_ptr<RawStream> make_fd_stream(rt::AsyncFd fd) {
 UnixAddress::UnixAddress(const std::string& path) : name_(path) {
   if (path.size() < sizeof(sockaddr_un::sun_path)) return;
   const auto slash = path.rfind('/');
-  folder_ = ::open(path.substr(0, slash).c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC);
+  folder_ = sys::open(path.substr(0, slash), O_PATH | O_DIRECTORY | O_CLOEXEC);
   name_ = "/proc/self/fd/" + std::to_string(folder_) + path.substr(slash);
 }
 
@@ -49,11 +51,13 @@ UnixAddress::~UnixAddress() {
 }
 
 int UnixAddress::connect(int fd) const {
+  if (has_nul(name_)) return EINVAL;
   const auto address = address_of(name_);
   return ::connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0 ? 0 : errno;
 }
 
 int UnixAddress::bind(int fd) const {
+  if (has_nul(name_)) return EINVAL;
   const auto address = address_of(name_);
   return ::bind(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0 ? 0 : errno;
 }

@@ -11,6 +11,7 @@
 
 #include "fd_stream.h"
 #include "grpc_frames.h"
+#include "mk/base/sys.h"
 #include "mk/net/grpc.h"
 #include "mk/rt/event.h"
 #include "mk/rt/group.h"
@@ -250,7 +251,7 @@ class GrpcServerImpl : public GrpcServer {
   rt::Task<> stop() override {
     listener_.close();
     co_await group_.stop();
-    ::unlink(path_.c_str());
+    sys::unlink(path_);
   }
 
  private:
@@ -291,10 +292,10 @@ Result<std::unique_ptr<GrpcServer>> listen_grpc(rt::Loop& loop, const std::strin
                                                 GrpcHandler handler) {
   const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd < 0) return Error(Reason::kInternalError, std::string("socket: ") + std::strerror(errno));
-  ::unlink(path.c_str());
+  sys::unlink(path);
   const UnixAddress address(path);
   const int code = address.bind(fd);
-  if (code != 0 || ::chmod(path.c_str(), 0600) != 0 || ::listen(fd, SOMAXCONN) != 0) {
+  if (code != 0 || sys::chmod(path, 0600) != 0 || ::listen(fd, SOMAXCONN) != 0) {
     const int why = code != 0 ? code : errno;
     ::close(fd);
     return Error(Reason::kInternalError, "cannot listen on " + path + ": " + std::strerror(why));

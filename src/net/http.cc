@@ -185,13 +185,15 @@ void append_fields(std::string& out, const Headers& headers) {
   out.resize(size);
   char* to = out.data() + begin;
   for (const auto& [name, value] : headers.all()) {
-    to = std::copy(name.begin(), name.end(), to);
+    to = std::replace_copy_if(
+        name.begin(), name.end(), to, [](unsigned char c) { return c <= ' ' || c == ':'; }, '-');
     *to++ = ':';
     *to++ = ' ';
     const char* const from = value.data();
     const std::size_t count = value.size();  // which the compiler would read again after each byte
-    // A line break in a value would let whoever chose it write headers of their own.
-    for (std::size_t i = 0; i < count; ++i) to[i] = from[i] == '\r' || from[i] == '\n' ? ' ' : from[i];
+    // A line break in a name or a value would let whoever chose it write headers of their own.
+    for (std::size_t i = 0; i < count; ++i)
+      to[i] = from[i] == '\r' || from[i] == '\n' || from[i] == '\0' ? ' ' : from[i];
     to += count;
     *to++ = '\r';
     *to++ = '\n';

@@ -10,6 +10,7 @@
 #include <cstring>
 
 #include "client_hello.h"
+#include "mk/base/c_string.h"
 #include "mk/rt/compute.h"
 #include "proxy_header.h"
 
@@ -310,6 +311,7 @@ rt::Task<Result<void>> Stream::accept_tls(rt::BlockingPool* pool) {
 }
 
 rt::Task<Result<void>> Stream::connect_tls(std::string server_name) {
+  if (has_nul(server_name)) co_return Error(Reason::kInvalid, "the server name contains a NUL byte");
   SSL_set_connect_state(ssl_.get());
   if (!server_name.empty() && SSL_get_verify_mode(ssl_.get()) != SSL_VERIFY_NONE)
     expect_server(ssl_.get(), server_name);

@@ -13,6 +13,7 @@
 #include <string_view>
 
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "trusted_roots.h"
 
 namespace mk::net {
@@ -195,7 +196,7 @@ int apply_host_options(SSL* ssl, int*, void* argument) {
   if (found == hosts.options.end()) return SSL_CLIENT_HELLO_SUCCESS;
   const auto& [policy, asks_for_certificate] = found->second;
   if (policy.requires_tls13) SSL_set_min_proto_version(ssl, TLS1_3_VERSION);
-  if (!policy.tls12_ciphers.empty() && SSL_set_cipher_list(ssl, policy.tls12_ciphers.c_str()) != 1)
+  if (!policy.tls12_ciphers.empty() && SSL_set_cipher_list(ssl, c_string(policy.tls12_ciphers)) != 1)
     return SSL_CLIENT_HELLO_ERROR;
   if (asks_for_certificate) {
     SSL_set_verify(ssl, SSL_VERIFY_PEER, [](int, X509_STORE_CTX*) { return 1; });
@@ -269,9 +270,9 @@ Result<void> trust(SSL_CTX* context, const std::string& ca_pem) {
 void trust_as_machine(SSL_CTX* context) {
   if (!given_machine_roots().empty() && trust(context, given_machine_roots()).ok()) return;
   SSL_CTX_set_default_verify_paths(context);
-  if (::access(X509_get_default_cert_dir(), R_OK) == 0) return;
+  if (sys::access(X509_get_default_cert_dir(), R_OK) == 0) return;
   if (const std::string roots = trusted_roots(); !roots.empty())
-    SSL_CTX_load_verify_file(context, roots.c_str());
+    SSL_CTX_load_verify_file(context, c_string(roots));
   ERR_clear_error();
 }
 
@@ -310,7 +311,7 @@ Result<TlsContext> make_server_context(const TlsIdentity& identity, const TlsPol
   TlsContext context = make_context(TLS_server_method());
   if (policy.requires_tls13) SSL_CTX_set_min_proto_version(context.get(), TLS1_3_VERSION);
   if (!policy.tls12_ciphers.empty() &&
-      SSL_CTX_set_cipher_list(context.get(), policy.tls12_ciphers.c_str()) != 1)
+      SSL_CTX_set_cipher_list(context.get(), c_string(policy.tls12_ciphers)) != 1)
     return Error(Reason::kInvalid, "the TLS cipher suites are not available: " + tls_error_text());
   MK_TRY(use_pair(context.get(), identity.certificate));
   SSL_CTX_set_alpn_select_cb(context.get(), choose_protocol, nullptr);
@@ -408,18 +409,18 @@ Ssl make_ssl(const TlsContext& context, SocketEnd& end) {
 void expect_server(SSL* ssl, const std::string& host) {
   unsigned char binary[16];
   X509_VERIFY_PARAM* const param = SSL_get0_param(ssl);
-  if (::inet_pton(AF_INET, host.c_str(), binary) == 1 || ::inet_pton(AF_INET6, host.c_str(), binary) == 1) {
-    X509_VERIFY_PARAM_set1_ip_asc(param, host.c_str());
+  if (sys::inet_pton(AF_INET, host, binary) == 1 || sys::inet_pton(AF_INET6, host, binary) == 1) {
+    X509_VERIFY_PARAM_set1_ip_asc(param, c_string(host));
     return;
   }
   X509_VERIFY_PARAM_set_hostflags(param,
                                   X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS | X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
-  X509_VERIFY_PARAM_set1_host(param, host.c_str(), host.size());
+  X509_VERIFY_PARAM_set1_host(param, c_string(host), host.size());
   ask_for_host(ssl, host);
 }
 
 void ask_for_host(SSL* ssl, const std::string& host) {
-  SSL_set_tlsext_host_name(ssl, host.c_str());
+  if (!has_nul(host)) SSL_set_tlsext_host_name(ssl, c_string(host));
 }
 
 bool has_one_of(SSL* ssl, const std::vector<std::string>& names) {

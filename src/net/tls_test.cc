@@ -97,7 +97,7 @@ TEST_CASE("a host may have a certificate of its own") {
     (void)co_await exchange->respond(net::Response(200, "text/plain", "in"));
   });
   const auto body = [&]() -> rt::Task<> {
-    const auto answers = [&](const char* host) -> rt::Task<bool> {
+    const auto answers = [&](std::string host) -> rt::Task<bool> {
       auto options = fixture.options();
       options.server_name = host;
       const auto client = fixture.client(std::move(options));
@@ -107,6 +107,8 @@ TEST_CASE("a host may have a certificate of its own") {
     CHECK(co_await answers("one.example"));
     CHECK(co_await answers("two.shop.example"));
     CHECK_FALSE(co_await answers("a.two.shop.example"));
+    // OpenSSL checks no name at all after it has refused one.
+    CHECK_FALSE(co_await answers(std::string("other\0name", 10)));
     CHECK(co_await answers("localhost"));  // everybody else's
   };
   fixture.run(body());

@@ -4,6 +4,8 @@
 
 #include <cstdlib>
 
+#include "mk/base/sys.h"
+
 namespace mk::net {
 namespace {
 
@@ -18,7 +20,7 @@ constexpr const char* kBundles[] = {"/etc/ssl/certs/ca-certificates.crt",  // De
 std::string trusted_roots(const std::string& root) {
   if (const char* named = std::getenv("SSL_CERT_FILE"); named != nullptr && *named != '\0') return named;
   for (const char* bundle : kBundles) {
-    if (std::string path = root + bundle; ::access(path.c_str(), R_OK) == 0) return path;
+    if (std::string path = root + bundle; sys::access(path, R_OK) == 0) return path;
   }
   return "";
 }

@@ -9,6 +9,7 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/base/unique_fd.h"
 
 namespace mk::netlink {
@@ -34,7 +35,7 @@ std::optional<std::string> read_sysctl(const std::string& name) {
 
 Result<void> write_sysctl(const std::string& name, const std::string& value) {
   const std::string path = "/proc/sys/" + name;
-  const UniqueFd file(::open(path.c_str(), O_WRONLY | O_CLOEXEC));
+  const UniqueFd file(sys::open(path, O_WRONLY | O_CLOEXEC));
   if (file && ::write(file.get(), value.data(), value.size()) >= 0) return ok();
   return Error(Reason::kInternalError, fmt::format("set {} to {}: {}", path, value, std::strerror(errno)));
 }

@@ -6,6 +6,7 @@
 #include <cstring>
 
 #include "mk/base/files.h"
+#include "mk/base/sys.h"
 #include "mk/instance/runtime_options.h"
 
 namespace mk::node {
@@ -15,9 +16,9 @@ constexpr mode_t kOthers = 0077;
 
 Result<void> close_folder(const std::string& path) {
   struct stat info;
-  if (::stat(path.c_str(), &info) != 0) return make_dirs(path, 0700);
+  if (sys::stat(path, &info) != 0) return make_dirs(path, 0700);
   if ((info.st_mode & kOthers) == 0) return ok();
-  if (::chmod(path.c_str(), info.st_mode & 07777 & ~kOthers) == 0) return ok();
+  if (sys::chmod(path, info.st_mode & 07777 & ~kOthers) == 0) return ok();
   return Error(Reason::kInternalError, "close " + path + " to other users: " + std::strerror(errno));
 }
 

@@ -10,6 +10,7 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/firewall/interfaces.h"
 #include "mk/firewall/iptables.h"
 #include "mk/netlink/ruleset.h"
@@ -21,7 +22,7 @@ namespace {
 // The settings belong to a network namespace, and last as long as /run.
 std::string sysctl_record_path() {
   struct stat space {};
-  (void)::stat("/proc/self/ns/net", &space);
+  (void)sys::stat("/proc/self/ns/net", &space);
   return fmt::format("/run/mk/sysctls-{}", space.st_ino);
 }
 
@@ -85,7 +86,7 @@ void restore_kernel_settings() {
     else if (const auto restored = netlink::write_sysctl(name, change.original); !restored.ok())
       kCleanupLog.warn("cannot restore a sysctl", "error", restored.error().message());
   }
-  ::unlink(path.c_str());
+  sys::unlink(path);
 }
 
 }  // namespace mk::node

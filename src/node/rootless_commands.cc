@@ -8,6 +8,7 @@
 #include "check/report.h"
 #include "mk/base/files.h"
 #include "mk/base/journal.h"
+#include "mk/base/sys.h"
 #include "mk/base/unique_fd.h"
 #include "mk/instance/health_notes.h"
 #include "mk/node/rootless.h"
@@ -31,7 +32,7 @@ Result<int> launch_unless_missing(const Findings& missing, Isolation isolation,
 // A second node would take the files of the running pods for those of an earlier boot, and delete them.
 Result<int> launch_server(const instance::Options& options, const std::vector<std::string>& words) {
   MK_TRY(make_dirs(options.data_dir));
-  const UniqueFd lock(::open(options.data_dir.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  const UniqueFd lock(sys::open(options.data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (::flock(lock.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
     return Error(Reason::kConflict, "another mk already uses " + options.data_dir);
   return launch_unless_missing(missing_for_rootless_node(options), Isolation::kNode, words);

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <ctime>
 
+#include "mk/base/c_string.h"
 #include "mk/base/strings.h"
 #include "mk/pki/acme.h"
 #include "mk/pki/certificate.h"
@@ -201,7 +202,7 @@ Result<KeyPair> make_alpn_challenge(const std::string& host, std::string_view ke
   MK_ASSERT(X509_add1_ext_i2d(made.get(), NID_subject_alt_name, names.get(), 0, 0) == 1);
   const std::string value = "critical,DER:0420" + sha256_hex(key_authorization);  // an OCTET STRING
   const Handle<X509_EXTENSION, X509_EXTENSION_free> identifier(
-      X509V3_EXT_nconf(nullptr, nullptr, "1.3.6.1.5.5.7.1.31", value.c_str()));
+      X509V3_EXT_nconf(nullptr, nullptr, "1.3.6.1.5.5.7.1.31", c_string(value)));
   MK_ASSERT(identifier && X509_add_ext(made.get(), identifier.get(), -1) == 1);
   MK_ASSERT(X509_sign(made.get(), key.get(), digest_for(key.get())) > 0);
   return KeyPair{certificate_to_pem(made.get()), key_to_pem(key.get())};

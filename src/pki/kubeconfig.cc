@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "mk/base/c_string.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "openssl.h"
@@ -75,13 +76,13 @@ Result<YAML::Node> entry(const YAML::Node& root, const std::string& body, const 
 // `name`-data in base64, or else the content of the file that `name` points to. The data win, as in kubectl.
 Result<std::string> data_or_file(const YAML::Node& node, const std::string& name,
                                  const std::string& base_dir) {
-  const std::string data = text_of(node, (name + "-data").c_str());
+  const std::string data = text_of(node, c_string(name + "-data"));
   if (!data.empty()) {
     auto decoded = base64_decode(data);
     if (!decoded) return missing(name + "-data is not base64");
     return std::move(*decoded);
   }
-  std::string path = text_of(node, name.c_str());
+  std::string path = text_of(node, c_string(name));
   if (path.empty()) return std::string();
   if (path[0] != '/' && !base_dir.empty()) path = base_dir + "/" + path;
   auto content = read_file(path);

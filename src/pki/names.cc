@@ -4,6 +4,8 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 
+#include "mk/base/c_string.h"
+
 namespace mk::pki {
 namespace {
 
@@ -99,7 +101,7 @@ Result<GeneralNames> general_names(const CertificateRequest& request) {
     push(names.get(), GEN_DNS, text);
   }
   for (const auto& ip : request.ip_addresses) {
-    ASN1_OCTET_STRING* address = a2i_IPADDRESS(ip.c_str());
+    ASN1_OCTET_STRING* address = has_nul(ip) ? nullptr : a2i_IPADDRESS(c_string(ip));
     if (!address) {
       ERR_clear_error();
       return Error(Reason::kInvalid, "\"" + ip + "\" is not an IP address");

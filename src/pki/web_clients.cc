@@ -2,6 +2,7 @@
 
 #include <crypt.h>
 
+#include "mk/base/c_string.h"
 #include "mk/base/strings.h"
 #include "mk/pki/certificate.h"
 #include "openssl.h"
@@ -64,15 +65,14 @@ Result<void> check_password_hash(std::string_view hash) {
 }
 
 bool password_matches(const std::string& hash, const std::string& password) {
-  if (!check_password_hash(hash).ok() || password.size() > kPasswordMax ||
-      password.find('\0') != std::string::npos)
+  if (!check_password_hash(hash).ok() || password.size() > kPasswordMax || has_nul(password) || has_nul(hash))
     return false;
   if (hash.starts_with(kSha1Prefix)) return equal_secrets(hash, sha1_password_hash(password));
   if (hash.starts_with(kPlainPrefix)) return equal_secrets(hash, std::string(kPlainPrefix) + password);
   if (hash.starts_with(kApacheMd5))
     return equal_secrets(hash, apache_md5(password, std::string(split(hash, '$')[2].substr(0, 8))));
   const auto scratch = std::make_unique<crypt_data>();
-  const char* computed = ::crypt_r(password.c_str(), hash.c_str(), scratch.get());
+  const char* computed = ::crypt_r(c_string(password), c_string(hash), scratch.get());
   return computed != nullptr && equal_secrets(hash, computed);
 }
 

@@ -8,6 +8,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/host/digest.h"
 #include "mk/host/fs.h"
 #include "mk/rt/process.h"
@@ -83,16 +84,16 @@ std::string namespace_path(const std::string& container) {
 Result<void> show_namespace(const std::string& container, int pid) {
   const std::string path = namespace_path(container), source = "/proc/" + std::to_string(pid) + "/ns/net";
   MK_TRY(make_dirs(kNamespaces));
-  if (const UniqueFd made(::open(path.c_str(), O_CREAT | O_RDONLY | O_CLOEXEC, 0444)); !made)
+  if (const UniqueFd made(sys::open(path, O_CREAT | O_RDONLY | O_CLOEXEC, 0444)); !made)
     return sys_error("create", path);
-  if (::mount(source.c_str(), path.c_str(), nullptr, MS_BIND, nullptr) != 0) return sys_error("mount", path);
+  if (sys::mount(source, path, nullptr, MS_BIND, nullptr) != 0) return sys_error("mount", path);
   return ok();
 }
 
 void hide_namespace(const std::string& container) {
   const std::string path = namespace_path(container);
-  (void)::umount2(path.c_str(), MNT_DETACH);
-  (void)::unlink(path.c_str());
+  (void)sys::umount2(path, MNT_DETACH);
+  (void)sys::unlink(path);
 }
 
 Result<void> save(const std::string& folder, const Attachment& attachment) {

@@ -16,6 +16,7 @@
 #include <memory>
 
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/netlink/devices.h"
 
 namespace mk::podnetwork {
@@ -76,8 +77,8 @@ Result<Netlink> Netlink::open() {
 }
 
 Result<void> in_network_namespace(const std::string& namespace_path, const std::function<void()>& work) {
-  const UniqueFd own(::open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC));
-  const UniqueFd target(::open(namespace_path.c_str(), O_RDONLY | O_CLOEXEC));
+  const UniqueFd own(sys::open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC));
+  const UniqueFd target(sys::open(namespace_path, O_RDONLY | O_CLOEXEC));
   if (!own || !target || ::setns(target.get(), CLONE_NEWNET) != 0) return sys_error("enter", namespace_path);
   // A thread in the wrong network must not go on, so it returns after an exception too.
   const auto leave = [](const UniqueFd* space) { MK_INVARIANT(::setns(space->get(), CLONE_NEWNET) == 0); };

@@ -4,6 +4,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/log.h"
+#include "mk/base/sys.h"
 
 namespace mk::podnetwork {
 namespace {
@@ -44,7 +45,7 @@ rt::Task<Result<void>> NodeNetwork::configure(PodNetworkConfig config) {
   }
   if (!with_plugins_ && file_exists(records_)) {
     MK_CO_TRY(co_await pool_.run(remove_devices));
-    (void)::rmdir(records_.c_str());  // if nothing is left of any pod
+    (void)sys::rmdir(records_);  // if nothing is left of any pod
   }
   co_return co_await chosen_.configure(std::move(config));
 }

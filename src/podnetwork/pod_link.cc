@@ -6,6 +6,7 @@
 #include <cerrno>
 
 #include "devices.h"
+#include "mk/base/sys.h"
 #include "mk/host/digest.h"
 #include "names/podnetwork.h"
 
@@ -36,7 +37,7 @@ bool is_pod_link(std::string_view name) {
 
 Result<void> connect_pod(const BridgeNetwork::Plan& plan, const std::vector<IpAddress>& addresses,
                          const std::string& sandbox_id, const std::string& namespace_path) {
-  const UniqueFd target(::open(namespace_path.c_str(), O_RDONLY | O_CLOEXEC));
+  const UniqueFd target(sys::open(namespace_path, O_RDONLY | O_CLOEXEC));
   if (!target) return sys_error("open", namespace_path);
   const std::string name = kLinkNaming.name_for(sandbox_id);
   MK_ASSIGN(Netlink host, Netlink::open());
@@ -74,7 +75,7 @@ Result<void> disconnect_pod(Netlink& netlink, const std::string& sandbox_id) {
 
 bool has_lost_link(const std::string& sandbox_id) {
   const auto is_absent = [&sandbox_id](const LinkNaming& naming) {
-    return ::if_nametoindex(naming.name_for(sandbox_id).c_str()) == 0 && errno == ENODEV;
+    return ::if_nametoindex(c_string(naming.name_for(sandbox_id))) == 0 && errno == ENODEV;
   };
   return is_absent(kLinkNaming) && is_absent(kFirstReleaseNaming);
 }

@@ -8,6 +8,7 @@
 
 #include "check_report.h"
 #include "mk/api/overlay_ports.h"
+#include "mk/base/sys.h"
 #include "mk/netlink/sysctl.h"
 #include "pod_link.h"
 #include "probes.h"
@@ -30,9 +31,9 @@ class CheckSandbox {
   CheckSandbox& operator=(const CheckSandbox&) = delete;
 
   Result<void> connect(const BridgeNetwork::Plan& plan, const std::vector<IpAddress>& addresses) {
-    const UniqueFd own(::open(kOwnNamespace, O_RDONLY | O_CLOEXEC));
+    const UniqueFd own(sys::open(kOwnNamespace, O_RDONLY | O_CLOEXEC));
     if (!own || ::unshare(CLONE_NEWNET) != 0) return sys_error("create", "a network namespace");
-    namespace_ = UniqueFd(::open(kOwnNamespace, O_RDONLY | O_CLOEXEC));
+    namespace_ = UniqueFd(sys::open(kOwnNamespace, O_RDONLY | O_CLOEXEC));
     const auto may_ping =
         netlink::write_sysctl("net/ipv4/ping_group_range", fmt::format("{0} {0}", ::getegid()));
     MK_INVARIANT(::setns(own.get(), CLONE_NEWNET) == 0);

@@ -5,6 +5,7 @@
 #include "mk/base/files.h"
 #include "mk/base/ids.h"
 #include "mk/base/log.h"
+#include "mk/base/sys.h"
 #include "mk/quorum/reset.h"
 #include "mk/store/state_machine.h"
 #include "peers/wire.h"
@@ -79,7 +80,7 @@ rt::Task<Result<void>> fetch_state(rt::Loop& loop, rt::Clock& clock, PeerIdentit
   const TransferScratch scratch(path + ".new");
   MK_CO_ASSIGN(auto file, disk->open(scratch.path, store::Disk::Open::kCreate));
   MK_CO_TRY(file->truncate(0));
-  ::chmod(scratch.path.c_str(), 0600);
+  sys::chmod(scratch.path, 0600);
   MK_CO_ASSIGN(const std::uint64_t free, disk->free_bytes(folder));
   for (std::uint64_t at = 0;;) {
     MK_CO_ASSIGN(const std::string piece, co_await body->read_some());

@@ -19,6 +19,7 @@
 #include <cstring>
 
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/base/unique_fd.h"
 #include "mk/base/wait_status.h"
 
@@ -42,15 +43,15 @@ constexpr std::chrono::seconds kStallMax = std::chrono::hours(2), kInterruptPati
 
 // A descriptor cannot be mounted in a new namespace, but the working directory moves into it.
 void mount_confined(const Confined& confined) {
-  const char* target = confined.mount_point.c_str();
+  const char* target = c_string(confined.mount_point);
   struct statfs status {};
   if (::fchdir(confined.directory) != 0 || ::unshare(CLONE_NEWNS) != 0 ||
-      ::mount(nullptr, "/", nullptr, MS_REC | MS_SLAVE, nullptr) != 0 ||
-      ::mount(".", target, nullptr, MS_BIND, nullptr) != 0)
+      sys::mount(nullptr, "/", nullptr, MS_REC | MS_SLAVE, nullptr) != 0 ||
+      sys::mount(".", target, nullptr, MS_BIND, nullptr) != 0)
     exit_child("cannot mount the volume for restic");
   const unsigned long flags = MS_REMOUNT | MS_BIND | MS_NODEV | MS_NOSUID | MS_NOEXEC | kMountNoSymlinks |
                               (confined.is_writable ? 0UL : static_cast<unsigned long>(MS_RDONLY));
-  if (::mount(nullptr, target, nullptr, flags, nullptr) != 0 || ::statfs(target, &status) != 0 ||
+  if (sys::mount(nullptr, target, nullptr, flags, nullptr) != 0 || ::statfs(target, &status) != 0 ||
       (static_cast<unsigned long>(status.f_flags) & kStatusNoSymlinks) == 0)
     exit_child("cannot mount the volume with nosymfollow");
 }
@@ -60,7 +61,7 @@ void mount_confined(const Confined& confined) {
   ::setsid();  // ssh then cannot ask for a password at a terminal
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (::getppid() != parent) ::_exit(126);
-  ::dup2(::open("/dev/null", O_RDONLY), STDIN_FILENO);
+  ::dup2(sys::open("/dev/null", O_RDONLY), STDIN_FILENO);
   ::dup2(out, STDOUT_FILENO);
   ::dup2(err, STDERR_FILENO);
   sigset_t none;
@@ -71,20 +72,12 @@ void mount_confined(const Confined& confined) {
   ::setpriority(PRIO_PROCESS, 0, 10);
   ::syscall(SYS_ioprio_set, 1, 0, kLowestBestEffortIo);
   // Without the right to this file, the program keeps mk's own score.
-  [[maybe_unused]] const auto written = ::write(::open("/proc/self/oom_score_adj", O_WRONLY), "1000", 4);
+  [[maybe_unused]] const auto written = ::write(sys::open("/proc/self/oom_score_adj", O_WRONLY), "1000", 4);
   if (child.confined.directory >= 0) mount_confined(child.confined);
-  if (::chdir(child.directory.c_str()) != 0) exit_child("cannot enter the directory");
+  if (sys::chdir(child.directory) != 0) exit_child("cannot enter the directory");
   ::closefrom(STDERR_FILENO + 1);
   ::execve(argv[0], argv, environment);
   exit_child("cannot start restic");
-}
-
-std::vector<char*> as_pointers(const std::vector<std::string>& words) {
-  std::vector<char*> out;
-  out.reserve(words.size() + 1);
-  for (const std::string& word : words) out.push_back(const_cast<char*>(word.c_str()));
-  out.push_back(nullptr);
-  return out;
 }
 
 // Appends what the pipe has, and closes it at its end.
@@ -147,7 +140,7 @@ Result<ChildExit> run_child(const Child& child, const Control& control) {
     ours[i] = UniqueFd(ends[0]);
     theirs[i] = UniqueFd(ends[1]);
   }
-  const auto argv = as_pointers(child.argv), environment = as_pointers(child.environment);
+  const auto argv = c_strings(child.argv), environment = c_strings(child.environment);
   const pid_t pid = ::fork();
   if (pid < 0) return failed();
   if (pid == 0) become(child, argv.data(), environment.data(), theirs[0].get(), theirs[1].get());

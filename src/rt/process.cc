@@ -15,6 +15,7 @@
 #include <initializer_list>
 
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/base/wait_status.h"
 
 extern char** environ;
@@ -39,13 +40,6 @@ class Pipe {
   std::array<int, 2> ends_{-1, -1};
 };
 
-std::vector<char*> pointers(const std::vector<std::string>& strings) {
-  std::vector<char*> out;
-  for (const auto& text : strings) out.push_back(const_cast<char*>(text.c_str()));
-  out.push_back(nullptr);
-  return out;
-}
-
 Error start_error(const std::string& program, int code) {
   if (code == ENOENT)
     return Error(Reason::kNotFound, "cannot start " + program + ": not found; install it or add it to PATH");
@@ -57,6 +51,10 @@ struct Inherited {
 };
 
 Result<pid_t> start(const Command& command, std::initializer_list<Inherited> descriptors) {
+  if (std::ranges::any_of(command.argv, has_nul) || has_nul(command.program + command.working_dir) ||
+      (command.env && std::ranges::any_of(*command.env, has_nul)))
+    return Error(Reason::kInvalid,
+                 "cannot start " + command.argv[0] + ": an argument or a variable contains a NUL byte");
   posix_spawn_file_actions_t actions;
   posix_spawnattr_t attributes;
   ::posix_spawn_file_actions_init(&actions);
@@ -65,7 +63,7 @@ Result<pid_t> start(const Command& command, std::initializer_list<Inherited> des
   // Asio's sockets are not close-on-exec: whoever outlives us would hold our ports.
   ::posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
   if (!command.working_dir.empty())
-    ::posix_spawn_file_actions_addchdir_np(&actions, command.working_dir.c_str());
+    ::posix_spawn_file_actions_addchdir_np(&actions, c_string(command.working_dir));
   // Own process group (so that a timeout reaches its children), no signal blocked or ignored.
   sigset_t none, all;
   ::sigemptyset(&none);
@@ -74,15 +72,18 @@ Result<pid_t> start(const Command& command, std::initializer_list<Inherited> des
   ::posix_spawnattr_setsigdefault(&attributes, &all);
   ::posix_spawnattr_setflags(&attributes,
                              POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-  auto argv = pointers(command.argv);
+  auto argv = c_strings(command.argv);
   std::vector<char*> env;
-  if (command.env) env = pointers(*command.env);
+  if (command.env) env = c_strings(*command.env);
   pid_t pid = 0;
   const std::string& wanted = command.program.empty() ? command.argv[0] : command.program;
   const std::string found = find_program(wanted);
-  const char* program = found.empty() ? wanted.c_str() : found.c_str();
-  const int code =
-      ::posix_spawnp(&pid, program, &actions, &attributes, argv.data(), command.env ? env.data() : environ);
+  const std::string& program = found.empty() ? wanted : found;
+  // posix_spawnp() would also search the relative directories of PATH.
+  const int code = program.find('/') == std::string::npos
+                       ? ENOENT
+                       : ::posix_spawn(&pid, c_string(program), &actions, &attributes, argv.data(),
+                                       command.env ? env.data() : environ);
   ::posix_spawn_file_actions_destroy(&actions);
   ::posix_spawnattr_destroy(&attributes);
   if (code != 0) return start_error(wanted, code);
@@ -152,13 +153,13 @@ void set_program_folders(std::string first, std::string last) {
 }
 
 std::string find_program(const std::string& name) {
-  if (name.find('/') != std::string::npos) return ::access(name.c_str(), X_OK) == 0 ? name : "";
+  if (name.find('/') != std::string::npos) return sys::access(name, X_OK) == 0 ? name : "";
   const char* path = std::getenv("PATH");
   const std::string folders = first_folders + ":" + (path == nullptr ? "" : path) +
                               ":/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:" + last_folders;
   for (const auto folder : split(folders, ':')) {
     std::string candidate = std::string(folder) + "/" + name;
-    if (folder.starts_with('/') && ::access(candidate.c_str(), X_OK) == 0) return candidate;
+    if (folder.starts_with('/') && sys::access(candidate, X_OK) == 0) return candidate;
   }
   return "";
 }

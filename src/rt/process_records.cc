@@ -14,6 +14,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 
 namespace mk::rt {
 namespace {
@@ -55,7 +56,7 @@ ProcessStat stat_process(pid_t pid) {
 
 std::string records_directory(const std::string& name) {
   struct stat network {};
-  ::stat("/proc/self/ns/net", &network);
+  sys::stat("/proc/self/ns/net", &network);
   return "/run/mk/" + name + "-" + std::to_string(network.st_ino);
 }
 
@@ -63,7 +64,7 @@ Result<UniqueFd> lock_records(const std::string& name) {
   const std::string path = records_directory(name);
   MK_TRY(make_dirs("/run/mk"));
   MK_TRY(make_dirs(path, 0700));
-  UniqueFd directory(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+  UniqueFd directory(sys::open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
   if (!directory || ::flock(directory.get(), LOCK_EX | LOCK_NB) != 0) return record_error("lock " + path);
   return directory;
 }
@@ -79,10 +80,10 @@ std::vector<std::string> list_records(const std::string& name) {
 Result<UniqueFd> bind_control_socket(const std::string& name) {
   const std::string path = records_directory(name) + kNewSocket;
   const sockaddr_un address = control_address(path);
-  ::unlink(path.c_str());
+  sys::unlink(path);
   UniqueFd out(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
   if (!out || ::bind(out.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0 ||
-      ::chmod(path.c_str(), 0600) != 0 || ::listen(out.get(), SOMAXCONN) != 0)
+      sys::chmod(path, 0600) != 0 || ::listen(out.get(), SOMAXCONN) != 0)
     return record_error("listen on " + path);
   return out;
 }
@@ -92,7 +93,7 @@ Result<std::string> add_record(const std::string& name, pid_t pid, const std::st
   if (!file.starts_with('/')) return Error(Reason::kInternalError, "/proc does not show mk-" + name);
   std::string record = directory + file;
   MK_TRY(write_file(record, identity, 0600));
-  if (std::rename((directory + kNewSocket).c_str(), (record + ".sock").c_str()) != 0)
+  if (sys::rename(directory + kNewSocket, record + ".sock") != 0)
     return record_error("create " + record + ".sock");
   return record;
 }
@@ -121,8 +122,8 @@ void kill_recorded_process(const std::string& record) {
       ::usleep(1000);
     ::waitpid(pid, nullptr, WNOHANG);  // fails for the child of an earlier mk
   }
-  ::unlink((record + ".sock").c_str());
-  ::unlink(record.c_str());
+  sys::unlink(record + ".sock");
+  sys::unlink(record);
 }
 
 }  // namespace mk::rt

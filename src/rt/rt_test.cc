@@ -291,6 +291,14 @@ TEST_CASE("a process gets its input, and its output and exit code come back") {
   CHECK(result->exit_code == 3);
 }
 
+TEST_CASE("a process does not start with an argument or a variable that NUL would cut") {
+  const std::string cut("A=b\0c", 5);
+  CHECK_FALSE(rt::run_process_blocking(rt::Command({"true", cut})).ok());
+  rt::Command command({"true"});
+  command.env = std::vector{cut};
+  CHECK_FALSE(rt::run_process_blocking(command).ok());
+}
+
 TEST_CASE("a process that hangs is killed with its children") {
   rt::Command command({"sh", "-c", "sleep 100 & sleep 100"});
   command.timeout = 50ms;

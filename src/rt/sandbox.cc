@@ -16,6 +16,7 @@
 #include <cstring>
 
 #include "mk/base/log.h"
+#include "mk/base/sys.h"
 #include "syscall_filter.h"
 
 namespace mk::rt {
@@ -46,19 +47,20 @@ bool has_capability(int capability) {
 Result<void> enter_empty_root(int namespaces) {
   MK_TRY(check_step(::unshare(namespaces), "create a mount namespace"));
   // No mount may propagate to the host. In a chroot, "/" may not be a mount point.
-  const bool is_detached = ::mount(nullptr, "/", nullptr, MS_REC | MS_SLAVE, nullptr) == 0;
-  MK_TRY(check_step(::mount(nullptr, kStagingPoint, nullptr, MS_SLAVE, nullptr), "stop mount propagation"));
-  MK_TRY(check_step(
-      ::mount("mk", kStagingPoint, "tmpfs", MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC, "size=4k,mode=555"),
-      "mount an empty root"));
-  MK_TRY(check_step(::chdir(kStagingPoint), "enter the empty root"));
+  const bool is_detached = sys::mount(nullptr, "/", nullptr, MS_REC | MS_SLAVE, nullptr) == 0;
+  MK_TRY(
+      check_step(sys::mount(nullptr, kStagingPoint, nullptr, MS_SLAVE, nullptr), "stop mount propagation"));
+  MK_TRY(check_step(sys::mount("mk", kStagingPoint, "tmpfs", MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC,
+                               "size=4k,mode=555"),
+                    "mount an empty root"));
+  MK_TRY(check_step(sys::chdir(kStagingPoint), "enter the empty root"));
   // pivot_root fails where the root is an initramfs.
   if (is_detached && ::syscall(SYS_pivot_root, ".", ".") == 0) {
-    MK_TRY(check_step(::umount2(".", MNT_DETACH), "unmount the host's root"));
+    MK_TRY(check_step(sys::umount2(".", MNT_DETACH), "unmount the host's root"));
   } else {
     MK_TRY(check_step(::chroot("."), "change the root"));
   }
-  return check_step(::chdir("/"), "enter the empty root");
+  return check_step(sys::chdir("/"), "enter the empty root");
 }
 
 Result<void> drop_bounding_set() {
@@ -126,7 +128,7 @@ Result<void> confine(const Sandbox& sandbox) {
 
 Result<void> enter_sandbox(const Sandbox& sandbox) {
   const std::string name = std::string("mk-") + sandbox.name;
-  ::prctl(PR_SET_NAME, name.c_str());
+  ::prctl(PR_SET_NAME, c_string(name));
   auto confined = confine(sandbox);
   if (!confined.ok()) return std::move(confined).error().wrap(name + " cannot enter its sandbox");
   return ok();

@@ -10,6 +10,7 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/rt/descriptors.h"
 #include "mk/rt/frames.h"
 #include "process_records.h"
@@ -23,7 +24,7 @@ constexpr std::size_t kStatusMax = 4096;
 
 std::string process_identity(const ServerProcessOptions& options) {
   struct stat file {};
-  ::stat("/proc/self/exe", &file);  // no other file gets this inode while a process runs from it
+  sys::stat("/proc/self/exe", &file);  // no other file gets this inode while a process runs from it
   return join({std::to_string(file.st_dev), std::to_string(file.st_ino), join(options.arguments, " "),
                join(options.environment, " "), options.settings},
               "\n");

@@ -6,6 +6,7 @@
 #include "damage_report.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
+#include "mk/base/sys.h"
 #include "mk/base/version.h"
 #include "mk/instance/cluster_secrets.h"
 #include "mk/instance/health_notes.h"
@@ -208,7 +209,7 @@ Result<void> SnapshotKeeper::make_room(const Places& places, const std::string& 
 Result<Snapshot> SnapshotKeeper::finish(Job job, const std::string& copy, std::int64_t now) {
   const Places& places = job.places;
   store::Disk& disk = places.disk();
-  ::chmod(copy.c_str(), 0600);  // SQLite makes its files readable
+  sys::chmod(copy, 0600);  // SQLite makes its files readable
   job.facts.created = rt::format_time(rt::WallTime(std::chrono::seconds(now)));
   const std::string prefix = job.kind + "-" + job.facts.node + "-";
   std::string path;

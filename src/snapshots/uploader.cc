@@ -5,6 +5,7 @@
 #include "mk/api/resource.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
+#include "mk/base/sys.h"
 #include "mk/instance/health_notes.h"
 #include "mk/rt/backoff.h"
 #include "mk/snapshots/places.h"
@@ -82,7 +83,7 @@ rt::Task<Result<std::string>> SnapshotUploader::upload(instance::Options options
     if (own && !name.empty()) (void)write_file(pending_file(options), name, 0600);
     if (!configured.ok()) return configured.error();
     auto location = copy_to_bucket(options, name, stop);
-    if (own && location.ok()) ::unlink(pending_file(options).c_str());
+    if (own && location.ok()) sys::unlink(pending_file(options));
     return location;
   };
   auto outcome = co_await process_.pool.run(std::move(work));

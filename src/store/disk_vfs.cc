@@ -9,6 +9,7 @@
 #include <new>
 #include <set>
 
+#include "mk/base/c_string.h"
 #include "mk/base/log.h"
 #include "paths.h"
 #include "read_ahead.h"
@@ -265,7 +266,7 @@ DiskVfs::DiskVfs(Disk& disk) : state_(std::make_unique<VfsState>(disk)) {
   vfs.iVersion = 1;
   vfs.szOsFile = sizeof(Handle);
   vfs.mxPathname = kMaxPath;
-  vfs.zName = state_->name.c_str();
+  vfs.zName = c_string(state_->name);
   vfs.pAppData = state_.get();
   vfs.xOpen = open_file;
   vfs.xDelete = delete_file;

@@ -9,6 +9,7 @@
 #include <cstdlib>
 #include <cstring>
 
+#include "mk/base/sys.h"
 #include "mk/store/disk.h"
 #include "paths.h"
 
@@ -102,7 +103,7 @@ class RealFile : public File {
 
   bool bypass_cache() override {
     if (direct_ >= 0) return true;
-    direct_ = ::open(path_.c_str(), O_RDWR | O_CLOEXEC | O_DIRECT);
+    direct_ = sys::open(path_, O_RDWR | O_CLOEXEC | O_DIRECT);
     if (direct_ < 0) return false;
     buffer_.reset(static_cast<char*>(std::aligned_alloc(kAlignment, kBuffer)));
     MK_INVARIANT(buffer_ != nullptr);
@@ -166,7 +167,7 @@ class RealDisk : public Disk {
  public:
   Result<std::unique_ptr<File>> open(const std::string& path, Open mode) override {
     const int create = mode == Open::kCreate ? O_CREAT : 0;
-    const int fd = ::open(path.c_str(), O_RDWR | O_CLOEXEC | create, 0600);
+    const int fd = sys::open(path, O_RDWR | O_CLOEXEC | create, 0600);
     if (fd < 0) return system_error("open", path);
     return std::unique_ptr<File>(std::make_unique<RealFile>(fd, path));
   }
@@ -176,18 +177,18 @@ class RealDisk : public Disk {
     if (there) return ok();
     const std::string parent = parent_of(path);
     MK_TRY(make_dirs(parent));
-    if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) return system_error("make directory", path);
+    if (sys::mkdir(path, 0700) != 0 && errno != EEXIST) return system_error("make directory", path);
     return sync_dir(parent);
   }
 
   Result<std::vector<std::string>> list(const std::string& dir) override {
-    DIR* opened = ::opendir(dir.c_str());
+    DIR* opened = sys::opendir(dir);
     if (opened == nullptr) return system_error("list", dir);
     std::vector<std::string> names;
     errno = 0;
     while (const dirent* entry = ::readdir(opened)) {
       struct stat info;
-      if (::fstatat(::dirfd(opened), entry->d_name, &info, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(info.st_mode))
+      if (sys::fstatat(::dirfd(opened), entry->d_name, &info) == 0 && S_ISREG(info.st_mode))
         names.emplace_back(entry->d_name);
       errno = 0;
     }
@@ -202,23 +203,23 @@ class RealDisk : public Disk {
 
   Result<bool> exists(const std::string& path) override {
     struct stat info;
-    if (::stat(path.c_str(), &info) == 0) return true;
+    if (sys::stat(path, &info) == 0) return true;
     if (errno == ENOENT || errno == ENOTDIR) return false;
     return system_error("stat", path);
   }
 
   Result<void> rename(const std::string& from, const std::string& to) override {
-    if (::rename(from.c_str(), to.c_str()) != 0) return system_error("rename", from);
+    if (sys::rename(from, to) != 0) return system_error("rename", from);
     return ok();
   }
 
   Result<void> remove(const std::string& path) override {
-    if (::unlink(path.c_str()) != 0 && errno != ENOENT) return system_error("remove", path);
+    if (sys::unlink(path) != 0 && errno != ENOENT) return system_error("remove", path);
     return ok();
   }
 
   Result<void> sync_dir(const std::string& dir) override {
-    const int fd = ::open(dir.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const int fd = sys::open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) return system_error("open", dir);
     std::optional<Error> failure;
     if (::fsync(fd) != 0) failure = system_error("sync", dir);
@@ -229,7 +230,7 @@ class RealDisk : public Disk {
 
   Result<std::uint64_t> free_bytes(const std::string& dir) override {
     struct statvfs info;
-    if (::statvfs(dir.c_str(), &info) != 0) return system_error("stat", dir);
+    if (sys::statvfs(dir, &info) != 0) return system_error("stat", dir);
     return static_cast<std::uint64_t>(info.f_bavail) * info.f_frsize;
   }
 };

@@ -4,6 +4,8 @@
 
 #include <utility>
 
+#include "mk/base/c_string.h"
+
 namespace mk::store {
 namespace {
 
@@ -109,7 +111,7 @@ bool Statement::is_null(int column) const {
 Result<std::unique_ptr<Database>> Database::open(const std::string& path, const std::string& vfs) {
   sqlite3* handle = nullptr;
   const int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX;
-  const int code = sqlite3_open_v2(path.c_str(), &handle, flags, vfs.empty() ? nullptr : vfs.c_str());
+  const int code = sqlite3_open_v2(c_string(path), &handle, flags, vfs.empty() ? nullptr : c_string(vfs));
   std::unique_ptr<Database> database(new Database(handle));
   if (code != SQLITE_OK) return database->last_error("open " + path);
   return database;
@@ -120,7 +122,8 @@ Database::~Database() {
 }
 
 Result<void> Database::execute(const std::string& sql) {
-  if (sqlite3_exec(handle_, sql.c_str(), nullptr, nullptr, nullptr) != SQLITE_OK) return last_error("store");
+  if (sqlite3_exec(handle_, c_string(sql), nullptr, nullptr, nullptr) != SQLITE_OK)
+    return last_error("store");
   return ok();
 }
 

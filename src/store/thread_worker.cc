@@ -5,6 +5,7 @@
 #include <mutex>
 #include <thread>
 
+#include "mk/base/c_string.h"
 #include "mk/store/disk.h"
 
 namespace mk::store {
@@ -14,7 +15,7 @@ class ThreadWorker : public Worker {
  public:
   ThreadWorker(rt::Loop& loop, const char* name) : loop_(loop) {
     thread_ = std::thread([this] { work(); });
-    ::pthread_setname_np(thread_.native_handle(), std::string(name).substr(0, 15).c_str());
+    ::pthread_setname_np(thread_.native_handle(), c_string(std::string(name).substr(0, 15)));
   }
 
   ~ThreadWorker() override {

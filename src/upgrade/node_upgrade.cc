@@ -9,6 +9,7 @@
 #include "mk/api/conditions.h"
 #include "mk/api/selector.h"
 #include "mk/api/upgrade_plan.h"
+#include "mk/base/c_string.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/real_path.h"
@@ -39,7 +40,7 @@ Error hopeless(std::string why) {
 }
 
 Result<void> download(const std::string& url, const std::string& path, std::uint64_t size_max) {
-  std::ofstream file(path, std::ios::binary | std::ios::trunc);
+  std::ofstream file(c_string(path), std::ios::binary | std::ios::trunc);
   net::CurlRequest request;
   request.url = url;
   request.tls.refuse_downgrade = true;
@@ -75,7 +76,7 @@ struct Release {
 
 // `sums` is the output of sha256sum; `name` begins with a slash.
 Result<void> verify_download(const Release& release, std::string_view sums, const std::string& name) {
-  std::ifstream file(release.folder + name, std::ios::binary);
+  std::ifstream file(c_string(release.folder + name), std::ios::binary);
   pki::Sha256 hash;
   std::string buffer(64 << 10, '\0');
   while (file.read(buffer.data(), static_cast<std::streamsize>(buffer.size())) || file.gcount() > 0)
@@ -121,7 +122,7 @@ Result<void> get_release(const Release& release) {
     MK_TRY(verify_download(release, sums, name));
   }
   const std::string program = release.folder + "/mk" + machine;
-  std::filesystem::permissions(program, std::filesystem::perms::owner_all);
+  std::filesystem::permissions(c_string(program), std::filesystem::perms::owner_all);
   MK_ASSIGN(const auto said, rt::run_process_blocking(rt::Command({program, "version"})));
   if (names_version(said.out, release.version)) return ok();
   return hopeless(release.url + " has no " + release.version +

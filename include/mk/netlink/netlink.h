@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "mk/base/c_string.h"
 #include "mk/base/ip.h"
 #include "mk/base/result.h"
 #include "mk/base/unique_fd.h"
@@ -28,7 +29,7 @@ class NetlinkMessage {
   }
   NetlinkMessage& bytes(int type, std::string_view value);
   NetlinkMessage& text(int type, const std::string& value) {
-    return bytes(type, {value.c_str(), value.size() + 1});
+    return bytes(type, {c_string(value), value.size() + 1});
   }
   NetlinkMessage& address(int type, const IpAddress& value) { return bytes(type, value.bytes()); }
   template <class T>

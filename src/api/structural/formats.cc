@@ -8,6 +8,7 @@
 #include "mk/api/structural.h"
 #include "mk/api/validation.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "schema/time_text.h"
 #include "structural/rules.h"
 
@@ -30,7 +31,7 @@ bool ipv4(std::string_view text) {
 }
 bool ipv6(std::string_view text) {
   unsigned char buffer[sizeof(in6_addr)];
-  return inet_pton(AF_INET6, std::string(text).c_str(), buffer) == 1;
+  return sys::inet_pton(AF_INET6, std::string(text), buffer) == 1;
 }
 
 bool cidr(std::string_view text) {

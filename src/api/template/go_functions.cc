@@ -6,6 +6,7 @@
 #include <charconv>
 #include <cmath>
 
+#include "mk/base/c_string.h"
 #include "mk/base/strings.h"
 
 namespace mk::api::go {
@@ -287,7 +288,7 @@ Result<Json> decode_base64(const Arguments& arguments) {
 std::string one_formatted(const std::string& flags, char verb, GoValue value) {
   const auto print = [&](const auto& what, const char* type) {
     char out[512];
-    const int length = std::snprintf(out, sizeof out, ("%" + flags + type).c_str(), what);
+    const int length = std::snprintf(out, sizeof out, c_string("%" + flags + type), what);
     return std::string(out,
                        std::min<std::size_t>(static_cast<std::size_t>(std::max(length, 0)), sizeof out - 1));
   };
@@ -295,9 +296,9 @@ std::string one_formatted(const std::string& flags, char verb, GoValue value) {
   const bool is_whole = !is_nil(value) && (value->is_int64() || value->is_uint64());
   const std::string_view verbs(&verb, 1);
   if (is_whole && std::string_view("dxXoc").find(verb) != std::string_view::npos)
-    return print(whole(), (std::string("ll") + std::string(verbs)).c_str());
+    return print(whole(), c_string(std::string("ll") + std::string(verbs)));
   if (!is_nil(value) && value->is_double() && std::string_view("feEgG").find(verb) != std::string_view::npos)
-    return print(value->get_double(), std::string(verbs).c_str());
+    return print(value->get_double(), c_string(std::string(verbs)));
   const bool is_text = !is_nil(value) && value->is_string();
   std::string text;
   append_text(value, text);
@@ -305,7 +306,7 @@ std::string one_formatted(const std::string& flags, char verb, GoValue value) {
   const bool fits = verb == 'v' || (is_text && (verb == 's' || verb == 'q')) ||
                     (verb == 't' && !is_nil(value) && value->is_bool()) || (verb == 's' && !is_simple(value));
   if (!fits) return fmt::format("%!{}({}={})", verb, type_of(value), text);
-  return flags.empty() ? text : print(text.c_str(), "s");
+  return flags.empty() || has_nul(text) ? text : print(c_string(text), "s");
 }
 
 }  // namespace

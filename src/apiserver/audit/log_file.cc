@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "mk/base/files.h"
+#include "mk/base/sys.h"
 
 namespace mk::apiserver {
 namespace {
@@ -57,7 +58,7 @@ Result<void> AuditLogFile::open() {
   }
   const auto folder = std::filesystem::path(options_.log_path).parent_path().string();
   if (!folder.empty()) MK_TRY(make_dirs(folder, 0700));
-  fd_ = ::open(options_.log_path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+  fd_ = sys::open(options_.log_path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
   struct stat info {};
   if (fd_ < 0 || ::fstat(fd_, &info) != 0) return failed("cannot open the audit log", options_.log_path);
   size_ = static_cast<std::uint64_t>(info.st_size);
@@ -95,7 +96,7 @@ Result<void> AuditLogFile::rotate(rt::WallTime now) {
   constexpr std::chrono::milliseconds kStep(1);
   last_ = std::max(now, last_ + kStep);
   while (file_exists(backup(stamp_of(last_)))) last_ += kStep;
-  if (::rename(options_.log_path.c_str(), backup(stamp_of(last_)).c_str()) != 0 && errno != ENOENT)
+  if (sys::rename(options_.log_path, backup(stamp_of(last_))) != 0 && errno != ENOENT)
     return failed("cannot rename", options_.log_path);
   if (fd_ >= 0) ::close(fd_);
   fd_ = -1;
@@ -110,7 +111,7 @@ void AuditLogFile::remove_old(rt::WallTime now) const {
   std::vector<std::string> stamps;
   std::error_code error;
   const auto folder = begin.has_parent_path() ? begin.parent_path() : std::filesystem::path(".");
-  for (const auto& entry : std::filesystem::directory_iterator(folder, error)) {
+  for (const auto& entry : std::filesystem::directory_iterator(c_string(folder), error)) {
     const std::string name = entry.path().filename(), prefix = begin.filename();
     if (name.size() == prefix.size() + kStampSize + extension_.size() && name.starts_with(prefix) &&
         name.ends_with(extension_))
@@ -121,7 +122,7 @@ void AuditLogFile::remove_old(rt::WallTime now) const {
   for (std::size_t i = 0; i < stamps.size(); ++i) {
     const bool many = options_.log_maxbackup > 0 && i >= static_cast<std::size_t>(options_.log_maxbackup);
     const bool old = options_.log_maxage > 0 && stamps[i] < oldest;
-    if (many || old) std::filesystem::remove(backup(stamps[i]), error);
+    if (many || old) std::filesystem::remove(c_string(backup(stamps[i])), error);
   }
 }
 

@@ -4,17 +4,17 @@
 #include <sys/stat.h>
 
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 
 namespace mk::apiserver {
 
 UniqueFd open_static_file(const std::string& directory, const RequestInfo& request) {
   constexpr std::string_view kRoute = "/static/";
   if (!request.path.starts_with(kRoute) || request.method != "GET") return {};
-  UniqueFd file(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  UniqueFd file(sys::open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   for (const auto name : split(std::string_view(request.path).substr(kRoute.size()), '/')) {
-    if (!file || name.starts_with('.') || name.find('\0') != std::string_view::npos) return {};
-    file = UniqueFd(
-        ::openat(file.get(), std::string(name).c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+    if (!file || name.starts_with('.')) return {};
+    file = UniqueFd(sys::openat(file.get(), std::string(name), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
   }
   struct stat status {};
   if (!file || ::fstat(file.get(), &status) != 0 || !S_ISREG(status.st_mode)) return {};

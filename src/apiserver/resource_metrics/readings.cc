@@ -67,7 +67,7 @@ std::optional<Line> read_line(std::string_view text) {
   const std::string rest(trim(text));
   char* after = nullptr;
   out.value = std::strtod(rest.c_str(), &after);
-  if (after == rest.c_str() || !std::isfinite(out.value)) return std::nullopt;
+  if (after == rest.data() || !std::isfinite(out.value)) return std::nullopt;
   const double stamp = std::strtod(after, nullptr);
   if (stamp > 0 && stamp < 9e15) out.at = wall(stamp);
   return out;

@@ -74,7 +74,7 @@ Value double_of_string(Arguments a) {
   char* end = nullptr;
   const double value = std::strtod(text.c_str(), &end);
   const bool blank = text.empty() || std::isspace(static_cast<unsigned char>(text[0]));
-  if (blank || end != text.c_str() + text.size())
+  if (blank || end != text.data() + text.size())
     return Value::error(fmt::format("strconv.ParseFloat: parsing \"{}\": invalid syntax", text));
   return Value::of(value);
 }

@@ -8,6 +8,7 @@
 #include "library/functions.h"
 #include "library/opaque.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 
 // ip() and cidr(): strict forms only (no leading zeros, no zones, no IPv4 in IPv6).
 namespace mk::cel {
@@ -39,9 +40,9 @@ std::optional<Address> parse_ip(std::string_view text) {
   Address out;
   const std::string copy(text);
   out.v6 = copy.find(':') != std::string::npos;
-  if (copy.size() > 64 || copy.find('\0') != std::string::npos) return std::nullopt;
+  if (copy.size() > 64) return std::nullopt;
   if (out.v6 && copy.find('.') != std::string::npos) return std::nullopt;
-  if (inet_pton(out.v6 ? AF_INET6 : AF_INET, copy.c_str(), out.bytes.data()) != 1) return std::nullopt;
+  if (sys::inet_pton(out.v6 ? AF_INET6 : AF_INET, copy, out.bytes.data()) != 1) return std::nullopt;
   if (out.v6) {
     static constexpr std::array<unsigned char, 12> kMapped{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xFF, 0xFF};
     if (std::memcmp(out.bytes.data(), kMapped.data(), kMapped.size()) == 0) return std::nullopt;

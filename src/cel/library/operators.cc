@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "library/functions.h"
+#include "mk/base/c_string.h"
 #include "mk/base/int128.h"
 #include "mk/cel/schema_types.h"
 
@@ -207,7 +208,7 @@ std::vector<FunctionRow> comparisons() {
   std::vector<FunctionRow> rows;
   const auto add_row = [&](const char* name, Implementation run, const char* left, const char* right) {
     signatures.push_back(std::string(name) + "(" + left + ", " + right + "): bool");
-    rows.push_back({signatures.back().c_str(), run, Cost::kCompare});
+    rows.push_back({c_string(signatures.back()), run, Cost::kCompare});
   };
   for (const auto& [name, run] : kOperators) {
     for (const char* type : kSame) add_row(name, run, type, type);

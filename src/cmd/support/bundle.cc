@@ -5,6 +5,7 @@
 
 #include <utility>
 
+#include "mk/base/c_string.h"
 #include "mk/rt/clock.h"
 
 namespace mk::cmd {
@@ -36,7 +37,7 @@ Bundle::~Bundle() {
 
 Result<void> Bundle::add(const std::string& name, const std::string& text) {
   archive_entry* entry = archive_entry_new();
-  archive_entry_set_pathname(entry, name.c_str());
+  archive_entry_set_pathname(entry, c_string(name));
   archive_entry_set_filetype(entry, AE_IFREG);
   archive_entry_set_perm(entry, 0600);
   archive_entry_set_mtime(entry, made_, 0);

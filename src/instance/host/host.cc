@@ -15,6 +15,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/netlink/devices.h"
 
 namespace mk::instance {
@@ -133,10 +134,10 @@ Result<void> add_device_address(const char* name, const std::string& address) {
   bool done = fd >= 0 && (::ioctl(fd, SIOCBRADDBR, name) == 0 || errno == EEXIST);
   const std::string settings = std::string("/proc/sys/net/ipv6/conf/") + name;
   // Nobody else can have it, and on a device without neighbours it would wait for an answer for ever.
-  if (done) std::ofstream(settings + "/accept_dad") << 0;
-  if (done) std::ofstream(settings + "/disable_ipv6") << 0;
+  if (done) std::ofstream(c_string(settings + "/accept_dad")) << 0;
+  if (done) std::ofstream(c_string(settings + "/disable_ipv6")) << 0;
   Ipv6Request request{{}, 128, static_cast<int>(::if_nametoindex(name))};
-  done = done && ::inet_pton(AF_INET6, address.c_str(), &request.address) == 1 &&
+  done = done && sys::inet_pton(AF_INET6, address, &request.address) == 1 &&
          ::ioctl(fd, SIOCSIFFLAGS, &up) == 0 && (::ioctl(fd, SIOCSIFADDR, &request) == 0 || errno == EEXIST);
   const int why = errno;
   if (fd >= 0) ::close(fd);
@@ -219,7 +220,7 @@ Result<void> add_loopback_address(const std::string& address) {
     return add_device_address(kHeldDevice, address);
   }
   in_addr binary{};
-  if (::inet_pton(AF_INET, address.c_str(), &binary) != 1)
+  if (sys::inet_pton(AF_INET, address, &binary) != 1)
     return Error(Reason::kInvalid, address + " is not an IPv4 address");
   if (change_alias({{SIOCSIFADDR, alias_request(binary)}, {SIOCSIFNETMASK, alias_request({INADDR_NONE})}}))
     return ok();
@@ -236,7 +237,7 @@ Result<void> give_to_group(const std::string& path, const std::string& group) {
     if (const auto fields = split(line, ':'); fields.size() > 2 && fields[0] == group)
       number = parse_int(fields[2]);
   if (!number) return Error(Failure::kBadSetting, "--write-kubeconfig-group: there is no group " + group);
-  if (::chown(path.c_str(), static_cast<uid_t>(-1), static_cast<gid_t>(*number)) == 0) return ok();
+  if (sys::chown(path, static_cast<uid_t>(-1), static_cast<gid_t>(*number)) == 0) return ok();
   return Error(Reason::kInternalError, "chown " + path + ": " + std::strerror(errno));
 }
 

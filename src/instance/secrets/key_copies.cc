@@ -6,6 +6,7 @@
 #include "mk/api/json.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
+#include "mk/base/sys.h"
 #include "mk/instance/data_directory.h"
 #include "mk/instance/server_files.h"
 #include "mk/pki/token.h"
@@ -48,7 +49,7 @@ bool has_no_content(const std::string& path) {
 // Changes whenever a program writes the file.
 std::string write_stamp(const std::string& path) {
   struct stat info {};
-  if (::stat(path.c_str(), &info) != 0) return "";
+  if (sys::stat(path, &info) != 0) return "";
   return fmt::format("{} {}.{}", info.st_ino, info.st_mtim.tv_sec, info.st_mtim.tv_nsec);
 }
 

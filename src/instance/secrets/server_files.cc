@@ -11,6 +11,7 @@
 #include "mk/base/ids.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/instance/key_copies.h"
 #include "mk/instance/witness_files.h"
 #include "mk/pki/token.h"
@@ -230,7 +231,7 @@ std::string store_dir(const Options& options) {
 Result<std::uint64_t> state_size(const std::string& store_dir) {
   const std::string state = store_dir + "/state.db";
   std::error_code failed;
-  const std::uint64_t size = std::filesystem::file_size(state, failed);
+  const std::uint64_t size = std::filesystem::file_size(c_string(state), failed);
   if (failed) return Error(Reason::kInternalError, state + ": " + failed.message());
   return size;
 }
@@ -238,8 +239,8 @@ Result<std::uint64_t> state_size(const std::string& store_dir) {
 std::uint64_t log_size(const std::string& store_dir) {
   std::uint64_t size = 0;
   std::error_code failed;
-  for (std::filesystem::directory_iterator at(store_dir + "/log", failed), end; !failed && at != end;
-       at.increment(failed)) {
+  for (std::filesystem::directory_iterator at(c_string(store_dir + "/log"), failed), end;
+       !failed && at != end; at.increment(failed)) {
     const std::uint64_t one = at->path().extension() == ".log" ? at->file_size(failed) : 0;
     if (!failed) size += one;
   }
@@ -260,7 +261,7 @@ std::string ServerFiles::server_token() const {
 
 Result<void> keep_file(const std::string& path, const std::string& content, unsigned mode) {
   struct stat info;
-  if (::lstat(path.c_str(), &info) == 0 && info.st_mode == (S_IFREG | mode)) {
+  if (sys::lstat(path, &info) == 0 && info.st_mode == (S_IFREG | mode)) {
     const auto found = read_file(path);
     if (found.ok() && *found == content) return ok();
   }

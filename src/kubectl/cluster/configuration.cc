@@ -8,6 +8,7 @@
 #include "mk/api/yaml_file.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/base/user_directories.h"
 #include "mk/kubectl/kubectl.h"
 #include "mk/rt/process.h"
@@ -70,7 +71,7 @@ Result<void> override_fields(const Globals& globals, pki::Kubeconfig& config) {
 }  // namespace
 
 Result<void> check_server_kubeconfig_readable(const std::string& path) {
-  if (::access(path.c_str(), R_OK) == 0 || errno != EACCES) return ok();
+  if (sys::access(path, R_OK) == 0 || errno != EACCES) return ok();
   return Error(
       Reason::kInternalError,
       "open " + path +

@@ -13,6 +13,7 @@
 #include "mk/api/yaml_file.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/net/curl.h"
 #include "mk/rt/process.h"
 
@@ -24,7 +25,7 @@ namespace {
 
 bool is_folder(const std::string& path) {
   struct stat info {};
-  return ::stat(path.c_str(), &info) == 0 && S_ISDIR(info.st_mode);
+  return sys::stat(path, &info) == 0 && S_ISDIR(info.st_mode);
 }
 
 bool is_manifest(std::string_view name) {
@@ -36,7 +37,7 @@ bool is_manifest(std::string_view name) {
 
 void list_manifests(const std::string& folder, bool recursive, std::vector<std::string>& out) {
   std::vector<std::string> names;
-  if (DIR* dir = ::opendir(folder.c_str())) {
+  if (DIR* dir = sys::opendir(folder)) {
     while (const dirent* entry = ::readdir(dir)) names.emplace_back(entry->d_name);
     ::closedir(dir);
   }

@@ -6,6 +6,7 @@
 #include "cli/duration.h"
 #include "commands/deletion.h"
 #include "commands/prune.h"
+#include "mk/base/c_string.h"
 #include "mk/base/strings.h"
 #include "patch/server_side_upgrade.h"
 #include "patch/three_way.h"
@@ -136,7 +137,7 @@ class Applier {
     // The annotation gets a manager of its own, so that a return to client-side apply still finds it.
     if (flags_.write.field_manager == "kubectl" && has_unowned_last_applied(live)) {
       Json annotated =
-          named(target.resource->gvr.api_version().c_str(), target.resource->kind.c_str(), target.name);
+          named(c_string(target.resource->gvr.api_version()), c_string(target.resource->kind), target.name);
       api::set(annotated, "metadata.annotations",
                api::JsonObject{{kLastApplied, api::object(live, "metadata.annotations").at(kLastApplied)}});
       MK_ASSIGN(live, session_.send("PATCH", target.path() + "?fieldManager=kubectl-last-applied", annotated,

@@ -9,6 +9,7 @@
 #include "cluster/pods.h"
 #include "commands/commands.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 
 // `completion`: scripts for shells. They ask `__complete` for words, as those of kubectl do.
 namespace mk::kubectl {
@@ -57,7 +58,7 @@ complete -c kubectl -n 'test (count (__kubectl_complete)) -gt 0' -f -a '(__kubec
 
 std::string own_program() {
   char path[PATH_MAX];
-  const auto size = ::readlink("/proc/self/exe", path, sizeof path);
+  const auto size = sys::readlink("/proc/self/exe", path, sizeof path);
   return size > 0 ? std::string(path, static_cast<std::size_t>(size)) : "mk";
 }
 

@@ -10,6 +10,7 @@
 #include "mk/base/files.h"
 #include "mk/base/real_path.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "print/object_printer.h"
 
 // `config`: what kubeconfig files say, and changes to them.
@@ -103,11 +104,11 @@ class ConfigFiles {
       if (files_[i].content == before_[i]) continue;
       const std::string path = real_path(files_[i].path);
       struct stat info {};
-      const bool existed = ::stat(path.c_str(), &info) == 0;
+      const bool existed = sys::stat(path, &info) == 0;
       if (const auto slash = path.rfind('/'); !existed && slash != std::string::npos && slash > 0)
         MK_TRY(make_dirs(path.substr(0, slash)));
       MK_TRY(write_file(path, api::to_yaml(files_[i].content), 0600));
-      if (existed && info.st_uid != ::geteuid() && ::chown(path.c_str(), info.st_uid, info.st_gid) != 0)
+      if (existed && info.st_uid != ::geteuid() && sys::chown(path, info.st_uid, info.st_gid) != 0)
         return usage_error("{} cannot be given back to its owner", path);
     }
     return ok();

@@ -14,6 +14,7 @@
 #include "cluster/pods.h"
 #include "commands/commands.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "stream/remote_command.h"
 #include "stream/tar.h"
 
@@ -62,7 +63,7 @@ std::string folder_of(const std::string& path) {
 
 bool is_local_folder(const std::string& path) {
   struct stat info {};
-  return ::stat(path.c_str(), &info) == 0 && S_ISDIR(info.st_mode);
+  return sys::stat(path, &info) == 0 && S_ISDIR(info.st_mode);
 }
 
 // What is written to the stream comes out of a descriptor, and is dropped when nobody reads there any more.
@@ -125,7 +126,7 @@ class Copy {
   }
 
   Result<int> to_pod(const std::string& local) {
-    if (::access(local.c_str(), R_OK) != 0) return usage_error("{} doesn't exist in local filesystem", local);
+    if (sys::access(local, R_OK) != 0) return usage_error("{} doesn't exist in local filesystem", local);
     std::string target = without_slashes_behind(pod_.path);
     std::ostringstream ignored;
     MK_ASSIGN(const int no_folder, run({"test", "-d", target}, {}, ignored));

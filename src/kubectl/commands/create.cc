@@ -13,6 +13,7 @@
 #include "commands/write.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/pki/certificate.h"
 #include "patch/three_way.h"
 #include "print/go_json.h"
@@ -73,7 +74,7 @@ struct DataFlags {
         out.emplace_back(name, line.substr(equals + 1));
         continue;
       }
-      const char* inherited = std::getenv(name.c_str());
+      const char* inherited = has_nul(name) ? nullptr : std::getenv(c_string(name));
       out.emplace_back(name, inherited != nullptr ? inherited : "");
     }
     return ok();
@@ -84,18 +85,16 @@ struct DataFlags {
     const auto equals = word.find('=');
     const std::string path = equals == std::string::npos ? word : word.substr(equals + 1);
     struct stat info {};
-    if (::stat(path.c_str(), &info) != 0)
-      return usage_error("error reading {}: no such file or directory", path);
+    if (sys::stat(path, &info) != 0) return usage_error("error reading {}: no such file or directory", path);
     std::vector<std::pair<std::string, std::string>> sources;
     if (!S_ISDIR(info.st_mode)) {
       sources.emplace_back(
           equals == std::string::npos ? path.substr(path.rfind('/') + 1) : word.substr(0, equals), path);
-    } else if (DIR* dir = ::opendir(path.c_str())) {
+    } else if (DIR* dir = sys::opendir(path)) {
       while (const dirent* entry = ::readdir(dir)) {
         struct stat file {};
         const std::string full = path + "/" + entry->d_name;
-        if (::stat(full.c_str(), &file) == 0 && S_ISREG(file.st_mode))
-          sources.emplace_back(entry->d_name, full);
+        if (sys::stat(full, &file) == 0 && S_ISREG(file.st_mode)) sources.emplace_back(entry->d_name, full);
       }
       ::closedir(dir);
       std::sort(sources.begin(), sources.end());

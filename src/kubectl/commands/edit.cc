@@ -5,6 +5,7 @@
 #include "commands/choose_targets.h"
 #include "commands/commands.h"
 #include "commands/write.h"
+#include "mk/base/c_string.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "mk/base/temp_dir.h"
@@ -92,7 +93,7 @@ class Editing {
     call_.io.out.flush();
     const std::string program = editor();
     // By a shell: it may have words of its own ("code --wait"). The folder's name needs no quotes.
-    if (std::system((program + " " + file).c_str()) != 0)
+    if (std::system(c_string(program + " " + file)) != 0)
       return usage_error("there was a problem with the editor \"{}\"", program);
     return read_file(file);
   }

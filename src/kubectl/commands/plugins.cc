@@ -10,6 +10,7 @@
 #include "commands/commands.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/rt/process.h"
 
 // Programs called kubectl-NAME, which are commands of kubectl.
@@ -31,7 +32,7 @@ std::vector<std::string> path_folders() {
 
 bool is_program(const std::string& path) {
   struct stat info {};
-  return ::stat(path.c_str(), &info) == 0 && S_ISREG(info.st_mode) && ::access(path.c_str(), X_OK) == 0;
+  return sys::stat(path, &info) == 0 && S_ISREG(info.st_mode) && sys::access(path, X_OK) == 0;
 }
 
 // Does a command of our own come before it?
@@ -61,12 +62,10 @@ Result<void> become_plugin(const std::vector<std::string>& arguments, std::size_
       if (!is_program(program)) continue;
       std::vector<std::string> rest(arguments.begin() + static_cast<std::ptrdiff_t>(words.size()),
                                     arguments.end());
-      std::vector<char*> argv{const_cast<char*>(program.c_str())};
-      for (auto& word : rest) argv.push_back(word.data());
-      argv.push_back(nullptr);
+      rest.insert(rest.begin(), program);
       if (const std::string own = rt::find_program("kubectl"); !own.empty())
-        ::setenv("KUBECTL_PATH", own.c_str(), 1);
-      ::execv(program.c_str(), argv.data());
+        sys::setenv("KUBECTL_PATH", own, 1);
+      ::execv(c_string(program), c_strings(rest).data());
       return usage_error("{} cannot be run", program);
     }
   }
@@ -89,8 +88,7 @@ Result<int> run_plugin_list(Invocation& call) {
     for (const auto& name : names) {
       const std::string path = folder + "/" + name;
       struct stat info {};
-      if (!name.starts_with(kPluginPrefix) || ::stat(path.c_str(), &info) != 0 || S_ISDIR(info.st_mode))
-        continue;
+      if (!name.starts_with(kPluginPrefix) || sys::stat(path, &info) != 0 || S_ISDIR(info.st_mode)) continue;
       if (seen.empty()) call.io.out << "The following compatible plugins are available:\n\n";
       call.io.out << (name_only ? name : path) << "\n" << std::flush;
       if (!is_program(path)) warn(path + " identified as a kubectl plugin, but it is not executable");

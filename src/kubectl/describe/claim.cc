@@ -51,7 +51,7 @@ void describe_claim(Page& page, const Json& claim, const Json& pods) {
   page.map(0, "Annotations", api::object(claim, "metadata.annotations"));
   row("Finalizers", "[" + join(api::strings(claim, "metadata.finalizers"), " ") + "]");
   const Json* capacity = api::object(claim, "status.capacity").if_contains("storage");
-  row("Capacity", capacity != nullptr && capacity->is_string() ? capacity->get_string().c_str() : "");
+  row("Capacity", capacity != nullptr && capacity->is_string() ? std::string(capacity->get_string()) : "");
   row("Access Modes", short_access_modes(claim));
   row("VolumeMode", api::str(claim, "spec.volumeMode"));
   if (const Json* source = api::find(claim, "spec.dataSource")) {

@@ -9,6 +9,7 @@
 #include <ostream>
 
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/net/websocket.h"
 #include "mk/rt/event.h"
 #include "mk/rt/fd.h"
@@ -88,7 +89,7 @@ class RemoteSession {
   // input, and a slow terminal would make their writes fail.
   int own_input() const {
     const std::string path = fmt::format("/proc/self/fd/{}", options_.input_from);
-    const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOCTTY);
+    const int fd = sys::open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
     return fd >= 0 ? fd : ::fcntl(options_.input_from, F_DUPFD_CLOEXEC, 3);
   }
 

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 
 namespace mk::kubectl {
 
@@ -33,7 +34,7 @@ Error tar_error(archive* from) {
 }
 
 Result<void> write_content(const std::string& source, archive* out) {
-  const int file = ::open(source.c_str(), O_RDONLY | O_CLOEXEC);
+  const int file = sys::open(source, O_RDONLY | O_CLOEXEC);
   if (file < 0)
     return Error(Reason::kBadRequest, fmt::format("cannot read {}: {}", source, std::strerror(errno)));
   std::string piece(kTarPiece, '\0');
@@ -48,11 +49,11 @@ Result<void> write_content(const std::string& source, archive* out) {
 
 Result<void> write_member(const std::string& source, const std::string& name, archive* out) {
   struct stat info {};
-  if (::stat(source.c_str(), &info) != 0)
+  if (sys::stat(source, &info) != 0)
     return Error(Reason::kBadRequest, fmt::format("{} doesn't exist in local filesystem", source));
   if (!S_ISREG(info.st_mode) && !S_ISDIR(info.st_mode)) return ok();
   const TarEntry entry(archive_entry_new(), archive_entry_free);
-  archive_entry_set_pathname(entry.get(), name.c_str());
+  archive_entry_set_pathname(entry.get(), c_string(name));
   archive_entry_set_mode(entry.get(), info.st_mode);
   archive_entry_set_mtime(entry.get(), info.st_mtime, 0);
   archive_entry_set_size(entry.get(), S_ISREG(info.st_mode) ? info.st_size : 0);
@@ -60,7 +61,7 @@ Result<void> write_member(const std::string& source, const std::string& name, ar
   if (S_ISREG(info.st_mode)) return write_content(source, out);
   std::error_code error;
   std::vector<std::string> names;
-  for (const auto& each : fs::directory_iterator(source, error))
+  for (const auto& each : fs::directory_iterator(c_string(source), error))
     if (!each.is_symlink(error)) names.push_back(each.path().filename().string());
   if (error) return Error(Reason::kBadRequest, fmt::format("cannot read {}: {}", source, error.message()));
   std::sort(names.begin(), names.end());
@@ -76,10 +77,10 @@ bool leaves_its_folder(std::string_view path) {
 Result<void> unpack_member(archive* from, archive_entry* entry, const fs::path& path) {
   const bool is_file = archive_entry_filetype(entry) == AE_IFREG;
   std::error_code error;
-  fs::create_directories(is_file && path.has_parent_path() ? path.parent_path() : path, error);
+  fs::create_directories(c_string(is_file && path.has_parent_path() ? path.parent_path() : path), error);
   if (error) return Error(Reason::kBadRequest, error.message());
   if (!is_file) return ok();
-  const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+  const int file = sys::open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
   if (file < 0)
     return Error(Reason::kBadRequest, fmt::format("open {}: {}", path.string(), std::strerror(errno)));
   const int code = archive_read_data_into_fd(from, file);

@@ -9,6 +9,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/host/fs.h"
 #include "mk/rt/process.h"
 #include "names/kubelet.h"
@@ -29,7 +30,7 @@ const char* thawed_value(std::string_view file) {
 }
 
 bool write_freezer(const std::string& file, std::string_view value) {
-  const UniqueFd opened(::open(file.c_str(), O_WRONLY | O_CLOEXEC));
+  const UniqueFd opened(sys::open(file, O_WRONLY | O_CLOEXEC));
   return opened && write_fully(opened.get(), value);
 }
 
@@ -61,7 +62,7 @@ void thaw_recorded(const std::string& record) {
   const auto files = read_file(record);
   if (!files.ok()) return;
   for (const auto file : split(*files, '\n')) write_freezer(std::string(file), thawed_value(file));
-  ::unlink(record.c_str());
+  sys::unlink(record);
 }
 
 Result<void> run_paused(const std::vector<std::string>& freezers, std::chrono::seconds limit,
@@ -85,7 +86,7 @@ Result<void> run_paused(const std::vector<std::string>& freezers, std::chrono::s
   auto done = freeze(freezers, deadline);
   if (done.ok()) done = work(deadline);
   for (const std::string& file : freezers) write_freezer(file, thawed_value(file));
-  ::unlink(record.c_str());
+  sys::unlink(record);
   ::kill(-pid, SIGKILL);
   while (::waitpid(pid, nullptr, 0) < 0 && errno == EINTR) {
   }

@@ -9,6 +9,7 @@
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
+#include "mk/base/sys.h"
 #include "mk/host/fs.h"
 #include "mk/host/walk_tree.h"
 #include "volumes/local_directory.h"
@@ -25,7 +26,7 @@ constexpr BackupScratch::Kind kDownload = BackupScratch::Kind::kRestore;
 void punch_holes(int directory, const char* name, const struct stat& info) {
   constexpr off_t kBlock = 4096;
   if (!S_ISREG(info.st_mode) || (info.st_mode & 0111) != 0) return;
-  const UniqueFd file(::openat(directory, name, O_RDWR | O_NOFOLLOW | O_CLOEXEC));
+  const UniqueFd file(sys::openat(directory, name, O_RDWR | O_CLOEXEC));
   std::string block(kBlock, '\0');
   off_t start = 0;
   for (off_t at = 0; file && start < info.st_size; at += kBlock) {
@@ -44,7 +45,7 @@ Result<void> download_tree(const restic::Restic& program, const BackupScratch& s
                            const std::string& snapshot, const std::string& target,
                            std::vector<std::string> flags) {
   MK_TRY(make_dirs(target, 0700));
-  const UniqueFd opened(::open(target.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  const UniqueFd opened(sys::open(target, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!opened) return sys_error("open", target);
   if (!restic::can_confine()) return program.restore(snapshot, target, std::move(flags));
   return program.restore(snapshot, scratch.view(), std::move(flags), {opened.get(), scratch.view(), true});
@@ -53,7 +54,7 @@ Result<void> download_tree(const restic::Restic& program, const BackupScratch& s
 // What kDownloadedMark holds if `directory` is this snapshot. The inode stays the same through the rename.
 std::string download_mark(const std::string& snapshot, const std::string& directory) {
   struct stat info {};
-  const bool is_directory = ::lstat(directory.c_str(), &info) == 0 && S_ISDIR(info.st_mode);
+  const bool is_directory = sys::lstat(directory, &info) == 0 && S_ISDIR(info.st_mode);
   return is_directory ? fmt::format("{} {}", snapshot, info.st_ino) : "none";
 }
 
@@ -87,7 +88,7 @@ struct Download {
     if (download_mark("", data) == "none")
       return Error(Reason::kInvalid, "snapshot " + item.snapshot + " holds no volume");
     if (item.is_sparse && version < kSparseVersion) walk_tree(data, punch_holes);
-    const UniqueFd synced(::open(place.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    const UniqueFd synced(sys::open(place, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
     if (!synced || ::syncfs(synced.get()) != 0) return sys_error("sync", place);
     MK_TRY(write_file(place + kDownloadedMark, download_mark(item.snapshot, data)));
     return data;

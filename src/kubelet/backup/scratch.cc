@@ -5,6 +5,7 @@
 #include "mk/base/files.h"
 #include "mk/base/ids.h"
 #include "mk/base/real_path.h"
+#include "mk/base/sys.h"
 #include "mk/host/fs.h"
 #include "mk/host/open_below.h"
 #include "names/kubelet.h"
@@ -13,7 +14,7 @@ namespace mk::kubelet {
 
 // The name is random, so that no volume's pathPattern can choose it.
 Result<std::string> BackupScratch::create(Kind kind, const std::string& volume, int parent) const {
-  const std::string record = records(kind) + "/" + volume,
+  const std::string record = records(kind) + "/" + path_component(volume),
                     base = real_path(descriptor_path(parent)) + "/.mk-backup-";
   std::string path = read_file(record).value_or("");
   if (!path.starts_with(base) || !file_exists(path)) {
@@ -21,14 +22,15 @@ Result<std::string> BackupScratch::create(Kind kind, const std::string& volume, 
     path = base + random_token(16);
     MK_TRY(make_dirs(records(kind), 0700));
     MK_TRY(write_file(record, path, 0600));
-    if (::mkdir(path.c_str(), 0700) != 0) return sys_error("create", path);
+    if (sys::mkdir(path, 0700) != 0) return sys_error("create", path);
   }
   return path;
 }
 
 // The mark goes first, so that the rest of an interrupted removal does not pass for a download.
 Result<void> BackupScratch::remove(Kind kind, const std::string& volume) const {
-  const std::string record = records(kind) + "/" + volume, path = read_file(record).value_or("");
+  const std::string record = records(kind) + "/" + path_component(volume),
+                    path = read_file(record).value_or("");
   if (path.find("/.mk-backup-") != std::string::npos) {
     if (file_exists(path + kDownloadedMark)) MK_TRY(write_file(path + kDownloadedMark, ""));
     MK_TRY(remove_tree(path));

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "mk/base/files.h"
+#include "mk/base/sys.h"
 #include "mk/base/utf8.h"
 #include "mk/host/copy_tree.h"
 #include "mk/host/fs.h"
@@ -38,7 +39,7 @@ Result<std::vector<std::string>> list_directory(const std::string& directory, co
     return Error(Reason::kInvalid, "the volume's directories are more than 256 levels deep");
   std::vector<std::string> out;
   std::error_code failed;
-  for (std::filesystem::directory_iterator each(directory, failed), end; !failed && each != end;
+  for (std::filesystem::directory_iterator each(c_string(directory), failed), end; !failed && each != end;
        each.increment(failed))
     out.push_back(each->path().filename());
   if (failed && failed != std::errc::no_such_file_or_directory)
@@ -54,13 +55,13 @@ bool has_vanished() {
 }
 
 UniqueFd open_subdirectory(int directory, const std::string& name) {
-  return UniqueFd(::openat(directory, name.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+  return UniqueFd(sys::openat(directory, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
 }
 
 // A copy must not take the disk below the threshold at which pods are evicted.
 std::int64_t spare_bytes(const std::string& directory) {
   struct statvfs disk {};
-  if (::statvfs(directory.c_str(), &disk) != 0) return 0;
+  if (sys::statvfs(directory, &disk) != 0) return 0;
   const auto block = static_cast<std::int64_t>(disk.f_frsize);
   const auto free = static_cast<std::int64_t>(disk.f_bavail) * block,
              total = static_cast<std::int64_t>(disk.f_blocks) * block;
@@ -85,7 +86,7 @@ struct StagedCopy::Entry {
 // The time that the kernel gives to a change now.
 Result<StagedCopy::Time> StagedCopy::kernel_time() const {
   struct stat info {};
-  if (::utimensat(AT_FDCWD, staging_.c_str(), nullptr, 0) != 0 || ::stat(staging_.c_str(), &info) != 0)
+  if (sys::lutimens(staging_, nullptr) != 0 || sys::stat(staging_, &info) != 0)
     return sys_error("touch", staging_);
   return since_epoch(info.st_ctim);
 }
@@ -105,8 +106,8 @@ bool StagedCopy::has_changed(const struct stat& info) const {
 Result<void> StagedCopy::begin() {
   const timespec fine[] = {{1, 1}, {1, 1}};
   struct stat info {};
-  uses_placeholders_ = ::utimensat(AT_FDCWD, staging_.c_str(), fine, 0) == 0 &&
-                       ::stat(staging_.c_str(), &info) == 0 && info.st_mtim.tv_nsec == 1;
+  uses_placeholders_ =
+      sys::lutimens(staging_, fine) == 0 && sys::stat(staging_, &info) == 0 && info.st_mtim.tv_nsec == 1;
   MK_ASSIGN(const Time now, kernel_time());
   since_ = now - slack_;
   if (::fstat(source_.get(), &info) != 0) return sys_error("look at", "the volume");
@@ -131,7 +132,7 @@ Result<bool> StagedCopy::scan(int directory, const std::string& path, bool touch
   MK_ASSIGN(const auto names, list_directory(descriptor_path(directory), path));
   for (const std::string& name : names) {
     MK_TRY(check_progress());
-    if (::fstatat(directory, name.c_str(), &info, AT_SYMLINK_NOFOLLOW) != 0) {
+    if (sys::fstatat(directory, name, &info) != 0) {
       found = true;
     } else if (S_ISDIR(info.st_mode)) {
       const UniqueFd below = open_subdirectory(directory, name);
@@ -142,7 +143,7 @@ Result<bool> StagedCopy::scan(int directory, const std::string& path, bool touch
       is_sparse_ = is_sparse_ || (S_ISREG(info.st_mode) && info.st_size - info.st_blocks * 512 >= 4096);
       found = found || has_changed(info);
       const timespec same[] = {info.st_atim, {0, UTIME_OMIT}};
-      if (touches && has_changed(info)) ::utimensat(directory, name.c_str(), same, AT_SYMLINK_NOFOLLOW);
+      if (touches && has_changed(info)) sys::utimensat(directory, name, same);
     }
   }
   return found;
@@ -176,10 +177,10 @@ Result<void> StagedCopy::copy_directory(int directory, const std::string& path) 
   struct stat info {
   }, present{};
   if (::fstat(directory, &info) != 0) return sys_error("look at", path);
-  const bool exists = ::lstat(staged.c_str(), &present) == 0 && S_ISDIR(present.st_mode);
+  const bool exists = sys::lstat(staged, &present) == 0 && S_ISDIR(present.st_mode);
   if (!exists) {
     MK_TRY(remove_tree(staged));
-    if (::mkdir(staged.c_str(), 0700) != 0) return sys_error("create", staged);
+    if (sys::mkdir(staged, 0700) != 0) return sys_error("create", staged);
   }
   const std::size_t identity = directory_identity(path, info.st_ino);
   const bool is_known = directories_.contains(identity) && (exists || is_first_round_);
@@ -198,7 +199,7 @@ Result<void> StagedCopy::copy_directory(int directory, const std::string& path) 
   for (const std::string& name : names) {
     MK_TRY(check_progress());
     Entry entry{directory, name, {}};
-    if (::fstatat(directory, name.c_str(), &entry.info, AT_SYMLINK_NOFOLLOW) != 0) {
+    if (sys::fstatat(directory, name, &entry.info) != 0) {
       if (has_vanished()) continue;
       return sys_error("look at", path + "/" + name);
     }
@@ -222,11 +223,11 @@ Result<void> StagedCopy::copy_entry(const Entry& entry) {
   const std::size_t key = std::hash<std::string>()(entry.path);
   struct stat present {
   }, first{};
-  const bool exists = ::lstat(staged.c_str(), &present) == 0;
+  const bool exists = sys::lstat(staged, &present) == 0;
   if (S_ISREG(info.st_mode) && info.st_nlink > 1) {
     const auto [other, is_first] = linked_.try_emplace(info.st_ino, entry.path);
     const std::string target = staging_ + other->second;
-    if (!is_first && ::lstat(target.c_str(), &first) == 0) {
+    if (!is_first && sys::lstat(target, &first) == 0) {
       // restic would read a placeholder under a path that the first snapshot does not have.
       if (entry.is_changed && is_placeholder(other->second)) {
         Entry again = entry;
@@ -237,7 +238,7 @@ Result<void> StagedCopy::copy_entry(const Entry& entry) {
       is_placeholder(other->second) ? (void)placeholders_.insert(key) : (void)placeholders_.erase(key);
       if (exists && present.st_ino == first.st_ino) return ok();
       MK_TRY(remove_tree(staged));
-      return ::link(target.c_str(), staged.c_str()) == 0 ? ok() : sys_error("link", staged);
+      return sys::link(target, staged) == 0 ? ok() : sys_error("link", staged);
     }
   }
   if (exists && !entry.is_changed) return ok();
@@ -254,10 +255,10 @@ Result<void> StagedCopy::copy_entry(const Entry& entry) {
   }
   if (S_ISLNK(info.st_mode)) {
     std::string target(PATH_MAX, '\0');
-    if (::readlinkat(entry.directory, entry.name.c_str(), target.data(), target.size() - 1) < 0)
+    if (sys::readlinkat(entry.directory, entry.name, target.data(), target.size() - 1) < 0)
       return has_vanished() || errno == EINVAL ? ok() : sys_error("read", entry.path);
-    if (::symlink(target.c_str(), staged.c_str()) != 0) return sys_error("create", staged);
-  } else if (::mknod(staged.c_str(), info.st_mode, info.st_rdev) != 0) {
+    if (sys::symlink(target, staged) != 0) return sys_error("create", staged);
+  } else if (sys::mknod(staged, info.st_mode, info.st_rdev) != 0) {
     return sys_error("create", staged);
   }
   return copy_attributes(entry.source(), staged, info);
@@ -269,7 +270,7 @@ Result<void> StagedCopy::copy_regular(const Entry& entry, bool is_placeholder) {
   const UniqueFd from =
       is_placeholder ? UniqueFd() : open_regular_below(entry.directory, entry.name, WayOut::kRefused);
   if (!is_placeholder && !from) return has_vanished() ? ok() : sys_error("open", entry.path);
-  const UniqueFd to(::open(staged.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
+  const UniqueFd to(sys::open(staged, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
   if (!to || ::ftruncate(to.get(), info.st_size) != 0) return sys_error("create", staged);
   if (!is_placeholder) {
     if (::ioctl(to.get(), FICLONE, from.get()) != 0) MK_TRY(copy_content(from.get(), to.get(), entry.path));

@@ -7,6 +7,7 @@
 #include <functional>
 #include <set>
 
+#include "mk/base/c_string.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "settings/settings.h"
@@ -105,7 +106,7 @@ Result<std::vector<CredentialProvider>> parse_credential_providers(std::string_v
 bool fits_image(std::string_view pattern, std::string_view image) {
   const Location wanted = locate(pattern), given = locate(image);
   const auto same = [](const std::string& glob, const std::string& label) {
-    return ::fnmatch(glob.c_str(), label.c_str(), 0) == 0;
+    return !has_nul(glob) && !has_nul(label) && ::fnmatch(c_string(glob), c_string(label), 0) == 0;
   };
   return wanted.port == given.port && given.path.starts_with(wanted.path) &&
          std::equal(wanted.labels.begin(), wanted.labels.end(), given.labels.begin(), given.labels.end(),

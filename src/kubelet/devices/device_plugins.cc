@@ -9,6 +9,7 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "plugins/call.h"
 
 namespace mk::kubelet {
@@ -30,9 +31,8 @@ bool is_plugin_resource(const std::string& resource) {
 void remove_sockets(const std::string& folder) {
   struct stat info;
   for (const auto& name : names_in(folder))
-    if (const std::string path = folder + "/" + name;
-        ::lstat(path.c_str(), &info) == 0 && S_ISSOCK(info.st_mode))
-      ::unlink(path.c_str());
+    if (const std::string path = folder + "/" + name; sys::lstat(path, &info) == 0 && S_ISSOCK(info.st_mode))
+      sys::unlink(path);
 }
 
 }  // namespace
@@ -69,7 +69,7 @@ void DevicePlugins::import_checkpoint() {
   if (!checkpoint.ok()) return;
   for (const auto& resource : resources_in_checkpoint(*checkpoint))
     if (is_plugin_resource(resource)) plugins_.try_emplace(resource);
-  if (remember_resources()) ::unlink((folder() + kCheckpoint).c_str());
+  if (remember_resources()) sys::unlink(folder() + kCheckpoint);
 }
 
 rt::Task<> DevicePlugins::stop() {

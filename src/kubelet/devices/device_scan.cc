@@ -12,6 +12,7 @@
 #include "mk/base/files.h"
 #include "mk/base/real_path.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 
 namespace mk::kubelet {
 namespace {
@@ -21,7 +22,7 @@ constexpr std::string_view kUsbHubClass = "09";
 std::vector<std::string> paths_matching(const std::string& pattern) {
   std::vector<std::string> out;
   glob_t found{};
-  if (::glob(pattern.c_str(), 0, nullptr, &found) == 0)
+  if (!has_nul(pattern) && ::glob(c_string(pattern), 0, nullptr, &found) == 0)
     out.assign(found.gl_pathv, found.gl_pathv + found.gl_pathc);
   ::globfree(&found);
   return out;
@@ -80,7 +81,7 @@ std::string DeviceScan::attribute(const HostNode& node, const std::string& name)
 std::optional<HostNode> DeviceScan::look_at(const std::string& path) const {
   struct stat node {};
   struct stat folder {};
-  if (::stat((root_ + path).c_str(), &node) != 0 || (!S_ISCHR(node.st_mode) && !S_ISBLK(node.st_mode)))
+  if (sys::stat(root_ + path, &node) != 0 || (!S_ISCHR(node.st_mode) && !S_ISBLK(node.st_mode)))
     return std::nullopt;
   HostNode out;
   out.path = path;
@@ -88,7 +89,7 @@ std::optional<HostNode> DeviceScan::look_at(const std::string& path) const {
                            ::minor(node.st_rdev));
   out.group = node.st_gid;
   // devtmpfs and sysfs give each new file a new inode number. Some drivers have no entry in sysfs.
-  const bool is_in_sysfs = ::stat(sysfs_folder(out.number).c_str(), &folder) == 0;
+  const bool is_in_sysfs = sys::stat(sysfs_folder(out.number), &folder) == 0;
   out.instance = fmt::format("{} {} {}", out.number, node.st_ino, is_in_sysfs ? folder.st_ino : 0);
   return out;
 }

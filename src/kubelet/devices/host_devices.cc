@@ -12,6 +12,7 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "view/snapshot.h"
 
 namespace mk::kubelet {
@@ -53,7 +54,7 @@ struct ScanResult {
 ScanResult scan_and_watch(const std::string& root, const std::vector<DeviceRule>& rules, int notify) {
   ScanResult out;
   const auto watch = [&out, notify](const std::string& folder) {
-    if (::inotify_add_watch(notify, folder.c_str(), kDeviceEvents) < 0 && errno != ENOENT && errno != ENOTDIR)
+    if (sys::inotify_add_watch(notify, folder, kDeviceEvents) < 0 && errno != ENOENT && errno != ENOTDIR)
       out.watches_all = false;
   };
   out.nodes = DeviceScan(root, watch).match(rules);

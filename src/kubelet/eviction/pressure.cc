@@ -6,6 +6,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/runtime/node_usage.h"
 
 namespace mk::kubelet {
@@ -14,7 +15,7 @@ namespace {
 
 void add_files(const std::string& folder, Signal bytes, Signal inodes, Observations& out) {
   struct statvfs files;
-  if (::statvfs(folder.c_str(), &files) != 0) return;
+  if (sys::statvfs(folder, &files) != 0) return;
   const auto block = static_cast<std::int64_t>(files.f_frsize);
   out[bytes] = {static_cast<std::int64_t>(files.f_bavail) * block,
                 static_cast<std::int64_t>(files.f_blocks) * block};

@@ -5,6 +5,8 @@
 #include <unistd.h>
 
 #include <string_view>
+
+#include "mk/base/sys.h"
 namespace mk::kubelet {
 
 namespace {
@@ -13,7 +15,7 @@ constexpr std::string_view kTrigger = "some 70000 1000000";
 }  // namespace
 
 PressureAlarm::PressureAlarm(rt::Executor executor) {
-  UniqueFd stall(::open("/proc/pressure/memory", O_RDWR | O_NONBLOCK | O_CLOEXEC));
+  UniqueFd stall(sys::open("/proc/pressure/memory", O_RDWR | O_NONBLOCK | O_CLOEXEC));
   if (!stall || ::write(stall.get(), kTrigger.data(), kTrigger.size() + 1) < 0) return;
   UniqueFd epoll(::epoll_create1(EPOLL_CLOEXEC));
   epoll_event event{};

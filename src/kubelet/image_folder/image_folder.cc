@@ -7,6 +7,7 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/kubelet/image_commands.h"
 #include "mk/runtime/images.h"
 
@@ -31,7 +32,7 @@ bool is_tarball(const std::string& name) {
 // "<size> <time of the last change>"; "" when it is no file.
 std::string mark_of(const std::string& path) {
   struct stat info;
-  if (::stat(path.c_str(), &info) != 0 || !S_ISREG(info.st_mode)) return "";
+  if (sys::stat(path, &info) != 0 || !S_ISREG(info.st_mode)) return "";
   return fmt::format("{} {}.{:09}", info.st_size, info.st_mtim.tv_sec, info.st_mtim.tv_nsec);
 }
 

@@ -7,6 +7,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/host/meminfo.h"
 
 namespace mk::kubelet {
@@ -38,7 +39,7 @@ std::string go_architecture(const std::string& machine) {
 
 // The nearest existing directory: the data directory may not have been made yet.
 bool stat_volume(std::string path, struct statvfs& out) {
-  while (::statvfs(path.c_str(), &out) != 0) {
+  while (sys::statvfs(path, &out) != 0) {
     const auto slash = path.rfind('/');
     if (slash == std::string::npos || path == "/") return false;
     path = slash == 0 ? "/" : path.substr(0, slash);

@@ -5,6 +5,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/log.h"
+#include "mk/base/sys.h"
 #include "mk/host/folder_watch.h"
 #include "plugins/call.h"
 
@@ -20,7 +21,7 @@ std::map<std::string, std::string> sockets_in(const std::string& folder) {
   std::map<std::string, std::string> out;
   struct stat info;
   for (const auto& name : names_in(folder))
-    if (name[0] != '.' && ::lstat((folder + "/" + name).c_str(), &info) == 0 && S_ISSOCK(info.st_mode))
+    if (name[0] != '.' && sys::lstat(folder + "/" + name, &info) == 0 && S_ISSOCK(info.st_mode))
       out[name] = fmt::format("{} {}.{}", info.st_ino, info.st_mtim.tv_sec, info.st_mtim.tv_nsec);
   return out;
 }

@@ -10,6 +10,7 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/real_path.h"
+#include "mk/base/sys.h"
 #include "mk/host/fs.h"
 #include "mk/host/mounter.h"
 #include "mk/kubelet/shown_dir.h"
@@ -36,7 +37,7 @@ std::string target_record(const std::string& data_dir) {
 // Returns "" unless `path` is a link.
 std::string link_target(const std::string& path) {
   std::error_code failed;
-  return std::filesystem::read_symlink(path, failed).string();
+  return std::filesystem::read_symlink(c_string(path), failed).string();
 }
 
 // Earlier releases used the absolute path as the target.
@@ -50,9 +51,9 @@ bool is_own_link(const std::string& shown, const std::string& data_dir) {
 Result<void> write_link(const std::string& shown, const std::string& data_dir) {
   const std::string target = relative_target(shown, data_dir), fresh = shown + ".new-mk";
   if (link_target(shown) != target) {
-    ::unlink(fresh.c_str());
-    if (::symlink(target.c_str(), fresh.c_str()) != 0) return sys_error("create", fresh);
-    if (::rename(fresh.c_str(), shown.c_str()) != 0) return sys_error("replace", shown);
+    sys::unlink(fresh);
+    if (sys::symlink(target, fresh) != 0) return sys_error("create", fresh);
+    if (sys::rename(fresh, shown) != 0) return sys_error("replace", shown);
   }
   if (read_file(target_record(data_dir)).value_or("") != target)
     (void)write_file(target_record(data_dir), target);
@@ -61,7 +62,7 @@ Result<void> write_link(const std::string& shown, const std::string& data_dir) {
 
 bool present(const std::string& path) {
   struct stat info;
-  return ::lstat(path.c_str(), &info) == 0;
+  return sys::lstat(path, &info) == 0;
 }
 
 std::string before_mk(const std::string& shown) {
@@ -82,14 +83,14 @@ std::string in_use(const std::string& dir) {
 
 Result<void> move_aside(const std::string& dir) {
   struct stat info;
-  if (::lstat(dir.c_str(), &info) == 0 && !S_ISDIR(info.st_mode))
+  if (sys::lstat(dir, &info) == 0 && !S_ISDIR(info.st_mode))
     return Error(Reason::kConflict, "it is not a directory of its own");
-  if (::rmdir(dir.c_str()) == 0) return ok();
+  if (sys::rmdir(dir) == 0) return ok();
   const std::string why = in_use(dir);
   if (!why.empty()) return Error(Reason::kConflict, why);
   std::string aside = before_mk(dir);
   for (int i = 2; present(aside); ++i) aside = before_mk(dir) + "-" + std::to_string(i);
-  if (::rename(dir.c_str(), aside.c_str()) != 0) return sys_error("rename", dir);
+  if (sys::rename(dir, aside) != 0) return sys_error("rename", dir);
   kLog.warn(
       "moved the directory of an earlier kubelet aside; restart pods of CSI drivers that ran before mk did",
       "from", dir, "to", aside);
@@ -114,8 +115,8 @@ std::string show_data_dir(const std::string& shown, const std::string& data_dir)
 }
 
 void hide_data_dir(const std::string& shown, const std::string& data_dir) {
-  if (shown.empty() || !is_own_link(shown, data_dir) || ::unlink(shown.c_str()) != 0) return;
-  if (present(before_mk(shown))) (void)::rename(before_mk(shown).c_str(), shown.c_str());
+  if (shown.empty() || !is_own_link(shown, data_dir) || sys::unlink(shown) != 0) return;
+  if (present(before_mk(shown))) (void)sys::rename(before_mk(shown), shown);
 }
 
 }  // namespace mk::kubelet

@@ -9,6 +9,7 @@
 #include <memory>
 
 #include "mk/base/files.h"
+#include "mk/base/sys.h"
 
 namespace mk::kubelet {
 
@@ -19,7 +20,7 @@ constexpr std::string_view kSuffix = ".log";
 
 std::string target_of(const std::string& link) {
   char buffer[PATH_MAX];
-  const auto length = ::readlink(link.c_str(), buffer, sizeof buffer);
+  const auto length = sys::readlink(link, buffer, sizeof buffer);
   return length > 0 ? std::string(buffer, static_cast<std::size_t>(length)) : "";
 }
 
@@ -39,24 +40,24 @@ LogLinks log_links_of(const PodSnapshot& pod) {
 
 void change_log_links(const std::string& folder, const LogLinks& before, const LogLinks& wanted) {
   for (const auto& [name, target] : before) {
-    if (!wanted.contains(name)) ::unlink(fmt::format("{}/{}", folder, name).c_str());
+    if (!wanted.contains(name)) sys::unlink(fmt::format("{}/{}", folder, name));
   }
   if (wanted.empty() || !make_dirs(folder).ok()) return;
   for (const auto& [name, target] : wanted) {
     const std::string link = fmt::format("{}/{}", folder, name);
     if (target_of(link) == target) continue;
-    ::unlink(link.c_str());
-    (void)::symlink(target.c_str(), link.c_str());
+    sys::unlink(link);
+    (void)sys::symlink(target, link);
   }
 }
 
 void remove_dead_log_links(const std::string& folder, const std::string& log_dir) {
-  const std::unique_ptr<DIR, int (*)(DIR*)> dir(::opendir(folder.c_str()), ::closedir);
+  const std::unique_ptr<DIR, int (*)(DIR*)> dir(sys::opendir(folder), ::closedir);
   if (!dir) return;
   while (const auto* entry = ::readdir(dir.get())) {
     const std::string link = folder + "/" + entry->d_name;
     const auto target = target_of(link);
-    if (target.starts_with(log_dir + "/") && !file_exists(target)) ::unlink(link.c_str());
+    if (target.starts_with(log_dir + "/") && !file_exists(target)) sys::unlink(link);
   }
 }
 

@@ -12,6 +12,7 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/retried_work.h"
+#include "mk/base/sys.h"
 #include "pods/admission.h"
 #include "pods/app_armor.h"
 #include "pods/log_links.h"
@@ -33,7 +34,7 @@ client::ListOptions of_node(const std::string& name) {
 
 std::vector<std::string> directories(const std::string& path) {
   std::vector<std::string> out;
-  DIR* dir = ::opendir(path.c_str());
+  DIR* dir = sys::opendir(path);
   if (dir == nullptr) return out;
   while (const dirent* entry = ::readdir(dir))
     if (entry->d_name[0] != '.') out.emplace_back(entry->d_name);

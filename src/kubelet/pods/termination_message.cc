@@ -7,6 +7,7 @@
 #include <algorithm>
 
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/base/utf8.h"
 #include "mk/host/open_below.h"
 #include "names/kubelet.h"
@@ -75,12 +76,12 @@ std::vector<std::pair<std::string, std::string>> read_messages(
 }
 
 void remove_container_files(const std::string& log, const std::string& termination) {
-  ::unlink(log.c_str());
-  ::unlink(termination.c_str());
+  sys::unlink(log);
+  sys::unlink(termination);
   // Rotated pieces: "<n>.log.<time>".
   glob_t found{};
-  if (::glob((log + ".*").c_str(), 0, nullptr, &found) == 0)
-    for (std::size_t i = 0; i < found.gl_pathc; ++i) ::unlink(found.gl_pathv[i]);
+  if (::glob(c_string(log + ".*"), 0, nullptr, &found) == 0)
+    for (std::size_t i = 0; i < found.gl_pathc; ++i) sys::unlink(found.gl_pathv[i]);
   ::globfree(&found);
 }
 

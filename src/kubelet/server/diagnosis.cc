@@ -5,6 +5,7 @@
 #include <charconv>
 #include <fstream>
 
+#include "mk/base/c_string.h"
 #include "mk/base/problems.h"
 #include "mk/base/strings.h"
 
@@ -23,7 +24,7 @@ bool is_loopback_in_table(std::string_view address) {
 // is unreadable, or its listeners are too many.
 std::optional<std::string> listener_rows(int process, const char* name) {
   constexpr int kRowsMax = 1000;
-  std::ifstream table(fmt::format("/proc/{}/net/{}", process, name));
+  std::ifstream table(c_string(fmt::format("/proc/{}/net/{}", process, name)));
   std::string row, out;
   if (!std::getline(table, row)) return std::nullopt;  // the heading
   for (int rows = 0; std::getline(table, row) && row.find(":0000 0A ") != std::string::npos; ++rows) {

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/host/fs.h"
 #include "server/file_body.h"
 
@@ -17,7 +18,7 @@ struct OpenedBlob {
 
 Result<OpenedBlob> open_blob(const std::string& path) {
   OpenedBlob out;
-  out.fd = UniqueFd(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  out.fd = UniqueFd(sys::open(path, O_RDONLY | O_CLOEXEC));
   struct stat info {};
   if (!out.fd || ::fstat(out.fd.get(), &info) != 0) return sys_error("open", path);
   out.size = info.st_size;

@@ -11,6 +11,7 @@
 #include <limits>
 
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/host/open_below.h"
 #include "mk/rt/fd.h"
 #include "view/pod_view.h"
@@ -60,7 +61,7 @@ std::string read_at(int fd, std::int64_t offset, std::int64_t end) {
 // Was the file behind `fd` moved away, with a new one in its place?
 bool rotated(int fd, const std::string& path) {
   struct stat here, there;
-  return ::fstat(fd, &here) == 0 && ::stat(path.c_str(), &there) == 0 && here.st_ino != there.st_ino;
+  return ::fstat(fd, &here) == 0 && sys::stat(path, &there) == 0 && here.st_ino != there.st_ino;
 }
 
 Result<std::optional<std::int64_t>> number_option(const net::Query& query, std::string_view name) {
@@ -151,7 +152,7 @@ rt::Task<Result<void>> stream_log(rt::BlockingPool& pool, rt::Clock& clock, std:
   if (const int fd = options.follow ? ::inotify_init1(IN_NONBLOCK | IN_CLOEXEC) : -1; fd >= 0) {
     notify.emplace(co_await rt::this_executor(), fd);
     const std::string folder = path.substr(0, path.rfind('/'));
-    ::inotify_add_watch(fd, folder.c_str(), IN_MODIFY | IN_CREATE | IN_MOVED_TO);
+    sys::inotify_add_watch(fd, folder, IN_MODIFY | IN_CREATE | IN_MOVED_TO);
   }
   const std::int64_t size = size_of(file.get());
   const std::int64_t end = options.follow ? std::numeric_limits<std::int64_t>::max() : size;

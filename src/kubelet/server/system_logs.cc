@@ -7,6 +7,7 @@
 #include <algorithm>
 
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/host/fs.h"
 #include "mk/host/open_below.h"
 #include "mk/rt/process.h"
@@ -23,7 +24,7 @@ struct Opened {
 };
 
 Result<Opened> open_system_log(const std::string& root, const std::string& path) {
-  const UniqueFd folder(::open(root.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+  const UniqueFd folder(sys::open(root, O_PATH | O_DIRECTORY | O_CLOEXEC));
   if (!folder) return sys_error("open", root);
   Opened out;
   out.fd = open_below(folder.get(), path.empty() ? "." : path, O_RDONLY | O_DIRECTORY, WayOut::kTurnsBack);

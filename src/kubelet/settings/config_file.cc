@@ -5,6 +5,7 @@
 
 #include "mk/api/settings_file.h"
 #include "mk/base/argument.h"
+#include "mk/base/c_string.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "settings/flag_table.h"
@@ -147,7 +148,7 @@ class KubeletConfig {
 Result<std::vector<std::string>> drop_in_files(const std::string& directory) {
   std::vector<std::string> out;
   std::error_code code;
-  for (std::filesystem::recursive_directory_iterator at(directory, code), end; !code && at != end;
+  for (std::filesystem::recursive_directory_iterator at(c_string(directory), code), end; !code && at != end;
        at.increment(code))
     if (at->path().extension() == ".conf") out.push_back(at->path());
   if (code)

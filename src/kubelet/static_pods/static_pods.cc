@@ -6,6 +6,7 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/retried_work.h"
+#include "mk/base/sys.h"
 #include "mk/rt/backoff.h"
 #include "view/static_pod.h"
 
@@ -19,7 +20,7 @@ constexpr auto kRetry = std::chrono::seconds(2), kRetryMax = std::chrono::second
 
 bool readable(const std::string& path) {
   struct stat info;
-  return ::stat(path.c_str(), &info) == 0 && S_ISREG(info.st_mode) && info.st_size <= kManifestMax;
+  return sys::stat(path, &info) == 0 && S_ISREG(info.st_mode) && info.st_size <= kManifestMax;
 }
 
 }  // namespace

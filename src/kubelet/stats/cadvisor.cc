@@ -1,5 +1,6 @@
 #include <span>
 
+#include "mk/base/c_string.h"
 #include "stats/family.h"
 #include "stats/stats.h"
 
@@ -98,7 +99,7 @@ void add_traffic(const std::vector<Group>& groups, rt::WallTime at, std::string&
       const std::string name = fmt::format("container_network_{}_{}_total", direction, column.name);
       const std::string help =
           fmt::format("Cumulative count of {} {}", column.help, sent ? "transmitted" : "received");
-      Family family(out, name, "counter", help.c_str(), at);
+      Family family(out, name, "counter", c_string(help), at);
       for (const auto& group : groups) {
         for (const auto& item : group.interfaces)
           family.add(metric_label("interface", item.name) + "," + group.labels,
@@ -116,7 +117,7 @@ void add_stalls(const std::vector<Group>& groups, rt::WallTime at, std::string& 
       const std::string help =
           fmt::format("Time in which {} tasks of the container waited for {}.", tasks, resource);
       Family family(out, fmt::format("container_pressure_{}_{}_seconds_total", resource, state), "counter",
-                    help.c_str(), at);
+                    c_string(help), at);
       for (const auto& group : groups)
         if (const auto& known = group.usage->*stalls)
           family.add(group.labels, ((*known).*times).total_us, kMicro);

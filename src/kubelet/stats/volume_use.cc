@@ -2,6 +2,7 @@
 
 #include <sys/statvfs.h>
 
+#include "mk/base/sys.h"
 #include "mk/host/disk_use.h"
 #include "names/kubelet.h"
 
@@ -10,7 +11,7 @@ namespace mk::kubelet {
 VolumeUse volume_use(const std::string& path, bool own_file_system) {
   VolumeUse out;
   struct statvfs files;
-  if (::statvfs(path.c_str(), &files) != 0) return out;
+  if (sys::statvfs(path, &files) != 0) return out;
   const auto block = static_cast<std::int64_t>(files.f_frsize);
   out.capacity = static_cast<std::int64_t>(files.f_blocks) * block;
   out.available = static_cast<std::int64_t>(files.f_bavail) * block;

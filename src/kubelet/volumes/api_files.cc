@@ -8,6 +8,7 @@
 #include "env/environment.h"
 #include "mk/api/resource.h"
 #include "mk/base/files.h"
+#include "mk/base/sys.h"
 #include "mk/host/mounter.h"
 #include "mk/kubelet/saved_pod.h"
 #include "volumes/nested_mounts.h"
@@ -160,7 +161,7 @@ rt::Task<SetUp> sync_api_files(PodSite& site, Volume& volume, VolumeSource sourc
                &mounter = site.context.mounter]() -> Result<void> {
     MK_TRY(make_dirs(dir, 0750));
     if (memory) MK_TRY(mounter.tmpfs(dir, 0, 0777));
-    ::chmod(dir.c_str(), 0777);
+    sys::chmod(dir, 0777);
     if (gid) MK_TRY(own_by_group(dir, *gid));
     return write_payload(dir, payload, gid, now, mount_points);
   };

@@ -5,19 +5,18 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <cerrno>
-#include <climits>
 #include <cstring>
 #include <set>
 #include <vector>
 
-#include "mk/base/c_string.h"
 #include "mk/base/files.h"
 #include "mk/base/ids.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/host/fs.h"
 #include "mk/host/open_below.h"
+#include "mk/host/relative_path.h"
 #include "names/kubelet.h"
 
 namespace mk::kubelet {
@@ -45,33 +44,31 @@ class VolumeDirectory {
   // Returns the file type bits of the entry, or 0 if there is none.
   mode_t type_of(const std::string& name) const {
     struct stat info {};
-    return ::fstatat(fd(), name.c_str(), &info, AT_SYMLINK_NOFOLLOW) == 0 ? info.st_mode & S_IFMT : 0;
+    return sys::fstatat(fd(), name, &info) == 0 ? info.st_mode & S_IFMT : 0;
   }
 
   std::string read_link(const std::string& name) const {
     char target[512];
-    const auto size = ::readlinkat(fd(), name.c_str(), target, sizeof target);
+    const auto size = sys::readlinkat(fd(), name, target, sizeof target);
     return size < 0 ? std::string() : std::string(target, static_cast<std::size_t>(size));
   }
 
   Result<VolumeDirectory> open(const std::string& name) const {
-    UniqueFd child(::openat(fd(), name.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+    UniqueFd child(sys::openat(fd(), name, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
     if (!child) return failed("open", name);
     return VolumeDirectory(std::move(child), path_ + "/" + name);
   }
 
   // Creates the subdirectory if it is missing.
-  Result<VolumeDirectory> make(const std::string& name, std::optional<std::int64_t> gid) const {
-    if (::mkdirat(fd(), name.c_str(), 0755) != 0 && errno != EEXIST) return failed("create", name);
+  Result<VolumeDirectory> make(const std::string& name) const {
+    if (sys::mkdirat(fd(), name, 0755) != 0 && errno != EEXIST) return failed("create", name);
     MK_ASSIGN(VolumeDirectory child, open(name));
     if (::fchmod(child.fd(), 0755) != 0) return failed("chmod", name);
-    if (gid && ::fchown(child.fd(), static_cast<uid_t>(-1), static_cast<gid_t>(*gid)) != 0)
-      return failed("chown", name);
     return child;
   }
 
   Result<void> remove(const std::string& name) const {
-    auto removed = remove_tree(descriptor_path(fd()) + "/./" + name);
+    auto removed = sys::remove_tree_at(fd(), name);
     if (!removed.ok()) return std::move(removed).error().wrap(path_);
     return ok();
   }
@@ -80,8 +77,8 @@ class VolumeDirectory {
     const std::string temporary = name + "_tmp";
     MK_TRY(remove(temporary));
     if (type_of(name) == S_IFDIR) MK_TRY(remove(name));
-    if (::symlinkat(target.c_str(), fd(), temporary.c_str()) != 0) return failed("link", temporary);
-    if (::renameat(fd(), temporary.c_str(), fd(), name.c_str()) != 0) return failed("rename", temporary);
+    if (sys::symlinkat(target, fd(), temporary) != 0) return failed("link", temporary);
+    if (sys::renameat(fd(), temporary, fd(), name) != 0) return failed("rename", temporary);
     return ok();
   }
 
@@ -135,14 +132,14 @@ bool holds(const VolumeDirectory& volume, const Payload& payload, bool grouped) 
   return data.ok() && count_matching(*data, "", payload, grouped, count) && count == payload.size();
 }
 
-Result<void> write_one(const VolumeDirectory& directory, const std::string& path, const PayloadFile& file,
+Result<void> write_one(const VolumeDirectory& directory, const RelativePath& place, const PayloadFile& file,
                        std::optional<std::int64_t> gid) {
-  if (const auto slash = path.find('/'); slash != std::string::npos) {
-    MK_ASSIGN(const VolumeDirectory child, directory.make(path.substr(0, slash), gid));
-    return write_one(child, path.substr(slash + 1), file, gid);
-  }
+  const std::string path = place.text();
+  const UniqueFd parent =
+      place.parent().open_directory(directory.fd(), RelativePath::Links::kRefused, {{0755, gid}});
   // O_EXCL never opens what a container has put there.
-  const UniqueFd fd(::openat(directory.fd(), path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  const UniqueFd fd(
+      parent ? sys::openat(parent.get(), place.name(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600) : -1);
   if (!fd) return directory.failed("create", path);
   bool good = write_fully(fd.get(), file.content);
   if (good && (gid || file.uid))
@@ -154,14 +151,11 @@ Result<void> write_one(const VolumeDirectory& directory, const std::string& path
 }
 
 // The limit of the length also bounds the depth to which the functions of this file recurse.
-Result<std::string> clean_volume_path(const std::string& path) {
-  if (has_nul(path)) return Error(Reason::kInvalid, "a path in a volume must not contain a NUL byte");
-  std::vector<std::string> names;
-  for (const auto name : split(path, '/'))
-    if (!name.empty() && name != ".") names.emplace_back(name);
-  if (names.empty() || path.size() >= PATH_MAX || std::count(names.begin(), names.end(), "..") > 0)
-    return Error(Reason::kInvalid, fmt::format("\"{:.100}\" is not a valid path in a volume", path));
-  return join(names, "/");
+Result<RelativePath> parse_volume_path(const std::string& text) {
+  auto path = RelativePath::parse(text);
+  if (path.ok() && !path->components().empty()) return path;
+  return Error(Reason::kInvalid, fmt::format("the path \"{:.100}\" in a volume {}", text,
+                                             path.ok() ? "must name a file" : path.error().message()));
 }
 
 // The visible names of a volume: links into "..data", and what nested mounts need.
@@ -201,8 +195,8 @@ struct VisibleNames {
     if (path.starts_with("..")) return ok();  // a mount over the writer's own names
     const std::string wanted = up + std::string(kData) + "/" + path, link = directory.read_link(name);
     if (leads_to_mount_point(path) && !payload.contains(path)) {
-      if (!link.empty()) ::unlinkat(directory.fd(), name.c_str(), 0);
-      MK_ASSIGN(const VolumeDirectory child, directory.make(name, std::nullopt));
+      if (!link.empty()) sys::unlinkat(directory.fd(), name, 0);
+      MK_ASSIGN(const VolumeDirectory child, directory.make(name));
       return update(child, path + "/", up + "../");
     }
     if (mount_points.contains(path)) {
@@ -219,17 +213,17 @@ Result<void> write_payload(const std::string& dir, const Payload& files, std::op
                            const std::string& timestamp, const std::set<std::string>& mount_points) {
   Payload payload;
   for (const auto& [path, file] : files) {
-    MK_ASSIGN(const std::string clean, clean_volume_path(path));
-    payload[clean] = file;
+    MK_ASSIGN(const RelativePath clean, parse_volume_path(path));
+    payload[clean.text()] = file;
   }
-  for (const auto& path : mount_points) MK_TRY(clean_volume_path(path));
-  UniqueFd fd(::open(dir.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  for (const auto& path : mount_points) MK_TRY(parse_volume_path(path));
+  UniqueFd fd(sys::open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!fd) return sys_error("open", dir);
   const VolumeDirectory volume(std::move(fd), dir);
   if (holds(volume, payload, gid.has_value())) return ok();
   const std::string fresh = fmt::format("..{}.{}", timestamp, random_token(9));
-  MK_ASSIGN(const VolumeDirectory data, volume.make(fresh, std::nullopt));
-  for (const auto& [path, file] : payload) MK_TRY(write_one(data, path, file, gid));
+  MK_ASSIGN(const VolumeDirectory data, volume.make(fresh));
+  for (const auto& [path, file] : payload) MK_TRY(write_one(data, *parse_volume_path(path), file, gid));
   MK_TRY(volume.replace_link(std::string(kData), fresh));
   return VisibleNames{data, fresh, payload, mount_points}.update(volume, "", "");
 }

@@ -7,6 +7,7 @@
 
 #include "mk/api/quantity.h"
 #include "mk/base/files.h"
+#include "mk/base/sys.h"
 #include "view/resources.h"
 #include "volumes/ownership.h"
 #include "volumes/volume.h"
@@ -67,7 +68,7 @@ Result<void> make_empty_dir(Mounter& mounter, const EmptyDir& plan, const std::s
   const unsigned mode = plan.memory ? 01777 : 0777;
   if (plan.memory) MK_TRY(mounter.tmpfs(path, plan.size, mode));
   if (!plan.page.empty()) MK_TRY(mounter.huge_pages(path, plan.page));
-  ::chmod(path.c_str(), mode);  // whatever our umask is
+  sys::chmod(path, mode);  // whatever our umask is
   if (gid) return own_by_group(path, *gid);
   return ok();
 }

@@ -12,6 +12,7 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/host/fs.h"
 #include "mk/host/mounter.h"
 #include "mk/rt/process.h"
@@ -44,13 +45,13 @@ Error tool_error(std::string_view what, const rt::ProcessResult& result) {
 bool is_mounted_device(const std::string& device) {
   struct stat info;
   const auto table = read_file("/proc/self/mountinfo");
-  if (!table.ok() || ::stat(device.c_str(), &info) != 0) return false;
+  if (!table.ok() || sys::stat(device, &info) != 0) return false;
   return table->find(fmt::format(" {}:{} ", major(info.st_rdev), minor(info.st_rdev))) != std::string::npos;
 }
 
 // blkid says of a device that cannot be read that there is nothing on it.
 Result<void> check_readable(const std::string& device) {
-  const UniqueFd fd(::open(device.c_str(), O_RDONLY | O_CLOEXEC));
+  const UniqueFd fd(sys::open(device, O_RDONLY | O_CLOEXEC));
   char block[4096];
   if (!fd || ::pread(fd.get(), block, sizeof block, 0) != sizeof block) return sys_error("read", device);
   return ok();
@@ -73,6 +74,7 @@ Result<std::string> type_on(const std::string& device) {
 }
 
 Result<void> format_device(const std::string& device, const std::string& type) {
+  if (!is_file_name(type)) return Error(Reason::kInvalid, "fsType must be the name of a file system");
   std::vector<std::string> argv{"mkfs." + type};
   if (type.starts_with("ext")) argv.insert(argv.end(), {"-F", "-m0"});
   if (type == "xfs") argv.emplace_back("-f");
@@ -147,8 +149,11 @@ Result<void> grow_file_system(const std::string& device, const std::string& targ
 }
 
 Result<void> mount_nfs(const NfsExport& nfs, std::vector<std::string> options, const std::string& target) {
+  // mount and mount.nfs would read such a server as an option, also after "--".
+  if (nfs.server.starts_with('-') || nfs.server.find_first_of("/,") != std::string::npos)
+    return Error(Reason::kInvalid, "the NFS server must be a host name or an IP address");
   if (is_mounted_at(target)) return ok();
-  if (::access("/sbin/mount.nfs", X_OK) != 0)
+  if (sys::access("/sbin/mount.nfs", X_OK) != 0)
     return Error(Reason::kNotFound,
                  "the node cannot mount NFS: install the package nfs-common (or nfs-utils)");
   std::string server = nfs.server;

@@ -4,8 +4,8 @@
 #include <fmt/core.h>
 #include <sys/stat.h>
 
-#include "mk/base/c_string.h"
 #include "mk/base/files.h"
+#include "mk/base/sys.h"
 #include "mk/host/fs.h"
 #include "volumes/volume.h"
 
@@ -14,13 +14,13 @@ namespace mk::kubelet {
 Result<void> prepare_host_path(const std::string& path, const std::string& type) {
   if (has_nul(path)) return Error(Reason::kInvalid, "a path on the host must not contain a NUL byte");
   struct stat info;
-  const bool exists = ::stat(path.c_str(), &info) == 0;
+  const bool exists = sys::stat(path, &info) == 0;
   if (type.empty())
     return exists ? ok() : make_dirs(path);  // what a container runtime does with a missing source
   if (!exists && type == "DirectoryOrCreate") return make_dirs(path);
   if (!exists && type == "FileOrCreate") {
     // Not write_file(): it would replace a link, or the file that another pod has just created.
-    const UniqueFd made(::open(path.c_str(), O_RDONLY | O_CREAT | O_NONBLOCK | O_CLOEXEC, 0644));
+    const UniqueFd made(sys::open(path, O_RDONLY | O_CREAT | O_NONBLOCK | O_CLOEXEC, 0644));
     return made ? ok() : Result<void>(sys_error("create", path));
   }
   const auto wrong = [&](const char* what) {

@@ -11,13 +11,13 @@
 #include <set>
 
 #include "mk/api/volume_matching.h"
-#include "mk/base/c_string.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/real_path.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/host/fs.h"
-#include "mk/host/open_below.h"
+#include "mk/host/relative_path.h"
 #include "view/pod_view.h"
 #include "volumes/project_quota.h"
 
@@ -30,11 +30,6 @@ constexpr const char* kLocalPathRecords = "/local-path/";
 // Two pods that start at once must agree on which created a directory, and on its project ID.
 std::mutex local_directory_mutex;
 
-bool is_plain_name(std::string_view name) {
-  return !name.empty() && name != "." && name != ".." && name.find('/') == std::string::npos &&
-         !has_nul(name);
-}
-
 Error missing_directory(const std::string& path) {
   return Error(
       Reason::kNotFound,
@@ -44,7 +39,7 @@ Error missing_directory(const std::string& path) {
 }  // namespace
 
 bool below_folder(const std::string& folder, const std::string& path) {
-  return !folder.empty() && path.starts_with(folder + "/") && is_plain_name(path.substr(folder.size() + 1));
+  return !folder.empty() && path.starts_with(folder + "/") && is_file_name(path.substr(folder.size() + 1));
 }
 
 std::string_view path_on_node(const api::Object& volume) {
@@ -59,7 +54,7 @@ std::optional<std::int64_t> volume_quota_of(const api::Object& volume) {
 
 LocalDirectory::LocalDirectory(const KubeletOptions& options, const api::Object& volume)
     : records_(options.data_dir + kLocalPathRecords),
-      volume_(volume.name()),
+      volume_(path_component(volume.name())),
       node_folder_(options.local_path_folder),
       base_(volume.annotation(api::volume::kLocalPathFolder)),
       path_(path_on_node(volume)),
@@ -109,27 +104,22 @@ Result<UniqueFd> LocalDirectory::open_parent(bool create) const {
   const std::string base = base_.empty() ? path_.substr(0, path_.rfind('/')) : base_;
   // A nodePath is not created: it is missing when its disk is.
   if (create && (base_.empty() || real_path(base_) == real_path(node_folder_))) MK_TRY(make_dirs(base, 0700));
-  UniqueFd at(::open((base + "/").c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+  const UniqueFd at(sys::open(base + "/", O_PATH | O_DIRECTORY | O_CLOEXEC));
   if (!at) return errno == ENOENT ? missing_directory(base) : sys_error("open", base);
-  const Error outside(Reason::kInvalid, fmt::format("path \"{}\" is not below \"{}\"", path_, base));
-  if (!path_.starts_with(base + "/") || !is_plain_name(name_)) return outside;
-  auto names = split(std::string_view(path_).substr(base.size() + 1), '/');
-  names.pop_back();
-  for (const auto part : names) {
-    const std::string name(part);
-    if (!is_plain_name(name)) return outside;
-    if (create && ::mkdirat(at.get(), name.c_str(), 0700) != 0 && errno != EEXIST)
-      return sys_error("create the parents of", path_);
-    UniqueFd next(::openat(at.get(), name.c_str(), O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
-    if (!next) return sys_error("open the parents of", path_);
-    at = std::move(next);
-  }
-  return at;
+  const auto below = RelativePath::parse(path_.substr(std::min(path_.size(), base.size() + 1)));
+  // The records compare paths as text, so a directory has only one spelling.
+  if (!below.ok() || !is_file_name(name_) || base + "/" + below->text() != path_)
+    return Error(Reason::kInvalid, fmt::format("path \"{}\" is not below \"{}\"", path_, base));
+  UniqueFd parent =
+      below->parent().open_directory(at.get(), RelativePath::Links::kRefused,
+                                     create ? std::optional(RelativePath::NewDirectory()) : std::nullopt);
+  if (!parent) return sys_error(create ? "create the parents of" : "open the parents of", path_);
+  return parent;
 }
 
 Result<UniqueFd> LocalDirectory::open_directory() const {
   MK_ASSIGN(const UniqueFd parent, open_parent(false));
-  UniqueFd out(::openat(parent.get(), name_.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+  UniqueFd out(sys::openat(parent.get(), name_, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!out) return errno == ENOENT ? missing_directory(path_) : sys_error("open", path_);
   return out;
 }
@@ -166,7 +156,7 @@ Result<void> LocalDirectory::create() const {
   if (base_.empty() && exists && before != State::kCreating) return used ? ok() : record(State::kFound);
   MK_ASSIGN(const UniqueFd parent, open_parent(true));
   struct stat info;
-  const bool taken = ::fstatat(parent.get(), name_.c_str(), &info, AT_SYMLINK_NOFOLLOW) == 0;
+  const bool taken = sys::fstatat(parent.get(), name_, &info) == 0;
   if (taken && !S_ISDIR(info.st_mode))
     return Error(Reason::kInvalid, fmt::format("path \"{}\" is a file or a link, not a directory", path_));
   if (taken && used) return ok();
@@ -175,9 +165,9 @@ Result<void> LocalDirectory::create() const {
   if (!base_.empty()) MK_TRY(disown_overlapping());
   if (taken && before != State::kCreating) return record(State::kFound);
   MK_TRY(record(State::kCreating));
-  if (!taken && ::mkdirat(parent.get(), name_.c_str(), 0777) != 0) return sys_error("create", path_);
+  if (!taken && sys::mkdirat(parent.get(), name_, 0777) != 0) return sys_error("create", path_);
   // The directory reaches the disk before the record says that it exists.
-  const UniqueFd made(::openat(parent.get(), name_.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+  const UniqueFd made(sys::openat(parent.get(), name_, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!made) return sys_error("open", path_);
   ::fchmod(made.get(), 0777);  // whatever the umask is
   ::fsync(made.get());
@@ -194,7 +184,7 @@ Result<UniqueFd> LocalDirectory::prepare_replacement() const {
   if (quota_) MK_TRY(blame_quota(check_project_quotas(parent.get())));
   struct stat own {
   }, above{};
-  const bool exists = ::fstatat(parent.get(), name_.c_str(), &own, AT_SYMLINK_NOFOLLOW) == 0;
+  const bool exists = sys::fstatat(parent.get(), name_, &own) == 0;
   // The parent of a missing directory may be the empty mount point of its disk.
   if (!exists && !is_provisioned_) return missing_directory(path_);
   if (exists && (!S_ISDIR(own.st_mode) || ::fstat(parent.get(), &above) != 0 || own.st_dev != above.st_dev))
@@ -214,17 +204,19 @@ Result<void> LocalDirectory::replace_with(const std::string& other) const {
     if (!base_.empty()) MK_TRY(disown_overlapping());
     MK_TRY(record(State::kOwned));
   }
-  if (::renameat2(AT_FDCWD, other.c_str(), parent.get(), name_.c_str(),
-                  present.ok() ? RENAME_EXCHANGE : RENAME_NOREPLACE) != 0)
+  const auto name = other.rfind('/') + 1;
+  const UniqueFd from(sys::open(other.substr(0, name), O_PATH | O_DIRECTORY | O_CLOEXEC));
+  if (!from || sys::renameat(from.get(), other.substr(name), parent.get(), name_,
+                             present.ok() ? RENAME_EXCHANGE : RENAME_NOREPLACE) != 0)
     return sys_error("replace", path_);
-  const UniqueFd synced(::openat(parent.get(), ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  const UniqueFd synced(sys::openat(parent.get(), ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   return synced && ::fsync(synced.get()) == 0 ? ok() : sys_error("sync the parent of", path_);
 }
 
 Result<void> LocalDirectory::remove() const {
   const State now = state();
   // After a move of the data directory, the volume's path leads to the node's folder through a link.
-  if (base_.empty() && !node_folder_.empty() && !below_folder(node_folder_, path_) && is_plain_name(name_) &&
+  if (base_.empty() && !node_folder_.empty() && !below_folder(node_folder_, path_) && is_file_name(name_) &&
       real_path(path_.substr(0, path_.rfind('/'))) == real_path(node_folder_))
     return remove_tree(node_folder_ + "/" + name_);
   if (base_.empty() ? !below_folder(node_folder_, path_) : now != State::kOwned && now != State::kCreating) {
@@ -239,7 +231,7 @@ Result<void> LocalDirectory::remove() const {
   // A limit that stays behind only keeps its project ID from being used again.
   if (const auto directory = open_directory(); quota_ && directory.ok())
     (void)ProjectQuota(directory->get(), volume_).release();
-  auto removed = remove_tree(descriptor_path(parent->get()) + "/" + name_);
+  auto removed = sys::remove_tree_at(parent->get(), name_);
   return removed.ok() ? ok() : Result<void>(std::move(removed).error().wrap(path_));
 }
 
@@ -251,8 +243,7 @@ Result<void> LocalDirectory::set_aside() const {
   const bool is_own = base_.empty() ? below_folder(node_folder_, path_) : state() == State::kOwned;
   if (is_own && file_exists(path_)) {
     MK_ASSIGN(const UniqueFd parent, open_parent(false));
-    if (::renameat(parent.get(), name_.c_str(), parent.get(), name.c_str()) != 0)
-      return sys_error("rename", path_);
+    if (sys::renameat(parent.get(), name_, parent.get(), name) != 0) return sys_error("rename", path_);
   }
   // A directory on a disk that is not mounted is reported when the disk returns.
   return record(State::kFound, file_exists(aside) ? aside : path_);

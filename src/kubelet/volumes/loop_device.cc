@@ -9,6 +9,7 @@
 #include "mk/base/files.h"
 #include "mk/base/loop_device.h"
 #include "mk/base/real_path.h"
+#include "mk/base/sys.h"
 #include "mk/host/fs.h"
 
 namespace mk::kubelet {
@@ -29,7 +30,7 @@ std::set<std::string> files_of(const std::string& pod_folder) {
 Result<std::string> attach_loop_device(const std::string& pod_folder, const std::string& volume,
                                        const std::string& file) {
   MK_TRY(make_dirs(pod_folder + kNotes));
-  MK_TRY(write_file(pod_folder + kNotes + "/" + volume, file));
+  MK_TRY(write_file(pod_folder + kNotes + "/" + path_component(volume), file));
   if (auto device = find_loop_device(file); !device.empty()) return device;
   MK_ASSIGN(LoopDevice created, create_loop_device(file));
   return std::move(created.path);
@@ -43,7 +44,7 @@ void detach_loop_devices(const std::string& pods_folder, const std::string& uid)
       for (const auto& file : files_of(pods_folder + "/" + other)) files.erase(file);
   for (const auto& file : files) {
     const auto path = find_loop_device(file);
-    const UniqueFd device(path.empty() ? -1 : ::open(path.c_str(), O_RDWR | O_CLOEXEC));
+    const UniqueFd device(path.empty() ? -1 : sys::open(path, O_RDWR | O_CLOEXEC));
     if (device) ::ioctl(device.get(), LOOP_CLR_FD, 0);  // when the last who has it open closes it
   }
 }

@@ -5,6 +5,7 @@
 
 #include <filesystem>
 
+#include "mk/base/sys.h"
 #include "mk/host/fs.h"
 #include "view/pod_view.h"
 #include "volumes/sub_path.h"
@@ -54,20 +55,18 @@ std::set<std::string> mount_points_in(corev1::Pod pod, std::string_view volume) 
 
 Result<void> make_mount_point(const std::string& volume_root, const std::string& path,
                               const std::string& source) {
-  const auto slash = path.rfind('/');
-  const std::string name = path.substr(slash + 1), subject = volume_root + "/" + path;
-  MK_ASSIGN(const int opened,
-            open_sub_path(volume_root, slash == std::string::npos ? "." : path.substr(0, slash)));
-  const UniqueFd parent(opened);
+  const auto place = host::RelativePath::parse(path);
+  if (!place.ok()) return Error(Reason::kInvalid, "a mount path " + place.error().message());
+  const std::string name = place->name(), subject = volume_root + "/" + path;
+  MK_ASSIGN(const UniqueFd parent, open_sub_path(volume_root, place->parent()));
   struct stat info;
-  if (::stat(source.c_str(), &info) != 0) return sys_error("stat", source);
+  if (sys::stat(source, &info) != 0) return sys_error("stat", source);
   const bool directory = S_ISDIR(info.st_mode);
   // A link leads into the directory that the next update removes, which would take the mount with it.
-  if (directory && ::fstatat(parent.get(), name.c_str(), &info, AT_SYMLINK_NOFOLLOW) == 0 &&
-      S_ISLNK(info.st_mode))
-    ::unlinkat(parent.get(), name.c_str(), 0);
-  const int made = directory ? ::mkdirat(parent.get(), name.c_str(), 0755)
-                             : ::mknodat(parent.get(), name.c_str(), S_IFREG | 0644, 0);
+  if (directory && sys::fstatat(parent.get(), name, &info) == 0 && S_ISLNK(info.st_mode))
+    sys::unlinkat(parent.get(), name, 0);
+  const int made = directory ? sys::mkdirat(parent.get(), name, 0755)
+                             : sys::mknodat(parent.get(), name, S_IFREG | 0644, 0);
   if (made != 0 && errno != EEXIST) return sys_error("create the mount point", subject);
   return ok();
 }

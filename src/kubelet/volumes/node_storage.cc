@@ -7,6 +7,7 @@
 #include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
 #include "mk/base/real_path.h"
+#include "mk/base/sys.h"
 #include "mk/host/fs.h"
 #include "mk/host/mounter.h"
 #include "volumes/claim_growth.h"
@@ -45,7 +46,7 @@ bool is_block_device(const std::string& path) {
 // Containers use the directory itself, with the mounts below it. The bind mount is for backup tools.
 Result<void> show_in_pod_directory(Mounter& mounter, const std::string& path, const std::string& target) {
   if (is_mounted_at(target)) return ok();
-  const UniqueFd directory(::open(path.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+  const UniqueFd directory(sys::open(path, O_PATH | O_DIRECTORY | O_CLOEXEC));
   if (!directory) return sys_error("open", path);
   MK_TRY(make_dirs(target, 0750));
   return mounter.bind_fd(directory.get(), target, Mounter::Propagation::kFromSource);
@@ -69,7 +70,7 @@ Result<std::optional<std::int64_t>> own_local_volume(const PodPaths& paths, core
   struct stat info;
   if (!has_running_user(paths.root.substr(0, paths.root.rfind('/') + 1), persistent))
     MK_TRY(apply_fs_group(real_path(path), pod));
-  else if (::stat(path.c_str(), &info) == 0 && info.st_gid != static_cast<gid_t>(*gid))
+  else if (sys::stat(path, &info) == 0 && info.st_gid != static_cast<gid_t>(*gid))
     other_group = info.st_gid;
   return other_group;
 }

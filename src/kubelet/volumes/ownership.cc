@@ -9,6 +9,7 @@
 #include <cstring>
 
 #include "mk/base/log.h"
+#include "mk/base/sys.h"
 #include "mk/host/open_below.h"
 #include "mk/host/walk_tree.h"
 
@@ -34,11 +35,11 @@ std::optional<std::int64_t> fs_group(corev1::Pod pod) {
 
 Result<void> own_by_group(const std::string& path, std::int64_t gid) {
   struct stat info;
-  if (::stat(path.c_str(), &info) != 0)
+  if (sys::stat(path, &info) != 0)
     return Error(Reason::kInternalError, "stat " + path + ": " + std::strerror(errno));
-  if (::chown(path.c_str(), static_cast<uid_t>(-1), static_cast<gid_t>(gid)) != 0)
+  if (sys::chown(path, static_cast<uid_t>(-1), static_cast<gid_t>(gid)) != 0)
     return Error(Reason::kInternalError, "chown " + path + ": " + std::strerror(errno));
-  ::chmod(path.c_str(), (info.st_mode & 07777) | 0070 | S_ISGID);
+  sys::chmod(path, (info.st_mode & 07777) | 0070 | S_ISGID);
   return ok();
 }
 
@@ -46,20 +47,21 @@ Result<void> own_by_group(const std::string& path, std::int64_t gid) {
 // root comes last: after an interrupted walk it must not tell OnRootMismatch that the work is done.
 Result<void> own_tree_by_group(const std::string& path, std::int64_t gid) {
   std::string problem;
-  const auto own = [&](int directory, const char* name) {
-    const UniqueFd entry(::openat(directory, name, O_PATH | O_NOFOLLOW | O_CLOEXEC));
+  constexpr int kHandle = O_PATH | O_NOFOLLOW | O_CLOEXEC;
+  const auto own = [&](const UniqueFd& entry, std::string_view name) {
     struct stat info {};
     if (!entry || ::fstat(entry.get(), &info) != 0 || is_owned(info, gid)) return;
     if (::fchownat(entry.get(), "", static_cast<uid_t>(-1), static_cast<gid_t>(gid), AT_EMPTY_PATH) != 0)
       problem = fmt::format("chown {}: {}", name, std::strerror(errno));
     if (const mode_t bits = group_bits(info); bits != 0)
-      ::chmod(descriptor_path(entry.get()).c_str(), (info.st_mode & 07777) | bits);
+      sys::chmod(descriptor_path(entry.get()), (info.st_mode & 07777) | bits);
   };
   const int code = walk_tree(path, [&](int directory, const char* name, const struct stat& info) {
-    if (directory != AT_FDCWD && !is_owned(info, gid)) own(directory, name);
+    if (directory != AT_FDCWD && !is_owned(info, gid))
+      own(UniqueFd(sys::openat(directory, name, kHandle)), name);
   });
   if (code != 0) return Error(Reason::kInternalError, "walk " + path + ": " + std::strerror(code));
-  own(AT_FDCWD, path.c_str());
+  own(UniqueFd(sys::open(path, kHandle)), path);
   if (!problem.empty())
     Log("kubelet").warn("fsGroup was not applied to every file", "volume", path, "error", problem);
   return ok();
@@ -70,7 +72,7 @@ Result<void> apply_fs_group(const std::string& path, corev1::Pod pod) {
   struct stat info;
   const bool lazily = pod.spec().security_context().fs_group_change_policy() ==
                       corev1::PodFSGroupChangePolicy::kOnRootMismatch;
-  if (!gid || (lazily && ::stat(path.c_str(), &info) == 0 && is_owned(info, *gid))) return ok();
+  if (!gid || (lazily && sys::stat(path, &info) == 0 && is_owned(info, *gid))) return ok();
   return own_tree_by_group(path, *gid);
 }
 

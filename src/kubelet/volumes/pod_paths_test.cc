@@ -15,6 +15,7 @@
 #include "mk/runtime/users.h"
 #include "volumes/atomic_writer.h"
 #include "volumes/host_path.h"
+#include "volumes/nested_mounts.h"
 #include "volumes/ownership.h"
 #include "volumes/sub_path.h"
 
@@ -194,8 +195,8 @@ TEST_CASE("a NUL byte does not turn a name of a pod's path into the parent direc
   const PayloadFile file{"pod", 0644, std::nullopt};
   CHECK_FALSE(write_payload(site.volume, {{"a/..\0/..\0/..\0/host/new"s, file}}, std::nullopt, "1").ok());
   CHECK_FALSE(write_payload(site.volume, {{"key", file}}, std::nullopt, "2", {"a/..\0/..\0/x"s}).ok());
-  CHECK_FALSE(open_sub_path(site.volume, "new/..\0/..\0/host"s).ok());
-  CHECK_FALSE(check_sub_path("..\0"s).empty());
+  CHECK_FALSE(make_mount_point(site.volume, "new/..\0/..\0/host"s, site.volume).ok());
+  CHECK_FALSE(parse_sub_path("..\0"s).ok());
   CHECK_FALSE(prepare_host_path(site.volume + "/..\0"s, "Directory").ok());
   CHECK_FALSE(runtime::check_mount_point("/proc\0/x"s, site.volume).ok());
   CHECK(site.host_is_unchanged());

@@ -10,6 +10,7 @@
 #include "devices/device_plugins.h"
 #include "machine/resolver.h"
 #include "mk/api/volume_matching.h"
+#include "mk/base/c_string.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
 #include "mk/host/mounter.h"
@@ -125,21 +126,19 @@ std::optional<rt::WallTime> PodVolumes::next_refresh() const {
   return out;
 }
 
-rt::Task<Result<std::string>> PodVolumes::bind_sub_path(std::string root, std::string sub_path,
+rt::Task<Result<std::string>> PodVolumes::bind_sub_path(std::string root, RelativePath sub_path,
                                                         std::string target, bool bidirectional) {
   const auto propagation =
       bidirectional ? Mounter::Propagation::kBothWays : Mounter::Propagation::kFromSource;
   auto work = [root, sub_path, target, propagation,
                &mounter = site_.context.mounter]() -> Result<std::string> {
-    MK_ASSIGN(const int fd, open_sub_path(root, sub_path));
+    MK_ASSIGN(const UniqueFd source, open_sub_path(root, sub_path));
     struct stat info;
-    const bool directory = ::fstat(fd, &info) == 0 && S_ISDIR(info.st_mode);
-    Result<void> made = mounter.unmount_below(target);
-    if (made.ok()) made = make_dirs(directory ? target : target.substr(0, target.rfind('/')));
-    if (made.ok() && !directory) made = write_plain_file(target, "", 0644);
-    if (made.ok()) made = mounter.bind_fd(fd, target, propagation);
-    ::close(fd);
-    if (!made.ok()) return std::move(made).error();
+    const bool directory = ::fstat(source.get(), &info) == 0 && S_ISDIR(info.st_mode);
+    MK_TRY(mounter.unmount_below(target));
+    MK_TRY(make_dirs(directory ? target : target.substr(0, target.rfind('/'))));
+    if (!directory) MK_TRY(write_plain_file(target, "", 0644));
+    MK_TRY(mounter.bind_fd(source.get(), target, propagation));
     return target;
   };
   co_return co_await site_.context.pool.run(std::move(work));
@@ -184,13 +183,14 @@ rt::Task<Result<std::vector<Mount>>> PodVolumes::container_mounts(api::Object po
         co_return Error(Reason::kInvalid, fmt::format("missing value for subPathExpr \"{}\"", expression));
     }
     if (!sub_path.empty()) {
-      if (const auto wrong = check_sub_path(sub_path); !wrong.empty())
-        co_return Error(Reason::kInvalid,
-                        fmt::format("volume \"{}\": subPath \"{}\" {}", name, sub_path, wrong));
-      const std::string target =
-          fmt::format("{}/volume-subpaths/{}/{}/{}", paths().root, name, container, index);
+      const auto checked = parse_sub_path(sub_path);
+      if (!checked.ok())
+        co_return Error(Reason::kInvalid, fmt::format("volume \"{}\": subPath \"{}\" {}", name, sub_path,
+                                                      checked.error().message()));
+      const std::string target = fmt::format("{}/volume-subpaths/{}/{}/{}", paths().root,
+                                             path_component(name), path_component(container), index);
       const bool bidirectional = mount.mount_propagation() == corev1::MountPropagationMode::kBidirectional;
-      MK_CO_ASSIGN(source, co_await bind_sub_path(source, sub_path, target, bidirectional));
+      MK_CO_ASSIGN(source, co_await bind_sub_path(source, *checked, target, bidirectional));
     }
     MK_CO_TRY(check_mount_point(mount.mount_path(), source));
     // What the node writes, from an image or from the API, is not the container's to change.
@@ -287,7 +287,7 @@ rt::Task<Result<void>> PodVolumes::tear_down() {
 rt::Task<Result<void>> remove_pod_dir(VolumeContext& context, std::string uid) {
   if (uid.empty() || uid.find('/') != std::string::npos)
     co_return Error(Reason::kInvalid, "not a pod's uid: \"" + uid + "\"");
-  const std::string dir = context.options.data_dir + "/pods/" + uid;
+  const std::string dir = context.options.data_dir + "/pods/" + path_component(uid);
   // A subPath keeps its file system mounted, so it goes before the driver releases the device.
   auto release = [sub_paths = dir + "/volume-subpaths", &mounter = context.mounter] {
     return file_exists(sub_paths) ? mounter.unmount_below(sub_paths) : ok();

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "env/environment.h"
+#include "mk/host/relative_path.h"
 #include "stats/volume_use.h"
 #include "volumes/volume.h"
 
@@ -52,8 +53,8 @@ class PodVolumes {
  private:
   rt::Task<SetUp> sync_one(Volume& volume, VolumeSource source);
   const Volume* mounted(const std::string& name) const;  // nullptr: it is not set up
-  rt::Task<Result<std::string>> bind_sub_path(std::string root, std::string sub_path, std::string target,
-                                              bool bidirectional);
+  rt::Task<Result<std::string>> bind_sub_path(std::string root, host::RelativePath sub_path,
+                                              std::string target, bool bidirectional);
   rt::Task<Result<void>> write_etc(api::Object pod, std::vector<std::string> pod_ips);
 
   PodSite site_;

@@ -15,6 +15,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/host/fs.h"
 #include "mk/host/open_below.h"
 #include "mk/host/walk_tree.h"
@@ -39,7 +40,7 @@ std::uint32_t first_project_of(const std::string& volume) {
 }
 
 bool call_quotactl(unsigned command, const std::string& device, std::uint32_t project, void* data) {
-  return ::syscall(SYS_quotactl, QCMD(command, PRJQUOTA), device.c_str(), project, data) == 0;
+  return ::syscall(SYS_quotactl, QCMD(command, PRJQUOTA), c_string(device), project, data) == 0;
 }
 
 // Returns the block device of the file's file system, if that enforces project quotas.
@@ -105,11 +106,11 @@ Result<void> write_project_below(int directory, std::uint32_t project) {
   const int code =
       walk_tree(descriptor_path(directory) + "/.", [&](int parent, const char* name, const struct stat&) {
         if (parent == AT_FDCWD || !out.ok()) return;
-        const UniqueFd entry(::openat(parent, name, O_PATH | O_NOFOLLOW | O_CLOEXEC));
+        const UniqueFd entry(sys::openat(parent, name, O_PATH | O_CLOEXEC));
         struct stat info {};
         if (!entry || ::fstat(entry.get(), &info) != 0 || !(S_ISDIR(info.st_mode) || S_ISREG(info.st_mode)))
           return;
-        const UniqueFd file(::open(descriptor_path(entry.get()).c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+        const UniqueFd file(sys::open(descriptor_path(entry.get()), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
         out = file ? write_project(file.get(), project, S_ISDIR(info.st_mode)) : sys_error("open", name);
       });
   if (code == 0) return out;

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include "mk/api/volume_matching.h"
+#include "mk/base/c_string.h"
 #include "mk/base/files.h"
 #include "mk/host/mounter.h"
 
@@ -69,18 +70,19 @@ bool has_started(const std::string& pod_root) {
 
 PodPaths::PodPaths(const KubeletOptions& options, corev1::Pod pod)
     : uid(pod.metadata().uid()),
-      root(options.data_dir + "/pods/" + uid),
+      root(options.data_dir + "/pods/" + path_component(uid)),
       etc(root + "/etc"),
-      logs(fmt::format("{}/{}_{}_{}", options.log_dir, pod.metadata().ns(), pod.metadata().name(), uid)) {}
+      logs(options.log_dir + "/" +
+           path_component(fmt::format("{}_{}_{}", pod.metadata().ns(), pod.metadata().name(), uid))) {}
 
 std::string PodPaths::volume(std::string_view plugin, std::string_view name) const {
-  return fmt::format("{}/volumes/{}/{}", root, plugin, name);
+  return fmt::format("{}/volumes/{}/{}", root, plugin, path_component(name));
 }
 std::string PodPaths::container(std::string_view name) const {
-  return fmt::format("{}/containers/{}", root, name);
+  return fmt::format("{}/containers/{}", root, path_component(name));
 }
 std::string PodPaths::log(std::string_view container, std::uint32_t attempt) const {
-  return fmt::format("{}/{}/{}.log", logs, container, attempt);
+  return fmt::format("{}/{}/{}.log", logs, path_component(container), attempt);
 }
 std::string PodPaths::termination(std::string_view name, std::uint32_t attempt) const {
   return fmt::format("{}/{}.termination", container(name), attempt);

@@ -12,6 +12,7 @@
 #include "volumes/atomic_writer.h"
 #include "volumes/empty_dir.h"
 #include "volumes/etc_files.h"
+#include "volumes/file_systems.h"
 #include "volumes/host_path.h"
 #include "volumes/nested_mounts.h"
 #include "volumes/pod_volumes.h"
@@ -102,36 +103,30 @@ TEST_CASE("a subPath never leads out of its volume") {
   REQUIRE(make_dirs(root).ok());
   REQUIRE(::symlink("/etc", (root + "/out").c_str()) == 0);
   REQUIRE(::symlink("../..", (root + "/up").c_str()) == 0);
-  CHECK(!open_sub_path(root, "out/passwd").ok());
-  CHECK(!open_sub_path(root, "up").ok());
-  const auto made = open_sub_path(root, "new/deep");
-  REQUIRE(made.ok());
-  ::close(*made);
+  CHECK(!open_sub_path(root, *parse_sub_path("out/passwd")).ok());
+  CHECK(!open_sub_path(root, *parse_sub_path("up")).ok());
+  REQUIRE(open_sub_path(root, *parse_sub_path("new/deep")).ok());
   CHECK(file_exists(root + "/new/deep"));
   REQUIRE(::chmod(root.c_str(), 02777) == 0);
-  ::close(*open_sub_path(root, "open/deep"));
+  REQUIRE(open_sub_path(root, *parse_sub_path("open/deep")).ok());
   for (const char* path : {"/open", "/open/deep"}) {
     struct stat info;
     REQUIRE(::stat((root + path).c_str(), &info) == 0);
     CHECK((info.st_mode & 07777) == 02777);  // as the volume: who writes there writes here
   }
-  CHECK(!check_sub_path("/abs").empty());
-  CHECK(!check_sub_path("a/../b").empty());
-  CHECK(!check_sub_path("`x`").empty());
-  CHECK(check_sub_path("a/b..c").empty());
+  CHECK(!parse_sub_path("/abs").ok());
+  CHECK(!parse_sub_path("a/../b").ok());
+  CHECK(!parse_sub_path("`x`").ok());
+  CHECK(parse_sub_path("a/b..c").ok());
 }
 
-TEST_CASE("the mode of a new subPath is not set through a link that replaced it") {
+TEST_CASE("an NFS server cannot become an option of mount") {
   TempDir dir;
-  const std::string outside = dir.path() + "/outside", root = dir.path() + "/volume";
-  REQUIRE(make_dirs(outside, 0700).ok());
-  REQUIRE(make_dirs(root).ok());
-  REQUIRE(::symlink(outside.c_str(), (root + "/new").c_str()) == 0);
-  const UniqueFd volume(::open(root.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
-  CHECK_FALSE(set_directory_mode(volume.get(), "new", 0777));
-  struct stat info;
-  REQUIRE(::stat(outside.c_str(), &info) == 0);
-  CHECK((info.st_mode & 0777) == 0700);
+  for (const char* server : {"--bind", "-oloop", "a,b", "/dev/x"}) {
+    const auto mounted = mount_nfs({server, "/export", false}, {}, dir.path());
+    REQUIRE_FALSE(mounted.ok());
+    CHECK(mounted.error().message() == "the NFS server must be a host name or an IP address");
+  }
 }
 
 TEST_CASE("hostPath types") {

@@ -10,6 +10,7 @@
 #include "check/kernel.h"
 #include "check/port_owner.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/firewall/iptables.h"
 #include "mk/instance/host.h"
 #include "mk/instance/own_addresses.h"
@@ -201,8 +202,8 @@ Findings check_room(const std::string& data_dir) {
                            "enough for mk and a few small pods"));
   struct statvfs disk {};
   std::string folder = data_dir;  // or what is there of it
-  while (!folder.empty() && ::statvfs(folder.c_str(), &disk) != 0) folder.resize(folder.rfind('/'));
-  if (folder.empty()) (void)::statvfs("/", &disk);
+  while (!folder.empty() && sys::statvfs(folder, &disk) != 0) folder.resize(folder.rfind('/'));
+  if (folder.empty()) (void)sys::statvfs("/", &disk);
   out.push_back(at_least("disk", std::uint64_t{disk.f_bavail} * disk.f_frsize, kDiskMin,
                          "free for " + data_dir + "; images need space, and pods are evicted below 5% free"));
   return out;

@@ -8,6 +8,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 
 namespace mk::node {
 namespace {
@@ -35,7 +36,7 @@ bool has_open(const std::string& process, const std::string& socket) {
   const std::string folder = process + "/fd";
   for (const auto& name : names_in(folder)) {
     std::array<char, 64> target{};
-    const auto size = ::readlink((folder + "/" + name).c_str(), target.data(), target.size());
+    const auto size = sys::readlink(folder + "/" + name, target.data(), target.size());
     if (size > 0 && std::string_view(target.data(), static_cast<std::size_t>(size)) == socket) return true;
   }
   return false;

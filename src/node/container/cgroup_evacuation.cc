@@ -8,6 +8,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/base/unique_fd.h"
 
 namespace mk::node {
@@ -19,7 +20,7 @@ constexpr useconds_t kEvacuationPause = 10'000;
 
 // Returns 0 or errno.
 int write_cgroup_file(const std::string& path, std::string_view text) {
-  const UniqueFd file(::open(path.c_str(), O_WRONLY | O_CLOEXEC));
+  const UniqueFd file(sys::open(path, O_WRONLY | O_CLOEXEC));
   return file && ::write(file.get(), text.data(), text.size()) >= 0 ? 0 : errno;
 }
 

@@ -9,6 +9,7 @@
 #include "container/cgroup_evacuation.h"
 #include "mk/base/files.h"
 #include "mk/base/ids.h"
+#include "mk/base/sys.h"
 #include "mk/instance/runtime_options.h"
 #include "mk/node/container.h"
 
@@ -25,14 +26,13 @@ Result<void> check_call(int result, const std::string& step) {
 // A restart of the container ends all pods as a reboot does, but it keeps the files in /run and the boot id.
 Result<void> mount_run_directory(const std::string& path) {
   MK_TRY(make_dirs(path));
-  return check_call(::mount("tmpfs", path.c_str(), "tmpfs", MS_NOSUID | MS_NODEV, "mode=755"),
-                    "mount a tmpfs");
+  return check_call(sys::mount("tmpfs", path, "tmpfs", MS_NOSUID | MS_NODEV, "mode=755"), "mount a tmpfs");
 }
 
 // The mount may be a peer of one on the host, which must stay.
 bool detach_mount(const char* path) {
-  return ::mount(nullptr, path, nullptr, MS_REC | MS_PRIVATE, nullptr) == 0 &&
-         ::umount2(path, MNT_DETACH) == 0;
+  return sys::mount(nullptr, path, nullptr, MS_REC | MS_PRIVATE, nullptr) == 0 &&
+         sys::umount2(path, MNT_DETACH) == 0;
 }
 
 // In the host's cgroup namespace the container sees the host's whole tree. Its pods would escape its limits
@@ -40,7 +40,7 @@ bool detach_mount(const char* path) {
 Result<void> enter_cgroup_namespace() {
   MK_TRY(check_call(::unshare(CLONE_NEWCGROUP), "create a cgroup namespace"));
   MK_TRY(check_call(detach_mount(kCgroupMount) ? 0 : -1, "unmount the host's cgroups"));
-  return check_call(::mount("cgroup2", kCgroupMount, "cgroup2", MS_NOSUID | MS_NODEV | MS_NOEXEC, nullptr),
+  return check_call(sys::mount("cgroup2", kCgroupMount, "cgroup2", MS_NOSUID | MS_NODEV | MS_NOEXEC, nullptr),
                     "mount cgroups");
 }
 
@@ -65,7 +65,7 @@ Result<void> prepare_container(const instance::Options& options) {
     MK_TRY(mount_run_directory(own));
   MK_TRY(prepare_cgroups());
   // Engines make all mounts private, and pods' mount propagation needs shared ones.
-  MK_TRY(check_call(::mount(nullptr, "/", nullptr, MS_REC | MS_SHARED, nullptr), "share the mounts"));
+  MK_TRY(check_call(sys::mount(nullptr, "/", nullptr, MS_REC | MS_SHARED, nullptr), "share the mounts"));
   // Log collectors mount this file. A node works without it, as it must on a read-only root.
   if (!file_exists("/etc/machine-id")) (void)write_file("/etc/machine-id", random_token(32) + "\n", 0444);
   return ok();

@@ -11,6 +11,7 @@
 #include "mk/base/advice.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/base/unique_fd.h"
 #include "mk/instance/cluster_copy.h"
 #include "mk/instance/health_notes.h"
@@ -29,7 +30,7 @@ doctor::Finding machine_finding(const char* reason, std::string what, std::strin
 
 // The errno of a synced write to a file without a name, or 0.
 int probe_write(const std::string& directory) {
-  const UniqueFd file(::open(directory.c_str(), O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600));
+  const UniqueFd file(sys::open(directory, O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600));
   return file && ::write(file.get(), "x", 1) == 1 && ::fsync(file.get()) == 0 ? 0 : errno;
 }
 
@@ -37,7 +38,7 @@ std::optional<doctor::Finding> examine_disk(const std::string& directory) {
   const std::string disk = "the disk of " + directory;
   const int error = probe_write(directory);
   struct statvfs space {};
-  const bool has_size = ::statvfs(directory.c_str(), &space) == 0 && space.f_blocks > 0;
+  const bool has_size = sys::statvfs(directory, &space) == 0 && space.f_blocks > 0;
   if (error == EROFS) return machine_finding("DiskReadOnly", disk + " is read-only", "dmesg | tail -n 50");
   if (error == EIO || error == EUCLEAN || error == EBADMSG)
     return machine_finding("DiskFailing", disk + " fails a write: " + std::strerror(error),
@@ -72,8 +73,7 @@ doctor::Finding predecessor_finding(const std::string& location) {
 std::optional<doctor::Finding> examine_snapshot_age(const instance::Options& options, std::int64_t now) {
   const auto schedule = api::CronSchedule::parse(options.snapshot_schedule_cron);
   struct stat created {};
-  if (options.disable_snapshots || !schedule.ok() ||
-      ::stat((options.paths().server_id()).c_str(), &created) != 0)
+  if (options.disable_snapshots || !schedule.ok() || sys::stat(options.paths().server_id(), &created) != 0)
     return std::nullopt;
   std::string newest;
   if (const auto all = snapshots::Places::local(options).here(); all.ok())
@@ -145,7 +145,7 @@ std::vector<doctor::Finding> examine_machine(const instance::Options& options) {
   std::set<dev_t> devices;
   for (const std::string& directory : {data, options.paths().server(), options.paths().agent()}) {
     struct stat info {};
-    if (::stat(directory.c_str(), &info) == 0 && !devices.insert(info.st_dev).second) continue;
+    if (sys::stat(directory, &info) == 0 && !devices.insert(info.st_dev).second) continue;
     if (auto found = examine_disk(directory)) out.push_back(std::move(*found));
   }
   if (const auto why = instance::read_health_note(data, instance::HealthNote::kFailure); !why.empty()) {

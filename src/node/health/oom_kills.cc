@@ -9,6 +9,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/base/unique_fd.h"
 
 namespace mk::node {
@@ -42,7 +43,7 @@ std::string own_oom_counter() {
 OomKills OomKills::read() {
   const std::string counter = own_oom_counter();
   struct stat info {};
-  const bool has_counter = ::stat(counter.c_str(), &info) == 0;
+  const bool has_counter = sys::stat(counter, &info) == 0;
   return {::getpid(), oom_kills_in("/proc/vmstat"), has_counter ? static_cast<std::int64_t>(info.st_ino) : 0,
           oom_kills_in(counter)};
 }
@@ -55,7 +56,7 @@ bool OomKills::ended(const OomKills& before, std::string_view kernel_log) const 
 }
 
 std::string read_oom_messages() {
-  const UniqueFd log(::open("/dev/kmsg", O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+  const UniqueFd log(sys::open("/dev/kmsg", O_RDONLY | O_NONBLOCK | O_CLOEXEC));
   std::string out;
   std::array<char, 8192> record{};
   while (log) {

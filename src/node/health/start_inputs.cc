@@ -7,6 +7,7 @@
 #include "mk/base/hash.h"
 #include "mk/base/real_path.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/instance/health_notes.h"
 #include "mk/node/health.h"
 
@@ -18,7 +19,7 @@ namespace {
 std::uint64_t fingerprint_of_input(const std::string& path) {
   constexpr off_t kReadMax = 1 << 20;  // the executable is larger
   struct stat file {};
-  if (::stat(path.c_str(), &file) == 0 && file.st_size > kReadMax)
+  if (sys::stat(path, &file) == 0 && file.st_size > kReadMax)
     return hash64(fmt::format("{} {}", file.st_size, file.st_mtime), 0);
   std::uint64_t out = hash64(read_file(path).value_or(""), 0);
   std::vector<std::string> names = names_in(path);

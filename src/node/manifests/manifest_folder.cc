@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <set>
 
+#include "mk/base/c_string.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
@@ -49,7 +50,7 @@ std::string key_of(const std::string& name) {
 
 Result<std::string> read_manifest_file(const std::string& path) {
   std::error_code code;
-  if (const auto size = fs::file_size(path, code); !code && size > kFileMax)
+  if (const auto size = fs::file_size(c_string(path), code); !code && size > kFileMax)
     return Error(Reason::kRequestEntityTooLarge,
                  fmt::format("{} has {} bytes; {} are the limit", path, size, kFileMax));
   return read_foreign_file(path, kFileMax);
@@ -60,11 +61,12 @@ Result<std::string> read_manifest_file(const std::string& path) {
 ManifestFolder::Marks ManifestFolder::look(const std::string& folder) {
   Marks out;
   std::error_code code;
-  for (fs::recursive_directory_iterator at(folder, fs::directory_options::follow_directory_symlink, code),
+  for (fs::recursive_directory_iterator
+           at(c_string(folder), fs::directory_options::follow_directory_symlink, code),
        end;
        !code && at != end; at.increment(code)) {
     if (!at->is_regular_file(code) || !is_manifest(at->path()) ||
-        fs::exists(at->path().string() + ".skip", code))
+        fs::exists(c_string(at->path().string() + ".skip"), code))
       continue;
     const auto written = at->last_write_time(code).time_since_epoch().count();
     out[fs::relative(at->path(), folder, code).string()] = fmt::format("{} {}", written, at->file_size(code));

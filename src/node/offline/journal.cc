@@ -11,6 +11,7 @@
 #include "mk/base/hash.h"
 #include "mk/base/ids.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/pki/seal.h"
 
 namespace mk::node::offline {
@@ -47,7 +48,7 @@ std::uint64_t number_at(int fd, std::uint64_t offset) {
 }
 
 bool sync_directory(const std::string& path) {
-  const UniqueFd dir(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  const UniqueFd dir(sys::open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   return dir && ::fsync(dir.get()) == 0;
 }
 
@@ -70,7 +71,7 @@ Result<void> Journal::load() {
 
 Result<void> Journal::read_index() {
   MK_ASSIGN(key_, read_file(key_path_));
-  file_ = UniqueFd(::open(path_.c_str(), O_RDWR | O_CLOEXEC));
+  file_ = UniqueFd(sys::open(path_, O_RDWR | O_CLOEXEC));
   if (!file_) return io_error(path_);
   const Error damaged(Reason::kInvalid, path_ + " or its key is damaged or has an unknown format");
   end_ = number_at(file_.get(), kFormat.size());
@@ -161,7 +162,7 @@ Result<void> Journal::compact(std::uint64_t& end, Changes& changes) {
   if (key_.empty()) key_ = random_bytes(pki::kSealKeySize);
   if (read_file(key_path_).value_or("") != key_) MK_TRY(write_file(key_path_, key_, 0600));
   const std::string temporary = path_ + ".new";
-  UniqueFd file(::open(temporary.c_str(), O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
+  UniqueFd file(sys::open(temporary, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
   if (!file) return io_error(temporary);
   end = kHeaderSize;
   for (const auto& [key, record] : index_) {
@@ -171,7 +172,7 @@ Result<void> Journal::compact(std::uint64_t& end, Changes& changes) {
     end += record.size;
   }
   MK_TRY(append(file.get(), end, changes));
-  if (std::rename(temporary.c_str(), path_.c_str()) != 0 || !sync_directory(dir_)) return io_error(path_);
+  if (sys::rename(temporary, path_) != 0 || !sync_directory(dir_)) return io_error(path_);
   file_ = std::move(file);
   return ok();
 }
@@ -184,8 +185,8 @@ Result<void> Journal::commit() {
   auto written = rewrite ? compact(end, changes) : append(file_.get(), end, changes);
   compact_ = !written.ok();
   if (!written.ok()) {
-    ::unlink((path_ + ".new").c_str());
-    ::unlink(path_.c_str());  // the open descriptor keeps the records readable
+    sys::unlink(path_ + ".new");
+    sys::unlink(path_);  // the open descriptor keeps the records readable
     sync_directory(dir_);
     return written;
   }

@@ -9,6 +9,8 @@
 #include <cstdio>
 #include <cstring>
 
+#include "mk/base/c_string.h"
+
 namespace mk::node {
 
 Result<pid_t> fork_dependent(int namespaces) {
@@ -27,11 +29,7 @@ Result<pid_t> fork_dependent(int namespaces) {
 }
 
 void execute(const std::string& program, std::vector<std::string> arguments) {
-  std::vector<char*> words;
-  words.reserve(arguments.size() + 1);
-  for (std::string& each : arguments) words.push_back(each.data());
-  words.push_back(nullptr);
-  ::execv(program.c_str(), words.data());
+  ::execv(c_string(program), c_strings(arguments).data());
   std::fprintf(stderr, "mk: cannot run %s: %s\n", program.c_str(), std::strerror(errno));
   ::_exit(127);
 }

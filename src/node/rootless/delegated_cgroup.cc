@@ -9,6 +9,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/rt/process.h"
 
 namespace mk::node {
@@ -32,8 +33,7 @@ Result<std::string> own_cgroup_directory() {
 }
 
 bool is_own_cgroup(const std::string& directory) {
-  return ::access(directory.c_str(), W_OK) == 0 &&
-         ::access((directory + "/cgroup.subtree_control").c_str(), W_OK) == 0 &&
+  return sys::access(directory, W_OK) == 0 && sys::access(directory + "/cgroup.subtree_control", W_OK) == 0 &&
          trim(read_file(directory + "/cgroup.procs").value_or("")) == std::to_string(::getpid());
 }
 

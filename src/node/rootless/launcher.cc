@@ -18,6 +18,7 @@
 
 #include "container/cgroup_evacuation.h"
 #include "mk/base/log.h"
+#include "mk/base/sys.h"
 #include "mk/base/unique_fd.h"
 #include "mk/base/user_namespace.h"
 #include "mk/base/wait_status.h"
@@ -49,7 +50,7 @@ constexpr int kHelperRestartMilliseconds = 1000;
     ::dup2(socket, kLauncherSocket);
     ::fcntl(kLauncherSocket, F_SETFD, 0);
   }
-  ::setenv(kRootlessVariable, "1", 1);
+  sys::setenv(kRootlessVariable, "1", 1);
   words.insert(words.begin(), isolation == Isolation::kNode ? "mk-init" : "mk");
   execute("/proc/self/exe", std::move(words));
 }

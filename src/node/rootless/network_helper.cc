@@ -15,6 +15,7 @@
 #include "mk/base/files.h"
 #include "mk/base/real_path.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/rt/process.h"
 #include "rootless/child_process.h"
 
@@ -79,7 +80,7 @@ Result<void> NetworkHelper::start() {
   if (helper_ > 0) return ok();
   ::setsid();    // Ctrl-C must not cut the network while pods terminate
   ::clearenv();  // it may hold a token
-  const UniqueFd nothing(::open("/dev/null", O_RDWR | O_CLOEXEC));
+  const UniqueFd nothing(sys::open("/dev/null", O_RDWR | O_CLOEXEC));
   ::dup2(nothing.get(), STDIN_FILENO);
   ::dup2(nothing.get(), STDOUT_FILENO);
   ::dup2(messages_.get(), STDERR_FILENO);

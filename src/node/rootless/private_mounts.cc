@@ -12,6 +12,7 @@
 #include "mk/base/log.h"
 #include "mk/base/real_path.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/base/unique_fd.h"
 #include "rootless/network_helper.h"
 
@@ -23,14 +24,14 @@ constexpr const char* kOwnBootId = "/run/mk/boot_id";
 
 Result<void> mount_at(const std::string& source, const std::string& target, const char* type,
                       unsigned long flags, const char* options = nullptr) {
-  if (::mount(source.c_str(), target.c_str(), type, flags, options) == 0) return ok();
+  if (sys::mount(source, target, type, flags, options) == 0) return ok();
   return Error(Reason::kInternalError,
                fmt::format("cannot mount {} in the user namespace: {}", target, std::strerror(errno)));
 }
 
 // The user's runtime directory and removable disks stay visible.
 Result<void> mount_private_run() {
-  const UniqueFd of_host(::open("/run", O_PATH | O_DIRECTORY | O_CLOEXEC));
+  const UniqueFd of_host(sys::open("/run", O_PATH | O_DIRECTORY | O_CLOEXEC));
   MK_TRY(mount_at("run", "/run", "tmpfs", MS_NOSUID | MS_NODEV, "mode=755"));
   for (const char* name : {"user", "media"}) {
     const std::string source = fmt::format("/proc/self/fd/{}/{}", of_host.get(), name),
@@ -46,8 +47,9 @@ Result<void> mount_private_run() {
 Result<void> cover_resolv_conf() {
   std::filesystem::path target = kResolvConf;
   std::error_code failed;
-  for (int links = 0; links < 8 && std::filesystem::is_symlink(target, failed); ++links)
-    target = real_path((target.parent_path() / std::filesystem::read_symlink(target, failed)).string());
+  for (int links = 0; links < 8 && std::filesystem::is_symlink(c_string(target), failed); ++links)
+    target =
+        real_path((target.parent_path() / std::filesystem::read_symlink(c_string(target), failed)).string());
   if (!file_exists(target.string())) {
     MK_TRY(make_dirs(target.parent_path().string()));
     MK_TRY(write_file(target.string(), ""));

@@ -11,6 +11,7 @@
 #include "mk/base/files.h"
 #include "mk/base/real_path.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/instance/runtime_options.h"
 #include "mk/netlink/sysctl.h"
 #include "mk/rt/process.h"
@@ -88,7 +89,7 @@ Findings missing_for_rootless_node(const instance::Options& options) {
   if (find_network_helper().empty())
     out.push_back(lacking("network helper", "neither slirp4netns nor pasta is installed",
                           install_command("slirp4netns")));
-  if (::access("/dev/net/tun", R_OK | W_OK) != 0)
+  if (sys::access("/dev/net/tun", R_OK | W_OK) != 0)
     out.push_back(lacking("/dev/net/tun",
                           std::string("the network helper cannot open it: ") + std::strerror(errno),
                           file_exists("/dev/net/tun") ? "chmod 666 /dev/net/tun" : "modprobe tun"));

@@ -11,6 +11,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 
 namespace mk::runtime::cdi {
 namespace {
@@ -67,7 +68,7 @@ Catalogue read_catalogue(const std::vector<std::string>& folders) {
       const std::string path = folders[i] + "/" + name;
       struct stat info {};
       if (!name.ends_with(".json") && !name.ends_with(".yaml")) continue;
-      if (::lstat(path.c_str(), &info) == 0 && !S_ISDIR(info.st_mode)) out.add(path, i);
+      if (sys::lstat(path, &info) == 0 && !S_ISDIR(info.st_mode)) out.add(path, i);
     }
   }
   for (const auto& name : out.conflicts) out.devices.erase(name);
@@ -103,7 +104,7 @@ Result<DeviceNode> complete(DeviceNode node) {
   const bool is_whole = !node.type.empty() && (node.major != 0 || node.type == "p");
   const std::string& host = host_path_of(node);
   struct stat info {};
-  if (::lstat(host.c_str(), &info) != 0) {
+  if (sys::lstat(host, &info) != 0) {
     if (is_whole) return node;
     return Error(Reason::kInvalid,
                  fmt::format("failed to stat CDI host device \"{}\": {}", host, std::strerror(errno)));

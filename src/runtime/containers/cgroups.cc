@@ -11,6 +11,7 @@
 #include "containers/device_filter.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/host/fs.h"
 #include "names/runtime.h"
 
@@ -20,7 +21,7 @@ namespace {
 constexpr int kKillRounds = 200;
 
 Result<void> set(const std::string& file, const std::string& value) {
-  const UniqueFd fd(::open(file.c_str(), O_WRONLY | O_CLOEXEC));
+  const UniqueFd fd(sys::open(file, O_WRONLY | O_CLOEXEC));
   if (!fd || ::write(fd.get(), value.data(), value.size()) < 0)
     return sys_error("write " + value + " to", file);
   return ok();
@@ -30,9 +31,9 @@ Result<void> set(const std::string& file, const std::string& value) {
 void remove_groups(const std::string& folder) {
   struct stat info;
   for (const auto& name : names_in(folder))
-    if (::lstat((folder + "/" + name).c_str(), &info) == 0 && S_ISDIR(info.st_mode))
+    if (sys::lstat(folder + "/" + name, &info) == 0 && S_ISDIR(info.st_mode))
       remove_groups(folder + "/" + name);
-  ::rmdir(folder.c_str());
+  sys::rmdir(folder);
 }
 
 std::size_t kill_below(const std::string& folder) {
@@ -43,7 +44,7 @@ std::size_t kill_below(const std::string& folder) {
         ::kill(static_cast<pid_t>(*pid), SIGKILL), ++found;
   struct stat info;
   for (const auto& name : names_in(folder))
-    if (::lstat((folder + "/" + name).c_str(), &info) == 0 && S_ISDIR(info.st_mode))
+    if (sys::lstat(folder + "/" + name, &info) == 0 && S_ISDIR(info.st_mode))
       found += kill_below(folder + "/" + name);
   return found;
 }
@@ -234,7 +235,7 @@ Result<void> Cgroups::deny_device(const std::string& group, const std::string& n
 void Cgroups::remove_node() const {
   for (const auto& tree : trees_) {
     remove_groups(tree.mount + path("kubepods"));
-    if (!root_.empty()) ::rmdir((tree.mount + root_).c_str());
+    if (!root_.empty()) sys::rmdir(tree.mount + root_);
   }
 }
 

@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "mk/base/sys.h"
 #include "mk/host/fs.h"
 
 namespace mk::runtime {
@@ -62,7 +63,7 @@ Result<void> attach_device_filter(const std::string& cgroup_folder, const std::s
   std::int32_t major_number = 0, minor_number = 0;
   if (!RE2::FullMatch(number, R"([bc] (\d+):(\d+))", &major_number, &minor_number))
     return Error(Reason::kInvalid, "\"" + number + "\" is not the number of a device");
-  const UniqueFd cgroup(::open(cgroup_folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  const UniqueFd cgroup(sys::open(cgroup_folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!cgroup) return sys_error("open", cgroup_folder);
   const UniqueFd program = load_device_filter(
       number.starts_with('c') ? BPF_DEVCG_DEV_CHAR : BPF_DEVCG_DEV_BLOCK, major_number, minor_number);

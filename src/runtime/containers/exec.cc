@@ -12,6 +12,7 @@
 #include "containers/spec.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/host/fs.h"
 
 namespace mk::runtime {
@@ -93,12 +94,12 @@ struct ConsoleSocket {
   std::string name, address;
 
   Result<void> open(const std::string& folder_path, const std::string& file) {
-    folder = UniqueFd(::open(folder_path.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+    folder = UniqueFd(sys::open(folder_path, O_PATH | O_DIRECTORY | O_CLOEXEC));
     name = folder_path + "/" + file;
     address = "/proc/" + std::to_string(::getpid()) + "/fd/" + std::to_string(folder.get()) + "/" + file;
     sockaddr_un where{};
     where.sun_family = AF_UNIX;
-    std::snprintf(where.sun_path, sizeof where.sun_path, "%s", address.c_str());
+    std::snprintf(where.sun_path, sizeof where.sun_path, "%s", c_string(address));
     socket = UniqueFd(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
     if (!folder || !socket || ::bind(socket.get(), reinterpret_cast<sockaddr*>(&where), sizeof where) != 0 ||
         ::listen(socket.get(), 1) != 0)
@@ -106,7 +107,7 @@ struct ConsoleSocket {
     return ok();
   }
   ~ConsoleSocket() {
-    if (!name.empty()) ::unlink(name.c_str());
+    if (!name.empty()) sys::unlink(name);
   }
 
   // After runc has succeeded, the terminal is there.
@@ -150,8 +151,8 @@ rt::Task<> read_both(rt::AsyncFd* out, std::shared_ptr<std::string> out_text, rt
 
 // A connected socket, made inside the namespace `path`; the thread returns to its own.
 Result<int> dial_in_namespace(const std::string& path, int port) {
-  const UniqueFd own(::open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC));
-  const UniqueFd target(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  const UniqueFd own(sys::open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC));
+  const UniqueFd target(sys::open(path, O_RDONLY | O_CLOEXEC));
   if (!own || !target || ::setns(target.get(), CLONE_NEWNET) != 0) return sys_error("enter", path);
   sockaddr_in v4{};
   v4.sin_family = AF_INET;
@@ -189,14 +190,16 @@ rt::Task<Result<std::unique_ptr<ExecSession>>> RuncRuntime::exec(std::string id,
   MK_CO_ASSIGN(const std::string config_text, read_file(container_folder(*sandbox, id) + "/config.json"));
   MK_CO_ASSIGN(const api::Json config, api::parse_json(config_text));
   const std::string process = container_folder(*sandbox, id) + "/" + name + ".json";
-  MK_CO_TRY(replace_file(process, api::to_json(build_exec_process(config, options.argv, options.tty))));
+  MK_CO_ASSIGN(const std::string text,
+               runtime_file_text(build_exec_process(config, options.argv, options.tty)));
+  MK_CO_TRY(replace_file(process, text));
   ConsoleSocket console;
   if (options.tty) MK_CO_TRY(console.open(folder, name + ".tty"));
   MK_CO_ASSIGN(auto link, PodLink::connect(loop_.executor(), folder));
   auto session = std::make_unique<StreamSession>(std::move(link));
   session->listen(group_);
   Pipe in, out, err;
-  UniqueFd null(::open("/dev/null", O_RDWR | O_CLOEXEC));
+  UniqueFd null(sys::open("/dev/null", O_RDWR | O_CLOEXEC));
   if (!in.open() || !out.open() || !err.open() || !null) co_return sys_error("make pipes for", id);
   const bool streams = !options.tty;
   std::vector<int> fds = {streams && options.stdin ? in.read_end.get() : null.get(),
@@ -204,14 +207,14 @@ rt::Task<Result<std::unique_ptr<ExecSession>>> RuncRuntime::exec(std::string id,
                           streams && options.stderr ? err.write_end.get() : null.get()};
   std::vector<std::string> request = {"exec", id, name, process, console.address};
   auto answer = co_await session->link().request(std::move(request), std::move(fds));
-  ::unlink(process.c_str());
+  sys::unlink(process);
   const std::string log_file = folder + "/" + name + ".log";
   if (!answer.ok()) {
     Error error = runc_error(answer.error(), log_file);
-    ::unlink(log_file.c_str());
+    sys::unlink(log_file);
     co_return error;
   }
-  ::unlink(log_file.c_str());
+  sys::unlink(log_file);
   if (options.tty) {
     UniqueFd terminal = console.take();
     if (!terminal) co_return Error(Reason::kInternalError, "runc gave no terminal");

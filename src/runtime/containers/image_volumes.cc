@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "mk/base/files.h"
+#include "mk/base/sys.h"
 #include "mk/host/copy_tree.h"
 #include "mk/host/fs.h"
 #include "mk/host/open_below.h"
@@ -23,14 +24,13 @@ std::string clean(std::string path) {
 Result<void> fill(const std::string& root, const std::string& path, const std::string& target,
                   std::int64_t first_user) {
   MK_TRY(make_dirs(target));
-  const UniqueFd folder(::open(root.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+  const UniqueFd folder(sys::open(root, O_PATH | O_DIRECTORY | O_CLOEXEC));
   const UniqueFd source = open_below(folder.get(), path, O_PATH | O_DIRECTORY, WayOut::kTurnsBack);
   struct stat info {};
   info.st_mode = 0755;
   info.st_uid = info.st_gid = static_cast<uid_t>(first_user);
   if (source && ::fstat(source.get(), &info) != 0) return sys_error("look at", path);
-  if (::chown(target.c_str(), info.st_uid, info.st_gid) != 0 ||
-      ::chmod(target.c_str(), info.st_mode & 07777) != 0)
+  if (sys::chown(target, info.st_uid, info.st_gid) != 0 || sys::chmod(target, info.st_mode & 07777) != 0)
     return sys_error("prepare", target);
   if (!source) return ok();
   auto copied = copy_tree(descriptor_path(source.get()), target);

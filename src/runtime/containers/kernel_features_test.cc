@@ -44,3 +44,10 @@ TEST_CASE("a kernel without POSIX message queues gives containers no /dev/mqueue
   const bool is_mounted = api::to_json(*build_spec(inputs)).find("/dev/mqueue") != std::string::npos;
   CHECK(is_mounted == inputs.host.has_message_queues);
 }
+
+TEST_CASE("the OCI runtime gets no string with a NUL byte") {
+  const auto refused = runtime_file_text(*api::parse_json(R"({"process":{"args":["sh","a\u0000b"]}})"));
+  REQUIRE_FALSE(refused.ok());
+  CHECK(refused.error().message() == ".process.args[1] of the container's configuration contains a NUL byte");
+  CHECK(runtime_file_text(*api::parse_json(R"({"args":["a\\u0000b"]})")).ok());
+}

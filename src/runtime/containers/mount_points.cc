@@ -7,8 +7,8 @@
 #include <climits>
 #include <filesystem>
 
-#include "mk/base/c_string.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/host/fs.h"
 #include "mk/host/open_below.h"
 #include "mk/host/propagation.h"
@@ -28,7 +28,7 @@ constexpr std::string_view kReplaceableInProc[] = {
 std::string link_in_rootfs(int rootfs, const std::string& directory, const std::string& name) {
   const UniqueFd parent = open_below(rootfs, directory + "/.", O_PATH | O_DIRECTORY, WayOut::kTurnsBack);
   std::string target(PATH_MAX, '\0');
-  const ssize_t size = parent ? ::readlinkat(parent.get(), name.c_str(), target.data(), target.size()) : -1;
+  const ssize_t size = parent ? sys::readlinkat(parent.get(), name, target.data(), target.size()) : -1;
   target.resize(size < 0 ? 0 : static_cast<std::size_t>(size));
   return target;
 }
@@ -75,7 +75,7 @@ Result<void> check_mount_point(std::string_view mount_path, std::string_view sou
 }
 
 Result<void> check_mount_points(const std::string& rootfs, const std::vector<Mount>& mounts) {
-  const UniqueFd root(::open(rootfs.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+  const UniqueFd root(sys::open(rootfs, O_PATH | O_DIRECTORY | O_CLOEXEC));
   if (!root) return sys_error("open", rootfs);
   // crun before 1.28 follows a link at /dev, and creates device nodes outside the container (CVE-2026-47766).
   for (const char* name : {"dev", "proc", "sys"})

@@ -8,6 +8,7 @@
 #include "images/store.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
+#include "mk/base/sys.h"
 #include "mk/podnetwork/pod_network.h"
 #include "mk/runtime/runtime_handlers.h"
 
@@ -24,7 +25,7 @@ Result<void> check_node(const NodeRuntimeOptions& options) {
     if (folder.find_first_of(":, ") != std::string::npos)
       return Error(Reason::kInvalid, "the folder \"" + folder + "\" must not contain ':', ',' or blanks");
     MK_TRY(make_dirs(folder));
-    if (::access(folder.c_str(), W_OK) != 0) return Error(Reason::kInvalid, folder + " is not writable");
+    if (sys::access(folder, W_OK) != 0) return Error(Reason::kInvalid, folder + " is not writable");
   }
   return ok();
 }

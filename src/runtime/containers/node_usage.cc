@@ -8,6 +8,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/host/block_device.h"
 #include "mk/host/meminfo.h"
 #include "names/runtime.h"
@@ -138,7 +139,7 @@ NodeUsage read_node_usage(const std::string& data_dir) {
   std::erase_if(out.interfaces, [](const InterfaceUsage& each) { return each.name.starts_with("veth"); });
   out.threads = read_thread_count();
   struct statvfs files;
-  if (::statvfs(data_dir.c_str(), &files) == 0) {
+  if (sys::statvfs(data_dir, &files) == 0) {
     const auto block = static_cast<std::int64_t>(files.f_frsize);
     out.files = {static_cast<std::int64_t>(files.f_blocks) * block,
                  static_cast<std::int64_t>(files.f_bavail) * block, static_cast<std::int64_t>(files.f_files),

@@ -5,6 +5,7 @@
 
 #include "containers/runtime.h"
 #include "mk/base/log.h"
+#include "mk/base/sys.h"
 #include "mk/rt/process.h"
 #include "mk/runtime/runtime_handlers.h"
 #include "supervisor/protocol.h"
@@ -16,7 +17,7 @@ namespace {
 
 bool is_program(const std::string& path) {
   struct stat info {};
-  return ::stat(path.c_str(), &info) == 0 && S_ISREG(info.st_mode) && (info.st_mode & S_IXUSR) != 0;
+  return sys::stat(path, &info) == 0 && S_ISREG(info.st_mode) && (info.st_mode & S_IXUSR) != 0;
 }
 
 }  // namespace

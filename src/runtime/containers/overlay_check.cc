@@ -8,6 +8,7 @@
 
 #include "images/rootfs.h"
 #include "mk/base/files.h"
+#include "mk/base/sys.h"
 #include "mk/host/fs.h"
 
 namespace mk::runtime {
@@ -15,7 +16,7 @@ namespace {
 
 Error explain(int code, const std::string& folder) {
   struct statfs info;
-  const bool known = ::statfs(folder.c_str(), &info) == 0;
+  const bool known = ::statfs(c_string(folder), &info) == 0;
   if (code == ENODEV)
     return Error(
         Reason::kNotFound,
@@ -39,7 +40,7 @@ Result<void> check_overlay(const std::string& folder) {
   for (const char* name : {"lower", "upper", "work", "rootfs"}) MK_TRY(make_dirs(probe + "/" + name));
   const std::string options =
       "lowerdir=" + probe + "/lower,upperdir=" + probe + "/upper,workdir=" + probe + "/work";
-  const int code = ::mount("overlay", target.c_str(), "overlay", 0, options.c_str()) == 0 ? 0 : errno;
+  const int code = sys::mount("overlay", target, "overlay", 0, options) == 0 ? 0 : errno;
   unmount(target);
   MK_TRY(remove_tree(probe));
   if (code == 0) return ok();

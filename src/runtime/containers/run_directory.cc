@@ -6,6 +6,7 @@
 #include <cstdio>
 
 #include "mk/base/files.h"
+#include "mk/base/sys.h"
 #include "mk/host/copy_tree.h"
 #include "mk/host/fs.h"
 #include "mk/host/mounter.h"
@@ -15,7 +16,7 @@ namespace mk::runtime {
 
 bool RunDirectory::is_on_disk(const std::string& path) const {
   struct stat info {};
-  return !memory_dir_.empty() && ::lstat((run_dir_ + path).c_str(), &info) == 0 && S_ISDIR(info.st_mode);
+  return !memory_dir_.empty() && sys::lstat(run_dir_ + path, &info) == 0 && S_ISDIR(info.st_mode);
 }
 
 // After a crash at any step, the next call completes the work.
@@ -27,12 +28,12 @@ Result<void> RunDirectory::place(const std::string& path) const {
     MK_TRY(make_dirs(target, 0700));
     MK_TRY(copy_tree(link, target));
     MK_TRY(remove_tree(copied));
-    if (::rename(link.c_str(), copied.c_str()) != 0) return sys_error("rename", link);
+    if (sys::rename(link, copied) != 0) return sys_error("rename", link);
   }
   if (!file_exists(link)) {
     MK_TRY(make_dirs(target, 0700));
-    ::unlink(link.c_str());  // it may be a link whose target is gone
-    if (::symlink(target.c_str(), link.c_str()) != 0) return sys_error("link", link);
+    sys::unlink(link);  // it may be a link whose target is gone
+    if (sys::symlink(target, link) != 0) return sys_error("link", link);
   }
   return remove_tree(copied);
 }

@@ -89,7 +89,8 @@ struct BundleWork {
     MK_ASSIGN(inputs.user, resolve_user(seen.security, passwd, group));
     MK_ASSIGN(api::Json spec, build_spec(inputs));
     MK_TRY(cdi::edit_oci_spec(edits, pod, spec));
-    MK_TRY(replace_file(bundle + "/config.json", api::to_json(spec)));
+    MK_ASSIGN(const std::string text, runtime_file_text(spec));
+    MK_TRY(replace_file(bundle + "/config.json", text));
     return inputs.user;
   }
 };

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 
+#include "mk/base/sys.h"
 #include "mk/rt/process.h"
 
 namespace mk::runtime {
@@ -27,7 +28,7 @@ constexpr auto kWasmShims =
 // The path must be absolute, because runc changes its working directory and a supervisor outlives mk's PATH.
 Result<std::string> find_oci_program(const std::string& name) {
   if (name.find('/') != std::string::npos) {
-    if (name.starts_with('/') && ::access(name.c_str(), X_OK) == 0) return name;
+    if (name.starts_with('/') && sys::access(name, X_OK) == 0) return name;
     return Error(Reason::kNotFound, "cannot run " + name + ": give an absolute path of an executable");
   }
   if (auto found = rt::find_program(name); !found.empty()) return found;

@@ -13,6 +13,7 @@
 #include "mk/base/files.h"
 #include "mk/base/real_path.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/host/digest.h"
 #include "mk/host/fs.h"
 #include "mk/host/open_below.h"
@@ -76,14 +77,14 @@ Result<void> check_options(const SeLinuxOptions& options) {
 // Follows no link in the last component. "": the file has no label, or one of unusual length.
 std::string read_label(const std::string& path) {
   std::array<char, 256> label{};
-  (void)::lgetxattr(path.c_str(), kLabelAttribute, label.data(), label.size() - 1);
+  (void)sys::lgetxattr(path, kLabelAttribute, label.data(), label.size() - 1);
   return label.data();
 }
 
 // Follows no link in the last component. Returns 0 or errno. A file that has the label is not written to.
 int write_label(const std::string& path, const std::string& label) {
   if (read_label(path) == label) return 0;
-  return ::lsetxattr(path.c_str(), kLabelAttribute, label.data(), label.size(), 0) == 0 ? 0 : errno;
+  return sys::lsetxattr(path, kLabelAttribute, label.data(), label.size(), 0) == 0 ? 0 : errno;
 }
 
 Error label_error(int code, const std::string& path, const std::string& label) {
@@ -116,7 +117,7 @@ Result<ContainerPolicy> ContainerPolicy::detect(const std::string& root) {
 
 Result<void> ContainerPolicy::check_context(const std::string& context) const {
   const std::string path = file_system_ + "/context";
-  const UniqueFd query(::open(path.c_str(), O_WRONLY | O_CLOEXEC));
+  const UniqueFd query(sys::open(path, O_WRONLY | O_CLOEXEC));
   if (!query) return sys_error("open", path);
   if (::write(query.get(), context.data(), context.size()) >= 0) return ok();
   if (errno != EINVAL) return sys_error("check the SELinux context", context);

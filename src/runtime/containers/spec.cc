@@ -11,6 +11,7 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "supervisor/protocol.h"
 
 namespace mk::runtime {
@@ -74,7 +75,7 @@ bool must_be_bound(const SpecInputs& in, const Device& device) {
 // In a user namespace a bind mount cannot be without what restricts its source.
 void add_kept_options(const std::string& source, std::vector<std::string>& options) {
   struct statvfs files;
-  if (::statvfs(source.c_str(), &files) != 0) return;
+  if (sys::statvfs(source, &files) != 0) return;
   if ((files.f_flag & ST_NOSUID) != 0) options.emplace_back("nosuid");
   if ((files.f_flag & ST_NODEV) != 0) options.emplace_back("nodev");
   if ((files.f_flag & ST_NOEXEC) != 0) options.emplace_back("noexec");
@@ -153,7 +154,7 @@ struct DeviceLists {
     const std::string& path = device.container_path;
     struct stat info;
     if (path == "/dev/pts" || path == "/dev/shm" || path == "/dev/mqueue" || path == "/dev/console" ||
-        ::stat(device.host_path.c_str(), &info) != 0)
+        sys::stat(device.host_path, &info) != 0)
       return;
     if (S_ISDIR(info.st_mode))
       for (const auto& name : names_in(device.host_path))
@@ -178,7 +179,7 @@ struct DeviceLists {
  private:
   static bool is_link(const std::string& path) {
     struct stat info;
-    return ::lstat(path.c_str(), &info) == 0 && S_ISLNK(info.st_mode);
+    return sys::lstat(path, &info) == 0 && S_ISLNK(info.st_mode);
   }
 };
 
@@ -286,6 +287,9 @@ Result<JsonObject> process_part(const SpecInputs& in) {
   if (container.argv.empty())
     return Error(Reason::kInvalid, "container \"" + container.name +
                                        "\" has no command: neither its image nor the pod gives one");
+  if (const auto variable = std::ranges::find_if(container.env, has_nul); variable != container.env.end())
+    return Error(Reason::kInvalid, fmt::format("the environment variable \"{}\" contains a NUL byte",
+                                               variable->substr(0, variable->find('='))));
   for (const auto& name : unknown_capabilities(container.security))
     Log("kubelet").warn("ignoring an unknown capability; check its spelling", "pod",
                         in.pod.pod_ns + "/" + in.pod.pod_name, "container", container.name, "capability",
@@ -316,7 +320,28 @@ Result<JsonObject> process_part(const SpecInputs& in) {
   return out;
 }
 
+// Returns the place of the first string with a NUL byte, such as ".process.env[2]".
+std::optional<std::string> place_of_nul(const Json& value) {
+  if (const auto* text = value.if_string(); text != nullptr && has_nul(*text)) return "";
+  if (const auto* list = value.if_array())
+    for (std::size_t i = 0; i < list->size(); ++i)
+      if (const auto place = place_of_nul((*list)[i])) return fmt::format("[{}]{}", i, *place);
+  if (const auto* members = value.if_object())
+    for (const auto& member : *members) {
+      const std::string_view key = member.key();
+      if (has_nul(key)) return "";
+      if (const auto place = place_of_nul(member.value())) return fmt::format(".{}{}", key, *place);
+    }
+  return std::nullopt;
+}
+
 }  // namespace
+
+Result<std::string> runtime_file_text(const Json& content) {
+  if (const auto place = place_of_nul(content))
+    return Error(Reason::kInvalid, *place + " of the container's configuration contains a NUL byte");
+  return api::to_json(content);
+}
 
 api::Json resources_json(const LinuxResources& resources, bool cgroup_v2) {
   JsonObject cpu, memory, out;

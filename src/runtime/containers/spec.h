@@ -33,6 +33,10 @@ struct SpecInputs {
 // The OCI runtime spec (config.json). kInvalid for what cannot be done, before anything is made.
 Result<api::Json> build_spec(const SpecInputs& inputs);
 
+// The text of a file for the OCI runtime. It refuses NUL, at which crun would cut a string that mk has
+// checked.
+Result<std::string> runtime_file_text(const api::Json& content);
+
 // process.json of a program to run in a container whose spec is `config`.
 api::Json build_exec_process(const api::Json& config, const std::vector<std::string>& argv, bool tty);
 

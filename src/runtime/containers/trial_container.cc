@@ -6,6 +6,7 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/base/user_namespace.h"
 #include "mk/podnetwork/netlink.h"
 #include "supervisor/image.h"
@@ -69,7 +70,7 @@ rt::Task<Result<std::vector<std::string>>> TrialContainer::LooseCable::attach(st
                                                                               AttachedPod) {
   auto work = [pid]() -> Result<std::vector<std::string>> {
     const std::string path = "/proc/" + std::to_string(pid) + "/ns/net";
-    const UniqueFd target(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+    const UniqueFd target(sys::open(path, O_RDONLY | O_CLOEXEC));
     if (!target) return sys_error("open", path);
     MK_ASSIGN(Netlink host, Netlink::open());
     MK_TRY(host.delete_link(kCable));

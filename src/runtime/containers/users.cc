@@ -7,6 +7,7 @@
 #include <limits>
 
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/host/fs.h"
 #include "mk/host/open_below.h"
 #include "names/runtime.h"
@@ -93,7 +94,7 @@ Result<ContainerUser> resolve_user(const SecurityContext& security, std::string_
 }
 
 Result<std::string> read_in_root(const std::string& root, const std::string& path) {
-  const UniqueFd folder(::open(root.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+  const UniqueFd folder(sys::open(root, O_PATH | O_DIRECTORY | O_CLOEXEC));
   if (!folder) return sys_error("open", root);
   const UniqueFd fd = open_regular_below(folder.get(), path, WayOut::kTurnsBack);
   if (!fd && errno == ENODEV) return Error(Reason::kInvalid, path + " is not a regular file");

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "mk/base/files.h"
+#include "mk/base/sys.h"
 #include "names/runtime.h"
 
 namespace mk::runtime {
@@ -19,7 +20,7 @@ BlobWriter::BlobWriter(std::string partial_path, std::string final_path, std::st
     : partial_(std::move(partial_path)), final_(std::move(final_path)), digest_(std::move(digest)) {}
 
 Result<void> BlobWriter::open() {
-  fd_ = UniqueFd(::open(partial_.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0644));
+  fd_ = UniqueFd(sys::open(partial_, O_RDWR | O_CREAT | O_CLOEXEC, 0644));
   if (!fd_) return sys_error("create", partial_);
   std::string buffer(kReadSize, '\0');
   for (;;) {
@@ -55,13 +56,13 @@ Result<void> BlobWriter::commit() {
   }
   if (::fdatasync(fd_.get()) != 0) return sys_error("sync", partial_);
   fd_.reset();
-  if (::rename(partial_.c_str(), final_.c_str()) != 0) return sys_error("rename to", final_);
+  if (sys::rename(partial_, final_) != 0) return sys_error("rename to", final_);
   return ok();
 }
 
 void BlobWriter::discard() {
   fd_.reset();
-  ::unlink(partial_.c_str());
+  sys::unlink(partial_);
 }
 
 Result<void> BlobStore::prepare() {
@@ -95,18 +96,18 @@ Result<std::string> BlobStore::read(std::string_view digest) const {
 }
 
 void BlobStore::remove(std::string_view digest) const {
-  ::unlink(path(digest).c_str());
+  sys::unlink(path(digest));
 }
 
 void BlobStore::sweep(const std::set<std::string>& keep, UnfinishedPulls discard) const {
   for (const auto& name : names_in(dir_ + "/blobs/sha256"))
-    if (!keep.contains("sha256:" + name)) ::unlink((dir_ + "/blobs/sha256/" + name).c_str());
+    if (!keep.contains("sha256:" + name)) sys::unlink(dir_ + "/blobs/sha256/" + name);
   for (const auto& name : names_in(dir_ + "/partial")) {
     const std::string path = dir_ + "/partial/" + name;
     struct stat info;
-    if (keep.contains("sha256:" + name) || ::stat(path.c_str(), &info) != 0) continue;
+    if (keep.contains("sha256:" + name) || sys::stat(path, &info) != 0) continue;
     if (discard == UnfinishedPulls::kAll || ::time(nullptr) - info.st_mtime > kPartialAgeMax)
-      ::unlink(path.c_str());
+      sys::unlink(path);
   }
 }
 

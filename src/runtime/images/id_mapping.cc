@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 
 #include "mk/base/files.h"
+#include "mk/base/sys.h"
 #include "mk/host/fs.h"
 #include "mk/runtime/runtime.h"
 #include "names/runtime.h"
@@ -36,10 +37,10 @@ Result<UniqueFd> open_user_namespace(std::int64_t first_user) {
   const std::string map = "0 " + std::to_string(first_user) + " " + std::to_string(kPodUsers);
   Result<void> mapped = ok();
   for (const char* file : {"/uid_map", "/gid_map"}) {
-    const UniqueFd fd(::open((process + file).c_str(), O_WRONLY | O_CLOEXEC));
+    const UniqueFd fd(sys::open(process + file, O_WRONLY | O_CLOEXEC));
     if (mapped.ok() && (!fd || !write_fully(fd.get(), map))) mapped = sys_error("write", process + file);
   }
-  UniqueFd out(::open((process + "/ns/user").c_str(), O_RDONLY | O_CLOEXEC));
+  UniqueFd out(sys::open(process + "/ns/user", O_RDONLY | O_CLOEXEC));
   if (mapped.ok() && !out) mapped = sys_error("open", process + "/ns/user");
   ::kill(child, SIGKILL);
   ::waitpid(child, nullptr, 0);
@@ -52,7 +53,7 @@ Result<void> make_target(int source, const std::string& target) {
   if (::fstat(source, &info) != 0) return sys_error("stat the source of", target);
   if (S_ISDIR(info.st_mode)) return make_dirs(target);
   MK_TRY(make_dirs(target.substr(0, target.rfind('/'))));
-  const UniqueFd file(::open(target.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0644));
+  const UniqueFd file(sys::open(target, O_WRONLY | O_CREAT | O_CLOEXEC, 0644));
   return file ? ok() : Result<void>(sys_error("create", target));
 }
 
@@ -60,7 +61,7 @@ Result<void> make_target(int source, const std::string& target) {
 
 Result<void> bind_mapped(const std::string& source, const std::string& target, std::int64_t first_user) {
   const UniqueFd tree(
-      ::open_tree(AT_FDCWD, source.c_str(), OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_RECURSIVE));
+      ::open_tree(AT_FDCWD, c_string(source), OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_RECURSIVE));
   if (!tree) return sys_error("open", source);
   MK_ASSIGN(const UniqueFd users, open_user_namespace(first_user));
   mount_attr attributes{};
@@ -72,7 +73,7 @@ Result<void> bind_mapped(const std::string& source, const std::string& target, s
                                              ", which pods with hostUsers: false need")
                : sys_error("map the users of", source);
   MK_TRY(make_target(tree.get(), target));
-  if (::move_mount(tree.get(), "", AT_FDCWD, target.c_str(), MOVE_MOUNT_F_EMPTY_PATH) != 0)
+  if (::move_mount(tree.get(), "", AT_FDCWD, c_string(target), MOVE_MOUNT_F_EMPTY_PATH) != 0)
     return sys_error("mount on", target);
   return ok();
 }

@@ -11,6 +11,7 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "names/runtime.h"
 
 namespace mk::runtime {
@@ -28,7 +29,7 @@ class Archive {
 
   Result<void> read(const std::string& tarball, PullCounter& counter) {
     struct stat info {};
-    if (::stat(tarball.c_str(), &info) == 0 && S_ISDIR(info.st_mode)) {
+    if (sys::stat(tarball, &info) == 0 && S_ISDIR(info.st_mode)) {
       for (const char* folder : {"", "blobs/sha256/"})
         for (const auto& name : names_in(tarball + "/" + folder))
           files_[folder + name] = tarball + "/" + folder + name;
@@ -52,7 +53,7 @@ class Archive {
                               entry->symlink.value_or(""));
       } else if (entry->type == S_IFREG) {
         const std::string path = folder_ + "/" + std::to_string(count);
-        const UniqueFd fd(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+        const UniqueFd fd(sys::open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
         if (!fd) return sys_error("create", path);
         MK_TRY(reserve.admit(fd.get(), 0));
         MK_TRY(tar.copy_to(fd.get(), reserve));
@@ -65,7 +66,7 @@ class Archive {
     std::int64_t out = 0;
     struct stat info {};
     for (const auto& [name, path] : files_)
-      if (::stat(path.c_str(), &info) == 0) out += info.st_size;
+      if (sys::stat(path, &info) == 0) out += info.st_size;
     return out;
   }
 

@@ -9,6 +9,7 @@
 #include "mk/api/json.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
+#include "mk/base/sys.h"
 #include "mk/host/digest.h"
 #include "mk/host/fs.h"
 #include "names/runtime.h"
@@ -125,7 +126,7 @@ Result<void> ImageIndex::load() {
 
 std::int64_t ImageIndex::folder_changed() const {
   struct stat info {};
-  if (::stat(dir_.c_str(), &info) != 0) return 0;
+  if (sys::stat(dir_, &info) != 0) return 0;
   return info.st_mtim.tv_sec * 1'000'000'000 + info.st_mtim.tv_nsec;
 }
 
@@ -183,8 +184,8 @@ Result<void> ImageIndex::add(StoredImage image) {
 
 Result<void> ImageIndex::remove(const std::string& id) {
   if (images_.count(id) == 0) return ok();
-  if (::unlink(path(id).c_str()) != 0 && errno != ENOENT) return sys_error("delete", path(id));
-  ::unlink((path(id) + kCopySuffix).c_str());
+  if (sys::unlink(path(id)) != 0 && errno != ENOENT) return sys_error("delete", path(id));
+  sys::unlink(path(id) + kCopySuffix);
   images_.erase(id);
   return ok();
 }

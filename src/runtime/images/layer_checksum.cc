@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "mk/base/hash.h"
+#include "mk/base/sys.h"
 #include "mk/base/unique_fd.h"
 
 namespace mk::runtime {
@@ -25,7 +26,7 @@ Error unreadable_layer(const std::string& path, int code) {
 
 Result<std::uint64_t> hash_content(const std::string& path, std::uint64_t hash, std::string& block,
                                    const std::atomic<bool>* stop) {
-  const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NOATIME));
+  const UniqueFd file(sys::open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NOATIME));
   if (!file) return unreadable_layer(path, errno);
   while (stop == nullptr || !*stop) {
     const ssize_t got = ::read(file.get(), block.data(), block.size());
@@ -43,18 +44,19 @@ Result<std::string> layer_checksum(const std::string& dir, LayerCheck depth, con
   std::uint64_t sum = 0;  // independent of the order of entries
   std::string block(kChecksumBlock, '\0');
   std::error_code failed;
-  for (std::filesystem::recursive_directory_iterator at(dir, failed), end; !failed && at != end;
+  for (std::filesystem::recursive_directory_iterator at(c_string(dir), failed), end; !failed && at != end;
        at.increment(failed)) {
     const std::string& path = at->path().native();
     if (stop != nullptr && *stop) return unreadable_layer(path, ECANCELED);
     struct stat info {};
-    if (::lstat(path.c_str(), &info) != 0) return unreadable_layer(path, errno);
+    if (sys::lstat(path, &info) != 0) return unreadable_layer(path, errno);
     std::uint64_t hash = hash64(std::string_view(path).substr(dir.size()), info.st_mode & S_IFMT);
     if (S_ISREG(info.st_mode)) hash = hash64(std::to_string(info.st_size), hash);
     if (S_ISREG(info.st_mode) && depth == LayerCheck::kContent) {
       MK_ASSIGN(hash, hash_content(path, hash, block, stop));
     }
-    if (S_ISLNK(info.st_mode)) hash = hash64(std::filesystem::read_symlink(path, failed).native(), hash);
+    if (S_ISLNK(info.st_mode))
+      hash = hash64(std::filesystem::read_symlink(c_string(path), failed).native(), hash);
     if (failed) break;
     sum += hash;
   }

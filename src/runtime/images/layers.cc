@@ -9,6 +9,7 @@
 #include "mk/base/ids.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/host/digest.h"
 #include "mk/host/fs.h"
 #include "names/runtime.h"
@@ -56,7 +57,7 @@ void LayerStore::verify(const std::string& chain_id, LayerCheck depth, const std
 // Running containers keep the damaged tree, so it stays until the layer is deleted.
 Result<void> LayerStore::replace(const std::string& layer, const std::string& temporary) const {
   const std::string diff = layer + "/diff", old = layer + "/replaced-" + random_token(8);
-  if (::rename(diff.c_str(), old.c_str()) != 0 && errno != ENOENT) return sys_error("rename", diff);
+  if (sys::rename(diff, old) != 0 && errno != ENOENT) return sys_error("rename", diff);
   for (const char* name :
        {"/size", checksum_file(LayerCheck::kListing), checksum_file(LayerCheck::kContent), "/diff"})
     if (file_exists(temporary + name)) MK_TRY(publish(temporary + name, layer + name));
@@ -73,7 +74,7 @@ Result<void> LayerStore::unpack_into(const std::string& temporary, const std::ve
                                      const std::string& diff_id, const std::string& tar,
                                      std::atomic<std::int64_t>* bytes_read) {
   MK_TRY(make_dirs(temporary + "/diff"));
-  if (::chmod((temporary + "/diff").c_str(), 0755) != 0) return sys_error("chmod", temporary);
+  if (sys::chmod(temporary + "/diff", 0755) != 0) return sys_error("chmod", temporary);
   std::vector<std::string> parents;
   for (auto id = chain.rbegin() + 1; id != chain.rend(); ++id) parents.push_back(folder(*id) + "/diff");
   MK_ASSIGN(const UnpackedLayer layer, unpack_layer(tar, temporary + "/diff", parents, bytes_read));
@@ -117,7 +118,7 @@ std::vector<std::string> LayerStore::retire(const std::set<std::string>& keep,
     std::string path = dir_ + "/" + name;
     if (!name.starts_with(kTemporary)) {
       const std::string doomed = dir_ + "/" + std::string(kTemporary) + random_token(8);
-      if (::rename(path.c_str(), doomed.c_str()) != 0) continue;
+      if (sys::rename(path, doomed) != 0) continue;
       path = doomed;
     }
     out.push_back(std::move(path));

@@ -10,6 +10,7 @@
 #include "mk/base/files.h"
 #include "mk/base/ids.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/host/digest.h"
 #include "mk/host/fs.h"
 #include "names/runtime.h"
@@ -22,7 +23,7 @@ constexpr time_t kLeaseSeconds = time_t{24} * 3600;  // after the last attempt b
 constexpr std::string_view kFinishedLine = "finished\n";
 
 Result<UniqueFd> open_locked(const std::string& path, int mode) {
-  UniqueFd file(::open(path.c_str(), O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
+  UniqueFd file(sys::open(path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
   if (!file) return sys_error("open", path);
   while (::flock(file.get(), mode) != 0)
     if (errno != EINTR) return sys_error("lock", path);
@@ -36,7 +37,7 @@ std::string scratch_prefix(const std::string& lease) {
 }  // namespace
 
 Result<std::vector<std::string>> list_store_directory(const std::string& path) {
-  DIR* const directory = ::opendir(path.c_str());
+  DIR* const directory = sys::opendir(path);
   if (directory == nullptr) return sys_error("list", path);
   std::vector<std::string> out;
   for (;;) {
@@ -96,7 +97,7 @@ Result<LeasedContent> read_leases(const std::string& images_dir, UnfinishedPulls
   if (!names.ok()) return names.error();
   for (const std::string& name : *names) {
     const std::string path = images_dir + "/leases/" + name;
-    const UniqueFd file(::open(path.c_str(), O_RDWR | O_CLOEXEC));
+    const UniqueFd file(sys::open(path, O_RDWR | O_CLOEXEC));
     struct stat info {};
     if (!file || ::fstat(file.get(), &info) != 0) return sys_error("open", path);
     const bool is_held = ::flock(file.get(), LOCK_EX | LOCK_NB) != 0;
@@ -105,7 +106,7 @@ Result<LeasedContent> read_leases(const std::string& images_dir, UnfinishedPulls
       out.scratch_prefixes.push_back(scratch_prefix(name));
     } else if (discard == UnfinishedPulls::kAll || text.empty() || text.ends_with(kFinishedLine) ||
                ::time(nullptr) - info.st_mtime > kLeaseSeconds) {
-      ::unlink(path.c_str());
+      sys::unlink(path);
       continue;
     }
     for (const auto line : split(text, '\n'))

@@ -6,6 +6,7 @@
 
 #include "images/manifest.h"
 #include "mk/api/json.h"
+#include "mk/base/sys.h"
 #include "mk/host/digest.h"
 #include "mk/host/fs.h"
 #include "names/runtime.h"
@@ -21,7 +22,7 @@ constexpr const char* kManifestType = "application/vnd.oci.image.manifest.v1+jso
 constexpr const char* kIndexType = "application/vnd.oci.image.index.v1+json";
 
 Result<std::string> digest_of_file(const std::string& path) {
-  const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  const UniqueFd file(sys::open(path, O_RDONLY | O_CLOEXEC));
   if (!file) return sys_error("open", path);
   pki::Sha256 hash;
   std::string piece(256 << 10, '\0');
@@ -74,8 +75,8 @@ Result<void> keep_packed(const BlobStore& blobs, const ArchivedImage& image) {
   for (const auto& [layer, digest] : image.layers) {
     if (blobs.has(digest)) continue;
     std::error_code failed;  // the archive is unpacked on the same disk, so that this is a second name mostly
-    std::filesystem::create_hard_link(layer, blobs.path(digest), failed);
-    if (failed) std::filesystem::copy_file(layer, blobs.path(digest), failed);
+    std::filesystem::create_hard_link(c_string(layer), c_string(blobs.path(digest)), failed);
+    if (failed) std::filesystem::copy_file(c_string(layer), c_string(blobs.path(digest)), failed);
     if (failed) return Error(Reason::kInternalError, "cannot keep a layer: " + failed.message());
   }
   return ok();
@@ -86,7 +87,7 @@ std::string make_manifest(const std::string& config, const std::vector<ArchivedL
   for (const auto& [layer, digest] : layers) {
     std::error_code failed;
     listed.push_back(descriptor("application/vnd.oci.image.layer.v1.tar", digest,
-                                std::filesystem::file_size(layer, failed)));
+                                std::filesystem::file_size(c_string(layer), failed)));
   }
   return api::to_json(JsonObject{{"schemaVersion", 2},
                                  {"mediaType", kManifestType},

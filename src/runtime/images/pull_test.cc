@@ -37,6 +37,19 @@ const std::string kPodHeader = "Basic " + base64_encode("me:secret");
 
 }  // namespace
 
+TEST_CASE("a line break or NUL in a header or a URL is not sent") {
+  const auto image = small_image();
+  TestRegistry registry(serve(image, [](const TestRequest&, TestReply&) {}));
+  net::CurlRequest request;
+  request.url = "http://" + registry.host() + "/v2/";
+  REQUIRE(net::Curl().perform(request).ok());
+  request.headers = {"Authorization: Bearer a\r\nX-Other: b"};
+  CHECK_FALSE(net::Curl().perform(request).ok());
+  request.headers.clear();
+  request.url += '\0';
+  CHECK_FALSE(net::Curl().perform(request).ok());
+}
+
 TEST_CASE("finished layers survive a failed pull until they expire or are discarded", "[root]") {
   if (skip_without_root()) return;
   const auto image = small_image();

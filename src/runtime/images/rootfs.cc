@@ -13,6 +13,7 @@
 #include "images/lease.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/base/user_namespace.h"
 #include "mk/host/fs.h"
 #include "mk/host/mounter.h"
@@ -43,8 +44,8 @@ std::string mount_options(const std::string& label) {
 int mount_short(const std::string& layers_dir, const std::string& target, const std::string& options) {
   int code = 0;
   std::thread worker([&] {
-    if (::unshare(CLONE_FS) != 0 || ::chdir(layers_dir.c_str()) != 0 ||
-        ::mount("overlay", target.c_str(), "overlay", 0, options.c_str()) != 0)
+    if (::unshare(CLONE_FS) != 0 || sys::chdir(layers_dir) != 0 ||
+        sys::mount("overlay", target, "overlay", 0, options) != 0)
       code = errno;
   });
   worker.join();
@@ -58,7 +59,7 @@ int mount_long(const std::string& layers_dir, const std::string& target, const s
   const UniqueFd fs(::fsopen("overlay", FSOPEN_CLOEXEC));
   if (!fs) return errno;
   const auto put = [&](const char* key, const std::string& value) {
-    return ::fsconfig(fs.get(), FSCONFIG_SET_STRING, key, value.c_str(), 0) == 0;
+    return ::fsconfig(fs.get(), FSCONFIG_SET_STRING, key, c_string(value), 0) == 0;
   };
   for (const auto& layer : layers)
     if (!put("lowerdir+", layers_dir + "/" + layer)) return errno;
@@ -69,7 +70,7 @@ int mount_long(const std::string& layers_dir, const std::string& target, const s
     return errno;
   if (::fsconfig(fs.get(), FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) != 0) return errno;
   const UniqueFd mount(::fsmount(fs.get(), FSMOUNT_CLOEXEC, 0));
-  if (!mount || ::move_mount(mount.get(), "", AT_FDCWD, target.c_str(), MOVE_MOUNT_F_EMPTY_PATH) != 0)
+  if (!mount || ::move_mount(mount.get(), "", AT_FDCWD, c_string(target), MOVE_MOUNT_F_EMPTY_PATH) != 0)
     return errno;
   return 0;
 }
@@ -84,10 +85,9 @@ int mount_many(const std::string& layers_dir, const std::string& target, const s
                     links = target + ".links";
   if (options.size() >= kOptionsMax) return mount_long(layers_dir, target, folder, layers, label);
   (void)remove_tree(links);  // left by a crash
-  int code = ::mkdir(links.c_str(), 0700) == 0 ? 0 : errno;
+  int code = sys::mkdir(links, 0700) == 0 ? 0 : errno;
   for (std::size_t i = 0; code == 0 && i < layers.size(); ++i)
-    if (::symlink((layers_dir + "/" + layers[i]).c_str(), (links + "/" + names[i]).c_str()) != 0)
-      code = errno;
+    if (sys::symlink(layers_dir + "/" + layers[i], links + "/" + names[i]) != 0) code = errno;
   if (code == 0) code = mount_short(links, target, options);
   (void)remove_tree(links);
   return code;
@@ -99,7 +99,7 @@ class LayersFor {
  public:
   LayersFor(std::string layers_dir, const std::string& target)
       : dir_(std::move(layers_dir)), mapped_(target + ".layers") {}
-  ~LayersFor() { unmount(mapped_), ::rmdir(mapped_.c_str()); }
+  ~LayersFor() { unmount(mapped_), sys::rmdir(mapped_); }
   LayersFor(const LayersFor&) = delete;
   Result<std::string> open(std::int64_t first_user) const {
     if (first_user == 0) return dir_;
@@ -119,7 +119,7 @@ Result<void> mount_rootfs(const std::string& folder, const std::string& layers_d
   for (const char* name : {"upper", "work", "rootfs"}) MK_TRY(make_dirs(folder + "/" + name));
   const std::string upper = folder + "/upper", target = folder + "/rootfs";
   const auto owner = static_cast<uid_t>(first_user);  // of the container's "/", and of what it writes there
-  if (::chmod(upper.c_str(), 0755) != 0 || ::chown(upper.c_str(), owner, owner) != 0)
+  if (sys::chmod(upper, 0755) != 0 || sys::chown(upper, owner, owner) != 0)
     return sys_error("prepare", upper);
   if (layers.empty()) return Error(Reason::kInvalid, "the image has no layers");
   const LayersFor seen(layers_dir, target);
@@ -144,8 +144,7 @@ Result<void> mount_layers(const std::string& target, const std::string& layers_d
                           const std::string& label) {
   if (layers.empty()) return Error(Reason::kInvalid, "the image has no layers");
   struct stat here, above;
-  if (::stat(target.c_str(), &here) == 0 && ::stat((target + "/..").c_str(), &above) == 0 &&
-      here.st_dev != above.st_dev)
+  if (sys::stat(target, &here) == 0 && sys::stat(target + "/..", &above) == 0 && here.st_dev != above.st_dev)
     return ok();
   const LayersFor seen(layers_dir, target);
   MK_ASSIGN(const std::string dir, seen.open(first_user));
@@ -176,7 +175,7 @@ Result<bool> is_layer_mounted(const std::string& layer) {
 }
 
 void unmount(const std::string& folder) {
-  while (::umount2(folder.c_str(), MNT_DETACH | UMOUNT_NOFOLLOW) == 0) {
+  while (sys::umount2(folder, MNT_DETACH | UMOUNT_NOFOLLOW) == 0) {
   }
 }
 
@@ -196,10 +195,10 @@ Result<std::string> open_rootfs(const std::string& folder, std::int64_t first_us
   const auto owner = static_cast<uid_t>(first_user);
   do {  // another container's end may take the folder of all of them away again
     MK_TRY(make_dirs(kEntries, 0711));
-  } while (::mkdir(entry.c_str(), 0700) != 0 && errno == ENOENT);
+  } while (sys::mkdir(entry, 0700) != 0 && errno == ENOENT);
   MK_TRY(make_dirs(target, 0700));
-  if (::chown(entry.c_str(), owner, owner) != 0) return sys_error("chown", entry);
-  if (::mount((folder + "/rootfs").c_str(), target.c_str(), nullptr, MS_BIND, nullptr) != 0)
+  if (sys::chown(entry, owner, owner) != 0) return sys_error("chown", entry);
+  if (sys::mount(folder + "/rootfs", target, nullptr, MS_BIND, nullptr) != 0)
     return sys_error("bind mount on", target);
   return target;
 }
@@ -216,16 +215,16 @@ Result<void> remove_rootfs(const std::string& folder) {
   unmount(folder + "/rootfs.layers");
   unmount(folder + "/rootfs");
   release_mounts(folder);
-  ::rmdir((entry_of(folder) + "/rootfs").c_str());
-  ::rmdir(entry_of(folder).c_str());
-  ::rmdir(kEntries);  // unless others are in it
+  sys::rmdir(entry_of(folder) + "/rootfs");
+  sys::rmdir(entry_of(folder));
+  sys::rmdir(kEntries);  // unless others are in it
   return remove_tree(folder);
 }
 
 Result<void> mount_shm(const std::string& folder, std::int64_t owner) {
   MK_TRY(make_dirs(folder));
   const std::string id = std::to_string(owner), options = "mode=1777,size=64m,uid=" + id + ",gid=" + id;
-  if (::mount("shm", folder.c_str(), "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, options.c_str()) != 0)
+  if (sys::mount("shm", folder, "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, options) != 0)
     return sys_error("mount tmpfs on", folder);
   return ok();
 }

@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "mk/base/sys.h"
 #include "mk/host/fs.h"
 #include "names/runtime.h"
 
@@ -26,8 +27,8 @@ Result<void> TarReader::open(const std::string& path, std::atomic<std::int64_t>*
   path_ = path;
   bytes_read_ = bytes_read;
   // Standard input may be a socket, which cannot be opened by its path.
-  file_ = UniqueFd(path == "/dev/stdin" ? ::fcntl(0, F_DUPFD_CLOEXEC, 0)
-                                        : ::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  file_ =
+      UniqueFd(path == "/dev/stdin" ? ::fcntl(0, F_DUPFD_CLOEXEC, 0) : sys::open(path, O_RDONLY | O_CLOEXEC));
   if (!file_) return Error(Reason::kInvalid, sys_error("open", path).message());
   scratch_.resize(2 * kTarPieceMax);
   MK_ASSIGN(decompressor_.process, rt::SandboxedProcess::start(decompressor_.program, {file_.get()}));

@@ -16,9 +16,11 @@
 #include "images/tar_reader.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/base/user_namespace.h"
 #include "mk/host/fs.h"
 #include "mk/host/open_below.h"
+#include "mk/host/relative_path.h"
 #include "names/runtime.h"
 
 namespace mk::runtime {
@@ -74,22 +76,6 @@ class Unpacker {
   std::map<std::string, std::array<timespec, 2>> folder_times_;  // by path
 };
 
-// "./a//b/" as {"a", "b"}; nothing may climb.
-Result<std::vector<std::string>> parts_of(std::string_view path) {
-  std::vector<std::string> out;
-  if (path.find('\0') != std::string_view::npos)
-    return Error(Reason::kInvalid, "NUL in a layer entry's name");
-  for (const auto part : split(path, '/')) {
-    if (part == ".." && out.empty())
-      return Error(Reason::kInvalid, "layer entry \"" + std::string(path) + "\" escapes the root with ..");
-    if (part == "..")
-      out.pop_back();
-    else if (!part.empty() && part != ".")
-      out.emplace_back(part);
-  }
-  return out;
-}
-
 // A symlink met on the way is followed only within the layer, with the layer's root as "/".
 Result<UniqueFd> Unpacker::open_folder(const std::string& path) {
   UniqueFd fd =
@@ -102,17 +88,16 @@ Result<UniqueFd> Unpacker::open_folder(const std::string& path) {
 // Mode and owner as the nearest layer below has them.
 Result<void> Unpacker::make_implied(int at, const std::string& name, const std::string& path) {
   MK_TRY(reserve_.admit(at, 0));
-  if (::mkdirat(at, name.c_str(), 0755) != 0 && errno != EEXIST) return sys_error("create in layer", path);
+  if (sys::mkdirat(at, name, 0755) != 0 && errno != EEXIST) return sys_error("create in layer", path);
   const std::string above = "./" + path.substr(0, path.size() - name.size());
   for (const auto& parent : parents_) {
     // A link in a layer below must not lead to the host's directories.
-    const UniqueFd layer(::open(parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    const UniqueFd layer(sys::open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
     const UniqueFd folder = open_below(layer.get(), above, O_RDONLY | O_DIRECTORY, WayOut::kTurnsBack);
     struct stat info;
-    if (!folder || ::fstatat(folder.get(), name.c_str(), &info, AT_SYMLINK_NOFOLLOW) != 0) continue;
-    if (S_ISDIR(info.st_mode) &&
-        (::fchownat(at, name.c_str(), info.st_uid, info.st_gid, AT_SYMLINK_NOFOLLOW) != 0 ||
-         ::fchmodat(at, name.c_str(), info.st_mode & 07777, 0) != 0))
+    if (!folder || sys::fstatat(folder.get(), name, &info) != 0) continue;
+    if (S_ISDIR(info.st_mode) && (sys::fchownat(at, name, info.st_uid, info.st_gid) != 0 ||
+                                  sys::fchmodat(at, name, info.st_mode & 07777) != 0))
       return sys_error("change", path);
     break;
   }
@@ -120,15 +105,12 @@ Result<void> Unpacker::make_implied(int at, const std::string& name, const std::
 }
 
 Result<Unpacker::Place> Unpacker::locate(std::string_view path) {
-  MK_ASSIGN(auto parts, parts_of(path));
-  Place place;
-  place.path = join(parts, "/");
-  if (!parts.empty()) {
-    place.name = std::move(parts.back());
-    parts.pop_back();
-  }
-  auto folder = open_folder(join(parts, "/"));
-  if (!folder.ok() && folder.error().is(Reason::kNotFound)) folder = make_folders(std::move(parts), path);
+  const auto parsed = RelativePath::parse_member(path);
+  if (!parsed.ok()) return invalid(path, parsed.error().message());
+  Place place{{}, parsed->name(), parsed->text()};
+  const RelativePath parent = parsed->parent();
+  auto folder = open_folder(parent.text());
+  if (!folder.ok() && folder.error().is(Reason::kNotFound)) folder = make_folders(parent.components(), path);
   MK_ASSIGN(place.folder, std::move(folder));
   return place;
 }
@@ -146,7 +128,7 @@ Result<UniqueFd> Unpacker::make_folders(std::vector<std::string> parts, std::str
     if (part.empty() || part == "." || part == "..") continue;
     MK_ASSIGN(const UniqueFd at, open_folder(join(resolved, "/")));
     std::string target(PATH_MAX, '\0');
-    const ssize_t size = ::readlinkat(at.get(), part.c_str(), target.data(), target.size());
+    const ssize_t size = sys::readlinkat(at.get(), part, target.data(), target.size());
     if (size < 0) {
       const bool is_missing = errno == ENOENT;
       resolved.push_back(part);
@@ -168,39 +150,36 @@ Result<void> Unpacker::make_whiteout(const Place& place, const std::string& hidd
     return ok();
   }
   if (hidden.starts_with(kWhiteout)) return ok();  // aufs' own bookkeeping
-  if (hidden.empty() || hidden == "." || hidden == "..")
-    return invalid(place.path, "is not a valid whiteout");
-  if (::mknodat(place.folder.get(), hidden.c_str(), S_IFCHR | 0600, makedev(0, 0)) == 0) return ok();
+  if (!is_file_name(hidden)) return invalid(place.path, "is not a valid whiteout");
+  if (sys::mknodat(place.folder.get(), hidden, S_IFCHR | 0600, makedev(0, 0)) == 0) return ok();
   if (errno != EEXIST) return sys_error("make whiteout", place.path);
   // The layer also brings its own: a folder hides what is below it by being opaque, all else does so by
   // itself.
-  const UniqueFd own(
-      ::openat(place.folder.get(), hidden.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+  const UniqueFd own(sys::openat(place.folder.get(), hidden, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (own && !mark_opaque(own.get())) return sys_error("mark opaque", place.path);
   return ok();
 }
 
 Result<void> Unpacker::make_folder(const Place& place) {
-  if (place.name.empty()) return ok();  // the root itself
-  if (::mkdirat(place.folder.get(), place.name.c_str(), 0755) == 0) return ok();
+  if (place.name == ".") return ok();  // the root itself
+  if (sys::mkdirat(place.folder.get(), place.name, 0755) == 0) return ok();
   if (errno != EEXIST) return sys_error("create in layer", place.path);
   struct stat info;
-  if (::fstatat(place.folder.get(), place.name.c_str(), &info, AT_SYMLINK_NOFOLLOW) != 0)
-    return sys_error("stat in layer", place.path);
+  if (sys::fstatat(place.folder.get(), place.name, &info) != 0) return sys_error("stat in layer", place.path);
   if (S_ISDIR(info.st_mode)) return ok();
   const bool was_whiteout = S_ISCHR(info.st_mode) && info.st_rdev == makedev(0, 0);
-  if (::unlinkat(place.folder.get(), place.name.c_str(), 0) != 0 ||
-      ::mkdirat(place.folder.get(), place.name.c_str(), 0755) != 0)
+  if (sys::unlinkat(place.folder.get(), place.name, 0) != 0 ||
+      sys::mkdirat(place.folder.get(), place.name, 0755) != 0)
     return sys_error("create in layer", place.path);
   if (!was_whiteout) return ok();
-  const UniqueFd own(::openat(place.folder.get(), place.name.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  const UniqueFd own(sys::openat(place.folder.get(), place.name, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!own || !mark_opaque(own.get())) return sys_error("mark opaque", place.path);
   return ok();
 }
 
 Result<void> Unpacker::make_file(const Place& place, std::int64_t size) {
-  const UniqueFd fd(::openat(place.folder.get(), place.name.c_str(),
-                             O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600));
+  const UniqueFd fd(
+      sys::openat(place.folder.get(), place.name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
   if (!fd) return sys_error("create in layer", place.path);
   MK_TRY(tar_.copy_to(fd.get(), reserve_));
   size_ += std::min(size, std::numeric_limits<std::int64_t>::max() - size_);  // sparse files can add up
@@ -209,7 +188,7 @@ Result<void> Unpacker::make_file(const Place& place, std::int64_t size) {
 
 Result<void> Unpacker::make_link(const Place& place, const std::string& source) {
   MK_ASSIGN(const auto from, locate(source));
-  if (::linkat(from.folder.get(), from.name.c_str(), place.folder.get(), place.name.c_str(), 0) != 0) {
+  if (sys::linkat(from.folder.get(), from.name, place.folder.get(), place.name) != 0) {
     if (errno == ENOENT)
       return invalid(place.path, "is a hard link to \"" + from.path + "\", which the layer lacks");
     return sys_error("link in layer", place.path);
@@ -220,23 +199,22 @@ Result<void> Unpacker::make_link(const Place& place, const std::string& source) 
 Result<void> Unpacker::make_special(const Place& place, const TarHeader& entry) {
   const mode_t mode = entry.type | 0600;
   const dev_t device = S_ISFIFO(mode) ? 0 : entry.device;
-  if (::mknodat(place.folder.get(), place.name.c_str(), mode, device) != 0)
-    return sys_error("mknod", place.path);
+  if (sys::mknodat(place.folder.get(), place.name, mode, device) != 0) return sys_error("mknod", place.path);
   return ok();
 }
 
 // Owner before mode (a change of owner clears setuid) and before capabilities, times last.
 Result<void> Unpacker::set_attributes(const Place& place, const TarHeader& entry) {
-  const std::string name = place.name.empty() ? "." : place.name;
+  const std::string& name = place.name;
   const int at = place.folder.get();
   const bool link = entry.type == S_IFLNK;
-  if (::fchownat(at, name.c_str(), entry.uid, entry.gid, AT_SYMLINK_NOFOLLOW) != 0)
+  if (sys::fchownat(at, name, entry.uid, entry.gid) != 0)
     return errno == EINVAL
                ? invalid(place.path,
                          fmt::format("belongs to {}:{}, which this node's user namespace does not map",
                                      entry.uid, entry.gid))
                : sys_error("chown", place.path);
-  if (!link && ::fchmodat(at, name.c_str(), entry.permissions, 0) != 0) return sys_error("chmod", place.path);
+  if (!link && sys::fchmodat(at, name, entry.permissions) != 0) return sys_error("chmod", place.path);
   const std::string through = "/proc/self/fd/" + std::to_string(at) + "/" + name;
   for (const auto& [key, value] : entry.xattrs) {
     // Never trusted.overlay.*, with which a layer could redirect reads to other folders.
@@ -244,7 +222,7 @@ Result<void> Unpacker::set_attributes(const Place& place, const TarHeader& entry
       continue;
     if (key.starts_with(kUserOverlayPrefix) && in_user_namespace()) continue;
     MK_TRY(reserve_.admit(at, value.size()));
-    if (::lsetxattr(through.c_str(), key.c_str(), value.data(), value.size(), 0) != 0 && errno != ENOTSUP &&
+    if (sys::lsetxattr(through, key, value.data(), value.size(), 0) != 0 && errno != ENOTSUP &&
         errno != EPERM)
       return sys_error("set extended attribute of", place.path);
   }
@@ -254,7 +232,7 @@ Result<void> Unpacker::set_attributes(const Place& place, const TarHeader& entry
   times[1].tv_nsec = static_cast<long>(entry.mtime_nanoseconds);
   if (entry.type == S_IFDIR)
     folder_times_[place.path] = times;
-  else if (::utimensat(at, name.c_str(), times.data(), AT_SYMLINK_NOFOLLOW) != 0)
+  else if (sys::utimensat(at, name, times.data()) != 0)
     return sys_error("set times of", place.path);
   return ok();
 }
@@ -265,11 +243,11 @@ Result<void> Unpacker::add(const TarHeader& entry) {
   MK_ASSIGN(const Place place, locate(path));
   if (place.name.starts_with(kWhiteout)) return make_whiteout(place, place.name.substr(kWhiteout.size()));
   const auto type = entry.type;
-  if (place.name.empty() && type != S_IFDIR) return invalid(path, "names the root but is not a directory");
+  if (place.name == "." && type != S_IFDIR) return invalid(path, "names the root but is not a directory");
   if (type != S_IFDIR || entry.hard_link) {
     // The last entry of a name wins, and is never written through an earlier one.
-    if (::unlinkat(place.folder.get(), place.name.c_str(), 0) != 0 && errno == EISDIR)
-      MK_TRY(remove_tree("/proc/self/fd/" + std::to_string(place.folder.get()) + "/" + place.name));
+    if (sys::unlinkat(place.folder.get(), place.name, 0) != 0 && errno == EISDIR)
+      MK_TRY(sys::remove_tree_at(place.folder.get(), place.name));
   }
   if (entry.hard_link) return make_link(place, *entry.hard_link);
   switch (type) {
@@ -281,7 +259,7 @@ Result<void> Unpacker::add(const TarHeader& entry) {
       break;
     case S_IFLNK:
       if (!entry.symlink) return invalid(path, "is a symbolic link to nothing readable");
-      if (::symlinkat(entry.symlink->c_str(), place.folder.get(), place.name.c_str()) != 0)
+      if (sys::symlinkat(*entry.symlink, place.folder.get(), place.name) != 0)
         return sys_error("symlink", place.path);
       break;
     case S_IFCHR:
@@ -305,7 +283,7 @@ void Unpacker::set_folder_times() {
 }
 
 Result<UnpackedLayer> Unpacker::run(const std::string& tar_path, std::atomic<std::int64_t>* bytes_read) {
-  root_ = UniqueFd(::open(target_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  root_ = UniqueFd(sys::open(target_, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!root_) return sys_error("open", target_);
   MK_TRY(tar_.open(tar_path, bytes_read));
   for (;;) {

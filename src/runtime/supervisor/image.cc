@@ -2,6 +2,7 @@
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/base/unpack.h"
 #include "mk/host/digest.h"
 #include "mk/host/fs.h"
@@ -35,7 +36,7 @@ Result<std::string> place_supervisor(const std::vector<std::string>& folders) {
     }
     for (const auto& other : names_in(folder))
       if (other != name) MK_TRY(remove_tree(folder + "/" + other));
-    if (::access(path.c_str(), X_OK) == 0) return path;
+    if (sys::access(path, X_OK) == 0) return path;
   }
   return Error(Reason::kInvalid, "no pod can run: " + join(folders, " and ") +
                                      " are mounted noexec; mount one of them with exec");

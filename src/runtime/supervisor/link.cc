@@ -6,6 +6,7 @@
 
 #include <optional>
 
+#include "mk/base/sys.h"
 #include "supervisor/protocol.h"
 
 namespace mk::runtime {
@@ -96,7 +97,7 @@ void PodLink::State::dispatch(std::vector<std::string> fields, UniqueFd fd) {
 
 Result<std::unique_ptr<PodLink>> PodLink::connect(rt::Executor executor, const std::string& pod_folder) {
   // Through the folder's descriptor: its path may be longer than a socket's address.
-  const UniqueFd folder(::open(pod_folder.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+  const UniqueFd folder(sys::open(pod_folder, O_PATH | O_DIRECTORY | O_CLOEXEC));
   if (!folder) return sys_error("open", pod_folder);
   UniqueFd socket(::socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0));
   sockaddr_un address{};

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include "mk/api/json.h"
+#include "mk/base/c_string.h"
 #include "mk/base/files.h"
 #include "mk/client/attachment.h"
 #include "mk/pki/certificate.h"
@@ -26,12 +27,13 @@ std::string CsiNote::volume() const {
 }
 
 std::string publish_folder(const std::string& data_dir, std::string_view pod_uid, std::string_view volume) {
-  return fmt::format("{}/pods/{}/volumes/kubernetes.io~csi/{}", data_dir, pod_uid, volume);
+  return fmt::format("{}/pods/{}/volumes/kubernetes.io~csi/{}", data_dir, path_component(pod_uid),
+                     volume.empty() ? "" : path_component(volume));
 }
 
 std::string staging_folder(const std::string& data_dir, const std::string& driver,
                            const std::string& handle) {
-  return data_dir + kStagingRoot + driver + "/" + pki::sha256_hex(handle);
+  return data_dir + kStagingRoot + path_component(driver) + "/" + pki::sha256_hex(handle);
 }
 
 Result<void> write_note(const std::string& folder, const CsiNote& note) {
