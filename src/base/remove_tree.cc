@@ -61,7 +61,7 @@ class TreeRemover {
     struct stat info {};
     if (::fstatat(here(), name, &info, AT_SYMLINK_NOFOLLOW) != 0) {
       fail(name, errno);
-    } else if (info.st_dev != device_) {
+    } else if (S_ISDIR(info.st_mode) && info.st_dev != device_) {  // an overlay's files have other devices
       fail(name, EBUSY);
     } else if (::unlinkat(here(), name, S_ISDIR(info.st_mode) ? AT_REMOVEDIR : 0) != 0) {
       // A bind mount may have the device of its parent. The kernel says EBUSY for it before it says
