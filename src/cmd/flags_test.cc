@@ -120,7 +120,9 @@ TEST_CASE("mistakes in a config file are reported with their lines") {
 
 TEST_CASE("a token may come from a file") {
   TempDir dir;
-  REQUIRE(write_file(dir.path() + "/token", "secret\n").ok());
+  const auto text = GENERATE(as<std::string>(), "secret\n", "\xEF\xBB\xBFsecret\r\n",
+                             std::string("\xFF\xFEs\0e\0c\0r\0e\0t\0\r\0\n\0", 18));
+  REQUIRE(write_file(dir.path() + "/token", text).ok());
   cmd::NodeFlags flags;
   REQUIRE(flags
               .read({"--config", dir.path() + "/none.yaml", "--token-file", dir.path() + "/token", "--server",

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "mk/api/encoding.h"
 #include "mk/api/list_limits.h"
 #include "mk/api/quantity.h"
 #include "mk/base/files.h"
@@ -57,7 +58,7 @@ template <std::string Options::*kFile, std::string Options::*kToken>
 Result<void> read_token_file(Options& options) {
   if (!(options.*kToken).empty() || (options.*kFile).empty()) return ok();
   MK_ASSIGN(const std::string text, read_file(options.*kFile));
-  options.*kToken = trim(text);
+  options.*kToken = trim(api::file_to_utf8(text).value_or(text));
   return ok();
 }
 
