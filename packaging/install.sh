@@ -671,7 +671,7 @@ start_service() {
     rc-update add mk default > /dev/null
     if [ -z "$changed" ] && rc-service -q mk status; then say "nothing has changed; mk keeps running"; return; fi
   else
-    say "no supported service manager found; start mk with: $BIN $(cat "$WORDS")"
+    say "no supported service manager found; start mk with: ($READ_VARIABLES; exec $BIN $(cat "$WORDS"))"
     return
   fi
   restart_service
