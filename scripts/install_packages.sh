@@ -3,7 +3,7 @@
 # later. A machine that has them all is left alone: no apt-get, no network.
 # On any other distribution the script prints what to install, and changes nothing.
 #
-#   scripts/install_packages.sh build|unit|run|release|test|sanitizers|guestbook|format|lint|machines ...
+#   scripts/install_packages.sh build|unit|run|rootless|release|test|sanitizers|guestbook|format|lint|machines ...
 set -euo pipefail
 
 # unless_present PROGRAM PACKAGE...: a program from another source stays. Debian's runc conflicts with Docker's, for example.
@@ -24,6 +24,7 @@ packages_of() {
     unit) [[ $release == bookworm || $release == noble ]] && echo catch2 nftables e2fsprogs xz-utils ||
             echo libcatch2-dev nftables e2fsprogs xz-utils ;;
     run) echo "$(unless_present runc runc)" iptables iproute2 conntrack ca-certificates ;;
+    rootless) echo uidmap "$(unless_present pasta slirp4netns)" ;;
     release) echo make dpkg-dev rpm python3 openssl binutils llvm-19 ;;
     guestbook) echo python3 busybox-static redis-server docker-registry curl ;;
     test) echo python3 python3-cbor2 python3-grpcio python3-kubernetes python3-websocket prometheus ansible chromium util-linux iproute2 \
@@ -119,6 +120,10 @@ install_missing() {
   done
   [ "${#missing[@]}" -gt 0 ] || return 0
   if [ "$(id -u)" -ne 0 ]; then
+    if command -v sudo > /dev/null; then
+      echo "==> running sudo, only to install these Debian packages: ${missing[*]}"
+      sudo bash "${BASH_SOURCE[0]}" "$@" && return
+    fi
     echo "Debian packages are missing; as root: apt-get install ${missing[*]}" >&2
     return 1
   fi
@@ -132,6 +137,6 @@ install_missing() {
 }
 
 if [ "${BASH_SOURCE[0]}" = "$0" ]; then
-  [ $# -gt 0 ] || { echo "usage: $0 build|unit|run|release|test|sanitizers|guestbook|format|lint|machines ..." >&2; exit 2; }
+  [ $# -gt 0 ] || { echo "usage: $0 build|unit|run|rootless|release|test|sanitizers|guestbook|format|lint|machines ..." >&2; exit 2; }
   install_missing "$@"
 fi

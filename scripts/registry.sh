@@ -5,11 +5,26 @@
 #   start_registry FOLDER PORT     returns when it answers; a running one is left alone
 #   stop_registry FOLDER
 
-# Whether the process in pid file $1 runs the program $2.
+# What tells a process from a later one with the same ID: the boot and its start time. It is empty once the process has ended.
+identity_of() {
+  sed 's/.*) //' "/proc/$1/stat" 2> /dev/null | awk -v boot="$(cat /proc/sys/kernel/random/boot_id)" '$1 != "Z" {print boot, $20}' || true
+}
+
+# record_process PID_FILE PID
+record_process() {
+  echo "$2" > "$1"
+  identity_of "$2" > "$1.identity"
+}
+
+# Whether the process in pid file $1 still runs. Earlier versions of the script recorded no identity; then it must run the program $2.
 is_running() {
   local pid
   pid=$(cat "$1" 2>/dev/null) || return 1
-  [ -n "$pid" ] && [ "$(readlink "/proc/$pid/exe" 2>/dev/null | sed 's/ (deleted)$//')" = "$(readlink -f "$2")" ]
+  if [ -s "$1.identity" ]; then
+    [ "$(identity_of "$pid")" = "$(cat "$1.identity")" ]
+  else
+    [ -x "$2" ] && [ "$(readlink "/proc/$pid/exe" 2>/dev/null | sed 's/ (deleted)$//')" = "$(readlink -f "$2")" ]
+  fi
 }
 
 # TERM, then KILL after 25 s.
@@ -22,7 +37,7 @@ stop_process() {
     sleep 0.1
     waited=$((waited + 1))
   done
-  rm -f "$1"
+  rm -f "$1" "$1.identity"
 }
 
 start_registry() {
@@ -36,12 +51,8 @@ log: {level: warn, accesslog: {disabled: true}}
 storage: {filesystem: {rootdirectory: $folder/storage}, delete: {enabled: true}}
 http: {addr: "127.0.0.1:$port"}
 END
-  if curl -s -o /dev/null "http://127.0.0.1:$port/"; then
-    echo "port $port of 127.0.0.1 is taken by another program; set REGISTRY_PORT to a free one" >&2
-    return 1
-  fi
   setsid "$program" serve "$folder/registry.yml" > "$folder/registry.log" 2>&1 < /dev/null &
-  echo $! > "$folder/registry.pid"
+  record_process "$folder/registry.pid" $!
   until curl -sf -o /dev/null "http://127.0.0.1:$port/v2/"; do
     if [ "$waited" -ge 100 ] || ! is_running "$folder/registry.pid" "$program"; then
       echo "docker-registry does not start; see $folder/registry.log" >&2

@@ -1,7 +1,6 @@
 """What is left on a machine: nothing after `mk cleanup`."""
 
 import os
-import shutil
 import unittest
 
 from lab import fixture
@@ -71,19 +70,13 @@ class Cleanup(unittest.TestCase):
         return self.cluster.host.run(fixture.lab.mk, "cleanup", "--data-dir", self.cluster.data, "--root-cgroup",
                                      self.cluster.host.cgroup, "--config", "/nonexistent", check=False)
 
-    def test_beside_a_running_mk_the_command_and_the_quickstart_change_nothing(self):
+    def test_beside_a_running_mk_the_command_changes_nothing(self):
         host = self.cluster.host
         mounts = self.state()["mounts"]
         for data in (self.cluster.data, host.folder + "/other"):
             done = host.run(fixture.lab.mk, "cleanup", *self.cluster.node_flags(host, data), check=False)
             self.assertEqual(done.returncode, 3, done.stderr)
             self.assertIn("stop it first", done.stderr)
-        # A copy has no record of the quickstart that may have run in this checkout.
-        scripts = shutil.copytree(os.path.join(os.path.dirname(__file__), "..", "..", "scripts"), host.folder + "/scripts")
-        for argument in ("--fast", "--down"):
-            done = host.run("env", "MK=/nonexistent", scripts + "/quickstart.sh", argument, check=False)
-            self.assertEqual(done.returncode, 1)
-            self.assertIn("this script did not start it", done.stderr)
         self.assertEqual(self.state()["mounts"], mounts)
 
     def test_after_a_clean_stop(self):

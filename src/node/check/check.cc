@@ -1,6 +1,9 @@
+#include <linux/capability.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <cstdio>
 
 #include "check/firewalls.h"
@@ -9,6 +12,7 @@
 #include "check/range_conflicts.h"
 #include "check/report.h"
 #include "mk/base/files.h"
+#include "mk/base/sys.h"
 #include "mk/base/user_namespace.h"
 #include "mk/instance/host.h"
 #include "mk/instance/network_settings.h"
@@ -25,6 +29,22 @@ namespace mk::node {
 namespace {
 
 using Mark = Finding::Mark;
+
+// A kernel that refuses a call cannot show what it has. scripts/place.sh has the same rules.
+Findings check_privileges() {
+  __user_cap_header_struct header{_LINUX_CAPABILITY_VERSION_3, 0};
+  __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3] = {};
+  constexpr unsigned kNeeded = CAP_TO_MASK(CAP_SYS_ADMIN) | CAP_TO_MASK(CAP_NET_ADMIN);
+  std::string cause;
+  if (::syscall(SYS_capget, &header, sets) == 0 && (sets[0].effective & kNeeded) != kNeeded)
+    cause = "this process lacks the capability CAP_SYS_ADMIN or CAP_NET_ADMIN";
+  else if (sys::access("/proc/sys/net/ipv4/ip_forward", W_OK) != 0 && errno == EROFS)
+    cause = "/proc/sys is read-only";
+  else
+    return {};
+  return {{Mark::kMissing, "privileges",
+           cause + "; a container needs --privileged to run pods, but `mk run` works without", ""}};
+}
 
 // These are notes, because the device may belong to a k3s that is about to be migrated.
 Findings check_range_overlaps(const instance::Options& options, const instance::NetworkSettings& network) {
@@ -54,6 +74,7 @@ class Check : public instance::OneOff {
   rt::Task<> run() {
     CheckReport report(is_json_);
     const auto tell = [&report](const Findings& findings) { report.add(findings); };
+    if (!options_.witness && !is_rootless()) tell(check_privileges());
     if (is_rootless())
       tell(
           {{Mark::kOk, "rootless", "this user gets a user namespace, a delegated cgroup and a network", ""}});
@@ -71,7 +92,7 @@ class Check : public instance::OneOff {
     }
     tell(check_ports(options_));
     if (!options_.witness) tell(check_restic(options_));
-    if (!options_.witness) tell(check_drbd(options_));
+    if (!options_.witness && check_privileges().empty()) tell(check_drbd(options_));
     if (!options_.witness) tell(check_room(options_.data_dir));
     tell(
         {check_clock(), check_name(options_.node_name.empty() ? instance::host_name() : options_.node_name)});

@@ -70,9 +70,10 @@ def tools_layer():
 
 def missing_features():
     """What this machine cannot do of what the system tests need: name -> why."""
+    if reason := run("bash", os.path.join(os.path.dirname(guestbook_images.__file__), "place.sh")).stdout.strip():
+        return {"what pods need": reason}
     missing = {}
     probes = {
-        "network namespaces": ["unshare", "--net", "true"],
         "PID and mount namespaces": ["unshare", "--mount", "--pid", "--fork", "--mount-proc", "true"],
         "veth and bridge": ["unshare", "--net", "sh", "-c",
                             "ip link add br0 type bridge && ip link add veth0 type veth peer name veth1"],
