@@ -170,6 +170,7 @@ def main():
     arguments = parse()
     if arguments.inside:
         return run_inside(arguments)
+    programs.use_own_path()
     classes, left_out = load(arguments)
     score = Score(classes)
     missing = missing_features() if os.geteuid() == 0 else {"root's rights": "run it as root"}

@@ -1,5 +1,6 @@
 """The gateway on several nodes: relays, its Service, its addresses, and NetworkPolicies."""
 
+import json
 import unittest
 
 from lab import fixture
@@ -105,7 +106,8 @@ class Relays(WithIngress):
             self.sees_visitor(address, scheme="https")
         for host in (self.cluster.host, self.agent.host):
             self.sees_visitor(host.address, port=f":{spec['ports'][0]['nodePort']}")
-        self.assertNotIn("takes port 80", self.cluster.run_tool([fixture.lab.mk, "doctor"], check=False).stdout)
+        said = self.cluster.run_tool([fixture.lab.mk, "doctor", "-o", "json"], check=False).stdout
+        self.assertNotIn("takes port 80", str(json.loads(said)["items"]))
         self.api.patch("merge", SERVICE, {"spec": {"type": "ClusterIP"}})
         self.has_addresses(*self.cluster.host.addresses)
 

@@ -4,6 +4,7 @@ import json
 import os
 import shutil
 import subprocess
+import tempfile
 import unittest
 
 from lab import fixture
@@ -12,8 +13,16 @@ from lab.fixture import pod
 from lab.wait import eventually
 
 MIB = 1 << 20
-HAS_QUOTAS = os.path.exists("/proc/sys/fs/quota") and shutil.which("mkfs.xfs")
 MKFS = {"ext4": ["mkfs.ext4", "-q", "-O", "project,quota"], "xfs": ["mkfs.xfs", "-q"]}
+
+
+def has_quotas(kind):
+    """Only a mount shows whether the kernel has quotas for a file system."""
+    if not os.path.exists("/proc/sys/fs/quota") or not shutil.which(MKFS[kind][0]):
+        return False
+    with tempfile.TemporaryDirectory() as folder:
+        script = f"truncate -s 320M disk; {' '.join(MKFS[kind])} disk; unshare --mount mount -o loop,prjquota disk ."
+        return subprocess.run(["sh", "-ec", script], cwd=folder, capture_output=True, check=False).returncode == 0
 
 
 class VolumeQuotas(unittest.TestCase):
@@ -116,10 +125,10 @@ class VolumeQuotas(unittest.TestCase):
         self.host.run("sh", "-c", f"mkdir {path} && chattr -p {project} +P {path}")
         self.assertGreater(int(self.host.run("df", "-k", "--output=size", path).stdout.split()[1]), 200_000)
 
-    @fixture.for_machines(HAS_QUOTAS, "project quotas and mkfs.xfs")
+    @fixture.for_machines(has_quotas("ext4"), "project quotas on ext4")
     def test_ext4(self):
         self.check_quotas("ext4")
 
-    @fixture.for_machines(HAS_QUOTAS, "project quotas and mkfs.xfs")
+    @fixture.for_machines(has_quotas("xfs"), "project quotas on XFS, and mkfs.xfs")
     def test_xfs(self):
         self.check_quotas("xfs")

@@ -15,9 +15,10 @@ OWN_DISK_BYTES = 64 << 30
 
 @contextlib.contextmanager
 def roomy_disk(folder):
-    """Inside a laboratory: where the machine's disk may get too full, a sparse file becomes the disk of `folder`."""
+    """Inside a laboratory: a sparse file becomes the disk of `folder` if the machine's may get too full, or is an overlay."""
     usage = shutil.disk_usage(folder)
-    if usage.free - WRITTEN_BYTES_MAX > FREE_SHARE_MIN * usage.total:
+    is_overlay = run("stat", "--file-system", "--format=%T", folder).stdout.strip() == "overlayfs"
+    if not is_overlay and usage.free - WRITTEN_BYTES_MAX > FREE_SHARE_MIN * usage.total:
         yield
         return
     covered = os.open(folder, os.O_RDONLY)

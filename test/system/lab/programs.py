@@ -1,11 +1,14 @@
 """The outside programs that the tests run, by package name and version.
 
 Debian's packages are installed by scripts/install_packages.sh (group "test"); the release of Debian fixes their versions.
-conda-forge's are installed here, into build/programs, if micromamba is on PATH. Otherwise the tests use what PATH has.
+conda-forge's are installed here, into build/programs, if micromamba is on PATH. Otherwise the tests use a program
+on PATH that has the same major and minor version.
 """
 
 import fcntl
+import functools
 import os
+import re
 import shutil
 import subprocess
 import unittest
@@ -57,10 +60,29 @@ def install(retry=True):
             _write(_installed, wanted)
 
 
+def use_own_path():
+    """The system's directories come first and in a fixed order, whatever the user's PATH has."""
+    os.environ["PATH"] = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:" + os.environ.get("PATH", os.defpath)
+
+
 def find(name):
     """The path of a program, or None."""
     pinned = os.path.join(FOLDER, "bin", name)
-    return pinned if name in CONDA_FORGE and os.access(pinned, os.X_OK) else shutil.which(name)
+    if name in CONDA_FORGE and os.access(pinned, os.X_OK):
+        return pinned
+    if name not in CONDA_FORGE or name == "restic":  # mk supports Debian's restic too
+        return shutil.which(name)
+    found = (shutil.which(name, path=folder) for folder in os.get_exec_path())
+    return next((path for path in found if path and has_pinned_version(name, path)), None)
+
+
+@functools.cache
+def has_pinned_version(name, path):
+    asked = {"kubectl": ["version", "--client"], "coredns": ["-version"]}.get(
+        name, ["--version"] if name.startswith("kube") else ["version"])
+    said = subprocess.run([path, *asked], capture_output=True, text=True, timeout=60, check=False).stdout
+    version = re.search(r"\d+\.\d+", said)
+    return bool(version) and (CONDA_FORGE[name].partition("=")[2] + ".").startswith(version[0] + ".")
 
 
 def need(name):
@@ -69,8 +91,8 @@ def need(name):
         return path
     if name in DEBIAN:
         raise unittest.SkipTest(f"the test needs {name}: apt-get install {DEBIAN[name]}")
-    raise unittest.SkipTest(f"the test needs {name}: put it on PATH, or install micromamba, with which the tests install "
-                            f"conda-forge's {CONDA_FORGE[name]} ({_read(_failure)})")
+    raise unittest.SkipTest(f"the test needs {name} of the version of conda-forge's {CONDA_FORGE[name]}: put it on PATH, or "
+                            f"install micromamba, with which the tests install it ({_read(_failure)})")
 
 
 def _create(packages):
