@@ -5,7 +5,8 @@
 #
 # clang-tidy takes minutes for all of them, so it reads only what this clone has changed since origin's main branch.
 # MK_LINT=recent, as in .ci/run, adds what the last 50 commits have changed. With MK_LINT=all, as in scripts/qualify.py,
-# without a commit to compare with, or after a change of .clang-tidy, it reads all.
+# without a commit to compare with, or after a change of .clang-tidy, it reads all. With either value, the console is also linted,
+# type-checked, rebuilt and compared, which needs npm's registry.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/huge_pages.sh
@@ -75,5 +76,5 @@ check_workflows
 /usr/bin/python3 scripts/tidy.py || failed=1
 /usr/bin/python3 scripts/field_paths.py || failed=1
 /usr/bin/python3 scripts/reference.py --check || failed=1
-scripts/console.sh --check || failed=1
+if [ -n "${MK_LINT:-}" ]; then scripts/console.sh --compare; else scripts/console.sh --check; fi || failed=1
 exit "$failed"

@@ -1,7 +1,10 @@
-# Runs .ci/run for each pull request, and for release.yml before it publishes a tag.
+# Runs .ci/run for each pull request, on the default branch, whose compiler cache serves all others, and
+# for release.yml before it publishes a tag.
 name: ci
 
 on:
+  push:
+    branches: [main]
   pull_request:
   workflow_call:
 
@@ -20,10 +23,19 @@ jobs:
       # Debian 12 with micromamba, which the tests need for the programs that they compare mk with.
       image: mambaorg/micromamba:2-debian12-slim
       # The system tests create namespaces, cgroups and loop devices, and overlay mounts below /tmp and /var/tmp.
-      options: --user root --privileged --init --cgroupns host --volume /tmp --volume /var/tmp --volume /lib/modules:/lib/modules:ro
+      options: >-
+        --user root --privileged --init --cgroupns host --volume /tmp --volume /var/tmp --volume /lib/modules:/lib/modules:ro
+        --volume /usr/local/lib/android:/unused/android --volume /usr/share/dotnet:/unused/dotnet
     env:
       CCACHE_DIR: /var/cache/ccache
     steps:
+      # A hosted runner promises only 14 GB, and Ubuntu restricts the user namespaces that the tests of rootless mode need.
+      - name: Prepare the runner
+        if: runner.environment == 'github-hosted'
+        run: |
+          find /unused -mindepth 2 -delete
+          restriction=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
+          [ ! -e "$restriction" ] || echo 0 > "$restriction"
       - name: Install what the checkout needs
         run: |
           apt-get update

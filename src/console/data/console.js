@@ -1,4 +1,4 @@
-/* sources c958350bfcb24d2ad1238216e1a1e1433311a2368c92deb0f99e4b38a8a2b993 */
+/* sources c68641107c29dd27974ae35cfa9dbf45cbc2098ddf69df6ed8abf98fb5ac0c95 */
 /* With @xterm/addon-fit 0.11.0 (MIT):
 Copyright (c) 2019, The xterm.js authors (https://github.com/xtermjs/xterm.js)
 
