@@ -310,6 +310,8 @@ rules:
   resources: [pods]
   verbs: ["impersonate-on:user-info:list", "impersonate-on:serviceaccount:get", "impersonate-on:associated-node:list",
           "impersonate-on:arbitrary-node:list"]
+- {apiGroups: [""], resources: [pods/log, pods/exec, pods/attach, pods/portforward, nodes/proxy], verbs: ["impersonate-on:user-info:get"]}
+- {apiGroups: [""], resources: [pods/exec], resourceNames: [open], verbs: ["impersonate-on:user-info:create"]}
 )");
   cluster.put(R"(
 apiVersion: rbac.authorization.k8s.io/v1
@@ -332,6 +334,12 @@ subjects: [{kind: ServiceAccount, name: sa, namespace: ns}]
       {pods, "bob", "Impersonate-Group", "system:masters", "refused"},
       {pods, "bob", "Impersonate-Uid", "7", "refused"},
       {pods, "eve", "", "", "refused"},
+      {"/api/v1/namespaces/a/pods/b/log", "bob", "", "", "impersonate:user-info system:authenticated"},
+      {"/api/v1/namespaces/a/pods/open/exec", "bob", "", "", "impersonate:user-info system:authenticated"},
+      {"/api/v1/namespaces/a/pods/b/exec", "bob", "", "", "refused"},
+      {"/api/v1/namespaces/a/pods/b/attach", "bob", "", "", "refused"},
+      {"/api/v1/namespaces/a/pods/b/portforward", "bob", "", "", "refused"},
+      {"/api/v1/nodes/n1/proxy/exec/a/b/c", "bob", "", "", "refused"},
       {pod, "bob", "", "", "refused"},
       {"/api/v1/secrets", "bob", "", "", "refused"},
       {pod, "system:serviceaccount:a:b", "", "",

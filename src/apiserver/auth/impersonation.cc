@@ -1,6 +1,7 @@
 #include "auth/impersonation.h"
 
 #include "auth/authenticator_options.h"
+#include "auth/streams.h"
 #include "mk/api/validation.h"
 #include "mk/base/strings.h"
 
@@ -160,6 +161,8 @@ Result<Impersonation> authorize(const UserInfo& requester, const RequestInfo& re
   for (const auto& mode : modes_for(requester, wanted)) {
     asked.verb = "impersonate-on:" + mode + ":" + request.verb;
     if (!authorizer.authorize(asked).allowed) continue;
+    asked.verb = "impersonate-on:" + mode + ":create";
+    if (creates_stream(request) && !authorizer.authorize(asked).allowed) continue;
     auto allowed = IdentityCheck(requester, mode, authorizer).run(wanted);
     if (allowed.ok()) return allowed;
     if (!refusal) refusal = allowed.error();

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "auth/impersonation.h"
+#include "auth/streams.h"
 #include "front/deadline.h"
 #include "front/routes.h"
 #include "front/static_files.h"
@@ -71,19 +72,6 @@ Metrics::Request countable(const Call& call) {
       out.verb == "patch" &&
       call.exchange->request().headers.get("Content-Type").starts_with("application/apply-patch");
   return {std::move(out), applies, !call.query.get("dryRun").empty()};
-}
-
-// A WebSocket starts with a GET, so "get" alone would let readers run programs: what starts with a POST over
-// SPDY takes "create" over both.
-bool creates_stream(const RequestInfo& info) {
-  if (info.group.empty() && info.resource == "nodes" && info.subresource == "proxy" &&
-      info.verb != "create") {
-    // The kubelet sees the API server's certificate here, so it cannot check the user's verb itself.
-    const std::string path = info.rest.substr(std::min(info.rest.find_first_not_of('/'), info.rest.size()));
-    return path.starts_with("exec/") || path.starts_with("attach/") || path.starts_with("portForward/");
-  }
-  return info.group.empty() && info.resource == "pods" && info.verb != "create" &&
-         (info.subresource == "exec" || info.subresource == "attach" || info.subresource == "portforward");
 }
 
 // Without the store, a server can still answer reviews, reach kubelets, and read old data for a client that
