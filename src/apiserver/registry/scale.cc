@@ -40,6 +40,10 @@ Result<void> decode_scale(WriteContext& context, Json& scale) {
 
 Result<void> check_scale(const WriteContext& context, const Json& scale) {
   MK_TRY(check_name(context, scale));
+  if (const auto ns = api::str(scale, "metadata.namespace");
+      context.resource->namespaced && !ns.empty() && ns != context.ns)
+    return Error(Reason::kBadRequest,
+                 "the namespace of the provided object does not match the namespace sent on the request");
   if (api::num(scale, "spec.replicas") < 0) {
     std::vector<Cause> causes;
     causes.push_back(api::invalid("spec.replicas", std::to_string(api::num(scale, "spec.replicas")),

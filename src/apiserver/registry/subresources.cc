@@ -14,9 +14,24 @@ namespace mk::apiserver {
 using api::Json;
 using api::Object;
 
+namespace {
+
+// Admission policies and the audit log read the body, so it must name the pod that the request changes.
+Result<void> check_named_pod(const WriteContext& context, std::string_view kind, std::string_view ns,
+                             std::string_view name) {
+  if (!ns.empty() && ns != context.ns)
+    return Error(Reason::kBadRequest,
+                 "the namespace of the provided object does not match the namespace sent on the request");
+  if (name == context.name) return ok();
+  return Error(Reason::kBadRequest, fmt::format("name in URL does not match name in {} object", kind));
+}
+
+}  // namespace
+
 rt::Task<Result<Json>> bind_pod(Registry& registry, WriteContext& context, Json body) {
   const Object sent(std::move(body));
   const auto binding = api::view_of<api::corev1::Binding>(sent);  // the body may name any kind
+  MK_CO_TRY(check_named_pod(context, "Binding", sent.ns(), sent.name()));
   MK_CO_TRY(validate_binding(binding));
   const Registry::TextChange change = [&](const Object& pod) { return bind_pod(pod, binding, context.now); };
   context.subresource = "binding";
@@ -59,11 +74,7 @@ Result<EvictionRequest> read_eviction(const WriteContext& context, const Json& e
     return Error(Reason::kBadRequest,
                  fmt::format("no kind \"Eviction\" is registered for version \"{}\"", version));
   const auto name = api::str(eviction, "metadata.name"), ns = api::str(eviction, "metadata.namespace");
-  if (!name.empty() && name != context.name)
-    return Error(Reason::kBadRequest, "name in URL does not match name in Eviction object");
-  if (!ns.empty() && ns != context.ns)
-    return Error(Reason::kBadRequest,
-                 "the namespace of the provided object does not match the namespace sent on the request");
+  MK_TRY(check_named_pod(context, "Eviction", ns, name.empty() ? context.name : name));
   EvictionRequest request;
   request.dry_run = context.dry_run;
   for (const auto& what : api::list(eviction, "deleteOptions.dryRun"))
