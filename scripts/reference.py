@@ -52,6 +52,8 @@ MANAGED_KEYS = {
     "mk.io/local-path-folder": ("Node annotation", "the base directory of local-path volumes"),
     "mk.io/local-path-data": ("PersistentVolume annotation",
                               "`present` or `missing`, as the node has found the directory; set `start-empty` to accept a loss"),
+    "withheld.mk.io/": ("PersistentVolume annotation",
+                        "followed by a node's name: another machine has taken that name; remove it to hand the volume over"),
     "mk.io/local-path-keep": ("PersistentVolume annotation", "the node sets the directory aside instead of deleting it"),
     "mk.io/local-path-leftovers": ("Node annotation", "directories of the node that belong to no PersistentVolume"),
     "mk.io/local-path-node": ("PersistentVolume label", "the node that has the volume's directory"),
@@ -207,7 +209,7 @@ def key_table(keys: dict[str, tuple[str, str]]) -> str:
 
 
 def render(source: str) -> str:
-    keys = set(re.findall(r'"((?:[a-z]+\.)?mk\.io/(?!v\d)[a-z0-9-]+)"', source))
+    keys = set(re.findall(r'"((?:[a-z]+\.)?mk\.io/(?!v\d)[a-z0-9-]+|withheld\.mk\.io/)"', source))
     types = find_metric_types(source)
     require_descriptions(keys | set(types), {*USER_KEYS, *MANAGED_KEYS, *METRICS})
     return TEMPLATE.format(

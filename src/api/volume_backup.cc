@@ -9,6 +9,32 @@
 
 namespace mk::api::volume {
 
+std::string withheld_key(std::string_view node) {
+  return fmt::format("{}{}", kWithheldFrom, node);
+}
+
+bool is_withheld(const Object& volume, std::string_view node) {
+  return volume.find_annotation(withheld_key(node)).has_value();
+}
+
+Result<void> check_not_withheld(const Object& volume, std::string_view node) {
+  if (!is_withheld(volume, node)) return ok();
+  return Error(
+      Reason::kForbidden,
+      fmt::format(
+          "the volume belongs to an earlier machine named {}; if the present one is its successor, run `{}`",
+          node, hand_over_command(volume, node)));
+}
+
+std::string hand_over_command(const Object& volume, std::string_view node) {
+  return fmt::format("mk kubectl annotate pv {} {}-", volume.name(), withheld_key(node));
+}
+
+bool is_assigned_to(const Object& volume, std::string_view node) {
+  return data_node(volume) == node || volume.annotation(kMoveTo) == node ||
+         std::ranges::any_of(mirror::kNodeLabels, [&](auto label) { return volume.label(label) == node; });
+}
+
 std::string_view data_node(const Object& volume) {
   if (const auto node = volume.label(kLocalPathNode); !node.empty()) return node;
   if (const auto record = mirror::record_of(volume)) {
@@ -28,12 +54,18 @@ bool has_moved(const Object& volume) {
 }
 
 Object in_folder(const Object& volume, std::string_view folder) {
-  if (!volume.annotation(kLocalPathFolder).empty()) return volume;
+  return volume.annotation(kLocalPathFolder).empty() ? with_base(volume, folder) : volume;
+}
+
+Object with_base(const Object& volume, std::string_view folder) {
   const auto spec = corev1::PersistentVolume(volume).spec();
   const std::string_view path = spec.local() ? spec.local().path() : spec.host_path().path();
+  const std::string base(volume.annotation(kLocalPathFolder));
+  const std::size_t end = !base.empty() && path.starts_with(base + "/") ? base.size() : path.rfind('/');
   Draft<corev1::PersistentVolume> out(volume);
+  if (!base.empty()) out.metadata().annotations()[kLocalPathFolder].set(folder);
   (spec.local() ? out.spec().local().path() : out.spec().host_path().path())
-      .set(fmt::format("{}/{}", folder, path.substr(path.rfind('/') + 1)));
+      .set(fmt::format("{}/{}", folder, path.substr(end + 1)));
   return out.finish();
 }
 

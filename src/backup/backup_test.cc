@@ -105,6 +105,8 @@ TEST_CASE("a node reads and adds to the repositories of its job, and can change 
     CHECK(ask("DELETE", "volumes/own/" + type + old).status == 403);
   CHECK(ask("POST", "volumes/own/config", "added").status == 403);
   CHECK(ask("POST", "volumes/own/keys/" + added, "added").status == 403);
+  job.action = Action::kDiscard;
+  CHECK(ask("GET", "volumes/own/config").status == 403);
   job.action = Action::kRestore;
   CHECK(ask("GET", "volumes/own/data/" + old).body == "old");
   CHECK(ask("POST", "volumes/own/index/" + added, "added").status == 403);

@@ -20,7 +20,7 @@ constexpr std::pair<const char*, std::string Entry::*> kEntryTexts[] = {
     {"snapshot", &Entry::snapshot}, {"base", &Entry::base},
     {"time", &Entry::time},         {"inconsistency", &Entry::inconsistency},
     {"error", &Entry::error},       {"fingerprint", &Entry::fingerprint},
-    {"skipped", &Entry::skipped}};
+    {"skipped", &Entry::skipped},   {"machine", &Entry::machine}};
 constexpr std::pair<const char*, std::int64_t Entry::*> kEntryNumbers[] = {
     {"bytes", &Entry::bytes}, {"addedBytes", &Entry::added}, {"pausedMilliseconds", &Entry::paused_ms}};
 constexpr std::pair<const char*, api::Json Entry::*> kEntryObjects[] = {

@@ -22,6 +22,7 @@ struct Entry {
   bool is_sparse = false;
   bool is_from_server = false;                      // only of images
   std::string skipped = {};                         // why a restore has left it out on purpose
+  std::string machine = {};                         // Machine::id of `node`; v1.37.3+mk.3 has recorded none
   api::Json volume_object = {}, claim_object = {};  // the claim's is null if the volume was not bound
 
   std::string subject() const;  // "volume claim shop/db", or "images of node till"

@@ -180,9 +180,10 @@ rt::Task<Result<std::string>> begin_move(const Run& run, api::Key claim, std::st
       co_return refuse("still has the copies of a failed move; repeat the command");
     if (!is_ready_node(target))
       co_return Error(Reason::kServiceUnavailable, "node " + node + " is not Ready");
-    MK_CO_TRY(placed_on(volume, target));
+    MK_CO_TRY(check_not_withheld(volume, from));
+    MK_CO_TRY(check_not_withheld(volume, node));
     if (mirrors) MK_CO_TRY(check_can_mirror(target));
-    MK_CO_ASSIGN(const api::Object trusted, co_await with_trusted_base(run, volume, target));
+    MK_CO_ASSIGN(const api::Object trusted, co_await restored_on(run, volume, target));
     if (!mirrors && trusted.annotation(kLocalPathFolder) != volume.annotation(kLocalPathFolder))
       co_return refuse(
           fmt::format("has a base directory that is neither the nodePath of its class nor the "

@@ -49,26 +49,20 @@ Result<api::Object> placed_on(const api::Object& volume, const api::Object& node
   return out.finish();
 }
 
-rt::Task<Result<api::Object>> with_trusted_base(const Run& run, api::Object volume, api::Object node) {
+rt::Task<Result<api::Object>> restored_on(const Run& run, api::Object volume, api::Object node) {
   const auto base = volume.annotation(kLocalPathFolder), own = node.annotation(kLocalPathFolder);
   // The base itself is not normalized, because ".." after a link leads elsewhere than its text says.
   const auto is_base = [base](std::string_view trusted) {
     return trusted == base ||
            (std::filesystem::path(trusted) / "").lexically_normal().string() == fmt::format("{}/", base);
   };
-  if (base.empty() || is_base(own)) co_return volume;
-  if (const std::string name = class_of(volume); !name.empty()) {
+  bool is_trusted = base.empty() || is_base(own);
+  if (const std::string name = class_of(volume); !is_trusted && !name.empty()) {
     MK_CO_ASSIGN(const api::Object storage_class, co_await run.find(kClasses, api::Key("", name)));
-    if (storage_class && is_base(api::storagev1::StorageClass(storage_class).parameters()["nodePath"]))
-      co_return volume;
+    is_trusted =
+        storage_class && is_base(api::storagev1::StorageClass(storage_class).parameters()["nodePath"]);
   }
-  const auto spec = corev1::PersistentVolume(volume).spec();
-  const std::string_view path = spec.local() ? spec.local().path() : spec.host_path().path();
-  api::Draft<corev1::PersistentVolume> out(volume);
-  out.metadata().annotations()[kLocalPathFolder].set(own);
-  (spec.local() ? out.spec().local().path() : out.spec().host_path().path())
-      .set(fmt::format("{}{}", own, path.substr(path.starts_with(base) ? base.size() : 0)));
-  co_return out.finish();
+  co_return placed_on(is_trusted ? volume : with_base(volume, own), node);
 }
 
 api::Object restored_claim(const Entry& entry, const api::Key& key, const std::string& volume) {

@@ -12,9 +12,9 @@ namespace mk::backup {
 Result<void> check_can_mirror(const api::Object& node);
 // The local-path volume as it is on that node. A mirrored one gets an empty first copy there.
 Result<api::Object> placed_on(const api::Object& volume, const api::Object& node);
-// The volume with a base directory that `node` may use: the nodePath of its class, or else the node's own
-// folder. Any other was chosen by the volume's former node. Call it before placed_on().
-rt::Task<Result<api::Object>> with_trusted_base(const Run& run, api::Object volume, api::Object node);
+// The same with a base directory that `node` may use: the nodePath of its class, or else the node's own
+// folder. Any other was chosen by the volume's former node.
+rt::Task<Result<api::Object>> restored_on(const Run& run, api::Object volume, api::Object node);
 
 // A claim like that of the entry, which has one, bound to `volume`. Pure.
 api::Object restored_claim(const Entry& entry, const api::Key& key, const std::string& volume);

@@ -49,7 +49,7 @@ Result<FileResponse> serve_repository(const FileStore& store, const restic::Node
   const auto item = std::ranges::find_if(job.items, [&request](const restic::JobItem& each) {
     return !each.repository.empty() && request.path.starts_with(each.repository + "/");
   });
-  if (item == job.items.end()) return forbidden;
+  if (item == job.items.end() || job.action == Action::kDiscard) return forbidden;
   const std::string rest = request.path.substr(item->repository.size() + 1);
   const bool reads = request.method == "GET" || request.method == "HEAD";
   if (rest == "config") return reads ? read_range(store, request.path, request.range) : forbidden;

@@ -62,19 +62,48 @@ Result<void> set_pending_images(const Run& run, Entry images) {
 // A backup has an image's names and unpacked layers as its node has stored them, so no digest can verify
 // them.
 constexpr const char* kImagesStayOnNode =
-    "its Node is deleted, and only images that are known to be a server's go to another node; import them "
-    "again with `mk images import`";
+    "its machine is gone, and the images of an agent go only to an agent of its name; import them again with "
+    "`mk images import`";
 
-rt::Task<Result<Entry>> mark_images(const Run& run, Entry images) {
-  MK_CO_ASSIGN(const api::Object node, co_await run.find(api::resources::kNodes, api::Key("", images.node)));
+// `is_named`: the administrator has named the node, so its present machine may have the images.
+rt::Task<Result<Entry>> mark_images(const Run& run, Entry images, bool is_named) {
+  MK_CO_ASSIGN(const Machine machine, co_await run.machine(images.node));
   // The backups of v1.37.3+mk.3 do not record the role, but the restored store has it.
-  if (const Entry present = node ? images_of(node) : Entry(); present.repository == images.repository)
+  if (const Entry present = machine.node ? images_of(machine.node) : Entry();
+      images.machine.empty() && present.repository == images.repository)
     images.is_from_server = images.is_from_server || present.is_from_server;
-  if (node || images.is_from_server)
-    MK_CO_TRY(set_pending_images(run, images));
-  else
+  if (!images.is_from_server && (!machine.node || (machine.is_server && !machine.has_saved(images)))) {
     images.skipped = kImagesStayOnNode;
+    co_return images;
+  }
+  if (is_named || machine.has_saved(images)) images.machine = machine.id;
+  MK_CO_TRY(set_pending_images(run, images));
   co_return images;
+}
+
+// Gives a node's present machine the volumes of its predecessor, at paths that its own settings allow. A
+// volume that has data at another path stays withheld, because a new path would hide that data.
+rt::Task<Result<void>> hand_over_volumes(const Run& run, std::string name) {
+  MK_CO_ASSIGN(const api::Object node, co_await run.find(api::resources::kNodes, api::Key("", name)));
+  MK_CO_ASSIGN(const auto volumes, co_await run.list(kVolumes));
+  const auto source = [](corev1::PersistentVolume of) {
+    return std::pair(of.spec().local().path(), of.spec().host_path().path());
+  };
+  for (const api::Object& volume : volumes) {
+    if (!node || !is_withheld(volume, name)) continue;
+    api::Object placed = volume;
+    if (volume.label(kLocalPathNode) == name) {
+      MK_CO_ASSIGN(placed, co_await restored_on(run, volume, node));
+    }
+    // The API lets only a restore change the path.
+    const bool may_move =
+        volume.annotation(kRestore) == kRestoreIfMissing && volume.annotation(kLocalPathData) != kDataPresent;
+    if (!may_move && source(placed) != source(volume)) continue;
+    api::Draft<corev1::PersistentVolume> given(may_move ? placed : volume);
+    given.metadata().annotations()[withheld_key(name)].erase();
+    MK_CO_TRY(co_await run.server.admin.update(kVolumes, given.finish(), "", client::WriteOptions()));
+  }
+  co_return ok();
 }
 
 bool is_requested(const Entry& entry, const RestoreRequest& request) {
@@ -134,6 +163,7 @@ rt::Task<Result<Target>> examine_target(const Run& run, Entry entry, const Resto
   if (!refers_to(out.volume, out.claim) || data_node(out.volume).empty())
     co_return refuse("has no local volume; restore it under another name");
   if (!out.volume.annotation(kMoveTo).empty()) co_return refuse("is being moved");
+  MK_CO_TRY(check_not_withheld(out.volume, data_node(out.volume)));
   MK_CO_TRY(co_await replaceable_users(run, out.volume, std::string(data_node(out.volume))));
   co_return out;
 }
@@ -141,8 +171,9 @@ rt::Task<Result<Target>> examine_target(const Run& run, Entry entry, const Resto
 // The claim comes first. If the volume is not created, the next restore finds a claim that waits for it.
 rt::Task<Result<api::Object>> create_target(const Run& run, Target target, bool is_in_group) {
   client::Client& admin = run.server.admin;
-  MK_CO_ASSIGN(api::Object node, co_await run.find(api::resources::kNodes, api::Key("", target.entry.node)));
-  if (!is_ready_node(node)) {
+  MK_CO_ASSIGN(const Machine machine, co_await run.machine(target.entry.node));
+  api::Object node = machine.node;
+  if (!is_ready_node(node) || (!machine.is_server && !machine.has_saved(target.entry))) {
     MK_CO_ASSIGN(node, co_await default_node(run));
   }
   const std::string name = "pvc-" + new_uid();
@@ -161,9 +192,8 @@ rt::Task<Result<api::Object>> create_target(const Run& run, Target target, bool 
     const api::Object changed = bound.finish();
     MK_CO_ASSIGN(target.claim, co_await admin.update(kClaims, changed, "", client::WriteOptions()));
   }
-  MK_CO_ASSIGN(const api::Object trusted,
-               co_await with_trusted_base(run, restored_volume(target.entry, target.claim), node));
-  MK_CO_ASSIGN(const api::Object placed, placed_on(trusted, node));
+  MK_CO_ASSIGN(const api::Object placed,
+               co_await restored_on(run, restored_volume(target.entry, target.claim), node));
   api::Draft<corev1::PersistentVolume> volume(placed);
   volume.metadata().annotations()[kRestore].set(kRestoreIfMissing);
   volume.metadata().annotations()[kRestoreFrom].set(restore_source(target.entry));
@@ -172,7 +202,7 @@ rt::Task<Result<api::Object>> create_target(const Run& run, Target target, bool 
 }
 
 // Only the deletion of a Node shows that its machine is gone. Until then, it may return with newer data.
-// A machine that was installed again joins soon after that deletion, and then gets its own data.
+// A machine that was installed again joins soon after that deletion, and its data then waits for it.
 rt::Task<Result<bool>> is_gone(const Run& run, std::string node, std::set<std::string>& gone) {
   rt::Clock& clock = *run.server.process.clock;
   for (const auto until = clock.mono() + kRegistrationPatience;;
@@ -213,8 +243,7 @@ rt::Task<Result<std::string>> node_for(const Run& run, Entry entry, std::set<std
   if (!is_lost) co_return entry.node;
   MK_CO_ASSIGN(const api::Object node, co_await default_node(run));
   if (volume) {
-    MK_CO_ASSIGN(const api::Object trusted, co_await with_trusted_base(run, volume, node));
-    MK_CO_ASSIGN(const api::Object placed, placed_on(trusted, node));
+    MK_CO_ASSIGN(const api::Object placed, co_await restored_on(run, volume, node));
     api::Draft<corev1::PersistentVolume> moved(placed);
     moved.metadata().annotations()[kMoveFrom].set(
         entry.node);  // a machine of that name then mounts no substitute
@@ -229,7 +258,14 @@ rt::Task<Result<void>> restore_entry(const Run& run, Destination destination, En
   if (!entry.error.empty()) co_return Error(Reason::kInvalid, entry.error);
   run.show(entry.subject());
   MK_CO_ASSIGN(std::string node, co_await node_for(run, entry, gone));
-  if (entry.volume.empty() && node != entry.node && !entry.is_from_server) {
+  MK_CO_ASSIGN(const Machine machine, co_await run.machine(node));
+  const bool is_foreign_image = entry.volume.empty() && (node != entry.node || !machine.has_saved(entry));
+  if (is_foreign_image && node == entry.node && !machine.is_server)
+    co_return Error(Reason::kForbidden,
+                    fmt::format("the images belong to an earlier machine named {0}; if the present one is "
+                                "its successor, run `mk backup restore --node {0}`",
+                                node));
+  if (is_foreign_image && !entry.is_from_server) {
     Log("node").warn("the images of a node are not restored", "node", entry.node, "why", kImagesStayOnNode);
     co_return set_pending_images(run, Entry{.node = entry.node});
   }
@@ -309,10 +345,11 @@ Result<Entry> marked_entry(const api::Object& volume) {
 rt::Task<Result<std::vector<Entry>>> mark_missing(const Run& run, Manifest manifest, std::string node) {
   std::vector<Entry> out;
   std::map<std::string, Entry, std::less<>> by_uid;
-  for (const Entry& entry : manifest.entries) {
+  for (Entry& entry : manifest.entries) {
     if (entry.snapshot.empty()) continue;
     if (entry.volume.empty()) {
-      MK_CO_ASSIGN(Entry images, co_await mark_images(run, entry));
+      if (entry.node == manifest.server && entry.error.empty()) entry.is_from_server = true;
+      MK_CO_ASSIGN(Entry images, co_await mark_images(run, entry, !node.empty()));
       out.push_back(std::move(images));
     } else {
       by_uid.emplace(entry.uid, entry);
@@ -341,7 +378,11 @@ rt::Task<Result<std::vector<Entry>>> mark_for_restore(const Run& run, Catalog ca
   MK_CO_ASSIGN(const Manifest manifest,
                co_await run.blocking([catalog, request] { return choose_backup(catalog, request); }));
   MK_CO_TRY(co_await spread_cancellations(run));  // an earlier cancellation must not end this restore
-  if (!request.node.empty()) co_return co_await mark_missing(run, manifest, request.node);
+  if (!request.node.empty()) {
+    MK_CO_ASSIGN(auto marked, co_await mark_missing(run, manifest, request.node));
+    MK_CO_TRY(co_await hand_over_volumes(run, request.node));
+    co_return marked;
+  }
   std::vector<Target> targets;
   for (const Entry& entry : manifest.entries) {
     MK_CO_ASSIGN(Target target, co_await examine_target(run, entry, request));

@@ -4,7 +4,11 @@
 
 #include "mk/api/editors/corev1.h"
 #include "mk/api/resource.h"
+#include "mk/api/secrets.h"
+#include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
+#include "mk/apiserver/node_names.h"
+#include "mk/pki/certificate.h"
 #include "repository_access.h"
 
 namespace mk::backup {
@@ -34,6 +38,17 @@ rt::Task<Result<void>> follow_node(const Run& run, std::string node, restic::Nod
                                    const std::vector<Entry>& entries, std::shared_ptr<FileStore> store,
                                    std::map<std::string, restic::Outcome>& outcomes) {
   MK_CO_ASSIGN(auto stream, co_await connect_to_node(run, node));
+  // The check follows the connection, because a new machine gets its certificate only after the annotations.
+  for (const Entry& entry : entries) {
+    if (entry.volume.empty() || job.action == Action::kDiscard) continue;
+    const auto volume = co_await run.server.admin.get(api::volume::kVolumes, api::Key("", entry.volume));
+    const auto allowed =
+        volume.ok() ? api::volume::check_not_withheld(*volume, node) : Result<void>(volume.error());
+    if (!allowed.ok())
+      outcomes.try_emplace(entry.volume, restic::Outcome{entry.volume, allowed.error().message()});
+  }
+  std::erase_if(job.items,
+                [&outcomes](const restic::JobItem& item) { return outcomes.contains(item.volume); });
   restic::JobChannel channel(std::move(stream));
   MK_CO_TRY(co_await channel.send(job));
   const auto shared_job = std::make_shared<const restic::NodeJob>(std::move(job));
@@ -104,6 +119,19 @@ rt::Task<Result<api::Object>> Run::find(api::Gvr resource, api::Key key) const {
   auto found = co_await server.admin.get(std::move(resource), std::move(key));
   if (!found.ok() && found.error().is(Reason::kNotFound)) co_return api::Object();
   co_return found;
+}
+
+bool Machine::has_saved(const Entry& entry) const {
+  if (!entry.machine.empty()) return entry.machine == id;
+  return node && api::corev1::Node(node).metadata().creation_timestamp() <= entry.time;
+}
+
+rt::Task<Result<Machine>> Run::machine(std::string node) const {
+  MK_CO_ASSIGN(const api::Object found, co_await find(api::resources::kNodes, api::Key("", node)));
+  MK_CO_ASSIGN(const api::Object claim,
+               co_await find(api::resources::kSecrets, apiserver::node_claim_key(node)));
+  co_return Machine{found, claim ? pki::sha256_hex(api::secret_value(claim, "hash")).substr(0, 32) : "",
+                    apiserver::read_node_claim(claim).server != 0};
 }
 
 rt::Task<Result<api::Object>> Run::annotate(api::Object volume,

@@ -16,6 +16,15 @@ struct Activity {
   std::int64_t done = 0, total = 0;  // bytes
 };
 
+// The machine that has a node's name. Unlike the Node's uid, its id outlasts `kubectl delete node`.
+struct Machine {
+  api::Object node;  // may be empty
+  std::string id;    // derived from its node password
+  bool is_server = false;
+
+  bool has_saved(const Entry& entry) const;
+};
+
 // What the steps of one job share. Its end stops their threads.
 struct Run {
   const Server& server;
@@ -32,10 +41,12 @@ struct Run {
   rt::Task<Result<std::vector<api::Object>>> list(api::Gvr resource, std::string ns = "") const;
   // An empty object if there is none.
   rt::Task<Result<api::Object>> find(api::Gvr resource, api::Key key) const;
+  rt::Task<Result<Machine>> machine(std::string node) const;
   // Sets annotations of this very volume. An empty value removes one.
   rt::Task<Result<api::Object>> annotate(api::Object volume,
                                          std::map<std::string_view, std::string> values) const;
-  // Has a node do one action for these entries, and returns an outcome for each, in their order.
+  // Has a node do one action for these entries, and returns an outcome for each, in their order. A volume
+  // that is withheld from the node gets an error.
   rt::Task<std::vector<restic::Outcome>> on_node(std::string node, restic::NodeJob::Action action,
                                                  std::vector<Entry> entries, Destination destination) const;
 };

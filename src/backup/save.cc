@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "mk/api/resource.h"
+#include "mk/api/views/storagev1.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
@@ -94,12 +95,14 @@ void take_outcome(Entry& entry, const restic::Outcome& outcome, const std::strin
 }
 
 rt::Task<> save_node(const Run& run, Catalog catalog, std::string node, std::vector<Entry*> entries) {
-  const auto found = co_await run.find(api::resources::kNodes, api::Key("", node));
+  const auto found = co_await run.machine(node);
   std::vector<Entry> asked;
   for (Entry*& entry : entries) {
     run.show(entry->subject());
+    if (found.ok()) entry->machine = found->id;
     auto ensure = [catalog, name = entry->repository] { return catalog.ensure(name); };
-    const auto ready = found.ok() && is_ready_node(*found) ? co_await run.blocking(std::move(ensure)) : ok();
+    const auto ready =
+        found.ok() && is_ready_node(found->node) ? co_await run.blocking(std::move(ensure)) : ok();
     if (ready.ok()) asked.push_back(*entry);
     if (!ready.ok()) std::exchange(entry, nullptr)->error = ready.error().message();
   }
@@ -129,6 +132,23 @@ void carry_forward(Manifest& manifest, const Manifest& previous) {
   }
 }
 
+// The directories of this machine that hold volumes. A nodePath may also hold those of deleted volumes.
+rt::Task<Result<std::set<std::string>>> volume_directories(const Run& run) {
+  std::set<std::string> out{run.server.options.default_local_storage_path};
+  const std::string own = snapshots::node_name_of(run.server.options);
+  MK_CO_ASSIGN(const auto volumes, co_await run.list(kVolumes));
+  for (const api::Object& volume : volumes) {
+    if (const auto node = data_node(volume); !node.empty() && node != own) continue;
+    const auto spec = corev1::PersistentVolume(volume).spec();
+    out.emplace(spec.local() ? spec.local().path() : spec.host_path().path());
+  }
+  MK_CO_ASSIGN(const auto classes, co_await run.list(kClasses));
+  for (const api::Object& each : classes)
+    out.emplace(api::storagev1::StorageClass(each).parameters()["nodePath"]);
+  out.erase("");
+  co_return out;
+}
+
 rt::Task<Result<void>> save_cluster(const Run& run, std::string directory) {
   run.show("the cluster's state");
   instance::Options options = run.server.options;
@@ -137,9 +157,11 @@ rt::Task<Result<void>> save_cluster(const Run& run, std::string directory) {
   options.snapshot_retention = 0;
   MK_CO_TRY(co_await run.blocking([directory] { return remove_tree(directory); }));
   MK_CO_TRY(co_await run.server.snapshots.save("backup", options));
-  co_return co_await run.blocking([options = run.server.options, token = run.server.files.token, directory] {
-    return collect_site_files(options, token, directory);
-  });
+  MK_CO_ASSIGN(const auto volumes, co_await volume_directories(run));
+  co_return co_await run.blocking(
+      [options = run.server.options, token = run.server.files.token, volumes, directory] {
+        return collect_site_files(options, token, volumes, directory);
+      });
 }
 
 }  // namespace

@@ -6,6 +6,8 @@
 
 #include "jobs.h"
 #include "mk/api/resource.h"
+#include "mk/api/volume_backup.h"
+#include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
 #include "mk/base/ids.h"
 #include "mk/base/strings.h"
@@ -137,6 +139,10 @@ class BackupService : public Service {
       for (const Entry& entry : restores) out += " " + entry.subject() + entry.snapshot;
     }
     if (out.empty()) co_return out;
+    MK_CO_ASSIGN(const auto volumes, co_await run.list(api::volume::kVolumes));
+    for (const api::Object& volume : volumes)
+      if (api::volume::is_withheld(volume, api::volume::data_node(volume)))
+        out.append(" !").append(volume.name());
     MK_CO_ASSIGN(const auto nodes, co_await run.list(api::resources::kNodes));
     for (const api::Object& node : nodes) out.append(is_ready_node(node) ? " +" : " -").append(node.name());
     co_return out;

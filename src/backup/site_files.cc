@@ -74,7 +74,7 @@ struct FileCopy {
       const std::string source = from + "/" + name, target = to + "/" + name;
       struct stat info {};
       if (skipped.contains(source) || skipped.contains(target) || sys::lstat(source, &info) != 0) continue;
-      if (S_ISDIR(info.st_mode)) MK_TRY(run(source, target));
+      if (S_ISDIR(info.st_mode) && (info.st_mode & S_IWOTH) == 0) MK_TRY(run(source, target));
       if (sys::stat(source, &info) != 0 || !S_ISREG(info.st_mode) || file_exists(target)) continue;
       const auto size = static_cast<std::size_t>(info.st_size);
       if (size > std::min(file_max, budget)) continue;
@@ -123,20 +123,22 @@ Result<std::string> install_settings(const instance::Options& options, const api
 }  // namespace
 
 Result<void> collect_site_files(const instance::Options& options, const std::string& token,
-                                const std::string& directory) {
+                                const std::set<std::string>& volumes, const std::string& directory) {
   const std::string config = directory_of(options.config_file);
   MK_TRY(write_file(directory + "/" + kTokenFile, token + "\n", 0600));
   const api::Json settings =
       api::JsonObject{{"settings", given_settings(options)}, {"configDirectory", config}};
   MK_TRY(write_file(directory + kSettingsFile, api::to_pretty_json(settings), 0600));
+  FileCopy whole;
+  for (const std::string& path : volumes) whole.skipped.insert(real_path(path));
+  FileCopy bounded{whole.skipped, kConfigFileMax, kConfigBytesMax};
+  bounded.skipped.insert({real_path(options.data_dir), real_path(options.write_kubeconfig),
+                          real_path(options.backup_destination)});
   // A configuration file in / or /etc has no directory of its own.
-  FileCopy bounded{{real_path(options.data_dir), real_path(options.write_kubeconfig),
-                    real_path(options.backup_destination), real_path(options.default_local_storage_path)},
-                   kConfigFileMax,
-                   kConfigBytesMax};
   if (!config.empty() && config != "/etc") MK_TRY(bounded.run(config, directory + "/config"));
-  MK_TRY(FileCopy().run(options.paths().manifests(), directory + "/manifests"));
-  return FileCopy().run(options.paths().static_files(), directory + "/static");
+  MK_TRY(whole.run(real_path(options.paths().manifests()), directory + "/manifests"));
+  const std::string served = real_path(options.paths().static_files());
+  return whole.skipped.contains(served) ? ok() : whole.run(served, directory + "/static");
 }
 
 Result<std::string> install_site_files(const instance::Options& options, const std::string& directory) {

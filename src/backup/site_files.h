@@ -1,5 +1,6 @@
 #pragma once
 
+#include <set>
 #include <string>
 
 #include "mk/base/result.h"
@@ -10,9 +11,11 @@ namespace mk::backup {
 
 inline constexpr char kSnapshotDirectory[] = "snapshot", kTokenFile[] = "token";
 
-// Adds the token, the settings, the configuration directory and the manifests to `directory`.
+// Adds the token, the settings, the configuration directory and the manifests to `directory`. It follows
+// links to files, so it leaves out the subdirectories in which others can create one: `volumes`, and the
+// world-writable ones.
 Result<void> collect_site_files(const instance::Options& options, const std::string& token,
-                                const std::string& directory);
+                                const std::set<std::string>& volumes, const std::string& directory);
 
 // Puts those files in place, and overwrites none. Settings that describe the old machine are left out, and
 // those that `options` gives for backups win. Returns the file with the restored settings, or "" if there are

@@ -60,12 +60,37 @@ void examine_local_volumes(const Cluster& cluster, Findings& out) {
                "copy the data there from the former disk or a backup",
                local.empty() ? api::str(volume, "spec.hostPath.path") : local, node),
            !backup.empty()
-               ? fmt::format("mk backup restore --node {}    # if that disk is lost; the backup is from {}",
-                             node, backup)
+               ? fmt::format("mk backup restore --node {}    # if that disk is lost{}; the backup is from {}",
+                             node,
+                             is_withheld(api::Object(volume), node)
+                                 ? ", and you have installed the machine that now has this name"
+                                 : "",
+                             backup)
                : fmt::format(
                      "mk kubectl annotate --overwrite pv {} {}={}    # only if the data is lost for good",
                      name_of(volume), kLocalPathData, kDataStartEmpty),
            "VolumeDataMissing"});
+    }
+  }
+}
+
+void examine_withheld_volumes(const Cluster& cluster, Findings& out) {
+  using namespace api::volume;
+  for (const Json& each : items(cluster, "volumes")) {
+    for (const auto& annotation : api::object(each, "metadata.annotations")) {
+      const std::string_view key = annotation.key();
+      if (!key.starts_with(kWithheldFrom)) continue;
+      const api::Object volume(each);
+      const std::string_view node = key.substr(kWithheldFrom.size());
+      if (!is_assigned_to(volume, node)) continue;
+      out.push_back(
+          {about("volume", each),
+           fmt::format("another machine has taken the name {}, and does not back up, restore or mirror this "
+                       "volume. Its path is {}",
+                       node, reason(api::str(each, "spec.local.path", api::str(each, "spec.hostPath.path")))),
+           hand_over_command(volume, node) +
+               "    # only if you have installed that machine, and expect this path",
+           "VolumeWithheld"});
     }
   }
 }
@@ -75,6 +100,7 @@ void examine_local_volumes(const Cluster& cluster, Findings& out) {
 Findings examine_storage(const Cluster& cluster) {
   Findings out = examine_mirrors(cluster);
   examine_local_volumes(cluster, out);
+  examine_withheld_volumes(cluster, out);
   for (const Json& each : items(cluster, "deployments")) {
     const api::Object deployment(each);
     if (compat::lacks_longhorn_kubelet_directory(deployment))

@@ -47,7 +47,7 @@ rt::Task<Result<void>> RevocationKeeper::reapply() {
   co_return remove_tree(paths_.restored_mark());
 }
 
-// The record of the removal comes last, because it tells a repetition that the rest is done.
+// The record of the removal follows the claim, because it tells a repetition that the rest is done.
 rt::Task<Result<void>> RevocationKeeper::reapply_removal(std::string node,
                                                          instance::Revocations::Removal removal) {
   const api::Key claim = apiserver::node_claim_key(node), removed = apiserver::node_removal_key(node);
@@ -57,6 +57,7 @@ rt::Task<Result<void>> RevocationKeeper::reapply_removal(std::string node,
                          apiserver::refuses_until(removal.removed))
     co_return ok();
   kLog.info("the node was removed after the snapshot was saved, and stays removed", "node", node);
+  const bool has_new_agent = !removal.successor.empty() && !removal.successor.contains("server");
   if (removal.successor.empty()) {
     MK_CO_TRY(unless_gone(co_await admin_->remove(api::resources::kSecrets, claim, client::DeleteOptions())));
     MK_CO_TRY(unless_gone(
@@ -64,7 +65,14 @@ rt::Task<Result<void>> RevocationKeeper::reapply_removal(std::string node,
   } else {
     MK_CO_TRY(co_await put_secret(claim, std::move(removal.successor)));
   }
-  co_return co_await put_secret(removed, std::move(removal.removed));
+  MK_CO_TRY(co_await put_secret(removed, std::move(removal.removed)));
+  if (!has_new_agent) co_return ok();
+  // A webhook that refuses this write must not keep the removed machine's certificates valid.
+  apiserver::NodeNames names(*admin_, *process_.clock);
+  if (const auto withheld = co_await names.withhold_volumes(node); !withheld.ok())
+    kLog.warn("the node's successor gets its volumes without a command", "node", node, "error",
+              withheld.error().message());
+  co_return ok();
 }
 
 rt::Task<Result<void>> RevocationKeeper::put_secret(api::Key key, api::JsonObject data) {

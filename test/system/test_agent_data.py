@@ -1,9 +1,11 @@
 """The paths and images that an agent has chosen do not reach another machine."""
 
 import os
+import pathlib
 
-from lab.backups import CLAIMS, BackupCase
-from lab.fixture import pod
+from lab import fixture
+from lab.backups import CLAIMS, VOLUMES, BackupCase
+from lab.fixture import long, pod
 from lab.manual import shell
 from lab.wait import eventually
 
@@ -59,6 +61,95 @@ class AgentData(BackupCase):
         self.assertIn("skipped the images of node " + agent.host.name, shell(cluster, restore).stdout)
         self.assertEqual(shell(cluster, "mk images list").stdout, before)
         self.assertFalse(os.listdir(cluster.data + "/agent/layers"))
+
+    def test_a_namesake_gets_the_data_of_a_node_only_by_a_command(self):
+        cluster, agent, name = self.site_with_rows()
+        self.lose(cluster, agent)
+        agent.start()
+        cluster.wait_ready(name)
+        self.back_up(cluster)  # the Node has a new uid, but the machine is the same
+        former = self.path(cluster, "far")
+        self.reinstall(cluster, agent)
+
+        cure = cluster.wait_finding("VolumeWithheld")["cure"].split(" --kubeconfig")[0]
+        self.assertIn(cure, self.back_up(cluster, 1)["far"]["error"])
+        for command in ("mk backup restore --claim far --in-place", f"mk volume move default/far {cluster.host.name}"):
+            self.assertIn(cure, self.refusal(cluster, command))
+        eventually(lambda: "outside this node's default-local-storage-path" in cluster.mk_kubectl("events").stdout)
+        shell(cluster, "mk backup restore --claim far --as copy")
+        self.assertEqual(str(self.path(cluster, "copy").parent), cluster.data + "/storage")
+
+        shell(cluster, cluster.wait_finding("VolumeDataMissing")["cure"].replace("--node", "--number 1 --node"))
+        self.assertEqual(self.path(cluster, "far"), pathlib.Path(agent.data, "storage", former.name))
+        self.assertEqual((self.path(cluster, "far") / "file").read_text(), "rows")
+        self.assertTrue(os.listdir(agent.data + "/agent/layers"))
+        self.ready_pod(cluster, "far", node=name)
+
+    @long
+    def test_a_waiting_restore_does_not_go_to_a_namesake(self):
+        cluster, agent, name = self.site_with_rows()
+        self.back_up(cluster)
+        agent.process.stop()
+        self.refusal(cluster, f"mk backup restore --node {name}")
+        self.reinstall(cluster, agent)
+        for subject in ("default/far", "images"):
+            eventually(lambda: "earlier machine" in cluster.wait_finding("RestoreWaiting", subject)["what"], 90)  # noqa: B023
+        self.assertFalse(self.path(cluster, "far").exists() or os.listdir(agent.data + "/agent/layers"))
+        shell(cluster, f"mk backup restore --node {name}")
+        self.assertEqual((self.path(cluster, "far") / "file").read_text(), "rows")
+
+    @long
+    def test_a_rejoined_machine_keeps_its_pods_and_a_restored_snapshot_hands_nothing_over(self):
+        cluster, agent, name = self.site_with_rows()
+        snapshot = shell(cluster, "mk snapshot save").stdout.split()[1]
+        self.lose(cluster, agent)
+        agent.host.run(cluster.mk, "leave", "--data-dir", agent.data)
+        agent.start()
+        cluster.wait_ready(name)
+        cluster.mk_kubectl("delete", "pods", "--all")
+        self.assertEqual(cluster.exec("default", self.ready_pod(cluster, "far"), "cat", "/far/file").stdout, "rows")
+        cluster.stop()
+        shell(cluster, f"mk snapshot restore {snapshot}")
+        shell(cluster, cluster.start().wait_finding("VolumeWithheld")["cure"])
+        self.assertTrue(eventually(lambda: self.back_up(cluster), 60)["far"]["snapshot"])
+
+    def test_a_backup_follows_the_links_of_the_administrator_and_not_those_in_a_volume(self):
+        destination = self.directory()
+        cluster = self.machine({"backup-destination": destination, "backup-schedule-cron": ""})
+        cluster.agent = False
+        target = pathlib.Path(destination, "host-file")
+        target.write_text("secret")
+        for name, mode in (("certificates", 0o755), ("volume", 0o755), ("node-path", 0o755), ("open", 0o777)):
+            directory = pathlib.Path(cluster.host.folder, name)
+            directory.mkdir()
+            directory.chmod(mode)
+            (directory / "link").symlink_to(target)
+        cluster.start().api.create(VOLUMES, {"metadata": {"name": "v"}, "spec": {
+            "capacity": {"storage": "1Mi"}, "accessModes": ["ReadWriteOnce"],
+            "hostPath": {"path": cluster.host.folder + "/volume/"}}})
+        cluster.api.create("/apis/storage.k8s.io/v1/storageclasses", {
+            "metadata": {"name": "c"}, "provisioner": "rancher.io/local-path",
+            "parameters": {"nodePath": cluster.host.folder + "/node-path"}})
+        self.back_up(cluster)
+        files = cluster.host.run(self.restic(), "--no-cache", "-r", destination + "/site", "-p",
+                                 cluster.data + "/server/backup/password", "ls", "latest").stdout.split()
+        self.assertEqual([each for each in files if each.endswith("/link")], ["/config/certificates/link"])
+
+    def site_with_rows(self):
+        cluster = self.site(self.directory())
+        agent = self.agent(cluster)
+        self.run_app(cluster, "far", agent.host.name)
+        (self.path(cluster, "far") / "file").write_text("rows")
+        return cluster, agent, agent.host.name
+
+    def reinstall(self, cluster, agent):
+        """The machine returns under its name, with an empty data directory at another path."""
+        agent.host.reboot(fixture.lab)
+        cluster.api.delete("/api/v1/nodes/" + agent.host.name)
+        os.rename(agent.data, agent.data + ".former")
+        agent.data += "-new"
+        agent.start()
+        cluster.wait_ready(agent.host.name)
 
     def lose(self, cluster, agent):
         agent.process.stop()

@@ -25,6 +25,17 @@ inline constexpr std::string_view kRestoreFrom = "mk.io/restore-from";
 inline constexpr std::string_view kMoveFrom = "mk.io/move-from", kMoveTo = "mk.io/move-to";
 // Annotation of a volume during a move or a restore in place: the id of the cluster that was asked for it.
 inline constexpr std::string_view kRequestedIn = "mk.io/requested-in-cluster";
+// Annotation of a volume, followed by a node's name: another machine has taken that name. It gets none of the
+// volume's data until an administrator removes the annotation.
+inline constexpr std::string_view kWithheldFrom = "withheld.mk.io/";
+
+std::string withheld_key(std::string_view node);
+bool is_withheld(const Object& volume, std::string_view node);
+// kForbidden if the volume is withheld from that node. The message has hand_over_command().
+Result<void> check_not_withheld(const Object& volume, std::string_view node);
+std::string hand_over_command(const Object& volume, std::string_view node);
+// The node has the volume's directory or a copy of it, or is the target of its move.
+bool is_assigned_to(const Object& volume, std::string_view node);
 
 // The node that has the directory of a local-path volume or of one with kBackupNode, or that can mount a
 // mirrored volume; "" for other volumes.
@@ -35,6 +46,8 @@ bool has_moved(const Object& volume);
 // The local-path volume with the path that it has on a node whose default directory is `folder`. The path of
 // a class with parameters is the same on all nodes.
 Object in_folder(const Object& volume, std::string_view folder);
+// The same for any class: `folder` replaces the volume's base directory.
+Object with_base(const Object& volume, std::string_view folder);
 
 // Does the pod use the claim that the volume is bound to?
 bool uses_volume(corev1::Pod pod, corev1::PersistentVolume volume);

@@ -53,6 +53,9 @@ class NodeNames {
   // Deletes the Node and shuts its machine out: no server takes its certificates or its password any more.
   // Not of a server that the cluster has now.
   rt::Task<Result<void>> remove(std::string name, std::vector<std::uint64_t> servers);
+  // Marks the volumes of that name as those of an earlier machine. `was_used` false: no such machine is on
+  // record.
+  rt::Task<Result<void>> withhold_volumes(std::string name, bool was_used = true);
   // Writes one of the two kinds of Secret.
   rt::Task<Result<void>> keep(std::string name, api::JsonObject data, bool replace, std::string version = "");
 

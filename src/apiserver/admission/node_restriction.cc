@@ -16,6 +16,7 @@
 #include "mk/api/views/certificatesv1.h"
 #include "mk/api/views/resourcev1.h"
 #include "mk/api/views/storagev1.h"
+#include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/strings.h"
 #include "mk/pki/certificate.h"
@@ -298,6 +299,9 @@ class NodeWrite {
       if (const auto data = object_.annotation(kLocalPathData);
           has_directory && (data == kDataPresent || data == kDataMissing))
         allowed[kLocalPathData] = data;
+      // Without a write of the record, a machine can neither connect to the other copy nor outdate it.
+      if (object_.annotation(api::mirror::kRecord) != old_.annotation(api::mirror::kRecord))
+        MK_TRY(check_not_withheld(old_, node_));
       const auto record_in = [](const api::Object& of) {
         const auto text = of.find_annotation(api::mirror::kRecord);
         return text ? api::mirror::parse_record(*text) : std::nullopt;

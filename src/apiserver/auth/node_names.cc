@@ -8,6 +8,8 @@
 #include "mk/api/resource.h"
 #include "mk/api/secrets.h"
 #include "mk/api/validation.h"
+#include "mk/api/volume_backup.h"
+#include "mk/api/volume_matching.h"
 #include "mk/base/advice.h"
 #include "mk/base/removal.h"
 #include "mk/base/strings.h"
@@ -141,15 +143,39 @@ rt::Task<Result<void>> NodeNames::claim(NodeClaim claim) {
   // A machine that has become a server, or has joined under a new id, records that id.
   if (same_machine && (claim.server == 0 || is_among(claim.servers, owner_of(known)))) co_return ok();
   std::string version;
+  bool withholds = !known && (claim.server == 0 || removed);
   if (known && !same_machine && !is_known_by_k3s(known, claim.password)) {
     MK_CO_ASSIGN(const bool may, co_await may_take(known, claim));
     if (!may) co_return taken(claim.name);
     version = known.resource_version();  // only one of two applicants gets the name
+    // A server can read all data anyway, and trusts the paths that another server has chosen.
+    withholds = claim.server == 0 || owner_of(known) == 0;
   }
+  if (withholds) MK_CO_TRY(co_await withhold_volumes(claim.name, known || removed));
   auto kept = co_await keep(claim.name + kNodePasswordSuffix, claim_data(claim), bool(known), version);
   if (!kept.ok() && (kept.error().is(Reason::kAlreadyExists) || kept.error().is(Reason::kConflict)))
     co_return taken(claim.name);
   co_return kept;
+}
+
+rt::Task<Result<void>> NodeNames::withhold_volumes(std::string name, bool was_used) {
+  using namespace api::volume;
+  MK_CO_ASSIGN(const auto volumes, co_await admin_.list(kVolumes, "", client::ListOptions()));
+  for (const api::Object& volume : volumes.items) {
+    // An administrator may describe a directory before its machine joins.
+    const bool is_prepared =
+        !was_used && volume.label(kBackupNode) == name && volume.annotation(kLastBackup).empty();
+    if (!is_assigned_to(volume, name) || is_withheld(volume, name) || is_prepared) continue;
+    api::Draft<api::corev1::PersistentVolume> change;
+    change.metadata().annotations()[withheld_key(name)].set("true");
+    const auto marked = co_await admin_.patch(kVolumes, volume.key(), "", client::PatchType::kMerge,
+                                              change.patch(), client::WriteOptions());
+    if (!marked.ok() && !marked.error().is(Reason::kNotFound))
+      co_return Error(Reason::kServiceUnavailable,
+                      "cannot annotate the volumes of the earlier machine named " + name + ": " +
+                          marked.error().message());
+  }
+  co_return ok();
 }
 
 // May the applicant have a name that another machine has claimed?

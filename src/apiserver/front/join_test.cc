@@ -1,7 +1,10 @@
 #include <fmt/format.h>
 
 #include "front/refusal_log.h"
+#include "mk/api/mirror.h"
 #include "mk/api/resource.h"
+#include "mk/api/volume_backup.h"
+#include "mk/api/volume_matching.h"
 #include "mk/apiserver/node_names.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
@@ -145,6 +148,51 @@ TEST_CASE("a name is free after its Node was deleted, unless its server is still
   CHECK(server.run(names.claim(second)).ok());
   const auto former = join(server, "agents-secret", application("one", kPassword, "192.0.2.1"));
   CHECK(former.message().find("was removed") != std::string::npos);
+}
+
+TEST_CASE("a machine that takes a node's name writes a mirror's record only after a handover") {
+  using namespace api::volume;
+  TestServer server;
+  const auto clock = rt::make_real_clock();
+  auto& admin = server.server().client_as("system:mk", {"system:masters"});
+  NodeNames names(admin, *clock);
+  NodeClaim first("one", kPassword), second("one", kOther);
+  const bool are_servers = GENERATE(false, true);
+  first.server = are_servers ? 1 : 0;
+  second.server = are_servers ? 2 : 0;
+  REQUIRE(server.run(names.claim(first)).ok());
+  auto record = api::mirror::new_record("two");
+  record.copies[1] = api::mirror::new_copy("one");
+  const api::Object plain(api::parse_yaml("{metadata: {name: v}, spec: {capacity: {storage: 1Gi}, "
+                                          "accessModes: [ReadWriteOnce], hostPath: {path: /v}}}")
+                              .value());
+  REQUIRE(server.run(admin.create(kVolumes, "", api::mirror::with_record(plain, record), {})).ok());
+  const auto annotate = [&](client::Client& as, std::string_view key, const std::string& value) {
+    api::Draft<api::corev1::PersistentVolume> change;
+    const auto annotation = change.metadata().annotations()[key];
+    value.empty() ? annotation.set_null() : annotation.set(value);
+    return server.run(as.patch(kVolumes, plain.key(), "", client::PatchType::kMerge, change.patch(), {}))
+        .ok();
+  };
+  const auto writes = [&](client::Client& as) {
+    auto next = record;
+    ++next.sequence;
+    const bool is_written = annotate(as, api::mirror::kRecord, api::mirror::to_text(next));
+    if (is_written) record = next;
+    return is_written;
+  };
+  auto& one = server.server().client_as("system:node:one", {"system:nodes"});
+  REQUIRE(server.run(names.claim(first)).ok());
+  CHECK(writes(one));
+
+  if (!are_servers) REQUIRE(server.run(names.remove("one", {})).ok());
+  REQUIRE(server.run(names.claim(second)).ok());
+  CHECK(writes(one) == are_servers);
+  CHECK(writes(server.server().client_as("system:node:two", {"system:nodes"})));
+  if (!are_servers) CHECK_FALSE(annotate(one, withheld_key("one"), ""));
+  REQUIRE(annotate(admin, withheld_key("one"), ""));
+  REQUIRE(server.run(names.claim(second)).ok());
+  CHECK(writes(one));
 }
 
 TEST_CASE("a bootstrap token gives a node while it lasts") {

@@ -241,9 +241,9 @@ rt::Task<Result<void>> MirrorController::reclaim(Object volume, mirror::Record r
   const bool deletes =
       view.spec().persistent_volume_reclaim_policy() == corev1::PersistentVolumeReclaimPolicy::kDelete;
   if (volume.deleting()) {
-    const bool waits = std::ranges::any_of(record.copies, [this](const api::mirror::Copy& copy) {
-      return copy.report.disk != api::mirror::Disk::kRemoved && is_ready(copy.node) &&
-             mirror::is_capable(nodes_.get(api::Key("", copy.node)));
+    const bool waits = std::ranges::any_of(record.copies, [&](const api::mirror::Copy& copy) {
+      return copy.report.disk != api::mirror::Disk::kRemoved && !is_withheld(volume, copy.node) &&
+             is_ready(copy.node) && mirror::is_capable(nodes_.get(api::Key("", copy.node)));
     });
     if (!has_finalizer(volume, kRecord) || has_finalizer(volume, "kubernetes.io/pv-protection") ||
         (deletes && waits))

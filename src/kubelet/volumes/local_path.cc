@@ -7,8 +7,10 @@
 
 #include "context/events.h"
 #include "mk/api/resource.h"
+#include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/log.h"
+#include "mk/base/real_path.h"
 #include "mk/base/retried_work.h"
 #include "mk/base/strings.h"
 #include "view/owned.h"
@@ -52,9 +54,28 @@ rt::Task<Result<void>> report_local_data(Context& context, api::Object volume, s
   co_return std::move(done).error().wrap("record the directory of volume " + std::string(volume.name()));
 }
 
+// The path is in this machine's folder, or this machine has used it, or someone has put the volume there.
+bool is_own_path(const LocalDirectory& directory, const api::Object& volume, const std::string& folder) {
+  const std::string& path = directory.path();
+  const std::size_t slash = path.rfind('/');
+  const std::string base(volume.annotation(kLocalPathFolder));
+  return directory.is_recorded() ||
+         (!folder.empty() && real_path(base.empty() ? path.substr(0, slash) : base) == real_path(folder)) ||
+         (path.substr(slash + 1).starts_with(volume.name()) && directory.has_data());
+}
+
 }  // namespace
 
 rt::Task<Result<void>> prepare_local_directory(Context& context, api::Object volume) {
+  if (auto allowed = check_not_withheld(volume, context.options.node_name); !allowed.ok()) {
+    auto is_own = [directory = LocalDirectory(context.options, volume), volume,
+                   folder = context.options.local_path_folder] {
+      return is_own_path(directory, volume, folder);
+    };
+    if (!co_await context.pool.run(std::move(is_own)))
+      co_return std::move(allowed).error().wrap(
+          fmt::format("path \"{}\" is outside this node's default-local-storage-path", path_on_node(volume)));
+  }
   auto work = [directory = LocalDirectory(context.options, volume)] {
     const bool was_there = directory.observe() == kDataPresent;
     auto made = directory.make();

@@ -89,6 +89,8 @@ class Operator:
             self._restore_node(machine, command)
         elif reason == "VolumeDataMissing":
             self._start_empty(machine, command)
+        elif reason == "VolumeWithheld":  # the owner has installed every machine
+            self._run(machine, command)
         elif reason == "VolumeLeftOver":
             self._discard(finding)
 
