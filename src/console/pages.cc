@@ -1,10 +1,13 @@
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <span>
 
 #include "mk/base/crc32c.h"
+#include "mk/base/memory_charge.h"
 #include "mk/base/strings.h"
 #include "mk/client/connection.h"
+#include "mk/client/https_client.h"
 #include "mk/console/console.h"
 #include "mk/doctor/examine.h"
 #include "mk/net/gzip.h"
@@ -86,10 +89,64 @@ net::Response response_of(const Error& error) {
                                {"status", "Failure"},
                                {"message", api::text(error.message())},
                                {"code", status}};
-  return {status, "application/json", api::to_json(body)};
+  net::Response out(status, "application/json", api::to_json(body));
+  if (error.is(Reason::kTooManyRequests)) out.headers.set("Retry-After", "2");
+  return out;
+}
+
+// The examination holds a list as text, as a tree and as objects.
+rt::Task<Result<std::string>> read_charged(net::HttpClient& http, net::Request request,
+                                           MemoryCharge& charge) {
+  constexpr std::size_t kCopies = 3, kValueBytes = 48;
+  MK_CO_ASSIGN(const auto answer, co_await http.stream(std::move(request)));
+  std::string body;
+  for (;;) {
+    MK_CO_ASSIGN(const std::string more, co_await answer->read_some());
+    if (more.empty()) break;
+    const auto values = std::ranges::count_if(more, [](char c) { return c == ',' || c == '{' || c == '['; });
+    MK_CO_TRY(charge.resize(charge.bytes() + kCopies * more.size() +
+                            kValueBytes * static_cast<std::size_t>(values)));
+    body += more;
+  }
+  if (answer->head().status / 100 != 2) co_return client::error_from_response(answer->head().status, body);
+  co_return body;
+}
+
+rt::Task<Result<std::string>> within_a_minute(rt::Clock& clock, rt::Task<Result<std::string>> reading) {
+  auto body = co_await rt::with_timeout(clock, std::chrono::minutes(1), std::move(reading));
+  if (!body) co_return Error(Reason::kTimeout, "the API server has not answered within a minute");
+  co_return std::move(*body);
 }
 
 }  // namespace
+
+class Pages::Turn {
+ public:
+  Turn(std::shared_ptr<Queue> queue, const std::optional<std::string>& authorization)
+      : queue_(std::move(queue)),
+        place_(queue_->authorizations.insert(queue_->authorizations.end(), authorization)) {}
+  ~Turn() {
+    queue_->authorizations.erase(place_);
+    queue_->moved.notify_all();
+  }
+  Turn(const Turn&) = delete;
+  Turn& operator=(const Turn&) = delete;
+
+  rt::Task<Result<void>> wait() {
+    constexpr std::size_t kQueuedMax = 32;
+    constexpr std::ptrdiff_t kQueuedPerTokenMax = 3;
+    const auto& all = queue_->authorizations;
+    if (all.size() > kQueuedMax || (*place_ && std::ranges::count(all, *place_) > kQueuedPerTokenMax))
+      co_return Error(Reason::kTooManyRequests,
+                      "too many requests for findings are waiting; try again later");
+    while (all.begin() != place_) co_await queue_->moved.wait();
+    co_return ok();
+  }
+
+ private:
+  const std::shared_ptr<Queue> queue_;
+  const std::list<std::optional<std::string>>::iterator place_;
+};
 
 bool Pages::handles(std::string_view path) {
   return path.starts_with(kRoot) || path == "/console";
@@ -98,11 +155,15 @@ bool Pages::handles(std::string_view path) {
 // A user who may see only one namespace is told of that.
 rt::Task<Result<std::string>> Pages::find(std::string ns, std::optional<std::string> authorization) {
   if (authorization && authorization->empty()) co_return Error(Reason::kUnauthorized, "sign in first");
-  auto get = [this, authorization](std::string path, std::string accept) {
+  Turn turn(queue_, authorization);
+  MK_CO_TRY(co_await turn.wait());
+  MemoryCharge charge(MemoryUse::kInventories, "the console");
+  auto get = [this, authorization, &charge](std::string path, std::string accept) {
     net::Request request("GET", std::move(path));
     request.headers.set("Accept", accept);
-    if (authorization) request.headers.set("Authorization", *authorization);
-    return client::body_of(api_, std::move(request));
+    if (!authorization) return client::body_of(api_, std::move(request));  // in the user's own process
+    request.headers.set("Authorization", *authorization);
+    return within_a_minute(clock_, read_charged(api_, std::move(request), charge));
   };
   doctor::Examination examination(std::move(get), clock_, pool_, std::move(ns));
   const doctor::Cluster& cluster = examination.cluster();

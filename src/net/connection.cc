@@ -72,7 +72,9 @@ void Unanswered::told() {
 }
 
 Connection::Connection(std::shared_ptr<ServerShared> shared, Socket socket)
-    : shared_(std::move(shared)), stream_(std::move(socket), TlsContext()), kept_(shared_->kept) {
+    : shared_(std::move(shared)),
+      stream_(std::move(socket), TlsContext()),
+      kept_(shared_->kept, stream_.remote_address()) {
   shared_->connections.insert(this);
   shared_->connections_changed.notify_all();
 }
@@ -232,6 +234,7 @@ rt::Task<> Connection::serve(std::shared_ptr<Connection> self) {
 }
 
 rt::Task<std::unique_ptr<RequestParser>> Connection::read_request() {
+  input_.shrink_to_fit();
   kept_.set(input_.size());
   if (input_.empty() && !stream_.has_pending()) {
     set_deadline(shared_->limits.idle_timeout);
@@ -260,6 +263,9 @@ rt::Task<std::unique_ptr<RequestParser>> Connection::read_request() {
     parser->request.body = std::exchange(parser->body, std::string());
     co_return parser;
   }
+  parser = nullptr;  // the refusal lingers
+  std::string().swap(input_);
+  kept_.set(0);
   if (!read.error().is(Reason::kServiceUnavailable)) co_await refuse(std::move(read).error());
   co_return nullptr;
 }
@@ -269,8 +275,9 @@ Result<std::ptrdiff_t> Connection::read_now(RequestParser& parser, std::size_t& 
   const auto count = stream_.try_read(scratch.data(), scratch.size());
   if (count <= 0) return count;
   received += static_cast<std::size_t>(count);
-  if (!kept_.set(received)) return Error(Reason::kTooManyRequests, "no room for the request");
   MK_TRY(parser.feed(input_, std::string_view(scratch.data(), static_cast<std::size_t>(count))));
+  if (!kept_.set(received + parser.request.headers.all().size() * kParsedFieldBytes))
+    return Error(Reason::kTooManyRequests, "no room for the request");
   return count;
 }
 

@@ -63,6 +63,11 @@ rt::Task<Result<void>> HttpExchange::Writer::write(std::vector<SharedBytes> chun
   if (size == 0 || framing_ == Framing::kNone) co_return ok();
   if (framing_ == Framing::kLength && (left_ -= static_cast<std::int64_t>(size)) < 0)
     co_return Error(Reason::kInternalError, "the body is longer than its Content-Length");
+  const auto charges = exchange->charge_output(chunks, 0);
+  if (!charges.ok()) {
+    exchange->connection_->stream().abort();  // finish() must not make the body look complete
+    co_return charges.error();
+  }
   std::string head;
   if (framing_ == Framing::kChunked) {
     static const SharedBytes kEnd(std::string("\r\n"));
@@ -95,7 +100,7 @@ HttpExchange::HttpExchange(std::shared_ptr<Connection> connection, Request reque
 
 void HttpExchange::forget_request() {
   request_.headers = Headers();
-  request_.body = std::string();
+  std::string().swap(request_.body);
 }
 
 rt::Task<Result<std::string>> HttpExchange::read_body() {
@@ -149,19 +154,18 @@ bool HttpExchange::send_now(std::string& head, std::vector<SharedBytes>& body) {
 }
 
 rt::Task<Result<void>> HttpExchange::respond(Response response) {
-  auto self = shared_from_this();
-  MK_CO_TRY(begin());
-  std::string out = head(response.status, response.headers, response.body.size());
-  out.append("\r\n");
-  std::vector<std::string_view> pieces{out};
-  if (!is_head() && !has_no_body(response.status)) pieces.push_back(response.body);
-  auto sent = co_await connection_->write(std::move(pieces));
-  complete_ = sent.ok();
-  co_return sent;
+  std::vector<SharedBytes> body;
+  body.emplace_back(std::move(response.body));
+  return respond(response.status, std::move(response.headers), std::move(body));
 }
 
 rt::Task<Result<void>> HttpExchange::respond(int status, Headers headers, std::vector<SharedBytes> body) {
   auto self = shared_from_this();
+  const auto charges = charge_output(body, 0);
+  if (!charges.ok()) {
+    body.clear();
+    co_return co_await refuse_response(charges.error());
+  }
   MK_CO_TRY(begin());
   std::size_t size = 0;
   for (const auto& part : body) size += part.size();
@@ -235,14 +239,14 @@ rt::Task<Result<std::unique_ptr<WebSocket>>> HttpExchange::accept_websocket(
   if (!chosen.empty()) answer.set("Sec-WebSocket-Protocol", chosen);
   MK_CO_TRY(co_await switch_protocols(std::move(answer)));
   co_return make_websocket(connection_->stream_handle(), connection_->shared().clock, WebSocketSide::kServer,
-                           std::move(chosen));
+                           std::move(chosen), account());
 }
 
 rt::Task<Result<std::unique_ptr<RawStream>>> HttpExchange::upgrade(std::string protocol, Headers headers) {
   auto self = shared_from_this();
   headers.set("Upgrade", std::move(protocol));
   MK_CO_TRY(co_await switch_protocols(std::move(headers)));
-  co_return make_raw_stream(connection_->stream_handle());
+  co_return make_raw_stream(connection_->stream_handle(), account());
 }
 
 void HttpExchange::on_client_gone(std::function<void()> told) {

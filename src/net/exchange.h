@@ -1,11 +1,14 @@
 #pragma once
 
+#include "accounted_exchange.h"
 #include "connection.h"
 
 namespace mk::net {
 
 // The Exchange of one request on a Connection.
-class HttpExchange : public Exchange, public TlsPeer, public std::enable_shared_from_this<HttpExchange> {
+class HttpExchange : public AccountedExchange,
+                     public TlsPeer,
+                     public std::enable_shared_from_this<HttpExchange> {
  public:
   // `version`: 11, or 10 for HTTP/1.0.
   HttpExchange(std::shared_ptr<Connection> connection, Request request, int version);

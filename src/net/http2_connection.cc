@@ -34,7 +34,8 @@ class Http2Connection::Running {
 
 Http2Connection::Http2Connection(Connection& connection)
     : connection_(connection),
-      session_(connection.shared().limits, connection.shared().clock, connection.shared().kept) {}
+      session_(connection.shared().limits, connection.shared().clock, connection.shared().kept,
+               connection.stream().remote_address()) {}
 
 rt::Task<> Http2Connection::run(std::shared_ptr<Connection> connection) {
   Http2Connection& self = *connection->http2();

@@ -26,7 +26,12 @@ class Http2Exchange::Writer : public BodyWriter {
     auto exchange = exchange_;
     MK_CO_TRY(check());
     if (silent_) co_return ok();
-    exchange->session().send(*exchange->stream_, std::move(chunks));
+    auto charges = exchange->charge_output(chunks, exchange->session().queued());
+    if (!charges.ok()) {
+      exchange->end();  // finish() must not make the body look complete
+      co_return std::move(charges).error();
+    }
+    exchange->session().send(*exchange->stream_, std::move(chunks), std::move(*charges));
     exchange->connection_->http2()->wake();
     co_return co_await exchange->wait_for_room(kQueuedMax);
   }
@@ -110,6 +115,11 @@ rt::Task<Result<void>> Http2Exchange::respond(Response response) {
 
 rt::Task<Result<void>> Http2Exchange::respond(int status, Headers headers, std::vector<SharedBytes> body) {
   auto self = shared_from_this();
+  auto charges = charge_output(body, session().queued());
+  if (!charges.ok()) {
+    body.clear();
+    co_return co_await refuse_response(charges.error());
+  }
   MK_CO_TRY(begin());
   std::size_t size = 0;
   for (const auto& part : body) size += part.size();
@@ -117,7 +127,7 @@ rt::Task<Result<void>> Http2Exchange::respond(int status, Headers headers, std::
   const bool has_body = size > 0 && !bodiless(status);
   put_head(status, std::move(headers), has_body);
   if (has_body) {
-    session().send(*stream_, std::move(body));
+    session().send(*stream_, std::move(body), std::move(*charges));
     session().finish(*stream_);
   }
   complete_ = true;

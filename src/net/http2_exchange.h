@@ -1,5 +1,6 @@
 #pragma once
 
+#include "accounted_exchange.h"
 #include "connection.h"
 #include "http2_connection.h"
 
@@ -7,17 +8,16 @@ namespace mk::net {
 
 // The Exchange of one stream of HTTP/2. What asks for the connection itself (upgrades) is answered with 400:
 // clients do that over HTTP/1.1.
-class Http2Exchange : public Exchange, public TlsPeer, public std::enable_shared_from_this<Http2Exchange> {
+class Http2Exchange : public AccountedExchange,
+                      public TlsPeer,
+                      public std::enable_shared_from_this<Http2Exchange> {
  public:
   Http2Exchange(std::shared_ptr<Connection> connection, std::shared_ptr<Http2Stream> stream);
 
   const Request& request() const override { return stream_->request; }
   bool body_follows() const override { return follows_; }
   rt::Task<Result<std::string>> read_body() override;
-  void forget_request() override {
-    stream_->request.headers = Headers();
-    stream_->request.body = std::string();
-  }
+  void forget_request() override { session().forget_request(*stream_); }
   std::string remote_address() const override { return connection_->stream().remote_address(); }
   const std::optional<pki::CertificateInfo>& client_certificate() const override {
     return connection_->client_certificate();

@@ -116,10 +116,11 @@ struct Http2Session::Callbacks {
   }
 };
 
-Http2Session::Http2Session(const ServerLimits& limits, rt::Clock& clock, Kept::Total& kept)
+Http2Session::Http2Session(const ServerLimits& limits, rt::Clock& clock, Kept::Total& kept,
+                           std::string address)
     : limits_(limits),
       clock_(clock),
-      kept_(kept),
+      kept_(kept, std::move(address)),
       idle_frames_at_(clock.mono()),
       idle_from_(idle_frames_at_) {
   nghttp2_session_callbacks* callbacks = nullptr;
@@ -325,7 +326,7 @@ void Http2Session::refuse(Http2Stream& stream, int status) {
   bodies_ -= stream.request.body.size();
   owed_ -= stream.owed;
   stream.owed = 0;
-  stream.request.body = std::string();
+  std::string().swap(stream.request.body);
   hand_over(stream);
 }
 
@@ -342,7 +343,7 @@ void Http2Session::closed(std::int32_t id) {
   streams_.erase(found);
   stream->closed = true;
   stream->queue_.clear();
-  stream->queued = 0;
+  queued_ -= std::exchange(stream->queued, 0);
   headers_ -= stream->header_bytes;
   bodies_ -= stream->request.body.size() + stream->more.size();
   kept_.set(headers_ + bodies_);
@@ -373,14 +374,17 @@ void Http2Session::begin(Http2Stream& stream, int status, const Headers& headers
                           has_body ? &provider : nullptr);
 }
 
-void Http2Session::send(Http2Stream& stream, std::vector<SharedBytes> chunks) {
+void Http2Session::send(Http2Stream& stream, std::vector<SharedBytes> chunks, OutputCharges charges) {
   if (stream.closed) return;
   if (stream.queued == 0) stream.moved = clock_.mono();
+  const std::size_t before = stream.queued;
   for (auto& chunk : chunks) {
     if (chunk.empty()) continue;
     stream.queued += chunk.size();
-    stream.queue_.push_back(std::move(chunk));
+    stream.queue_.push_back({std::move(chunk)});
   }
+  queued_ += stream.queued - before;
+  if (stream.queued > before) stream.queue_.back().charges = std::move(charges);
   if (stream.waiting_ && stream.queued > 0) {
     stream.waiting_ = false;
     nghttp2_session_resume_data(session_, stream.id);
@@ -398,20 +402,23 @@ void Http2Session::finish(Http2Stream& stream, Headers trailers) {
 
 void Http2Session::append_data(Http2Stream& stream, std::size_t count) {
   stream.queued -= count;
+  queued_ -= count;
   stream.moved = clock_.mono();
   while (count > 0) {
-    SharedBytes& chunk = stream.queue_[stream.first_];
+    const SharedBytes& chunk = stream.queue_[stream.first_].bytes;
     const auto part = chunk.view().substr(stream.offset_, count);
     out_->append(part);
     count -= part.size();
     stream.offset_ += part.size();
     if (stream.offset_ < chunk.size()) continue;
-    chunk = SharedBytes();
+    stream.queue_[stream.first_] = {};
     stream.offset_ = 0;
     ++stream.first_;
   }
-  if (stream.first_ == stream.queue_.size()) {
-    stream.queue_.clear();
+  // The queue of a client that always lags a little is never empty.
+  if (2 * stream.first_ >= stream.queue_.size()) {
+    stream.queue_.erase(stream.queue_.begin(),
+                        stream.queue_.begin() + static_cast<std::ptrdiff_t>(stream.first_));
     stream.first_ = 0;
   }
   stream.changed.notify_all();
@@ -419,6 +426,15 @@ void Http2Session::append_data(Http2Stream& stream, std::size_t count) {
 
 void Http2Session::reset(Http2Stream& stream, std::uint32_t code) {
   if (!stream.closed) nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, stream.id, code);
+}
+
+void Http2Session::forget_request(Http2Stream& stream) {
+  stream.request.headers = Headers();
+  const std::size_t size = std::exchange(stream.request.body, std::string()).size();
+  if (stream.closed) return;
+  bodies_ -= size;
+  if (stream.whole && !limits_.bodies_follow) whole_bodies_ -= size;
+  kept_.set(headers_ + bodies_);
 }
 
 void Http2Session::shut_down() {

@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "accounted_exchange.h"
 #include "kept.h"
 #include "mk/base/bytes.h"
 #include "mk/base/result.h"
@@ -42,7 +43,11 @@ struct Http2Stream {
 
  private:
   friend class Http2Session;
-  std::vector<SharedBytes> queue_;
+  struct Queued {
+    SharedBytes bytes;
+    OutputCharges charges = {};  // of the write that ends with these bytes
+  };
+  std::vector<Queued> queue_;
   Headers trailers_;
   std::size_t first_ = 0, offset_ = 0;  // of the next byte in queue_
   bool end_queued_ = false, waiting_ = false;
@@ -53,7 +58,7 @@ struct Http2Stream {
 // a window (64 KiB) for each of streams_max streams; and `kept` for all clients together.
 class Http2Session {
  public:
-  Http2Session(const ServerLimits& limits, rt::Clock& clock, Kept::Total& kept);
+  Http2Session(const ServerLimits& limits, rt::Clock& clock, Kept::Total& kept, std::string address = {});
   ~Http2Session();
   Http2Session(const Http2Session&) = delete;
   Http2Session& operator=(const Http2Session&) = delete;
@@ -69,9 +74,10 @@ class Http2Session {
 
   // The answer's head; `has_body`: send() and finish() follow. No effect on a closed stream.
   void begin(Http2Stream& stream, int status, const Headers& headers, bool has_body);
-  void send(Http2Stream& stream, std::vector<SharedBytes> chunks);
+  void send(Http2Stream& stream, std::vector<SharedBytes> chunks, OutputCharges charges = {});
   void finish(Http2Stream& stream, Headers trailers = {});
   void reset(Http2Stream& stream, std::uint32_t code);
+  void forget_request(Http2Stream& stream);
 
   // Where bodies follow (ServerLimits): what has come from now on is for take_body(), which makes new room.
   void handle(Http2Stream& stream);
@@ -87,6 +93,7 @@ class Http2Session {
   // Resets streams that have not moved for too long.
   void sweep(rt::MonoTime now);
 
+  std::size_t queued() const { return queued_; }  // of all streams
   std::size_t open_streams() const { return streams_.size(); }
   // Since when no stream is open.
   rt::MonoTime idle_from() const { return idle_from_; }
@@ -121,7 +128,7 @@ class Http2Session {
   std::string* out_ = nullptr;  // during fill()
   std::size_t out_max_ = 0;
   Kept kept_;
-  std::size_t headers_ = 0, bodies_ = 0, whole_bodies_ = 0, owed_ = 0;
+  std::size_t headers_ = 0, bodies_ = 0, whole_bodies_ = 0, owed_ = 0, queued_ = 0;
   double idle_frames_ = 0;
   rt::MonoTime idle_frames_at_, idle_from_;
   bool greeted_ = false, flooded_ = false;

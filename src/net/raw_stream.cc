@@ -1,13 +1,15 @@
 #include "raw_stream.h"
 
+#include "mk/net/account.h"
 #include "mk/net/edge.h"
 
 namespace mk::net {
 namespace {
 
-class RawStreamImpl : public RawStream, public RemotePeer {
+class RawStreamImpl : public RawStream, public RemotePeer, public Accounted {
  public:
-  explicit RawStreamImpl(std::shared_ptr<Stream> stream) : stream_(std::move(stream)) {}
+  RawStreamImpl(std::shared_ptr<Stream> stream, std::string account)
+      : stream_(std::move(stream)), account_(std::move(account)) {}
   ~RawStreamImpl() override { stream_->close(); }
 
   rt::Task<Result<std::string>> read_some(std::size_t count_max) override {
@@ -34,9 +36,11 @@ class RawStreamImpl : public RawStream, public RemotePeer {
   void close_write() override { stream_->close_write(); }
   void close() override { stream_->close(); }
   std::string remote_address() const override { return stream_->remote_address(); }
+  std::string account() const override { return account_; }
 
  private:
   std::shared_ptr<Stream> stream_;
+  const std::string account_;
 };
 
 // When `to` has gone, its last words may still be on their way to `from`, who may not take them before it has
@@ -60,8 +64,8 @@ rt::Task<> join_streams(std::shared_ptr<RawStream> one, std::shared_ptr<RawStrea
   other->close();
 }
 
-std::unique_ptr<RawStream> make_raw_stream(std::shared_ptr<Stream> stream) {
-  return std::make_unique<RawStreamImpl>(std::move(stream));
+std::unique_ptr<RawStream> make_raw_stream(std::shared_ptr<Stream> stream, std::string account) {
+  return std::make_unique<RawStreamImpl>(std::move(stream), std::move(account));
 }
 
 }  // namespace mk::net

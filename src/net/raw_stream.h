@@ -9,6 +9,6 @@ namespace mk::net {
 
 // The bytes of a connection, whoever speaks at the other end. `stream` may share ownership of what is around
 // it.
-std::unique_ptr<RawStream> make_raw_stream(std::shared_ptr<Stream> stream);
+std::unique_ptr<RawStream> make_raw_stream(std::shared_ptr<Stream> stream, std::string account = {});
 
 }  // namespace mk::net

@@ -3,6 +3,7 @@
 #include <deque>
 #include <map>
 
+#include "accounted_exchange.h"
 #include "mk/net/unread.h"
 #include "mk/rt/event.h"
 #include "spdy_headers.h"
@@ -13,6 +14,8 @@ namespace {
 
 constexpr std::size_t kFrameHead = 8, kFrameMax = 1 << 20;
 constexpr std::size_t kPieceMax = 32 << 10;  // of one data frame of ours
+constexpr std::size_t kControlFrameMax = 128 << 10;
+constexpr std::size_t kStreamBytes = 2 * kPieceMax;  // its user holds a piece in each direction
 constexpr std::size_t kStreamsMax = 1000;
 constexpr std::uint8_t kFin = 1;
 constexpr std::uint32_t kControl = 0x80030000, kIdMask = 0x7fffffff;
@@ -36,6 +39,7 @@ std::string frame(std::uint32_t first, std::uint8_t flags, std::string_view body
 struct SpdyConnection {
   explicit SpdyConnection(std::shared_ptr<RawStream> raw_) : raw(std::move(raw_)) {}
   std::shared_ptr<RawStream> raw;
+  const std::string account = account_of(*raw);
   bool writing = false, ended = false;
   rt::Event written;
 
@@ -71,6 +75,7 @@ class Channel final : public SpdyStream {
     (void)co_await connection_->send(frame(id_, kFin, ""));
   }
 
+  Result<void> charge() { return charge_.resize(kStreamBytes + memory_of(headers_)); }
   rt::Task<> take(std::string data) { return unread_.take(std::move(data)); }
   void end() { unread_.end(); }
   void reset() {
@@ -82,7 +87,8 @@ class Channel final : public SpdyStream {
   std::shared_ptr<SpdyConnection> connection_;
   const std::uint32_t id_;
   const Headers headers_;
-  Unread unread_;
+  Unread unread_{connection_->account};
+  MemoryCharge charge_{MemoryUse::kRequests, connection_->account};
   bool finished_ = false;
 };
 
@@ -148,15 +154,28 @@ class Session final : public SpdySession {
     const std::uint32_t first = read_u32(input_, 0), second = read_u32(input_, 4);
     const auto flags = static_cast<std::uint8_t>(second >> 24);
     const std::size_t size = second & 0xffffff;
-    if (size > kFrameMax || !co_await fill(kFrameHead + size)) co_return false;
-    std::string body = input_.substr(kFrameHead, size);
-    input_.erase(0, kFrameHead + size);
-    if ((first & ~kIdMask) != 0) co_return co_await take_control(first, flags, std::move(body));
-    if (const auto stream = find(first)) {
-      co_await stream->take(std::move(body));
-      if ((flags & kFin) != 0) stream->end();
+    input_.erase(0, kFrameHead);
+    if ((first & ~kIdMask) != 0) {
+      if (size > kControlFrameMax || !co_await fill(size)) co_return false;
+      co_return co_await take_control(first, flags, take_input(size));
     }
+    if (size > kFrameMax) co_return false;
+    const auto stream = find(first);
+    for (std::size_t left = size; left > 0;) {
+      const std::size_t count = std::min(left, kPieceMax);
+      if (!co_await fill(count)) co_return false;
+      std::string piece = take_input(count);
+      if (stream) co_await stream->take(std::move(piece));
+      left -= count;
+    }
+    if (stream && (flags & kFin) != 0) stream->end();
     co_return true;
+  }
+
+  std::string take_input(std::size_t size) {
+    std::string out = input_.substr(0, size);
+    input_.erase(0, size);
+    return out;
   }
 
   std::shared_ptr<Channel> find(std::uint32_t id) {
@@ -187,6 +206,14 @@ class Session final : public SpdySession {
     std::erase_if(streams_, [](const auto& entry) { return entry.second.expired(); });
   }
 
+  rt::Task<bool> refuse(std::uint32_t id) {
+    constexpr std::uint32_t kRefusedStream = 3;
+    std::string body;
+    append_u32(body, id);
+    append_u32(body, kRefusedStream);
+    co_return (co_await connection_->send(frame(kControl | kRstStream, 0, body))).ok();
+  }
+
   rt::Task<bool> answer(std::uint8_t flags, std::string body) {
     constexpr std::size_t kFixed = 10;
     if (body.size() < kFixed) co_return false;
@@ -196,6 +223,7 @@ class Session final : public SpdySession {
     forget_ended();
     if (streams_.size() >= kStreamsMax) co_return false;
     auto stream = std::make_shared<Channel>(connection_, id, std::move(*headers));
+    if (!stream->charge().ok()) co_return co_await refuse(id);
     streams_[id] = stream;
     if ((flags & kFin) != 0) stream->end();
     std::string reply;
@@ -217,18 +245,20 @@ class Session final : public SpdySession {
   rt::Event changed_;
 };
 
-class Tunnel final : public RawStream {
+class Tunnel final : public RawStream, public Accounted {
  public:
   explicit Tunnel(std::shared_ptr<WebSocket> socket) : socket_(std::move(socket)) {}
 
   rt::Task<Result<std::string>> read_some(std::size_t count_max) override {
-    while (kept_.empty()) {
+    while (taken_ == kept_.size()) {
+      std::string().swap(kept_);
+      taken_ = 0;
       auto message = co_await socket_->read();
       if (!message.ok()) co_return std::string();
       kept_ = std::move(message->data);
     }
-    std::string out = kept_.substr(0, count_max);
-    kept_.erase(0, out.size());
+    std::string out = kept_.substr(taken_, count_max);
+    taken_ += out.size();
     co_return out;
   }
   rt::Task<Result<void>> write_all(std::string data) override {
@@ -236,10 +266,12 @@ class Tunnel final : public RawStream {
     co_return co_await socket_->write(std::move(message));
   }
   void close() override {}  // with the socket
+  std::string account() const override { return account_of(*socket_); }
 
  private:
   std::shared_ptr<WebSocket> socket_;
   std::string kept_;
+  std::size_t taken_ = 0;
 };
 
 }  // namespace

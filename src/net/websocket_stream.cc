@@ -5,12 +5,16 @@
 #include "mk/base/ids.h"
 #include "mk/base/strings.h"
 #include "mk/base/utf8.h"
+#include "mk/net/account.h"
 #include "mk/rt/event.h"
 
 namespace mk::net {
 namespace {
 
 constexpr std::size_t kMessageMax = 16 << 20;
+// A message up to this size is not charged, so terminals and logs go on while their account is exhausted.
+constexpr std::size_t kExemptMessage = 64 << 10;
+constexpr int kFrameReadsPerTurn = 64;  // a peer that sends without pause must not starve the others
 constexpr auto kCloseWait = std::chrono::seconds(2);
 
 enum Opcode : unsigned {
@@ -57,15 +61,25 @@ std::string close_payload(int code, std::string_view reason) {
   return out.append(utf8_head(to_valid_utf8(reason), 123));
 }
 
-class WebSocketImpl : public WebSocket {
+// Returns 0 for an error of the connection itself.
+int close_code(const Error& error) {
+  if (error.is(Reason::kBadRequest)) return 1002;
+  if (error.is(Reason::kRequestEntityTooLarge)) return 1009;
+  return error.is(Reason::kTooManyRequests) ? 1013 : 0;
+}
+
+class WebSocketImpl : public WebSocket, public Accounted {
  public:
-  WebSocketImpl(std::shared_ptr<Stream> stream, rt::Clock& clock, WebSocketSide side, std::string subprotocol)
-      : state_(std::make_shared<State>(std::move(stream), side)),
+  WebSocketImpl(std::shared_ptr<Stream> stream, rt::Clock& clock, WebSocketSide side, std::string subprotocol,
+                std::string account)
+      : state_(std::make_shared<State>(std::move(stream), side, std::move(account))),
         clock_(clock),
         subprotocol_(std::move(subprotocol)) {}
   ~WebSocketImpl() override { state_->stream->close(); }
 
   const std::string& subprotocol() const override { return subprotocol_; }
+  std::string account() const override { return state_->account; }
+  void discard_data() { state_->discards = true; }
   rt::Task<Result<Message>> read() override { return read_message(state_); }
   rt::Task<Result<void>> write(Message message) override {
     return send(state_, message.binary ? kBinary : kText, std::move(message.data));
@@ -77,9 +91,16 @@ class WebSocketImpl : public WebSocket {
  private:
   // Shared with the running operations, which may outlive the handle by a moment.
   struct State {
-    State(std::shared_ptr<Stream> stream_, WebSocketSide side_) : stream(std::move(stream_)), side(side_) {}
+    State(std::shared_ptr<Stream> stream_, WebSocketSide side_, std::string account_)
+        : stream(std::move(stream_)), side(side_), account(std::move(account_)) {}
     std::shared_ptr<Stream> stream;
     WebSocketSide side;
+    const std::string account;
+    // For the message that is arriving, and then until its reader asks for the next one.
+    MemoryCharge received{MemoryUse::kBuffers, account};
+    bool discards = false;
+    std::size_t to_skip = 0;  // the rest of a discarded frame
+    int reads = 0;
     std::string input;    // bytes of frames not taken yet
     std::string message;  // fragments so far
     bool fragmented = false, binary = false;
@@ -117,6 +138,9 @@ class WebSocketImpl : public WebSocket {
 // One frame off the front of the input; nothing while it is incomplete.
 Result<std::optional<Frame>> WebSocketImpl::take_frame(State& state) {
   const std::string& in = state.input;
+  const std::size_t skipped = std::min(state.to_skip, in.size());
+  state.input.erase(0, skipped);
+  state.to_skip -= skipped;
   if (in.size() < 2) return std::optional<Frame>();
   const auto byte = [&](std::size_t i) { return static_cast<unsigned char>(in[i]); };
   const Error protocol(Reason::kBadRequest, "websocket: malformed frame");
@@ -133,16 +157,26 @@ Result<std::optional<Frame>> WebSocketImpl::take_frame(State& state) {
   if (opcode >= kClose && (size > 125 || !final)) return protocol;
   if (size > kMessageMax || state.message.size() + size > kMessageMax)
     return Error(Reason::kRequestEntityTooLarge, "websocket: a message is larger than 16 MiB");
+  if (state.discards && opcode < kClose) {
+    state.to_skip = head + size;
+    return std::optional<Frame>(Frame{final, opcode, {}});
+  }
+  if (state.message.size() + size > kExemptMessage)
+    MK_TRY(state.received.resize(state.message.size() + size));
   if (in.size() < head + size) return std::optional<Frame>();
   Frame frame{final, opcode, in.substr(head, size)};
   if (masked) apply_mask(frame.payload.data(), frame.payload.size(), in.data() + head - 4);
   state.input.erase(0, head + size);
-  if (state.input.empty()) state.input.shrink_to_fit();
+  if (state.input.empty() || size > kExemptMessage) state.input.shrink_to_fit();
   return std::optional<Frame>(std::move(frame));
 }
 
 rt::Task<Result<Frame>> WebSocketImpl::read_frame(std::shared_ptr<State> state) {
   for (;;) {
+    if (++state->reads == kFrameReadsPerTurn) {
+      state->reads = 0;
+      co_await rt::yield();
+    }
     auto frame = take_frame(*state);
     if (!frame) co_return std::move(frame).error();
     if (*frame) co_return std::move(**frame);
@@ -161,14 +195,13 @@ rt::Task<Result<Frame>> WebSocketImpl::read_frame(std::shared_ptr<State> state) 
 }
 
 rt::Task<Result<WebSocket::Message>> WebSocketImpl::read_message(std::shared_ptr<State> state) {
+  state->received.force(state->message.size());
   for (;;) {
     if (state->close_received) co_return Error(Reason::kGone, "websocket: closed");
     auto frame = co_await read_frame(state);
     if (!frame) {
-      const bool ours =
-          frame.error().is(Reason::kBadRequest) || frame.error().is(Reason::kRequestEntityTooLarge);
-      if (!ours) co_return std::move(frame).error();
-      const int code = frame.error().is(Reason::kBadRequest) ? 1002 : 1009;
+      const int code = close_code(frame.error());
+      if (code == 0) co_return std::move(frame).error();
       co_return co_await fail(state, code, std::move(frame).error());
     }
     if (frame->opcode >= kClose) {
@@ -212,11 +245,17 @@ rt::Task<Result<void>> WebSocketImpl::handle_control(std::shared_ptr<State> stat
 
 rt::Task<Result<void>> WebSocketImpl::send(std::shared_ptr<State> state, unsigned opcode,
                                            std::string payload) {
+  MemoryCharge charge(MemoryUse::kBuffers, state->account);
+  if (auto charged = payload.size() > kExemptMessage ? charge.adopt(payload.size()) : ok(); !charged.ok()) {
+    state->stream->close();
+    co_return charged;
+  }
   while (state->writing) co_await state->written.wait();
   if (state->close_sent) co_return Error(Reason::kGone, "websocket: closed");
   if (opcode == kClose) state->close_sent = true;
   Writing writing(state);
-  const std::string frame = encode_frame(opcode, payload, state->side == WebSocketSide::kClient);
+  const std::string frame =
+      encode_frame(opcode, std::exchange(payload, {}), state->side == WebSocketSide::kClient);
   auto sent = co_await state->stream->write(frame);
   writing.ended = true;  // after an error nothing more is written, but what the peer has sent is still read
   co_return sent;
@@ -247,8 +286,15 @@ rt::Task<> WebSocketImpl::close_within(std::shared_ptr<State> state, rt::Clock& 
 }  // namespace
 
 std::unique_ptr<WebSocket> make_websocket(std::shared_ptr<Stream> stream, rt::Clock& clock,
-                                          WebSocketSide side, std::string subprotocol) {
-  return std::make_unique<WebSocketImpl>(std::move(stream), clock, side, std::move(subprotocol));
+                                          WebSocketSide side, std::string subprotocol, std::string account) {
+  return std::make_unique<WebSocketImpl>(std::move(stream), clock, side, std::move(subprotocol),
+                                         std::move(account));
+}
+
+rt::Task<> discard_messages(WebSocket& socket) {
+  if (auto* own = dynamic_cast<WebSocketImpl*>(&socket)) own->discard_data();
+  while ((co_await socket.read()).ok()) {
+  }
 }
 
 std::string make_websocket_key() {

@@ -14,6 +14,8 @@
 #include "mk/base/files.h"
 #include "mk/base/heap.h"
 #include "mk/base/log.h"
+#include "mk/base/memory_charge.h"
+#include "mk/base/process_memory.h"
 #include "mk/base/retried_work.h"
 #include "mk/base/strings.h"
 #include "mk/client/agent_client.h"
@@ -176,6 +178,7 @@ rt::Task<> AgentRole::leave_servers() {
 }
 
 rt::Task<Result<void>> AgentRole::start_node(instance::Membership membership) {
+  set_memory_limit(memory_capacity());
   tasks_.spawn("release memory", release_memory(*process_.clock));
   network_ = ClusterNetwork::load(options_);
   const auto answered =

@@ -4,6 +4,7 @@
 #include "health/fault_notes.h"
 #include "mk/base/block_pool.h"
 #include "mk/base/log.h"
+#include "mk/base/memory_charge.h"
 #include "mk/base/process_memory.h"
 #include "mk/base/user_namespace.h"
 #include "mk/instance/server_files.h"
@@ -33,6 +34,7 @@ int run_server(instance::Options options) {
   if (is_rootless()) move_bind_address_to_host(options);
   if (options.debug) Log::set_level(LogLevel::kDebug);
   if (options.memory_limit == 0) options.memory_limit = memory_capacity();
+  set_memory_limit(options.memory_limit);
   // The API keeps every object in memory, as small as the disk has it; what is known of each takes twice as
   // much.
   const std::string store = instance::store_dir(options);

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -10,6 +11,7 @@
 #include "mk/net/server.h"
 #include "mk/rt/blocking.h"
 #include "mk/rt/clock.h"
+#include "mk/rt/event.h"
 
 // The console: pages for a browser, which ask the API with the rights of whoever looks.
 namespace mk::console {
@@ -31,12 +33,20 @@ class Pages {
   rt::Task<> answer(std::shared_ptr<net::Exchange> exchange, std::optional<std::string> authorization);
 
  private:
+  // Each examination holds a copy of the cluster, so they run one at a time.
+  struct Queue {
+    std::list<std::optional<std::string>> authorizations;  // the first one is being served
+    rt::Event moved;
+  };
+  class Turn;
+
   rt::Task<Result<std::string>> find(std::string ns, std::optional<std::string> authorization);
 
   net::HttpClient& api_;
   rt::Clock& clock_;
   const SignIn sign_in_;
   const doctor::Target target_;
+  const std::shared_ptr<Queue> queue_ = std::make_shared<Queue>();
   rt::BlockingPool pool_{1};
 };
 

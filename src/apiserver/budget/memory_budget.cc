@@ -35,11 +35,13 @@ std::size_t MemoryBudget::connections_max() const {
   return limit_ / (128 << 10);
 }
 
-// Compressed objects count with their full size, because one list can decompress all of them.
+// Compressed objects count with their full size, because one list can decompress all of them. The kernel
+// charges the files of a tmpfs to the process that wrote them.
 std::size_t MemoryBudget::used() const {
   if (!meter_) return 0;
   constexpr std::uint64_t kMost = SIZE_MAX / 16 * 15;  // callers add to the result
-  return std::min(meter_->used() + api::bytes_saved_by_compression(), kMost);
+  return std::min(meter_->used() + charged_memory(MemoryUse::kVolumes) + api::bytes_saved_by_compression(),
+                  kMost);
 }
 
 bool MemoryBudget::fits_below(std::size_t ceiling, std::size_t more) {
@@ -74,10 +76,11 @@ Error MemoryBudget::refuse(std::string_view what) {
 void MemoryBudget::release_after_peak() {
   if (!meter_) return;
   const std::size_t now = used(), slack = mebibytes(4);
-  if (refused_ != refused_logged_)
-    kLog.warn("requests were refused for lack of memory", "count", refused_ - refused_logged_, "used_mib",
+  const std::uint64_t refused = refused_ + refused_charges();
+  if (refused != refused_logged_)
+    kLog.warn("requests were refused for lack of memory", "count", refused - refused_logged_, "used_mib",
               now >> 20, "limit_mib", limit_ >> 20);
-  refused_logged_ = refused_;
+  refused_logged_ = refused;
   lowest_ = std::min(lowest_, now);
   const bool grew = now > after_release_ + std::max(slack, after_release_ / 8);
   if (!grew && (++rounds_ % 6 != 0 || now < lowest_ + slack)) return;
@@ -92,43 +95,27 @@ std::string MemoryBudget::metrics() const {
   };
   add("limit_bytes", "gauge", limit_);
   add("used_bytes", "gauge", used());
-  add("reserved_bytes", "gauge", reserved_->total);
-  add("refused_requests_total", "counter", refused_);
+  add("reserved_bytes", "gauge", charged_memory(MemoryUse::kWork));
+  add("refused_requests_total", "counter", refused_ + refused_charges());
   return out;
 }
 
 Result<void> Reservation::require(std::size_t bytes) {
   const std::size_t limit = budget_.limit_;
-  const auto found = reserved_->by_user.find(user_);
-  const std::size_t held = found == reserved_->by_user.end() ? 0 : found->second;
-  const bool granted = held == bytes_ ? budget_.has_room(bytes)
-                                      : held + bytes <= limit / 16 && reserved_->total + bytes <= limit / 8 &&
-                                            budget_.pressure() != MemoryPressure::kCritical;
+  const std::size_t held = charge_.account_bytes();
+  const bool granted = held == charge_.bytes() ? budget_.has_room(bytes)
+                                               : held + bytes <= limit / 16 &&
+                                                     charged_memory(MemoryUse::kWork) + bytes <= limit / 8 &&
+                                                     budget_.pressure() != MemoryPressure::kCritical;
   if (!granted) return budget_.refuse("more large requests");
   add(bytes);
   return ok();
 }
 
 bool Reservation::try_spare(std::size_t bytes) {
-  if (reserved_->total + bytes > budget_.limit_ / 32) return false;
+  if (charged_memory(MemoryUse::kWork) + bytes > budget_.limit_ / 32) return false;
   add(bytes);
   return true;
-}
-
-void Reservation::add(std::size_t bytes) {
-  if (bytes == 0) return;
-  bytes_ += bytes;
-  reserved_->total += bytes;
-  reserved_->by_user[user_] += bytes;
-}
-
-void Reservation::remove(std::size_t bytes) {
-  if (bytes == 0) return;
-  bytes_ -= bytes;
-  reserved_->total -= bytes;
-  std::size_t& held = reserved_->by_user[user_];
-  held -= bytes;
-  if (held == 0) reserved_->by_user.erase(user_);
 }
 
 }  // namespace mk::apiserver

@@ -1,10 +1,10 @@
 #pragma once
 
 #include <functional>
-#include <map>
 #include <memory>
 #include <string>
 
+#include "mk/base/memory_charge.h"
 #include "mk/base/process_memory.h"
 #include "mk/base/result.h"
 
@@ -40,44 +40,34 @@ class MemoryBudget {
 
  private:
   friend class Reservation;
-  struct Reserved {
-    std::size_t total = 0;
-    std::map<std::string, std::size_t> by_user;
-  };
   std::size_t used() const;
   bool fits_below(std::size_t ceiling, std::size_t more = 0);
 
   std::size_t limit_;
   std::shared_ptr<MemoryMeter> meter_;
   std::function<std::size_t()> objects_;
-  std::shared_ptr<Reserved> reserved_ = std::make_shared<Reserved>();
   std::size_t objects_when_full_ = 0;  // 0: the process is below the first threshold
   std::size_t lowest_ = SIZE_MAX, after_release_ = 0, rounds_ = 0;
   std::uint64_t refused_ = 0, refused_logged_ = 0;
 };
 
 // The working memory of one large request. All reservations share an eighth of the limit, and those of one
-// user half of that. A user's first reservation is exempt from both shares, but must pass has_room().
+// account half of that. An account's first reservation is exempt from both shares, but must pass has_room().
 class Reservation {
  public:
-  Reservation(MemoryBudget& budget, std::string user)
-      : budget_(budget), reserved_(budget.reserved_), user_(std::move(user)) {}
-  ~Reservation() { remove(bytes_); }
-  Reservation(const Reservation&) = delete;
-  Reservation& operator=(const Reservation&) = delete;
+  Reservation(MemoryBudget& budget, std::string_view user)
+      : budget_(budget), charge_(MemoryUse::kWork, user_account(user)) {}
 
   Result<void> require(std::size_t bytes);
   // For memory that only saves time: succeeds while there is plenty.
   bool try_spare(std::size_t bytes);
   // For memory that is allocated already.
-  void add(std::size_t bytes);
-  void remove(std::size_t bytes);
+  void add(std::size_t bytes) { charge_.force(charge_.bytes() + bytes); }
+  void remove(std::size_t bytes) { charge_.force(charge_.bytes() - bytes); }
 
  private:
   MemoryBudget& budget_;
-  const std::shared_ptr<MemoryBudget::Reserved> reserved_;  // a cancelled request may outlive the budget
-  const std::string user_;
-  std::size_t bytes_ = 0;
+  MemoryCharge charge_;
 };
 
 }  // namespace mk::apiserver

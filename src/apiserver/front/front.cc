@@ -12,6 +12,7 @@
 #include "mk/base/strings.h"
 #include "mk/cel/value.h"
 #include "mk/client/socket_token.h"
+#include "mk/net/account.h"
 #include "mk/rt/contain.h"
 
 namespace mk::apiserver {
@@ -81,6 +82,15 @@ bool needs_current_store(const Call& call) {
   if (info.group == "authentication.k8s.io" || info.group == "authorization.k8s.io") return false;
   if (NodeProxy::handles(info) || (info.group.empty() && info.resource == "componentstatuses")) return false;
   return (info.verb != "get" && info.verb != "list") || call.query.get("resourceVersion") != "0";
+}
+
+// What a long-running request holds while it is open. Priority and fairness bounds the number of other
+// requests. Nodes have to watch in order to finish deletions, and administrators have to repair the cluster.
+std::size_t lasting_memory(const Call& call) {
+  constexpr std::size_t kWatchBytes = 4 << 10, kRelayBytes = 256 << 10;
+  if (!Fairness::is_long_running(call.info) || call.user.in_group("system:masters")) return 0;
+  if (call.info.verb != "watch") return kRelayBytes;
+  return call.user.in_group("system:nodes") ? 0 : kWatchBytes;
 }
 
 }  // namespace
@@ -208,6 +218,7 @@ rt::Task<> Front::answer(Call& call) {
   auto accepted = negotiate(call.exchange->request().headers.get("Accept"));
   if (accepted.ok()) call.accepted = *accepted;
   auto known = co_await identify(call);
+  if (known.ok()) known = net::charge_to(*call.exchange, user_account(call.user.name), lasting_memory(call));
   if (parts_.auditor != nullptr) co_await parts_.auditor->follow(call);
   if (!known.ok()) {
     co_await answer_error(call, std::move(known).error());

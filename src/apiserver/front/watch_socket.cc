@@ -5,6 +5,7 @@
 
 #include "mk/base/strings.h"
 #include "mk/client/socket_token.h"
+#include "mk/net/account.h"
 
 namespace mk::apiserver {
 
@@ -22,8 +23,8 @@ rt::Task<Result<void>> WatchSocket::write(std::vector<SharedBytes> chunks) {
   constexpr std::size_t kFrameLengthSize = 4;  // a message has its own length
   const bool is_binary = encoding_ == Encoding::kProtobuf || encoding_ == Encoding::kCbor;
   std::string event;
-  for (const SharedBytes& chunk : chunks) {
-    event += chunk.view();
+  for (SharedBytes& chunk : chunks) {
+    event += std::exchange(chunk, {}).view();
     if (!is_binary && !event.ends_with('\n')) continue;
     if (encoding_ == Encoding::kProtobuf) event.erase(0, kFrameLengthSize);
     net::WebSocket::Message message(is_binary, std::exchange(event, {}));
@@ -38,8 +39,7 @@ rt::Task<Result<void>> WatchSocket::finish() {
 }
 
 rt::Task<> WatchSocket::wait_for_close() {
-  while ((co_await socket_->read()).ok()) {
-  }
+  return net::discard_messages(*socket_);
 }
 
 }  // namespace mk::apiserver

@@ -4,6 +4,7 @@
 #include "http/presentation.h"
 #include "mk/api/cbor.h"
 #include "mk/api/protobuf.h"
+#include "mk/base/memory_charge.h"
 #include "mk/client/any_server.h"
 #include "mk/net/gzip.h"
 #include "mk/rt/compute.h"
@@ -85,6 +86,13 @@ class GzippedBody final : public net::BodyWriter {
 
 rt::Task<Result<void>> send_gzipped(Call& call, int status, net::Headers headers,
                                     std::vector<SharedBytes> chunks) {
+  // The exchange sees only the compressed pieces.
+  MemoryCharge plain(MemoryUse::kBuffers, user_account(call.user.name));
+  if (auto charged = plain.adopt(call.sent); !charged.ok()) {
+    chunks.clear();
+    co_await answer_error(call, charged.error());
+    co_return charged;
+  }
   MK_CO_ASSIGN(auto body, co_await start_body(call, status, std::move(headers)));
   MK_CO_TRY(co_await body->write(std::move(chunks)));
   co_return co_await body->finish();
@@ -110,8 +118,8 @@ rt::Task<Result<void>> send_body(Call& call, int status, net::Headers headers,
   std::size_t size = 0;
   for (const SharedBytes& chunk : chunks) size += chunk.size();
   call.sent = size;
-  // A large response about a resource has a reservation, which limits how many wait for their clients.
-  if (size >= kLargeBody && call.resource != nullptr) call.seats = Seats();
+  // A large response is charged to its user, which limits how many wait for their clients.
+  if (size >= kLargeBody) call.seats = Seats();
   if (size < kLargeBody || !wants_gzip(call))
     return call.exchange->respond(status, std::move(headers), std::move(chunks));
   return send_gzipped(call, status, std::move(headers), std::move(chunks));
@@ -140,14 +148,17 @@ Encoded encode(const Call& call, const api::Json& body) {
   return {kJsonType, (pretty ? api::to_pretty_json(body) : api::to_json(body)) + "\n"};
 }
 
-}  // namespace
-
-rt::Task<> answer_json(Call& call, int status, const api::Json& body) {
-  Encoded encoded = encode(call, body);
+rt::Task<> answer_encoded(Call& call, int status, Encoded encoded) {
   std::vector<SharedBytes> chunks;
   chunks.emplace_back(std::move(encoded.text));
   call.status = status;
   (void)co_await send_body(call, status, answer_headers(call, encoded.content_type), std::move(chunks));
+}
+
+}  // namespace
+
+rt::Task<> answer_json(Call& call, int status, const api::Json& body) {
+  return answer_encoded(call, status, encode(call, body));
 }
 
 bool sends_bytes(const Call& call) {
@@ -163,8 +174,9 @@ rt::Task<> answer_object(Call& call, int status, api::Object object) {
     (void)co_await send_body(call, status, answer_headers(call, kJsonType), std::move(chunks));
     co_return;
   }
-  const api::Json body = present_object(Shape(call), object);
-  co_await answer_json(call, status, body);
+  // The tree is larger than its text, and is freed before the response waits for its client.
+  Encoded encoded = encode(call, present_object(Shape(call), std::exchange(object, {})));
+  co_await answer_encoded(call, status, std::move(encoded));
 }
 
 rt::Task<> answer_error(Call& call, Error error) {

@@ -4,6 +4,7 @@
 
 #include "errors/status.h"
 #include "http/html_links.h"
+#include "mk/base/memory_charge.h"
 #include "mk/base/strings.h"
 #include "mk/client/socket_token.h"
 
@@ -70,30 +71,47 @@ rt::Task<> refuse_redirect(Call& call) {
   co_await answer_json(call, kBadGateway, status);
 }
 
+// A pod chooses its response's header, and the relay keeps two parsed copies of it.
+Result<MemoryCharge> charge_for_head(const Call& call, const net::Response& head) {
+  constexpr std::size_t kFieldBytes = 128, kOrdinary = 16 << 10;
+  std::size_t bytes = 0;
+  for (const auto& [name, value] : head.headers.all()) bytes += kFieldBytes + name.size() + value.size();
+  MemoryCharge charge(MemoryUse::kBuffers, user_account(call.user.name));
+  if (const auto charged = charge.resize(bytes > kOrdinary ? 2 * bytes : 0); !charged.ok())
+    return Error(Reason::kServiceUnavailable, charged.error().message());
+  return charge;
+}
+
 bool is_page(const net::Response& head) {
   return to_lower(head.headers.get("Content-Type")).starts_with("text/html") &&
          !head.headers.has("Content-Encoding");
 }
 
-rt::Task<Result<std::string>> read_whole(net::BodyReader& from) {
-  std::string out;
+rt::Task<Result<std::string>> rewritten_page(net::BodyReader& from, std::string prefix, std::string account) {
+  MemoryCharge charge(MemoryUse::kBuffers, std::move(account));
+  std::string page;
   for (;;) {
     MK_CO_ASSIGN(const std::string more, co_await from.read_some());
-    if (more.empty()) co_return out;
-    if (out.size() + more.size() > kPageMax)
+    if (more.empty()) co_return move_links(page, prefix);
+    if (page.size() + more.size() > kPageMax)
       co_return Error(Reason::kInternalError, "the page is too large for its links to be rewritten");
-    out += more;
+    // Each attribute may be a link, which grows by the prefix.
+    const std::size_t growth = static_cast<std::size_t>(std::ranges::count(more, '=')) * prefix.size();
+    // The backend has handled the request, so the error does not invite the client to repeat it.
+    if (const auto charged = charge.resize(charge.bytes() + more.size() + growth); !charged.ok())
+      co_return Error(Reason::kServiceUnavailable, charged.error().message());
+    page += more;
   }
 }
 
 rt::Task<> answer_page(Call& call, net::BodyReader& from, net::Headers headers, std::string prefix) {
-  auto page = co_await read_whole(from);
+  auto page = co_await rewritten_page(from, std::move(prefix), user_account(call.user.name));
   if (!page.ok()) {
     co_await answer_error(call, std::move(page).error());
     co_return;
   }
   std::vector<SharedBytes> chunks;
-  chunks.emplace_back(move_links(*page, prefix));
+  chunks.emplace_back(std::move(*page));
   (void)co_await call.exchange->respond(call.status, std::move(headers), std::move(chunks));
 }
 
@@ -109,6 +127,8 @@ rt::Task<> relay_request(Call& call, Relay relay) {
     co_return;
   }
   const net::Response& head = (*answer)->head();
+  const auto charge = charge_for_head(call, head);
+  if (!charge.ok()) co_return co_await answer_error(call, charge.error());
   if (relay.prefix.empty() && head.status / 100 == 3 && !head.headers.get("Location").empty()) {
     co_await refuse_redirect(call);
     co_return;
@@ -140,6 +160,8 @@ rt::Task<> relay_upgrade(Call& call, Relay relay) {
     co_await answer_error(call, backend_failure(std::move(upstream).error()));
     co_return;
   }
+  const auto charge = charge_for_head(call, upstream->head);
+  if (!charge.ok()) co_return co_await answer_error(call, charge.error());
   net::Headers headers = upstream->head.headers;
   const std::string protocol(headers.get("Upgrade"));
   auto downstream = co_await call.exchange->upgrade(protocol, std::move(headers));

@@ -202,3 +202,30 @@ TEST_CASE("backup hooks are read as Velero reads them") {
       HookPhase::kPost);
   CHECK((chosen.container == "b" && chosen.timeout == 1h && chosen.may_fail));
 }
+
+TEST_CASE("a staged copy keeps no path for each hard link, and fails beyond its share of memory") {
+  const TempDir source, staging;
+  std::string deep = source.path();
+  for (int level = 0; level < 12; ++level) deep += "/" + std::string(250, 'd');
+  fs::create_directories(deep);
+  constexpr std::size_t kFiles = 200;
+  for (std::size_t i = 0; i < kFiles; ++i) {
+    const std::string file = deep + "/" + std::to_string(i);
+    std::ofstream(file).close();
+    fs::create_hard_link(file, file + "l");
+  }
+  const std::atomic<bool> stop = false;
+  StagedCopy copy(UniqueFd(::open(source.path().c_str(), O_RDONLY | O_DIRECTORY)), staging.path(), stop, 0s);
+  REQUIRE(copy.begin().ok());
+  REQUIRE(copy.update().ok());
+  CHECK(charged_memory(MemoryUse::kInventories) > kFiles * 50);
+  CHECK(charged_memory(MemoryUse::kInventories) < kFiles * 300);
+
+  MemoryCharge others(MemoryUse::kInventories, "the backup");
+  others.force(1 << 28);
+  set_memory_limit(1 << 30);
+  const auto refused = copy.update();
+  set_memory_limit(0);
+  REQUIRE(!refused.ok());
+  CHECK(refused.error().is(Reason::kTooManyRequests));
+}

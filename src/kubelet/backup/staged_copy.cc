@@ -23,6 +23,7 @@ namespace {
 
 constexpr char kStagedRoot[] = "/data";
 constexpr std::size_t kStagedBlock = 256 << 10;
+constexpr std::size_t kStagedHashBytes = 40, kStagedNodeBytes = 96;  // with the overhead of their containers
 constexpr std::ptrdiff_t kStagedDepthMax = 256;
 
 std::chrono::nanoseconds since_epoch(const timespec& time) {
@@ -31,21 +32,6 @@ std::chrono::nanoseconds since_epoch(const timespec& time) {
 
 std::size_t directory_identity(const std::string& path, ino_t inode) {
   return std::hash<std::string>()(path + '\0' + std::to_string(inode));
-}
-
-// Unlike names_in(), this reports an error, which must not pass for an empty directory.
-Result<std::vector<std::string>> list_directory(const std::string& directory, const std::string& shown) {
-  if (std::ranges::count(shown, '/') > kStagedDepthMax)
-    return Error(Reason::kInvalid, "the volume's directories are more than 256 levels deep");
-  std::vector<std::string> out;
-  std::error_code failed;
-  for (std::filesystem::directory_iterator each(c_string(directory), failed), end; !failed && each != end;
-       each.increment(failed))
-    out.push_back(each->path().filename());
-  if (failed && failed != std::errc::no_such_file_or_directory)
-    return Error(Reason::kInternalError, "list " + shown + ": " + failed.message());
-  std::ranges::sort(out);
-  return out;
 }
 
 // The entry was removed or replaced after it was listed. Its directory has changed, so the next round sees
@@ -83,6 +69,29 @@ struct StagedCopy::Entry {
   std::string source() const { return descriptor_path(directory) + "/" + name; }
 };
 
+struct StagedCopy::Listing {
+  std::vector<std::string> names;
+  MemoryCharge memory = new_charge();
+};
+
+// Unlike names_in(), this reports an error, which must not pass for an empty directory.
+Result<StagedCopy::Listing> StagedCopy::list_directory(const std::string& directory,
+                                                       const std::string& shown) {
+  if (std::ranges::count(shown, '/') > kStagedDepthMax)
+    return Error(Reason::kInvalid, "the volume's directories are more than 256 levels deep");
+  Listing out;
+  std::error_code failed;
+  for (std::filesystem::directory_iterator each(c_string(directory), failed), end; !failed && each != end;
+       each.increment(failed)) {
+    out.names.push_back(each->path().filename());
+    MK_TRY(out.memory.resize(out.memory.bytes() + kStagedNodeBytes + out.names.back().size()));
+  }
+  if (failed && failed != std::errc::no_such_file_or_directory)
+    return Error(Reason::kInternalError, "list " + shown + ": " + failed.message());
+  std::ranges::sort(out.names);
+  return out;
+}
+
 // The time that the kernel gives to a change now.
 Result<StagedCopy::Time> StagedCopy::kernel_time() const {
   struct stat info {};
@@ -91,11 +100,24 @@ Result<StagedCopy::Time> StagedCopy::kernel_time() const {
   return since_epoch(info.st_ctim);
 }
 
-Result<void> StagedCopy::check_progress() const {
+Result<void> StagedCopy::check_progress() {
   if (stop_) return Error(Reason::kServiceUnavailable, "the backup was stopped");
   if (std::chrono::steady_clock::now() > deadline_)
     return Error(Reason::kTimeout, "the last changes took longer to copy than --backup-pause-seconds");
-  return ok();
+  const std::size_t hashes = directories_.size() + next_directories_.size() + placeholders_.size();
+  return memory_.resize(hashes * kStagedHashBytes + linked_bytes_);
+}
+
+std::string StagedCopy::first_link(const Entry& entry) {
+  FirstLink& first = linked_[entry.info.st_ino];
+  if (first.directory == nullptr) {
+    const auto [directory, is_new] =
+        linked_directories_.insert(entry.path.substr(0, entry.path.size() - entry.name.size()));
+    first = {&*directory, entry.name};
+    linked_bytes_ +=
+        kStagedNodeBytes + entry.name.size() + (is_new ? kStagedNodeBytes + directory->size() : 0);
+  }
+  return *first.directory + first.name;
 }
 
 bool StagedCopy::has_changed(const struct stat& info) const {
@@ -129,8 +151,8 @@ Result<bool> StagedCopy::scan(int directory, const std::string& path, bool touch
   if (info.st_dev != device_) return false;
   if (!touches) directories_.insert(directory_identity(path, info.st_ino));
   bool found = has_changed(info);
-  MK_ASSIGN(const auto names, list_directory(descriptor_path(directory), path));
-  for (const std::string& name : names) {
+  MK_ASSIGN(const Listing listing, list_directory(descriptor_path(directory), path));
+  for (const std::string& name : listing.names) {
     MK_TRY(check_progress());
     if (sys::fstatat(directory, name, &info) != 0) {
       found = true;
@@ -165,6 +187,8 @@ Result<void> StagedCopy::copy_round(bool flushes) {
   if (flushes) ::syncfs(source_.get());
   space_ = spare_bytes(staging_);
   linked_.clear();
+  linked_directories_.clear();
+  linked_bytes_ = 0;
   MK_TRY(copy_directory(source_.get(), kStagedRoot));
   directories_ = std::exchange(next_directories_, {});
   since_ = now - slack_;
@@ -185,18 +209,18 @@ Result<void> StagedCopy::copy_directory(int directory, const std::string& path) 
   const std::size_t identity = directory_identity(path, info.st_ino);
   const bool is_known = directories_.contains(identity) && (exists || is_first_round_);
   next_directories_.insert(identity);
-  std::vector<std::string> names;
+  Listing listing;
   if (info.st_dev == device_) {
-    MK_ASSIGN(names, list_directory(descriptor_path(directory), path));
+    MK_ASSIGN(listing, list_directory(descriptor_path(directory), path));
   }
   const bool is_same = exists && is_known && !has_changed(info);
   differs_ = differs_ || !is_known || has_changed(info);
   if (exists && !is_same) {
-    MK_ASSIGN(const auto staged_names, list_directory(staged, path));
-    for (const std::string& name : staged_names)
-      if (!std::ranges::binary_search(names, name)) MK_TRY(remove_tree(staged + "/" + name));
+    MK_ASSIGN(const Listing copied, list_directory(staged, path));
+    for (const std::string& name : copied.names)
+      if (!std::ranges::binary_search(listing.names, name)) MK_TRY(remove_tree(staged + "/" + name));
   }
-  for (const std::string& name : names) {
+  for (const std::string& name : listing.names) {
     MK_TRY(check_progress());
     Entry entry{directory, name, {}};
     if (sys::fstatat(directory, name, &entry.info) != 0) {
@@ -225,17 +249,17 @@ Result<void> StagedCopy::copy_entry(const Entry& entry) {
   }, first{};
   const bool exists = sys::lstat(staged, &present) == 0;
   if (S_ISREG(info.st_mode) && info.st_nlink > 1) {
-    const auto [other, is_first] = linked_.try_emplace(info.st_ino, entry.path);
-    const std::string target = staging_ + other->second;
-    if (!is_first && sys::lstat(target, &first) == 0) {
+    const std::string other = first_link(entry);
+    const std::string target = staging_ + other;
+    if (other != entry.path && sys::lstat(target, &first) == 0) {
       // restic would read a placeholder under a path that the first snapshot does not have.
-      if (entry.is_changed && is_placeholder(other->second)) {
+      if (entry.is_changed && is_placeholder(other)) {
         Entry again = entry;
-        again.path = other->second;
+        again.path = other;
         placeholders_.erase(std::hash<std::string>()(again.path));
         MK_TRY(copy_regular(again, false));
       }
-      is_placeholder(other->second) ? (void)placeholders_.insert(key) : (void)placeholders_.erase(key);
+      is_placeholder(other) ? (void)placeholders_.insert(key) : (void)placeholders_.erase(key);
       if (exists && present.st_ino == first.st_ino) return ok();
       MK_TRY(remove_tree(staged));
       return sys::link(target, staged) == 0 ? ok() : sys_error("link", staged);

@@ -5,9 +5,11 @@
 #include <atomic>
 #include <chrono>
 #include <map>
+#include <set>
 #include <string>
 #include <unordered_set>
 
+#include "mk/base/memory_charge.h"
 #include "mk/base/result.h"
 #include "mk/base/unique_fd.h"
 
@@ -53,10 +55,15 @@ class StagedCopy {
 
  private:
   struct Entry;
+  struct Listing;
   using Time = std::chrono::nanoseconds;
 
   Result<Time> kernel_time() const;
-  Result<void> check_progress() const;
+  static MemoryCharge new_charge() { return {MemoryUse::kInventories, "the backup"}; }
+  static Result<Listing> list_directory(const std::string& directory, const std::string& shown);
+  Result<void> check_progress();
+  // Returns the entry's own path if this round has not seen its file before.
+  std::string first_link(const Entry& entry);
   bool has_changed(const struct stat& info) const;
   Result<bool> scan(int directory, const std::string& path, bool touches);
   Result<void> copy_round(bool flushes);
@@ -77,7 +84,15 @@ class StagedCopy {
   // Hashes of the directories' paths and inodes. The files of a renamed directory keep their ctime.
   std::unordered_set<std::size_t> directories_, next_directories_;
   std::unordered_set<std::size_t> placeholders_;  // hashes of paths
-  std::map<ino_t, std::string> linked_;           // the first path of each file with hard links
+  // The first path of each file with hard links. The files of one directory share its path.
+  struct FirstLink {
+    const std::string* directory = nullptr;
+    std::string name;
+  };
+  std::map<ino_t, FirstLink> linked_;
+  std::set<std::string> linked_directories_;
+  std::size_t linked_bytes_ = 0;
+  MemoryCharge memory_ = new_charge();  // for the sets and maps above
 };
 
 }  // namespace mk::kubelet

@@ -6,6 +6,7 @@
 
 #include "mk/base/strings.h"
 #include "mk/host/disk_use.h"
+#include "mk/net/account.h"
 #include "mk/restic/node_job.h"
 #include "server/configuration.h"
 #include "server/diagnosis.h"
@@ -55,6 +56,17 @@ Error not_there(std::string what) {
   return Error(Reason::kNotFound, std::move(what));
 }
 
+// The streams of all users come with the API server's certificate, so a pod's streams are charged to its
+// namespace.
+Result<void> charge_request(net::Exchange& exchange, const std::vector<std::string>& parts) {
+  constexpr std::size_t kPodStreamBytes = 128 << 10;
+  constexpr std::string_view kOfPod[] = {"containerLogs", "exec", "attach", "portForward"};
+  if (parts.size() > 1 && std::ranges::count(kOfPod, parts[0]) > 0)
+    return net::charge_to(exchange, "the pods of " + namespace_account(parts[1]), kPodStreamBytes);
+  return net::charge_to(exchange,
+                        exchange.client_certificate() ? net::account_of(exchange) : "the kubelet's clients");
+}
+
 // Sends log text as frames of a WebSocket, for clients that asked for one.
 rt::Task<Result<void>> logs_to_socket(rt::BlockingPool& pool, rt::Clock& clock, std::string path,
                                       LogOptions options, std::function<bool()> running,
@@ -69,13 +81,9 @@ rt::Task<Result<void>> logs_to_socket(rt::BlockingPool& pool, rt::Clock& clock, 
     (void)co_await stream_log(pool_, clock_, std::move(path_), std::move(options_), std::move(running_),
                               std::move(sink_));
   };
-  auto until_closed = [](std::shared_ptr<net::WebSocket> from) -> rt::Task<> {
-    while ((co_await from->read()).ok()) {
-    }
-  };
   const auto winner = co_await rt::race(
       copy(pool, clock, std::move(path), std::move(options), std::move(running), std::move(sink)),
-      until_closed(socket));
+      net::discard_messages(*socket));
   if (winner == 0) co_await socket->close(1000, "");
   co_return ok();
 }
@@ -120,6 +128,7 @@ rt::Task<Result<void>> KubeletServer::route(std::shared_ptr<net::Exchange> excha
   MK_CO_ASSIGN(const Parts parts, path_parts(exchange->request().path()));
   const std::string what = parts.empty() ? "" : parts[0];
   const net::Query query(exchange->request().query());
+  MK_CO_TRY(charge_request(*exchange, parts));
   std::optional<net::Response> response;
   if (what == "containerLogs" && parts.size() == 4) co_return co_await serve_logs(exchange, parts);
   if ((what == "exec" || what == "attach") && parts.size() >= 4)

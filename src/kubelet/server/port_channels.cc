@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include "mk/base/strings.h"
+#include "mk/net/account.h"
 #include "mk/net/unread.h"
 
 namespace mk::kubelet {
@@ -35,7 +36,7 @@ class PortChannels::Channel final : public net::SpdyStream {
   const std::shared_ptr<net::WebSocket> socket_;
   const char number_;
   const net::Headers headers_;
-  net::Unread unread_;
+  net::Unread unread_{net::account_of(*socket_)};
 };
 
 PortChannels::PortChannels(std::shared_ptr<net::WebSocket> socket, std::size_t count)
@@ -63,7 +64,8 @@ rt::Task<> PortChannels::run() {
     if (message->data.empty()) continue;
     const auto number = static_cast<unsigned char>(message->data[0]);
     if (number >= channels_.size() || number % 2 != 0) continue;  // errors go one way
-    co_await channels_[number]->take(message->data.substr(1));
+    message->data.erase(0, 1);
+    co_await channels_[number]->take(std::move(message->data));
   }
   for (const auto& channel : channels_) channel->end();
 }

@@ -6,6 +6,7 @@
 #include <map>
 
 #include "mk/base/strings.h"
+#include "mk/net/account.h"
 #include "mk/net/spdy.h"
 #include "mk/rt/all.h"
 #include "mk/rt/event.h"
@@ -23,6 +24,7 @@ constexpr const char* kProtocol = "portforward.k8s.io";
 constexpr const char* kTunnelled = "SPDY/3.1+portforward.k8s.io";
 constexpr const char* kChannels = "v4.channel.k8s.io";
 constexpr std::size_t kUnpairedMax = 100;
+constexpr std::size_t kForwardedPortBytes = 128 << 10;
 
 struct Pair {
   StreamPtr data, error;
@@ -85,6 +87,11 @@ rt::Task<> serve(rt::Loop& loop, ContainerRuntime& runtime, net::SpdySession& se
 // One connection for each port, opened at once; ends when all have, or with the client.
 rt::Task<Result<void>> serve_channels(ContainerRuntime& runtime, std::shared_ptr<net::WebSocket> socket,
                                       std::vector<int> ports, std::string sandbox) {
+  MemoryCharge charge(MemoryUse::kRequests, net::account_of(*socket));
+  if (const auto charged = charge.resize(ports.size() * kForwardedPortBytes); !charged.ok()) {
+    co_await socket->close(1013, charged.error().message());
+    co_return ok();
+  }
   PortChannels channels(socket, ports.size());
   if (!co_await channels.open(ports)) co_return ok();
   std::vector<rt::Task<>> connections;

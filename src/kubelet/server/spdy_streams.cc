@@ -135,6 +135,7 @@ class SpdyStreams {
         resize_terminal(*program_, text.substr(0, close + 1));
         text.erase(0, close + 1);
       }
+      if (text.size() > kTerminalSizeMax) text.clear();
     }
     rt::Event never;
     co_await never.wait();

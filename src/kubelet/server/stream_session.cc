@@ -123,7 +123,7 @@ class StreamSession {
       if (!message.ok()) co_return false;
       if (message->data.empty()) continue;
       unsigned char channel = static_cast<unsigned char>(message->data[0]);
-      std::string data = message->data.substr(1);
+      std::string data = std::move(message->data.erase(0, 1));
       if (base64_) {
         channel = static_cast<unsigned char>(channel - '0');
         data = base64_decode(data).value_or("");
@@ -131,7 +131,7 @@ class StreamSession {
       if (channel == kStdin) {
         co_await feed(std::move(data));
       } else if (channel == kResize) {
-        resize_terminal(*session_, data);
+        if (data.size() <= kTerminalSizeMax) resize_terminal(*session_, data);
       } else if (channel == kClose && !data.empty() && data[0] == kStdin) {
         if (ends_with_input_) co_return true;
         session_->close_input();

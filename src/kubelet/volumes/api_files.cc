@@ -1,5 +1,6 @@
 #include <fmt/core.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
 
@@ -9,8 +10,10 @@
 #include "mk/api/resource.h"
 #include "mk/base/files.h"
 #include "mk/base/sys.h"
+#include "mk/host/disk_use.h"
 #include "mk/host/mounter.h"
 #include "mk/kubelet/saved_pod.h"
+#include "mk/pki/certificate.h"
 #include "volumes/nested_mounts.h"
 #include "volumes/ownership.h"
 #include "volumes/payload.h"
@@ -24,6 +27,8 @@ namespace {
 
 constexpr auto kLongestTokenUse = std::chrono::hours(24);
 constexpr auto kTokenLeeway = std::chrono::minutes(1);  // that the API allows a clock
+constexpr std::size_t kTmpfsInodeBytes = 1 << 10;
+constexpr std::size_t kSmallPayload = 256 << 10;
 
 struct FileSource {
   std::string_view plugin;
@@ -51,6 +56,51 @@ std::string timestamp(rt::WallTime now) {
     if (c == '-' || c == ':' || c == 'T') c = '_';
   if (!out.empty() && out.back() == 'Z') out.pop_back();
   return out;
+}
+
+std::string digest_of(const Payload& payload) {
+  std::string out;
+  for (const auto& [path, file] : payload)
+    out = pki::sha256(
+        fmt::format("{}{} {} {} {}", out, pki::sha256(file.content), file.mode, file.uid.value_or(-1), path));
+  return out;
+}
+
+// A file takes whole pages, and each file and directory an inode.
+std::size_t tmpfs_bytes(const Payload& payload) {
+  const auto page = static_cast<std::size_t>(::getpagesize());
+  std::size_t bytes = 0;
+  std::string_view previous;
+  for (const auto& [path, file] : payload) {
+    const auto new_directories = std::count(std::ranges::mismatch(path, previous).in1, path.end(), '/');
+    bytes += (file.content.size() + page - 1) / page * page +
+             static_cast<std::size_t>(1 + new_directories) * kTmpfsInodeBytes;
+    previous = path;
+  }
+  return bytes;
+}
+
+// The files of a volume before they are written. charge() precedes each wait, during which other pods collect
+// theirs.
+struct PendingFiles {
+  MemoryCharge memory;
+  Payload payload = {};
+
+  // A pod has one such payload at a time, so a small one is exempt and tokens are always renewed.
+  Result<void> charge() {
+    const std::size_t bytes = tmpfs_bytes(payload);
+    return bytes <= kSmallPayload ? ok() : memory.adopt(bytes);
+  }
+};
+
+// The files from before a restart of mk stay, even beyond the namespace's share.
+rt::Task<MemoryCharge> charge_present_files(rt::BlockingPool& pool, std::string dir, std::string account) {
+  MemoryCharge out(MemoryUse::kVolumes, std::move(account));
+  if (!file_exists(dir + "/..data")) co_return out;
+  auto measure = [dir] { return disk_use(dir); };
+  const DiskUse use = co_await pool.run(std::move(measure));
+  out.force(static_cast<std::size_t>(use.bytes) + static_cast<std::size_t>(use.inodes) * kTmpfsInodeBytes);
+  co_return out;
 }
 
 SetUp add_object(PodSite& site, Payload& payload, corev1::Pod pod, std::string_view kind,
@@ -109,12 +159,14 @@ SetUp add_files(PodSite& site, Payload& payload, const VolumeSource& from, auto 
   return ok();
 }
 
-rt::Task<SetUp> collect_files(PodSite& site, Volume& volume, Payload& payload, VolumeSource source,
+rt::Task<SetUp> collect_files(PodSite& site, Volume& volume, PendingFiles& files, VolumeSource source,
                               unsigned mode) {
+  Payload& payload = files.payload;
   SetUp added = add_files(site, payload, source, source.spec, mode);
   std::size_t index = 0;
   for (const auto entry : source.spec.projected().sources()) {
     if (!added.done()) break;
+    if (entry.pod_certificate() || entry.service_account_token()) MK_CO_TRY(files.charge());
     if (const auto bundle = entry.cluster_trust_bundle())
       added = add_trust_bundle(site, payload, source.pod, bundle, mode);
     else if (const auto certificate = entry.pod_certificate())
@@ -142,6 +194,9 @@ rt::Task<SetUp> sync_api_files(PodSite& site, Volume& volume, VolumeSource sourc
   const auto mode = static_cast<unsigned>(type.default_mode.value_or(0644));
   const std::string dir = site.paths.volume(type.plugin, spec.name());
   const bool memory = !spec.config_map();  // may hold secrets: never to disk
+  const std::string account = namespace_account(source.pod.ns());
+  if (memory && volume.path.empty())
+    volume.tmpfs = co_await charge_present_files(site.context.pool, dir, account);
   // A tmpfs that has outlived a restart of mk is at least as new as the saved state, which may lack Secrets.
   if (memory && is_saved_pod(source.pod) && file_exists(dir + "/..data")) {
     volume.path = dir;
@@ -151,24 +206,30 @@ rt::Task<SetUp> sync_api_files(PodSite& site, Volume& volume, VolumeSource sourc
   // A volume that fails keeps what it took, so that the next ones cannot each repeat as much work.
   site.files.release(std::exchange(volume.file_bytes, 0));
   const std::size_t others = site.files.used();
-  Payload payload;
-  const SetUp collected = co_await collect_files(site, volume, payload, source, mode);
+  const auto files = std::make_shared<PendingFiles>();
+  files->memory = MemoryCharge(MemoryUse::kWork, "the volumes of " + account);
+  const SetUp collected = co_await collect_files(site, volume, *files, source, mode);
   volume.file_bytes = site.files.used() - others;
   if (!collected.done()) co_return collected;
-  if (volume.written == payload) co_return ok();
-  auto work = [dir, memory, payload, mount_points = mount_points_in(source.pod, spec.name()),
+  const std::size_t bytes = memory ? tmpfs_bytes(files->payload) : 0;
+  MK_CO_TRY(volume.tmpfs.resize(std::max(bytes, volume.tmpfs.bytes())));
+  std::string digest = digest_of(files->payload);
+  if (volume.written == digest) co_return ok();
+  MK_CO_TRY(files->charge());
+  auto work = [dir, memory, files, mount_points = mount_points_in(source.pod, spec.name()),
                gid = fs_group(source.pod), now = timestamp(site.context.clock.now()),
                &mounter = site.context.mounter]() -> Result<void> {
     MK_TRY(make_dirs(dir, 0750));
     if (memory) MK_TRY(mounter.tmpfs(dir, 0, 0777));
     sys::chmod(dir, 0777);
     if (gid) MK_TRY(own_by_group(dir, *gid));
-    return write_payload(dir, payload, gid, now, mount_points);
+    return write_payload(dir, files->payload, gid, now, mount_points);
   };
   MK_CO_TRY(co_await site.context.pool.run(std::move(work)));
   volume.path = dir;
   volume.counted = true;
-  volume.written = std::move(payload);
+  volume.written = std::move(digest);
+  volume.tmpfs.force(bytes);
   co_return ok();
 }
 

@@ -281,7 +281,9 @@ rt::Task<Result<void>> PodVolumes::tear_down() {
     volume.look_again.reset();
     volume.hold.reset();
   }
-  co_return co_await remove_pod_dir(site_.context, paths().uid);
+  MK_CO_TRY(co_await remove_pod_dir(site_.context, paths().uid));
+  for (auto& [name, volume] : volumes_) volume.tmpfs.force(0);
+  co_return ok();
 }
 
 rt::Task<Result<void>> remove_pod_dir(VolumeContext& context, std::string uid) {

@@ -11,6 +11,7 @@
 
 #include "context/object_watcher.h"
 #include "env/byte_budget.h"
+#include "mk/base/memory_charge.h"
 #include "volumes/atomic_writer.h"
 #include "volumes/set_up.h"
 #include "volumes/volume_context.h"
@@ -67,7 +68,8 @@ struct Volume {
   bool republished = false;                   // its driver wants to be asked again and again
   std::int64_t size = 0;                      // in bytes, as far as the node has grown it; 0: unknown
   std::optional<std::int64_t> group;          // that its PersistentVolume grants to the pod's containers
-  std::optional<Payload> written;             // by the node
+  std::optional<std::string> written;         // the digest of the files that the node wrote
+  MemoryCharge tmpfs;                         // for those files
   std::size_t file_bytes = 0;                 // its part of PodSite::files
   std::map<std::string, VolumeToken> tokens;  // by their place in the volume
   std::map<std::size_t, PodCertificate> certificates;  // by their place among the sources
