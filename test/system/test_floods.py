@@ -36,7 +36,7 @@ KINDS = {
 class Floods(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.cluster = Cluster(fixture.lab, NAME, flags=["--console", "--memory-limit", str(LIMIT)])
+        cls.cluster = Cluster(fixture.lab, "floods", flags=["--console", "--memory-limit", str(LIMIT)])
         cls.addClassCleanup(cls.cluster.host.end)
         # The kernel would otherwise take megabytes of each response off the server's hands.
         cls.cluster.host.run("sh", "-c", "echo 4096 16384 262144 > /proc/sys/net/ipv4/tcp_wmem")
@@ -131,7 +131,7 @@ class Floods(unittest.TestCase):
         return statuses
 
     def floods(self):
-        return {each.name: each for each in all_floods(self.api)}
+        return {each.name: each for each in all_floods(self.api, self.cluster.host.name)}
 
     def chosen(self, names):
         return [name for name in names if re.search(os.environ.get("MK_FLOODS", ""), name)]
@@ -155,6 +155,7 @@ class VolumeMemory(unittest.TestCase):
     def test_secret_volumes_of_a_namespace_share_a_bound(self):
         cluster = Cluster(fixture.lab, "volume-memory", flags=["--memory-limit", "200M"])  # a share of 25 MB
         self.addCleanup(cluster.host.end)
+        cluster.with_clock(-60)  # mk doctor reports a pod that has waited for a minute
         team, other = cluster.start().with_node().namespace(), cluster.namespace()
 
         def put_secret(namespace, letter):

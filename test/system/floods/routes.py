@@ -61,11 +61,11 @@ def access_to(verb, resource, group="", namespace=""):
                                    "namespace": namespace}}
 
 
-def of_resource(root, group, resource):
+def of_resource(root, group, resource, node):
     name, namespace = resource["name"], NAMESPACE if resource["namespaced"] else ""
     plural, slash, subresource = name.partition("/")
     collection = f"{root}/namespaces/{namespace}/{plural}" if namespace else f"{root}/{plural}"
-    one = f"{collection}/{NAME}{slash}{subresource}"
+    one = f"{collection}/{node if plural == 'nodes' else NAME}{slash}{subresource}"
     if resource["kind"].endswith("Options") or name in STREAMS:
         verb, rest, ways = STREAMS[name]
         for way, client in ways.items():
@@ -89,11 +89,11 @@ def of_path(name, path, access, port=API_PORT):
         yield Flood(f"{name} {way}", "GET", path, client, access, port)
 
 
-def all_floods(api):
+def all_floods(api, node):
     groups = [(f"/apis/{each['preferredVersion']['groupVersion']}", each["name"]) for each in api.get("/apis")["groups"]]
     for root, group in [("/api/v1", ""), *groups]:
         for resource in api.get(root)["resources"]:
-            yield from of_resource(root, group, resource)
+            yield from of_resource(root, group, resource, node)
     front = [each for each in (SOURCES / "apiserver/front").iterdir() if not each.stem.endswith("_test")]
     for path in [*literals(r'"(/[\w./-]+)"', *front), "/openapi/v3/api/v1", "/mk/v1/health"]:
         yield from of_path(path, path, {"nonResourceAttributes": {"verb": "get", "path": path}})
