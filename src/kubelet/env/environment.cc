@@ -195,8 +195,11 @@ ObjectValues::ObjectValues(const api::Object& object) {
 }
 
 std::optional<std::string> ObjectValues::find(std::string_view key) const {
-  if (const auto found = encoded_.find(key); found != encoded_.end())
-    return base64_decode(found->second).value_or("");
+  if (const auto found = encoded_.find(key); found != encoded_.end()) {
+    const auto [decoded, is_new] = decoded_.try_emplace(found->first);
+    if (is_new) decoded->second = base64_decode(found->second).value_or("");
+    return decoded->second;
+  }
   if (const auto found = plain_.find(key); found != plain_.end()) return std::string(found->second);
   return std::nullopt;
 }

@@ -47,6 +47,7 @@ class ObjectValues {
 
  private:
   std::unordered_map<std::string_view, std::string_view> plain_, encoded_;
+  mutable std::map<std::string_view, std::string> decoded_;  // a volume may name one key thousands of times
 };
 
 // Entrypoint and arguments: `command` replaces the image's both, `args` its arguments alone.
