@@ -155,7 +155,7 @@ class VolumeMemory(unittest.TestCase):
     def test_secret_volumes_of_a_namespace_share_a_bound(self):
         cluster = Cluster(fixture.lab, "volume-memory", flags=["--memory-limit", "200M"])  # a share of 25 MB
         self.addCleanup(cluster.host.end)
-        cluster.with_clock(-60)  # mk doctor reports a pod that has waited for a minute
+        cluster.with_clock()  # mk doctor reports a pod that has waited for a minute
         team, other = cluster.start().with_node().namespace(), cluster.namespace()
 
         def put_secret(namespace, letter):
@@ -175,7 +175,7 @@ class VolumeMemory(unittest.TestCase):
         start(team, "first", 220)
         wait_content(team, "first")
         start(team, "second", 30)
-        eventually(lambda: f"namespace {team} may use up to" in str(cluster.doctor()), 90, "the finding")
+        cluster.clock.hurry(lambda: f"namespace {team} may use up to" in str(cluster.doctor()), 90, "the finding")
         start(other, "neighbour", 30)
         wait_content(other, "neighbour")
 
