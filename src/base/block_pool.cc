@@ -19,7 +19,7 @@
 #include <utility>
 
 #include "mk/base/assert.h"
-#include "work_table.h"
+#include "mk/base/crash.h"
 
 namespace mk::block_pool {
 namespace {
@@ -74,15 +74,6 @@ struct alignas(64) Range {
 };
 constinit Range range;
 
-// Counts memory that is new to the pool or that malloc provides.
-void count_growth(std::size_t bytes) {
-  constinit static thread_local std::size_t counted = 0;
-  counted += bytes;
-  if (counted < kGrowth) return;
-  counted = 0;
-  detail::work_table().growing_thread.store(::pthread_self(), std::memory_order_relaxed);
-}
-
 class Spans {
  public:
   void place_at(Span* spans) { spans_ = spans; }
@@ -101,11 +92,13 @@ class Spans {
       }
       if (span.free == 0) span.unlink();
     }
+    count_heap_change(static_cast<std::int64_t>(count * kSizes[size_class]));
     return count;
   }
 
   void put(std::size_t size_class, std::span<void*> blocks) {
     const std::uint32_t size = kSizes[size_class], per_span = kSpanSize / size;
+    count_heap_change(-static_cast<std::int64_t>(blocks.size() * size));
     const std::lock_guard lock(mutex_);
     for (const void* block : blocks) {
       Span& span = spans_[range.offset_of(block) / kSpanSize];
@@ -141,7 +134,6 @@ class Spans {
                (count_ * kSpanSize % kGrowth != 0 ||
                 ::mprotect(memory_of(spans_[count_]), kGrowth, PROT_READ | PROT_WRITE) == 0)) {
       span = &spans_[count_++];
-      count_growth(kSpanSize);
     } else {
       return false;
     }
@@ -250,10 +242,7 @@ void* allocate(std::size_t size) noexcept {
 #ifdef MK_FAILPOINTS
   ++g_allocations;
 #endif
-  if (size > kSizes.back() || range.size == 0) {
-    count_growth(size);
-    return nullptr;
-  }
+  if (size > kSizes.back() || range.size == 0) return nullptr;
   const std::size_t size_class = kClassBySteps[(size + kStep - 1) / kStep];
   ThreadCache& cache = own_cache();
   if (cache.counts[size_class] == 0 && !refill(cache, size_class)) return nullptr;

@@ -118,8 +118,9 @@ void report_crash(int signal, siginfo_t* info, void*) {
     ((CrashText() << "mk: crashed with signal ").number(signal, 10) << " in thread " << thread.data())
         .print_line();
     (CrashText() << "mk: version " << kVersion << ", build id " << executable_image().build_id).print_line();
-    for (const auto& slot : table.slots)
-      if (table.is_suspect(slot))
+    table.blame_for_signal();
+    for (std::size_t i = 0; i < table.slots.size(); ++i)
+      if (const auto& slot = table.slots[i]; table.is_suspect(i))
         (CrashText() << "mk: in work: " << slot.component.data() << " " << slot.object.data()).print_line();
     (CrashText() << "mk: stack:").stack().print_line();
   }

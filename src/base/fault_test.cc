@@ -8,9 +8,9 @@
 #include <latch>
 #include <thread>
 
-#include "mk/base/block_pool.h"
 #include "mk/base/crash.h"
 #include "mk/base/temp_dir.h"
+#include "work_table.h"
 
 using namespace mk;
 
@@ -63,29 +63,50 @@ TEST_CASE("a broken invariant aborts inside a unit, and the next process learns 
   CHECK(work.units == std::vector<InterruptedUnit>{{"test", "inner"}, {"test", "outer"}});
 }
 
-TEST_CASE("the unit in work survives SIGKILL") {
-  const TempDir dir;
-  const auto [signal, work] = crash_in_child(
-      dir.path() + "/work", [] { (void)contain("test", "a/b", [] { return std::raise(SIGKILL); }); });
-  CHECK(signal == SIGKILL);
-  CHECK_FALSE(work.crashed);
-  CHECK(work.units == std::vector<InterruptedUnit>{{"test", "a/b"}});
-}
-
-TEST_CASE("after SIGKILL the unit that took memory comes before a newer unit of another thread") {
+TEST_CASE("a unit that freed its memory, or has a small part of the heap, is no suspect of SIGKILL") {
   const TempDir dir;
   const auto [signal, work] = crash_in_child(dir.path() + "/work", [] {
-    const UnitOfWork greedy("test", "greedy");
+    count_heap_change(400 << 20);
+    const UnitOfWork busy("test", "busy");
+    for (int i = 0; i < 100; ++i) count_heap_change(i % 2 == 0 ? 200 << 20 : -(200 << 20));
+    count_heap_change(50 << 20);
+    std::ignore = std::raise(SIGKILL);
+  });
+  CHECK(signal == SIGKILL);
+  CHECK_FALSE(work.crashed);
+  CHECK(work.units.empty());
+}
+
+TEST_CASE("the unit that took the memory is the only suspect of SIGKILL") {
+  const TempDir dir;
+  const auto [signal, work] = crash_in_child(dir.path() + "/work", [] {
+    const UnitOfWork greedy("test", "greedy"), waiting("test", "waiting");
+    set_task_of_newest_unit(&waiting, [](const void*) { return false; });
     std::latch began(1);
     const std::jthread other([&began] {
-      const UnitOfWork waiting("test", "waiting");
+      const UnitOfWork elsewhere("test", "elsewhere");
       began.count_down();
       ::pause();
     });
     began.wait();
-    for (int i = 0; i < 16; ++i) std::ignore = block_pool::allocate(1 << 20);
+    for (int i = 0; i < 64; ++i) count_heap_change(1 << 20);
     std::ignore = std::raise(SIGKILL);
   });
   CHECK(signal == SIGKILL);
-  CHECK(work.units == std::vector<InterruptedUnit>{{"test", "greedy"}, {"test", "waiting"}});
+  CHECK(work.units == std::vector<InterruptedUnit>{{"test", "greedy"}});
+}
+
+TEST_CASE("only a unit that is stuck is a suspect of a watchdog's signal") {
+  const TempDir dir;
+  const auto [signal, work] = crash_in_child(dir.path() + "/work", [] {
+    const UnitOfWork stuck("test", "stuck"), waiting("test", "waiting");
+    set_task_of_newest_unit(&waiting, [](const void*) { return false; });
+    for (auto& evidence : detail::work_table().evidence) evidence.began -= 120;
+    const UnitOfWork recent("test", "recent");
+    const pid_t own = ::getpid();
+    if (::fork() == 0) std::_Exit(::kill(own, SIGABRT));
+    ::sleep(60);
+  });
+  CHECK(signal == SIGABRT);
+  CHECK(work.units == std::vector<InterruptedUnit>{{"test", "stuck"}});
 }

@@ -9,32 +9,43 @@
 
 namespace mk::detail {
 
-// The units of work that are running now. It has no pointers, because the next process reads it from a file.
+// The units of work that have begun and not ended. The next process reads it from a file, and may be of an
+// earlier release, so new members go to the end.
 struct WorkTable {
   struct Slot {
     std::atomic<std::uint32_t> order;  // 0: the slot is free
-    pthread_t thread;
-    std::array<char, 48> component;  // both end with NUL
+    std::atomic<pthread_t> thread;     // 0 until the slot is filled
+    std::array<char, 48> component;    // both end with NUL
     std::array<char, 384> object;
   };
+  struct Evidence {
+    const void* task;  // Only the process that wrote these two pointers may follow them.
+    bool (*task_runs)(const void*);
+    std::int64_t began;  // in seconds of the monotonic clock
+    std::int64_t held;   // bytes that the unit has added to the heap
+    bool caused_signal;
+
+    bool runs() const { return task == nullptr || task_runs(task); }
+  };
   static constexpr int kNoSlot = -1;
+  static constexpr std::size_t kSlots = 256;
 
   // Returns kNoSlot if the table is full. The unit then runs unrecorded.
   int enter(std::string_view component, std::string_view object);
   void leave(int slot);
-  // Whether the slot's unit runs, and on the crashed thread if that is known.
-  bool is_suspect(const Slot& slot) const {
-    return slot.order != 0 && (crashed_thread == 0 || slot.thread == crashed_thread);
-  }
+  // Sets `caused_signal`. A signal handler calls it after it has set `crashed_thread`.
+  void blame_for_signal();
+  // The calling thread has added so many bytes to the heap, or freed them.
+  void charge(std::int64_t bytes);
+  bool is_suspect(std::size_t slot) const;
 
   std::atomic<std::uint32_t> entered;
   std::atomic<bool> crashed;
   pthread_t crashed_thread;  // 0 if it is unknown
   std::array<char, 16> crashed_thread_name;
-  std::array<Slot, 256> slots;
-  // The thread that last added megabytes to the heap. An OOM kill names no thread, and this is the best
-  // guess.
-  std::atomic<pthread_t> growing_thread;
+  std::array<Slot, kSlots> slots;
+  std::atomic<std::int64_t> heap;         // bytes
+  std::array<Evidence, kSlots> evidence;  // by slot
 };
 
 WorkTable& work_table();

@@ -1,18 +1,24 @@
 // The executable's operators new and delete. The library's array and nothrow forms call these.
+#include <malloc.h>
+
 #include <cstdlib>
 #include <new>
 
 #include "mk/base/block_pool.h"
+#include "mk/base/crash.h"
 
 void* operator new(std::size_t size) {
-  void* block = mk::block_pool::allocate(size);
-  if (block == nullptr) block = std::malloc(size);
+  if (void* block = mk::block_pool::allocate(size)) return block;
+  void* block = std::malloc(size);
   if (block == nullptr) throw std::bad_alloc();
+  mk::count_heap_change(static_cast<std::int64_t>(::malloc_usable_size(block)));
   return block;
 }
 
 void operator delete(void* block) noexcept {
-  if (!mk::block_pool::try_free(block)) std::free(block);
+  if (mk::block_pool::try_free(block)) return;
+  mk::count_heap_change(-static_cast<std::int64_t>(::malloc_usable_size(block)));
+  std::free(block);
 }
 
 void operator delete(void* block, std::size_t) noexcept {

@@ -34,12 +34,12 @@ class Faulty(Cluster):
     def limit_memory(self, mebibytes):
         if os.path.exists("/sys/fs/cgroup/cgroup.controllers"):
             self.cgroup, limits = f"/sys/fs/cgroup{self.host.cgroup}/server", ("memory.max", "memory.swap.max")
-            os.makedirs(self.cgroup)
+            os.makedirs(self.cgroup, exist_ok=True)
             self.host.run("sh", "-c", f"echo +memory > {self.cgroup}/../cgroup.subtree_control")
         else:
             self.cgroup = f"/sys/fs/cgroup/memory{self.host.cgroup}/server"
             limits = ("memory.limit_in_bytes", "memory.memsw.limit_in_bytes")
-            os.makedirs(self.cgroup)
+            os.makedirs(self.cgroup, exist_ok=True)
         for name in limits:
             if os.path.exists(f"{self.cgroup}/{name}"):
                 self.host.run("sh", "-c", f"echo {mebibytes << 20} > {self.cgroup}/{name}")
@@ -258,6 +258,33 @@ class Crashes(WithGuestbook):
         self.cluster.mk_kubectl("delete", "deployment", "venom")
         self.expect_a_full_start()
         self.expect_a_rollout("after-safe-mode")
+
+
+class Bystander(unittest.TestCase):
+    def test_a_probe_that_waits_while_the_server_is_killed_is_not_quarantined(self):
+        cluster = Faulty(fixture.lab, "bystander")
+        self.addCleanup(cluster.host.end)
+        cluster.limit_memory(400)
+        cluster.start().with_node()
+        namespace = cluster.namespace()
+        probe = {"exec": {"command": ["sh", "-c", "touch /tmp/probed; sleep 1000"]}, "timeoutSeconds": 1000, "periodSeconds": 1}
+        cluster.api.create(f"/api/v1/namespaces/{namespace}/pods", fixture.pod("slow", readinessProbe=probe))
+
+        def exhaust_memory():
+            """Another process fills the cgroup, and the kernel chooses the server."""
+            run("choom", "-n", "1000", "-p", str(cluster.server.find()))
+            run("sh", "-c", 'echo 0 > "$0/cgroup.procs" && exec dd if=/dev/zero of=/dev/null bs=500M count=1', cluster.cgroup,
+                check=False)
+
+        for end, number in ((exhaust_memory, signal.SIGKILL), (lambda: cluster.server.signal(signal.SIGABRT), signal.SIGABRT)):
+            eventually(lambda: cluster.exec(namespace, "slow", "rm", "/tmp/probed"), 60, "a probe that waits")
+            end()
+            self.assertEqual(cluster.server.wait(60), -number)
+            cluster.start()
+            self.assertEqual(cluster.findings("Quarantine"), [])
+        cluster.server.signal(signal.SIGABRT)
+        cluster.server.wait(60)
+        self.assertIn("mk crashed 3 times", cluster.start().findings("SafeMode")[0])  # so each end has counted
 
 
 class CrashReport(unittest.TestCase):

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <stdexcept>
 #include <string>
 #include <vector>
@@ -31,9 +32,16 @@ struct InterruptedUnit {
 struct LastWork {
   bool crashed = false;        // false after an orderly exit and after SIGKILL
   std::string crashed_thread;  // "" if it is unknown
-  // Those of the crashed thread, or of all threads if it is unknown. The likeliest cause is first.
+  // Only those with evidence against them, innermost first: they ran on the thread that crashed, were stuck
+  // when another process sent the signal, or held much of the heap at SIGKILL.
   std::vector<InterruptedUnit> units;
 };
+
+// The unit that this thread has just created can wait, and runs only while `runs(task)` holds. A signal
+// handler and the allocator call that function.
+void set_task_of_newest_unit(const void* task, bool (*runs)(const void*));
+// The allocator reports here what the calling thread takes, and as a negative number what it frees.
+void count_heap_change(std::int64_t bytes) noexcept;
 
 // Keeps the table of running units in a shared mapping of `path`, so that it survives even SIGKILL. Returns
 // what the previous process left there. No unit may be running during the call.

@@ -2,7 +2,9 @@
 
 #include <string>
 
+#include "mk/base/crash.h"
 #include "mk/base/fault.h"
+#include "mk/rt/running_task.h"
 #include "mk/rt/task.h"
 
 namespace mk::rt {
@@ -16,7 +18,10 @@ void contain_caught(std::string_view component, std::string_view object, const s
 // Runs `task` as a unit of work (mk/base/fault.h). A cancellation passes through.
 template <class T>
 Task<Contained<T>> contain(std::string component, std::string object, Task<T> task) {
+  RunningTask running;
+  const void* const identity = co_await running.identify();
   const UnitOfWork unit(component, object);
+  set_task_of_newest_unit(identity, RunningTask::runs);
   try {
     unit.begin();
     if constexpr (std::is_void_v<T>) {

@@ -5,6 +5,7 @@
 #include "mk/base/retried_work.h"
 #include "mk/rt/backoff.h"
 #include "mk/rt/contain.h"
+#include "pods/pod_subtask.h"
 #include "pods/pod_worker.h"
 
 // The part of PodWorker that sets up a pod's volumes and keeps their contents current.
@@ -28,7 +29,7 @@ rt::Task<PodStage> PodWorker::mount_volumes() {
           "Unable to mount volumes yet: a file system or a driver does not answer, or is slow");
     }
   };
-  co_await rt::race(set_up(), report_delay());
+  co_await rt::race(pod_subtask(pod_key(spec()), set_up()), report_delay());
   if (result.done()) co_return PodStage::kRunning;
   // The watch wakes the worker when it delivers.
   if (result.state == SetUp::kAwaitsWatch) co_return PodStage::kMounting;

@@ -7,6 +7,7 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/rt/all.h"
+#include "pods/pod_subtask.h"
 #include "pods/pod_worker.h"
 #include "probes/action.h"
 
@@ -23,7 +24,7 @@ constexpr auto kKillRetry = std::chrono::seconds(10);
 
 rt::Task<PodWorker::Outcome> PodWorker::interruptible(rt::Task<> work) {
   if (must_stop()) co_return Outcome::kInterrupted;
-  const auto winner = co_await rt::race(std::move(work), until_must_stop());
+  const auto winner = co_await rt::race(pod_subtask(pod_key(spec()), std::move(work)), until_must_stop());
   co_return winner == 0 ? Outcome::kDone : Outcome::kInterrupted;
 }
 

@@ -63,15 +63,7 @@ std::vector<InterruptedUnit> units_in(const api::JsonArray& list) {
 }  // namespace
 
 void CrashHistory::add_crash(const LastWork& work, rt::MonoTime now, bool may_pause) {
-  // A unit that was in work at several crashes is a likelier cause than one that happened to run once. So is
-  // the neighbor of a quarantined one, if it ran on the thread that crashed.
-  std::vector<InterruptedUnit> repeated;
-  std::ranges::copy_if(work.units, std::back_inserter(repeated), [&](const auto& unit) {
-    return std::ranges::count(suspects, unit) != 0 ||
-           (!work.crashed_thread.empty() &&
-            std::ranges::count(quarantined, namespace_of(unit), namespace_of) != 0);
-  });
-  suspects = repeated.empty() ? work.units : repeated;
+  suspects = work.units;
   ++crashes;
   if (!quarantined.empty() && now < full_start) ++crashes_in_quarantine;
   if (!suspects.empty() && may_quarantine(suspects.front())) {

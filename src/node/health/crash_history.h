@@ -27,7 +27,7 @@ struct CrashHistory {
 
   int crashes = 0;
   int crashes_in_quarantine = 0;
-  std::vector<InterruptedUnit> suspects;     // in work at the recent crashes; the most likely cause is first
+  std::vector<InterruptedUnit> suspects;     // of the last crash, innermost first
   std::vector<InterruptedUnit> quarantined;  // until full_start, as mk/base/quarantine.h takes them
   std::set<std::string> paused;              // until full_start
   rt::MonoTime full_start;

@@ -2,6 +2,10 @@
 
 #include <catch2/catch.hpp>
 
+#include "mk/base/temp_dir.h"
+#include "mk/rt/contain.h"
+#include "mk/rt/loop.h"
+
 using namespace mk;
 using namespace mk::node;
 using namespace std::chrono_literals;
@@ -22,7 +26,39 @@ CrashHistory after_crashes(int count, const LastWork& work, CrashHistory history
   return history;
 }
 
+rt::Task<> wait_forever() {
+  for (;;) co_await rt::yield();
+}
+
+// Reads the table as the next process would after an OOM kill at this point.
+rt::Task<> take_memory_after_waiting(std::string table, LastWork* work) {
+  for (int i = 0; i < 10; ++i) {
+    co_await rt::yield();
+    count_heap_change(10 << 20);
+  }
+  *work = record_work_in(table).value();
+}
+
+rt::Task<> as_unit(std::string object, rt::Task<> task) {
+  (void)co_await rt::contain("kubelet", std::move(object), std::move(task));
+}
+
+rt::Task<> until_either_ends(rt::Task<> first, rt::Task<> second) {
+  co_await rt::race(std::move(first), std::move(second));
+}
+
 }  // namespace
+
+TEST_CASE("a task that has resumed is a suspect, and a newer one that waits on its thread is not") {
+  const TempDir dir;
+  const std::string table = dir.path() + "/work";
+  LastWork work = record_work_in(table).value();
+  rt::Loop loop;
+  rt::run_until_done(loop, until_either_ends(as_unit("Pod a/greedy", take_memory_after_waiting(table, &work)),
+                                             as_unit("Pod b/waiting", wait_forever())));
+  CHECK(work.units == std::vector<InterruptedUnit>{{"kubelet", "Pod a/greedy"}});
+  CHECK(after_crashes(1, work).quarantined == work.units);
+}
 
 TEST_CASE("the third crash pauses the part that crashed") {
   CHECK(after_crashes(2, {true, "controllers", {}}).paused.empty());
@@ -48,13 +84,6 @@ TEST_CASE("crashes quarantine an object, then its namespace, and pause a part la
   CHECK(crash("Ingress kube-system/2", crash("Ingress kube-system/1", {})).quarantined.size() == 2);
 }
 
-TEST_CASE("a unit that waited at two crashes does not hide a second object of a namespace") {
-  const InterruptedUnit waiting{"kubelet", "status of Pod b/p"};
-  const auto first = after_crashes(1, {true, "node", {{"proxy", "Service a/1"}, waiting}});
-  const auto second = after_crashes(1, {true, "node", {{"proxy", "Service a/2"}, waiting}}, first);
-  CHECK(second.quarantined == std::vector<InterruptedUnit>{{"proxy", "Service a/"}});
-}
-
 TEST_CASE("an object that crashes mk after each quarantine pauses no part") {
   CrashHistory history;
   for (int i = 0; i < 10; ++i) {
@@ -72,13 +101,8 @@ TEST_CASE("an agent pauses no part") {
   CHECK(history.paused.empty());
 }
 
-TEST_CASE("an OOM kill is blamed on the unit that was in work each time") {
-  const InterruptedUnit cause{"gateway", "Ingress a/b"};
-  CrashHistory history;
-  for (const char* pod : {"Pod a/1", "Pod a/2"})
-    history = after_crashes(1, {false, "", {{"kubelet", pod}, cause}}, history);
-  CHECK(history.suspects == std::vector{cause});
-  CHECK(history.quarantined.back() == cause);
+TEST_CASE("OOM kills without a suspect quarantine nothing") {
+  CHECK(after_crashes(3, {}).quarantined.empty());
   CHECK(after_crashes(3, {}).paused == kAllParts);
 }
 
