@@ -8,16 +8,19 @@ import subprocess
 from clock import Clock
 from lab import programs
 from lab.client import Client, Credentials
+from lab.host import Host
 from lab.wait import BUSY, eventually
 
 PORT = 6443
 
 
 class Cluster:
+    HOST = Host
+
     def __init__(self, lab, name="server", agent=True, flags=(), families="4"):
         self.lab, self.agent, self.flags, self.families = lab, agent, list(flags), families
         self.mk = lab.mk  # of the server
-        self.host = lab.host(name)
+        self.host = lab.host(name, self.HOST)
         self.host.keep(families)
         self.agents = []
         self.data = os.path.join(self.host.folder, "data")
@@ -89,7 +92,7 @@ class Cluster:
 
     def join(self, name="agent", flags=()):
         """A second machine, Ready and with the test images."""
-        host = self.lab.host(name)
+        host = self.lab.host(name, self.HOST)
         host.keep(self.families)
         agent = Agent(self, host, list(flags))
         self.agents.append(agent)

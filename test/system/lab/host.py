@@ -5,12 +5,14 @@ Ending a host's first process is like pulling its plug: every process, mount and
 
 import contextlib
 import os
+import pathlib
 import select
 import shutil
 import signal
 import subprocess
 import sys
 
+from lab import disposable_root
 from lab.wait import BUSY, eventually
 
 INIT = os.path.join(os.path.dirname(__file__), "host_init.py")
@@ -35,12 +37,13 @@ class Host:
         open(os.path.join(self.folder, "config.yaml"), "a", encoding="utf-8").close()  # a new node needs the file that it is given
         self._boot(lab)
 
-    def _boot(self, lab, plugged=True):
+    def _boot(self, lab, plugged=True, root=(), **streams):
         self._init = subprocess.Popen(
             ["unshare", "--net", "--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc",
-             "--propagation", "private", sys.executable, INIT, self.name, lab.resolv_conf], stdout=subprocess.PIPE)
-        if self._init.stdout.readline() != b"ready\n":
-            raise RuntimeError(f"cannot make namespaces for host {self.name}")
+             "--propagation", "private", sys.executable, "-B", INIT, self.name, lab.resolv_conf, *root],
+            stdout=subprocess.PIPE, **streams)
+        if (said := self._init.stdout.readline()) != b"ready\n":
+            raise RuntimeError(f"cannot make namespaces for host {self.name}: {said.decode()}")
         self._pid = children(self._init.pid)[0]
         self._connect(lab, plugged)
         if os.environ.get("MK_PREFER_BUNDLED_BIN"):
@@ -121,6 +124,33 @@ class Host:
             self._init.kill()
         self._init.wait()
         self._init.stdout.close()
+
+
+class DisposableHost(Host):
+    """Its root and its folder are in memory, and it can write no file of the machine (disposable_root.py). It boots once."""
+
+    def _boot(self, lab, plugged=True):
+        disposable_root.mount("-t", "tmpfs", "-o", "mode=755,size=4g", disposable_root.SOURCE, self.folder)
+        os.mknod(os.path.join(self.folder, "config.yaml"))
+        # /proc/1/fd would lead to the runner's streams, which may be files of the machine.
+        super()._boot(lab, plugged, (self.folder, self.cgroup, lab.mk, lab.images(), lab.resolv_conf),
+                      stdin=subprocess.PIPE, stderr=subprocess.STDOUT)
+        self._init.stdin.close()
+        self.root = f"/proc/{self._pid}/root"
+        disposable_root.verify(self)
+
+    def start(self, log, *words, environment=None):
+        """The process gets the host's own /dev/null."""
+        return super().start(log, "sh", "-c", 'exec "$@" < /dev/null', "sh", *words, environment=environment)
+
+    def end(self):
+        """Only the logs remain."""
+        super().end()
+        if os.path.ismount(self.folder):
+            logs = {path: path.read_bytes() for path in pathlib.Path(self.folder).glob("*.log") if not path.is_symlink()}
+            run("umount", "--lazy", self.folder)
+            for path, text in logs.items():
+                path.write_bytes(text)
 
 
 class Process:

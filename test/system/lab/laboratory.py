@@ -36,9 +36,9 @@ class Laboratory:
         with open(self.resolv_conf, "w", encoding="ascii") as out:
             out.write(f"nameserver {self.NETWORK}.1\n")
 
-    def host(self, name):
+    def host(self, name, kind=Host):
         self._numbers += 1
-        host = Host(self, f"{name}{self._numbers}", self._numbers)
+        host = kind(self, f"{name}{self._numbers}", self._numbers)
         self._hosts.append(host)
         return host
 
