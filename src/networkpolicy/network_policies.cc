@@ -87,6 +87,7 @@ class NetworkPoliciesImpl final : public NetworkPolicies {
   void see_namespace(const api::Object& before, const api::Object& after);
   rt::Task<Result<void>> apply();
   rt::Task<bool> is_refused();
+  rt::Task<bool> is_deleted(api::Object pod);
   rt::Task<> read_cluster();
   rt::Task<> run();
   bool has_tables() const;
@@ -210,6 +211,16 @@ rt::Task<bool> NetworkPoliciesImpl::is_refused() {
   co_return !asked.ok() && asked.error().is(Reason::kForbidden);
 }
 
+// The informer lacks a pod that is deleted, but also one that is very new.
+rt::Task<bool> NetworkPoliciesImpl::is_deleted(api::Object pod) {
+  const api::Object known = pods_.get(pod.key());
+  if (pod.resource_version().empty() || (known && known.uid() == pod.uid())) co_return false;
+  client::ListOptions named;  // A node may list all pods, but get only those that are still bound to it.
+  named.field_selector = "metadata.name=" + pod.key().name;
+  const auto stored = co_await client_.list(pods_.resource(), pod.key().ns, std::move(named));
+  co_return stored.ok() && (stored->items.empty() || stored->items.front().uid() != pod.uid());
+}
+
 rt::Task<Result<void>> NetworkPoliciesImpl::admit(api::Object pod, std::vector<std::string> addresses) {
   if (!policies_.synced() && co_await is_refused()) co_return ok();
   // A static pod has to run without the API too. Unlike the annotation, a resource version is not the user's.
@@ -227,6 +238,10 @@ rt::Task<Result<void>> NetworkPoliciesImpl::admit(api::Object pod, std::vector<s
   touch();
   const std::uint64_t mine = seen_;
   while (tried_ < mine) co_await applied_.wait();
+  if (co_await is_deleted(pod)) {
+    see_pod(pod, pods_.get(pod.key()));  // No later event would remove its rules.
+    co_return Error(Reason::kNotFound, "the pod has been deleted");
+  }
   const bool isolated = std::any_of(filters_.begin(), filters_.end(),
                                     [&pod](const Filter& filter) { return filter.isolates(pod.key()); });
   if (written_ >= mine || !isolated) co_return ok();

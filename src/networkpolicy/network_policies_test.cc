@@ -240,6 +240,23 @@ TEST_CASE("a new pod is closed before it runs, and all rules go with the last po
   });
 }
 
+TEST_CASE("a pod that is deleted while its sandbox starts leaves no rules", "[networkpolicy][root]") {
+  if (skipped()) return;
+  Node node;
+  node.policy("shops",
+              "{podSelector: {matchLabels: {app: web}}, policyTypes: [Ingress], ingress: [{from: "
+              "[{podSelector: {matchLabels: {app: shop}}}]}]}");
+  node.run([&]() -> rt::Task<> {
+    const api::Key key("default", "shop");
+    const auto pod = co_await node.client.get(kPods, key);
+    node.client.erase(kPods, key);
+    CHECK(co_await node.soon(node.shop_pod, "10.42.0.11", 8080, "timeout") == "timeout");
+    const std::vector<std::string> addresses{"10.42.0.12"};
+    CHECK_FALSE((co_await node.policies->admit(pod.value(), addresses)).ok());
+    CHECK(co_await node.soon(node.shop_pod, "10.42.0.11", 8080, "timeout") == "timeout");
+  });
+}
+
 TEST_CASE("no denied packet passes while a restart replaces the rules", "[networkpolicy][root]") {
   if (skipped()) return;
   Node node;
