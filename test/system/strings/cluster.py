@@ -4,6 +4,7 @@ import collections
 import copy
 import itertools
 import json
+import os
 import re
 import time
 import urllib.parse
@@ -61,7 +62,8 @@ class TenantCluster(Cluster):
         return self
 
     def _new_judge(self):
-        """The node's check of its network has links of its own for a moment."""
+        """After its start, the node saves its state, and its check of the network has links of its own for a moment."""
+        assert os.path.exists(self.data + "/agent/offline/state")
         judge = Judge(self.host)
         has_only_pods = self.host.run("ip", "-brief", "link").stdout.count("vethmk") == 2
         return has_only_pods and not judge.changes(allow_own=False) and judge
