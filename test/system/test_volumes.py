@@ -78,6 +78,11 @@ class Volumes(PodsOnSharedCluster):
         self.create(pod("doubled", env=[{"name": f"V{number + 1}", "value": f"$(V{number})" * 2} for number in range(22)]))
         eventually(lambda: "environment exceeds the limit of 8 MiB" in self.events("doubled")["Failed"])
 
+    def test_an_optional_source_with_an_impossible_name_is_absent(self):
+        volumes = [{"name": "v", "configMap": {"name": "web,x=y", "optional": True}}]
+        self.start(fixture.pod("p", spec={"volumes": volumes}, volumeMounts=[{"name": "v", "mountPath": "/v"}]))
+        self.assertEqual(self.shell("p", "ls /v"), "")
+
     def test_memory_volumes_have_their_size(self):
         self.start(with_volume("p", {"emptyDir": {"medium": "Memory", "sizeLimit": "4Mi"}}))
         self.assertEqual(self.shell("p", "stat -c %a /data; df -m /data | tail -1 | awk '{print $2}'; "

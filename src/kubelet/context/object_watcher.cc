@@ -50,7 +50,9 @@ ObjectWatcher::~ObjectWatcher() = default;
 std::unique_ptr<ObjectWatcher::Lease> ObjectWatcher::watch(api::Gvr resource, api::Key key,
                                                            Listener listener) {
   const std::string id = resource.qualified() + "/" + key.str();
-  std::string selector = "metadata.name=" + key.name;
+  // The API does not validate the names that a pod's volumes refer to.
+  std::string selector = "metadata.name=";
+  for (const char c : key.name) selector.append(c == '\\' || c == ',' || c == '=' ? "\\" : "").push_back(c);
   return watch_as(id, std::move(resource), std::move(key), std::move(selector), std::move(listener));
 }
 
