@@ -42,7 +42,7 @@ struct ChargeLedger {
       {"open requests and streams", 4, 16},
       {"large objects in progress", 8, 16},
       {"unread responses and messages", 6, 16},
-      {"secret, downwardAPI and projected volumes", 4, 8},
+      {"containers' variables and secret, downwardAPI and projected volumes", 4, 8},
       {"lists of objects and files", 3, 4},
   };
 

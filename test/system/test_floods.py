@@ -152,6 +152,19 @@ class Floods(unittest.TestCase):
 
 
 class VolumeMemory(unittest.TestCase):
+    def test_large_environments_of_a_namespace_share_a_bound(self):
+        cluster = Cluster(fixture.lab, "variables", flags=["--memory-limit", "120M"])  # a share of 15 MB
+        self.addCleanup(cluster.host.end)
+        team, other = cluster.start().with_node().namespace(), cluster.namespace()
+        variables = [{"name": f"V{number}", "value": "$(V0)" if number else "\1" * 100_000} for number in range(5)]  # 3 MB
+        for namespace, count in ((team, 3), (other, 1)):
+            pod = fixture.pod("p", env=variables)
+            pod["spec"]["containers"] = [pod["spec"]["containers"][0] | {"name": f"c{number}"} for number in range(count)]
+            cluster.api.create(f"/api/v1/namespaces/{namespace}/pods", pod)
+        eventually(lambda: f"namespace {team} may use up to" in str(cluster.pod(team, "p")["status"]), 90, "the refusal")
+        eventually(lambda: must_be_ready(cluster.pod(other, "p")), 90)
+        self.assertEqual(len(cluster.exec(other, "p", "sh", "-c", 'printf %s "$V4"').stdout), 100_000)
+
     def test_secret_volumes_of_a_namespace_share_a_bound(self):
         cluster = Cluster(fixture.lab, "volume-memory", flags=["--memory-limit", "200M"])  # a share of 25 MB
         self.addCleanup(cluster.host.end)

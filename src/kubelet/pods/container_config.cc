@@ -11,6 +11,7 @@
 #include "dra/dynamic_resources.h"
 #include "mk/api/resource.h"
 #include "mk/base/files.h"
+#include "mk/base/memory_charge.h"
 #include "mk/base/strings.h"
 #include "mk/host/plain_file.h"
 #include "mk/runtime/mount_points.h"
@@ -96,8 +97,26 @@ Result<void> make_termination_file(const std::string& path) {
   return write_plain_file(path, "", 0666);
 }
 
+// What a container's variables take while its configuration is made. Other pods make theirs during each wait.
+class EnvironmentMemory {
+ public:
+  explicit EnvironmentMemory(std::string_view ns)
+      : charge_(MemoryUse::kWork, "the pods of " + namespace_account(ns)) {}
+
+  Result<void> add(std::size_t bytes) {
+    constexpr std::size_t kExempt = 256 << 10;
+    bytes_ += bytes;
+    return bytes_ <= kExempt ? ok() : charge_.resize(bytes_);
+  }
+
+ private:
+  MemoryCharge charge_;
+  std::size_t bytes_ = 0;
+};
+
 rt::Task<Result<std::map<std::string, api::Object>>> read_references(Context& context, api::Object pod,
-                                                                     corev1::Container container) {
+                                                                     corev1::Container container,
+                                                                     EnvironmentMemory& memory) {
   std::map<std::string, api::Object> out;
   for (const auto& reference : referenced_objects(container)) {
     const auto slash = reference.find('/');
@@ -105,6 +124,7 @@ rt::Task<Result<std::map<std::string, api::Object>>> read_references(Context& co
     const api::Key key(std::string(pod.ns()), reference.substr(slash + 1));
     auto object =
         co_await context.client.get(secret ? api::resources::kSecrets : api::resources::kConfigMaps, key);
+    if (object.ok()) MK_CO_TRY(memory.add(object->bytes().size()));
     if (object.ok())
       out[reference] = with_kind(*object, secret);
     else if (!object.error().is(Reason::kNotFound))
@@ -116,7 +136,8 @@ rt::Task<Result<std::map<std::string, api::Object>>> read_references(Context& co
 // What earlier containers of the pod have left in its volumes for this one's environment.
 rt::Task<Result<std::map<std::string, std::string>>> read_env_files(Context& context,
                                                                     const PodVolumes& volumes,
-                                                                    corev1::Container container) {
+                                                                    corev1::Container container,
+                                                                    EnvironmentMemory& memory) {
   std::map<std::string, std::string> out;
   ByteBudget budget("the files of the container's fileKeyRef variables", 64);
   for (const auto variable : container.env()) {
@@ -131,6 +152,7 @@ rt::Task<Result<std::map<std::string, std::string>>> read_env_files(Context& con
     auto content = co_await context.pool.run(std::move(read));
     if (!content.ok()) co_return std::move(content).error().wrap("fileKeyRef of volume \"" + volume + "\"");
     MK_CO_TRY(budget.take(content->size()));
+    MK_CO_TRY(memory.add(content->size()));
     out[volume + "/" + path] = std::move(*content);
   }
   co_return out;
@@ -308,17 +330,20 @@ rt::Task<Result<ContainerConfig>> make_container_config(PodContext& context, Pod
   out.labels = standard_labels(pod);
   out.labels["io.kubernetes.container.name"] = container;
   out.annotations.merge(shutdown_annotations(pod, spec, pod_ips.empty() ? "" : pod_ips.front()));
+  EnvironmentMemory memory(pod.ns());
   EnvironmentInputs inputs;
   inputs.downward = DownwardInputs{pod, context.allocatable, context.options.node_ips, pod_ips};
   inputs.services = context.services.all();
   inputs.image = split_variables(image.env);
-  MK_CO_ASSIGN(inputs.objects, co_await read_references(context, pod, spec));
-  MK_CO_ASSIGN(inputs.files, co_await read_env_files(context, volumes, spec));
+  MK_CO_ASSIGN(inputs.objects, co_await read_references(context, pod, spec, memory));
+  MK_CO_ASSIGN(inputs.files, co_await read_env_files(context, volumes, spec, memory));
   MK_CO_ASSIGN(Variables variables, make_environment(spec, inputs));
   variables.emplace("PATH", kDefaultPath);
   variables.emplace("HOSTNAME", pod_hostname(pod, context.options));
   for (const auto& [name, value] : variables) out.env.push_back(name + "=" + value);
   MK_CO_ASSIGN(out.argv, make_argv(spec, image, variables));
+  for (const auto* texts : {&out.env, &out.argv})
+    for (const std::string& text : *texts) MK_CO_TRY(memory.add(2 * (sizeof text + text.size())));
   if (out.argv.empty())
     co_return Error(Reason::kInvalid, "no command specified: neither the container nor its image names one");
   MK_CO_ASSIGN(out.mounts, co_await volumes.container_mounts(pod, container, std::move(pod_ips), variables));

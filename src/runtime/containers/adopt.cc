@@ -4,6 +4,7 @@
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/base/strings.h"
+#include "mk/base/sys.h"
 #include "mk/host/fs.h"
 #include "mk/host/kernel_modules.h"
 #include "supervisor/image.h"
@@ -76,6 +77,10 @@ rt::Task<> RuncRuntime::adopt(std::string folder) {
     if (!container.ok()) continue;
     (*container)->status.state = ContainerState::kUnknown;
     read_exit_record(folder + "/containers/" + id, (*container)->status);
+    (*container)->memory = MemoryCharge(MemoryUse::kVolumes, namespace_account(sandbox->status.pod_ns));
+    if (struct stat info{}; sys::stat(folder + "/containers/" + id + "/config.json", &info) == 0 &&
+                            std::cmp_greater(info.st_size, kLargeConfiguration))
+      (*container)->memory.force(static_cast<std::size_t>(info.st_size));
     sandbox->containers[(*container)->status.id] = *container;
   }
   if (connect(sandbox).ok()) {

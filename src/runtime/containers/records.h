@@ -6,11 +6,15 @@
 #include <string>
 
 #include "mk/api/json.h"
+#include "mk/base/memory_charge.h"
 #include "mk/rt/event.h"
 #include "mk/runtime/runtime.h"
 #include "supervisor/link.h"
 
 namespace mk::runtime {
+
+// A configuration is charged to its namespace from this size on. Writing or reading it takes several copies.
+inline constexpr std::size_t kLargeConfiguration = 64 << 10, kConfigurationCopies = 4;
 
 // A container as the runtime keeps it. What an adopting agent cannot learn from the supervisor is in
 // <pod folder>/containers/<id>/container.json.
@@ -21,7 +25,8 @@ struct ContainerRecord {
   bool tty = false, has_stdin = false;
   int stop_signal = 15;
   int pid = 0;
-  rt::Event changed;  // its state
+  rt::Event changed;    // its state
+  MemoryCharge memory;  // for a large config.json, which is on a tmpfs
 
   bool running() const {
     return status.state == ContainerState::kCreated || status.state == ContainerState::kRunning;
