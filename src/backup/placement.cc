@@ -65,6 +65,25 @@ rt::Task<Result<api::Object>> restored_on(const Run& run, api::Object volume, ap
   co_return placed_on(is_trusted ? volume : with_base(volume, own), node);
 }
 
+api::Object without_overlap(const api::Object& volume, const std::vector<api::Object>& others) {
+  const auto directory_of = [](corev1::PersistentVolume of) {
+    return fmt::format("{}{}/", of.spec().local().path(), of.spec().host_path().path());
+  };
+  const std::string own = directory_of(volume);
+  const auto overlaps = [&](const api::Object& other) {
+    const std::string theirs = directory_of(other);
+    return other.uid() != volume.uid() && data_node(other) == data_node(volume) &&
+           (own.starts_with(theirs) || theirs.starts_with(own));
+  };
+  const auto base = volume.annotation(kLocalPathFolder);
+  if (base.empty() || std::ranges::none_of(others, overlaps)) return volume;
+  api::Draft<corev1::PersistentVolume> out(volume);
+  (corev1::PersistentVolume(volume).spec().local() ? out.spec().local().path()
+                                                   : out.spec().host_path().path())
+      .set(fmt::format("{}/{}", base, volume.name()));
+  return out.finish();
+}
+
 api::Object restored_claim(const Entry& entry, const api::Key& key, const std::string& volume) {
   const api::Object saved(entry.claim_object);
   const corev1::PersistentVolumeClaim old = saved;
@@ -115,7 +134,10 @@ api::Object restored_volume(const Entry& entry, const api::Object& claim) {
 }
 
 rt::Task<Result<api::Object>> default_node(const Run& run) {
-  MK_CO_ASSIGN(const auto nodes, co_await run.list(api::resources::kNodes));
+  MK_CO_ASSIGN(auto nodes, co_await run.list(api::resources::kNodes));
+  // A joining machine chooses its name, but not its age.
+  std::ranges::stable_sort(
+      nodes, {}, [](const api::Object& node) { return corev1::Node(node).metadata().creation_timestamp(); });
   const instance::Options& options = run.server.options;
   const auto found = std::ranges::find_if(nodes, [&options](const api::Object& node) {
     return is_ready_node(node) && (options.disable_agent || node.name() == snapshots::node_name_of(options));

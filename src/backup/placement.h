@@ -16,6 +16,10 @@ Result<api::Object> placed_on(const api::Object& volume, const api::Object& node
 // folder. Any other was chosen by the volume's former node.
 rt::Task<Result<api::Object>> restored_on(const Run& run, api::Object volume, api::Object node);
 
+// The placed volume with a directory of its own name, if its path overlaps that of another volume on its
+// node. Pure.
+api::Object without_overlap(const api::Object& volume, const std::vector<api::Object>& others);
+
 // A claim like that of the entry, which has one, bound to `volume`. Pure.
 api::Object restored_claim(const Entry& entry, const api::Key& key, const std::string& volume);
 // A volume for that claim, of the entry's kind. placed_on() completes it.

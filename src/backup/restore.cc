@@ -244,7 +244,9 @@ rt::Task<Result<std::string>> node_for(const Run& run, Entry entry, std::set<std
   MK_CO_ASSIGN(const api::Object node, co_await default_node(run));
   if (volume) {
     MK_CO_ASSIGN(const api::Object placed, co_await restored_on(run, volume, node));
-    api::Draft<corev1::PersistentVolume> moved(placed);
+    MK_CO_ASSIGN(const auto others, co_await run.list(kVolumes));
+    const api::Object apart = without_overlap(placed, others);
+    api::Draft<corev1::PersistentVolume> moved(apart);
     moved.metadata().annotations()[kMoveFrom].set(
         entry.node);  // a machine of that name then mounts no substitute
     MK_CO_TRY(co_await run.server.admin.update(kVolumes, moved.finish(), "", client::WriteOptions()));

@@ -120,11 +120,23 @@ void carry_forward(Manifest& manifest, const Manifest& previous) {
     return entry.volume.empty() ? "node " + entry.node : entry.uid;
   };
   for (const Entry& entry : previous.entries) earlier[key_of(entry)] = &entry;
+  std::set<std::string> incomplete;  // the nodes with such a volume
+  for (const Entry& entry : manifest.entries)
+    if (!entry.volume.empty() && entry.snapshot.empty() && earlier.contains(entry.uid))
+      incomplete.insert(entry.node);
   for (Entry& entry : manifest.entries) {
     const auto last = earlier.find(key_of(entry));
-    if (!entry.snapshot.empty() || last == earlier.end() || last->second->snapshot.empty()) continue;
+    if (last == earlier.end() || last->second->snapshot.empty()) continue;
+    const Entry& before = *last->second;
+    const bool is_replaced =
+        before.machine.empty() ? before.repository != entry.repository : before.machine != entry.machine;
+    if (entry.volume.empty() && is_replaced && incomplete.contains(entry.node))
+      entry.error =
+          "the backup keeps those of the earlier machine until all volumes of the node are saved again";
+    else if (!entry.snapshot.empty())
+      continue;
     if (entry.error.empty() && entry.volume.empty()) continue;
-    Entry kept = *last->second;
+    Entry kept = before;
     kept.error = entry.error.empty() ? "its node has no directory for it" : entry.error;
     kept.node = entry.node;
     kept.added = kept.paused_ms = 0;

@@ -44,10 +44,25 @@ rt::Task<Result<void>> RevocationKeeper::reapply() {
     if (std::ranges::count(known_.deleted_bootstrap_tokens, secret.uid()) > 0)
       MK_CO_TRY(unless_gone(
           co_await admin_->remove(api::resources::kSecrets, secret.key(), client::DeleteOptions())));
+  // A webhook may refuse to annotate a volume, so the successors come after all that shuts a machine out.
+  apiserver::NodeNames names(*admin_, *process_.clock);
+  for (const auto& [node, removal] : known_.nodes) {
+    const api::Key claim = apiserver::node_claim_key(node);
+    const auto stored = [&secrets](const api::Key& key) {
+      const auto found = std::ranges::find(secrets.items, key, &api::Object::key);
+      return found == secrets.items.end() ? api::Object() : *found;
+    };
+    const api::Object removed = stored(apiserver::node_removal_key(node));
+    const bool is_outdated = removed && apiserver::refuses_until(api::object(removed.json(), "data")) >
+                                            apiserver::refuses_until(removal.removed);
+    if (removal.successor.empty() || stored(claim) || is_outdated) continue;
+    MK_CO_TRY(co_await names.withhold_volumes(node));
+    MK_CO_TRY(co_await put_secret(claim, removal.successor));
+  }
   co_return remove_tree(paths_.restored_mark());
 }
 
-// The record of the removal follows the claim, because it tells a repetition that the rest is done.
+// The record of the removal comes last, because it tells a repetition that the rest is done.
 rt::Task<Result<void>> RevocationKeeper::reapply_removal(std::string node,
                                                          instance::Revocations::Removal removal) {
   const api::Key claim = apiserver::node_claim_key(node), removed = apiserver::node_removal_key(node);
@@ -57,22 +72,17 @@ rt::Task<Result<void>> RevocationKeeper::reapply_removal(std::string node,
                          apiserver::refuses_until(removal.removed))
     co_return ok();
   kLog.info("the node was removed after the snapshot was saved, and stays removed", "node", node);
-  const bool has_new_agent = !removal.successor.empty() && !removal.successor.contains("server");
-  if (removal.successor.empty()) {
+  const auto former = co_await admin_->get(api::resources::kSecrets, claim);
+  if (!former.ok() && !former.error().is(Reason::kNotFound)) co_return former.error();
+  // Any other successor gets the name only after reapply() has withheld the volumes.
+  if (former.ok() && apiserver::read_node_claim(*former).server != 0 && removal.successor.contains("server"))
+    MK_CO_TRY(co_await put_secret(claim, removal.successor));
+  else
     MK_CO_TRY(unless_gone(co_await admin_->remove(api::resources::kSecrets, claim, client::DeleteOptions())));
+  if (removal.successor.empty())
     MK_CO_TRY(unless_gone(
         co_await admin_->remove(api::resources::kNodes, api::Key("", node), client::DeleteOptions())));
-  } else {
-    MK_CO_TRY(co_await put_secret(claim, std::move(removal.successor)));
-  }
-  MK_CO_TRY(co_await put_secret(removed, std::move(removal.removed)));
-  if (!has_new_agent) co_return ok();
-  // A webhook that refuses this write must not keep the removed machine's certificates valid.
-  apiserver::NodeNames names(*admin_, *process_.clock);
-  if (const auto withheld = co_await names.withhold_volumes(node); !withheld.ok())
-    kLog.warn("the node's successor gets its volumes without a command", "node", node, "error",
-              withheld.error().message());
-  co_return ok();
+  co_return co_await put_secret(removed, std::move(removal.removed));
 }
 
 rt::Task<Result<void>> RevocationKeeper::put_secret(api::Key key, api::JsonObject data) {

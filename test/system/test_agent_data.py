@@ -3,8 +3,9 @@
 import os
 import pathlib
 
-from lab import fixture
+from lab import fixture, servers
 from lab.backups import CLAIMS, VOLUMES, BackupCase
+from lab.cluster import Cluster
 from lab.fixture import long, pod
 from lab.manual import shell
 from lab.wait import eventually
@@ -79,7 +80,7 @@ class AgentData(BackupCase):
         shell(cluster, "mk backup restore --claim far --as copy")
         self.assertEqual(str(self.path(cluster, "copy").parent), cluster.data + "/storage")
 
-        shell(cluster, cluster.wait_finding("VolumeDataMissing")["cure"].replace("--node", "--number 1 --node"))
+        shell(cluster, cluster.wait_finding("VolumeDataMissing")["cure"])
         self.assertEqual(self.path(cluster, "far"), pathlib.Path(agent.data, "storage", former.name))
         self.assertEqual((self.path(cluster, "far") / "file").read_text(), "rows")
         self.assertTrue(os.listdir(agent.data + "/agent/layers"))
@@ -134,6 +135,46 @@ class AgentData(BackupCase):
         files = cluster.host.run(self.restic(), "--no-cache", "-r", destination + "/site", "-p",
                                  cluster.data + "/server/backup/password", "ls", "latest").stdout.split()
         self.assertEqual([each for each in files if each.endswith("/link")], ["/config/certificates/link"])
+
+    def test_a_restored_snapshot_hands_nothing_to_a_server_that_has_followed_an_agent(self):
+        cluster, agent, name = self.site_with_rows()
+        snapshot = shell(cluster, "mk snapshot save").stdout.split()[1]
+        self.lose(cluster, agent)
+        flags = ["--join", f"https://{cluster.host.at(6443)}", "--token", servers.server_token(cluster)]
+        successor = Cluster(fixture.lab, "successor", flags=flags)
+        self.addCleanup(successor.host.end)
+        successor.host.name = name
+        successor.start().wait_ready(name)
+        claim = cluster.api.get(f"/api/v1/namespaces/kube-system/secrets/{name}.node-password.mk")["data"]["hash"]
+        eventually(lambda: claim in pathlib.Path(cluster.data, "server/revocations.json").read_text())
+        successor.kill()
+        cluster.kill()
+        shell(cluster, f"mk snapshot restore {snapshot}")
+        cluster.start().wait_finding("VolumeWithheld")
+
+    def test_a_restore_on_another_node_adopts_no_directory_of_an_earlier_claim(self):
+        cluster = self.site(self.directory())
+        agent, claims, default = self.agent(cluster), ["retained", "unknown"], "storageclass.kubernetes.io/is-default-class"
+        cluster.mk_kubectl("annotate", "storageclass/local-path", default + "-")
+        cluster.api.create("/apis/storage.k8s.io/v1/storageclasses", {
+            "metadata": {"name": "by-name", "annotations": {default: "true", "defaultVolumeType": "local"}},
+            "reclaimPolicy": "Retain", "provisioner": "rancher.io/local-path", "volumeBindingMode": "WaitForFirstConsumer",
+            "parameters": {"pathPattern": "{{ .PVC.Namespace }}/{{ .PVC.Name }}/"}})
+        self.run_app(cluster, "retained")
+        retained, unknown = (self.path(cluster, "retained").parent / each for each in claims)
+        (retained / "file").write_text("stale")
+        unknown.mkdir()
+        cluster.mk_kubectl("delete", "deploy/retained", "pvc/retained")
+        self.run_app(cluster, "db", agent.host.name, claims=claims)
+        for claim in claims:
+            (self.path(cluster, claim) / "file").write_text("current")
+        self.back_up(cluster)
+        self.lose(cluster, agent)
+        self.assertIn(f"already has a directory {unknown}", self.refusal(cluster, f"mk backup restore --node {agent.host.name}"))
+        unknown.rmdir()
+        shell(cluster, f"mk backup restore --node {agent.host.name}")
+        eventually(lambda: [(self.path(cluster, claim) / "file").read_text() for claim in claims] == ["current"] * 2, 90)
+        self.assertEqual((retained / "file").read_text(), "stale")
 
     def site_with_rows(self):
         cluster = self.site(self.directory())

@@ -113,8 +113,16 @@ rt::Task<Result<void>> restore_volume(VolumeJob& job, restic::JobItem item, rest
                                                              : api::mirror::as_mirrored(volume);
   MK_CO_TRY(co_await job.hold(volume));
   const LocalDirectory directory(options, volume);
-  const auto may_replace = [directory, mode]() -> Result<bool> {
-    return mode != kRestoreIfMissing || !directory.has_data();
+  // On another node, a directory that a pathPattern has named may be that of an earlier claim.
+  const bool may_be_foreign =
+      !volume.annotation(kMoveFrom).empty() && directory.path().find(volume.name()) == std::string::npos;
+  const auto may_replace = [directory, mode, may_be_foreign, name = item.volume]() -> Result<bool> {
+    if (mode != kRestoreIfMissing || !directory.has_data()) return true;
+    if (!may_be_foreign || directory.is_recorded()) return false;
+    return Error(Reason::kAlreadyExists,
+                 fmt::format("the node already has a directory {}; move that away, or if it holds this "
+                             "volume's data, run `mk kubectl annotate pv {} {}-`",
+                             directory.path(), name, kRestore));
   };
   MK_CO_ASSIGN(const bool is_needed, co_await job.step(may_replace));
   if (!is_needed) co_return ok();
@@ -133,7 +141,8 @@ rt::Task<Result<void>> restore_volume(VolumeJob& job, restic::JobItem item, rest
   if (!replaces) co_return ok();
   // A move keeps its mark, by which a repeated attempt knows the directory for its own.
   co_return co_await job.step([download, data, may_replace]() -> Result<void> {
-    if (!data.empty() && *may_replace()) MK_TRY(download.directory.replace_with(data));
+    MK_ASSIGN(const bool is_free, may_replace());
+    if (!data.empty() && is_free) MK_TRY(download.directory.replace_with(data));
     return download.is_move ? ok() : download.scratch.remove(kDownload, download.item.volume);
   });
 }
