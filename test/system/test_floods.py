@@ -125,6 +125,7 @@ class Floods(unittest.TestCase):
                 print(f"{flood.name}: {peak >> 20} MiB, {time.monotonic() - began:.1f} s, {dict(statuses)}", flush=True)
             self.assertLess(peak, LIMIT)
             self.expect_neighbour_is_served()
+            self.assertEqual(self.api.request("GET", f"{TEAM}/pods/{NAME}/log?tailLines=1").status, 200)  # the administrator
             self.assertLess(self.take_peak(), LIMIT)
         if flood.name.startswith("pods/attach"):
             self.replace_pod()  # input that it has not read keeps the streams open
@@ -164,6 +165,22 @@ class VolumeMemory(unittest.TestCase):
         eventually(lambda: f"namespace {team} may use up to" in str(cluster.pod(team, "p")["status"]), 90, "the refusal")
         eventually(lambda: must_be_ready(cluster.pod(other, "p")), 90)
         self.assertEqual(len(cluster.exec(other, "p", "sh", "-c", 'printf %s "$V4"').stdout), 100_000)
+
+    def test_replaced_files_that_a_pod_keeps_open_count(self):
+        cluster = Cluster(fixture.lab, "open-files", flags=["--memory-limit", "120M"])  # a share of 15 MB
+        self.addCleanup(cluster.host.end)
+        team = cluster.start().with_node().namespace()
+        core, items = f"/api/v1/namespaces/{team}", [{"key": "k", "path": f"f{number}"} for number in range(90)]
+        cluster.api.create(core + "/secrets", {"metadata": {"name": "s"}, "stringData": {"k": "x" * 100_000}})
+        cluster.api.create(core + "/pods", fixture.pod(
+            "p", ["sh", "-c", "exec tail -c 1 -s 9999 -f /s/f*"], volumeMounts=[{"name": "s", "mountPath": "/s"}],
+            spec={"volumes": [{"name": "s", "secret": {"secretName": "s", "items": items}}]}))
+        eventually(lambda: "f89" in cluster.api.request("GET", core + "/pods/p/log").text, 90)
+        cluster.api.patch("merge", core + "/secrets/s", {"stringData": {"k": "y" * 100_000}})
+        eventually(lambda: cluster.exec(team, "p", "head", "-c", "1", "/s/f0").stdout == "y", 90)
+        cluster.api.patch("merge", core + "/secrets/s", {"stringData": {"k": "z" * 100_000}})
+        eventually(lambda: "may use up to" in Path(cluster.log).read_text(), 60, "the refusal")
+        self.assertEqual(cluster.exec(team, "p", "head", "-c", "1", "/s/f0").stdout, "y")
 
     def test_secret_volumes_of_a_namespace_share_a_bound(self):
         cluster = Cluster(fixture.lab, "volume-memory", flags=["--memory-limit", "200M"])  # a share of 25 MB

@@ -214,6 +214,7 @@ rt::Task<> NodeProxy::handle(Call& call) {
     co_return;
   }
   Relay relay(*found->kubelet, std::move(found->path), std::move(found->prefix));
+  relay.identity.set("X-Remote-User", call.user.name);  // the kubelet charges its buffers to this user
   const bool upgrade = call.exchange->request().headers.has("Upgrade");
   if (upgrade) {
     co_await relay_upgrade(call, std::move(relay));

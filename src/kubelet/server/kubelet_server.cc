@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "mk/base/c_string.h"
 #include "mk/base/strings.h"
 #include "mk/host/disk_use.h"
 #include "mk/net/account.h"
@@ -46,7 +47,7 @@ Result<std::vector<std::string>> path_parts(std::string_view path) {
   for (const auto part : split(path, '/')) {
     if (part.empty()) continue;
     auto decoded = url_decode(part, false);
-    if (!decoded) return Error(Reason::kBadRequest, "malformed path");
+    if (!decoded || has_nul(*decoded)) return Error(Reason::kBadRequest, "malformed path");
     out.push_back(std::move(*decoded));
   }
   return out;
@@ -56,13 +57,20 @@ Error not_there(std::string what) {
   return Error(Reason::kNotFound, std::move(what));
 }
 
-// The streams of all users come with the API server's certificate, so a pod's streams are charged to its
-// namespace.
+// The streams of all users come with the API server's certificate. Earlier releases do not name the user, and
+// the pod's namespace is charged instead. Forwarded connections must not keep their user from a log or a
+// shell.
 Result<void> charge_request(net::Exchange& exchange, const std::vector<std::string>& parts) {
   constexpr std::size_t kPodStreamBytes = 128 << 10;
   constexpr std::string_view kOfPod[] = {"containerLogs", "exec", "attach", "portForward"};
-  if (parts.size() > 1 && std::ranges::count(kOfPod, parts[0]) > 0)
-    return net::charge_to(exchange, "the pods of " + namespace_account(parts[1]), kPodStreamBytes);
+  if (parts.size() > 1 && std::ranges::count(kOfPod, parts[0]) > 0) {
+    const std::string_view user = exchange.request().headers.get("X-Remote-User");
+    const std::string owner =
+        user.empty() || !exchange.client_certificate() ? namespace_account(parts[1]) : user_account(user);
+    return net::charge_to(exchange,
+                          (parts[0] == "portForward" ? "the forwarded ports of " : "the streams of ") + owner,
+                          kPodStreamBytes);
+  }
   return net::charge_to(exchange,
                         exchange.client_certificate() ? net::account_of(exchange) : "the kubelet's clients");
 }

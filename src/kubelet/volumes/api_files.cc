@@ -103,6 +103,22 @@ rt::Task<MemoryCharge> charge_present_files(rt::BlockingPool& pool, std::string 
   co_return out;
 }
 
+// What the tmpfs holds of replaced files that a container keeps open. Blocking.
+std::size_t unlinked_bytes(const std::string& dir) {
+  struct stat own {};
+  struct stat above {};
+  struct statvfs files {};
+  if (sys::stat(dir, &own) != 0 || sys::stat(dir + "/..", &above) != 0 || own.st_dev == above.st_dev ||
+      sys::statvfs(dir, &files) != 0)
+    return 0;
+  const DiskUse linked = disk_use(dir);
+  const std::uint64_t all =
+      (files.f_blocks - files.f_bfree) * files.f_frsize + (files.f_files - files.f_ffree) * kTmpfsInodeBytes;
+  const auto seen =
+      static_cast<std::uint64_t>(linked.bytes) + static_cast<std::uint64_t>(linked.inodes) * kTmpfsInodeBytes;
+  return static_cast<std::size_t>(all - std::min(all, seen));
+}
+
 SetUp add_object(PodSite& site, Payload& payload, corev1::Pod pod, std::string_view kind,
                  std::string_view name, auto source, unsigned mode) {
   const bool secret = kind == "secret";
@@ -211,11 +227,16 @@ rt::Task<SetUp> sync_api_files(PodSite& site, Volume& volume, VolumeSource sourc
   const SetUp collected = co_await collect_files(site, volume, *files, source, mode);
   volume.file_bytes = site.files.used() - others;
   if (!collected.done()) co_return collected;
-  const std::size_t bytes = memory ? tmpfs_bytes(files->payload) : 0;
+  std::size_t bytes = memory ? tmpfs_bytes(files->payload) : 0;
   MK_CO_TRY(volume.tmpfs.resize(std::max(bytes, volume.tmpfs.bytes())));
   std::string digest = digest_of(files->payload);
   if (volume.written == digest) co_return ok();
   MK_CO_TRY(files->charge());
+  if (memory && file_exists(dir + "/..data")) {
+    auto measure = [dir] { return unlinked_bytes(dir); };
+    bytes += co_await site.context.pool.run(std::move(measure));
+    MK_CO_TRY(volume.tmpfs.resize(std::max(bytes, volume.tmpfs.bytes())));
+  }
   auto work = [dir, memory, files, mount_points = mount_points_in(source.pod, spec.name()),
                gid = fs_group(source.pod), now = timestamp(site.context.clock.now()),
                &mounter = site.context.mounter]() -> Result<void> {

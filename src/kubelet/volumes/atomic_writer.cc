@@ -158,6 +158,14 @@ Result<RelativePath> parse_volume_path(const std::string& text) {
                                              path.ok() ? "must name a file" : path.error().message()));
 }
 
+Result<void> remove_unpublished(const VolumeDirectory& volume) {
+  const std::string current = volume.read_link(std::string(kData));
+  for (const auto& name : volume.names())
+    if (name.starts_with("..") && name.find_first_of("0123456789") == 2 && name != current)
+      MK_TRY(volume.remove(name));
+  return ok();
+}
+
 // The visible names of a volume: links into "..data", and what nested mounts need.
 struct VisibleNames {
   const VolumeDirectory& data;  // the timestamped directory
@@ -222,9 +230,16 @@ Result<void> write_payload(const std::string& dir, const Payload& files, std::op
   const VolumeDirectory volume(std::move(fd), dir);
   if (holds(volume, payload, gid.has_value())) return ok();
   const std::string fresh = fmt::format("..{}.{}", timestamp, random_token(9));
+  MK_TRY(remove_unpublished(volume));  // of a write that a crash has interrupted
   MK_ASSIGN(const VolumeDirectory data, volume.make(fresh));
-  for (const auto& [path, file] : payload) MK_TRY(write_one(data, *parse_volume_path(path), file, gid));
-  MK_TRY(volume.replace_link(std::string(kData), fresh));
+  Result<void> written;
+  for (const auto& [path, file] : payload)
+    if (written.ok()) written = write_one(data, *parse_volume_path(path), file, gid);
+  if (written.ok()) written = volume.replace_link(std::string(kData), fresh);
+  if (!written.ok()) {
+    (void)volume.remove(fresh);
+    return written;
+  }
   return VisibleNames{data, fresh, payload, mount_points}.update(volume, "", "");
 }
 

@@ -97,6 +97,16 @@ TEST_CASE("an update keeps mount points and the files beside them") {
   CHECK(link_of(dir.path() + "/d/a").empty());
 }
 
+TEST_CASE("a failed write of a volume leaves no copy, and keeps the files") {
+  TempDir dir;
+  REQUIRE(write_payload(dir.path(), {{"a", {"old", 0644, {}}}}, std::nullopt, "1").ok());
+  const auto entries = names_in(dir.path()).size();
+  REQUIRE(make_dirs(dir.path() + "/..0.interrupted").ok());
+  CHECK_FALSE(write_payload(dir.path(), {{"z", {}}, {"z/y", {}}}, std::nullopt, "2").ok());
+  CHECK(names_in(dir.path()).size() == entries);
+  CHECK(read_file(dir.path() + "/a").value() == "old");
+}
+
 TEST_CASE("a subPath never leads out of its volume") {
   TempDir dir;
   const std::string root = dir.path() + "/volume";
