@@ -165,6 +165,9 @@ class VolumeMemory(unittest.TestCase):
         eventually(lambda: f"namespace {team} may use up to" in str(cluster.pod(team, "p")["status"]), 90, "the refusal")
         eventually(lambda: must_be_ready(cluster.pod(other, "p")), 90)
         self.assertEqual(len(cluster.exec(other, "p", "sh", "-c", 'printf %s "$V4"').stdout), 100_000)
+        probe = {"exec": {"command": ["true", *["$(V0)"] * 10]}, "periodSeconds": 1}
+        cluster.api.create(f"/api/v1/namespaces/{other}/pods", fixture.pod("probed", env=variables[:1], readinessProbe=probe))
+        eventually(lambda: "may use up to" in str(cluster.api.get(f"/api/v1/namespaces/{other}/events")), 60, "a refused probe")
 
     def test_replaced_files_that_a_pod_keeps_open_count(self):
         cluster = Cluster(fixture.lab, "open-files", flags=["--memory-limit", "120M"])  # a share of 15 MB
@@ -176,10 +179,15 @@ class VolumeMemory(unittest.TestCase):
             "p", ["sh", "-c", "exec tail -c 1 -s 9999 -f /s/f*"], volumeMounts=[{"name": "s", "mountPath": "/s"}],
             spec={"volumes": [{"name": "s", "secret": {"secretName": "s", "items": items}}]}))
         eventually(lambda: "f89" in cluster.api.request("GET", core + "/pods/p/log").text, 90)
-        cluster.api.patch("merge", core + "/secrets/s", {"stringData": {"k": "y" * 100_000}})
+        cluster.api.patch("merge", core + "/secrets/s", {"stringData": {"k": "y"}})
         eventually(lambda: cluster.exec(team, "p", "head", "-c", "1", "/s/f0").stdout == "y", 90)
+        cluster.api.create(core + "/secrets", {"metadata": {"name": "t"}, "stringData": {"k": "x" * 100_000}})
+        cluster.api.create(core + "/pods", fixture.pod(
+            "second", volumeMounts=[{"name": "t", "mountPath": "/t"}],
+            spec={"volumes": [{"name": "t", "secret": {"secretName": "t", "items": items}}]}))
+        eventually(lambda: "may use up to" in str(cluster.api.get(core + "/events")), 60, "the refusal of the second pod")
         cluster.api.patch("merge", core + "/secrets/s", {"stringData": {"k": "z" * 100_000}})
-        eventually(lambda: "may use up to" in Path(cluster.log).read_text(), 60, "the refusal")
+        eventually(lambda: "cannot update the volumes" in Path(cluster.log).read_text(), 60, "the refusal of the update")
         self.assertEqual(cluster.exec(team, "p", "head", "-c", "1", "/s/f0").stdout, "y")
 
     def test_secret_volumes_of_a_namespace_share_a_bound(self):

@@ -93,14 +93,9 @@ struct PendingFiles {
   }
 };
 
-// The files from before a restart of mk stay, even beyond the namespace's share.
-rt::Task<MemoryCharge> charge_present_files(rt::BlockingPool& pool, std::string dir, std::string account) {
-  MemoryCharge out(MemoryUse::kVolumes, std::move(account));
-  if (!file_exists(dir + "/..data")) co_return out;
-  auto measure = [dir] { return disk_use(dir); };
-  const DiskUse use = co_await pool.run(std::move(measure));
-  out.force(static_cast<std::size_t>(use.bytes) + static_cast<std::size_t>(use.inodes) * kTmpfsInodeBytes);
-  co_return out;
+std::size_t linked_bytes(const std::string& dir) {
+  const DiskUse use = disk_use(dir);
+  return static_cast<std::size_t>(use.bytes) + static_cast<std::size_t>(use.inodes) * kTmpfsInodeBytes;
 }
 
 // What the tmpfs holds of replaced files that a container keeps open. Blocking.
@@ -111,12 +106,18 @@ std::size_t unlinked_bytes(const std::string& dir) {
   if (sys::stat(dir, &own) != 0 || sys::stat(dir + "/..", &above) != 0 || own.st_dev == above.st_dev ||
       sys::statvfs(dir, &files) != 0)
     return 0;
-  const DiskUse linked = disk_use(dir);
   const std::uint64_t all =
       (files.f_blocks - files.f_bfree) * files.f_frsize + (files.f_files - files.f_ffree) * kTmpfsInodeBytes;
-  const auto seen =
-      static_cast<std::uint64_t>(linked.bytes) + static_cast<std::uint64_t>(linked.inodes) * kTmpfsInodeBytes;
-  return static_cast<std::size_t>(all - std::min(all, seen));
+  return static_cast<std::size_t>(all - std::min<std::uint64_t>(all, linked_bytes(dir)));
+}
+
+// The files from before a restart of mk stay, even beyond the namespace's share.
+rt::Task<MemoryCharge> charge_present_files(rt::BlockingPool& pool, std::string dir, std::string account) {
+  MemoryCharge out(MemoryUse::kVolumes, std::move(account));
+  if (!file_exists(dir + "/..data")) co_return out;
+  auto measure = [dir] { return linked_bytes(dir) + unlinked_bytes(dir); };
+  out.force(co_await pool.run(std::move(measure)));
+  co_return out;
 }
 
 SetUp add_object(PodSite& site, Payload& payload, corev1::Pod pod, std::string_view kind,
@@ -227,15 +228,16 @@ rt::Task<SetUp> sync_api_files(PodSite& site, Volume& volume, VolumeSource sourc
   const SetUp collected = co_await collect_files(site, volume, *files, source, mode);
   volume.file_bytes = site.files.used() - others;
   if (!collected.done()) co_return collected;
-  std::size_t bytes = memory ? tmpfs_bytes(files->payload) : 0;
+  const std::size_t bytes = memory ? tmpfs_bytes(files->payload) : 0;
   MK_CO_TRY(volume.tmpfs.resize(std::max(bytes, volume.tmpfs.bytes())));
   std::string digest = digest_of(files->payload);
   if (volume.written == digest) co_return ok();
   MK_CO_TRY(files->charge());
-  if (memory && file_exists(dir + "/..data")) {
-    auto measure = [dir] { return unlinked_bytes(dir); };
-    bytes += co_await site.context.pool.run(std::move(measure));
-    MK_CO_TRY(volume.tmpfs.resize(std::max(bytes, volume.tmpfs.bytes())));
+  const bool replaces = memory && file_exists(dir + "/..data");
+  const auto measure = [dir, bytes] { return bytes + unlinked_bytes(dir); };
+  if (replaces) {
+    const std::size_t needed = co_await site.context.pool.run(measure);
+    MK_CO_TRY(volume.tmpfs.resize(std::max(needed, volume.tmpfs.bytes())));
   }
   auto work = [dir, memory, files, mount_points = mount_points_in(source.pod, spec.name()),
                gid = fs_group(source.pod), now = timestamp(site.context.clock.now()),
@@ -250,7 +252,9 @@ rt::Task<SetUp> sync_api_files(PodSite& site, Volume& volume, VolumeSource sourc
   volume.path = dir;
   volume.counted = true;
   volume.written = std::move(digest);
-  volume.tmpfs.force(bytes);
+  // The charge only falls here. The next update has to ask for what this one has left open.
+  const std::size_t held = replaces ? co_await site.context.pool.run(measure) : bytes;
+  volume.tmpfs.force(std::min(held, volume.tmpfs.bytes()));
   co_return ok();
 }
 

@@ -76,6 +76,9 @@ rt::Task<> RuncRuntime::adopt(std::string folder) {
     auto container = load_container(folder + "/containers/" + id);
     if (!container.ok()) continue;
     (*container)->status.state = ContainerState::kUnknown;
+    for (const auto& name : names_in(folder + "/containers/" + id))  // of commands that were starting
+      if (name.starts_with('e') && name.find_first_of("0123456789") == 1)
+        sys::unlink(folder + "/containers/" + id + "/" + name);
     read_exit_record(folder + "/containers/" + id, (*container)->status);
     (*container)->memory = MemoryCharge(MemoryUse::kVolumes, namespace_account(sandbox->status.pod_ns));
     if (struct stat info{}; sys::stat(folder + "/containers/" + id + "/config.json", &info) == 0 &&

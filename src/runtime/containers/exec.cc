@@ -189,6 +189,7 @@ rt::Task<Result<std::unique_ptr<ExecSession>>> RuncRuntime::exec(std::string id,
   const std::string name = "e" + std::to_string(::getpid()) + "-" + std::to_string(next_exec_++);
   MemoryCharge copies(MemoryUse::kWork, "the pods of " + namespace_account(sandbox->status.pod_ns));
   MK_CO_TRY(copies.adopt(kConfigurationCopies * container->memory.bytes()));
+  MK_CO_TRY(copies.resize(copies.bytes() + kConfigurationCopies * charged_bytes(options.argv)));
   MK_CO_ASSIGN(const std::string config_text, read_file(container_folder(*sandbox, id) + "/config.json"));
   MK_CO_ASSIGN(const api::Json config, api::parse_json(config_text));
   const std::string process = container_folder(*sandbox, id) + "/" + name + ".json";

@@ -193,4 +193,11 @@ bool read_exit_record(const std::string& folder, ContainerStatus& status) {
   return true;
 }
 
+std::size_t charged_bytes(const std::vector<std::string>& texts) {
+  std::size_t bytes = texts.size() * sizeof(std::string);
+  for (const std::string& text : texts)
+    for (const unsigned char c : text) bytes += c < ' ' ? 6 : c == '"' || c == '\\' ? 2 : 1;
+  return bytes < kLargeConfiguration ? 0 : bytes;
+}
+
 }  // namespace mk::runtime

@@ -15,6 +15,8 @@ namespace mk::runtime {
 
 // A configuration is charged to its namespace from this size on. Writing or reading it takes several copies.
 inline constexpr std::size_t kLargeConfiguration = 64 << 10, kConfigurationCopies = 4;
+// What variables or arguments take as JSON, where a control character has six bytes. 0 unless they are large.
+std::size_t charged_bytes(const std::vector<std::string>& texts);
 
 // A container as the runtime keeps it. What an adopting agent cannot learn from the supervisor is in
 // <pod folder>/containers/<id>/container.json.

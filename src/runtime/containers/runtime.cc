@@ -37,17 +37,6 @@ std::string last_message(const std::string& log_file) {
   return out;
 }
 
-// What a large environment and command take in config.json, where a control character has six bytes.
-std::size_t charged_bytes(const ContainerConfig& config) {
-  std::size_t bytes = 0;
-  for (const auto* texts : {&config.env, &config.argv})
-    for (const std::string& text : *texts)
-      bytes +=
-          sizeof text + text.size() +
-          5 * static_cast<std::size_t>(std::ranges::count_if(text, [](unsigned char c) { return c < ' '; }));
-  return bytes < kLargeConfiguration ? 0 : bytes;
-}
-
 // What of a bundle is built on a thread; owns all it needs.
 struct BundleWork {
   ContainerConfig config;
@@ -261,7 +250,7 @@ rt::Task<Result<std::string>> RuncRuntime::create_container(std::string sandbox_
   if (sandbox->containers.count(status.id) != 0)
     co_return Error(Reason::kAlreadyExists,
                     "container " + config.name + " attempt " + std::to_string(config.attempt) + " exists");
-  const std::size_t bytes = charged_bytes(config);
+  const std::size_t bytes = charged_bytes(config.env) + charged_bytes(config.argv);
   container->memory = MemoryCharge(MemoryUse::kVolumes, namespace_account(sandbox->status.pod_ns));
   MK_CO_TRY(container->memory.resize(kConfigurationCopies * bytes));
   status.sandbox_id = sandbox_id;
