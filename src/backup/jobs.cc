@@ -119,9 +119,14 @@ rt::Task<Result<api::Json>> restore(const Run& run, Status& status, api::Json bo
   MK_CO_ASSIGN(auto marked, co_await mark_for_restore(run, catalog, request));
   MK_CO_ASSIGN(status.restores, co_await continue_restores(run, catalog, {request.node}));
   for (Entry& entry : marked) {
-    const auto waiting = std::ranges::find(status.restores, entry.subject(), &Entry::subject);
+    // A released volume has the subject of the claim that has taken its claim's name.
+    const auto waiting = std::ranges::find_if(status.restores, [&entry](const Entry& each) {
+      return each.volume == entry.volume && (!each.volume.empty() || each.node == entry.node);
+    });
     entry.error = waiting == status.restores.end() ? "" : waiting->error;
+    if (waiting != status.restores.end()) entry.skipped = waiting->skipped;
   }
+  std::erase_if(status.restores, [](const Entry& each) { return each.error.empty(); });
   co_return job_result(std::move(marked));
 }
 
@@ -186,6 +191,10 @@ rt::Task<Result<api::Json>> run_pending_jobs(const Run& run, Status& status, std
   }
   if (const auto catalog = co_await run.open_catalog(); catalog.ok()) {
     MK_CO_ASSIGN(pending, co_await continue_restores(run, *catalog, {replaced_node}));
+    for (const Entry& entry : pending)
+      if (!entry.skipped.empty())
+        Log("node").warn("a restore has kept existing files", "of", entry.subject(), "why", entry.skipped);
+    std::erase_if(pending, [](const Entry& each) { return each.error.empty(); });
   } else {
     for (Entry& entry : pending) entry.error = catalog.error().message();
   }

@@ -255,7 +255,8 @@ rt::Task<Result<std::string>> node_for(const Run& run, Entry entry, std::set<std
   co_return std::string(node.name());
 }
 
-rt::Task<Result<void>> restore_entry(const Run& run, Destination destination, Entry entry, RestoreStep step,
+// Sets `skipped` if the node has kept a directory instead.
+rt::Task<Result<void>> restore_entry(const Run& run, Destination destination, Entry& entry, RestoreStep step,
                                      std::set<std::string>& gone) {
   if (!entry.error.empty()) co_return Error(Reason::kInvalid, entry.error);
   run.show(entry.subject());
@@ -292,6 +293,10 @@ rt::Task<Result<void>> restore_entry(const Run& run, Destination destination, En
     if (step == RestoreStep::kDownload || (step == RestoreStep::kStopPods && outcome.users.empty()))
       co_return ok();
     if (outcome.users.empty()) {
+      if (!entry.snapshot.empty() && outcome.snapshot.empty())
+        entry.skipped =
+            "node " + node +
+            " already has files for it, which stay; a restore of the claim with --in-place replaces them";
       std::map<std::string_view, std::string> marks{{kRestore, ""}, {kRestoreFrom, ""}, {kRequestedIn, ""}};
       if (entry.snapshot.empty() && !volume.label(kLocalPathNode).empty())
         marks[kLocalPathData] = kDataStartEmpty;
@@ -365,11 +370,17 @@ rt::Task<Result<std::vector<Entry>>> mark_missing(const Run& run, Manifest manif
     const bool starts_empty = volume.label(kLocalPathNode).empty()
                                   ? is_excluded && api::mirror::record_of(volume)
                                   : is_excluded || volume.annotation(kLocalPathData).empty();
-    if ((saved == by_uid.end() && !starts_empty) || (!node.empty() && data_node(volume) != node)) continue;
+    const bool is_of_node =
+        node.empty() || data_node(volume) == node ||
+        (volume.annotation(kMoveFrom) == node && volume.annotation(kRestore) == kRestoreIfMissing);
+    if ((saved == by_uid.end() && !starts_empty) || !is_of_node) continue;
     const Entry entry = saved == by_uid.end() ? entry_of(volume) : saved->second;
-    MK_CO_TRY(co_await run.annotate(volume, {{kRestore, std::string(kRestoreIfMissing)},
-                                             {kLastBackup, entry.time},
-                                             {kRestoreFrom, restore_source(entry)}}));
+    std::map<std::string_view, std::string> marks{{kRestore, std::string(kRestoreIfMissing)},
+                                                  {kLastBackup, entry.time},
+                                                  {kRestoreFrom, restore_source(entry)}};
+    // The kubelet would take the mark of an earlier restore for a change of the node in this one.
+    if (volume.annotation(kRestore).empty() && volume.annotation(kMoveTo).empty()) marks[kMoveFrom] = "";
+    MK_CO_TRY(co_await run.annotate(volume, std::move(marks)));
     out.push_back(entry);
   }
   co_return out;
@@ -475,7 +486,7 @@ rt::Task<Result<std::vector<Entry>>> continue_restores(const Run& run, Catalog c
   }
   for (const auto& [ns, group] : groups)
     MK_CO_TRY(co_await restore_together(run, catalog.destination(), group, gone));
-  std::erase_if(pending, [](const Entry& each) { return each.error.empty(); });
+  std::erase_if(pending, [](const Entry& each) { return each.error.empty() && each.skipped.empty(); });
   co_return pending;
 }
 

@@ -34,9 +34,9 @@ rt::Task<Result<void>> spread_cancellations(const Run& run);
 
 // The restores that are not finished.
 rt::Task<Result<std::vector<Entry>>> pending_restores(const Run& run);
-// Tries each of them once, and returns those that remain, with their errors. Data whose Node is deleted gets
-// another node: at once if it is one of `gone`, and otherwise unless a machine of that name joins within half
-// a minute.
+// Tries each of them once, and returns those that remain, with their errors, and those that were skipped.
+// Data whose Node is deleted gets another node: at once if it is one of `gone`, and otherwise unless a
+// machine of that name joins within half a minute.
 rt::Task<Result<std::vector<Entry>>> continue_restores(const Run& run, Catalog catalog,
                                                        std::set<std::string> gone);
 

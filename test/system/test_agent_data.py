@@ -154,16 +154,18 @@ class AgentData(BackupCase):
 
     def test_a_restore_on_another_node_adopts_no_directory_of_an_earlier_claim(self):
         cluster = self.site(self.directory())
-        agent, claims, default = self.agent(cluster), ["retained", "unknown"], "storageclass.kubernetes.io/is-default-class"
+        agent, claims = self.agent(cluster), ["retained", "unknown", "empty"]
+        default = "storageclass.kubernetes.io/is-default-class"
         cluster.mk_kubectl("annotate", "storageclass/local-path", default + "-")
         cluster.api.create("/apis/storage.k8s.io/v1/storageclasses", {
             "metadata": {"name": "by-name", "annotations": {default: "true", "defaultVolumeType": "local"}},
             "reclaimPolicy": "Retain", "provisioner": "rancher.io/local-path", "volumeBindingMode": "WaitForFirstConsumer",
             "parameters": {"pathPattern": "{{ .PVC.Namespace }}/{{ .PVC.Name }}/"}})
         self.run_app(cluster, "retained")
-        retained, unknown = (self.path(cluster, "retained").parent / each for each in claims)
+        retained, unknown, empty = (self.path(cluster, "retained").parent / each for each in claims)
         (retained / "file").write_text("stale")
-        unknown.mkdir()
+        (unknown / "other").mkdir(parents=True)
+        empty.mkdir()
         cluster.mk_kubectl("delete", "deploy/retained", "pvc/retained")
         self.run_app(cluster, "db", agent.host.name, claims=claims)
         for claim in claims:
@@ -171,10 +173,18 @@ class AgentData(BackupCase):
         self.back_up(cluster)
         self.lose(cluster, agent)
         self.assertIn(f"already has a directory {unknown}", self.refusal(cluster, f"mk backup restore --node {agent.host.name}"))
-        unknown.rmdir()
+        eventually(lambda: '"unknown" is being restored' in cluster.mk_kubectl("events").stdout, 60, "a pod that waits")
+        # The node's record of an earlier stay does not make the directory current.
+        record = pathlib.Path(cluster.data, "agent/local-path", self.volume(cluster, "unknown")["metadata"]["name"])
+        record.write_text(f"f{unknown}")
+        self.assertIn(f"already has a directory {unknown}", self.refusal(cluster, f"mk backup restore --node {agent.host.name}"))
+        unknown.rename(f"{unknown}.aside")
         shell(cluster, f"mk backup restore --node {agent.host.name}")
-        eventually(lambda: [(self.path(cluster, claim) / "file").read_text() for claim in claims] == ["current"] * 2, 90)
+        eventually(lambda: [(self.path(cluster, claim) / "file").read_text() for claim in claims] == ["current"] * 3, 90)
         self.assertEqual((retained / "file").read_text(), "stale")
+        self.back_up(cluster)
+        said = shell(cluster, f"mk backup restore --node {cluster.host.name}").stdout
+        self.assertEqual(said.count("already has files for it, which stay"), 4, said)  # with the released volume
 
     def site_with_rows(self):
         cluster = self.site(self.directory())

@@ -113,15 +113,15 @@ rt::Task<Result<void>> restore_volume(VolumeJob& job, restic::JobItem item, rest
                                                              : api::mirror::as_mirrored(volume);
   MK_CO_TRY(co_await job.hold(volume));
   const LocalDirectory directory(options, volume);
-  // On another node, a directory that a pathPattern has named may be that of an earlier claim.
-  const bool may_be_foreign =
-      !volume.annotation(kMoveFrom).empty() && directory.path().find(volume.name()) == std::string::npos;
-  const auto may_replace = [directory, mode, may_be_foreign, name = item.volume]() -> Result<bool> {
-    if (mode != kRestoreIfMissing || !directory.has_data()) return true;
-    if (!may_be_foreign || directory.is_recorded()) return false;
+  const bool arrives = is_restored_from_other_node(volume);
+  const auto may_replace = [directory, mode, arrives, name = item.volume]() -> Result<bool> {
+    if (mode != kRestoreIfMissing || directory.is_missing()) return true;
+    // A directory of the volume's name that this machine has never used has come with the former node's disk.
+    if (!arrives || (!directory.is_recorded() && directory.path().find(name) != std::string::npos))
+      return false;
     return Error(Reason::kAlreadyExists,
                  fmt::format("the node already has a directory {}; move that away, or if it holds this "
-                             "volume's data, run `mk kubectl annotate pv {} {}-`",
+                             "volume's newest data, run `mk kubectl annotate pv {} {}-`",
                              directory.path(), name, kRestore));
   };
   MK_CO_ASSIGN(const bool is_needed, co_await job.step(may_replace));

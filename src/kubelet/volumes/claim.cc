@@ -41,9 +41,10 @@ rt::Task<SetUp> sync_claim(PodSite& site, Volume& volume, VolumeSource source) {
     MK_CO_TRY(co_await open(source.persistent, volume.hold));
   if (const auto mode = source.persistent.annotation(kRestore); !mode.empty() && volume.path.empty()) {
     auto has_data = [directory = LocalDirectory(site.context.options, source.persistent)] {
-      return directory.has_data();
+      return !directory.is_missing();
     };
-    if (mode != kRestoreIfMissing || !co_await site.context.pool.run(std::move(has_data)))
+    if (mode != kRestoreIfMissing || is_restored_from_other_node(source.persistent) ||
+        !co_await site.context.pool.run(std::move(has_data)))
       co_return SetUp(SetUp::kPending, fmt::format("the data of persistentvolumeclaim \"{}\" is being {}",
                                                    key.name, mode == kRestoreMove ? "moved" : "restored"));
   }

@@ -7,9 +7,11 @@
 #include <algorithm>
 #include <climits>
 #include <cstdio>
+#include <filesystem>
 #include <mutex>
 #include <set>
 
+#include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
@@ -45,6 +47,12 @@ bool below_folder(const std::string& folder, const std::string& path) {
 std::string_view path_on_node(const api::Object& volume) {
   const auto spec = corev1::PersistentVolume(volume).spec();
   return non_empty_or(spec.host_path().path(), spec.local().path());
+}
+
+bool is_restored_from_other_node(const api::Object& volume) {
+  using namespace api::volume;
+  return volume.annotation(kRestore) == kRestoreIfMissing && !volume.label(kLocalPathNode).empty() &&
+         !volume.annotation(kMoveFrom).empty() && volume.annotation(kMoveTo).empty();
 }
 
 std::optional<std::int64_t> volume_quota_of(const api::Object& volume) {
@@ -177,6 +185,12 @@ Result<void> LocalDirectory::create() const {
 bool LocalDirectory::has_data() const {
   if (is_provisioned_) return file_exists(path_);
   return std::ranges::any_of(names_in(path_), [](const std::string& name) { return name != "lost+found"; });
+}
+
+bool LocalDirectory::is_missing() const {
+  std::error_code failed;
+  return !has_data() ||
+         (state() != State::kOwned && std::filesystem::is_empty(c_string(path_), failed) && !failed);
 }
 
 Result<UniqueFd> LocalDirectory::prepare_replacement() const {

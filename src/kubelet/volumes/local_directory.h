@@ -38,6 +38,9 @@ class LocalDirectory {
   // The directory exists. One that mk has not provisioned must also have an entry, because an operator
   // creates it.
   bool has_data() const;
+  // Whether a restore of missing data has work. An empty directory counts only if mk created it for this
+  // volume.
+  bool is_missing() const;
   Result<UniqueFd> open_parent(bool create) const;
   Result<UniqueFd> open_directory() const;
   // Opens the parent, and checks that its file system can take a restored directory.
@@ -64,6 +67,10 @@ api::Object recorded_volume(const KubeletOptions& options, std::string_view name
 
 // The directories that this node has records of, and that none of these volumes has. Sorted. Blocking.
 std::vector<std::string> find_leftovers(const std::string& data_dir, const std::vector<api::Object>& volumes);
+
+// A restore has given the volume another node. A directory at its path may then be that of an earlier claim,
+// or an outdated copy from an earlier stay on this node. Pure.
+bool is_restored_from_other_node(const api::Object& volume);
 
 // The size that a local-path PersistentVolume is held to, if any.
 std::optional<std::int64_t> volume_quota_of(const api::Object& volume);
