@@ -193,7 +193,7 @@ rt::Task<Result<api::Json>> run_pending_jobs(const Run& run, Status& status, std
     MK_CO_ASSIGN(pending, co_await continue_restores(run, *catalog, {replaced_node}));
     for (const Entry& entry : pending)
       if (!entry.skipped.empty())
-        Log("node").warn("a restore has kept existing files", "of", entry.subject(), "why", entry.skipped);
+        Log("node").warn("a restore has skipped a volume", "of", entry.subject(), "why", entry.skipped);
     std::erase_if(pending, [](const Entry& each) { return each.error.empty(); });
   } else {
     for (Entry& entry : pending) entry.error = catalog.error().message();

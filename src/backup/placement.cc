@@ -76,7 +76,8 @@ api::Object without_overlap(const api::Object& volume, const std::vector<api::Ob
            (own.starts_with(theirs) || theirs.starts_with(own));
   };
   const auto base = volume.annotation(kLocalPathFolder);
-  if (base.empty() || std::ranges::none_of(others, overlaps)) return volume;
+  const bool replaces = volume.annotation(kRestore) == kRestoreReplace;
+  if (base.empty() || (!replaces && std::ranges::none_of(others, overlaps))) return volume;
   api::Draft<corev1::PersistentVolume> out(volume);
   (corev1::PersistentVolume(volume).spec().local() ? out.spec().local().path()
                                                    : out.spec().host_path().path())

@@ -17,7 +17,7 @@ Result<api::Object> placed_on(const api::Object& volume, const api::Object& node
 rt::Task<Result<api::Object>> restored_on(const Run& run, api::Object volume, api::Object node);
 
 // The placed volume with a directory of its own name, if its path overlaps that of another volume on its
-// node. Pure.
+// node, or if its restore would replace whatever is there. Pure.
 api::Object without_overlap(const api::Object& volume, const std::vector<api::Object>& others);
 
 // A claim like that of the entry, which has one, bound to `volume`. Pure.

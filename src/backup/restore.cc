@@ -163,6 +163,9 @@ rt::Task<Result<Target>> examine_target(const Run& run, Entry entry, const Resto
   if (!refers_to(out.volume, out.claim) || data_node(out.volume).empty())
     co_return refuse("has no local volume; restore it under another name");
   if (!out.volume.annotation(kMoveTo).empty()) co_return refuse("is being moved");
+  // The directory on its new node may hold other data.
+  if (out.volume.annotation(kRestore) == kRestoreIfMissing && !out.volume.annotation(kMoveFrom).empty())
+    co_return refuse("already waits for a restore on another node; see `mk doctor`");
   MK_CO_TRY(check_not_withheld(out.volume, data_node(out.volume)));
   MK_CO_TRY(co_await replaceable_users(run, out.volume, std::string(data_node(out.volume))));
   co_return out;
@@ -255,7 +258,7 @@ rt::Task<Result<std::string>> node_for(const Run& run, Entry entry, std::set<std
   co_return std::string(node.name());
 }
 
-// Sets `skipped` if the node has kept a directory instead.
+// Sets `skipped` if nothing was downloaded.
 rt::Task<Result<void>> restore_entry(const Run& run, Destination destination, Entry& entry, RestoreStep step,
                                      std::set<std::string>& gone) {
   if (!entry.error.empty()) co_return Error(Reason::kInvalid, entry.error);
@@ -293,7 +296,9 @@ rt::Task<Result<void>> restore_entry(const Run& run, Destination destination, En
     if (step == RestoreStep::kDownload || (step == RestoreStep::kStopPods && outcome.users.empty()))
       co_return ok();
     if (outcome.users.empty()) {
-      if (!entry.snapshot.empty() && outcome.snapshot.empty())
+      if (entry.snapshot.empty())
+        entry.skipped = "it has no backup, and starts empty unless node " + node + " has files at its path";
+      else if (outcome.snapshot.empty())
         entry.skipped =
             "node " + node +
             " already has files for it, which stay; a restore of the claim with --in-place replaces them";

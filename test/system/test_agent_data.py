@@ -168,12 +168,18 @@ class AgentData(BackupCase):
         empty.mkdir()
         cluster.mk_kubectl("delete", "deploy/retained", "pvc/retained")
         self.run_app(cluster, "db", agent.host.name, claims=claims)
-        for claim in claims:
+        self.run_app(cluster, "replaced", agent.host.name)
+        (retained.parent / "replaced/other").mkdir(parents=True)
+        for claim in (*claims, "replaced"):
             (self.path(cluster, claim) / "file").write_text("current")
         self.back_up(cluster)
         self.lose(cluster, agent)
+        shell(cluster, "mk backup restore --claim replaced --in-place")
+        self.assertEqual((self.path(cluster, "replaced") / "file").read_text(), "current")
+        self.assertTrue((retained.parent / "replaced/other").exists())
         self.assertIn(f"already has a directory {unknown}", self.refusal(cluster, f"mk backup restore --node {agent.host.name}"))
         eventually(lambda: '"unknown" is being restored' in cluster.mk_kubectl("events").stdout, 60, "a pod that waits")
+        self.assertIn("already waits", self.refusal(cluster, "mk backup restore --claim unknown --in-place"))
         # The node's record of an earlier stay does not make the directory current.
         record = pathlib.Path(cluster.data, "agent/local-path", self.volume(cluster, "unknown")["metadata"]["name"])
         record.write_text(f"f{unknown}")
@@ -184,7 +190,7 @@ class AgentData(BackupCase):
         self.assertEqual((retained / "file").read_text(), "stale")
         self.back_up(cluster)
         said = shell(cluster, f"mk backup restore --node {cluster.host.name}").stdout
-        self.assertEqual(said.count("already has files for it, which stay"), 4, said)  # with the released volume
+        self.assertEqual(said.count("already has files for it, which stay"), 5, said)  # with the released volume
 
     def site_with_rows(self):
         cluster = self.site(self.directory())
