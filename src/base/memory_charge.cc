@@ -28,7 +28,9 @@ struct ChargedPart {
   }
   void change(const std::string& account, std::size_t from, std::size_t to) {
     total += to - from;
-    if ((by_account[account] += to - from) == 0) by_account.erase(account);
+    std::size_t& held = by_account[account];
+    held += to - from;
+    if (held == 0) by_account.erase(account);
   }
 };
 
