@@ -101,6 +101,12 @@ rt::Task<Result<void>> hand_over_volumes(const Run& run, std::string name) {
     if (!may_move && source(placed) != source(volume)) continue;
     api::Draft<corev1::PersistentVolume> given(may_move ? placed : volume);
     given.metadata().annotations()[withheld_key(name)].erase();
+    // A path without the volume's name may hold other data on the successor, as on any other node.
+    const auto [local, host] = source(placed);
+    if (volume.annotation(kRestore) == kRestoreIfMissing && volume.label(kLocalPathNode) == name &&
+        volume.annotation(kMoveTo).empty() &&
+        (local.empty() ? host : local).find(volume.name()) == std::string_view::npos)
+      given.metadata().annotations()[kMoveFrom].set(name);
     MK_CO_TRY(co_await run.server.admin.update(kVolumes, given.finish(), "", client::WriteOptions()));
   }
   co_return ok();

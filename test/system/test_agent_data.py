@@ -155,12 +155,7 @@ class AgentData(BackupCase):
     def test_a_restore_on_another_node_adopts_no_directory_of_an_earlier_claim(self):
         cluster = self.site(self.directory())
         agent, claims = self.agent(cluster), ["retained", "unknown", "empty"]
-        default = "storageclass.kubernetes.io/is-default-class"
-        cluster.mk_kubectl("annotate", "storageclass/local-path", default + "-")
-        cluster.api.create("/apis/storage.k8s.io/v1/storageclasses", {
-            "metadata": {"name": "by-name", "annotations": {default: "true", "defaultVolumeType": "local"}},
-            "reclaimPolicy": "Retain", "provisioner": "rancher.io/local-path", "volumeBindingMode": "WaitForFirstConsumer",
-            "parameters": {"pathPattern": "{{ .PVC.Namespace }}/{{ .PVC.Name }}/"}})
+        self.use_path_pattern(cluster)
         self.run_app(cluster, "retained")
         retained, unknown, empty = (self.path(cluster, "retained").parent / each for each in claims)
         (retained / "file").write_text("stale")
@@ -191,6 +186,25 @@ class AgentData(BackupCase):
         self.back_up(cluster)
         said = shell(cluster, f"mk backup restore --node {cluster.host.name}").stdout
         self.assertEqual(said.count("already has files for it, which stay"), 5, said)  # with the released volume
+
+    def test_a_handover_adopts_no_unknown_directory(self):
+        cluster = self.site(self.directory())
+        agent = self.agent(cluster)
+        self.use_path_pattern(cluster)
+        self.run_app(cluster, "db", agent.host.name)
+        self.back_up(cluster)
+        self.reinstall(cluster, agent)
+        cluster.wait_finding("VolumeDataMissing")
+        pathlib.Path(agent.data, "storage/default/db/other").mkdir(parents=True)
+        self.assertIn("already has a directory", self.refusal(cluster, f"mk backup restore --node {agent.host.name}"))
+
+    def use_path_pattern(self, cluster):
+        default = "storageclass.kubernetes.io/is-default-class"
+        cluster.mk_kubectl("annotate", "storageclass/local-path", default + "-")
+        cluster.api.create("/apis/storage.k8s.io/v1/storageclasses", {
+            "metadata": {"name": "by-name", "annotations": {default: "true", "defaultVolumeType": "local"}},
+            "reclaimPolicy": "Retain", "provisioner": "rancher.io/local-path", "volumeBindingMode": "WaitForFirstConsumer",
+            "parameters": {"pathPattern": "{{ .PVC.Namespace }}/{{ .PVC.Name }}/"}})
 
     def site_with_rows(self):
         cluster = self.site(self.directory())
