@@ -281,6 +281,7 @@ Result<void> StagedCopy::copy_entry(const Entry& entry) {
     std::string target(PATH_MAX, '\0');
     if (sys::readlinkat(entry.directory, entry.name, target.data(), target.size() - 1) < 0)
       return has_vanished() || errno == EINVAL ? ok() : sys_error("read", entry.path);
+    target.resize(target.find('\0'));
     if (sys::symlink(target, staged) != 0) return sys_error("create", staged);
   } else if (sys::mknod(staged, info.st_mode, info.st_rdev) != 0) {
     return sys_error("create", staged);
