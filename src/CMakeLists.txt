@@ -17,6 +17,7 @@ add_subdirectory(quorum)
 add_subdirectory(client)
 add_subdirectory(firewall)
 add_subdirectory(restic)
+add_subdirectory(volumes)
 # floor 4
 add_subdirectory(apiserver)
 add_subdirectory(controller)

@@ -53,6 +53,8 @@ inline constexpr Capability kPlanChannels(Release::kMk2);
 inline constexpr Capability kPlanDownloads(Release::kMk4);  // it downloads a release before its turn
 // In a move, it compares the content of the files that it has already downloaded.
 inline constexpr Capability kMoveComparesContent(Release::kMk4);
+// It has a trash for volumes, and examines its disks and images for the plan of an operation.
+inline constexpr Capability kVolumeTrash(Release::kMk4);
 
 }  // namespace capability
 }  // namespace mk

@@ -1,0 +1,1 @@
+mk_room(volumes FLOOR 3 SMALL USES base rt api host)
