@@ -1,4 +1,4 @@
-mk_room(cmd FLOOR 11 SMALL USES base rt api pki net client instance snapshots backup migration node podnetwork runtime kubelet
+mk_room(cmd FLOOR 11 SMALL USES base rt api pki net client instance snapshots backup migration node podnetwork runtime volumes kubelet
   kubectl console gateway doctor
   LINK mk_archive mk_re2)
 

@@ -162,6 +162,7 @@ class NodeKubelet : public Kubelet {
     options_.client_certificate = std::move(client_certificate);
     return server_.set_identity(std::move(identity));
   }
+  volumes::Trash trash() const override { return trash_of(options_); }
   bool node_ready() const override { return node_.ready(); }
 
  private:

@@ -11,6 +11,7 @@
 #include "mk/restic/restic.h"
 #include "mk/rt/random.h"
 #include "mk/runtime/node_runtime.h"
+#include "mk/volumes/trash.h"
 
 namespace mk::kubelet {
 
@@ -63,7 +64,11 @@ struct KubeletOptions {
   // Returns when a mirrored volume is mounted at its path, where it stays while `hold` exists.
   std::function<rt::Task<Result<void>>(api::Object volume, std::shared_ptr<void>& hold)> open_mirrored;
   MetricSet* metrics = nullptr;  // shown beside the kubelet's own, and where it counts; outlives the kubelet
+  std::int64_t trash_retention = volumes::kDefaultRetention;  // in seconds
+  std::function<void(std::string)> notify_trash;              // The kubelet sets it.
 };
+
+volumes::Trash trash_of(const KubeletOptions& options);
 
 // One node's agent: watches the pods bound to it and makes the node run exactly those.
 class Kubelet {
@@ -80,6 +85,7 @@ class Kubelet {
   // For a renewed certificate: new connections see it.
   virtual Result<void> set_identity(net::TlsIdentity identity, pki::KeyPair client_certificate) = 0;
   // Stopped answering, or Ready as last written to the API.
+  virtual volumes::Trash trash() const = 0;
   virtual bool node_ready() const = 0;
 };
 

@@ -12,6 +12,18 @@ namespace mk::volumes {
 // The kubelet's route. GET returns {"items": [ENTRY...]}, and DELETE of "/ID" below it purges an entry.
 inline constexpr char kTrashPath[] = "/mk-trash";
 
+inline constexpr char kTrashDirectory[] = ".mk-trash";
+// Annotation of a PersistentVolume: how long its data stays in the trash.
+inline constexpr std::string_view kTrashRetention = "mk.io/trash-retention";
+inline constexpr std::int64_t kDefaultRetention = std::int64_t{7} * 86400;
+inline constexpr std::size_t kTrashIdSize = 14;
+
+// The seconds of "0", "90m" or "7d".
+Result<std::int64_t> parse_retention(std::string_view text);
+bool is_trash_id(std::string_view text);
+// Whether a component of the path could be a trash directory.
+bool names_trash(std::string_view path);
+
 enum class TrashReason { kDeleted, kMoved, kReplaced };
 constexpr std::array<std::string_view, 3> names_of(TrashReason /*reason*/) {
   return {"Deleted", "Moved", "Replaced"};
@@ -27,6 +39,10 @@ struct TrashEntry {
   std::int64_t bytes = 0;
   bool is_image = false;  // It is a copy of a mirrored volume, and no tree of files.
   api::Json volume_object = {}, claim_object = {};  // The claim's is null if the node has never seen it.
+  std::int64_t inodes = 0;
+  std::int64_t retention = -1;  // in seconds; -1: it does not expire
+  bool is_outdated = false;     // It is a mirrored copy that may lack writes, whatever its time.
+  std::string holder = {};      // the volume for which it is pinned
 
   static void fields(auto&& field) {
     field("id", &TrashEntry::id);
@@ -40,6 +56,10 @@ struct TrashEntry {
     field("image", &TrashEntry::is_image);
     field("volumeObject", &TrashEntry::volume_object);
     field("claimObject", &TrashEntry::claim_object);
+    field("inodes", &TrashEntry::inodes);
+    field("retentionSeconds", &TrashEntry::retention);
+    field("outdated", &TrashEntry::is_outdated);
+    field("holder", &TrashEntry::holder);
   }
 };
 

@@ -142,7 +142,7 @@ rt::Task<Result<void>> restore_volume(VolumeJob& job, restic::JobItem item, rest
   // A move keeps its mark, by which a repeated attempt knows the directory for its own.
   co_return co_await job.step([download, data, may_replace]() -> Result<void> {
     MK_ASSIGN(const bool is_free, may_replace());
-    if (!data.empty() && is_free) MK_TRY(download.directory.replace_with(data));
+    if (!data.empty() && is_free) MK_TRY(download.directory.replace_with(data, ""));
     return download.is_move ? ok() : download.scratch.remove(kDownload, download.item.volume);
   });
 }
@@ -156,10 +156,10 @@ rt::Task<Result<void>> discard_volume(VolumeJob& job, restic::JobItem item) {
     co_return Error(Reason::kForbidden, "the volume has not moved away from this node");
   co_return co_await job.step([options, volume]() -> Result<void> {
     const LocalDirectory directory(options, api::mirror::record_of(volume)
-                                                ? recorded_volume(options, volume.name())
+                                                ? recorded_volume(options, volume)
                                                 : in_folder(volume, options.local_path_folder));
     if (!directory.is_recorded()) return ok();  // a directory at another path is reported as left over
-    MK_TRY(directory.remove());
+    MK_TRY(directory.remove(volumes::TrashReason::kMoved));
     return directory.has_data() ? ok() : directory.forget();
   });
 }

@@ -11,6 +11,7 @@
 #include <mutex>
 #include <set>
 
+#include "mk/api/mirror.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
@@ -40,6 +41,11 @@ Error missing_directory(const std::string& path) {
 
 }  // namespace
 
+volumes::Trash trash_of(const KubeletOptions& options) {
+  return volumes::Trash(
+      {options.data_dir, options.local_path_folder, options.trash_retention, options.notify_trash});
+}
+
 bool below_folder(const std::string& folder, const std::string& path) {
   return !folder.empty() && path.starts_with(folder + "/") && is_file_name(path.substr(folder.size() + 1));
 }
@@ -61,7 +67,9 @@ std::optional<std::int64_t> volume_quota_of(const api::Object& volume) {
 }
 
 LocalDirectory::LocalDirectory(const KubeletOptions& options, const api::Object& volume)
-    : records_(options.data_dir + kLocalPathRecords),
+    : trash_(trash_of(options)),
+      object_(volume.bytes()),
+      records_(options.data_dir + kLocalPathRecords),
       volume_(path_component(volume.name())),
       node_folder_(options.local_path_folder),
       base_(volume.annotation(api::volume::kLocalPathFolder)),
@@ -90,10 +98,13 @@ bool LocalDirectory::is_lost() const {
 
 std::string_view LocalDirectory::observe() const {
   if (file_exists(path_)) return api::volume::kDataPresent;
+  const std::lock_guard lock(local_directory_mutex);  // replace_with() may be between its renames
+  if (file_exists(path_)) return api::volume::kDataPresent;
   return is_lost() ? api::volume::kDataMissing : std::string_view();
 }
 
 Result<void> LocalDirectory::forget() const {
+  if (api::Object(object_).deleting()) MK_TRY(trash_.forget_claim(volume_));
   return remove_tree(records_ + volume_);
 }
 
@@ -109,6 +120,8 @@ Result<void> LocalDirectory::disown_overlapping() const {
 }
 
 Result<UniqueFd> LocalDirectory::open_parent(bool create) const {
+  if (volumes::names_trash(path_))
+    return Error(Reason::kInvalid, fmt::format("path \"{}\" is in the trash", path_));
   const std::string base = base_.empty() ? path_.substr(0, path_.rfind('/')) : base_;
   // A nodePath is not created: it is missing when its disk is.
   if (create && (base_.empty() || real_path(base_) == real_path(node_folder_))) MK_TRY(make_dirs(base, 0700));
@@ -140,6 +153,7 @@ Result<void> LocalDirectory::blame_quota(Result<void> result) const {
 Result<void> LocalDirectory::make() const {
   const std::lock_guard lock(local_directory_mutex);
   MK_TRY(create());
+  prepare_trash();
   if (!quota_) return ok();
   MK_ASSIGN(const UniqueFd directory, open_directory());
   return blame_quota(ProjectQuota(directory.get(), volume_).enforce(*quota_));
@@ -200,7 +214,11 @@ Result<UniqueFd> LocalDirectory::prepare_replacement() const {
   }, above{};
   const bool exists = sys::fstatat(parent.get(), name_, &own) == 0;
   // The parent of a missing directory may be the empty mount point of its disk.
-  if (!exists && !is_provisioned_) return missing_directory(path_);
+  const auto is_replaced = [this](const volumes::TrashEntry& entry) {
+    return entry.volume == volume_ && entry.reason == volumes::TrashReason::kReplaced;
+  };
+  if (!exists && !is_provisioned_ && std::ranges::none_of(trash_.list(path_), is_replaced))
+    return missing_directory(path_);
   if (exists && (!S_ISDIR(own.st_mode) || ::fstat(parent.get(), &above) != 0 || own.st_dev != above.st_dev))
     return Error(Reason::kInvalid, fmt::format("path \"{}\" is a mount point or no directory, so it cannot "
                                                "be replaced; restore the claim under another name",
@@ -208,45 +226,85 @@ Result<UniqueFd> LocalDirectory::prepare_replacement() const {
   return parent;
 }
 
-Result<void> LocalDirectory::replace_with(const std::string& other) const {
+// The parents that a pathPattern creates can become volumes, so the trash lies as far up as a rename reaches.
+std::string LocalDirectory::trash_base() const {
+  const std::string parent = path_.substr(0, path_.rfind('/'));
+  for (std::size_t end = base_.size(); end > 0 && end < parent.size(); end = parent.find('/', end + 1))
+    if (volumes::is_same_mount(parent.substr(0, end), parent)) return parent.substr(0, end);
+  return parent;
+}
+
+void LocalDirectory::prepare_trash() const {
+  if (is_removable() && open_directory().ok())
+    (void)trash_.prepare(trash_base());  // remove() reports a failure
+}
+
+Result<void> LocalDirectory::replace_with(const std::string& other, const std::string& operation) const {
+  auto entry = trash_.describe(api::Object(object_), path_, volumes::TrashReason::kReplaced);
+  entry.operation = operation;
+  entry.holder = volume_;
   const std::lock_guard lock(local_directory_mutex);
   MK_ASSIGN(const UniqueFd parent, prepare_replacement());
+  if (struct stat info = {}; sys::lstat(other, &info) != 0 || !S_ISDIR(info.st_mode))
+    return Error(Reason::kNotFound, fmt::format("the replacement \"{}\" is no directory", other));
   const auto present = open_directory();
-  // The next mount gives the new directory a project of its own.
-  if (quota_ && present.ok()) (void)ProjectQuota(present->get(), volume_).release();
-  if (is_provisioned_ && !present.ok()) {
+  if (is_provisioned_ && !present.ok() && state() != State::kFound) {
     if (!base_.empty()) MK_TRY(disown_overlapping());
     MK_TRY(record(State::kOwned));
   }
-  const auto name = other.rfind('/') + 1;
-  const UniqueFd from(sys::open(other.substr(0, name), O_PATH | O_DIRECTORY | O_CLOEXEC));
-  if (!from || sys::renameat(from.get(), other.substr(name), parent.get(), name_,
-                             present.ok() ? RENAME_EXCHANGE : RENAME_NOREPLACE) != 0)
-    return sys_error("replace", path_);
+  // A rename replaces only an empty directory.
+  const auto move_in = [&](const std::string& path) {
+    const auto name = path.rfind('/') + 1;
+    const UniqueFd from(sys::open(path.substr(0, name), O_PATH | O_DIRECTORY | O_CLOEXEC));
+    return from && sys::renameat(from.get(), path.substr(name), parent.get(), name_) == 0
+               ? ok()
+               : sys_error("replace", path_);
+  };
+  std::string replaced;
+  if (!names_in(path_).empty()) {
+    MK_ASSIGN(replaced, trash_.put(trash_base(), parent.get(), name_, entry));
+  }
+  if (auto moved = move_in(other); !moved.ok()) {
+    if (!replaced.empty()) MK_TRY(move_in(replaced));
+    return moved;
+  }
+  // The next mount gives the new directory a project of its own.
+  if (quota_ && present.ok()) (void)ProjectQuota(present->get(), volume_).release();
   const UniqueFd synced(sys::openat(parent.get(), ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  return synced && ::fsync(synced.get()) == 0 ? ok() : sys_error("sync the parent of", path_);
+  if (!synced || ::fsync(synced.get()) != 0) return sys_error("sync the parent of", path_);
+  return trash_.release(volume_, path_);
 }
 
-Result<void> LocalDirectory::remove() const {
-  const State now = state();
+bool LocalDirectory::is_removable() const {
+  if (volumes::names_trash(path_)) return false;
+  if (!base_.empty()) return state() == State::kOwned || state() == State::kCreating;
   // After a move of the data directory, the volume's path leads to the node's folder through a link.
-  if (base_.empty() && !node_folder_.empty() && !below_folder(node_folder_, path_) && is_file_name(name_) &&
-      real_path(path_.substr(0, path_.rfind('/'))) == real_path(node_folder_))
-    return remove_tree(node_folder_ + "/" + name_);
-  if (base_.empty() ? !below_folder(node_folder_, path_) : now != State::kOwned && now != State::kCreating) {
+  return !node_folder_.empty() && is_file_name(name_) &&
+         real_path(path_.substr(0, path_.rfind('/'))) == real_path(node_folder_);
+}
+
+Result<void> LocalDirectory::remove(volumes::TrashReason reason, const std::string& operation) const {
+  if (!is_removable()) {
     if (file_exists(path_))
       Log("kubelet").warn(
           "the directory of a deleted volume stays, because mk did not create it for that volume alone",
           "volume", volume_, "path", path_);
     return ok();
   }
-  const auto parent = open_parent(false);
+  // Whoever has chosen the path may be able to change a link in it.
+  LocalDirectory own = *this;
+  if (base_.empty()) own.path_ = node_folder_ + "/" + name_;
+  const auto parent = own.open_parent(false);
   if (!parent.ok()) return parent.error().is(Reason::kNotFound) ? ok() : Result<void>(parent.error());
-  // A limit that stays behind only keeps its project ID from being used again.
-  if (const auto directory = open_directory(); quota_ && directory.ok())
+  if (struct stat info = {}; sys::fstatat(parent->get(), name_, &info) != 0)
+    return errno == ENOENT ? ok() : sys_error("look at", path_);
+  // The files keep their project ID, which no other volume takes while they exist.
+  if (const auto directory = own.open_directory(); directory.ok())
     (void)ProjectQuota(directory->get(), volume_).release();
-  auto removed = sys::remove_tree_at(parent->get(), name_);
-  return removed.ok() ? ok() : Result<void>(std::move(removed).error().wrap(path_));
+  auto entry = trash_.describe(api::Object(object_), own.path_, reason);
+  entry.operation = operation;
+  MK_TRY(trash_.put(own.trash_base(), parent->get(), name_, entry));
+  return ok();
 }
 
 // The new name keeps a later volume with the same pathPattern from adopting the data.
@@ -255,7 +313,7 @@ Result<void> LocalDirectory::set_aside() const {
       ("deleted-" + (name_.starts_with(volume_) ? name_ : volume_ + "_" + name_)).substr(0, NAME_MAX);
   const std::string aside = path_.substr(0, path_.rfind('/') + 1) + name;
   const bool is_own = base_.empty() ? below_folder(node_folder_, path_) : state() == State::kOwned;
-  if (is_own && file_exists(path_)) {
+  if (is_own && !volumes::names_trash(path_) && file_exists(path_)) {
     MK_ASSIGN(const UniqueFd parent, open_parent(false));
     if (sys::renameat(parent.get(), name_, parent.get(), name) != 0) return sys_error("rename", path_);
   }
@@ -263,10 +321,13 @@ Result<void> LocalDirectory::set_aside() const {
   return record(State::kFound, file_exists(aside) ? aside : path_);
 }
 
-api::Object recorded_volume(const KubeletOptions& options, std::string_view name) {
-  const std::string text = read_file(options.data_dir + kLocalPathRecords + std::string(name)).value_or("?");
-  api::Draft<corev1::PersistentVolume> out;
-  out.metadata().name().set(name);
+api::Object recorded_volume(const KubeletOptions& options, const api::Object& mirrored) {
+  const std::string text =
+      read_file(options.data_dir + kLocalPathRecords + path_component(mirrored.name())).value_or("?");
+  api::Draft<corev1::PersistentVolume> out(mirrored);
+  out.metadata().annotations()[api::mirror::kRecord].erase();
+  out.metadata().annotations()[api::volume::kProvisionedBy].set(api::volume::kLocalPath);
+  for (const std::string_view label : api::mirror::kNodeLabels) out.metadata().labels()[label].erase();
   out.metadata().labels()[api::volume::kLocalPathNode].set(options.node_name);
   out.spec().local().path().set(text.substr(std::min<std::size_t>(1, text.size())));
   return out.finish();

@@ -26,9 +26,11 @@ class LocalDirectory {
   std::string_view observe() const;
   // Raises the quota of a directory that exists to the volume's capacity.
   Result<void> grow() const;
-  // Removes the directory and its content, or logs why it stays.
-  Result<void> remove() const;
-  // Renames the directory instead, and keeps its record, by which find_leftovers() reports it.
+  // Renames the directory into the trash, or logs why it stays.
+  Result<void> remove(volumes::TrashReason reason, const std::string& operation = "") const;
+  // Lets a later remove() succeed on a full disk.
+  void prepare_trash() const;
+  // Renames the directory in its place, and keeps its record, by which find_leftovers() reports it.
   Result<void> set_aside() const;
   // Removes the record.
   Result<void> forget() const;
@@ -45,8 +47,10 @@ class LocalDirectory {
   Result<UniqueFd> open_directory() const;
   // Opens the parent, and checks that its file system can take a restored directory.
   Result<UniqueFd> prepare_replacement() const;
-  // Exchanges the directory at `other` with the volume's, or renames it if the volume has none.
-  Result<void> replace_with(const std::string& other) const;
+  // Renames the volume's directory into the trash unless it is empty, and then `other` into its place. In
+  // between, the entry is pinned for the volume, and a repeated call continues. At the end it releases the
+  // volume's pins on that disk. kNotFound: `other` does not exist, and nothing has changed.
+  Result<void> replace_with(const std::string& other, const std::string& operation) const;
 
  private:
   enum class State : char { kUnknown = '?', kCreating = 'c', kOwned = 'o', kFound = 'f' };
@@ -56,14 +60,18 @@ class LocalDirectory {
   Result<void> disown_overlapping() const;
   Result<void> create() const;
   Result<void> blame_quota(Result<void> result) const;
+  bool is_removable() const;
+  std::string trash_base() const;
 
+  volumes::Trash trash_;
+  SharedBytes object_;
   std::string records_, volume_, node_folder_, base_, path_, name_, reported_;
   std::optional<std::int64_t> quota_;  // in bytes
   bool is_provisioned_;                // by local-path
 };
 
-// The local-path volume that this node had under that name, as far as its record tells. Blocking.
-api::Object recorded_volume(const KubeletOptions& options, std::string_view name);
+// The local-path volume that this node had before the conversion, as far as its record tells. Blocking.
+api::Object recorded_volume(const KubeletOptions& options, const api::Object& mirrored);
 
 // The directories that this node has records of, and that none of these volumes has. Sorted. Blocking.
 std::vector<std::string> find_leftovers(const std::string& data_dir, const std::vector<api::Object>& volumes);

@@ -137,7 +137,10 @@ rt::Task<> LocalPaths::run() {
 
 rt::Task<Result<void>> LocalPaths::observe(api::Object volume) {
   if (context_.options.offline()) co_return ok();
-  auto work = [directory = LocalDirectory(context_.options, volume)] { return directory.observe(); };
+  auto work = [directory = LocalDirectory(context_.options, volume)] {
+    directory.prepare_trash();
+    return directory.observe();
+  };
   const std::string_view state = co_await context_.pool.run(std::move(work));
   awaits_operator_ = awaits_operator_ || state == kDataMissing;
   co_return co_await report_local_data(context_, std::move(volume), state);
@@ -186,7 +189,7 @@ rt::Task<Result<void>> LocalPaths::remove(api::Object volume) {
   auto work = [directory = LocalDirectory(context_.options, volume), data_too,
                keeps = !volume.annotation(kLocalPathKeep).empty()]() -> Result<void> {
     if (keeps) return directory.set_aside();
-    if (data_too) MK_TRY(directory.remove());
+    if (data_too) MK_TRY(directory.remove(volumes::TrashReason::kDeleted));
     return directory.forget();
   };
   MK_CO_TRY(co_await context_.pool.run(std::move(work)));

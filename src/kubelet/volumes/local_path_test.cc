@@ -126,7 +126,7 @@ TEST_CASE("a local-path directory is not created in place of a missing disk") {
   REQUIRE(volume.make().ok());
   REQUIRE(remove_tree(disks.second + "/v").ok());
   CHECK(volume.make().error().message().find("mount its disk") != std::string::npos);
-  CHECK(names_in(disks.second).empty());
+  CHECK_FALSE(file_exists(disks.second + "/v"));
 }
 
 TEST_CASE("deleting a local-path volume removes only a directory that was created for it alone") {
@@ -137,7 +137,7 @@ TEST_CASE("deleting a local-path volume removes only a directory that was create
     REQUIRE(volume.make().ok());
     REQUIRE(write_file(path + "/data", "").ok());
     REQUIRE(make_dirs(path + "2").ok());
-    REQUIRE(volume.remove().ok());
+    REQUIRE(volume.remove(volumes::TrashReason::kDeleted).ok());
     CHECK(names_in(disks.second + "/ns") == std::vector<std::string>{"claim2"});
     return;
   }
@@ -154,9 +154,9 @@ TEST_CASE("deleting a local-path volume removes only a directory that was create
   }
   SECTION("a volume without a base directory, outside the node's folder") {
     REQUIRE(disks.volume("w", path).make().ok());
-    REQUIRE(disks.volume("w", path).remove().ok());
+    REQUIRE(disks.volume("w", path).remove(volumes::TrashReason::kDeleted).ok());
   }
-  REQUIRE(volume.remove().ok());
+  REQUIRE(volume.remove(volumes::TrashReason::kDeleted).ok());
   CHECK(file_exists(path));
 }
 
@@ -169,7 +169,7 @@ TEST_CASE("the path of a local-path volume follows no link below its base direct
   REQUIRE(remove_tree(disks.second + "/ns").ok());
   REQUIRE(::symlink(outside.c_str(), (disks.second + "/ns").c_str()) == 0);
   CHECK_FALSE(volume.make().ok());
-  CHECK_FALSE(volume.remove().ok());
+  CHECK_FALSE(volume.remove(volumes::TrashReason::kDeleted).ok());
   for (const char* below : {"/ns", "/ns/new", "/../outside/new", "/..", "/", "x/new"})
     CHECK_FALSE(disks.volume("w", disks.second + below, disks.second).make().ok());
   CHECK(names_in(outside) == std::vector<std::string>{"claim"});

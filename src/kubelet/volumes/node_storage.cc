@@ -121,6 +121,13 @@ rt::Task<Result<void>> set_up_node_storage(PodSite& site, Volume& volume, Volume
     volume.device = true;
     co_return ok();
   }
+  if (volumes::names_trash(path))
+    co_return Error(Reason::kInvalid, fmt::format("path \"{}\" is in the trash", path));
+  // The claim is gone when its volume is deleted. An entry can do without it, so a full disk stops no pod.
+  auto keep = [trash = trash_of(site.context.options), object = source.persistent, claim = source.claim] {
+    return trash.keep_claim(object, claim);
+  };
+  if (source.claim) (void)co_await site.context.pool.run(std::move(keep));
   if (!source.persistent.label(kLocalPathNode).empty()) {
     MK_CO_TRY(co_await prepare_local_directory(site.context, source.persistent));
     volume.has_quota = volume_quota_of(source.persistent).has_value();

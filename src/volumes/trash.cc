@@ -1,0 +1,152 @@
+#include "mk/volumes/trash.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <set>
+
+#include "mk/api/mirror.h"
+#include "mk/base/files.h"
+#include "mk/base/ids.h"
+#include "mk/base/real_path.h"
+#include "mk/base/sys.h"
+#include "mk/host/disk_use.h"
+#include "mk/rt/clock.h"
+#include "trash_directory.h"
+
+namespace mk::volumes {
+namespace {
+
+api::Json lasting_part(const api::Object& object) {
+  api::Json out = object.json();
+  for (const char* path : {"status", "metadata.managedFields", "metadata.resourceVersion",
+                           "metadata.deletionTimestamp", "metadata.deletionGracePeriodSeconds"})
+    api::erase(out, path);
+  return out;
+}
+
+}  // namespace
+
+// The kernel compares the mounts before it refuses to rename ".".
+bool is_same_mount(const std::string& first, const std::string& second) {
+  struct stat one = {}, other = {};
+  return sys::stat(first + "/", &one) == 0 && sys::stat(second + "/", &other) == 0 &&
+         one.st_dev == other.st_dev && sys::rename(first + "/.", second + "/.") != 0 && errno != EXDEV;
+}
+
+std::string Trash::state_file(std::string_view name) const {
+  return fmt::format("{}/trash/{}", options_.data_dir, name);
+}
+
+void Trash::notify(std::string event) const {
+  if (options_.notify) options_.notify(std::move(event));
+}
+
+Result<void> Trash::keep_claim(const api::Object& volume, const api::Object& claim) const {
+  if (api::mirror::record_of(volume)) notify();  // It may have brought entries from its other node.
+  const std::string file = state_file("claims/" + path_component(volume.name())),
+                    text = api::to_json(lasting_part(claim));
+  if (read_file(file).value_or("") == text) return ok();
+  MK_TRY(make_dirs(state_file("claims"), 0700));
+  return write_file(file, text, 0600);
+}
+
+Result<void> Trash::forget_claim(std::string_view volume) const {
+  return remove_tree(state_file("claims/" + path_component(volume)));
+}
+
+// The node's own directory is not recorded, because it moves with the data directory.
+std::vector<std::string> Trash::bases() const {
+  std::vector<std::string> out;
+  if (!options_.storage.empty()) out.push_back(real_path(options_.storage));
+  for (const std::string& name : names_in(state_file("disks")))
+    if (auto base = read_file(state_file("disks/" + name)); base.ok()) out.push_back(*std::move(base));
+  for (const std::string& name : names_in(std::string(api::mirror::kMountRoot)))
+    out.push_back(fmt::format("{}/{}", api::mirror::kMountRoot, name));
+  return out;
+}
+
+Result<void> Trash::prepare(const std::string& base) const {
+  MK_TRY(TrashDirectory::create(base));
+  const auto known = bases();
+  if (std::ranges::count(known, base) > 0 || (!options_.storage.empty() && real_path(base) == known.front()))
+    return ok();
+  MK_TRY(make_dirs(state_file("disks"), 0700));
+  MK_TRY(write_file(state_file("disks/" + random_token(16)), base, 0600));
+  notify();
+  return ok();
+}
+
+std::vector<TrashDirectory> Trash::directories(const std::string& path) const {
+  struct stat wanted = {}, info = {};
+  if (!path.empty() && sys::stat(existing_part(path), &wanted) != 0) return {};
+  std::vector<TrashDirectory> out;
+  std::set<std::pair<dev_t, ino_t>> seen;
+  for (const std::string& base : bases()) {
+    if (sys::stat(base + "/", &info) != 0 || (!path.empty() && info.st_dev != wanted.st_dev) ||
+        !seen.emplace(info.st_dev, info.st_ino).second)
+      continue;
+    if (auto directory = TrashDirectory::open(base); directory.ok()) out.push_back(*std::move(directory));
+  }
+  return out;
+}
+
+std::string Trash::existing_part(std::string path) {
+  while (!file_exists(path) && path.find('/') != std::string::npos) path.resize(path.rfind('/'));
+  return path.empty() ? "/" : path;
+}
+
+Result<TrashDirectory> Trash::directory_of(const std::string& id, const std::string& path) const {
+  if (!is_trash_id(id)) return Error(Reason::kNotFound, "that is not the id of an entry in the trash");
+  for (TrashDirectory& directory : directories(path))
+    if (struct stat info = {}; sys::fstatat(directory.fd(), id, &info) == 0) return std::move(directory);
+  return Error(Reason::kNotFound, "the trash has no entry " + id);
+}
+
+TrashEntry Trash::describe(const api::Object& volume, const std::string& path, TrashReason reason) const {
+  const host::DiskUse use = host::disk_use(path);
+  TrashEntry out;
+  out.volume = volume.name();
+  out.ns = volume.text_at("spec.claimRef.namespace");
+  out.claim = volume.text_at("spec.claimRef.name");
+  out.time = rt::format_micro_time(rt::make_real_clock()->now());
+  out.reason = reason;
+  out.bytes = use.bytes;
+  out.inodes = use.inodes;
+  out.retention = parse_retention(volume.annotation(kTrashRetention)).value_or(options_.retention);
+  out.volume_object = lasting_part(volume);
+  auto claim = api::parse_json(read_file(state_file("claims/" + path_component(out.volume))).value_or(""));
+  if (claim.ok() && api::str(*claim, "metadata.uid") == volume.text_at("spec.claimRef.uid"))
+    out.claim_object = *std::move(claim);
+  return out;
+}
+
+Result<std::string> Trash::put(const std::string& base, int parent, const std::string& name,
+                               const TrashEntry& entry) const {
+  MK_TRY(prepare(base));
+  MK_ASSIGN(const TrashDirectory directory, TrashDirectory::open(base));
+  const auto id = directory.add(parent, name, entry);
+  notify();
+  return id.ok() ? Result<std::string>(directory.path() + "/" + *id) : id;
+}
+
+std::vector<TrashEntry> Trash::list(const std::string& path) const {
+  std::vector<TrashEntry> out;
+  for (const TrashDirectory& directory : directories(path))
+    for (const std::string& id : directory.ids()) out.push_back(directory.read(id));
+  std::ranges::sort(out, {}, &TrashEntry::id);
+  return out;
+}
+
+Result<TrashEntry> Trash::find(const std::string& id) const {
+  MK_ASSIGN(const TrashDirectory directory, directory_of(id));
+  return directory.read(id);
+}
+
+Result<void> Trash::release(const std::string& holder, const std::string& path) const {
+  for (const TrashDirectory& directory : directories(path)) MK_TRY(directory.unpin(holder));
+  notify();
+  return ok();
+}
+
+}  // namespace mk::volumes
