@@ -45,7 +45,7 @@ for architecture in "${architectures[@]}"; do
     { tail -n 30 "build/portable-$architecture.log" >&2; exit 1; }
   echo "==> building mk-linux-$architecture"
   cmake --build "build/portable-$architecture" --target mk
-  scripts/check_hardening.py "build/portable-$architecture/mk"
+  scripts/lint/check_hardening.py "build/portable-$architecture/mk"
   llvm-strip-19 -o "$folder/mk-linux-$architecture" "build/portable-$architecture/mk"
   check "$folder/mk-linux-$architecture"
   llvm-objcopy-19 --only-keep-debug "build/portable-$architecture/mk" "$folder/mk-linux-$architecture.debug"

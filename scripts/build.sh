@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/install_packages.sh
-source scripts/huge_pages.sh
+source scripts/lib/huge_pages.sh
 
 build() {
   local preset=$1

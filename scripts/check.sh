@@ -5,9 +5,9 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/install_packages.sh
-source scripts/unit_tests.sh
+source scripts/lib/unit_tests.sh
 
-BUILD_INPUTS='^(src|include|third_party|scripts/cmake|test/(fuzz|network|sim))/|^CMake|^test/(run_task|source_tree)\.|^scripts/api_views\.py'
+BUILD_INPUTS='^(src|include|third_party|scripts/cmake|test/(fuzz|network|sim))/|^CMake|^test/(run_task|source_tree)\.'
 # What unit tests read when they run, by program; any of them may read the corpus.
 declare -A READS=([cmd_test]="docs packaging/install.sh" [controller_test]=src/apiserver/bootstrap/policy.yaml)
 
@@ -43,7 +43,7 @@ echo "==> format of changed files"
 check_format || failed+=(format)
 echo "==> tidy"
 /usr/bin/python3 scripts/tidy.py || failed+=(tidy)
-if has_changed '^(src|include|scripts)/'; then /usr/bin/python3 scripts/field_paths.py || failed+=("field paths"); fi
+if has_changed '^(src|include|scripts)/'; then /usr/bin/python3 scripts/lint/field_paths.py || failed+=("field paths"); fi
 if has_changed '^(src|include|scripts|docs)/'; then /usr/bin/python3 scripts/reference.py --check || failed+=(reference); fi
 if has_changed '^src/console/'; then scripts/console.sh --check || failed+=("console's pages"); fi
 mapfile -t python < <(existing '\.py$')

@@ -13,7 +13,8 @@ import os
 import shutil
 import sys
 
-from oci_image import Image, Layer, Registry, write_layout, write_tarball
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib"))
+from oci_image import Image, Layer, Registry, write_layout, write_tarball  # noqa: E402
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 FRONT_FILES = os.path.join(HERE, "..", "examples", "guestbook", "front")

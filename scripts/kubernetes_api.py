@@ -16,7 +16,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from go_schemas import GoSchemas, schema_name
+sys.path.insert(0, str(Path(__file__).resolve().parent / "lib"))
+from go_schemas import GoSchemas, schema_name  # noqa: E402
 
 DATA = Path(__file__).resolve().parent.parent / "src/api/data"
 STAGING = "staging/src/k8s.io"

@@ -9,7 +9,7 @@
 # type-checked, rebuilt and compared, which needs npm's registry.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-source scripts/huge_pages.sh
+source scripts/lib/huge_pages.sh
 
 FIRST=68344e721987f112f8721fb3d6ad9a1ec6c2a6fc  # files of this commit are left as they are
 ACTIONLINT=actionlint-1.7.12
@@ -18,10 +18,16 @@ RECENT=HEAD~50
 git cat-file -e "$FIRST" 2> /dev/null ||
   { echo "lint: this clone lacks the history that tells new files; git fetch --unshallow brings it" >&2; exit 1; }
 
+# The files of the first commit that have moved into a subdirectory. Git no longer recognizes those that have changed much.
+moved_down() {
+  git diff --name-only --no-renames --diff-filter=D "$FIRST" -- "$@" |
+    while read -r file; do compgen -G "${file%/*}/*/${file##*/}" || true; done
+}
+
 # new_files PATTERN...: tracked or about to be, and no older than the checks, nor moved or cut out of an older one.
 new_files() {
   { git diff --name-only --diff-filter=A -M30% -l0 "$FIRST" -- "$@"; git ls-files --others --exclude-standard -- "$@"; } |
-    sort -u | while read -r file; do [ ! -f "$file" ] || echo "$file"; done
+    sort -u | comm -23 - <(moved_down test/system scripts | sort) | while read -r file; do [ ! -f "$file" ] || echo "$file"; done
 }
 
 # Of the files on standard input, those that have changed.
@@ -66,7 +72,7 @@ mapfile -t cpp < <(printf '%s\n' "${all_cpp[@]}" | changed_files)
 mapfile -t python < <(new_files '*.py')
 mapfile -t typed < <(new_files '*.py' ':!test/' ':!*_test.py')
 mapfile -t shell < <(new_files '*.sh' .ci/run)
-check clang-tidy "${#cpp[@]}" /usr/bin/python3 scripts/tidy_cpp.py "${cpp[@]}"
+check clang-tidy "${#cpp[@]}" /usr/bin/python3 scripts/lint/tidy_cpp.py "${cpp[@]}"
 unread=$((${#all_cpp[@]} - ${#cpp[@]}))
 [ "$unread" -eq 0 ] || echo "files that clang-tidy left out: $unread that have not changed; MK_LINT=all reads them too"
 check flake8 "${#python[@]}" /usr/bin/python3 -m flake8 --max-line-length 130 --extend-ignore E203,W503 "${python[@]}"
@@ -74,7 +80,7 @@ check mypy "${#typed[@]}" mypy --strict --cache-dir build/mypy "${typed[@]}"
 check shellcheck "${#shell[@]}" shellcheck --severity warning "${shell[@]}"
 check_workflows
 /usr/bin/python3 scripts/tidy.py || failed=1
-/usr/bin/python3 scripts/field_paths.py || failed=1
+/usr/bin/python3 scripts/lint/field_paths.py || failed=1
 /usr/bin/python3 scripts/reference.py --check || failed=1
 if [ -n "${MK_LINT:-}" ]; then scripts/console.sh --compare; else scripts/console.sh --check; fi || failed=1
 exit "$failed"

@@ -21,8 +21,9 @@ import sys
 import time
 from pathlib import Path
 
-import qualify_steps
-from qualify_steps import ROOT, Step
+sys.path.insert(0, str(Path(__file__).resolve().parent / "lib"))
+import qualify_steps  # noqa: E402
+from qualify_steps import ROOT, Step  # noqa: E402
 
 LAST_UNTAGGED_RELEASE = "abd65d31"
 PASSED, FAILED, TIMED_OUT, CANNOT_RUN, NOT_RUN = "passed", "FAILED", "TIMED OUT", "CANNOT RUN", "not run"

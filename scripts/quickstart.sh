@@ -13,7 +13,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/install_packages.sh
-source scripts/place.sh
+source scripts/lib/place.sh
 source scripts/registry.sh
 
 MK=${MK:-}

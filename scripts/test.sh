@@ -17,7 +17,7 @@ case $mode in
   *) echo "usage: $0 [--fast | --long]" >&2; exit 2 ;;
 esac
 source scripts/install_packages.sh
-source scripts/unit_tests.sh
+source scripts/lib/unit_tests.sh
 
 install_missing build unit run guestbook test
 [ "$mode" = --fast ] || install_missing lint
@@ -30,7 +30,7 @@ is_selected() { [[ ${#modules[@]} -eq 0 || " ${units[*]} " == *" ${1##*/} "* ]];
 
 # The system tests wait for much of their time, so the unit tests are compiled beside them. The linters follow, because
 # clang-tidy reads the tests' precompiled header.
-(source scripts/huge_pages.sh; exec nice -n 19 cmake --build build/dev --target "${units[@]}" linktests) > build/unit-build.log 2>&1 &
+(source scripts/lib/huge_pages.sh; exec nice -n 19 cmake --build build/dev --target "${units[@]}" linktests) > build/unit-build.log 2>&1 &
 building=$!
 if [ "$mode" != --fast ]; then
   (tail --pid "$building" -f /dev/null; exec nice -n 19 scripts/lint.sh) > build/lint.log 2>&1 &

@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/install_packages.sh
-source scripts/unit_tests.sh
+source scripts/lib/unit_tests.sh
 
 install_missing build unit run guestbook test sanitizers
 scripts/build.sh asan mk unit_tests

@@ -12,7 +12,8 @@ import os
 import re
 import sys
 
-import checked_calls
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lint"))
+import checked_calls  # noqa: E402
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 FILE_LINES = 600

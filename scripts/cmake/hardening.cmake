@@ -1,4 +1,4 @@
-# The protections of a release against memory errors. scripts/check_hardening.py reads them back from the executable.
+# The protections of a release against memory errors. scripts/lint/check_hardening.py reads them back from the executable.
 # -DMK_HARDEN=OFF exists to measure what they cost.
 
 option(MK_HARDEN "compile with protections against memory errors" ON)

@@ -15,7 +15,7 @@ set_source_files_properties(schema/embedded.S PROPERTIES
 
 # The views and editors are generated while configuring, so that editors and clang-tidy find them before any build.
 find_program(MK_PYTHON python3 REQUIRED)
-set(generator "${CMAKE_SOURCE_DIR}/scripts/api_views.py")
+set(generator "${CMAKE_SOURCE_DIR}/scripts/cmake/api_views.py")
 execute_process(COMMAND "${MK_PYTHON}" -B "${generator}" "${CMAKE_CURRENT_BINARY_DIR}/generated" COMMAND_ERROR_IS_FATAL ANY)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS
   "${generator}" data/schema.json data/presence.json data/enumerations.json)

@@ -8,7 +8,7 @@
 using namespace mk;
 using namespace mk::dns;
 
-// test/system/test_dns_custom.py compares answers with CoreDNS. These tests cover what its version lacks, and
+// test/system/network/test_dns_custom.py compares answers with CoreDNS. These tests cover what its version lacks, and
 // where mk differs on purpose.
 namespace {
 

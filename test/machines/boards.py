@@ -23,7 +23,7 @@ SECONDS = 1500
 APPLETS = ["sh", "httpd", "mkdir", "sleep", "uname", "wget"]
 IMAGE = "registry.example/board:1"
 
-sys.path.insert(0, str(ROOT / "scripts"))
+sys.path.insert(0, str(ROOT / "scripts/lib"))
 from oci_image import Image, Layer, write_tarball  # noqa: E402 (its folder is named above)
 
 

@@ -20,7 +20,8 @@ import unittest
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 LOGS = os.path.join(ROOT, "build", "system-test-logs")
-sys.path.insert(0, HERE)
+FILES = sorted(glob.glob(os.path.join(HERE, "*", "test_*.py")), key=os.path.basename)  # The directory is the area.
+sys.path[:0] = [HERE, *sorted(set(map(os.path.dirname, FILES)))]
 sys.dont_write_bytecode = True
 
 from lab import fixture, npm, programs  # noqa: E402
@@ -60,7 +61,7 @@ def flatten(suite):
 def load(arguments):
     """The tests by class, those that take longest first; and how many were left out for which reason."""
     classes, left_out = {}, collections.Counter()
-    for path in sorted(glob.glob(os.path.join(HERE, "test_*.py"))):
+    for path in FILES:
         module = os.path.basename(path)[:-3]
         for test in flatten(unittest.defaultTestLoader.loadTestsFromName(module)):
             if arguments.words and not any(word in test.id() for word in arguments.words):

@@ -30,7 +30,7 @@ namespace {
 
 using Mark = Finding::Mark;
 
-// A kernel that refuses a call cannot show what it has. scripts/place.sh has the same rules.
+// A kernel that refuses a call cannot show what it has. scripts/lib/place.sh has the same rules.
 Findings check_privileges() {
   __user_cap_header_struct header{_LINUX_CAPABILITY_VERSION_3, 0};
   __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3] = {};

@@ -7,7 +7,8 @@ import sys
 from lab import programs
 from lab.host import Host, run
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "..", "..", "scripts"))
+SCRIPTS = os.path.join(os.path.dirname(__file__), "..", "..", "..", "scripts")
+sys.path[:0] = [SCRIPTS, os.path.join(SCRIPTS, "lib")]
 import guestbook_images  # noqa: E402
 from oci_image import Image, write_tarball  # noqa: E402
 
@@ -70,7 +71,7 @@ def tools_layer():
 
 def missing_features():
     """What this machine cannot do of what the system tests need: name -> why."""
-    if reason := run("bash", os.path.join(os.path.dirname(guestbook_images.__file__), "place.sh")).stdout.strip():
+    if reason := run("bash", os.path.join(SCRIPTS, "lib", "place.sh")).stdout.strip():
         return {"what pods need": reason}
     missing = {}
     probes = {
