@@ -1,10 +1,6 @@
-#include <random>
-
 #include "kit/test_world.h"
-#include "localpath/location.h"
-#include "localpath/plan.h"
 #include "mk/api/volume_matching.h"
-#include "mk/base/strings.h"
+#include "mk/volumes/local_path.h"
 
 using namespace mk;
 using namespace mk::controller;
@@ -52,49 +48,12 @@ void remove(World& world, const api::Gvr& gvr, api::Key key) {
 }
 
 api::Object class_with(const api::JsonObject& parameters) {
-  auto json = localpath::storage_class().json();
+  auto json = volumes::localpath::storage_class().json();
   api::set(json, "parameters", parameters);
   return api::Object(json);
 }
-// The path, or the refusal.
-std::string planned_path(const api::JsonObject& parameters, const std::string& config = "{}",
-                         const std::string& note = "x") {
-  auto json = object(kClaim).json();
-  api::set(json, "metadata.annotations", api::JsonObject{{"note", note}, {"example.com/dir", "films"}});
-  const api::Object map(api::Json(api::JsonObject{{"data", api::JsonObject{{"config.json", config}}}}));
-  const auto plan = localpath::plan_volume(api::Object(json), class_with(parameters), object(kNode), map);
-  return plan.ok() ? std::string(api::str(plan->json(), "spec.local.path"))
-                   : "refused: " + plan.error().message();
-}
-bool refused(const std::string& path, const char* why) {
-  return path.starts_with("refused: ") && path.find(why) != std::string::npos;
-}
 
 }  // namespace
-
-TEST_CASE("a local volume is planned on the node, and what no directory can be is refused") {
-  const auto node = object(kNode);
-  const api::Object storage_class(localpath::storage_class());
-  const auto plan = localpath::plan_volume(object(kClaim), storage_class, node);
-  REQUIRE(plan.ok());
-  CHECK(api::str(plan->json(), "metadata.name") == "pvc-u1");
-  CHECK(api::str(plan->json(), "spec.local.path") == "/data/storage/pvc-u1_default_data");
-  CHECK(api::str(plan->json(), "spec.capacity.storage") == "1Gi");
-  CHECK(api::str(plan->json(), "spec.persistentVolumeReclaimPolicy") == "Delete");
-  CHECK(api::to_json(*api::find(plan->json(), "spec.nodeAffinity")).find("host1") != std::string::npos);
-  const auto refusal = [&](const char* path, api::Json value) {
-    auto json = object(kClaim).json();
-    api::set(json, path, std::move(value));
-    return localpath::plan_volume(api::Object(json), storage_class, node);
-  };
-  CHECK_FALSE(refusal("spec.accessModes", api::JsonArray{"ReadWriteMany"}).ok());
-  CHECK_FALSE(refusal("spec.volumeMode", "Block").ok());
-  CHECK_FALSE(refusal("spec.selector", api::JsonObject{}).ok());
-  const auto nowhere =
-      localpath::plan_volume(object(kClaim), storage_class, object("{metadata: {name: n2}}"));
-  REQUIRE_FALSE(nowhere.ok());
-  CHECK(nowhere.error().is(Reason::kServiceUnavailable));
-}
 
 TEST_CASE("the default class is there, stays as its user made it, and goes when it is disabled") {
   {
@@ -179,85 +138,6 @@ TEST_CASE("an ephemeral volume gets its claim once a foreign claim of that name 
   CHECK((made && controlled_by(made, "pu")));
 }
 
-TEST_CASE("nodePath must be the node's folder or be listed for the node") {
-  const std::string everywhere = R"({"node": "DEFAULT_PATH_FOR_NON_LISTED_NODES", "paths": ["/mnt/hdd/"]})";
-  const std::string config = R"({"nodePathMap": [)" + everywhere + "]}";
-  CHECK(planned_path({{"nodePath", "/mnt//hdd"}}, config) == "/mnt/hdd/pvc-u1_default_data");
-  CHECK(planned_path({{"nodePath", "/data/storage/"}}) == "/data/storage/pvc-u1_default_data");
-  CHECK(planned_path({{"nodePath", "/mnt/hdd"}}, R"({"storageClassConfigs": {"local-path": )" + config +
-                                                     "}}") == "/mnt/hdd/pvc-u1_default_data");
-  for (const char* path : {"/etc", "/mnt/hdd/below", "/mnt"})
-    CHECK(refused(planned_path({{"nodePath", path}}, config), "nodePathMap"));
-  for (const char* path : {"/", "mnt/hdd", "/mnt/hdd/../hdd"})
-    CHECK(refused(planned_path({{"nodePath", path}}, config), "absolute path"));
-  CHECK(refused(planned_path({{"nodePath", "/mnt/hdd"}},
-                             R"({"nodePathMap": [{"node": "n1", "paths": []}, )" + everywhere + "]}"),
-                "nodePathMap"));
-  CHECK(refused(planned_path({{"nodePath", "/mnt/hdd"}}, "{"), "config.json"));
-  CHECK(refused(planned_path({{"userPattern", "1"}}), "not supported"));
-  const auto first_release = object("{metadata: {name: n1, annotations: {mk.io/local-path-folder: /data}}}");
-  CHECK(localpath::plan_volume(object(kClaim), class_with({}), first_release).ok());
-  CHECK(localpath::plan_volume(object(kClaim), class_with({{"nodePath", "/data"}}), first_release)
-            .error()
-            .is(Reason::kServiceUnavailable));
-}
-
-TEST_CASE("pathPattern names the directory of a claim") {
-  const std::string prefix = "{{ .PVC.Namespace }}/{{.PVC.Name}}/";
-  const auto path = [](const std::string& pattern) { return planned_path({{"pathPattern", pattern}}); };
-  CHECK(path(prefix) == "/data/storage/default/data");
-  CHECK(path(prefix + " {{- .PVName -}} \n") == "/data/storage/default/data/pvc-u1");
-  CHECK(path(prefix + R"({{ index .PVC.Annotations "example.com/dir" }}-{{ .PVC.Annotations.note }})") ==
-        "/data/storage/default/data/films-x");
-  CHECK(refused(path("{{ .PVC.Name }}"), "must start with"));
-  CHECK(planned_path({{"pathPattern", "/{{ .PVC.Name }}"}, {"allowUnsafePathPattern", "true"}}) ==
-        "/data/storage/data");
-  CHECK(refused(path(prefix + "../other"), "\"..\""));
-  CHECK(refused(path(prefix + "{{ .PVC.Labels.none }}"), "no value"));
-  CHECK(refused(path(prefix + "{{ .PVC.Name | upper }}"), "not supported"));
-  CHECK(refused(path(prefix + "{{ .PVName"), "not closed"));
-  auto json = object(kClaim).json();
-  api::set(json, "metadata.name", api::text(std::string(253, 'a')));
-  CHECK(localpath::directory_of(api::Object(json), class_with({})).value().size() == 255);
-}
-
-TEST_CASE("no pattern and no annotation leads outside the base directory") {
-  const std::vector<std::string> pieces{"..",
-                                        ".",
-                                        "/",
-                                        "/",
-                                        "a",
-                                        " ",
-                                        "{{",
-                                        "}}",
-                                        "- ",
-                                        " -",
-                                        "\"",
-                                        "index ",
-                                        "{{ .PVC.Annotations.note }}",
-                                        ".PVName",
-                                        std::string(1, '\0')};
-  std::mt19937 random(37);
-  const auto text = [&] {
-    std::string out;
-    for (auto left = 1 + random() % 6; left > 0; --left) out += pieces[random() % pieces.size()];
-    return out;
-  };
-  int accepted = 0;
-  for (int i = 0; i < 3000; ++i) {
-    const std::string pattern = text(), note = text();
-    const std::string path =
-        planned_path({{"pathPattern", pattern}, {"allowUnsafePathPattern", "true"}}, "{}", note);
-    if (path.starts_with("refused: ")) continue;
-    ++accepted;
-    CAPTURE(pattern, note, path);
-    REQUIRE(path.starts_with("/data/storage/"));
-    for (const auto name : split(std::string_view(path).substr(1), '/'))
-      REQUIRE((!name.empty() && name != "." && name != ".." && name.find('\0') == std::string::npos));
-  }
-  CHECK(accepted > 300);
-}
-
 TEST_CASE("a claim waits while another volume has its path") {
   World world;
   world.put(kNodes, kNode);
@@ -284,45 +164,4 @@ TEST_CASE("a local-path claim takes a larger size") {
        [](api::Json& json) { api::set(json, "spec.resources.requests.storage", "3Gi"); });
   CHECK(volume(world).text_at("spec.capacity.storage") == "3Gi");
   CHECK(claim(world).text_at("status.capacity.storage") == "3Gi");
-}
-
-TEST_CASE("only the packaged class of the first release is upgraded") {
-  const std::string first =
-      "{metadata: {name: local-path, labels: {app.kubernetes.io/managed-by: mk}, annotations: "
-      "{defaultVolumeType: hostPath}}";
-  const auto newer = localpath::upgraded(object(first + "}"));
-  REQUIRE(newer);
-  CHECK(api::flag(newer.json(), "allowVolumeExpansion"));
-  CHECK(api::str(newer.json(), "metadata.annotations.defaultVolumeType") == "local");
-  CHECK_FALSE(localpath::upgraded(object(first + ", allowVolumeExpansion: true}")));
-  CHECK_FALSE(localpath::upgraded(object("{metadata: {name: local-path}}")));
-}
-
-TEST_CASE("enforceCapacity marks a volume for a quota, and needs a node that knows the mark") {
-  const auto plan = [](const std::string& value, const std::string& node) {
-    const auto storage_class =
-        object("{metadata: {name: c}, provisioner: rancher.io/local-path, parameters: {enforceCapacity: '" +
-               value + "'}}");
-    return localpath::plan_volume(object(kClaim), storage_class, object(node));
-  };
-  // A node keeps this annotation when it is rolled back.
-  const std::string rolled_back = replace_all(replace_all(kNode, "mk.2", "mk.1"), "annotations: {",
-                                              "annotations: {mk.io/local-path-quota: 'true', ");
-  CHECK(plan("true", kNode).value().annotation(kLocalPathQuota) == "true");
-  CHECK(plan("false", kNode).value().annotation(kLocalPathQuota).empty());
-  CHECK(plan("yes", kNode).error().is(Reason::kInvalid));
-  CHECK(plan("true", rolled_back).error().is(Reason::kServiceUnavailable));
-}
-
-TEST_CASE("only the second build of v1.37.3+mk.1 gets a volume of a class with parameters") {
-  const auto plan = [](const std::string& node) {
-    const auto storage_class = object(
-        "{metadata: {name: c}, provisioner: rancher.io/local-path, parameters: {nodePath: /data/storage}}");
-    return localpath::plan_volume(object(kClaim), storage_class, object(node));
-  };
-  const std::string first = replace_all(kNode, "mk.2", "mk.1");
-  CHECK(plan(first).error().is(Reason::kServiceUnavailable));
-  CHECK(plan(replace_all(first, "annotations: {",
-                         "annotations: {volumes.kubernetes.io/controller-managed-attach-detach: 'true', "))
-            .ok());
 }

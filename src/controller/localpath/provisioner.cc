@@ -6,11 +6,11 @@
 
 #include "kit/finalizers.h"
 #include "kit/objects.h"
-#include "localpath/location.h"
-#include "localpath/plan.h"
 #include "mk/api/editors/storagev1.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_matching.h"
+#include "mk/volumes/local_path.h"
+#include "mk/volumes/location.h"
 
 namespace mk::controller {
 
@@ -84,21 +84,22 @@ rt::Task<Result<void>> LocalPathProvisioner::provision(Object claim) {
             "no node was specified: a class of local volumes needs volumeBindingMode WaitForFirstConsumer");
     co_return ok();
   }
-  if (volumes_.get(api::Key("", localpath::volume_name(claim)))) co_return ok();  // the binder's turn
+  if (volumes_.get(api::Key("", volumes::localpath::volume_name(claim))))
+    co_return ok();  // the binder's turn
   const auto node = nodes_.get(api::Key("", node_name));
   if (!node) co_return co_await choose_again(claim, "node \"" + node_name + "\" not found");
   Object config;
   if (!storagev1::StorageClass(storage_class).parameters()["nodePath"].empty()) {
-    auto found =
-        co_await client().get(api::resources::kConfigMaps, api::Key("kube-system", localpath::kConfigName));
+    auto found = co_await client().get(api::resources::kConfigMaps,
+                                       api::Key("kube-system", volumes::localpath::kConfigName));
     if (!found.ok() && !found.error().is(Reason::kNotFound)) co_return std::move(found).error();
     config = found.value_or(Object());
   }
-  auto planned = localpath::plan_volume(claim, storage_class, node, config);
+  auto planned = volumes::localpath::plan_volume(claim, storage_class, node, config);
   if (planned.ok() && !storagev1::StorageClass(storage_class).parameters()["pathPattern"].empty()) {
     const Object wanted(*planned);
     for (const auto& other : volumes_.by_index(kVolumesByNode, node_name))
-      if (other.name() != wanted.name() && localpath::paths_overlap(path_of(wanted), path_of(other)))
+      if (other.name() != wanted.name() && volumes::localpath::paths_overlap(path_of(wanted), path_of(other)))
         planned = Error(
             Reason::kInvalid,
             fmt::format("the path {} overlaps with that of the PersistentVolume {}; delete that object, or "
@@ -176,21 +177,21 @@ LocalPathClass::LocalPathClass(Context& context_)
 
 void LocalPathClass::start() {
   Controller::start();
-  enqueue(api::Key("", std::string(localpath::kClassName)));
+  enqueue(api::Key("", std::string(volumes::localpath::kClassName)));
 }
 
 rt::Task<Result<void>> LocalPathClass::reconcile(api::Key key) {
   const auto present = classes_.get(key);
   if (context().options.local_storage) {
-    if (const auto newer = localpath::upgraded(present))
+    if (const auto newer = volumes::localpath::upgraded(present))
       MK_CO_TRY(co_await client().update(kClasses, newer, "", client::WriteOptions()));
     if (present) co_return ok();
-    Object wanted(localpath::storage_class());
+    Object wanted(volumes::localpath::storage_class());
     auto made = co_await client().create(kClasses, "", std::move(wanted), client::WriteOptions());
     if (!made.ok() && !made.error().is(Reason::kAlreadyExists)) co_return std::move(made).error();
     co_return ok();
   }
-  if (!present || !localpath::packaged(present)) co_return ok();
+  if (!present || !volumes::localpath::packaged(present)) co_return ok();
   client::DeleteOptions options;
   options.uid = present.uid();
   auto gone = co_await client().remove(kClasses, key, std::move(options));

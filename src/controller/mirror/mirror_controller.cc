@@ -7,11 +7,11 @@
 
 #include "kit/finalizers.h"
 #include "kit/objects.h"
-#include "localpath/plan.h"
 #include "mk/api/editors/storagev1.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
+#include "mk/volumes/local_path.h"
 
 namespace mk::controller {
 
@@ -52,12 +52,13 @@ MirrorController::MirrorController(Context& context_)
 
 Controller::Keys MirrorController::keys_of_node(const Object& before, const Object& after) const {
   Keys out;
-  if (!mirror::is_capable(before) && !mirror::is_capable(after)) return out;
+  if (!volumes::mirrored::is_capable(before) && !volumes::mirrored::is_capable(after)) return out;
   const auto facts = [](const Object& node) {
-    return std::tuple(mirror::is_capable(node), node_ready(node), corev1::Node(node).spec().unschedulable());
+    return std::tuple(volumes::mirrored::is_capable(node), node_ready(node),
+                      corev1::Node(node).spec().unschedulable());
   };
   if (before && after && facts(before) == facts(after)) return out;
-  if (!mirror::is_capable(before)) out.push_back(kMirrorClassKey);
+  if (!volumes::mirrored::is_capable(before)) out.push_back(kMirrorClassKey);
   for (const Object& volume : volumes_.by_index(kMirrorsByClaim, kEveryMirror)) out.push_back(volume.key());
   return out;
 }
@@ -93,7 +94,7 @@ rt::Task<Result<void>> MirrorController::reconcile(api::Key key) {
 
 // The class appears with the first node that can hold a copy. A class of that name is never changed.
 rt::Task<Result<void>> MirrorController::create_class() {
-  Object wanted = mirror::storage_class();
+  Object wanted = volumes::mirrored::storage_class();
   if (classes_.get(wanted.key())) co_return ok();
   const auto made = co_await client().create(kClasses, "", std::move(wanted), client::WriteOptions());
   co_return made.ok() || made.error().is(Reason::kAlreadyExists) ? ok() : Result<void>(made.error());
@@ -102,15 +103,15 @@ rt::Task<Result<void>> MirrorController::create_class() {
 // The result is "" while the scheduler has not chosen a node.
 Result<std::string> MirrorController::first_node(const Object& claim, const Object& storage_class) const {
   const std::vector<Object> nodes(nodes_.all());
-  const auto holders =
-      std::ranges::count_if(nodes, [&](const Object& each) { return mirror::can_hold(each, storage_class); });
+  const auto holders = std::ranges::count_if(
+      nodes, [&](const Object& each) { return volumes::mirrored::can_hold(each, storage_class); });
   if (holders < 2 || !storage_class)
     return Error(
         Reason::kServiceUnavailable,
         fmt::format("a mirrored volume needs two nodes with DRBD, and the class has {}; run `apt-get install "
                     "--no-install-recommends drbd-utils` and `mk check` on them",
                     holders));
-  MK_TRY(mirror::check_claim(claim, storage_class));
+  MK_TRY(volumes::mirrored::check_claim(claim, storage_class));
   if (volumes_.count(kMirrorsByClaim, kEveryMirror) >= api::mirror::kVolumesMax)
     return Error(Reason::kInvalid,
                  fmt::format("a cluster has at most {} mirrored volumes", api::mirror::kVolumesMax));
@@ -119,10 +120,10 @@ Result<std::string> MirrorController::first_node(const Object& claim, const Obje
     return Error(Reason::kInvalid,
                  "a class of mirrored volumes needs volumeBindingMode WaitForFirstConsumer");
   const std::string selected(claim.annotation(kSelectedNode));
-  if (selected.empty() || mirror::can_hold(nodes_.get(api::Key("", selected)), storage_class))
+  if (selected.empty() || volumes::mirrored::can_hold(nodes_.get(api::Key("", selected)), storage_class))
     return selected;
   // The scheduler then binds the pod only if the second copy is on its node, and otherwise chooses again.
-  return mirror::choose_node(nodes, storage_class, selected).value_or("");
+  return volumes::mirrored::choose_node(nodes, storage_class, selected).value_or("");
 }
 
 rt::Task<Result<void>> MirrorController::provision(Object claim) {
@@ -132,18 +133,18 @@ rt::Task<Result<void>> MirrorController::provision(Object claim) {
   if (storage_class ? api::storagev1::StorageClass(storage_class).provisioner() != api::mirror::kProvisioner
                     : class_of(claim) != api::mirror::kClassName)
     co_return ok();
-  if (volumes_.get(api::Key("", localpath::volume_name(claim)))) co_return ok();
+  if (volumes_.get(api::Key("", volumes::localpath::volume_name(claim)))) co_return ok();
   const auto node = first_node(claim, storage_class);
   if (!node.ok()) event(claim, "Warning", "ProvisioningFailed", node.error().message());
   if (!node.ok() || node->empty()) {
     enqueue_after(claim.key(), kMirrorRetry);
     co_return ok();
   }
-  const Object planned = mirror::plan_volume(claim, storage_class, *node);
+  const Object planned = volumes::mirrored::plan_volume(claim, storage_class, *node);
   const auto record = api::mirror::record_of(planned);
   MK_ASSERT(record);
   const auto made = co_await client().create(
-      kVolumes, "", arranged(planned, record.value_or(mirror::Record())), client::WriteOptions());
+      kVolumes, "", arranged(planned, record.value_or(api::mirror::Record())), client::WriteOptions());
   if (!made.ok()) co_return made.error().is(Reason::kAlreadyExists) ? ok() : Result<void>(made.error());
   event(claim, "Normal", "ProvisioningSucceeded",
         fmt::format("Successfully provisioned volume {}", planned.name()));
@@ -164,21 +165,21 @@ int MirrorController::free_slot(const Object& volume) {
 }
 
 // The volume with a slot, a second copy and the affinity of its record; empty if it has them already.
-Object MirrorController::arranged(const Object& volume, mirror::Record record) {
+Object MirrorController::arranged(const Object& volume, api::mirror::Record record) {
   const bool is_converting = !api::mirror::record_of(volume);
   if (is_converting && volume.annotation(kMoveTo).empty())  // the conversion has failed
     return api::edited(corev1::PersistentVolume(volume), [](auto& draft) {
       draft.metadata().annotations()[kRecord].erase();
       for (const std::string_view label : api::mirror::kNodeLabels) draft.metadata().labels()[label].erase();
     });
-  const mirror::Record before = record;
+  const api::mirror::Record before = record;
   if (record.slot == 0) record.slot = free_slot(volume);
   for (std::size_t i = 0; i < record.copies.size(); ++i) {
     api::mirror::Copy& copy = record.copies[i];
     if (volume.deleting() || copy.is_needed() || nodes_.get(api::Key("", copy.node))) continue;
     const Object storage_class = is_converting ? Object() : classes_.get(api::Key("", class_of(volume)));
-    if (const auto node =
-            mirror::choose_node(std::vector<Object>(nodes_.all()), storage_class, record.copies[1 - i].node))
+    if (const auto node = volumes::mirrored::choose_node(std::vector<Object>(nodes_.all()), storage_class,
+                                                         record.copies[1 - i].node))
       copy = api::mirror::new_copy(*node);
   }
   const Object recorded = api::mirror::with_record(volume, record);
@@ -197,7 +198,7 @@ Object MirrorController::arranged(const Object& volume, mirror::Record record) {
   return record == before && affinity(changed) == affinity(volume) ? Object() : changed;
 }
 
-rt::Task<Result<void>> MirrorController::move_pods(Object volume, mirror::Record record) {
+rt::Task<Result<void>> MirrorController::move_pods(Object volume, api::mirror::Record record) {
   if (corev1::PersistentVolume(volume).status().phase() != corev1::PersistentVolumePhase::kBound)
     co_return ok();
   const Object claim = claims_.get(key_of_text(reserved_for(volume)));
@@ -207,11 +208,12 @@ rt::Task<Result<void>> MirrorController::move_pods(Object volume, mirror::Record
     const bool is_other_ready = std::ranges::any_of(record.copies, [&](const api::mirror::Copy& copy) {
       return copy.is_current() && copy.node != node && is_ready(copy.node);
     });
-    const mirror::Removal removal = mirror::removal_of(pod, record, is_ready(node), is_other_ready);
-    if (removal == mirror::Removal::kNone) continue;
+    const volumes::mirrored::Removal removal =
+        volumes::mirrored::removal_of(pod, record, is_ready(node), is_other_ready);
+    if (removal == volumes::mirrored::Removal::kNone) continue;
     client::DeleteOptions options;
     options.uid = pod.uid();
-    if (removal == mirror::Removal::kForced) options.grace_period_seconds = 0;
+    if (removal == volumes::mirrored::Removal::kForced) options.grace_period_seconds = 0;
     const auto gone = co_await client().remove(api::resources::kPods, pod.key(), std::move(options));
     if (!gone.ok() && !gone.error().is(Reason::kNotFound)) co_return gone.error();
     event(pod, "Normal", "VolumeFailover",
@@ -221,7 +223,7 @@ rt::Task<Result<void>> MirrorController::move_pods(Object volume, mirror::Record
   co_return ok();
 }
 
-rt::Task<Result<void>> MirrorController::report_size(Object volume, mirror::Record record) {
+rt::Task<Result<void>> MirrorController::report_size(Object volume, api::mirror::Record record) {
   const Object claim = claims_.get(key_of_text(reserved_for(volume)));
   if (!claim || !refers_to(volume, claim) || record.bytes < api::mirror::device_bytes(volume)) co_return ok();
   const auto size = corev1::PersistentVolume(volume).spec().capacity()["storage"].value_or(api::Quantity());
@@ -236,14 +238,14 @@ rt::Task<Result<void>> MirrorController::report_size(Object volume, mirror::Reco
 }
 
 // A node that is not Ready is not waited for. It keeps its copy, which may be the only current one.
-rt::Task<Result<void>> MirrorController::reclaim(Object volume, mirror::Record record) {
+rt::Task<Result<void>> MirrorController::reclaim(Object volume, api::mirror::Record record) {
   const corev1::PersistentVolume view(volume);
   const bool deletes =
       view.spec().persistent_volume_reclaim_policy() == corev1::PersistentVolumeReclaimPolicy::kDelete;
   if (volume.deleting()) {
     const bool waits = std::ranges::any_of(record.copies, [&](const api::mirror::Copy& copy) {
       return copy.report.disk != api::mirror::Disk::kRemoved && !is_withheld(volume, copy.node) &&
-             is_ready(copy.node) && mirror::is_capable(nodes_.get(api::Key("", copy.node)));
+             is_ready(copy.node) && volumes::mirrored::is_capable(nodes_.get(api::Key("", copy.node)));
     });
     if (!has_finalizer(volume, kRecord) || has_finalizer(volume, "kubernetes.io/pv-protection") ||
         (deletes && waits))

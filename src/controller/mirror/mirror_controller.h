@@ -3,7 +3,7 @@
 #include <map>
 
 #include "kit/controller.h"
-#include "mirror/plan.h"
+#include "mk/volumes/mirrored.h"
 
 namespace mk::controller {
 
@@ -23,11 +23,11 @@ class MirrorController : public Controller {
   rt::Task<Result<void>> create_class();
   rt::Task<Result<void>> provision(api::Object claim);
   Result<std::string> first_node(const api::Object& claim, const api::Object& storage_class) const;
-  api::Object arranged(const api::Object& volume, mirror::Record record);
+  api::Object arranged(const api::Object& volume, api::mirror::Record record);
   int free_slot(const api::Object& volume);
-  rt::Task<Result<void>> move_pods(api::Object volume, mirror::Record record);
-  rt::Task<Result<void>> report_size(api::Object volume, mirror::Record record);
-  rt::Task<Result<void>> reclaim(api::Object volume, mirror::Record record);
+  rt::Task<Result<void>> move_pods(api::Object volume, api::mirror::Record record);
+  rt::Task<Result<void>> report_size(api::Object volume, api::mirror::Record record);
+  rt::Task<Result<void>> reclaim(api::Object volume, api::mirror::Record record);
   bool is_ready(std::string_view node) const;
 
   client::Informer& claims_;

@@ -1,8 +1,8 @@
 #include <fmt/core.h>
 
 #include "kit/test_world.h"
-#include "mirror/plan.h"
 #include "mk/api/volume_matching.h"
+#include "mk/volumes/mirrored.h"
 
 using namespace mk;
 using namespace mk::controller;

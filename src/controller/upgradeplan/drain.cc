@@ -2,10 +2,10 @@
 
 #include <fmt/core.h>
 
-#include "kit/node_release.h"
 #include "kit/objects.h"
 #include "mk/api/drain.h"
 #include "mk/api/duration.h"
+#include "mk/api/node_release.h"
 #include "mk/api/selector.h"
 #include "mk/api/upgrade_plan.h"
 #include "mk/base/strings.h"
@@ -65,7 +65,7 @@ bool wants_cordon(const api::Object& plan) {
 }
 
 bool awaits_download(const api::Object& plan, const api::Object& node) {
-  return wants_cordon(plan) && capability::kPlanDownloads.is_in(node_release(node)) &&
+  return wants_cordon(plan) && capability::kPlanDownloads.is_in(api::node_release(node)) &&
          (node.annotation(api::kUpgradeDownload) != plan.name() ||
           node.annotation(api::kUpgradeDownloaded) != api::upgrade_plan_id(plan));
 }

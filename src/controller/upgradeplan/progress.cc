@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
-#include "kit/node_release.h"
 #include "mk/api/conditions.h"
 #include "mk/api/mirror.h"
+#include "mk/api/node_release.h"
 #include "mk/api/selector.h"
 #include "mk/base/release.h"
 #include "mk/base/strings.h"
@@ -61,7 +61,7 @@ Census take_census(const api::Object& plan, const api::LabelSelector& selector,
     const bool is_newer = by_channel && is_newer_release(version, wanted);
     const bool is_there = (version == wanted || is_newer) && node_ready(node);
     const bool is_unable =
-        by_channel && !version.empty() && !capability::kPlanChannels.is_in(node_release(node));
+        by_channel && !version.empty() && !capability::kPlanChannels.is_in(api::node_release(node));
     const auto why = failure_of(node, id);
     const bool counts = selector.matches(node);
     const bool is_over = !counts || is_there || is_unable || !why.empty() || refused;

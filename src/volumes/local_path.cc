@@ -1,16 +1,16 @@
-#include "localpath/plan.h"
+#include "mk/volumes/local_path.h"
 
 #include <fmt/format.h>
 
-#include "kit/node_release.h"
-#include "kit/objects.h"
-#include "localpath/location.h"
 #include "mk/api/editors/storagev1.h"
+#include "mk/api/node_release.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/strings.h"
+#include "mk/volumes/location.h"
 
-namespace mk::controller::localpath {
+namespace mk::volumes::localpath {
 
+namespace corev1 = api::corev1;
 namespace storagev1 = api::storagev1;
 
 using api::Object;
@@ -57,7 +57,7 @@ Result<std::string> base_directory(const Object& storage_class, const Object& no
   const auto elsewhere = [&node](const std::string& why) {
     return Error(Reason::kServiceUnavailable, fmt::format("node \"{}\" {}", node.name(), why));
   };
-  if (!capability::kLocalPathParameters.is_in(node_release(node)))
+  if (!capability::kLocalPathParameters.is_in(api::node_release(node)))
     return elsewhere("must be upgraded to support nodePath and pathPattern");
   const auto folder = node.annotation(kLocalPathFolder),
              wanted = storagev1::StorageClass(storage_class).parameters()["nodePath"];
@@ -157,7 +157,7 @@ Result<Object> plan_volume(const Object& claim, const Object& storage_class, con
   metadata.labels()[kLocalPathNode].set(node.name());
   metadata.annotations()[kProvisionedBy].set(kLocalPath);
   if (storagev1::StorageClass(storage_class).parameters()[kEnforceCapacity] == "true") {
-    if (!capability::kLocalPathQuotas.is_in(node_release(node)))
+    if (!capability::kLocalPathQuotas.is_in(api::node_release(node)))
       return Error(Reason::kServiceUnavailable,
                    fmt::format("node \"{}\" must be upgraded to support {}", node.name(), kEnforceCapacity));
     metadata.annotations()[kLocalPathQuota].set("true");
@@ -175,4 +175,4 @@ Result<Object> plan_volume(const Object& claim, const Object& storage_class, con
   return volume.finish();
 }
 
-}  // namespace mk::controller::localpath
+}  // namespace mk::volumes::localpath

@@ -1,15 +1,14 @@
-#include "localpath/location.h"
+#include "mk/volumes/location.h"
 
 #include <fmt/core.h>
 
 #include <algorithm>
 
-#include "kit/objects.h"
-#include "localpath/plan.h"
 #include "mk/api/views/storagev1.h"
 #include "mk/base/strings.h"
+#include "mk/volumes/local_path.h"
 
-namespace mk::controller::localpath {
+namespace mk::volumes::localpath {
 
 using api::Object;
 
@@ -102,7 +101,7 @@ Result<std::string> directory_of(const Object& claim, const Object& storage_clas
 
 Result<bool> is_configured(const Object& config, std::string_view storage_class, std::string_view node,
                            const std::string& path) {
-  const auto data = corev1::ConfigMap(config).data();
+  const auto data = api::corev1::ConfigMap(config).data();
   if (!data.contains("config.json")) return false;
   const auto json = api::parse_json(data["config.json"]);
   if (!json.ok())
@@ -127,4 +126,4 @@ bool paths_overlap(std::string_view one, std::string_view other) {
   return other.starts_with(one) && (other.size() == one.size() || other[one.size()] == '/');
 }
 
-}  // namespace mk::controller::localpath
+}  // namespace mk::volumes::localpath

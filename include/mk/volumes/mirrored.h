@@ -7,7 +7,7 @@
 #include "mk/api/mirror.h"
 
 // Where the copies and the pods of mirrored volumes go. All pure.
-namespace mk::controller::mirror {
+namespace mk::volumes::mirrored {
 
 using api::mirror::Record;
 
@@ -29,4 +29,4 @@ enum class Removal { kNone, kGraceful, kForced };
 // current copy.
 Removal removal_of(const api::Object& pod, const Record& record, bool is_node_ready, bool is_other_ready);
 
-}  // namespace mk::controller::mirror
+}  // namespace mk::volumes::mirrored

@@ -6,7 +6,7 @@
 #include "mk/base/result.h"
 
 // The class parameters nodePath and pathPattern, as rancher/local-path-provisioner defines them. All pure.
-namespace mk::controller::localpath {
+namespace mk::volumes::localpath {
 
 // The ConfigMap in kube-system whose nodePathMap lists the directories that classes may name.
 inline constexpr char kConfigName[] = "local-path-config";
@@ -25,4 +25,4 @@ Result<bool> is_configured(const api::Object& config, std::string_view storage_c
 // Is one path the other, or below it?
 bool paths_overlap(std::string_view one, std::string_view other);
 
-}  // namespace mk::controller::localpath
+}  // namespace mk::volumes::localpath

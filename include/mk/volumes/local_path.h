@@ -8,7 +8,7 @@
 #include "mk/base/result.h"
 
 // mk's own storage: directories on nodes. All pure.
-namespace mk::controller::localpath {
+namespace mk::volumes::localpath {
 
 // The StorageClass of that name, the default one of a cluster, as k3s has it.
 inline constexpr std::string_view kClassName = "local-path";
@@ -32,4 +32,4 @@ Result<void> check_plain_claim(const api::Object& claim);
 void fit_to_claim(api::Editor<api::corev1::PersistentVolume> volume, const api::Object& claim,
                   const api::Object& storage_class);
 
-}  // namespace mk::controller::localpath
+}  // namespace mk::volumes::localpath

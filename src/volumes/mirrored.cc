@@ -1,15 +1,17 @@
-#include "mirror/plan.h"
+#include "mk/volumes/mirrored.h"
 
 #include <fmt/core.h>
 
 #include <algorithm>
 
-#include "kit/objects.h"
-#include "localpath/plan.h"
 #include "mk/api/editors/storagev1.h"
+#include "mk/api/pods.h"
 #include "mk/api/volume_matching.h"
+#include "mk/volumes/local_path.h"
 
-namespace mk::controller::mirror {
+namespace mk::volumes::mirrored {
+
+namespace corev1 = api::corev1;
 
 using api::Object;
 using api::storagev1::StorageClass;
@@ -68,7 +70,8 @@ std::optional<std::string> choose_node(const std::vector<Object>& nodes, const O
   std::optional<std::string> out;
   const auto order = [other](std::string_view name) { return std::pair(name < other, name); };
   for (const Object& node : nodes)
-    if (node.name() != other && can_hold(node, storage_class) && node_ready(node) &&
+    if (node.name() != other && can_hold(node, storage_class) &&
+        api::is_true(corev1::Node(node).status().conditions(), corev1::NodeConditionType::kReady) &&
         !corev1::Node(node).spec().unschedulable() && (!out || order(node.name()) < order(*out)))
       out = node.name();
   return out;
@@ -76,11 +79,12 @@ std::optional<std::string> choose_node(const std::vector<Object>& nodes, const O
 
 // Deleting a pod by force is safe once the record keeps its node from writing to the volume.
 Removal removal_of(const Object& pod, const Record& record, bool is_node_ready, bool is_other_ready) {
-  const std::string_view node = node_name_of(pod);
-  if (node.empty() || pod_finished(pod) || node == record.primary || !is_other_ready) return Removal::kNone;
-  const bool is_misplaced = std::ranges::count(record.usable_nodes(), node) == 0 && controller_ref(pod);
+  const std::string_view node = corev1::Pod(pod).spec().node_name();
+  if (node.empty() || api::has_ended(pod) || node == record.primary || !is_other_ready) return Removal::kNone;
+  const bool is_misplaced =
+      std::ranges::count(record.usable_nodes(), node) == 0 && api::controller_of(corev1::Pod(pod).metadata());
   if (!is_node_ready) return is_misplaced || pod.deleting() ? Removal::kForced : Removal::kNone;
   return is_misplaced && !pod.deleting() ? Removal::kGraceful : Removal::kNone;
 }
 
-}  // namespace mk::controller::mirror
+}  // namespace mk::volumes::mirrored
