@@ -31,7 +31,7 @@ std::string hand_over_command(const Object& volume, std::string_view node) {
 }
 
 bool is_assigned_to(const Object& volume, std::string_view node) {
-  return data_node(volume) == node || volume.annotation(kMoveTo) == node ||
+  return data_node(volume) == node || hold_of(volume).to == node ||
          std::ranges::any_of(mirror::kNodeLabels, [&](auto label) { return volume.label(label) == node; });
 }
 
@@ -47,10 +47,6 @@ std::string_view data_node(const Object& volume) {
   const auto spec = corev1::PersistentVolume(volume).spec();
   const bool is_directory = spec.local() && spec.volume_mode() != corev1::PersistentVolumeMode::kBlock;
   return is_directory ? volume.label(kBackupNode) : std::string_view();
-}
-
-bool has_moved(const Object& volume) {
-  return mirror::record_of(volume) || data_node(volume) == volume.annotation(kMoveTo);
 }
 
 Object in_folder(const Object& volume, std::string_view folder) {

@@ -6,9 +6,13 @@
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 
+#include "mk/api/record.h"
+#include "mk/api/volume_backup.h"
+#include "mk/api/volume_matching.h"
 #include "mk/base/log.h"
 #include "mk/snapshots/places.h"
-#include "move.h"
+#include "operation_steps.h"
+#include "planning.h"
 #include "restore.h"
 #include "save.h"
 
@@ -46,7 +50,12 @@ rt::Task<Result<void>> prune(const Run& run, Catalog catalog, std::int64_t numbe
                            number == 0 ? static_cast<std::size_t>(options.backup_retention) : 0,
                            number};
   pruning.own_clusters.insert(run.server.files.cluster_id);
-  MK_CO_ASSIGN(pruning.in_use, co_await pending_restores(run));
+  pruning.in_use = read_pending_images(run);
+  MK_CO_TRY(co_await settle_holds(run));
+  MK_CO_ASSIGN(const auto operations, co_await unfinished_operations(run));
+  for (const Operation& operation : operations)
+    for (const volumes::Item& item : operation.status.items)
+      if (operation.spec.type == volumes::OperationType::kRestore) pruning.in_use.push_back(entry_of(item));
   co_return co_await run.blocking([catalog, pruning] { return catalog.prune(pruning); });
 }
 
@@ -105,64 +114,142 @@ rt::Task<Result<api::Json>> check(const Run& run, Status& status, bool reads_all
   co_return job_result({});
 }
 
-rt::Task<Result<api::Json>> restore(const Run& run, Status& status, api::Json body) {
-  const auto text = [&body](std::string_view key) { return std::string(api::str(body, key)); };
-  const RestoreRequest request{{api::num(body, "number"), text("until")},
-                               text("namespace"),
-                               text("claim"),
-                               text("toNamespace"),
-                               text("toClaim"),
-                               api::flag(body, "inPlace"),
-                               text("node")};
-  run.show("the list of backups");
-  MK_CO_ASSIGN(const Catalog catalog, co_await run.open_catalog());
-  MK_CO_ASSIGN(auto marked, co_await mark_for_restore(run, catalog, request));
-  MK_CO_ASSIGN(status.restores, co_await continue_restores(run, catalog, {request.node}));
-  for (Entry& entry : marked) {
-    // A released volume has the subject of the claim that has taken its claim's name.
-    const auto waiting = std::ranges::find_if(status.restores, [&entry](const Entry& each) {
-      return each.volume == entry.volume && (!each.volume.empty() || each.node == entry.node);
-    });
-    entry.error = waiting == status.restores.end() ? "" : waiting->error;
-    if (waiting != status.restores.end()) entry.skipped = waiting->skipped;
-  }
-  std::erase_if(status.restores, [](const Entry& each) { return each.error.empty(); });
-  co_return job_result(std::move(marked));
+Result<void> begin_request(Request& request) {
+  if (request.is_withdrawn) return Error(Reason::kConflict, "the request was withdrawn");
+  request.has_begun = true;
+  return ok();
 }
 
-rt::Task<Result<void>> follow_move(const Run& run, Status& status, std::string volume) {
-  const auto moved = co_await continue_move(run, volume);
-  status.move_errors.erase(volume);
-  if (std::ranges::count(recorded_moves(run.server.options), volume) > 0)
-    status.move_errors[volume] = error_text(moved);
-  co_return moved;
+// The result also has "waiting", with the way out of each operation that has not ended.
+rt::Task<Result<api::Json>> follow_operations(const Run& run, Request& request,
+                                              std::vector<Operation> operations, std::vector<Entry> entries) {
+  for (const Operation& each : operations) request.operations.push_back(each.name);
+  std::vector<std::string> waiting;
+  for (Operation& operation : operations) {
+    MK_CO_ASSIGN(operation, co_await drive(run, operation, Reach::kEnd));
+    const volumes::OperationStatus& status = operation.status;
+    if (operation.spec.is_move() && status.phase != volumes::Phase::kSucceeded) {
+      const char* result = status.phase == volumes::Phase::kFinishing
+                               ? "the volume has moved, and its old directory is deleted later"
+                           : status.is_committed() ? "the move continues later"
+                           : status.has_failed     ? "the volume stays where it was"
+                                                   : "the move was cancelled";
+      co_return Error(Reason::kConflict, status.message).wrap(result);
+    }
+    if (!status.has_ended()) waiting.push_back(way_out(operation));
+    for (const volumes::Item& item : status.items)
+      entries.emplace_back(entry_of(item)).error = error_of(operation, item);
+  }
+  (void)co_await collect_operations(run);  // The next job repeats it.
+  api::Json out = job_result(std::move(entries));
+  if (!waiting.empty()) api::set(out, "waiting", api::texts(waiting));
+  co_return out;
+}
+
+api::Json plan_result(volumes::Plan plan) {
+  for (volumes::Item& item : plan.items) item.volume_object = item.claim_object = nullptr;
+  return api::JsonObject{{"items", api::record::encode(plan.items)}, {"notes", api::texts(plan.notes)}};
+}
+
+rt::Task<Result<api::Json>> restore_node(const Run& run, Status& status, Request& request,
+                                         volumes::OperationSpec spec) {
+  MK_CO_ASSIGN(const ChosenBackup chosen, co_await choose_backup(run, spec));
+  request.notes = chosen.notes;
+  if (request.is_dry_run) {
+    volumes::Plan plan{.notes = chosen.notes};
+    for (const Entry& entry : chosen.manifest.entries)
+      plan.items.push_back(item_of(entry, volumes::HoldMode::kIfMissing));
+    co_return plan_result(std::move(plan));
+  }
+  MK_CO_TRY(begin_request(request));
+  run.predecessor = spec.node;
+  MK_CO_ASSIGN(Missing missing, co_await mark_missing(run, chosen.manifest, spec.node));
+  status.images = co_await continue_images(run);
+  for (Entry& entry : missing.entries) {
+    const auto waiting = std::ranges::find(status.images, entry.node, &Entry::node);
+    if (entry.volume.empty()) entry.error = waiting == status.images.end() ? "" : waiting->error;
+  }
+  co_return co_await follow_operations(run, request, std::move(missing.operations),
+                                       std::move(missing.entries));
+}
+
+// A repeated command follows its move. A script that moves a pod's claims one by one finds that the first
+// command has moved the others too.
+rt::Task<Result<std::vector<Operation>>> earlier_move(const Run& run, volumes::OperationSpec spec) {
+  MK_CO_ASSIGN(const auto all, co_await run.list(volumes::kOperations));
+  for (const api::Object& each : all) {
+    const Operation other = volumes::read_operation(each).value_or(Operation());
+    const auto item = std::ranges::find(other.status.items, spec.claim, &volumes::Item::claim);
+    if (!other.spec.is_move() || other.spec.ns != spec.ns || other.spec.node != spec.node ||
+        item == other.status.items.end() || other.spec.type != spec.type || other.is_deleted)
+      continue;
+    MK_CO_ASSIGN(const api::Object volume,
+                 co_await run.find(api::volume::kVolumes, api::Key("", item->volume)));
+    const bool has_followed = other.status.phase == volumes::Phase::kSucceeded &&
+                              other.spec.claim != spec.claim && volume &&
+                              api::corev1::PersistentVolume(volume).status().phase() ==
+                                  api::corev1::PersistentVolumePhase::kBound &&
+                              api::volume::data_node(volume) == spec.node;
+    if (has_followed || other.status.phase < volumes::Phase::kCancelling) co_return std::vector{other};
+  }
+  co_return std::vector<Operation>();
+}
+
+// Claims that a restore only creates get an operation each, so that one damaged backup holds up no other.
+rt::Task<Result<api::Json>> operate_on_volumes(const Run& run, Status& status, Request& request) {
+  using enum volumes::OperationType;
+  MK_CO_ASSIGN(auto spec, api::record::decode<volumes::OperationSpec>(request.body));
+  const auto move = api::flag(request.body, "mirrored") ? kConvert : kMove;
+  spec.type = request.verb == "restore" ? kRestore : request.verb == "undelete" ? kUndelete : move;
+  MK_CO_TRY(co_await settle_holds(run));
+  if (spec.type == kRestore && !spec.node.empty())
+    co_return co_await restore_node(run, status, request, spec);
+  MK_CO_ASSIGN(auto operations, co_await earlier_move(run, spec));
+  if (!operations.empty() && !request.is_dry_run) {
+    MK_CO_TRY(begin_request(request));
+    co_return co_await follow_operations(run, request, std::move(operations), {});
+  }
+  MK_CO_ASSIGN(volumes::Plan plan, co_await make_plan(run, spec));
+  request.notes = plan.notes;
+  if (request.is_dry_run) co_return plan_result(std::move(plan));
+  MK_CO_TRY(begin_request(request));
+  std::vector<std::vector<volumes::Item>> parts{plan.items};
+  if (spec.type == kRestore &&
+      std::ranges::count(plan.items, volumes::HoldMode::kReplace, &volumes::Item::mode) == 0) {
+    parts.clear();
+    for (const volumes::Item& item : plan.items) parts.push_back({item});
+  }
+  for (const auto& items : parts) {
+    if (parts.size() > 1) spec.claim = items.front().claim;
+    MK_CO_ASSIGN(Operation operation,
+                 co_await create_operation(run, spec, first_status(run, {items, plan.notes})));
+    MK_CO_ASSIGN(operation, co_await drive(run, operation, Reach::kApi));
+    operations.push_back(std::move(operation));
+  }
+  co_return co_await follow_operations(run, request, std::move(operations), {});
 }
 
 }  // namespace
 
 bool is_job_verb(std::string_view verb) {
-  return verb == "now" || verb == "check" || verb == "delete" || verb == "restore" || verb == "move";
+  return verb == "now" || verb == "check" || verb == "delete" || is_volume_verb(verb);
 }
 
-rt::Task<Result<api::Json>> run_requested_job(const Run& run, Status& status, std::string verb,
-                                              api::Json request) {
-  if (verb == "now") co_return co_await back_up(run, status, false);
-  if (verb == "check") co_return co_await check(run, status, true);
-  if (verb == "restore") co_return co_await restore(run, status, std::move(request));
-  if (verb == "move") {
-    const api::Key claim(std::string(api::str(request, "namespace")),
-                         std::string(api::str(request, "claim")));
-    MK_CO_ASSIGN(const std::string volume,
-                 co_await begin_move(run, claim, std::string(api::str(request, "node")),
-                                     api::flag(request, "mirrored")));
-    MK_CO_TRY(co_await follow_move(run, status, volume));
-    co_return job_result({});
-  }
+bool is_volume_verb(std::string_view verb) {
+  return verb == "restore" || verb == "move" || verb == "undelete";
+}
+
+rt::Task<Result<api::Json>> run_requested_job(const Run& run, Status& status, Request& request) {
+  if (is_volume_verb(request.verb)) co_return co_await operate_on_volumes(run, status, request);
+  MK_CO_TRY(begin_request(request));
+  if (request.verb == "now") co_return co_await back_up(run, status, false);
+  if (request.verb == "check") co_return co_await check(run, status, true);
   MK_CO_TRY(check_not_copy(run));
-  if (api::num(request, "number") < 1) co_return Error(Reason::kInvalid, "a backup is deleted by its number");
+  if (api::num(request.body, "number") < 1)
+    co_return Error(Reason::kInvalid, "a backup is deleted by its number");
   MK_CO_ASSIGN(const Catalog catalog, co_await run.open_catalog());
   MK_CO_TRY(co_await newest_backup(run, catalog));  // refuses another cluster's backups
-  MK_CO_TRY(co_await prune(run, catalog, api::num(request, "number")));
+  MK_CO_TRY(co_await prune(run, catalog, api::num(request.body, "number")));
   MK_CO_ASSIGN(const auto newest, co_await newest_backup(run, catalog));
   status.newest = newest ? std::optional(newest->summary()) : std::nullopt;
   co_return job_result({});
@@ -178,27 +265,10 @@ rt::Task<Result<api::Json>> run_scheduled_job(const Run& run, Status& status) {
   co_return result;
 }
 
-rt::Task<Result<api::Json>> run_pending_jobs(const Run& run, Status& status, std::string replaced_node) {
-  for (const std::string& volume : recorded_moves(run.server.options))
-    if (const auto moved = co_await follow_move(run, status, volume);
-        !moved.ok() && !status.move_errors.contains(volume))
-      kLog.warn("an interrupted move has failed", "volume", volume, "error", moved.error().message());
-  MK_CO_TRY(co_await spread_cancellations(run));
-  MK_CO_ASSIGN(auto pending, co_await pending_restores(run));
-  if (pending.empty()) {
-    status.restores.clear();
-    co_return job_result({});
-  }
-  if (const auto catalog = co_await run.open_catalog(); catalog.ok()) {
-    MK_CO_ASSIGN(pending, co_await continue_restores(run, *catalog, {replaced_node}));
-    for (const Entry& entry : pending)
-      if (!entry.skipped.empty())
-        Log("node").warn("a restore has skipped a volume", "of", entry.subject(), "why", entry.skipped);
-    std::erase_if(pending, [](const Entry& each) { return each.error.empty(); });
-  } else {
-    for (Entry& entry : pending) entry.error = catalog.error().message();
-  }
-  status.restores = std::move(pending);
+rt::Task<Result<api::Json>> run_pending_jobs(const Run& run, Status& status, Reach reach,
+                                             std::string started) {
+  status.images = co_await continue_images(run);  // first, so that pods find their images
+  MK_CO_TRY(co_await continue_operations(run, reach, std::move(started)));
   co_return job_result({});
 }
 

@@ -2,22 +2,32 @@
 
 #include <string>
 
-#include "run.h"
+#include "operations.h"
 #include "status.h"
 
 // The jobs of a server. Each runs in its turn, records in `status` what lasts, and returns {"items":
 // [ENTRY...]}.
 namespace mk::backup {
 
-// `verb` is now, check, delete, restore or move. mk's commands build the request.
+// mk's commands build the request.
+struct Request {
+  std::string verb;  // now, check, delete, restore, move or undelete
+  api::Json body;
+  bool is_dry_run = false;
+  // A request can be withdrawn until it begins to create its VolumeOperations.
+  bool is_withdrawn = false, has_begun = false;
+  std::vector<std::string> operations = {}, notes = {};
+};
+
 bool is_job_verb(std::string_view verb);
-rt::Task<Result<api::Json>> run_requested_job(const Run& run, Status& status, std::string verb,
-                                              api::Json request);
+bool is_volume_verb(std::string_view verb);
+rt::Task<Result<api::Json>> run_requested_job(const Run& run, Status& status, Request& request);
 
 // Makes a backup unless another server has made it, and reads a tenth of the backups back once a week.
 rt::Task<Result<api::Json>> run_scheduled_job(const Run& run, Status& status);
 
-// Continues the restores and moves that are not finished.
-rt::Task<Result<api::Json>> run_pending_jobs(const Run& run, Status& status, std::string replaced_node);
+// Continues the restores of images and the VolumeOperations that are not finished.
+rt::Task<Result<api::Json>> run_pending_jobs(const Run& run, Status& status, Reach reach,
+                                             std::string started);
 
 }  // namespace mk::backup

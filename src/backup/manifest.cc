@@ -4,6 +4,7 @@
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 
+#include "mk/api/record.h"
 #include "mk/base/strings.h"
 #include "mk/rt/clock.h"
 #include "mk/snapshots/snapshots.h"
@@ -13,20 +14,7 @@ namespace {
 
 constexpr std::int64_t kManifestFormat = 1;
 
-constexpr std::pair<const char*, std::string Entry::*> kEntryTexts[] = {
-    {"volume", &Entry::volume},     {"uid", &Entry::uid},
-    {"namespace", &Entry::ns},      {"claim", &Entry::claim},
-    {"node", &Entry::node},         {"repository", &Entry::repository},
-    {"snapshot", &Entry::snapshot}, {"base", &Entry::base},
-    {"time", &Entry::time},         {"inconsistency", &Entry::inconsistency},
-    {"error", &Entry::error},       {"fingerprint", &Entry::fingerprint},
-    {"skipped", &Entry::skipped},   {"machine", &Entry::machine}};
-constexpr std::pair<const char*, std::int64_t Entry::*> kEntryNumbers[] = {
-    {"bytes", &Entry::bytes}, {"addedBytes", &Entry::added}, {"pausedMilliseconds", &Entry::paused_ms}};
-constexpr std::pair<const char*, api::Json Entry::*> kEntryObjects[] = {
-    {"volumeObject", &Entry::volume_object}, {"claimObject", &Entry::claim_object}};
-
-// An entry may come from an annotation, and its repository becomes a path and a node's permission.
+// An entry may come from an object, and its repository becomes a path and a node's permission.
 bool is_data_repository(std::string_view name) {
   const auto parts = split(name, '/');
   return parts.size() == 2 && (parts[0] == "volumes" || parts[0] == "images") && !parts[1].empty() &&
@@ -42,26 +30,11 @@ std::string Entry::subject() const {
 }
 
 api::Json Entry::to_json() const {
-  api::JsonObject out;
-  for (const auto& [key, member] : kEntryTexts)
-    if (!(this->*member).empty()) out[key] = api::text(this->*member);
-  for (const auto& [key, member] : kEntryNumbers)
-    if (this->*member != 0) out[key] = this->*member;
-  for (const auto& [key, member] : kEntryObjects)
-    if (!(this->*member).is_null()) out[key] = this->*member;
-  if (is_sparse) out["sparse"] = true;
-  if (is_from_server) out["fromServer"] = true;
-  return out;
+  return api::record::encode(*this);
 }
 
 Result<Entry> Entry::from_json(const api::Json& json) {
-  Entry out;
-  for (const auto& [key, member] : kEntryTexts) out.*member = api::str(json, key);
-  for (const auto& [key, member] : kEntryNumbers) out.*member = api::num(json, key);
-  for (const auto& [key, member] : kEntryObjects)
-    if (const api::Json* object = api::find(json, key)) out.*member = *object;
-  out.is_sparse = api::flag(json, "sparse");
-  out.is_from_server = api::flag(json, "fromServer");
+  MK_ASSIGN(Entry out, api::record::decode<Entry>(json));
   if (!is_data_repository(out.repository) || (!out.snapshot.empty() && !restic::is_snapshot_id(out.snapshot)))
     return Error(Reason::kInvalid, "an entry of the backup has no valid repository or snapshot");
   return out;

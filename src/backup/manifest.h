@@ -23,11 +23,37 @@ struct Entry {
   bool is_from_server = false;                      // only of images
   std::string skipped = {};                         // why a restore has left it out on purpose
   std::string machine = {};                         // Machine::id of `node`; v1.37.3+mk.3 has recorded none
+  std::string trash_entry = {};                     // in an undelete, instead of a snapshot
   api::Json volume_object = {}, claim_object = {};  // the claim's is null if the volume was not bound
 
   std::string subject() const;  // "volume claim shop/db", or "images of node till"
   api::Json to_json() const;
   static Result<Entry> from_json(const api::Json& json);
+
+  static void fields(auto&& field) {
+    field("volume", &Entry::volume);
+    field("uid", &Entry::uid);
+    field("namespace", &Entry::ns);
+    field("claim", &Entry::claim);
+    field("node", &Entry::node);
+    field("repository", &Entry::repository);
+    field("snapshot", &Entry::snapshot);
+    field("base", &Entry::base);
+    field("time", &Entry::time);
+    field("inconsistency", &Entry::inconsistency);
+    field("error", &Entry::error);
+    field("fingerprint", &Entry::fingerprint);
+    field("skipped", &Entry::skipped);
+    field("machine", &Entry::machine);
+    field("bytes", &Entry::bytes);
+    field("addedBytes", &Entry::added);
+    field("pausedMilliseconds", &Entry::paused_ms);
+    field("volumeObject", &Entry::volume_object);
+    field("claimObject", &Entry::claim_object);
+    field("sparse", &Entry::is_sparse);
+    field("fromServer", &Entry::is_from_server);
+    field("trashEntry", &Entry::trash_entry);
+  }
 };
 
 // What one backup consists of. README.md here has the format.

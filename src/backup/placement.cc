@@ -5,8 +5,6 @@
 #include <algorithm>
 #include <filesystem>
 
-#include "mk/api/any_object.h"
-#include "mk/api/mirror.h"
 #include "mk/api/pods.h"
 #include "mk/api/resource.h"
 #include "mk/api/views/storagev1.h"
@@ -17,37 +15,6 @@ namespace mk::backup {
 
 using namespace api::volume;
 namespace corev1 = api::corev1;
-
-Result<void> check_can_mirror(const api::Object& node) {
-  if (node.label(api::mirror::kCapable) == "true") return ok();
-  return Error(
-      Reason::kServiceUnavailable,
-      fmt::format(
-          "node {} lacks DRBD, which mirrored volumes need; install drbd-utils, and see `mk check` there",
-          node.name()));
-}
-
-Result<api::Object> placed_on(const api::Object& volume, const api::Object& node) {
-  const std::vector hosts{std::string(node.label("kubernetes.io/hostname"))};
-  if (api::mirror::record_of(volume)) {
-    MK_TRY(check_can_mirror(node));
-    const api::Object renewed = api::mirror::with_record(volume, api::mirror::new_record(node.name()));
-    return api::edited(corev1::PersistentVolume(renewed),
-                       [&hosts](auto& draft) { require_hosts(draft.spec().node_affinity(), hosts); });
-  }
-  if (volume.label(kLocalPathNode).empty())
-    return Error(
-        Reason::kInvalid,
-        "it is no local-path volume, so it cannot get another node; restore its claim under another name");
-  if (node.annotation(kLocalPathFolder).empty())
-    return Error(Reason::kServiceUnavailable,
-                 fmt::format("node {} keeps no local-path volumes", node.name()));
-  const api::Object moved = in_folder(volume, node.annotation(kLocalPathFolder));
-  api::Draft<corev1::PersistentVolume> out(moved);
-  out.metadata().labels()[kLocalPathNode].set(node.name());
-  require_hosts(out.spec().node_affinity(), hosts);
-  return out.finish();
-}
 
 rt::Task<Result<api::Object>> restored_on(const Run& run, api::Object volume, api::Object node) {
   const auto base = volume.annotation(kLocalPathFolder), own = node.annotation(kLocalPathFolder);
@@ -62,76 +29,7 @@ rt::Task<Result<api::Object>> restored_on(const Run& run, api::Object volume, ap
     is_trusted =
         storage_class && is_base(api::storagev1::StorageClass(storage_class).parameters()["nodePath"]);
   }
-  co_return placed_on(is_trusted ? volume : with_base(volume, own), node);
-}
-
-api::Object without_overlap(const api::Object& volume, const std::vector<api::Object>& others) {
-  const auto directory_of = [](corev1::PersistentVolume of) {
-    return fmt::format("{}{}/", of.spec().local().path(), of.spec().host_path().path());
-  };
-  const std::string own = directory_of(volume);
-  const auto overlaps = [&](const api::Object& other) {
-    const std::string theirs = directory_of(other);
-    return other.uid() != volume.uid() && data_node(other) == data_node(volume) &&
-           (own.starts_with(theirs) || theirs.starts_with(own));
-  };
-  const auto base = volume.annotation(kLocalPathFolder);
-  const bool replaces = volume.annotation(kRestore) == kRestoreReplace;
-  if (base.empty() || (!replaces && std::ranges::none_of(others, overlaps))) return volume;
-  api::Draft<corev1::PersistentVolume> out(volume);
-  (corev1::PersistentVolume(volume).spec().local() ? out.spec().local().path()
-                                                   : out.spec().host_path().path())
-      .set(fmt::format("{}/{}", base, volume.name()));
-  return out.finish();
-}
-
-api::Object restored_claim(const Entry& entry, const api::Key& key, const std::string& volume) {
-  const api::Object saved(entry.claim_object);
-  const corev1::PersistentVolumeClaim old = saved;
-  api::Draft<corev1::PersistentVolumeClaim> out;
-  out.set_kind();
-  out.metadata().ns().set(key.ns);
-  out.metadata().name().set(key.name);
-  // A copy must not pass for the claim of a Helm release or a StatefulSet.
-  if (key == saved.key()) {
-    out.metadata().labels().set(old.metadata().labels());
-    for (const auto& [name, value] : old.metadata().annotations())
-      if (!name.starts_with("pv.kubernetes.io/") && !name.starts_with("volume."))
-        out.metadata().annotations()[name].set(value);
-  }
-  out.spec().access_modes().set(old.spec().access_modes());
-  out.spec().resources().set(old.spec().resources());
-  out.spec().storage_class_name().set(class_of(saved));
-  out.spec().volume_name().set(volume);
-  return out.finish();
-}
-
-api::Object restored_volume(const Entry& entry, const api::Object& claim) {
-  const api::Object saved(entry.volume_object);
-  const auto old = corev1::PersistentVolume(saved).spec();
-  const auto wanted = corev1::PersistentVolumeClaim(claim).spec();
-  api::Draft<corev1::PersistentVolume> out;
-  out.set_kind();
-  out.metadata().name().set(wanted.volume_name());
-  out.metadata().finalizers().append().set(kLocalPathFinalizer);
-  out.metadata().labels()[kLocalPathNode].set(entry.node);
-  out.metadata().annotations()[kProvisionedBy].set(kLocalPath);
-  for (const std::string_view key : {kLocalPathFolder, kLocalPathQuota})
-    if (const auto value = saved.find_annotation(key)) out.metadata().annotations()[key].set(*value);
-  const std::string name =
-      fmt::format("{}_{}_{}", wanted.volume_name(), claim.ns(), claim.name()).substr(0, 255);
-  (old.local() ? out.spec().local().path() : out.spec().host_path().path())
-      .set(fmt::format("{}/{}", saved.annotation(kLocalPathFolder), name));
-  if (!old.local()) out.spec().host_path().type().set(corev1::HostPathType::kDirectoryOrCreate);
-  out.spec().access_modes().set(wanted.access_modes());
-  out.spec().capacity()["storage"].set(wanted.resources().requests()["storage"].value_or(api::Quantity()));
-  out.spec().storage_class_name().set(class_of(claim));
-  out.spec().persistent_volume_reclaim_policy().set(
-      old.persistent_volume_reclaim_policy().value_or(corev1::PersistentVolumeReclaimPolicy::kRetain));
-  set_claim_reference(out.spec().claim_ref(), claim);
-  if (!api::mirror::record_of(saved)) return out.finish();
-  return api::mirror::with_record(api::mirror::as_mirrored(out.finish()),
-                                  api::mirror::new_record(entry.node));
+  co_return volumes::placed_on(is_trusted ? volume : with_base(volume, own), node);
 }
 
 rt::Task<Result<api::Object>> default_node(const Run& run) {
@@ -145,6 +43,18 @@ rt::Task<Result<api::Object>> default_node(const Run& run) {
   });
   if (found == nodes.end()) co_return Error(Reason::kServiceUnavailable, "no node is Ready for the data yet");
   co_return *found;
+}
+
+rt::Task<Result<bool>> is_gone(const Run& run, std::string node) {
+  rt::Clock& clock = *run.server.process.clock;
+  for (const auto until = clock.mono() + std::chrono::seconds(30);;
+       co_await clock.sleep_for(std::chrono::seconds(1))) {
+    MK_CO_ASSIGN(const api::Object own, co_await run.find(api::resources::kNodes, api::Key("", node)));
+    if (own) co_return false;
+    if (node == run.predecessor || run.gone.contains(node) || clock.mono() > until) break;
+  }
+  run.gone.insert(node);
+  co_return true;
 }
 
 rt::Task<Result<std::vector<api::Object>>> replaceable_users(const Run& run, api::Object volume,

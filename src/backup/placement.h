@@ -3,30 +3,22 @@
 #include <string>
 #include <vector>
 
-#include "manifest.h"
+#include "mk/volumes/placement.h"
 #include "run.h"
 
 // Gives volumes a node, and ends the pods that are in the way.
 namespace mk::backup {
 
-Result<void> check_can_mirror(const api::Object& node);
-// The local-path volume as it is on that node. A mirrored one gets an empty first copy there.
-Result<api::Object> placed_on(const api::Object& volume, const api::Object& node);
-// The same with a base directory that `node` may use: the nodePath of its class, or else the node's own
+// placed_on() with a base directory that `node` may use: the nodePath of its class, or else the node's own
 // folder. Any other was chosen by the volume's former node.
 rt::Task<Result<api::Object>> restored_on(const Run& run, api::Object volume, api::Object node);
 
-// The placed volume with a directory of its own name, if its path overlaps that of another volume on its
-// node, or if its restore would replace whatever is there. Pure.
-api::Object without_overlap(const api::Object& volume, const std::vector<api::Object>& others);
-
-// A claim like that of the entry, which has one, bound to `volume`. Pure.
-api::Object restored_claim(const Entry& entry, const api::Key& key, const std::string& volume);
-// A volume for that claim, of the entry's kind. placed_on() completes it.
-api::Object restored_volume(const Entry& entry, const api::Object& claim);
-
 // The node for the data of machines that are gone: this server's, or else the first that is Ready.
 rt::Task<Result<api::Object>> default_node(const Run& run);
+
+// Only the deletion of a Node shows that its machine is gone. A machine that was installed again joins soon
+// after that deletion, so this waits half a minute for it, unless the run knows that it is gone.
+rt::Task<Result<bool>> is_gone(const Run& run, std::string node);
 
 // The pods on a node that use the volume and have not ended. kConflict: no controller would replace one of
 // them.

@@ -40,7 +40,7 @@ rt::Task<Result<void>> follow_node(const Run& run, std::string node, restic::Nod
   MK_CO_ASSIGN(auto stream, co_await connect_to_node(run, node));
   // The check follows the connection, because a new machine gets its certificate only after the annotations.
   for (const Entry& entry : entries) {
-    if (entry.volume.empty() || job.action == Action::kDiscard) continue;
+    if (entry.volume.empty() || job.action == Action::kDiscard || job.action == Action::kExamine) continue;
     const auto volume = co_await run.server.admin.get(api::volume::kVolumes, api::Key("", entry.volume));
     const auto allowed =
         volume.ok() ? api::volume::check_not_withheld(*volume, node) : Result<void>(volume.error());
@@ -60,7 +60,7 @@ rt::Task<Result<void>> follow_node(const Run& run, std::string node, restic::Nod
     auto message = co_await rt::with_timeout(*run.server.process.clock, kNodeSilenceMax, channel.receive());
     if (!message) co_return Error(Reason::kTimeout, "node " + node + " has stopped answering");
     if (!message->ok()) co_return std::move(*message).error().wrap("node " + node);
-    if (auto* request = std::get_if<restic::FileRequest>(&**message)) {
+    if (auto* request = std::get_if<restic::FileRequest>(&**message); request != nullptr && store) {
       const auto asked = std::make_shared<const restic::FileRequest>(std::move(*request));
       auto response = co_await run.blocking(
           [store, shared_job, asked] { return serve_repository(*store, *shared_job, *asked); });
@@ -92,6 +92,10 @@ bool is_ready_node(const api::Object& node) {
            return each.type() == api::corev1::NodeConditionType::kReady &&
                   each.status() == api::corev1::ConditionStatus::kTrue;
          });
+}
+
+bool has_capability(const api::Object& node, Capability capability) {
+  return capability.is_in(release_of(api::corev1::Node(node).status().node_info().kubelet_version()));
 }
 
 std::string Run::now() const {
@@ -159,7 +163,7 @@ rt::Task<std::vector<restic::Outcome>> Run::on_node(std::string node, Action act
                       destination.is_temporary() ? 0 : options.backup_bandwidth};
   for (const Entry& entry : entries)
     job.items.push_back({entry.volume, entry.repository, destination.password_of(entry.repository),
-                         entry.snapshot, entry.is_sparse, entry.fingerprint});
+                         entry.snapshot, entry.is_sparse, entry.fingerprint, entry.trash_entry, entry.bytes});
   std::map<std::string, restic::Outcome> outcomes;
   const auto followed =
       co_await follow_node(*this, node, std::move(job), entries, destination.store(), outcomes);
@@ -168,6 +172,20 @@ rt::Task<std::vector<restic::Outcome>> Run::on_node(std::string node, Action act
   out.reserve(entries.size());
   for (const Entry& entry : entries)
     out.push_back(outcomes.try_emplace(entry.volume, restic::Outcome{entry.volume, why}).first->second);
+  co_return out;
+}
+
+rt::Task<Result<std::vector<restic::Outcome>>> Run::examine(std::string node,
+                                                            std::vector<restic::JobItem> items) const {
+  std::vector<Entry> entries(items.size());
+  std::ranges::transform(items, entries.begin(),
+                         [](const restic::JobItem& item) { return Entry{item.volume}; });
+  const restic::NodeJob job{Action::kExamine, std::move(items)};
+  std::map<std::string, restic::Outcome> outcomes;
+  MK_CO_TRY(co_await follow_node(*this, node, job, entries, nullptr, outcomes));
+  std::vector<restic::Outcome> out(entries.size());
+  std::ranges::transform(entries, out.begin(),
+                         [&outcomes](const Entry& entry) { return outcomes[entry.volume]; });
   co_return out;
 }
 

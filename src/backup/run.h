@@ -1,11 +1,13 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "catalog.h"
 #include "mk/backup/service.h"
+#include "mk/base/release.h"
 #include "mk/restic/node_job.h"
 
 namespace mk::backup {
@@ -30,6 +32,10 @@ struct Run {
   const Server& server;
   Activity& activity;
   const restic::ControlScope control = {};
+  // The node whose machine the administrator has replaced by this one, and other nodes that are known to be
+  // gone.
+  mutable std::string predecessor = {};
+  mutable std::set<std::string> gone = {};
 
   template <class Work>
   auto blocking(Work work) const {
@@ -49,8 +55,12 @@ struct Run {
   // that is withheld from the node gets an error.
   rt::Task<std::vector<restic::Outcome>> on_node(std::string node, restic::NodeJob::Action action,
                                                  std::vector<Entry> entries, Destination destination) const;
+  // The same for kExamine. The items have different volumes.
+  rt::Task<Result<std::vector<restic::Outcome>>> examine(std::string node,
+                                                         std::vector<restic::JobItem> items) const;
 };
 
 bool is_ready_node(const api::Object& node);
+bool has_capability(const api::Object& node, Capability capability);
 
 }  // namespace mk::backup

@@ -10,6 +10,7 @@
 #include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/volumes/placement.h"
 #include "site_files.h"
 
 namespace mk::backup {
@@ -60,7 +61,7 @@ rt::Task<Result<void>> select_volume(const Run& run, api::Object volume, Selecti
     entry.error = fmt::format(
         "mk backs up only local-path and mirrored volumes, and `local` directories with the label {}",
         kBackupNode);
-  else if (!volume.annotation(kRestore).empty())
+  else if (hold_of(volume).mode != HoldMode::kNone)
     entry.error = "it is being restored or moved";
   else
     selection.by_node[entry.node].push_back(selection.manifest.entries.size());
@@ -151,8 +152,7 @@ rt::Task<Result<std::set<std::string>>> volume_directories(const Run& run) {
   MK_CO_ASSIGN(const auto volumes, co_await run.list(kVolumes));
   for (const api::Object& volume : volumes) {
     if (const auto node = data_node(volume); !node.empty() && node != own) continue;
-    const auto spec = corev1::PersistentVolume(volume).spec();
-    out.emplace(spec.local() ? spec.local().path() : spec.host_path().path());
+    out.insert(volumes::directory_of(volume));
   }
   MK_CO_ASSIGN(const auto classes, co_await run.list(kClasses));
   for (const api::Object& each : classes)

@@ -10,10 +10,11 @@
 #include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
 #include "mk/base/ids.h"
-#include "mk/base/strings.h"
+#include "mk/base/log.h"
+#include "mk/client/informer.h"
 #include "mk/pki/sha256.h"
 #include "mk/rt/contain.h"
-#include "move.h"
+#include "operation_steps.h"
 #include "restore.h"
 #include "site_restore.h"
 #include "turn.h"
@@ -36,10 +37,12 @@ class BackupService : public Service {
 
   rt::Task<Result<void>> start() override {
     co_await settle_marks();
-    if (server_.options.backup_destination.empty() && recorded_moves(server_.options).empty() &&
-        status_.marks_error.empty())
-      co_return ok();
-    co_return start_tasks();
+    operations_.on_change([this](const api::Object& before, const api::Object& after) {
+      if (!before || !after || before.deleting() != after.deleting()) look_again();
+    });
+    tasks_.spawn("watch volume operations", watch_operations());
+    co_return server_.options.backup_destination.empty() && status_.marks_error.empty() ? ok()
+                                                                                        : start_tasks();
   }
 
   rt::Task<> stop() override {
@@ -50,18 +53,27 @@ class BackupService : public Service {
   std::string metrics() const override { return status_.metrics(); }
 
   rt::Task<Result<api::Json>> operate(apiserver::OperationCall call) override {
-    if (call.method == "POST" && is_job_verb(call.rest)) co_return add_job(std::move(call));
-    if (call.method != "GET")
+    if (call.method == "POST" && is_job_verb(call.rest))
+      co_return add_job({std::move(call.rest), std::move(call.body)});
+    // A server of an earlier release would ignore a field that asks for a dry run, but it refuses this verb.
+    if (call.method == "POST" && call.rest.starts_with("plan-") && is_volume_verb(call.rest.substr(5)))
+      co_return add_job({call.rest.substr(5), std::move(call.body), true});
+    if (call.method != "GET" && call.method != "DELETE")
       co_return Error(Reason::kMethodNotAllowed, "a job is started with POST /mk/v1/backup/VERB");
     const auto found = std::ranges::find(jobs_, call.rest, [](const auto& each) { return each->id; });
     if (found == jobs_.end())
       co_return Error(Reason::kNotFound,
                       "this server does not know the job, so it has restarted. It continues restores and "
                       "moves by itself");
-    const std::shared_ptr<const Job> job = *found;  // the list may change meanwhile
+    const std::shared_ptr<Job> job = *found;  // the list may change meanwhile
+    if (call.method == "DELETE" && !job->request.has_begun) job->request.is_withdrawn = true;
     // The answer waits a moment for the end, so that a client can poll without a pause.
     if (!job->result) co_await clock().wait_until(job_ended_, clock().mono() + seconds(1));
-    api::JsonObject out{{"id", job->id}, {"finished", job->result.has_value()}};
+    api::JsonObject out{{"id", job->id},
+                        {"finished", job->result.has_value()},
+                        {"withdrawn", job->request.is_withdrawn},
+                        {"operations", api::texts(job->request.operations)},
+                        {"notes", api::texts(job->request.notes)}};
     if (!job->result)
       out.insert(
           {{"activity", activity_.text}, {"doneBytes", activity_.done}, {"totalBytes", activity_.total}});
@@ -72,8 +84,8 @@ class BackupService : public Service {
 
  private:
   struct Job {
-    std::string id, verb;
-    api::Json request;
+    std::string id;
+    Request request;
     std::optional<Result<api::Json>> result = {};
   };
 
@@ -83,7 +95,7 @@ class BackupService : public Service {
   // All servers derive the same password, and a restore brings back what they derive it from.
   Result<void> start_tasks() {
     if (is_stopped_) return Error(Reason::kServiceUnavailable, "the server is stopping");
-    if (tasks_.size() > 0) return ok();
+    if (has_tasks_) return ok();
     const instance::Options& options = server_.options;
     MK_TRY(make_dirs(options.paths().backup(), 0700));
     MK_TRY(remove_tree(options.paths().backup() + "/transit"));
@@ -94,20 +106,48 @@ class BackupService : public Service {
     }
     tasks_.spawn("run backup jobs", work());
     tasks_.spawn("report backups", keep_reporting());
+    tasks_.spawn("cancel volume operations", keep_cancelling());
+    has_tasks_ = true;
     return ok();
   }
 
-  Result<api::Json> add_job(apiserver::OperationCall call) {
+  void look_again() {
+    if (const auto started = start_tasks(); !started.ok() && !is_stopped_)
+      Log("node").warn("cannot run volume operations", "error", started.error().message());
+    has_news_ = true;
+    job_added_.notify_all();
+  }
+
+  rt::Task<> watch_operations() {
+    const Run run{server_, activity_};
+    while (!(co_await define_operations(run)).ok()) co_await clock().sleep_for(kLookAgain);
+    operations_.start(tasks_);
+    if (const auto pending = co_await describe_pending(run); !pending.ok() || !pending->empty()) look_again();
+  }
+
+  // A cancellation releases pods, so it does not wait for the running job.
+  rt::Task<> keep_cancelling() {
+    const Run run{server_, activity_};
+    for (;;) {
+      std::vector<Operation> running;
+      for (const api::Object& each : operations_.all())
+        if (auto read = volumes::read_operation(each); read.ok() && !read->status.has_ended())
+          running.push_back(std::move(*read));
+      for (const Operation& operation : running) (void)co_await drive(run, operation, Reach::kCancellation);
+      co_await (running.empty() ? job_added_.wait() : clock().sleep_for(kPendingPoll));
+    }
+  }
+
+  Result<api::Json> add_job(Request request) {
     while (jobs_.size() >= kJobsKept && jobs_.front()->result) jobs_.pop_front();
     if (jobs_.size() >= kJobsKept) return Error(Reason::kTooManyRequests, "too many backup jobs are waiting");
     MK_TRY(start_tasks());
-    jobs_.push_back(std::make_shared<Job>(Job{random_token(16), std::move(call.rest), std::move(call.body)}));
+    jobs_.push_back(std::make_shared<Job>(Job{random_token(16), std::move(request)}));
     job_added_.notify_all();
     return api::Json(api::JsonObject{{"id", jobs_.back()->id}});
   }
 
   rt::Task<Result<api::Json>> run_job(const Run& run, rt::Task<Result<api::Json>> job) {
-    if (has_outdated_marks_) co_return Error(Reason::kServiceUnavailable, status_.marks_error);
     auto result = co_await rt::contain("backup", "job", in_turn(run, std::move(job)));
     activity_ = {};
     status_.save();
@@ -125,24 +165,26 @@ class BackupService : public Service {
   // A failure must not stop the start, because its cause may be a webhook whose pods need this server.
   rt::Task<> settle_marks() {
     const Run run{server_, activity_};
-    auto done = co_await withdraw_outdated_marks(run);
-    has_outdated_marks_ = !done.ok();
-    if (done.ok()) done = co_await continue_site_restore(run, replaced_node_);
+    const auto done = co_await continue_site_restore(run, replaced_node_);
     status_.marks_error = done.ok() ? "" : done.error().message();
   }
 
-  // Describes the restores and moves that wait, and the nodes that they depend on. "": none waits.
-  rt::Task<Result<std::string>> describe_pending(const Run& run) const {
-    std::string out = join(recorded_moves(server_.options), " ");
-    if (!server_.options.backup_destination.empty()) {
-      MK_CO_ASSIGN(const auto restores, co_await pending_restores(run));
-      for (const Entry& entry : restores) out += " " + entry.subject() + entry.snapshot;
-    }
-    if (out.empty()) co_return out;
+  // Describes the work that waits, and the nodes that it depends on. "": none waits.
+  rt::Task<Result<std::string>> describe_pending(const Run& run) {
+    std::string out;
+    MK_CO_ASSIGN(status_.operations, co_await unfinished_operations(run));
+    for (const Operation& operation : status_.operations) out += " " + operation.uid;
+    for (const api::Object& each : operations_.all())
+      if (each.deleting()) out.append(" deleted ").append(each.uid());
+    for (const std::string& name : names_in(moves_directory(server_.options))) out += " " + name;
+    if (!server_.options.backup_destination.empty())
+      for (const Entry& entry : read_pending_images(run)) out += " " + entry.subject() + entry.snapshot;
     MK_CO_ASSIGN(const auto volumes, co_await run.list(api::volume::kVolumes));
     for (const api::Object& volume : volumes)
-      if (api::volume::is_withheld(volume, api::volume::data_node(volume)))
-        out.append(" !").append(volume.name());
+      if (api::volume::hold_of(volume).is_active())
+        out.append(api::volume::is_withheld(volume, api::volume::data_node(volume)) ? " !" : " ")
+            .append(volume.name());
+    if (out.empty()) co_return out;
     MK_CO_ASSIGN(const auto nodes, co_await run.list(api::resources::kNodes));
     for (const api::Object& node : nodes) out.append(is_ready_node(node) ? " +" : " -").append(node.name());
     co_return out;
@@ -153,18 +195,23 @@ class BackupService : public Service {
     if (!status_.marks_error.empty()) co_await settle_marks();
     const auto pending = co_await describe_pending(run);
     const bool is_idle = pending.ok() && pending->empty();
-    if (is_idle) {
-      status_.restores.clear();
-      status_.report(started_, now());
-    }
+    if (is_idle) status_.images.clear();
+    status_.report(started_, now());
     if (pending.ok() && std::exchange(last_pending_, *pending) != *pending) {
       attempt_delay_ = kPendingPoll;
       attempt_at_ = clock().mono();
     }
     if (pending.ok() && !is_idle && clock().mono() >= attempt_at_) {
-      (void)co_await run_job(run,
-                             run_pending_jobs(run, status_, replaced_node_));  // the status has the errors
-      attempt_delay_ = std::min(2 * attempt_delay_, kLastAttemptDelay);
+      run.predecessor = replaced_node_;
+      const Reach reach = clock().mono() < patient_until_ ? Reach::kEndPatiently : Reach::kEnd;
+      const std::string started = rt::format_time(rt::WallTime(started_.time_since_epoch()));
+      if (const auto done = co_await run_job(run, run_pending_jobs(run, status_, reach, started)); !done.ok())
+        Log("node").warn("cannot continue a volume operation", "error", done.error().message());
+      const bool has_stopped_pods = std::ranges::any_of(status_.operations, [](const Operation& each) {
+        return each.status.phase > volumes::Phase::kCopying &&
+               each.status.phase != volumes::Phase::kFinishing;
+      });
+      attempt_delay_ = std::min(2 * attempt_delay_, has_stopped_pods ? kLookAgain : kLastAttemptDelay);
       attempt_at_ = clock().mono() + attempt_delay_;
     }
     pending_at_ =
@@ -172,17 +219,15 @@ class BackupService : public Service {
   }
 
   rt::Task<> work() {
-    // An interrupted move is given up if a node does not answer, so the nodes get time to start.
-    if (!recorded_moves(server_.options).empty()) pending_at_ += seconds(10);
     for (;;) {
       const auto waiting = std::ranges::find_if(jobs_, [](const auto& each) { return !each->result; });
       const Run run{server_, activity_};
       if (waiting != jobs_.end()) {
         Job* job = waiting->get();  // only finished jobs leave the list
-        job->result = co_await run_job(run, run_requested_job(run, status_, job->verb, job->request));
+        job->result = co_await run_job(run, run_requested_job(run, status_, job->request));
         job_ended_.notify_all();
         pending_at_ = clock().mono();
-      } else if (clock().mono() >= pending_at_) {
+      } else if (std::exchange(has_news_, false) || clock().mono() >= pending_at_) {
         co_await continue_pending(run);
       } else if (is_backup_due()) {
         const bool is_done = (co_await run_job(run, run_scheduled_job(run, status_))).ok();
@@ -206,11 +251,14 @@ class BackupService : public Service {
   const api::Seconds started_ = now();
   rt::MonoTime backup_at_ = clock().mono() + kAfterStart, pending_at_ = clock().mono();
   rt::Duration retry_ = kFirstRetry, attempt_delay_ = kPendingPoll;
+  const rt::MonoTime patient_until_ = clock().mono() + kAfterStart;
   rt::MonoTime attempt_at_;
   std::string last_pending_, replaced_node_;
-  bool is_stopped_ = false, has_outdated_marks_ = false;
+  bool is_stopped_ = false, has_tasks_ = false, has_news_ = false;
   std::deque<std::shared_ptr<Job>> jobs_;
   rt::Event job_added_, job_ended_;
+  client::Informer operations_{server_.admin,        clock(), *server_.process.random,
+                               volumes::kOperations, "",      client::ListOptions()};
   rt::Group tasks_{server_.process.loop.executor()};
 };
 

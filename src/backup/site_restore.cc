@@ -46,7 +46,11 @@ Result<Manifest> download_site(const instance::Options& options, const Choice& c
   MK_TRY(catalog.program(kSiteRepository).restore(listed.back().snapshot, directory));
   MK_ASSIGN(const std::string text, read_file(directory + "/" + kManifestFile));
   MK_ASSIGN(const api::Json json, api::parse_json(text));
-  return Manifest::from_json(json);
+  MK_ASSIGN(Manifest manifest, Manifest::from_json(json));
+  if (choice.number != 0) return manifest;
+  ChosenBackup chosen = prefer_consistent(catalog, std::move(manifest));
+  for (const std::string& note : chosen.notes) fmt::print("note: {}\n", note);
+  return std::move(chosen.manifest);
 }
 
 // The plan is written first, so that no start follows the reset without it. It counts once the cluster's id

@@ -9,6 +9,8 @@
 #include "mk/base/log.h"
 #include "mk/base/metrics.h"
 #include "mk/rt/clock.h"
+#include "operation_steps.h"
+#include "operations.h"
 
 namespace mk::backup {
 namespace {
@@ -117,14 +119,23 @@ std::map<std::string, LastingProblem> Status::problems(api::Seconds started, api
                                  entry.inconsistency,
                              "mk backup now    # after you removed the cause"});
   }
+  std::vector<Entry> restores = images;
+  for (const Operation& operation : operations) {
+    if (operation.status.message.empty() || operation.status.phase == volumes::Phase::kCancelling) continue;
+    for (const volumes::Item& item : operation.status.items) {
+      if (operation.spec.is_move())
+        add(item.volume, {"volume " + item.volume, "MoveWaiting",
+                          operation.status.message + ". " + way_out(operation), "mk kubectl get nodes"});
+      else
+        restores.emplace_back(entry_of(item)).error = error_of(operation, item) + ". " + way_out(operation);
+    }
+  }
   for (const Entry& entry : restores)
     add(entry.subject(),
         {entry.subject(), "RestoreWaiting", "its restore is repeated until it succeeds: " + entry.error,
          fmt::format("mk kubectl get node {0}    # if that machine is lost, `mk kubectl delete node {0}` "
                      "places its data on another",
                      entry.node)});
-  for (const auto& [volume, error] : move_errors)
-    add(volume, {"volume " + volume, "MoveWaiting", error, "mk kubectl get nodes"});
   return out;
 }
 

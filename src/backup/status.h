@@ -9,6 +9,7 @@
 #include "mk/api/cron.h"
 #include "mk/base/problems.h"
 #include "mk/instance/options.h"
+#include "mk/volumes/operation.h"
 
 namespace mk::backup {
 
@@ -24,9 +25,9 @@ class Status {
   std::int64_t checks = 0;   // their number, which selects the part that the next one reads
 
   // These are not saved.
-  std::string marks_error;      // of the writes to volumes that follow a restore of the cluster
-  std::vector<Entry> restores;  // that wait, with their errors
-  std::map<std::string, std::string> move_errors;  // by volume
+  std::string marks_error;    // of the writes to volumes that follow a restore of the cluster
+  std::vector<Entry> images;  // whose restore waits, with their errors
+  std::vector<volumes::Operation> operations;  // that have not ended
 
   void save() const;
   // The time at which `count` scheduled backups will have been missed; nullopt: there is no schedule.

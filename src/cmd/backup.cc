@@ -14,7 +14,6 @@
 #include "backup_job.h"
 #include "json_output.h"
 #include "mk/api/cron.h"
-#include "mk/api/volume_backup.h"
 #include "mk/base/strings.h"
 #include "mk/base/terminal_text.h"
 #include "mk/base/wait_status.h"
@@ -23,13 +22,14 @@
 #include "progress.h"
 #include "service_settings.h"
 #include "usage.h"
+#include "volume_operations.h"
 
 // `mk backup`: list, password and the restore of a site need no running server.
 namespace mk::cmd {
 namespace {
 
 struct RestoreFlags {
-  bool site = false, start = false, in_place = false;
+  bool site = false, start = false, in_place = false, is_dry_run = false, skips_checks = false;
   std::string node, claim, ns, as, to_ns, at;
   int number = 0;
 
@@ -40,6 +40,8 @@ struct RestoreFlags {
     flags.text("claim", claim, "restore this claim");
     flags.text("namespace", ns, "restore the claims of this namespace");
     flags.boolean("in-place", in_place, "stop the pods of a claim that exists, and replace its data");
+    flags.boolean("dry-run", is_dry_run, kDryRunHelp);
+    flags.boolean("skip-checks", skips_checks, kSkipChecksHelp);
     flags.text("as", as, "restore the claim under this name");
     flags.text("to-namespace", to_ns, "restore the claims into this namespace");
     flags.text("at", at,
@@ -48,7 +50,8 @@ struct RestoreFlags {
   }
 
   bool is_empty() const {
-    return !site && !start && !in_place && number == 0 && (node + claim + ns + as + to_ns + at).empty();
+    return !site && !start && !in_place && !is_dry_run && !skips_checks && number == 0 &&
+           (node + claim + ns + as + to_ns + at).empty();
   }
 
   Result<void> check() const {
@@ -56,6 +59,8 @@ struct RestoreFlags {
     if (count({site, !node.empty(), !claim.empty(), !ns.empty()}) != 1)
       return Error(Reason::kInvalid, "give one of --site, --node, --claim and --namespace");
     if (start && !site) return Error(Reason::kInvalid, "--start needs --site");
+    if (site && (is_dry_run || skips_checks))
+      return Error(Reason::kInvalid, "--site has no --dry-run and no --skip-checks");
     const bool is_beside = !as.empty() || !to_ns.empty();
     if ((!as.empty() && claim.empty()) || ((is_beside || in_place) && claim.empty() && ns.empty()) ||
         (is_beside && in_place))
@@ -80,39 +85,6 @@ Result<std::string> parse_until(std::string text) {
   const api::Seconds instant =
       api::TimeZone::local().from_local(std::chrono::seconds(rt::unix_seconds(*wall)));
   return rt::format_time(rt::WallTime(instant.time_since_epoch()));
-}
-
-// `done` is the past tense of what happened to the entries.
-int print_entries(const Result<api::Json>& result, const char* done, bool is_json) {
-  if (!result.ok()) return fail("backup", result.error());
-  int exit_code = 0;
-  for (const api::Json& entry : api::list(*result, "items")) {
-    const auto text = [&entry](std::string_view key) { return terminal_text(api::str(entry, key)); };
-    const std::string subject = text("volume").empty()  ? "the images of node " + text("node")
-                                : text("claim").empty() ? "volume " + text("volume")
-                                                        : "claim " + text("namespace") + "/" + text("claim");
-    if (!text("error").empty() || !text("inconsistency").empty()) exit_code = 1;
-    if (is_json) continue;
-    if (!text("error").empty()) {
-      fmt::print("NOT {}: {}: {}\n", done, subject, text("error"));
-      continue;
-    }
-    if (!text("skipped").empty()) {
-      fmt::print("skipped {}: {}\n", subject, text("skipped"));
-      continue;
-    }
-    const std::int64_t paused = api::num(entry, "pausedMilliseconds");
-    fmt::print("{} {}", done, subject);
-    if (api::num(*result, "number") > 0)
-      fmt::print(": {}, of which {} are new", size_text(api::num(entry, "bytes")),
-                 size_text(api::num(entry, "addedBytes")));
-    else if (!text("time").empty())
-      fmt::print(" from the backup of {}", text("time"));
-    if (paused > 0) fmt::print("; paused for {} ms", paused);
-    fmt::print("{}{}\n", text("inconsistency").empty() ? "" : "; NOT CONSISTENT: ", text("inconsistency"));
-  }
-  if (is_json) std::puts(api::to_json(*result).c_str());
-  return exit_code;
 }
 
 int back_up_now(const AdminFlags& flags, bool is_json) {
@@ -194,22 +166,18 @@ int restore_backup(const AdminFlags& flags, const RestoreFlags& what, const std:
   if (what.start) return restore_site_and_start(flags.options(), {what.number, until});
   if (what.site) return restore_site_here(flags.options(), {what.number, until});
   const api::Key claim = what.claim.empty() ? api::Key(what.ns, "") : claim_key(what.claim);
-  const auto result = run_backup_job(flags.kubeconfig(), "restore",
-                                     {{"number", what.number},
-                                      {"until", until},
-                                      {"namespace", claim.ns},
-                                      {"claim", claim.name},
-                                      {"node", what.node},
-                                      {"toNamespace", what.to_ns},
-                                      {"toClaim", what.as},
-                                      {"inPlace", what.in_place}});
-  const int exit_code = print_entries(result, "restored", is_json);
-  const auto has_failed = [](const api::Json& entry) { return !api::str(entry, "error").empty(); };
-  if (result.ok() && !is_json && std::ranges::any_of(api::list(*result, "items"), has_failed))
-    fmt::print(
-        "The server keeps trying, and new pods wait. To give up, run: mk kubectl annotate pv VOLUME {}-\n",
-        api::volume::kRestore);
-  return exit_code;
+  return run_volume_operation(flags.kubeconfig(),
+                              {.type = mk::volumes::OperationType::kRestore,
+                               .ns = claim.ns,
+                               .claim = claim.name,
+                               .node = what.node,
+                               .to_ns = what.to_ns,
+                               .to_claim = what.as,
+                               .in_place = what.in_place,
+                               .number = what.number,
+                               .until = until,
+                               .skips_checks = what.skips_checks},
+                              what.is_dry_run, is_json);
 }
 
 int run_quiet_job(const AdminFlags& flags, const std::string& verb, const api::JsonObject& request,

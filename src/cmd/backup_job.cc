@@ -3,21 +3,56 @@
 #include <fmt/core.h>
 
 #include <boost/json/object.hpp>
+#include <csignal>
+#include <optional>
 
 #include "admin.h"
+#include "mk/base/strings.h"
 #include "mk/base/terminal_text.h"
+#include "mk/volumes/operation.h"
 #include "progress.h"
 
 namespace mk::cmd {
+namespace {
+
+volatile std::sig_atomic_t job_signal = 0;
+
+// Says what the server does after the signal, which then ends the process as usual.
+void leave_job(const std::string& kubeconfig, const std::string& path) {
+  const api::Json answer = ask_server(kubeconfig, Question{"DELETE", path, "", 5}).value_or(api::Json());
+  const std::string operations = terminal_text(join(api::strings(answer, "operations"), " "));
+  if (api::flag(answer, "withdrawn"))
+    fmt::print(stderr, "The request was withdrawn before it began, so nothing was changed.\n");
+  else if (api::flag(answer, "finished"))
+    fmt::print(stderr, "The server has already carried out the request.\n");
+  else if (operations.empty())
+    fmt::print(
+        stderr,
+        "The job continues on the server. `mk kubectl get volumeoperations` lists moves and restores.\n");
+  else
+    fmt::print(stderr, "The operation continues on the server. To cancel it, run: {}\n",
+               mk::volumes::cancel_command(operations));
+  std::signal(job_signal, SIG_DFL);
+  std::raise(job_signal);
+}
+
+}  // namespace
 
 Result<api::Json> run_backup_job(const std::string& kubeconfig, const std::string& verb,
                                  const api::JsonObject& request) {
   MK_ASSIGN(const api::Json started,
             ask_server(kubeconfig, Question{"POST", "/mk/v1/backup/" + verb, api::to_json(request)}));
   const Question question{"GET", "/mk/v1/backup/" + std::string(api::str(started, "id"))};
-  Progress progress("waiting for the server");
-  for (;;) {
+  // A shell starts background commands with the signal ignored.
+  if (std::signal(SIGINT, [](int number) { job_signal = number; }) == SIG_IGN) std::signal(SIGINT, SIG_IGN);
+  std::optional<Progress> progress;
+  for (std::size_t shown = 0;;) {
+    if (!progress) progress.emplace("waiting for the server");
     const auto answer = ask_server(kubeconfig, question);
+    const auto notes = answer.ok() ? api::strings(*answer, "notes") : std::vector<std::string>();
+    if (job_signal != 0 || shown < notes.size()) progress.reset();
+    for (; shown < notes.size(); ++shown) fmt::print(stderr, "note: {}\n", terminal_text(notes[shown]));
+    if (job_signal != 0) leave_job(kubeconfig, question.path);
     if (!answer.ok()) return answer.error();
     if (const auto error = api::str(*answer, "error"); !error.empty())
       return Error(Reason::kInternalError, terminal_text(error));
@@ -25,7 +60,7 @@ Result<api::Json> run_backup_job(const std::string& kubeconfig, const std::strin
     std::string activity(api::str(*answer, "activity"));
     if (const std::int64_t total = api::num(*answer, "totalBytes"); total > 0)
       activity += fmt::format(": {} of {}", size_text(api::num(*answer, "doneBytes")), size_text(total));
-    progress.set(std::move(activity));
+    if (progress) progress->set(std::move(activity));
   }
 }
 

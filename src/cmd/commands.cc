@@ -106,9 +106,10 @@ const std::vector<Command> kCommands{
       {"restore --node NODE", "restores the volumes and images that a node has lost", kTextOrJson},
       {"restore --claim NS/NAME", "restores one claim", kTextOrJson},
       {"restore --namespace NS", "restores the claims of a namespace", kTextOrJson}},
-     {"at", "number", "start", "in-place", "as", "to-namespace", "backup-destination", "backup-password-file",
-      "kubeconfig", "data-dir", "config"},
-     "Run it on a server that has --backup-destination. A restore takes the newest backup, unless --at or "
+     {"at", "number", "start", "in-place", "as", "to-namespace", "dry-run", "skip-checks",
+      "backup-destination", "backup-password-file", "kubeconfig", "data-dir", "config"},
+     "Run it on a server that has --backup-destination. A restore takes the newest consistent backup, unless "
+     "--at or "
      "--number selects another. The exit code is 1 if a volume has failed or is not consistent."},
     {"volume",
      "manage local and mirrored volumes",
@@ -116,9 +117,11 @@ const std::vector<Command> kCommands{
      {{"list", "lists the local and mirrored volumes with their nodes and last backup", kTextOrJson},
       {"move NS/CLAIM NODE", "moves a local-path volume to another node"},
       {"move NS/CLAIM NODE --mirrored", "also makes it a mirrored volume"},
+      {"undelete [NS/CLAIM]", "brings a claim and its data back from the trash", kTextOrJson},
+      {"undelete --namespace NS", "brings back the claims that were last deleted there", kTextOrJson},
       {"recover NS/CLAIM NODE", "says what a mirrored volume loses if only that node's copy is kept"},
       {"recover NS/CLAIM NODE --accept-data-loss", "goes on with that copy"}},
-     {"kubeconfig", "data-dir", "config"},
+     {"id", "in-place", "as", "to-namespace", "dry-run", "skip-checks", "kubeconfig", "data-dir", "config"},
      "A move deletes the claim's pods, and their controllers create them again on the new node. It needs "
      "restic on the server and on both nodes, and room on the server for a compressed copy."},
     {"secrets-encrypt",

@@ -14,6 +14,7 @@
 #include "mk/base/terminal_text.h"
 #include "mk/cmd/verbs.h"
 #include "usage.h"
+#include "volume_operations.h"
 
 namespace mk::cmd {
 namespace {
@@ -31,8 +32,8 @@ std::optional<std::int64_t> used_bytes(const std::string& kubeconfig, const std:
 
 std::string_view volume_state(const api::Object& volume) {
   using namespace api::volume;
-  if (!volume.annotation(kMoveTo).empty()) return "Moving";
-  if (!volume.annotation(kRestore).empty()) return "Restoring";
+  if (!hold_of(volume).to.empty()) return "Moving";
+  if (hold_of(volume).is_active()) return "Restoring";
   if (volume.annotation(kLocalPathData) == kDataMissing) return "DataMissing";
   return api::corev1::PersistentVolume(volume).status().phase().text();
 }
@@ -90,15 +91,34 @@ int list_volumes(const std::string& kubeconfig, bool is_json) {
   return 0;
 }
 
-int move_volume(const std::string& kubeconfig, const api::Key& claim, const std::string& node, bool mirrors) {
-  const auto moved =
-      run_backup_job(kubeconfig, "move",
-                     {{"namespace", claim.ns}, {"claim", claim.name}, {"node", node}, {"mirrored", mirrors}});
-  if (!moved.ok()) return fail("volume", moved.error());
-  fmt::print("claim {} is now {}on node {}\n", claim.str(), mirrors ? "mirrored, with its first copy " : "",
-             node);
-  return 0;
-}
+struct OperationFlags {
+  mk::volumes::OperationSpec spec;
+  bool is_dry_run = false;
+
+  void declare(FlagSet& flags) {
+    flags.text("namespace", spec.ns, "undelete the claims of this namespace");
+    flags.text("id", spec.trash_entry, "undelete this entry of `mk volume list --deleted`");
+    flags.boolean("in-place", spec.in_place, "stop the pods of a claim that exists, and replace its data");
+    flags.text("as", spec.to_claim, "undelete the claim under this name");
+    flags.text("to-namespace", spec.to_ns, "undelete the claims into this namespace");
+    flags.boolean("dry-run", is_dry_run, kDryRunHelp);
+    flags.boolean("skip-checks", spec.skips_checks, kSkipChecksHelp);
+  }
+
+  int run(const std::string& kubeconfig, const Invocation& call, bool mirrors) {
+    using enum mk::volumes::OperationType;
+    spec.type = call.subcommand == "undelete" ? kUndelete : mirrors ? kConvert : kMove;
+    if (!call.operands.empty()) {
+      const api::Key claim = claim_key(call.operands[0]);
+      if (spec.ns.empty() || call.operands[0].find('/') != std::string::npos) spec.ns = claim.ns;
+      spec.claim = claim.name;
+      if (claim.name.empty()) return refuse_usage("volume", "the claim has no name");
+    }
+    if (spec.is_move()) spec.node = call.operands[1];
+    if (const auto valid = spec.check(); !valid.ok()) return refuse_usage("volume", valid.error().message());
+    return run_volume_operation(kubeconfig, spec, is_dry_run, call.is_json);
+  }
+};
 
 Result<void> recover_volume(const std::string& kubeconfig, const api::Key& claim, const std::string& node,
                             bool is_accepted) {
@@ -140,6 +160,8 @@ Result<void> recover_volume(const std::string& kubeconfig, const api::Key& claim
 
 int volumes(std::vector<std::string> arguments) {
   AdminFlags flags;
+  OperationFlags operation;
+  operation.declare(flags.flags());
   const bool mirrors = std::erase(arguments, "--mirrored") > 0,
              is_accepted = std::erase(arguments, "--accept-data-loss") > 0;
   const Invocation call = read_invocation("volume", flags, std::move(arguments));
@@ -147,9 +169,12 @@ int volumes(std::vector<std::string> arguments) {
   if (mirrors && call.subcommand != "move") return refuse_usage("volume", "only move takes --mirrored");
   if (is_accepted && call.subcommand != "recover")
     return refuse_usage("volume", "only recover takes --accept-data-loss");
+  if (call.subcommand == "move" || call.subcommand == "undelete")
+    return operation.run(flags.kubeconfig(), call, mirrors);
+  if (operation.is_dry_run || operation.spec != mk::volumes::OperationSpec())
+    return refuse_usage("volume", "only move and undelete take that flag");
   if (call.subcommand == "list") return list_volumes(flags.kubeconfig(), call.is_json);
   const api::Key claim = claim_key(call.operands[0]);
-  if (call.subcommand == "move") return move_volume(flags.kubeconfig(), claim, call.operands[1], mirrors);
   const auto done = recover_volume(flags.kubeconfig(), claim, call.operands[1], is_accepted);
   std::fflush(stdout);
   return done.ok() ? 0 : fail("volume", done.error());

@@ -35,10 +35,10 @@ void examine_local_volumes(const Cluster& cluster, Findings& out) {
     const std::string subject = fmt::format("volume claim {}/{}", ns, claim);
     const auto found = is_ready.find(node);
     const auto backup = entry(volume, "metadata.annotations", kLastBackup);
-    if (const auto mode = entry(volume, "metadata.annotations", kRestore); !mode.empty()) {
+    if (const auto mode = hold_of(api::Object(volume)).mode; mode != HoldMode::kNone) {
       out.push_back({subject,
                      fmt::format("its data is being {}, and new pods wait for it",
-                                 mode == kRestoreMove ? "moved" : "restored"),
+                                 mode == HoldMode::kMove ? "moved" : "restored"),
                      "mk volume list", "VolumeRestoring"});
     } else if (cluster.has("nodes") && (found == is_ready.end() || !found->second)) {
       out.push_back(

@@ -108,6 +108,7 @@ std::string follow(pid_t pid, const Child& child, const Control& control, std::a
     line.erase(0, start);
     if (std::exchange(done, control.done) != control.done) stalled_at = SteadyClock::now() + kStallMax;
     if (!ended.empty()) continue;
+    if (child.why_stop) ended = child.why_stop();
     if (control.stop) ended = "restic was stopped";
     if (line.size() > kLineMax) ended = "restic printed a line of more than 64 MiB";
     if (SteadyClock::now() > stalled_at) ended = "restic made no progress for two hours";

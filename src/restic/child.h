@@ -13,6 +13,7 @@ struct Child {
   std::string directory;
   Confined confined;
   std::function<void(std::string_view line)> read_line;  // of the standard output
+  std::function<std::string()> why_stop = nullptr;
 };
 
 struct ChildExit {

@@ -3,7 +3,7 @@
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 
-#include "mk/api/json.h"
+#include "mk/api/record.h"
 #include "mk/base/terminal_text.h"
 #include "mk/base/utf8.h"
 #include "mk/restic/restic.h"
@@ -17,17 +17,9 @@ using api::JsonObject;
 constexpr std::size_t kHeaderMax = 4 << 20, kTextMax = 1000, kPiece = 256 << 10;
 
 JsonObject header_of(const NodeJob& job) {
-  api::JsonArray items;
-  for (const JobItem& each : job.items)
-    items.push_back(JsonObject{{"volume", each.volume},
-                               {"repository", each.repository},
-                               {"password", each.password},
-                               {"snapshot", each.snapshot},
-                               {"sparse", each.is_sparse},
-                               {"fingerprint", each.fingerprint}});
   return {{"type", "job"},
           {"action", static_cast<int>(job.action)},
-          {"items", std::move(items)},
+          {"items", api::record::encode(job.items)},
           {"direct", job.is_direct},
           {"tag", job.tag},
           {"pauseSeconds", job.pause_seconds},
@@ -39,19 +31,19 @@ JsonObject header_of(const Progress& progress) {
       {"type", "progress"}, {"volume", progress.volume}, {"done", progress.done}, {"total", progress.total}};
 }
 
-JsonObject header_of(const Outcome& outcome) {
-  return {{"type", "outcome"},
-          {"volume", outcome.volume},
-          {"error", to_valid_utf8(outcome.error)},
-          {"users", api::texts(outcome.users)},
-          {"snapshot", outcome.snapshot},
-          {"base", outcome.base},
-          {"inconsistency", to_valid_utf8(outcome.inconsistency)},
-          {"fingerprint", outcome.fingerprint},
-          {"bytes", outcome.bytes},
-          {"added", outcome.added},
-          {"pausedMs", outcome.paused_ms},
-          {"sparse", outcome.is_sparse}};
+template <class Record>
+void bound_texts(Record& record) {
+  Record::fields([&record]<class Member>(const char* /*name*/, Member Record::*member) {
+    if constexpr (std::same_as<Member, std::string>)
+      record.*member = terminal_text(utf8_head(to_valid_utf8(record.*member), kTextMax));
+  });
+}
+
+JsonObject header_of(Outcome outcome) {
+  bound_texts(outcome);
+  JsonObject out = api::record::encode(outcome).get_object();
+  out["type"] = "outcome";
+  return out;
 }
 
 JsonObject header_of(const FileRequest& request) {
@@ -81,7 +73,7 @@ Error malformed_message() {
 
 Result<JobMessage> decode_job(const Json& json) {
   const std::int64_t action = api::num(json, "action", -1);
-  if (action < 0 || action > static_cast<int>(NodeJob::Action::kDiscard)) return malformed_message();
+  if (action < 0 || action > static_cast<int>(NodeJob::Action::kExamine)) return malformed_message();
   NodeJob job{static_cast<NodeJob::Action>(action),
               {},
               api::flag(json, "direct"),
@@ -89,11 +81,9 @@ Result<JobMessage> decode_job(const Json& json) {
               api::num(json, "pauseSeconds"),
               api::num(json, "kibPerSecond")};
   if (job.pause_seconds < 0 || job.pause_seconds > INT32_MAX) return malformed_message();
-  for (const Json& each : api::list(json, "items")) {
-    job.items.push_back({bounded_text(each, "volume"), bounded_text(each, "repository"),
-                         bounded_text(each, "password"), bounded_text(each, "snapshot"),
-                         api::flag(each, "sparse"), bounded_text(each, "fingerprint")});
-    const JobItem& item = job.items.back();
+  if (!api::record::decode_into(api::list(json, "items"), job.items)) return malformed_message();
+  for (JobItem& item : job.items) {
+    bound_texts(item);
     if (!has_plain_id(item.snapshot) || item.repository.find("..") != std::string::npos)
       return malformed_message();
   }
@@ -111,19 +101,11 @@ Result<JobMessage> decode_message(const Json& json, std::string body) {
   if (type == "response")
     return JobMessage(FileResponse{static_cast<int>(api::num(json, "status")), std::move(body)});
   if (type == "end") return JobMessage(JobEnd{text("error")});
-  Outcome outcome{text("volume"),
-                  text("error"),
-                  api::strings(json, "users"),
-                  text("snapshot"),
-                  text("base"),
-                  text("inconsistency"),
-                  text("fingerprint"),
-                  api::num(json, "bytes"),
-                  api::num(json, "added"),
-                  api::num(json, "pausedMs"),
-                  api::flag(json, "sparse")};
-  if (type != "outcome" || !has_plain_id(outcome.snapshot) || !has_plain_id(outcome.base))
+  Outcome outcome;
+  if (type != "outcome" || !api::record::decode_into(json, outcome) || !has_plain_id(outcome.snapshot) ||
+      !has_plain_id(outcome.base))
     return malformed_message();
+  bound_texts(outcome);
   return JobMessage(std::move(outcome));
 }
 

@@ -70,6 +70,7 @@ struct Restic::Call {
   std::string directory = "/";
   Confined confined = {};
   std::string* unread = nullptr;  // a backup that lacks files succeeds, and says why here
+  std::function<std::string()> why_stop = nullptr;
 };
 
 std::string Snapshot::tag(std::string_view name) const {
@@ -107,7 +108,8 @@ Result<std::string> Restic::run(const Call& call) const {
     }
   };
   const auto start = [&](const std::vector<std::string>& arguments) {
-    Child child{{program}, environment_of(repository_), call.directory, call.confined, read_line};
+    Child child{{program},    environment_of(repository_), call.directory, call.confined, read_line,
+                call.why_stop};
     child.argv.insert(child.argv.end(), repository_.flags.begin(), repository_.flags.end());
     if (cache_.empty())
       child.argv.emplace_back("--no-cache");
@@ -162,13 +164,14 @@ Result<Saved> Restic::backup(const BackupRequest& request) const {
 // Readers take no lock, so a read-only destination works, and so does one that a dead machine has left
 // locked.
 Result<void> Restic::restore(const std::string& snapshot, const std::string& target,
-                             std::vector<std::string> flags, const Confined& confined) const {
+                             std::vector<std::string> flags, const Confined& confined,
+                             std::function<std::string()> why_stop) const {
   const auto read_message = [this](const api::Json& message) {
     control_->done = api::num(message, "bytes_restored");
     control_->total = api::num(message, "total_bytes");
   };
   flags.insert(flags.begin(), {"restore", "--no-lock", "--json", "--target=" + target, snapshot});
-  MK_TRY(run({std::move(flags), read_message, "/", confined}));
+  MK_TRY(run({std::move(flags), read_message, "/", confined, nullptr, std::move(why_stop)}));
   return ok();
 }
 

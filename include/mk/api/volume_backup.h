@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "mk/api/editors/corev1.h"
+#include "mk/api/volume_hold.h"
 
 // The labels and annotations by which volumes are backed up, restored and moved.
 namespace mk::api::volume {
@@ -14,17 +15,6 @@ inline constexpr std::string_view kBackup = "mk.io/backup";
 inline constexpr std::string_view kBackupNode = "mk.io/backup-node";
 // Annotation of a volume: the time of its newest backup.
 inline constexpr std::string_view kLastBackup = "mk.io/last-backup";
-// Annotation of a volume: no pod mounts it until a server has removed the annotation. "if-missing" keeps
-// the data that the node has, and holds pods only if there is none.
-inline constexpr std::string_view kRestore = "mk.io/restore";
-inline constexpr std::string_view kRestoreReplace = "replace", kRestoreIfMissing = "if-missing",
-                                  kRestoreMove = "move";
-// Annotation of a volume: the repository and the snapshot to restore, as JSON.
-inline constexpr std::string_view kRestoreFrom = "mk.io/restore-from";
-// Annotations of a volume during a move: the two nodes. The first stays after a restore on another node.
-inline constexpr std::string_view kMoveFrom = "mk.io/move-from", kMoveTo = "mk.io/move-to";
-// Annotation of a volume during a move or a restore in place: the id of the cluster that was asked for it.
-inline constexpr std::string_view kRequestedIn = "mk.io/requested-in-cluster";
 // Annotation of a volume, followed by a node's name: another machine has taken that name. It gets none of the
 // volume's data until an administrator removes the annotation.
 inline constexpr std::string_view kWithheldFrom = "withheld.mk.io/";
@@ -40,8 +30,6 @@ bool is_assigned_to(const Object& volume, std::string_view node);
 // The node that has the directory of a local-path volume or of one with kBackupNode, or that can mount a
 // mirrored volume; "" for other volumes.
 std::string_view data_node(const Object& volume MK_INSIDE);
-// For a volume with kMoveTo: its data has arrived, and the old node no longer serves it.
-bool has_moved(const Object& volume);
 
 // The local-path volume with the path that it has on a node whose default directory is `folder`. The path of
 // a class with parameters is the same on all nodes.

@@ -20,15 +20,16 @@ struct Server {
   snapshots::SnapshotKeeper& snapshots;
 };
 
-// Runs backups, checks, restores and moves, one at a time in the whole cluster. Without a destination it has
-// no task until a volume is moved.
+// Runs backups, checks and VolumeOperations, one at a time in the whole cluster. Without a destination it
+// only watches for such an operation.
 class Service {
  public:
   virtual ~Service() = default;
   // Must precede the controllers and the node, because it holds the pods of a restored site.
   virtual rt::Task<Result<void>> start() = 0;
   virtual rt::Task<> stop() = 0;
-  // POST /mk/v1/backup/VERB queues a job and returns its id. GET /mk/v1/backup/ID returns its state.
+  // POST /mk/v1/backup/VERB queues a job and returns its id. GET /mk/v1/backup/ID returns its state,
+  // and DELETE also withdraws it unless it has begun.
   virtual rt::Task<Result<api::Json>> operate(apiserver::OperationCall call) = 0;
   virtual std::string metrics() const = 0;
 };

@@ -19,11 +19,29 @@ inline constexpr std::size_t kFileMax = 64 << 20;  // of a repository; restic's 
 
 // A volume, or the node's imported images.
 struct JobItem {
-  std::string volume;  // "": the images
-  std::string repository, password;
+  std::string volume = {};  // "": the images
+  std::string repository = {}, password = {};
   std::string snapshot = {};     // to restore
   bool is_sparse = false;        // that snapshot has files with holes
   std::string fingerprint = {};  // of the images in that snapshot
+  std::string trash_entry = {};  // to restore instead of a snapshot
+  std::int64_t bytes = 0;        // of that data
+  // Only for kExamine.
+  std::string directory = {};  // where `bytes` must fit; without it, the node measures the volume
+  std::vector<std::string> images = {};
+
+  static void fields(auto&& field) {
+    field("volume", &JobItem::volume);
+    field("repository", &JobItem::repository);
+    field("password", &JobItem::password);
+    field("snapshot", &JobItem::snapshot);
+    field("sparse", &JobItem::is_sparse);
+    field("fingerprint", &JobItem::fingerprint);
+    field("trashEntry", &JobItem::trash_entry);
+    field("bytes", &JobItem::bytes);
+    field("directory", &JobItem::directory);
+    field("images", &JobItem::images);
+  }
 };
 
 struct NodeJob {
@@ -32,7 +50,8 @@ struct NodeJob {
     kSaveUnused,  // saves a volume only if no pod uses it
     kDownload,    // prepares a restore, and leaves the volume as it is
     kRestore,
-    kDiscard,  // deletes the directory of a volume that has moved away
+    kDiscard,  // gives up the source of a move, or the copy of a cancelled one
+    kExamine,  // for a plan; it changes nothing
   };
   Action action = Action::kSave;
   std::vector<JobItem> items = {};
@@ -56,6 +75,23 @@ struct Outcome {
   std::string fingerprint = {};
   std::int64_t bytes = 0, added = 0, paused_ms = 0;
   bool is_sparse = false;
+  std::vector<std::string> missing_images = {}, imported_images = {};
+
+  static void fields(auto&& field) {
+    field("volume", &Outcome::volume);
+    field("error", &Outcome::error);
+    field("users", &Outcome::users);
+    field("snapshot", &Outcome::snapshot);
+    field("base", &Outcome::base);
+    field("inconsistency", &Outcome::inconsistency);
+    field("fingerprint", &Outcome::fingerprint);
+    field("bytes", &Outcome::bytes);
+    field("added", &Outcome::added);
+    field("pausedMs", &Outcome::paused_ms);
+    field("sparse", &Outcome::is_sparse);
+    field("missingImages", &Outcome::missing_images);
+    field("importedImages", &Outcome::imported_images);
+  }
 };
 
 // A request of restic's REST protocol. The path is "REPOSITORY/config", "REPOSITORY/TYPE/" or

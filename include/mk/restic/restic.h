@@ -84,8 +84,10 @@ class Restic {
 
   Result<void> init() const;
   Result<Saved> backup(const BackupRequest& request) const;
+  // `why_stop` is called five times a second, and ends restic by returning a cause.
   Result<void> restore(const std::string& snapshot, const std::string& target,
-                       std::vector<std::string> flags = {}, const Confined& confined = {}) const;
+                       std::vector<std::string> flags = {}, const Confined& confined = {},
+                       std::function<std::string()> why_stop = nullptr) const;
   // restic leaves out the snapshots that it cannot read, and still succeeds.
   Result<std::vector<Snapshot>> snapshots() const;
   Result<std::string> read(const std::string& snapshot, const std::string& path) const;

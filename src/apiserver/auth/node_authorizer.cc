@@ -152,9 +152,8 @@ bool NodeAuthorizer::holds_directory(const Attributes& attributes, const std::st
   const api::Object volume = cacher_.get(kPersistentVolumes, api::Key("", attributes.name));
   // A volume that has gone meanwhile: "not found" tells the node that its work is done.
   if (!volume) return attributes.verb == "patch";
-  const bool copies = api::volume::data_node(volume) == node ||
-                      volume.annotation(api::volume::kMoveTo) == node ||
-                      volume.annotation(api::volume::kMoveFrom) == node;
+  const auto hold = api::volume::hold_of(volume);
+  const bool copies = api::volume::data_node(volume) == node || hold.to == node || hold.from == node;
   return std::ranges::any_of(labels, [&](auto label) { return volume.label(label) == node; }) ||
          (attributes.verb == "get" && copies);
 }

@@ -139,14 +139,14 @@ api::Object volume_source_of(corev1::PersistentVolumeSpec spec, bool with_expand
 }
 
 void validate_persistent_volume_update(corev1::PersistentVolume volume, corev1::PersistentVolume old,
-                                       Report& report) {
+                                       bool is_held, Report& report) {
   const auto spec = volume.spec(), before = old.spec();
   const auto annotations = old.metadata().annotations();
   // Old volumes may get the secret that expansion needs.
   const bool had_secret = static_cast<bool>(before.csi().controller_expand_secret_ref());
-  // A restore or a move gives a local-path volume another node in one write, while no pod can mount it.
-  const bool may_move =
-      annotations.contains(api::volume::kRestore) && annotations.contains(api::volume::kProvisionedBy);
+  // A restore or a move gives a local volume another node in one write, while no pod can mount it.
+  const bool may_move = is_held && (annotations.contains(api::volume::kProvisionedBy) ||
+                                    old.metadata().labels().contains(api::volume::kBackupNode));
   if (!may_move &&
       !api::same_content(volume_source_of(spec, had_secret), volume_source_of(before, had_secret))) {
     report.forbidden(Path("spec.persistentvolumesource"),
@@ -165,9 +165,14 @@ void validate_persistent_volume_update(corev1::PersistentVolume volume, corev1::
 class PersistentVolumeStrategy : public SimpleStrategy<corev1::PersistentVolume> {
  public:
   PersistentVolumeStrategy()
-      : SimpleStrategy({.defaults = default_persistent_volume,
-                        .validate = validate_persistent_volume,
-                        .validate_update = validate_persistent_volume_update}) {}
+      : SimpleStrategy({.defaults = default_persistent_volume, .validate = validate_persistent_volume}) {}
+
+  void validate_update(const WriteContext& /*context*/, const api::Object& volume, const api::Object& old,
+                       Causes& causes) const override {
+    Report report(causes);
+    validate_persistent_volume_update(volume, old,
+                                      api::volume::hold_of(old).mode != api::volume::HoldMode::kNone, report);
+  }
 
   void prepare_for_create(const WriteContext& context, Json& volume) const override {
     Strategy::prepare_for_create(context, volume);

@@ -167,7 +167,8 @@ int MirrorController::free_slot(const Object& volume) {
 // The volume with a slot, a second copy and the affinity of its record; empty if it has them already.
 Object MirrorController::arranged(const Object& volume, api::mirror::Record record) {
   const bool is_converting = !api::mirror::record_of(volume);
-  if (is_converting && volume.annotation(kMoveTo).empty())  // the conversion has failed
+  if (is_converting && hold_of(volume).to.empty() &&
+      hold_of(volume).mode != HoldMode::kUnknown)  // the conversion has failed
     return api::edited(corev1::PersistentVolume(volume), [](auto& draft) {
       draft.metadata().annotations()[kRecord].erase();
       for (const std::string_view label : api::mirror::kNodeLabels) draft.metadata().labels()[label].erase();

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -23,6 +24,7 @@ struct VolumeJob {
   const restic::ControlScope control = {};
   std::string current = {};  // the volume whose progress is reported
   std::vector<std::shared_ptr<void>> holds = {};
+  std::map<dev_t, std::int64_t> planned_bytes = {};  // of the items that were examined
 
   rt::Task<Result<restic::Restic>> open(restic::JobItem item);
   // The PersistentVolume as the API has it now. A server's word is not enough to choose a path on this node.
@@ -57,6 +59,7 @@ std::string images_fingerprint(const ImageStore& images);
 rt::Task<Result<void>> save_images(VolumeJob& job, restic::JobItem item, restic::Outcome& outcome);
 rt::Task<Result<void>> restore_images(VolumeJob& job, restic::JobItem item);
 rt::Task<Result<void>> restore_volume(VolumeJob& job, restic::JobItem item, restic::Outcome& outcome);
+rt::Task<Result<void>> examine_item(VolumeJob& job, restic::JobItem item, restic::Outcome& outcome);
 rt::Task<Result<void>> discard_volume(VolumeJob& job, restic::JobItem item);
 
 }  // namespace mk::kubelet

@@ -5,16 +5,18 @@
 #include <algorithm>
 
 #include "backup/job.h"
+#include "backup/room.h"
 #include "mk/api/mirror.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
 #include "mk/base/sys.h"
+#include "mk/host/disk_use.h"
 #include "mk/host/fs.h"
 #include "mk/host/walk_tree.h"
 #include "volumes/local_directory.h"
 
-// Restores volumes and images. A volume is downloaded beside its directory, and then takes its place in one
+// Restores volumes and images. A volume is downloaded beside its directory, and then takes its place by a
 // rename.
 namespace mk::kubelet {
 namespace {
@@ -43,12 +45,14 @@ void punch_holes(int directory, const char* name, const struct stat& info) {
 // The snapshot may be another node's, so restic gets no way out of the target.
 Result<void> download_tree(const restic::Restic& program, const BackupScratch& scratch,
                            const std::string& snapshot, const std::string& target,
-                           std::vector<std::string> flags) {
+                           std::vector<std::string> flags,
+                           const std::function<std::string()>& why_stop = nullptr) {
   MK_TRY(make_dirs(target, 0700));
   const UniqueFd opened(sys::open(target, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!opened) return sys_error("open", target);
-  if (!restic::can_confine()) return program.restore(snapshot, target, std::move(flags));
-  return program.restore(snapshot, scratch.view(), std::move(flags), {opened.get(), scratch.view(), true});
+  if (!restic::can_confine()) return program.restore(snapshot, target, std::move(flags), {}, why_stop);
+  return program.restore(snapshot, scratch.view(), std::move(flags), {opened.get(), scratch.view(), true},
+                         why_stop);
 }
 
 // What kDownloadedMark holds if `directory` is this snapshot. The inode stays the same through the rename.
@@ -58,40 +62,90 @@ std::string download_mark(const std::string& snapshot, const std::string& direct
   return is_directory ? fmt::format("{} {}", snapshot, info.st_ino) : "none";
 }
 
+// An attempt of the present move has put the directory in place, and no pod has used it.
+bool is_placed_copy(const BackupScratch& scratch, const std::string& volume,
+                    const LocalDirectory& directory) {
+  const std::string place = scratch.path_of(kDownload, volume);
+  return !place.empty() &&
+         read_file(place + kDownloadedMark).value_or("").ends_with(download_mark("", directory.path()));
+}
+
 struct Download {
   restic::Restic program;
   restic::JobItem item;
   LocalDirectory directory;
   BackupScratch scratch;
+  KubeletOptions options;
+  api::volume::Hold hold;
   bool is_move;
 
-  // Returns the downloaded directory, or "" if an earlier attempt has put it in place.
+  // Returns the directory with the new data, or "" if an earlier attempt has put it in place.
   Result<std::string> run() const {
     MK_ASSIGN(const UniqueFd parent, directory.prepare_replacement());
     MK_ASSIGN(const std::string place, scratch.create(kDownload, item.volume, parent.get()));
-    const std::string tree = place + "/tree", data = tree + "/data",
+    const std::string source = item.snapshot + item.trash_entry + hold.uid,
                       mark = read_file(place + kDownloadedMark).value_or("");
-    if (mark == download_mark(item.snapshot, directory.path())) return std::string();
-    if (mark == download_mark(item.snapshot, data)) return data;
+    std::string data = place + "/tree/data";
+    if (mark == download_mark(source, directory.path())) return std::string();
+    if (mark == download_mark(source, data)) return data;
+    if (is_move && is_placed_copy(scratch, item.volume, directory))
+      MK_TRY(directory.remove(volumes::TrashReason::kMoved, hold.operation));
     if (is_move && directory.has_data())
       return Error(Reason::kAlreadyExists,
                    "the node already has a directory " + directory.path() + "; move that away");
+    MK_TRY(write_file(place + kDownloadedMark, ""));
+    if (item.trash_entry.empty()) {
+      MK_TRY(fetch(place + "/tree"));
+    } else {
+      MK_TRY(remove_tree(place + "/tree"));
+      MK_ASSIGN(data, trash_of(options).recover(item.trash_entry, item.volume, place));
+    }
+    MK_TRY(write_file(place + kDownloadedMark, download_mark(source, data)));
+    return data;
+  }
+
+  Result<void> fetch(const std::string& tree) const {
     MK_ASSIGN(const int version, restic::installed_version());
     std::vector<std::string> flags;
     if (item.is_sparse && version >= kSparseVersion) flags.emplace_back("--sparse");
     if (is_move) flags.emplace_back("--verify");
-    MK_TRY(write_file(place + kDownloadedMark, ""));
     // restic compares the content of the files that it finds, because a change may keep a size and a time.
     if (version >= kIncrementalVersion) flags.emplace_back("--delete");
     if (version < kIncrementalVersion) MK_TRY(remove_tree(tree));
-    MK_TRY(download_tree(program, scratch, item.snapshot, tree, std::move(flags)));
-    if (download_mark("", data) == "none")
+    const volumes::Trash trash = trash_of(options);
+    const std::int64_t reserve = room_at(options, tree).reserve;
+    // The size is an estimate, so only the disk itself ends a download.
+    if (!item.is_sparse)
+      (void)trash.make_room(
+          tree, reserve + std::clamp<std::int64_t>(item.bytes, 0, INT64_MAX / 2) - disk_use(tree).bytes);
+    const auto why_stop = [&] {
+      return trash.make_room(tree, reserve).ok() ? "" : "no space left on the disk of " + directory.path();
+    };
+    auto done = download_tree(program, scratch, item.snapshot, tree, std::move(flags), why_stop);
+    if (const std::string why = why_stop(); !why.empty()) done = Error(Reason::kServiceUnavailable, why);
+    if (!done.ok() && done.error().message().find("no space left") != std::string::npos)
+      MK_TRY(remove_tree(tree));
+    MK_TRY(done);
+    if (download_mark("", tree + "/data") == "none")
       return Error(Reason::kInvalid, "snapshot " + item.snapshot + " holds no volume");
-    if (item.is_sparse && version < kSparseVersion) walk_tree(data, punch_holes);
-    const UniqueFd synced(sys::open(place, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-    if (!synced || ::syncfs(synced.get()) != 0) return sys_error("sync", place);
-    MK_TRY(write_file(place + kDownloadedMark, download_mark(item.snapshot, data)));
-    return data;
+    if (item.is_sparse && version < kSparseVersion) walk_tree(tree + "/data", punch_holes);
+    const UniqueFd synced(sys::open(tree, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    return synced && ::syncfs(synced.get()) == 0 ? ok() : sys_error("sync", tree);
+  }
+
+  // A restore of missing data keeps the files that it finds.
+  Result<bool> is_needed(bool is_provisioned) const {
+    if (hold.mode != api::volume::HoldMode::kIfMissing || directory.is_missing() ||
+        read_file(scratch.path_of(kDownload, item.volume) + kDownloadedMark).value_or("") ==
+            download_mark(item.snapshot + item.trash_entry + hold.uid, directory.path()))
+      return true;
+    // A directory of the volume's name that this machine has never used has come with the former node's disk.
+    if (!hold.is_on_new_machine || (is_provisioned && !directory.is_recorded() &&
+                                    directory.path().find(item.volume) != std::string::npos))
+      return false;
+    return Error(Reason::kAlreadyExists,
+                 "the node already has a directory " + directory.path() +
+                     "; move that away. If you cancel the restore, the volume gets the files that are there");
   }
 };
 
@@ -101,49 +155,42 @@ rt::Task<Result<void>> restore_volume(VolumeJob& job, restic::JobItem item, rest
   using namespace api::volume;
   const KubeletOptions& options = job.context.options;
   MK_CO_ASSIGN(api::Object volume, co_await job.volume(item.volume));
-  const std::string mode(volume.annotation(kRestore));
-  const bool is_own = job.is_own(volume),
-             is_move = !is_own && volume.annotation(kMoveTo) == options.node_name;
+  const Hold hold = hold_of(volume);
+  const bool is_own = job.is_own(volume), is_move = !is_own && hold.to == options.node_name;
   const bool replaces = job.request.action == restic::NodeJob::Action::kRestore;
-  if (is_move ? replaces && mode != kRestoreMove
-              : !is_own || (mode != kRestoreReplace && mode != kRestoreIfMissing))
+  if (is_move ? replaces && hold.mode != HoldMode::kMove
+              : !is_own || (hold.mode != HoldMode::kReplace && hold.mode != HoldMode::kIfMissing))
     co_return Error(Reason::kForbidden, "the volume is not marked for a restore on this node");
   if (is_move)
     volume = volume.annotation(api::mirror::kRecord).empty() ? in_folder(volume, options.local_path_folder)
                                                              : api::mirror::as_mirrored(volume);
   MK_CO_TRY(co_await job.hold(volume));
-  const LocalDirectory directory(options, volume);
-  const bool arrives = is_restored_from_other_node(volume);
-  const auto may_replace = [directory, mode, arrives, name = item.volume]() -> Result<bool> {
-    if (mode != kRestoreIfMissing || directory.is_missing()) return true;
-    // A directory of the volume's name that this machine has never used has come with the former node's disk.
-    if (!arrives || (!directory.is_recorded() && directory.path().find(name) != std::string::npos))
-      return false;
-    return Error(Reason::kAlreadyExists,
-                 fmt::format("the node already has a directory {}; move that away, or if it holds this "
-                             "volume's newest data, run `mk kubectl annotate pv {} {}-`",
-                             directory.path(), name, kRestore));
+  MK_CO_ASSIGN(const restic::Restic program, co_await job.open(item));
+  const Download download{program, item,   LocalDirectory(options, volume), job.scratch, options,
+                          hold,    is_move};
+  const auto may_replace = [download, is_provisioned = !volume.label(kLocalPathNode).empty()] {
+    return download.is_needed(is_provisioned);
   };
   MK_CO_ASSIGN(const bool is_needed, co_await job.step(may_replace));
   if (!is_needed) co_return ok();
-  MK_CO_ASSIGN(const restic::Restic program, co_await job.open(item));
-  const Download download{program, item, directory, job.scratch, is_move};
   MK_CO_ASSIGN(const std::string data, co_await job.step([download] { return download.run(); }));
   outcome.snapshot = item.snapshot;
-  if (!data.empty()) {
-    // The operator may have cancelled the restore meanwhile, and pods could then start at any time.
-    MK_CO_ASSIGN(const api::Object now, co_await job.volume(item.volume));
-    if (now.uid() != volume.uid() || now.annotation(kRestore) != mode)
-      co_return Error(Reason::kConflict, "the restore was cancelled");
-    for (const api::Object& pod : job.users(volume)) outcome.users.emplace_back(pod.uid());
-    if (!outcome.users.empty()) co_return ok();
-  }
-  if (!replaces) co_return ok();
-  // A move keeps its mark, by which a repeated attempt knows the directory for its own.
+  if (data.empty()) co_return ok();
+  // The operator may have cancelled the restore meanwhile, and pods could then start at any time.
+  MK_CO_ASSIGN(const api::Object now, co_await job.volume(item.volume));
+  if (now.uid() != volume.uid() || hold_of(now) != hold)
+    co_return Error(Reason::kConflict, "the restore was cancelled");
+  for (const api::Object& pod : job.users(volume)) outcome.users.emplace_back(pod.uid());
+  if (!replaces || !outcome.users.empty()) co_return ok();
+  // The mark stays until the operation ends, and a repeated attempt knows the directory by it.
   co_return co_await job.step([download, data, may_replace]() -> Result<void> {
     MK_ASSIGN(const bool is_free, may_replace());
-    if (!data.empty() && is_free) MK_TRY(download.directory.replace_with(data, ""));
-    return download.is_move ? ok() : download.scratch.remove(kDownload, download.item.volume);
+    if (!is_free) return Error(Reason::kConflict, "files have appeared in " + download.directory.path());
+    MK_TRY(download.directory.replace_with(data, download.hold.operation));
+    // Without an operation, the mark would also fit the next restore of this snapshot.
+    return download.is_move || !download.hold.uid.empty()
+               ? ok()
+               : download.scratch.remove(kDownload, download.item.volume);
   });
 }
 
@@ -151,17 +198,22 @@ rt::Task<Result<void>> discard_volume(VolumeJob& job, restic::JobItem item) {
   using namespace api::volume;
   const KubeletOptions& options = job.context.options;
   MK_CO_ASSIGN(const api::Object volume, co_await job.volume(item.volume));
-  if (volume.annotation(kMoveFrom) != options.node_name || volume.annotation(kMoveTo).empty() ||
-      volume.label(kLocalPathNode) == options.node_name || !has_moved(volume))
+  const Hold hold = hold_of(volume);
+  const bool is_source = has_moved(volume);
+  if (hold.to.empty() || (is_source ? hold.from : hold.to) != options.node_name ||
+      volume.label(kLocalPathNode) == options.node_name)
     co_return Error(Reason::kForbidden, "the volume has not moved away from this node");
-  co_return co_await job.step([options, volume]() -> Result<void> {
-    const LocalDirectory directory(options, api::mirror::record_of(volume)
-                                                ? recorded_volume(options, volume)
-                                                : in_folder(volume, options.local_path_folder));
-    if (!directory.is_recorded()) return ok();  // a directory at another path is reported as left over
-    MK_TRY(directory.remove(volumes::TrashReason::kMoved));
-    return directory.has_data() ? ok() : directory.forget();
-  });
+  co_return co_await job.step(
+      [options, volume, hold, is_source, item, scratch = job.scratch]() -> Result<void> {
+        const LocalDirectory directory(options, api::mirror::record_of(volume)
+                                                    ? recorded_volume(options, volume)
+                                                    : in_folder(volume, options.local_path_folder));
+        // Any other directory is reported as left over.
+        if (!directory.is_recorded() || (!is_source && !is_placed_copy(scratch, item.volume, directory)))
+          return ok();
+        MK_TRY(directory.remove(volumes::TrashReason::kMoved, hold.operation));
+        return directory.has_data() ? ok() : directory.forget();
+      });
 }
 
 rt::Task<Result<void>> restore_images(VolumeJob& job, restic::JobItem item) {

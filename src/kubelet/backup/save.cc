@@ -236,6 +236,10 @@ rt::Task<Result<void>> save_group(VolumeJob& job, CaptureGroup group) {
   for (const auto& [uid, pod] : pods) note(co_await run_backup_hook(runtime, pod, HookPhase::kPre));
   note(co_await capture_group(job, group));
   for (const auto& [uid, pod] : pods) note(co_await run_backup_hook(runtime, pod, HookPhase::kPost));
+  // A restore passes over such a snapshot, and must do so for all volumes of a pod.
+  for (const Capture* capture : group)
+    if (problems.empty() && !capture->outcome.inconsistency.empty())
+      problems.push_back(capture->outcome.inconsistency);
   for (Capture* capture : group) {
     restic::Outcome& outcome = capture->outcome;
     if (capture->copy) {

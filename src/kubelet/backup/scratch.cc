@@ -27,12 +27,19 @@ Result<std::string> BackupScratch::create(Kind kind, const std::string& volume, 
   return path;
 }
 
+std::string BackupScratch::path_of(Kind kind, const std::string& volume) const {
+  return read_file(records(kind) + "/" + path_component(volume)).value_or("");
+}
+
 // The mark goes first, so that the rest of an interrupted removal does not pass for a download.
 Result<void> BackupScratch::remove(Kind kind, const std::string& volume) const {
   const std::string record = records(kind) + "/" + path_component(volume),
                     path = read_file(record).value_or("");
   if (path.find("/.mk-backup-") != std::string::npos) {
-    if (file_exists(path + kDownloadedMark)) MK_TRY(write_file(path + kDownloadedMark, ""));
+    // Nothing is written here, because the disk may be full.
+    MK_TRY(remove_tree(path + kDownloadedMark));
+    if (const UniqueFd opened(sys::open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)); opened)
+      ::fsync(opened.get());
     MK_TRY(remove_tree(path));
   }
   return remove_tree(record);

@@ -23,6 +23,7 @@ class BackupScratch {
 
   // Creates the directory in `parent` unless it is on record, and returns its path.
   Result<std::string> create(Kind kind, const std::string& volume, int parent) const;
+  std::string path_of(Kind kind, const std::string& volume) const;  // "": there is none
   Result<void> remove(Kind kind, const std::string& volume) const;
   // Removes the directories that a job on another node has left in a mirrored volume's `parent`.
   Result<void> remove_unrecorded(const std::string& volume, const std::string& parent) const;

@@ -2,10 +2,13 @@
 
 #include "backup/job.h"
 #include "backup/pause.h"
+#include "backup/room.h"
 #include "mk/api/volume_backup.h"
+#include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
 #include "mk/base/log.h"
 #include "mk/rt/contain.h"
+#include "volumes/local_directory.h"
 
 namespace mk::kubelet {
 namespace {
@@ -28,29 +31,45 @@ rt::Task<> remove_staged_copies_at_start(rt::BlockingPool& pool, BackupScratch s
                         removed.error().message());
 }
 
-// A download stays until its restore or its move has ended, so that the next attempt continues it.
-rt::Task<Result<void>> prepare_job(VolumeJob& job) {
-  MK_CO_ASSIGN(const auto downloads,
-               co_await job.step([scratch = job.scratch]() -> Result<std::vector<std::string>> {
-                 MK_TRY(make_dirs(scratch.view() + "/data", 0700));
-                 MK_TRY(remove_staged_copies(scratch));
-                 return scratch.volumes(BackupScratch::Kind::kRestore);
-               }));
-  for (const std::string& name : downloads) {
-    const auto volume = co_await job.volume(name);
-    const bool is_wanted =
-        volume.ok() ? !volume->annotation(api::volume::kRestore).empty() ||
-                          volume->annotation(api::volume::kMoveTo) == job.context.options.node_name
-                    : !volume.error().is(Reason::kNotFound) && !volume.error().is(Reason::kForbidden);
-    if (!is_wanted)
-      MK_CO_TRY(co_await job.step(
-          [scratch = job.scratch, name] { return scratch.remove(BackupScratch::Kind::kRestore, name); }));
+// A download stays until its operation has ended, so that the next attempt continues it. It gives way earlier
+// if `spares_disk` and its disk is nearly full, because the store could not even record a cancellation.
+// Returns whether one is left.
+rt::Task<Result<bool>> remove_downloads(Context& context, bool spares_disk) {
+  constexpr auto kKind = BackupScratch::Kind::kRestore;
+  const BackupScratch scratch(context.options.data_dir);
+  const auto names = co_await context.pool.run([scratch] { return scratch.volumes(kKind); });
+  for (const std::string& name : names) {
+    bool is_wanted = true;
+    if (!context.options.offline()) {
+      const auto volume = co_await context.client.get(api::volume::kVolumes, api::Key("", name));
+      is_wanted = volume.ok()
+                      ? api::volume::hold_of(*volume).is_active()
+                      : !volume.error().is(Reason::kNotFound) && !volume.error().is(Reason::kForbidden);
+    }
+    MK_CO_TRY(co_await context.pool.run([=, options = context.options]() -> Result<void> {
+      const std::lock_guard lock(VolumeJob::mutex());
+      const std::string place = scratch.path_of(kKind, name);
+      if (is_wanted &&
+          !(spares_disk && !names_in(place + "/tree").empty() && room_at(options, place).is_short()))
+        return ok();
+      MK_TRY(trash_of(options).release(name));
+      return scratch.remove(kKind, name);
+    }));
   }
-  co_return ok();
+  co_return !names.empty();
+}
+
+rt::Task<Result<void>> prepare_job(VolumeJob& job) {
+  MK_CO_TRY(co_await remove_downloads(job.context, false));
+  co_return co_await job.step([scratch = job.scratch]() -> Result<void> {
+    MK_TRY(make_dirs(scratch.view() + "/data", 0700));
+    return remove_staged_copies(scratch);
+  });
 }
 
 rt::Task<Result<void>> run_item(VolumeJob& job, restic::JobItem item, restic::Outcome& outcome) {
   const Action action = job.request.action;
+  if (action == Action::kExamine) return examine_item(job, std::move(item), outcome);
   if (action == Action::kDiscard) return discard_volume(job, std::move(item));
   if (!item.volume.empty()) return restore_volume(job, std::move(item), outcome);
   return action == Action::kSave ? save_images(job, std::move(item), outcome)
@@ -103,9 +122,23 @@ rt::Task<> first_of(rt::Task<> one, rt::Task<> other) {
 
 void VolumeJobs::clean_up(rt::Group& group) {
   const BackupScratch scratch(context_.options.data_dir);
+  group.spawn("remove unused downloads", watch_downloads());
   if (!file_exists(scratch.root())) return;
   thaw_recorded(scratch.pause_record());
   group.spawn("remove staged copies", remove_staged_copies_at_start(context_.pool, scratch));
+}
+
+// It takes the turn of a job, so that no download begins between its question and its removal.
+rt::Task<> VolumeJobs::watch_downloads() {
+  for (;;) {
+    while (is_running_) co_await changed_.wait();
+    is_running_ = true;
+    const auto has_more = co_await remove_downloads(context_, true);
+    is_running_ = false;
+    changed_.notify_all();
+    if (!has_more.value_or(true)) co_await changed_.wait();
+    co_await context_.clock.sleep_for(std::chrono::seconds(3));
+  }
 }
 
 rt::Task<> VolumeJobs::wait_for_successor(std::uint64_t number) {

@@ -15,7 +15,7 @@ class VolumeJobs {
  public:
   VolumeJobs(Context& context, const PodManager& pods) : context_(context), pods_(pods) {}
 
-  // Thaws the pods and removes the staged copies that a killed mk has left.
+  // Thaws the pods and removes the staged copies that a killed mk has left. Starts to watch the downloads.
   void clean_up(rt::Group& group);
   rt::Task<Result<void>> serve(std::shared_ptr<net::Exchange> exchange);
   // After the tasks of serve() have ended.
@@ -23,6 +23,7 @@ class VolumeJobs {
 
  private:
   rt::Task<> wait_for_successor(std::uint64_t number);
+  rt::Task<> watch_downloads();
 
   Context& context_;
   const PodManager& pods_;

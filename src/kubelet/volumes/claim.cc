@@ -6,6 +6,7 @@
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/strings.h"
+#include "mk/volumes/decision.h"
 #include "volumes/local_directory.h"
 #include "volumes/volume.h"
 
@@ -39,17 +40,18 @@ rt::Task<SetUp> sync_claim(PodSite& site, Volume& volume, VolumeSource source) {
   if (const auto& open = site.context.options.open_mirrored;
       open && api::mirror::record_of(source.persistent) && volume.path.empty())
     MK_CO_TRY(co_await open(source.persistent, volume.hold));
-  if (const auto mode = source.persistent.annotation(kRestore); !mode.empty() && volume.path.empty()) {
+  const Hold hold = hold_of(source.persistent);
+  if (hold.mode != HoldMode::kNone && volume.path.empty()) {
     auto has_data = [directory = LocalDirectory(site.context.options, source.persistent)] {
       return !directory.is_missing();
     };
-    if (mode != kRestoreIfMissing || is_restored_from_other_node(source.persistent) ||
-        !co_await site.context.pool.run(std::move(has_data)))
-      co_return SetUp(SetUp::kPending, fmt::format("the data of persistentvolumeclaim \"{}\" is being {}",
-                                                   key.name, mode == kRestoreMove ? "moved" : "restored"));
+    if (!volumes::may_mount(hold, co_await site.context.pool.run(std::move(has_data))))
+      co_return SetUp(SetUp::kPending,
+                      fmt::format("the data of persistentvolumeclaim \"{}\" is being {}", key.name,
+                                  hold.mode == HoldMode::kMove ? "moved" : "restored"));
   }
   if (const std::string& node = site.context.options.node_name;
-      source.persistent.annotation(kMoveFrom) == node && data_node(source.persistent) != node)
+      hold.from == node && data_node(source.persistent) != node)
     co_return Error(Reason::kConflict,
                     fmt::format("persistent volume \"{}\" has moved to another node", bound));
   // Its node has chosen the path and the host name in its affinity, so neither counts on another machine.

@@ -55,12 +55,6 @@ std::string_view path_on_node(const api::Object& volume) {
   return non_empty_or(spec.host_path().path(), spec.local().path());
 }
 
-bool is_restored_from_other_node(const api::Object& volume) {
-  using namespace api::volume;
-  return volume.annotation(kRestore) == kRestoreIfMissing && !volume.label(kLocalPathNode).empty() &&
-         !volume.annotation(kMoveFrom).empty() && volume.annotation(kMoveTo).empty();
-}
-
 std::optional<std::int64_t> volume_quota_of(const api::Object& volume) {
   if (volume.annotation(api::volume::kLocalPathQuota) != "true") return std::nullopt;
   return amount_in(corev1::PersistentVolume(volume).spec().capacity(), "storage");

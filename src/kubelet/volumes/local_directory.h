@@ -76,10 +76,6 @@ api::Object recorded_volume(const KubeletOptions& options, const api::Object& mi
 // The directories that this node has records of, and that none of these volumes has. Sorted. Blocking.
 std::vector<std::string> find_leftovers(const std::string& data_dir, const std::vector<api::Object>& volumes);
 
-// A restore has given the volume another node. A directory at its path may then be that of an earlier claim,
-// or an outdated copy from an earlier stay on this node. Pure.
-bool is_restored_from_other_node(const api::Object& volume);
-
 // The size that a local-path PersistentVolume is held to, if any.
 std::optional<std::int64_t> volume_quota_of(const api::Object& volume);
 

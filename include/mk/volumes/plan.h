@@ -1,0 +1,39 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "mk/volumes/operation.h"
+#include "mk/volumes/trash_entry.h"
+
+// What the plan of an operation decides from objects alone. All pure.
+namespace mk::volumes {
+
+struct Plan {
+  std::vector<Item> items = {};
+  std::vector<std::string> notes = {};
+};
+
+// The volume, and the local-path volumes of its node that share a pod with it, also through other volumes.
+std::vector<api::Object> sharing_a_pod(const api::Object& volume, const std::vector<api::Object>& volumes,
+                                       const std::vector<api::Object>& pods);
+
+// Why a pod like this one cannot be scheduled on the node, which has the `neighbours`; "" if no cause is
+// known.
+std::string why_unfit(const api::Object& pod, const api::Object& node,
+                      const std::vector<api::Object>& neighbours);
+
+// Whether a pod on the node can use the volume where it is.
+bool is_usable_on(const api::Object& volume, const api::Object& node);
+
+// An entry of a trash, as its node has described it.
+struct Trashed {
+  std::string node;
+  TrashEntry entry;
+};
+
+// The entries that an undelete takes. Those that it leaves out get a note.
+Result<std::vector<Trashed>> choose_trashed(const OperationSpec& spec, std::vector<Trashed> all,
+                                            std::vector<std::string>& notes);
+
+}  // namespace mk::volumes

@@ -1,0 +1,14 @@
+#pragma once
+
+#include "mk/volumes/plan.h"
+#include "run.h"
+
+namespace mk::backup {
+
+// Chooses the volumes and their data, and checks that the operation can succeed. It changes nothing.
+rt::Task<Result<volumes::Plan>> make_plan(const Run& run, volumes::OperationSpec spec);
+
+// kConflict: another operation holds the volume, and one with this spec may not take it.
+rt::Task<Result<void>> check_free(const Run& run, volumes::OperationSpec spec, api::Object volume);
+
+}  // namespace mk::backup

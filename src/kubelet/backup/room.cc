@@ -1,0 +1,70 @@
+#include "backup/room.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "backup/job.h"
+#include "mk/base/files.h"
+#include "mk/base/sys.h"
+#include "mk/host/disk_use.h"
+#include "settings/settings.h"
+#include "volumes/local_directory.h"
+
+namespace mk::kubelet {
+
+DiskRoom room_at(const KubeletOptions& options, std::string path) {
+  constexpr std::int64_t kReserve = std::int64_t{32} << 20;
+  while (!file_exists(path) && path.find('/') != std::string::npos) path.resize(path.rfind('/'));
+  struct statvfs disk = {};
+  struct stat own = {}, data = {};
+  if (sys::statvfs(path + "/", &disk) != 0 || sys::stat(path + "/", &own) != 0 || disk.f_blocks == 0)
+    return {.available = INT64_MAX / 2};
+  const auto size = static_cast<std::int64_t>(disk.f_blocks * disk.f_frsize);
+  DiskRoom out{own.st_dev, static_cast<std::int64_t>(disk.f_bavail * disk.f_frsize),
+               std::min(kReserve, size / 50)};
+  if (sys::stat(options.data_dir + "/", &data) != 0 || data.st_dev != own.st_dev) return out;
+  out.reserve = kReserve;
+  const auto settings = parse_kubelet_arguments(options.arguments).value_or(KubeletSettings());
+  for (const Threshold& each : settings.thresholds)
+    if (each.signal == Signal::kNodeFs) out.reserve = std::max(out.reserve, each.least.of(size));
+  return out;
+}
+
+rt::Task<Result<void>> examine_item(VolumeJob& job, restic::JobItem item, restic::Outcome& outcome) {
+  const KubeletOptions& options = job.context.options;
+  for (const std::string& image : item.images) {
+    const auto found = job.context.runtime.images->find(image);
+    if (!found) outcome.missing_images.push_back(image);
+    if (found && found->pinned && !job.context.runtime.images->peers)
+      outcome.imported_images.push_back(image);
+  }
+  if (item.volume.empty()) co_return ok();
+  if (const auto volume = co_await job.volume(item.volume); volume.ok() && job.is_own(*volume)) {
+    MK_CO_TRY(co_await job.hold(*volume));
+    if (item.directory.empty())
+      outcome.bytes = co_await job.context.pool.run(
+          [path = std::string(path_on_node(*volume))] { return disk_use(path).bytes; });
+  }
+  if (item.directory.empty()) co_return ok();
+  const std::string parent = item.directory.substr(0, item.directory.rfind('/'));
+  const auto [room, needed] = co_await job.context.pool.run([options, item, parent] {
+    const volumes::Trash trash = trash_of(options);
+    DiskRoom found = room_at(options, parent);
+    if (item.trash_entry.empty()) found.available += trash.reclaimable(parent);
+    // An entry on this disk is only renamed, and the size of an image says nothing of its files.
+    const bool takes_nothing =
+        std::ranges::count(trash.list(parent), item.trash_entry, &volumes::TrashEntry::id) > 0 ||
+        trash.find(item.trash_entry).value_or(volumes::TrashEntry()).is_image;
+    return std::pair(found,
+                     takes_nothing ? 0 : std::clamp<std::int64_t>(item.bytes, 0, std::int64_t{1} << 50));
+  });
+  const std::int64_t total = job.planned_bytes[room.device] += needed;
+  if (needed == 0 || total + room.reserve <= room.available) co_return ok();
+  co_return Error(
+      Reason::kConflict,
+      fmt::format("the disk of {} has room for {} MiB, and the operation needs {} MiB there", parent,
+                  std::max<std::int64_t>(0, room.available - room.reserve) >> 20, (total >> 20) + 1));
+}
+
+}  // namespace mk::kubelet

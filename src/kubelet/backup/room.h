@@ -1,0 +1,24 @@
+#pragma once
+
+#include <sys/types.h>
+
+#include <cstdint>
+#include <string>
+
+#include "context/context.h"
+
+namespace mk::kubelet {
+
+// The file system of a path, which need not exist yet.
+struct DiskRoom {
+  dev_t device = 0;
+  std::int64_t available = 0;
+  std::int64_t reserve = 0;  // A download leaves this much, so that it causes no eviction and stops no store.
+
+  bool is_short() const { return available < reserve; }
+};
+
+// Blocking.
+DiskRoom room_at(const KubeletOptions& options, std::string path);
+
+}  // namespace mk::kubelet

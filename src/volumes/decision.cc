@@ -1,0 +1,256 @@
+#include "mk/volumes/decision.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+namespace mk::volumes {
+namespace {
+
+// No volume takes a step until all have taken the one before it.
+std::size_t slowest_item(const OperationStatus& status) {
+  return static_cast<std::size_t>(std::ranges::min_element(status.items, {}, &Item::stage) -
+                                  status.items.begin());
+}
+
+Stage common_stage(const OperationStatus& status) {
+  return status.items.empty() ? Stage::kDone : status.items[slowest_item(status)].stage;
+}
+
+// The pods of a move run until its first copies are complete.
+Hold wanted_hold(const Operation& operation, const Item& item, const Hold& present) {
+  Hold out{operation.name, operation.uid, item.mode, ended_hold(present).from, "", present.is_on_new_machine};
+  if (!operation.spec.is_move()) return out;
+  const bool is_copying = !operation.status.is_committed() && common_stage(operation.status) < Stage::kCopied;
+  return {operation.name, operation.uid, is_copying ? HoldMode::kNone : HoldMode::kMove, item.from,
+          item.node};
+}
+
+// Why the volume is not this operation's; "" if it is, or may become so.
+std::string why_foreign(const Operation& operation, const Item& item, const Observed& volume,
+                        std::string_view cluster) {
+  const bool is_planned = item.stage == Stage::kPlanned;
+  if (!volume.exists) return is_planned && item.uid.empty() ? "" : item.subject() + " was deleted";
+  if (volume.hold.mode == HoldMode::kUnknown) return item.subject() + " has an unreadable hold";
+  if (!volume.holder || (is_planned && may_supersede(operation.spec, *volume.holder, cluster))) return "";
+  return fmt::format("the operation {} has taken {}", volume.holder->name, item.subject());
+}
+
+bool is_withdrawn(const Operation& operation, const Item& item, const Observed& volume) {
+  return volume.hold.uid == operation.uid ? volume.hold.is_withdrawn : item.stage != Stage::kPlanned;
+}
+
+std::string why_cancelled(const Operation& operation, const std::vector<Observed>& volumes,
+                          std::string_view cluster) {
+  if (operation.is_deleted) return "it was deleted";
+  for (std::size_t i = 0; i < volumes.size(); ++i) {
+    const Item& item = operation.status.items[i];
+    if (std::string why = why_foreign(operation, item, volumes[i], cluster); !why.empty()) return why;
+    if (is_withdrawn(operation, item, volumes[i])) return "an annotation was removed from " + item.subject();
+    if (operation.spec.is_move() && volumes[i].node != item.from)
+      return item.subject() + " has got another node";
+    if (volumes[i].is_lost && operation.spec.type != OperationType::kRestore)
+      return "the Node of " + item.subject() + " was deleted";
+  }
+  return "";
+}
+
+Step undo_step(const Operation& operation, const std::vector<Observed>& volumes, bool is_outdated) {
+  const std::size_t i = slowest_item(operation.status);
+  const Item& item = operation.status.items[i];
+  const Hold& hold = volumes[i].hold;
+  if (!volumes[i].exists || (!hold.uid.empty() && hold.uid != operation.uid) ||
+      hold.mode == HoldMode::kUnknown)
+    return {Action::kDrop, i};
+  const bool may_have_copy = item.stage == Stage::kStopped || item.stage == Stage::kVerified;
+  if (operation.spec.type == OperationType::kMove && may_have_copy && !is_outdated)
+    return {Action::kDiscardCopy, i};
+  return {Action::kEnd, i, "", ended_hold(hold)};
+}
+
+// The stages in a restored store say nothing of the nodes' disks.
+Step outdated_step(const Operation& operation) {
+  const OperationStatus& status = operation.status;
+  if (status.phase == Phase::kSwitching && status.items.size() > 1 && !operation.spec.is_move() &&
+      !operation.is_deleted)
+    return {Action::kWait, 0,
+            "the cluster's state was restored to a moment in which the volumes were being exchanged, so they "
+            "may be "
+            "of different times; repeat the restore, or accept them with `" +
+                cancel_command(operation.name) + "`"};
+  if (operation.spec.type == OperationType::kRestore && status.phase != Phase::kFinishing)
+    return {Action::kDistrust};
+  return {Action::kCancel, 0, "the cluster's state was restored"};
+}
+
+// What must be put right before any volume takes its next step.
+std::optional<Step> repair_step(const Operation& operation, std::size_t i, const Observed& volume,
+                                std::string_view cluster) {
+  const Item& item = operation.status.items[i];
+  if (item.stage == Stage::kDone) return std::nullopt;
+  if (std::string why = why_foreign(operation, item, volume, cluster); !why.empty())
+    return Step{Action::kDrop, i, operation.status.phase == Phase::kFinishing ? "" : std::move(why)};
+  if (operation.status.phase == Phase::kFinishing || item.stage == Stage::kPlanned) return std::nullopt;
+  // A node of v1.37.3+mk.3 starts pods as soon as the annotation is removed, so they may have written since.
+  const bool is_switched = item.stage == Stage::kSwitched || (operation.spec.is_move() && volume.has_moved);
+  if (is_withdrawn(operation, item, volume) && !is_switched && item.stage > Stage::kHeld)
+    return Step{Action::kRewind, i};
+  if (Hold wanted = wanted_hold(operation, item, volume.hold); wanted != volume.hold)
+    return Step{Action::kHold, i, "", std::move(wanted)};
+  if (volume.is_lost && operation.spec.type == OperationType::kRestore)
+    return Step{item.stage > Stage::kHeld ? Action::kRewind : Action::kRelocate, i};
+  return std::nullopt;
+}
+
+Step forward_step(const Operation& operation, const std::vector<Observed>& volumes) {
+  const std::size_t i = slowest_item(operation.status);
+  const Item& item = operation.status.items[i];
+  Hold hold = wanted_hold(operation, item, volumes[i].hold);
+  switch (item.stage) {
+    case Stage::kPlanned:
+      return {volumes[i].exists ? Action::kHold : Action::kCreate, i, "", hold};
+    case Stage::kHeld:
+      return {Action::kCopy, i};
+    case Stage::kCopied:
+      return {Action::kStop, i};
+    case Stage::kStopped:
+      return {Action::kVerify, i};
+    case Stage::kVerified:
+      return {operation.status.is_committed() ? Action::kSwitch : Action::kCommit, i};
+    case Stage::kSwitched:
+      hold.mode = HoldMode::kNone;
+      if (operation.spec.is_move()) return {Action::kRelease, i, "", hold};
+      break;
+    case Stage::kReleased:
+      if (volumes[i].hold.uid == operation.uid) return {Action::kDiscardSource, i};
+      break;
+    default:
+      break;
+  }
+  return {Action::kEnd, i, "", ended_hold(volumes[i].hold)};
+}
+
+Stage stage_after(Action action, Stage before) {
+  switch (action) {
+    case Action::kCreate:
+    case Action::kHold:
+      return std::max(before, Stage::kHeld);
+    case Action::kRewind:
+      return Stage::kHeld;
+    case Action::kCopy:
+      return Stage::kCopied;
+    case Action::kStop:
+      return Stage::kStopped;
+    case Action::kVerify:
+      return Stage::kVerified;
+    case Action::kSwitch:
+      return Stage::kSwitched;
+    case Action::kRelease:
+      return Stage::kReleased;
+    case Action::kDiscardSource:
+    case Action::kDiscardCopy:
+      return Stage::kDiscarded;
+    case Action::kDrop:
+    case Action::kEnd:
+      return Stage::kDone;
+    default:
+      return before;
+  }
+}
+
+Phase running_phase(const OperationStatus& status) {
+  const Stage stage = common_stage(status);
+  if (status.is_committed()) return stage >= Stage::kSwitched ? Phase::kFinishing : Phase::kSwitching;
+  return stage < Stage::kCopied    ? Phase::kCopying
+         : stage < Stage::kStopped ? Phase::kStopping
+                                   : Phase::kVerifying;
+}
+
+OperationStatus finished(OperationStatus status) {
+  const auto failed =
+      std::ranges::find_if(status.items, [](const Item& each) { return !each.error.empty(); });
+  if (status.phase == Phase::kCancelling) {
+    status.phase = status.has_failed ? Phase::kFailed : Phase::kCancelled;
+  } else {
+    status.phase = failed == status.items.end() ? Phase::kSucceeded : Phase::kFailed;
+    status.message = failed == status.items.end() ? "" : failed->error;
+  }
+  return status;
+}
+
+}  // namespace
+
+Step decide(const Operation& operation, const std::vector<Observed>& volumes, std::string_view cluster) {
+  const OperationStatus& status = operation.status;
+  if (common_stage(status) == Stage::kDone) return {Action::kFinish};
+  if (status.phase == Phase::kCancelling) return undo_step(operation, volumes, status.cluster != cluster);
+  if (status.cluster != cluster) return outdated_step(operation);
+  if (!status.is_committed())
+    if (std::string why = why_cancelled(operation, volumes, cluster); !why.empty())
+      return {Action::kCancel, 0, std::move(why)};
+  for (std::size_t i = 0; i < volumes.size(); ++i)
+    if (auto step = repair_step(operation, i, volumes[i], cluster)) return std::move(*step);
+  return forward_step(operation, volumes);
+}
+
+OperationStatus after_success(const Operation& operation, const Step& step, std::string_view cluster) {
+  OperationStatus out = operation.status;
+  if (step.action == Action::kFinish) return finished(std::move(out));
+  Item& item = out.items.at(step.item);
+  item.stage = stage_after(step.action, item.stage);
+  if (item.stage > Stage::kPlanned) item.volume_object = item.claim_object = nullptr;
+  if (step.action == Action::kCancel) {
+    out.phase = Phase::kCancelling;
+    out.message = step.why;
+  }
+  if (out.phase == Phase::kCancelling) return out;
+  if (step.action == Action::kDistrust) {
+    out.cluster = cluster;
+    out.phase = Phase::kCopying;
+    for (Item& each : out.items) {
+      each.mode = HoldMode::kIfMissing;
+      each.stage = std::min(each.stage, Stage::kHeld);
+    }
+  }
+  if (step.action == Action::kCommit) out.phase = Phase::kSwitching;
+  item.error = step.why;
+  out.message.clear();
+  out.phase = running_phase(out);
+  return out;
+}
+
+OperationStatus after_failure(const Operation& operation, const Step& step, const std::string& error,
+                              bool is_patient) {
+  OperationStatus out = operation.status;
+  // The directory stays, and its node reports it as left over.
+  if (step.action == Action::kDiscardCopy || (step.action == Action::kDiscardSource && operation.is_deleted))
+    return after_success(operation, step, out.cluster);
+  Item& item = out.items.at(step.item);
+  item.error = error;
+  if (out.phase == Phase::kCancelling) return out;
+  out.message = out.items.size() > 1 && step.action != Action::kWait ? item.subject() + ": " + error : error;
+  if (!out.is_committed() && !is_patient && (operation.spec.is_move() || step.action == Action::kCreate)) {
+    out.phase = Phase::kCancelling;
+    out.has_failed = true;
+  }
+  return out;
+}
+
+bool may_supersede(const OperationSpec& next, const Operation& holder, std::string_view cluster) {
+  const OperationStatus& status = holder.status;
+  if (status.has_ended()) return true;
+  if (next.is_move()) return false;
+  return status.cluster != cluster || status.phase == Phase::kFinishing ||
+         (!holder.spec.is_move() && !status.is_committed());
+}
+
+Hold ended_hold(const Hold& hold) {
+  return {.from = hold.to.empty() ? hold.from : ""};
+}
+
+bool may_mount(const Hold& hold, bool has_data) {
+  return hold.mode == HoldMode::kNone ||
+         (hold.mode == HoldMode::kIfMissing && has_data && !hold.is_on_new_machine);
+}
+
+}  // namespace mk::volumes

@@ -1,0 +1,146 @@
+#include "mk/volumes/plan.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <boost/json/object.hpp>
+#include <map>
+
+#include "mk/api/mirror.h"
+#include "mk/api/node_selector.h"
+#include "mk/api/pod_amounts.h"
+#include "mk/api/pods.h"
+#include "mk/api/volume_backup.h"
+#include "mk/api/volume_matching.h"
+#include "mk/rt/clock.h"
+
+namespace mk::volumes {
+namespace {
+
+namespace corev1 = api::corev1;
+
+// The claims of a deleted namespace reach the trash as their pods end.
+constexpr auto kOneDeletion = std::chrono::minutes(10);
+
+api::ResourceList requests_of(const api::Object& pod) {
+  return api::pod_amounts(api::object(pod.json(), "spec"), "requests");
+}
+
+bool selects(corev1::NodeSelector required, const api::Object& node) {
+  return !required ||
+         api::any_term_matches(api::parse_node_terms(required), api::object(node.json(), "metadata.labels"),
+                               std::string(node.name()));
+}
+
+bool is_of_one_event(const TrashEntry& newest, const TrashEntry& other) {
+  const auto time = [](const TrashEntry& of) { return rt::parse_time(of.time).value_or(rt::WallTime()); };
+  return other.ns == newest.ns && other.reason == newest.reason && other.operation == newest.operation &&
+         (!newest.operation.empty() || time(newest) - time(other) <= kOneDeletion);
+}
+
+// A node describes its entries itself, so it must not be able to outbid the node that has a claim's data.
+Result<void> check_unambiguous(const Trashed& chosen, const std::vector<Trashed>& all) {
+  const TrashEntry& entry = chosen.entry;
+  for (const auto& [node, other] : all) {
+    const bool is_mirror = other.is_image && entry.is_image && other.volume == entry.volume;
+    if (node != chosen.node && other.ns == entry.ns && other.claim == entry.claim && !is_mirror &&
+        other.reason == TrashReason::kDeleted)
+      return Error(
+          Reason::kConflict,
+          fmt::format("the nodes {} and {} both have data of claim {}/{}; choose an entry of `mk volume list "
+                      "--deleted` with --id",
+                      chosen.node, node, entry.ns, entry.claim));
+  }
+  return ok();
+}
+
+}  // namespace
+
+std::vector<api::Object> sharing_a_pod(const api::Object& volume, const std::vector<api::Object>& volumes,
+                                       const std::vector<api::Object>& pods) {
+  using namespace api::volume;
+  std::vector<api::Object> out{volume};
+  for (std::size_t i = 0; i < out.size(); ++i) {
+    for (const api::Object& pod : pods) {
+      if (api::has_ended(pod) || !uses_volume(pod, out[i])) continue;
+      for (const api::Object& other : volumes)
+        if (other.label(kLocalPathNode) == volume.label(kLocalPathNode) && uses_volume(pod, other) &&
+            std::ranges::count(out, other.uid(), &api::Object::uid) == 0)
+          out.push_back(other);
+    }
+  }
+  return out;
+}
+
+std::string why_unfit(const api::Object& pod, const api::Object& node,
+                      const std::vector<api::Object>& neighbours) {
+  const auto spec = corev1::Pod(pod).spec();
+  for (const auto& [key, value] : spec.node_selector())
+    if (node.find_label(key) != value)
+      return fmt::format("the node lacks the label {}={} of its nodeSelector", key, value);
+  if (!selects(spec.affinity().node_affinity().required_during_scheduling_ignored_during_execution(), node))
+    return "its node affinity excludes the node";
+  for (const auto taint : corev1::Node(node).spec().taints())
+    // The node is Ready, so this taint is about to be removed.
+    if (taint.effect() != corev1::TaintEffect::kPreferNoSchedule &&
+        taint.key() != "node.kubernetes.io/not-ready" &&
+        std::ranges::none_of(spec.tolerations(), [taint](auto each) { return api::tolerates(each, taint); }))
+      return fmt::format("it does not tolerate the node's taint {}", taint.key());
+  api::ResourceList room = api::read_resources(api::object(node.json(), "status.allocatable")), used;
+  for (const api::Object& other : neighbours)
+    for (const auto& [name, amount] : requests_of(other)) used[name] = used[name] + amount;
+  for (const auto& [name, amount] : requests_of(pod))
+    if (room[name] < used[name] + amount)
+      return fmt::format("the node has too little {} for its request", name);
+  return "";
+}
+
+bool is_usable_on(const api::Object& volume, const api::Object& node) {
+  if (const auto record = api::mirror::record_of(volume)) return record->index_of(node.name()).has_value();
+  return selects(corev1::PersistentVolume(volume).spec().node_affinity().required(), node);
+}
+
+Result<std::vector<Trashed>> choose_trashed(const OperationSpec& spec, std::vector<Trashed> all,
+                                            std::vector<std::string>& notes) {
+  std::ranges::stable_sort(all, {}, [](const Trashed& each) { return std::string_view(each.entry.time); });
+  std::ranges::reverse(all);
+  const bool has_id = !spec.trash_entry.empty();
+  // The source of a move and an outdated copy lack later writes, so only their ids select them.
+  const auto is_asked = [&](const Trashed& each) {
+    return has_id ? each.entry.id == spec.trash_entry
+                  : each.entry.reason != TrashReason::kMoved && !each.entry.is_outdated &&
+                        each.entry.ns == spec.ns && (spec.claim.empty() || each.entry.claim == spec.claim);
+  };
+  const auto newest = std::ranges::find_if(all, is_asked);
+  if (newest == all.end())
+    return Error(
+        Reason::kNotFound,
+        "the trash has no such data; `mk volume list --deleted` shows its entries, and --id selects one");
+  // Volumes that were replaced together return together.
+  const bool is_undo =
+      spec.in_place && newest->entry.reason == TrashReason::kReplaced && !newest->entry.operation.empty();
+  std::map<std::string, Trashed> by_claim{{newest->entry.claim, *newest}};
+  for (const Trashed& each : all)
+    if ((is_undo || is_asked(each)) && is_of_one_event(newest->entry, each.entry))
+      by_claim.try_emplace(each.entry.claim, each);
+  for (const Trashed& each : all) {
+    const auto taken = by_claim.find(each.entry.claim);
+    const bool is_taken =
+        taken != by_claim.end() && (taken->second.entry.id == each.entry.id ||
+                                    (each.entry.is_image && taken->second.entry.volume == each.entry.volume));
+    if (is_asked(each) && !is_taken)
+      notes.push_back(fmt::format("earlier data of claim {}/{}, from {}, stays in the trash with the id {}",
+                                  each.entry.ns, each.entry.claim, each.entry.time, each.entry.id));
+  }
+  std::vector<Trashed> out;
+  for (const auto& [claim, chosen] : by_claim) {
+    if (!has_id && !spec.in_place) MK_TRY(check_unambiguous(chosen, all));
+    if (chosen.entry.is_outdated || chosen.entry.reason == TrashReason::kMoved)
+      notes.push_back("the entry " + chosen.entry.id +
+                      " may lack writes that the volume got on another node");
+    out.push_back(chosen);
+  }
+  return out;
+}
+
+}  // namespace mk::volumes

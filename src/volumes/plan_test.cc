@@ -1,0 +1,62 @@
+#include "mk/volumes/plan.h"
+
+#include <catch2/catch.hpp>
+
+namespace mk::volumes {
+namespace {
+
+Trashed trashed(const char* id, const char* claim, const std::string& time,
+                TrashReason reason = TrashReason::kDeleted, const char* operation = "") {
+  return {"a", {id, id, "shop", claim, "2027-01-01T" + time + ":00Z", reason, operation}};
+}
+
+std::string chosen_ids(const OperationSpec& spec, const std::vector<Trashed>& all) {
+  std::vector<std::string> notes;
+  std::string out;
+  for (const Trashed& each : choose_trashed(spec, all, notes).value_or(std::vector<Trashed>()))
+    out += each.entry.id;
+  return out;
+}
+
+TEST_CASE("an undelete takes the entries of the last event") {
+  std::vector all{trashed("1", "old", "08:00"), trashed("2", "data", "10:00"), trashed("3", "wal", "10:01"),
+                  trashed("4", "data", "11:00", TrashReason::kMoved)};
+  CHECK(chosen_ids({.ns = "shop"}, all) == "23");
+  CHECK(chosen_ids({.ns = "shop", .claim = "old"}, all) == "1");
+  CHECK(chosen_ids({.trash_entry = "4"}, all) == "4");
+  CHECK(chosen_ids({.ns = "other"}, all).empty());
+  SECTION("volumes that were replaced together return together") {
+    all.push_back(trashed("5", "data", "12:00", TrashReason::kReplaced, "restore-1"));
+    all.push_back(trashed("6", "wal", "13:00", TrashReason::kReplaced, "restore-1"));
+    CHECK(chosen_ids({.ns = "shop", .claim = "data", .in_place = true}, all) == "56");
+  }
+  SECTION("another node cannot outbid the one that has the data") {
+    all.emplace_back(trashed("5", "data", "12:00")).node = "b";
+    CHECK(chosen_ids({.ns = "shop", .claim = "data"}, all).empty());
+    CHECK(chosen_ids({.trash_entry = "2"}, all) == "2");
+  }
+  SECTION("an outdated copy is not the newest") {
+    all.emplace_back(trashed("5", "data", "12:00")).entry.is_outdated = true;
+    CHECK(chosen_ids({.ns = "shop", .claim = "data"}, all) == "2");
+  }
+}
+
+TEST_CASE("a plan names what keeps a pod from its new node") {
+  const api::Object node(
+      api::parse_yaml(
+          "{kind: Node, metadata: {name: b, labels: {zone: b}}, spec: {taints: [{key: till, effect: "
+          "NoSchedule}]}, status: {allocatable: {memory: 1Gi}}}")
+          .value());
+  const auto pod = [](const std::string& spec) {
+    return api::Object(api::parse_yaml("{kind: Pod, spec: {" + spec + "}}").value());
+  };
+  const api::Object large =
+      pod("tolerations: [{operator: Exists}], containers: [{resources: {requests: {memory: 600Mi}}}]");
+  CHECK(why_unfit(large, node, {}).empty());
+  CHECK_THAT(why_unfit(large, node, {large}), Catch::Contains("memory"));
+  CHECK_THAT(why_unfit(pod("nodeSelector: {zone: a}"), node, {}), Catch::Contains("zone=a"));
+  CHECK_THAT(why_unfit(pod("nodeSelector: {zone: b}"), node, {}), Catch::Contains("taint till"));
+}
+
+}  // namespace
+}  // namespace mk::volumes
