@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <boost/json/array.hpp>
 
 #include "mk/api/quantity.h"
 #include "mk/api/volume_matching.h"
@@ -13,56 +12,17 @@
 namespace mk::api::mirror {
 namespace {
 
-constexpr std::array<std::string_view, 5> kStateNames{"Current", "Outdated", "Fenced", "Waiting", "Joining"};
-constexpr std::array<std::string_view, 7> kDiskNames{"",           "Missing",  "Failed", "Inconsistent",
-                                                     "Consistent", "UpToDate", "Removed"};
 constexpr std::size_t kRecordBytesMax = 4096, kIdDigits = 12, kKeyDigits = 64;
-
-template <class Enum>
-std::optional<Enum> enum_named(const auto& names, std::string_view name) {
-  const auto found = std::ranges::find(names, name);
-  return found == names.end() ? std::nullopt : std::optional(static_cast<Enum>(found - names.begin()));
-}
 
 bool is_hex_or_empty(std::string_view text, std::size_t digits) {
   return text.empty() ||
          (text.size() == digits && text.find_first_not_of("0123456789abcdef") == std::string_view::npos);
 }
 
-Json copy_json(const Copy& copy) {
-  JsonObject out;
-  for (const auto& [name, value] : std::initializer_list<std::pair<const char*, std::string_view>>{
-           {"node", copy.node},
-           {"id", copy.id},
-           {"state", kStateNames[static_cast<std::size_t>(copy.state)]},
-           {"since", copy.since},
-           {"key", copy.key},
-           {"address", copy.address},
-           {"disk", kDiskNames[static_cast<std::size_t>(copy.report.disk)]},
-           {"problem", copy.report.problem}})
-    if (!value.empty()) out[name] = text(value);
-  if (copy.report.percent >= 0) out["percent"] = copy.report.percent;
-  return out;
-}
-
-std::optional<Copy> parse_copy(const Json& json) {
-  const auto state = enum_named<State>(kStateNames, str(json, "state"));
-  const auto disk = enum_named<Disk>(kDiskNames, str(json, "disk"));
-  if (!state || !disk) return std::nullopt;
-  const auto field = [&json](std::string_view name) { return std::string(str(json, name)); };
-  const int percent = static_cast<int>(std::clamp<std::int64_t>(num(json, "percent", -1), -1, 100));
-  Copy out{field("node"),
-           field("id"),
-           *state,
-           field("since"),
-           field("key"),
-           field("address"),
-           {*disk, percent, field("problem")}};
-  const bool is_valid = out.node.empty() == out.id.empty() && is_hex_or_empty(out.id, kIdDigits) &&
-                        is_hex_or_empty(out.key, kKeyDigits) &&
-                        (out.address.empty() || IpAddress::parse(out.address)) &&
-                        (!out.node.empty() || out.state == State::kOutdated);
-  return is_valid ? std::optional(std::move(out)) : std::nullopt;
+bool is_valid_copy(const Copy& copy) {
+  return copy.node.empty() == copy.id.empty() && is_hex_or_empty(copy.id, kIdDigits) &&
+         is_hex_or_empty(copy.key, kKeyDigits) && (copy.address.empty() || IpAddress::parse(copy.address)) &&
+         (!copy.node.empty() || copy.state == State::kOutdated);
 }
 
 }  // namespace
@@ -82,26 +42,28 @@ std::vector<std::string> Record::usable_nodes() const {
 }
 
 std::string to_text(const Record& record) {
-  return to_json(JsonObject{{"slot", record.slot},
-                            {"sequence", record.sequence},
-                            {"primary", record.primary},
-                            {"bytes", record.bytes},
-                            {"copies", JsonArray{copy_json(record.copies[0]), copy_json(record.copies[1])}}});
+  return to_json(api::record::encode(record));
+}
+
+Header header_of(std::string_view text) {
+  Header out;
+  // The version is read first, so it counts even if the rest is malformed.
+  if (const auto json = parse_json(text); json.ok()) record::decode_into(*json, out);
+  return out;
 }
 
 std::optional<Record> parse_record(std::string_view text) {
   if (text.empty() || text.size() > kRecordBytesMax) return std::nullopt;
   const auto json = parse_json(text, 4);
-  if (!json.ok() || list(*json, "copies").size() != 2) return std::nullopt;
-  const auto first = parse_copy(list(*json, "copies")[0]), second = parse_copy(list(*json, "copies")[1]);
-  const std::int64_t slot = num(*json, "slot"), sequence = num(*json, "sequence");
-  if (!first || !second || first->node == second->node || slot < 0 || slot > kVolumesMax || sequence < 0 ||
-      sequence == INT64_MAX)
+  Record out;
+  if (!json.ok() || !record::decode_into(*json, out) || out.version != kVersion) return std::nullopt;
+  const auto& [first, second] = out.copies;
+  if (!is_valid_copy(first) || !is_valid_copy(second) || first.node == second.node || out.slot < 0 ||
+      out.slot > kVolumesMax || out.sequence < 0 || out.sequence == INT64_MAX)
     return std::nullopt;
-  Record out{static_cast<int>(slot), sequence, std::string(str(*json, "primary")), num(*json, "bytes"),
-             std::array{*first, *second}};
+  for (Copy& copy : out.copies) copy.report.percent = std::clamp(copy.report.percent, -1, 100);
   const auto primary = out.index_of(out.primary);
-  const bool is_valid = out.primary.empty() ? first->is_current() || second->is_current()
+  const bool is_valid = out.primary.empty() ? first.is_current() || second.is_current()
                                             : primary && out.copies[*primary].is_current();
   return is_valid ? std::optional(std::move(out)) : std::nullopt;
 }
@@ -112,6 +74,7 @@ std::optional<Record> record_of(const Object& volume) {
 }
 
 Object with_record(const Object& volume, const Record& record) {
+  if (header_of(volume.annotation(kRecord)).is_later()) return volume;
   Draft<corev1::PersistentVolume> out(volume);
   out.metadata().annotations()[kRecord].set(to_text(record));
   for (std::size_t i = 0; i < kNodeLabels.size(); ++i) {
@@ -205,7 +168,7 @@ std::int64_t device_bytes(const Object& volume) {
 std::string describe(const Copy& copy) {
   if (copy.report.percent >= 0) return fmt::format("Syncing {}%", copy.report.percent);
   if (copy.report.disk == Disk::kMissing || copy.report.disk == Disk::kFailed)
-    return std::string(kDiskNames[static_cast<std::size_t>(copy.report.disk)]);
+    return std::string(record::name_of(copy.report.disk));
   return copy.is_current() ? "Current" : "Outdated";
 }
 

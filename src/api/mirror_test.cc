@@ -36,8 +36,30 @@ TEST_CASE("a mirrored volume's record has a fixed text") {
       R"("state":"Current","address":"10.0.0.1","disk":"UpToDate"},{"node":"b","id":"00000000000b",)"
       R"("state":"Joining","since":"2026-01-01T00:00:00Z","address":"fd00::2","disk":"Inconsistent",)"
       R"("problem":"slow","percent":40}]})";
-  CHECK(api::parse_json(to_text(record)).value() == api::parse_json(text).value());
+  CHECK(to_text(record) == text);
   CHECK(parse_record(text) == record);
+}
+
+TEST_CASE("a new record has the text that v1.37.3+mk.3 writes, and each copy needs a state") {
+  Record record = new_record("a");
+  record.copies[0].id = "00000000000a";
+  const std::string start = R"({"slot":0,"sequence":0,"primary":"","bytes":0,"copies":[)"
+                            R"({"node":"a","id":"00000000000a","state":"Current"})";
+  CHECK(to_text(record) == start + R"(,{"state":"Outdated"}]})");
+  CHECK(parse_record(start + R"(,{"state":"Outdated"}],"version":1})") == record);
+  CHECK_FALSE(parse_record(start + ",{}]}"));
+  CHECK_FALSE(parse_record(start + "]}"));
+}
+
+TEST_CASE("a record of a later version is neither used nor replaced") {
+  Record later = pair_record();
+  later.version = kVersion + 1;
+  const api::Object volume = with_record(api::Object(api::parse_yaml("metadata: {name: v}").value()), later);
+  CHECK_FALSE(record_of(volume));
+  CHECK(with_record(volume, new_record("c")).json() == volume.json());
+  CHECK(header_of(R"({"slot":"other","version":2})").is_later());
+  CHECK_FALSE(header_of("{").is_later());
+  CHECK_FALSE(allows(pair_record(), "a", [](Record& r) { ++r.version; }));
 }
 
 TEST_CASE("a damaged record is refused, or is a valid one") {

@@ -113,7 +113,10 @@ Findings examine_mirrors(const Cluster& cluster) {
     const auto found =
         record ? MirrorExamination(volume, *record, ready).finding()
                : Finding{about("volume", volume),
-                         "its annotation mk.io/mirror is malformed, so its nodes do nothing with it",
+                         api::mirror::header_of(text).is_later()
+                             ? "a later release of mk has written its annotation mk.io/mirror, so this "
+                               "release neither mounts it nor backs it up; upgrade all nodes"
+                             : "its annotation mk.io/mirror is malformed, so its nodes do nothing with it",
                          "mk kubectl get -o yaml " + argument_of(volume, "pv"), "MirrorProblem"};
     if (found) out.push_back(*found);
   }

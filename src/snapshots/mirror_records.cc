@@ -19,10 +19,11 @@ std::vector<store::Operation> renewals_of(const store::Range& volumes) {
   for (const store::Entry& entry : volumes.entries) {
     const api::Object volume = apiserver::object_of_entry(entry);
     const auto record = api::mirror::parse_record(volume.annotation(api::mirror::kRecord));
-    if (!record) continue;
+    if (!record && !api::mirror::header_of(volume.annotation(api::mirror::kRecord)).is_later()) continue;
     api::Draft<api::corev1::PersistentVolume> draft(volume);
-    draft.metadata().annotations()[api::mirror::kRecord].set(
-        api::mirror::to_text(api::mirror::after_reset(*record)));
+    if (record)
+      draft.metadata().annotations()[api::mirror::kRecord].set(
+          api::mirror::to_text(api::mirror::after_reset(*record)));
     draft.metadata().annotations()[api::mirror::kLineage].set(random_token(16));
     const api::Object renewed = draft.finish();
     out.emplace_back(store::Operation::Kind::kPut, entry.key,

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "mk/api/object.h"
+#include "mk/api/record.h"
 
 // The record of a mirrored volume, which says which of its two copies are current. All pure.
 namespace mk::api::mirror {
@@ -28,6 +29,24 @@ inline constexpr std::string_view kMountRoot = "/run/mk-mirror";
 inline constexpr int kVolumesMax = 500, kPortBefore = 10300;
 inline constexpr std::int64_t kBytesMax = std::int64_t{4} << 40;
 
+// A writer drops the fields that it does not know, so a new field needs a new version. v1.37.3+mk.3 ignores
+// the version, and must have left the cluster before a later one is written.
+inline constexpr int kVersion = 1;
+
+// What the records of all versions have in common.
+struct Header {
+  int version = 1, slot = 0;
+
+  // This release neither acts on such a record nor replaces it.
+  bool is_later() const { return version > kVersion; }
+
+  static void fields(auto&& field) {
+    field("version", &Header::version);
+    field("slot", &Header::slot);
+  }
+};
+Header header_of(std::string_view text);
+
 enum class State {
   kCurrent,   // It has every acknowledged write.
   kOutdated,  // It may lack some, and is not mounted until it has caught up.
@@ -35,6 +54,9 @@ enum class State {
   kWaiting,   // It is outdated, and its node asks for a connection.
   kJoining,   // It is outdated, and may be connected. It then gets the writes that its peer's disk refuses.
 };
+constexpr std::array<std::string_view, 5> names_of(State /*state*/) {
+  return {"Current", "Outdated", "Fenced", "Waiting", "Joining"};
+}
 
 // What a node has last seen of its copy.
 enum class Disk {
@@ -46,12 +68,21 @@ enum class Disk {
   kUpToDate,
   kRemoved,  // The node has deleted it with its volume.
 };
+constexpr std::array<std::string_view, 7> names_of(Disk /*disk*/) {
+  return {"", "Missing", "Failed", "Inconsistent", "Consistent", "UpToDate", "Removed"};
+}
 
 struct Report {
   Disk disk = Disk::kUnknown;
   int percent = -1;  // of a resynchronization that this copy receives; -1: none runs
   std::string problem = {};
   bool operator==(const Report&) const = default;
+
+  static void fields(auto&& field) {
+    field("disk", &Report::disk, record::Form::kOptional);
+    field("problem", &Report::problem);
+    field("percent", &Report::percent);
+  }
 };
 
 struct Copy {
@@ -67,6 +98,16 @@ struct Copy {
   // Its peer may lack a write that it has.
   bool is_needed() const { return is_current() || state == State::kJoining; }
   bool operator==(const Copy&) const = default;
+
+  static void fields(auto&& field) {
+    field("node", &Copy::node);
+    field("id", &Copy::id);
+    field("state", &Copy::state, record::Form::kRequired);
+    field("since", &Copy::since);
+    field("key", &Copy::key);
+    field("address", &Copy::address);
+    field("report", &Copy::report, record::Form::kInline);
+  }
 };
 
 struct Record {
@@ -75,6 +116,7 @@ struct Record {
   std::string primary = {};   // the node that may mount the volume
   std::int64_t bytes = 0;     // the size to which the file system has been grown
   std::array<Copy, 2> copies = {};
+  int version = 1;  // The text omits the first version.
 
   int port() const { return kPortBefore + slot; }
   // The index of that node's copy.
@@ -82,15 +124,24 @@ struct Record {
   // Where a pod may run: on the primary, or else at any current copy.
   std::vector<std::string> usable_nodes() const;
   bool operator==(const Record&) const = default;
+
+  static void fields(auto&& field) {
+    field("version", &Record::version);
+    field("slot", &Record::slot, record::Form::kAlways);
+    field("sequence", &Record::sequence, record::Form::kAlways);
+    field("primary", &Record::primary, record::Form::kAlways);
+    field("bytes", &Record::bytes, record::Form::kAlways);
+    field("copies", &Record::copies, record::Form::kRequired);
+  }
 };
 
 std::string to_text(const Record& record);
-// nullopt unless the text is a record with a current copy.
+// nullopt unless the text is a record of this version with a current copy.
 std::optional<Record> parse_record(std::string_view text);
 // nullopt for other volumes, and for a local-path volume that is still being converted.
 std::optional<Record> record_of(const Object& volume);
 
-// The volume with this record and its labels.
+// The volume with this record and its labels. A volume with a record of a later version stays as it is.
 Object with_record(const Object& volume, const Record& record);
 // The record of an empty volume, whose first copy is on that node.
 Record new_record(std::string_view node);

@@ -15,7 +15,17 @@
 //
 // A member is a string, a bool, an integer, a Json, another record, a vector of these, or an enumeration for
 // which names_of() returns an array. A member with its default value is omitted, unless it is an enumeration.
+// A std::array is a list of exactly its size.
 namespace mk::api::record {
+
+// The optional third argument of field(), for formats that a release has fixed.
+enum class Form {
+  kUsual,
+  kAlways,    // The default value is written too.
+  kRequired,  // It is always written, and a record without it is malformed.
+  kOptional,  // The default value is omitted, even that of an enumeration.
+  kInline,    // The member is a record whose fields stand among those of its owner. Its name is not used.
+};
 
 template <class Enum>
 std::string_view name_of(Enum value) {
@@ -37,10 +47,15 @@ Json encode(const T& value) {
   } else {
     JsonObject out;
     const T defaults{};
-    T::fields([&]<class Member, class Owner>(const char* name, Member Owner::*member) {
-      Json encoded = encode(value.*member);
-      if (std::is_enum_v<Member> || encoded != encode(defaults.*member)) out[name] = std::move(encoded);
-    });
+    T::fields(
+        [&]<class Member, class Owner>(const char* name, Member Owner::*member, Form form = Form::kUsual) {
+          Json encoded = encode(value.*member);
+          const bool writes_default = form == Form::kUsual ? std::is_enum_v<Member> : form != Form::kOptional;
+          if (form == Form::kInline)
+            for (const auto& each : encoded.as_object()) out[each.key()] = each.value();
+          else if (writes_default || encoded != encode(defaults.*member))
+            out[name] = std::move(encoded);
+        });
     return out;
   }
 }
@@ -54,8 +69,12 @@ bool decode_into(const Json& json, T& out) {
     if (!json.is_bool()) return false;
     out = json.get_bool();
   } else if constexpr (std::integral<T>) {
-    if (!json.is_int64() || !std::in_range<T>(json.get_int64())) return false;
-    out = static_cast<T>(json.get_int64());
+    if (json.is_int64() && std::in_range<T>(json.get_int64()))
+      out = static_cast<T>(json.get_int64());
+    else if (json.is_uint64() && std::in_range<T>(json.get_uint64()))
+      out = static_cast<T>(json.get_uint64());
+    else
+      return false;
   } else if constexpr (std::same_as<T, std::string>) {
     if (!json.is_string()) return false;
     out.assign(json.get_string().data(), json.get_string().size());
@@ -66,14 +85,19 @@ bool decode_into(const Json& json, T& out) {
     out = static_cast<T>(found - names.begin());
   } else if constexpr (std::ranges::range<T>) {
     if (!json.is_array()) return false;
-    out.clear();
-    for (const Json& each : json.get_array())
-      if (!decode_into(each, out.emplace_back())) return false;
+    const JsonArray& items = json.get_array();
+    out = {};
+    if constexpr (requires { out.resize(0); }) out.resize(items.size());
+    if (out.size() != items.size()) return false;
+    for (std::size_t i = 0; i < items.size(); ++i)
+      if (!decode_into(items[i], out[i])) return false;
   } else {
     bool is_valid = json.is_object();
-    T::fields([&](const char* name, auto member) {
-      const Json* found = is_valid ? json.get_object().if_contains(name) : nullptr;
-      if (found != nullptr && !found->is_null()) is_valid = decode_into(*found, out.*member);
+    T::fields([&](const char* name, auto member, Form form = Form::kUsual) {
+      if (!is_valid) return;
+      const Json* found = form == Form::kInline ? &json : json.get_object().if_contains(name);
+      is_valid =
+          found != nullptr && !found->is_null() ? decode_into(*found, out.*member) : form != Form::kRequired;
     });
     return is_valid;
   }
@@ -94,7 +118,7 @@ Result<T> parse(std::string_view json_text) {
   return decode<T>(json);
 }
 
-// The structural schema of the type, for a CustomResourceDefinition.
+// The structural schema of the type, for a CustomResourceDefinition. Its fields must have the usual form.
 template <class T>
 Json schema_of() {
   if constexpr (std::same_as<T, Json>) {
