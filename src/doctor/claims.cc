@@ -82,6 +82,8 @@ Explanation explain_unbound(const Cluster& cluster, const Events& warnings, cons
       storage.provisioner() == "kubernetes.io/no-provisioner" || !spec.volume_name().empty();
   if (is_static || !storage)
     if (auto found = explain_static_volumes(cluster, object)) return *found;
+  if (spec.selector())
+    if (auto found = explain_static_volumes(cluster, object); found && found->advice.repairs) return *found;
   if (is_static)
     return {"no PersistentVolume suits it, and none is provisioned for it", inspect("mk kubectl get pv")};
   if (!storage && cluster.has("classes")) {

@@ -423,7 +423,7 @@ controllers:
     - {apiGroups: ["", events.k8s.io], resources: [events], verbs: [create, patch, update]}
   mirror-controller:
     - {apiGroups: [""], resources: [persistentvolumes], verbs: [create, delete, update]}
-    - {apiGroups: [""], resources: [persistentvolumeclaims/status], verbs: [update]}
+    - {apiGroups: [""], resources: [persistentvolumeclaims, persistentvolumeclaims/status], verbs: [update]}
     - {apiGroups: [""], resources: [pods], verbs: [delete]}
     - {apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [create]}
     - {apiGroups: ["", events.k8s.io], resources: [events], verbs: [create, patch, update]}

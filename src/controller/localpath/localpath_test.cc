@@ -1,6 +1,7 @@
 #include "kit/test_world.h"
 #include "mk/api/volume_matching.h"
 #include "mk/volumes/local_path.h"
+#include "mk/volumes/mirrored.h"
 
 using namespace mk;
 using namespace mk::controller;
@@ -164,4 +165,24 @@ TEST_CASE("a local-path claim takes a larger size") {
        [](api::Json& json) { api::set(json, "spec.resources.requests.storage", "3Gi"); });
   CHECK(volume(world).text_at("spec.capacity.storage") == "3Gi");
   CHECK(claim(world).text_at("status.capacity.storage") == "3Gi");
+}
+
+TEST_CASE("a claim that cannot be provisioned returns to the scheduler once a volume is free for it") {
+  const std::string storage_class = GENERATE("local-path", "mirrored");
+  World world;
+  world.put(kNodes, kNode);
+  world.server.put(kClasses, volumes::mirrored::storage_class().json());
+  auto json = object(kClaim).json();
+  api::set(json, "spec.storageClassName", api::text(storage_class));
+  api::set(json, "spec.selector.matchLabels", api::JsonObject{{"for", "home"}});
+  world.server.put(kClaims, json);
+  select(world, "n1");
+  for (const std::string label : {"other", "home"}) {
+    world.put(kVolumes,
+              "{metadata: {name: " + label + ", labels: {for: " + label +
+                  "}}, spec: {storageClassName: " + storage_class +
+                  ", accessModes: [ReadWriteOnce], capacity: {storage: 1Gi}}, status: {phase: Available}}");
+    world.settle(16s);
+    CHECK(claim(world).annotation(kSelectedNode).empty() == (label == "home"));
+  }
 }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "kit/claims.h"
 #include "kit/finalizers.h"
 #include "kit/objects.h"
 #include "mk/api/editors/storagev1.h"
@@ -108,7 +109,9 @@ rt::Task<Result<void>> LocalPathProvisioner::provision(Object claim) {
   }
   if (!planned.ok()) {
     const std::string why(planned.error().message());
-    if (planned.error().is(Reason::kServiceUnavailable)) co_return co_await choose_again(claim, why);
+    if (planned.error().is(Reason::kServiceUnavailable) ||
+        !candidates(claim, std::vector<Object>(volumes_.all())).empty())
+      co_return co_await choose_again(claim, why);
     event(claim, "Warning", "ProvisioningFailed", why);
     enqueue_after(claim.key(), kProvisionRetry);
     co_return ok();
@@ -125,15 +128,9 @@ rt::Task<Result<void>> LocalPathProvisioner::provision(Object claim) {
   co_return ok();
 }
 
-// The scheduler takes the missing annotation for the order to look for a node anew.
 rt::Task<Result<void>> LocalPathProvisioner::choose_again(Object claim, std::string why) {
   event(claim, "Warning", "ProvisioningFailed", std::move(why));
-  const auto without = api::edited(corev1::PersistentVolumeClaim(claim), [](auto& draft) {
-    draft.metadata().annotations()[kSelectedNode].erase();
-  });
-  auto done = co_await client().update(kClaims, without, "", client::WriteOptions());
-  if (!done.ok() && !done.error().is(Reason::kNotFound)) co_return std::move(done).error();
-  co_return ok();
+  co_return co_await return_to_scheduler(client(), std::move(claim));
 }
 
 // A claim is often deleted only to get its pod going on another node. The data may still be wanted, and the

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <set>
 
+#include "kit/claims.h"
 #include "kit/finalizers.h"
 #include "kit/objects.h"
 #include "mk/api/editors/storagev1.h"
@@ -138,7 +139,8 @@ rt::Task<Result<void>> MirrorController::provision(Object claim) {
   if (!node.ok()) event(claim, "Warning", "ProvisioningFailed", node.error().message());
   if (!node.ok() || node->empty()) {
     enqueue_after(claim.key(), kMirrorRetry);
-    co_return ok();
+    if (node.ok() || candidates(claim, std::vector<Object>(volumes_.all())).empty()) co_return ok();
+    co_return co_await return_to_scheduler(client(), claim);
   }
   const Object planned = volumes::mirrored::plan_volume(claim, storage_class, *node);
   const auto record = api::mirror::record_of(planned);
@@ -155,7 +157,7 @@ rt::Task<Result<void>> MirrorController::provision(Object claim) {
 int MirrorController::free_slot(const Object& volume) {
   std::set<int> taken;
   for (const Object& other : volumes_.by_index(kMirrorsByClaim, kEveryMirror))
-    if (const auto record = api::mirror::parse_record(other.annotation(kRecord))) taken.insert(record->slot);
+    taken.insert(api::mirror::header_of(other.annotation(kRecord)).slot);
   for (int round = 0; round < 2; ++round, given_slots_.clear())
     for (int slot = 1; slot <= api::mirror::kVolumesMax; ++slot)
       if (!taken.contains(slot) &&

@@ -150,3 +150,17 @@ TEST_CASE("mirrored: a deleted claim's volume stays until its nodes have removed
   world.write("", State::kCurrent, State::kCurrent, Disk::kRemoved);
   CHECK_FALSE(world.volume());
 }
+
+TEST_CASE("mirrored: a record of a later version keeps its slot and its copies") {
+  MirrorWorld world;
+  Record later = api::mirror::new_record("gone");
+  later.slot = 1;
+  later.version = api::mirror::kVersion + 1;
+  const api::Object plain(api::parse_yaml("metadata: {name: pvc-later}").value());
+  world.server.put(kVolumes, api::mirror::with_record(api::mirror::as_mirrored(plain), later).json());
+  world.put_pair();
+  CHECK(world.record().slot == 2);
+  world.remove(kVolumes, plain.key());
+  REQUIRE(world.volume("later"));
+  CHECK(world.volume("later").annotation(api::mirror::kRecord) == api::mirror::to_text(later));
+}
