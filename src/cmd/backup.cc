@@ -183,9 +183,16 @@ int restore_site_and_start(const instance::Options& options, const backup::Choic
   if (child < 0 || ::waitpid(child, &status, 0) < 0)
     return fail("backup", Error(Reason::kInternalError, std::strerror(errno)).wrap("run the restore"));
   if (status != 0) return exit_code_of(status);
-  if (auto started = instance::start_service("mk"); !started.ok())
-    return fail("backup", std::move(started).error().wrap("the site is restored, but mk was not started"));
-  std::puts("mk's service is enabled and is starting, so you need not start it.");
+  const auto probe = [&options]() -> Result<void> {
+    MK_TRY(ask_server(options.paths().admin_kubeconfig(),
+                      Question{"GET", "/api/v1/namespaces/kube-system", "", 5}));
+    return ok();
+  };
+  auto started = with_progress("starting mk", [&] { return instance::start_service_and_wait("mk", probe); });
+  if (!started.ok())
+    return fail("backup", std::move(started).error().wrap(
+                              "the site is restored, but mk does not answer yet (see `mk doctor`)"));
+  std::puts("mk's service is enabled and runs, so you need not start it.");
   return 0;
 }
 

@@ -1,9 +1,11 @@
 #include "mk/instance/services.h"
 
+#include <thread>
 #include <vector>
 
 #include "mk/base/files.h"
 #include "mk/base/strings.h"
+#include "mk/rt/clock.h"
 #include "mk/rt/process.h"
 
 namespace mk::instance {
@@ -11,9 +13,12 @@ namespace {
 
 constexpr const char* kServiceWords = "/etc/mk/service.args";  // of the install script, and of the package
 
-Result<void> call(std::vector<std::string> words) {
+Result<void> call(std::vector<std::string> words, rt::Duration timeout = std::chrono::minutes(1)) {
   const std::string said = join(words, " ");
-  MK_ASSIGN(const auto done, rt::run_process_blocking(rt::Command(std::move(words))));
+  rt::Command command(std::move(words));
+  command.timeout = timeout;
+  MK_ASSIGN(const auto done, rt::run_process_blocking(std::move(command)));
+  if (done.timed_out) return Error(Reason::kTimeout, said + " has not finished in time");
   if (done.success()) return ok();
   return Error(Reason::kInternalError, said + ": " + std::string(trim(done.err)));
 }
@@ -49,6 +54,19 @@ Result<bool> start_service(const std::string& service) {
   MK_TRY(call({"rc-update", "add", service, "default"}));
   MK_TRY(call({"rc-service", service, "restart"}));
   return true;
+}
+
+Result<void> start_service_and_wait(const std::string& service, const std::function<Result<void>()>& probe) {
+  constexpr auto kStartLimit = std::chrono::minutes(2);
+  if (systemd_knows(service)) {
+    MK_TRY(call({"systemctl", "enable", service}));
+    return call({"systemctl", "restart", service}, kStartLimit);
+  }
+  MK_TRY(start_service(service));
+  const auto clock = rt::make_real_clock();
+  for (const auto deadline = clock->mono() + kStartLimit;;
+       std::this_thread::sleep_for(std::chrono::milliseconds(250)))
+    if (auto ready = probe(); ready.ok() || clock->mono() >= deadline) return ready;
 }
 
 bool has_server_service() {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <string>
 
 #include "mk/base/result.h"
@@ -10,6 +11,9 @@ namespace mk::instance {
 // nothing is stopped, and false says that nothing was started.
 Result<void> stop_service(const std::string& service);
 Result<bool> start_service(const std::string& service);
+// Starts a known service and waits up to two minutes for it. systemd knows when it is ready; with OpenRC,
+// `probe` is repeated until it succeeds.
+Result<void> start_service_and_wait(const std::string& service, const std::function<Result<void>()>& probe);
 
 // The service manager knows mk's service, and that runs `mk server`.
 bool has_server_service();

@@ -70,7 +70,7 @@ class LostSite(BackupCase):
         pathlib.Path(new.host.folder, "password").write_bytes(password.replace("\n", "\r\n").encode("utf-16"))
         restored, calls = shell_with_service(new, restore, destination)
         self.assertIn("warning: volume claim default/far", restored.stdout)
-        self.assertEqual(calls, ["enable mk", "restart --no-block mk"])
+        self.assertEqual(calls, ["enable mk", "restart mk"])
         new.start().api.get(MAPS + "/kept")
         self.assertEqual(pathlib.Path(new.host.folder, "policy.yaml").read_text(), "beside the settings")
         self.assertIn("shop.example", pathlib.Path(new.host.folder, "config.yaml.d/restored-1.yaml").read_text())
