@@ -13,6 +13,7 @@
 #include "mk/snapshots/snapshots.h"
 #include "restore.h"
 #include "site_files.h"
+#include "succession.h"
 #include "turn.h"
 
 namespace mk::backup {
@@ -142,7 +143,7 @@ int restore_site(instance::Options options, const Choice& choice) {
 
 rt::Task<Result<void>> continue_site_restore(const Run& run, std::string& replaced_node) {
   const instance::Options& options = run.server.options;
-  if (!file_exists(site_plan_path(options))) co_return ok();
+  if (!file_exists(site_plan_path(options))) co_return co_await finish_succession(run);
   MK_CO_ASSIGN(const std::string text, read_file(site_plan_path(options)));
   MK_CO_ASSIGN(const api::Json plan, api::parse_json(text));
   MK_CO_ASSIGN(const Manifest manifest, Manifest::from_json(api::Json(api::object(plan, "manifest"))));
@@ -155,13 +156,16 @@ rt::Task<Result<void>> continue_site_restore(const Run& run, std::string& replac
     // the Node that it has registered itself.
     MK_CO_ASSIGN(const api::Object own,
                  co_await run.find(api::resources::kNodes, api::Key("", snapshots::node_name_of(options))));
-    const bool is_stranger = !own || api::corev1::Node(own).metadata().creation_timestamp() > manifest.time;
+    const bool is_stranger = !own || has_begun_succession(run) ||
+                             api::corev1::Node(own).metadata().creation_timestamp() > manifest.time;
     if (api::flag(plan, "newMachine") && is_stranger && manifest.server != snapshots::node_name_of(options)) {
       replaced_node = manifest.server;
+      MK_CO_TRY(co_await begin_succession(run, manifest.server));
       MK_CO_TRY(co_await remove_node(run, manifest.server));
     }
   }
-  co_return remove_tree(site_plan_path(options));
+  MK_CO_TRY(remove_tree(site_plan_path(options)));
+  co_return co_await finish_succession(run);
 }
 
 }  // namespace mk::backup
