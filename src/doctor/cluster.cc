@@ -61,6 +61,7 @@ std::span<const Collection> collections() {
        "metadata.name=damaged-servers"},
       {"warnings", "", "v1", "Event", "events", kAlways, "type=Warning"},
       {"kills", "", "v1", "Event", "events", kOnDemand, "reason=Killing"},
+      {"operations", "", "storage.mk.io/v1", "VolumeOperation", "volumeoperations", kOnDemand},
       {"configmaps", "configmap", "v1", "ConfigMap", "configmaps", kNamesOnDemand},
       {"secrets", "secret", "v1", "Secret", "secrets", kNamesOnDemand},
       {"serviceaccounts", "serviceaccount", "v1", "ServiceAccount", "serviceaccounts", kNamesOnDemand},

@@ -13,6 +13,31 @@ using api::Json;
 
 namespace {
 
+// The unfinished VolumeOperation that works on the volume. There is none if the kind is not served.
+const Json* operation_on(const Cluster& cluster, std::string_view volume) {
+  for (const Json& operation : items(cluster, "operations")) {
+    const auto phase = api::str(operation, "status.phase");
+    if (phase == "Succeeded" || phase == "Failed" || phase == "Cancelled") continue;
+    for (const Json& item : api::list(operation, "status.volumes"))
+      if (api::str(item, "volume") == volume && api::str(item, "stage") != "Done") return &operation;
+  }
+  return nullptr;
+}
+
+Finding restoring_finding(const Cluster& cluster, const Json& volume, std::string subject, bool is_move) {
+  Finding out{std::move(subject),
+              fmt::format("its data is being {}, and new pods wait for it", is_move ? "moved" : "restored"),
+              "mk volume list", "VolumeRestoring"};
+  const Json* operation = operation_on(cluster, name_of(volume));
+  if (operation == nullptr) return out;
+  const auto message = api::str(*operation, "status.message");
+  out.what += fmt::format(". The VolumeOperation {} is {}{}{}", name_of(*operation),
+                          reason(api::str(*operation, "status.phase", "Pending")),
+                          message.empty() ? "" : ": ", reason(message));
+  out.cure = "mk kubectl describe " + argument_of(*operation, "volumeoperation");
+  return out;
+}
+
 void examine_local_volumes(const Cluster& cluster, Findings& out) {
   using namespace api::volume;
   std::map<std::string_view, bool> is_ready;
@@ -29,18 +54,18 @@ void examine_local_volumes(const Cluster& cluster, Findings& out) {
   }
   for (const Json& volume : items(cluster, "volumes")) {
     const auto node = entry(volume, "metadata.labels", kLocalPathNode);
-    if (node.empty() || api::str(volume, "status.phase") != "Bound") continue;
+    if (api::str(volume, "status.phase") != "Bound") continue;
     const auto ns = api::str(volume, "spec.claimRef.namespace"),
                claim = api::str(volume, "spec.claimRef.name");
     const std::string subject = fmt::format("volume claim {}/{}", ns, claim);
     const auto found = is_ready.find(node);
     const auto backup = entry(volume, "metadata.annotations", kLastBackup);
     if (const auto mode = entry(volume, "metadata.annotations", kRestore); !mode.empty()) {
-      out.push_back({subject,
-                     fmt::format("its data is being {}, and new pods wait for it",
-                                 mode == kRestoreMove ? "moved" : "restored"),
-                     "mk volume list", "VolumeRestoring"});
-    } else if (cluster.has("nodes") && (found == is_ready.end() || !found->second)) {
+      out.push_back(restoring_finding(cluster, volume, subject, mode == kRestoreMove));
+      continue;
+    }
+    if (node.empty()) continue;
+    if (cluster.has("nodes") && (found == is_ready.end() || !found->second)) {
       out.push_back(
           {subject,
            fmt::format("its only copy is on node {}, which is {}. A local volume does not move by itself, so "

@@ -261,6 +261,14 @@ class Pages(unittest.TestCase):
         self.page.click("Mirrored volumes")
         self.page.sees("left Current in use", "right Syncing 40%")
         self.assertRegex(shell(self.cluster, "mk volume list").stdout, r"in use +left +Current\n.*right +Syncing 40%")
+        self.page.click("Backups")
+        record["copies"][1].update(state="Current", disk="UpToDate", percent=-1)
+        for primary, disk, node in (("right", "UpToDate", "right"), ("", "UpToDate", "left"), ("", "Missing", "right")):
+            record["primary"], record["copies"][0]["disk"] = primary, disk
+            self.cluster.mk_kubectl("annotate", "--overwrite", "pv", "twice", "mk.io/mirror=" + json.dumps(record))
+            self.wait_match(node + r"\s+twice")
+            listed = json.loads(shell(self.cluster, "mk volume list -o json").stdout)["items"]
+            self.assertIn(node, [each["node"] for each in listed])
 
     def dry_run(self, manifest, *texts):
         self.show("/create", "Dry run")

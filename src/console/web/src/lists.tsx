@@ -11,6 +11,7 @@ import { Missing, Problem, Section } from './parts';
 import { go, pathOf, Place, Route } from './route';
 import { kept, use } from './store';
 import { Network } from './network';
+import { Operations } from './operations';
 import { Backups, isMirrored, lastBackup, Mirrors } from './volumes';
 
 /** The namespace that is looked at; "" for all. */
@@ -131,6 +132,7 @@ export function ListPage({ route, place }: { route: Route; place: Place }): JSX.
         {kind?.title ?? place.resource} <small>{feed?.loaded ? feed.rows.size : ''}</small>
       </h1>
       {chapter ? <Tabs chapter={chapter} current={place.resource} ns={current} /> : null}
+      {kind?.resource === 'persistentvolumes' ? <Operations /> : null}
       <div class="tools">
         {everywhere ? null : <Spaces ns={place.ns} choose={choose} />}
         <Filter hint="Filter: text, label=value" value={filter} set={setFilter} />

@@ -17,15 +17,25 @@ export function isMirrored({ metadata: { annotations, labels } }: Thing): boolea
 
 function mirrorRecord(volume: Thing): Thing | undefined {
   try {
-    return isMirrored(volume) ? JSON.parse(volume.metadata.annotations!['mk.io/mirror']!) : undefined;
+    const record = isMirrored(volume) ? JSON.parse(volume.metadata.annotations!['mk.io/mirror']!) : undefined;
+    return (record?.version ?? 1) === 1 ? record : undefined;
   } catch {
     return undefined; // The doctor reports a malformed record.
   }
 }
 
+/** As api::volume::data_node. */
 export function dataNode(volume: Thing): string | undefined {
-  const { labels } = volume.metadata;
-  return labels?.['mk.io/local-path-node'] ?? mirrorRecord(volume)?.primary ?? labels?.['mk.io/backup-node'];
+  const { labels = {} } = volume.metadata;
+  if (labels['mk.io/local-path-node']) return labels['mk.io/local-path-node'];
+  const record = mirrorRecord(volume);
+  const [first, second] = items(record?.copies);
+  if (first && second) {
+    const isFirstUsable = first.state === 'Current' && (first.disk !== 'Missing' || second.state !== 'Current');
+    const isFirst = record?.primary ? record.primary === first.node : isFirstUsable;
+    return labels[isFirst ? 'mk.io/mirror-node-0' : 'mk.io/mirror-node-1'];
+  }
+  return volume.spec.local && volume.spec.volumeMode !== 'Block' ? labels['mk.io/backup-node'] : undefined;
 }
 
 /** As in `mk volume list`. */

@@ -1,0 +1,52 @@
+#include <catch2/catch.hpp>
+
+#include "mk/doctor/examine.h"
+
+using namespace mk;
+using Catch::Contains;
+
+namespace {
+
+void add_items(doctor::Cluster& cluster, std::string_view collection, const std::string& items) {
+  cluster.add(collection, api::parse_yaml("[" + items + "]").value().as_array());
+}
+
+std::string findings_of(const doctor::Cluster& cluster) {
+  std::string out;
+  for (const doctor::Finding& each : doctor::examine(cluster)) out += each.summary() + " -> " + each.cure;
+  return out;
+}
+
+}  // namespace
+
+TEST_CASE("A volume that waits for its data is reported with its operation", "[doctor]") {
+  const std::string label = GENERATE("local-path-node", "backup-node", "mirror-node-0");
+  doctor::Cluster cluster;
+  add_items(cluster, "volumes",
+            "{metadata: {name: v, labels: {mk.io/" + label +
+                ": a}, annotations: {mk.io/restore: replace}}, spec: {claimRef: {namespace: shop, name: "
+                "data}}, status: {phase: Bound}}");
+  const std::string without_kind = findings_of(cluster);
+  CHECK_THAT(without_kind, Contains("VolumeRestoring") && Contains("-> mk volume list"));
+  add_items(cluster, "operations",
+            "{metadata: {name: ended}, status: {phase: Failed, volumes: [{volume: v}]}}, "
+            "{metadata: {name: other}, status: {phase: Copying, volumes: [{volume: w}]}}");
+  CHECK(findings_of(cluster) == without_kind);
+  add_items(cluster, "operations",
+            "{metadata: {name: r1}, status: {phase: Copying, message: no room, volumes: [{volume: v}]}}");
+  CHECK_THAT(findings_of(cluster), Contains("VolumeOperation r1 is Copying: no room") &&
+                                       Contains("-> mk kubectl describe volumeoperation/r1"));
+}
+
+TEST_CASE("A claim with a selector is told about the released volume of its predecessor", "[doctor]") {
+  doctor::Cluster cluster;
+  cluster.now = rt::WallTime(std::chrono::hours(48));
+  add_items(cluster, "classes", "{metadata: {name: c}, provisioner: rancher.io/local-path}");
+  add_items(cluster, "claims",
+            "{metadata: {name: data, namespace: shop, creationTimestamp: '1970-01-02T00:00:00Z'}, spec: "
+            "{storageClassName: c, selector: {matchLabels: {a: b}}}, status: {phase: Pending}}");
+  add_items(cluster, "volumes",
+            "{metadata: {name: v, labels: {a: b}}, spec: {storageClassName: c, claimRef: {namespace: shop, "
+            "name: data}}, status: {phase: Released}}");
+  CHECK_THAT(findings_of(cluster), Contains("v is Released") && Contains("mk kubectl patch"));
+}
