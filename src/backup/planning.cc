@@ -12,6 +12,7 @@
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/ids.h"
+#include "mk/base/strings.h"
 #include "mk/base/sys.h"
 #include "mk/base/terminal_text.h"
 #include "operation_steps.h"
@@ -28,6 +29,7 @@ namespace corev1 = api::corev1;
 using volumes::OperationType;
 
 constexpr auto kTrashPatience = std::chrono::seconds(60);
+constexpr int kDeletionAttempts = 90;
 constexpr std::int64_t kStoreRoom = std::int64_t{64} << 20;
 
 Error refuse_claim(const api::Key& claim, std::string_view why) {
@@ -262,10 +264,38 @@ class Planner {
     co_return ok();
   }
 
+  // The data of a claim that has just been deleted reaches the trash before its volume disappears.
+  rt::Task<Result<void>> await_deletions() {
+    for (int attempt = 0; !spec_.ns.empty(); ++attempt) {
+      MK_CO_ASSIGN(const auto all, co_await run_.list(kVolumes));
+      std::string underway;
+      for (const api::Object& volume : all) {
+        const Entry of = entry_of(volume);
+        if (of.node.empty() || of.ns != spec_.ns || (!spec_.claim.empty() && of.claim != spec_.claim))
+          continue;
+        MK_CO_ASSIGN(const api::Object claim, co_await run_.find(kClaims, api::Key(of.ns, of.claim)));
+        if (claim && refers_to(volume, claim) && !claim.deleting()) continue;
+        if (corev1::PersistentVolume(volume).spec().persistent_volume_reclaim_policy() ==
+            corev1::PersistentVolumeReclaimPolicy::kDelete)
+          underway = of.subject();
+        else
+          note(fmt::format("the data of {} is retained in {} on node {}, outside the trash", of.subject(),
+                           volumes::directory_of(volume), of.node));
+      }
+      if (underway.empty()) break;
+      if (attempt == kDeletionAttempts)
+        co_return object(underway +
+                         " is still being deleted; delete the pods that use it, and repeat the command");
+      run_.show("waiting for the deletion of " + underway);
+      co_await run_.server.process.clock->sleep_for(std::chrono::milliseconds(500));
+    }
+    co_return ok();
+  }
+
   rt::Task<Result<void>> plan_undelete() {
+    MK_CO_TRY(co_await await_deletions());
     MK_CO_ASSIGN(const auto nodes, co_await run_.list(api::resources::kNodes));
     std::vector<volumes::Trashed> all;
-    std::string silent;
     for (const api::Object& node : nodes) {
       if (!has_capability(node, capability::kVolumeTrash)) continue;
       run_.show(fmt::format("the trash of node {}", node.name()));
@@ -273,13 +303,14 @@ class Planner {
       if (!entries.ok()) {
         note(
             fmt::format("the trash of node {} was not searched: {}", node.name(), entries.error().message()));
-        silent += "; " + plan_.notes.back();
         continue;
       }
       for (volumes::TrashEntry& entry : *entries) all.push_back({std::string(node.name()), std::move(entry)});
     }
     const auto chosen = volumes::choose_trashed(spec_, std::move(all), plan_.notes);
-    if (!chosen.ok()) co_return Error(Reason::kNotFound, chosen.error().message() + silent);
+    if (!chosen.ok())
+      co_return Error(Reason::kNotFound,
+                      chosen.error().message() + (plan_.notes.empty() ? "" : "; ") + join(plan_.notes, "; "));
     for (const auto& [node, each] : *chosen) {
       if (!volumes::is_trash_id(each.id))
         co_return Error(Reason::kInvalid, "node " + node + " has an entry without an id");

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "mk/api/mirror.h"
 #include "mk/api/resource.h"
 #include "mk/api/views/storagev1.h"
 #include "mk/api/volume_backup.h"
@@ -49,7 +50,8 @@ rt::Task<Result<void>> select_volume(const Run& run, api::Object volume, Selecti
     MK_CO_ASSIGN(const api::Object storage_class, co_await run.find(kClasses, api::Key("", name)));
     if (storage_class) wish = to_lower(storage_class.annotation(kBackup));
   }
-  const bool is_wanted = wish == "true" || !volume.label(kBackupNode).empty();
+  const bool is_mirrored = !volume.annotation(api::mirror::kRecord).empty();
+  const bool is_wanted = wish == "true" || is_mirrored || !volume.label(kBackupNode).empty();
   if (entry.node.empty() && !is_wanted) co_return ok();
   if (wish == "false") {
     selection.manifest.excluded.push_back(entry.uid);
@@ -57,7 +59,9 @@ rt::Task<Result<void>> select_volume(const Run& run, api::Object volume, Selecti
   }
   entry.volume_object = without_managed_fields(volume);
   if (claim) entry.claim_object = without_managed_fields(claim);
-  if (entry.node.empty())
+  if (entry.node.empty() && is_mirrored)
+    entry.error = "this release cannot read the record of its copies";
+  else if (entry.node.empty())
     entry.error = fmt::format(
         "mk backs up only local-path and mirrored volumes, and `local` directories with the label {}",
         kBackupNode);

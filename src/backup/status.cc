@@ -99,7 +99,7 @@ std::map<std::string, LastingProblem> Status::problems(api::Seconds started, api
                  " adds backups to the same destination, so the newest may not be this cluster's",
              "mk backup list    # then stop that copy, and delete its backups"});
   if (!marks_error.empty())
-    add("", {"", "RestoreWaiting", "the volumes cannot be marked for their restore yet: " + marks_error,
+    add("", {"", "RestoreWaiting", "the restore of the site cannot continue yet: " + marks_error,
              "mk kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations"});
   if (newest && options_.backup_password_file.empty() && !file_exists(password_shown_mark(options_)))
     add("", {"", "BackupPasswordNotSaved",

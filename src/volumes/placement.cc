@@ -33,6 +33,8 @@ Result<api::Object> placed_on(const api::Object& volume, const api::Object& node
     return api::edited(corev1::PersistentVolume(renewed),
                        [&hosts](auto& draft) { require_hosts(draft.spec().node_affinity(), hosts); });
   }
+  if (data_node(volume).empty())
+    return Error(Reason::kInvalid, "it is no local volume, so it cannot get another node");
   if (volume.label(kLocalPathNode).empty())  // An administrator has chosen its path.
     return api::edited(corev1::PersistentVolume(volume), [&](auto& draft) {
       draft.metadata().labels()[kBackupNode].set(node.name());

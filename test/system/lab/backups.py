@@ -15,6 +15,7 @@ from lab.wait import eventually
 
 CLAIMS = "/api/v1/namespaces/{}/persistentvolumeclaims"
 VOLUMES = "/api/v1/persistentvolumes"
+OPERATIONS = "/apis/storage.mk.io/v1/volumeoperations"
 
 
 def debian_restic():
@@ -61,6 +62,10 @@ def shell_with_service(cluster, script, destination, role="server", check=True):
     calls.write_text("")
     done = shell(cluster, "unshare --mount sh -ec " + shlex.quote(INSTALLED + script), check, ROLE=role, DESTINATION=destination)
     return done, calls.read_text().splitlines()
+
+
+def outside_trash(storage):
+    return [name for name in os.listdir(storage) if name != ".mk-trash"]
 
 
 def tree(root):

@@ -90,7 +90,7 @@ def volume_moved_and_moved_back(site, random):
     site.note(f"  from {node} to {other}")
     site.add_record(node)
     for target in (other, node):
-        words = ("volume", "move", f"d-db-{node}-0", target.name)
+        words = ("volume", "move", f"d-db-{node}-0", target.name, "--skip-checks")  # The pod is pinned, and waits.
         interrupt(site, random, *words)
 
         def has_arrived():

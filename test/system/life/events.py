@@ -240,6 +240,20 @@ def claim_deleted_while_its_node_is_off(site, random):
     machine.power_on()
 
 
+@event()
+def claim_deleted_by_mistake_and_undeleted(site, random):
+    """The StatefulSet has started on a new, empty claim before the owner notices."""
+    machine = random.choice(site.nodes)
+    site.add_record(machine)
+    claim, deleted = f"d-db-{machine}-0", site.volume_name(machine)
+    kubectl(site, "scale", f"statefulset/db-{machine}", "--replicas=0")
+    kubectl(site, "delete", "pvc", claim)
+    kubectl(site, "scale", f"statefulset/db-{machine}", "--replicas=1")
+    eventually(lambda: site.volume_name(machine), 60, "the new claim")
+    site.working_server().mk("volume", "undelete", claim, "--in-place", timeout=200)
+    site.volumes[site.volume_name(machine)] = site.volumes.pop(deleted)
+
+
 @event(needs=has_peers)
 def quorum_lost(site, random):
     """One server is left. With a witness, that server loses its store too."""

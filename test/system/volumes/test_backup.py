@@ -8,7 +8,7 @@ import stat
 import urllib.parse
 
 from lab import fixture, programs
-from lab.backups import CLAIMS, VOLUMES, BackupCase, fill_with_odd_files, newest_restic, shell_with_service, tree
+from lab.backups import CLAIMS, VOLUMES, BackupCase, fill_with_odd_files, newest_restic, outside_trash, shell_with_service, tree
 from lab.client import Client, Credentials
 from lab.cluster import tail
 from lab.fixture import long, pod
@@ -70,7 +70,7 @@ class LostSite(BackupCase):
         pathlib.Path(new.host.folder, "password").write_bytes(password.replace("\n", "\r\n").encode("utf-16"))
         restored, calls = shell_with_service(new, restore, destination)
         self.assertIn("warning: volume claim default/far", restored.stdout)
-        self.assertEqual(calls, ["enable mk", "restart --no-block mk"])
+        self.assertEqual(calls, ["enable mk", "restart mk"])
         new.start().api.get(MAPS + "/kept")
         self.assertEqual(pathlib.Path(new.host.folder, "policy.yaml").read_text(), "beside the settings")
         self.assertIn("shop.example", pathlib.Path(new.host.folder, "config.yaml.d/restored-1.yaml").read_text())
@@ -87,7 +87,7 @@ class LostSite(BackupCase):
         self.assertEqual({claim: tree(self.path(new, claim)) for claim in wanted}, wanted)
         self.assertLess((self.path(new, "own") / "sparse").stat().st_blocks * 512, 1 << 20)
         self.assertEqual(os.listdir(self.path(new, "cache")), [])
-        self.assertEqual(len(os.listdir(f"{new.data}/storage")), 3)
+        eventually(lambda: len(outside_trash(f"{new.data}/storage")) == 3)
         self.back_up(new)
         self.assertEqual(self.numbers(new), [1, 2, 3])
         eventually(lambda: self.assertEqual(new.doctor(), []) or True)

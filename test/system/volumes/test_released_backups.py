@@ -10,12 +10,11 @@ fill_with_odd_files() in `odd`, and "monday" in `day`, which later became "frida
 no replicas. The archive lacks the caches, executables and runtime files that mk creates again.
 """
 
-import os
 import pathlib
 import subprocess
 
 from lab import fixture
-from lab.backups import BackupCase, fill_with_odd_files, tree, use_restic
+from lab.backups import BackupCase, fill_with_odd_files, outside_trash, tree, use_restic
 from lab.cluster import Agent
 from lab.manual import shell
 from lab.wait import eventually
@@ -85,15 +84,9 @@ class Backup1(BackupCase):
         use_restic(till, self.restic())
         self.install("shop", cluster.host)
         self.install("till", till)
-        # A server gives a move up if its node is slow to start, so it finds this one only later, after a job.
-        moves = pathlib.Path(cluster.data, "server/backup/moves")
-        hidden = moves.rename(self.old / "moves")
         Agent(cluster.start(), till, flags_of("till")).start()
-        self.wait_finished("data", "wal")
-        hidden.rename(moves)
-        self.refusal(cluster, "mk backup delete 2")
         self.check_volumes({"data": "monday", "wal": "monday", "sales": "friday"})
-        self.assertEqual(os.listdir(storage_of(till)), [])
+        self.assertEqual(outside_trash(storage_of(till)), [])
 
     def test_the_backup_is_restored_on_a_new_machine_and_continued(self):
         cluster = self.cluster

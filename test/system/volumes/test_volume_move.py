@@ -6,7 +6,7 @@ import os
 import pathlib
 import time
 
-from lab.backups import VOLUMES, BackupCase, fill_with_odd_files, newest_restic, tree
+from lab.backups import VOLUMES, BackupCase, fill_with_odd_files, newest_restic, outside_trash, tree
 from lab.fixture import long
 from lab.manual import shell
 from lab.wait import eventually
@@ -29,7 +29,7 @@ class Move(BackupCase):
     def check_on(self, machine, written):
         self.ready_pod(self.cluster, "app", node=machine.host.name)
         path = self.path(self.cluster, "app")
-        self.assertEqual(os.listdir(f"{machine.data}/storage"), [path.name])
+        self.assertEqual(outside_trash(f"{machine.data}/storage"), [path.name])
         self.assertEqual(tree(path / "odd"), self.wanted)
         numbers = [int(line) for line in (path / "log").read_text().split("\n")[:-1]]
         self.assertEqual(numbers, list(range(1, len(numbers) + 1)))
