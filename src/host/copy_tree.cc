@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <linux/limits.h>
+#include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
 
@@ -16,6 +17,22 @@
 
 namespace mk::host {
 namespace {
+
+// Holes stay holes.
+Result<void> copy_file_content(const std::string& from, const std::string& to, off_t size) {
+  const UniqueFd source(sys::open(from, O_RDONLY | O_NOFOLLOW | O_CLOEXEC));
+  if (!source) return sys_error("open", from);
+  const UniqueFd target(sys::open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  if (!target || ::ftruncate(target.get(), size) != 0) return sys_error("create", to);
+  for (off_t at = 0; (at = ::lseek(source.get(), at, SEEK_DATA)) >= 0;) {
+    const off_t end = ::lseek(source.get(), at, SEEK_HOLE);
+    if (end < 0 || ::lseek(target.get(), at, SEEK_SET) < 0 ||
+        ::sendfile(target.get(), source.get(), &at,
+                   static_cast<std::size_t>(std::min<off_t>(end - at, 1 << 30))) <= 0)
+      return sys_error("write", to);
+  }
+  return errno == ENXIO ? ok() : sys_error("read", from);
+}
 
 class TreeCopy {
  public:
@@ -37,7 +54,10 @@ class TreeCopy {
   };
 
   Result<void> copy_entries(const std::string& from, const std::string& to) {
-    for (const std::string& name : names_in(from)) {
+    std::error_code failed;
+    for (std::filesystem::directory_iterator each(c_string(from), failed), end; !failed && each != end;
+         each.increment(failed)) {
+      const std::string name = each->path().filename();
       Entry entry{from + "/" + name, to + "/" + name};
       if (sys::lstat(entry.from, &entry.info) != 0) return sys_error("look at", entry.from);
       if (!S_ISDIR(entry.info.st_mode)) {
@@ -47,7 +67,7 @@ class TreeCopy {
       if (sys::mkdir(entry.to, 0700) != 0) return sys_error("create", entry.to);
       directories_.push_back(std::move(entry));
     }
-    return ok();
+    return failed ? Error(Reason::kInternalError, "read " + from + ": " + failed.message()) : ok();
   }
 
   Result<void> copy_file(const Entry& entry) {
@@ -58,7 +78,7 @@ class TreeCopy {
     }
     std::error_code failed;
     if (S_ISREG(info.st_mode))
-      std::filesystem::copy_file(c_string(entry.from), c_string(entry.to), failed);
+      MK_TRY(copy_file_content(entry.from, entry.to, info.st_size));
     else if (S_ISLNK(info.st_mode))
       std::filesystem::copy_symlink(c_string(entry.from), c_string(entry.to), failed);
     else if (sys::mknod(entry.to, info.st_mode, info.st_rdev) != 0)
