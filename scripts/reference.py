@@ -54,6 +54,7 @@ MANAGED_KEYS = {
                               "`present` or `missing`, as the node has found the directory; set `start-empty` to accept a loss"),
     "withheld.mk.io/": ("PersistentVolume annotation",
                         "followed by a node's name: another machine has taken that name; remove it to hand the volume over"),
+    "mk.io/trash-retention": ("PersistentVolume annotation", "how long its data stays in the trash, such as `12h` or `0`"),
     "mk.io/local-path-keep": ("PersistentVolume annotation", "the node sets the directory aside instead of deleting it"),
     "mk.io/local-path-leftovers": ("Node annotation", "directories of the node that belong to no PersistentVolume"),
     "mk.io/local-path-node": ("PersistentVolume label", "the node that has the volume's directory"),

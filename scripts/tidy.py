@@ -3,7 +3,7 @@
 
   files under 600 lines, functions under 75; co_spawn only in rt, Beast and asio/ssl only in net, no detached work,
   no catch (...) that swallows a cancellation; no circle of includes between the folders of a room;
-  no unchecked string in a call of C (checked_calls.py)
+  no unchecked string in a call of C (checked_calls.py); only the trash's collector deletes volumes (volume_deletions.py)
 """
 
 import collections
@@ -14,6 +14,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "lint"))
 import checked_calls  # noqa: E402
+import volume_deletions  # noqa: E402
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 FILE_LINES = 600
@@ -61,6 +62,7 @@ def offences(path):
     with open(path, encoding="utf-8") as opened:
         lines = opened.read().splitlines()
     yield from checked_calls.offences(os.path.relpath(path, ROOT), "\n".join(lines))
+    yield from volume_deletions.offences(os.path.relpath(path, ROOT), "\n".join(lines))
     room = room_of(path)
     if len(lines) > FILE_LINES:
         yield 1, f"{len(lines)} lines; a file has at most {FILE_LINES}"

@@ -34,6 +34,11 @@ Result<void> check_gateway(Options& options) {
   return Error(Reason::kInvalid, "--gateway must be auto, full, relay or off, not \"" + mode + "\"");
 }
 
+Result<void> check_trash_retention(Options& options) {
+  const auto valid = volumes::parse_retention(options.volume_trash_retention);
+  return valid.ok() ? ok() : Error(Reason::kInvalid, "--volume-trash-retention " + valid.error().message());
+}
+
 Result<void> check_devices(Options& options) {
   return kubelet::check_device_settings(options.device);
 }
@@ -194,6 +199,9 @@ std::vector<Setting> node_settings() {
       Setting("default-local-storage-path", &Options::default_local_storage_path,
               "directory of local-path volumes (default: storage in data-dir)")
           .as_in_k3s(),
+      Setting("volume-trash-retention", &Options::volume_trash_retention,
+              "how long the node keeps the data of deleted volumes; 0 deletes it at once")
+          .checked(check_trash_retention),
   };
 }
 

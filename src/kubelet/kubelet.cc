@@ -30,6 +30,7 @@
 #include "static_pods/static_pods.h"
 #include "volumes/csi/csi_volumes.h"
 #include "volumes/local_path.h"
+#include "volumes/trash_keeper.h"
 
 namespace mk::kubelet {
 
@@ -67,7 +68,9 @@ class NodeKubelet : public Kubelet {
         cri_(context_, options_.cri_socket),
         image_folder_(context_, options_.data_dir + "/images"),
         statics_(context_, pods_, [this]() -> const api::Object& { return node_.node(); }),
-        group_(loop.executor()) {}
+        group_(loop.executor()) {
+    options_.notify_trash = trash_.notifier();
+  }
 
   rt::Task<Result<void>> start() override {
     MK_CO_ASSIGN(KubeletSettings settings, parse_kubelet_arguments(options_.arguments));
@@ -83,6 +86,7 @@ class NodeKubelet : public Kubelet {
     auto started = co_await runtime_.containers->start();
     if (!started.ok()) co_return started;
     events_.start(group_);
+    group_.spawn("the trash of volumes", trash_.run());
     if (!options_.shown_dir.empty() && shown_dir_ != options_.shown_dir)
       events_.node("Warning", "PluginsCannotReachKubelet",
                    options_.shown_dir + " is in use, so CSI drivers and device plugins cannot reach mk");
@@ -241,6 +245,7 @@ class NodeKubelet : public Kubelet {
   client::Informer services_;
   PodContext context_;
   LocalPaths local_paths_;
+  TrashKeeper trash_{context_};
   PluginRegistry plugins_;
   const std::string shown_dir_;  // where plugins find this kubelet
   CsiVolumes csi_;

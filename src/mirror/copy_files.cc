@@ -168,11 +168,31 @@ Result<void> CopyFiles::rename_to(const CopyName& name) const {
   return rename_durably(directory_, path_, CopyFiles(directory_, name).path());
 }
 
-// The key goes last, so that an interrupted removal is repeated.
-Result<void> CopyFiles::remove() const {
-  MK_TRY(remove_tree(data()));
-  MK_TRY(remove_tree(metadata()));
-  return remove_tree(path_);
+std::string CopyFiles::trash_base() const {
+  const std::string storage = directory_.substr(0, directory_.rfind('/'));
+  return volumes::is_same_mount(storage, directory_) ? storage : directory_;
+}
+
+// allocate_file() reports a lack of room.
+void CopyFiles::make_room(const volumes::Trash& trash, std::int64_t bytes) const {
+  struct statvfs disk {};
+  if (!make_dirs(directory_, 0700).ok() || sys::statvfs(directory_, &disk) != 0) return;
+  (void)trash.prepare(trash_base());
+  struct stat info {};
+  if (const std::int64_t more = bytes - (sys::stat(data(), &info) == 0 ? info.st_size : 0); more > 0)
+    (void)trash.make_room(directory_, more + metadata_bytes(more) + kMiB +
+                                          static_cast<std::int64_t>(disk.f_blocks / 10 * disk.f_frsize));
+}
+
+Result<void> CopyFiles::remove(const volumes::Trash& trash, const api::Object& volume,
+                               bool is_outdated) const {
+  const UniqueFd parent(sys::open(directory_, O_PATH | O_DIRECTORY | O_CLOEXEC));
+  if (!parent) return sys_error("open", directory_);
+  auto entry = trash.describe(volume, path_, volumes::TrashReason::kDeleted);
+  entry.is_image = true;
+  entry.is_outdated = is_outdated;
+  MK_TRY(trash.put(trash_base(), parent.get(), path_.substr(directory_.size() + 1), entry));
+  return trash.forget_claim(volume.name());
 }
 
 Result<std::string> CopyFiles::public_key() const {

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "mk/base/result.h"
+#include "mk/volumes/trash.h"
 
 namespace mk::mirror {
 
@@ -45,13 +46,18 @@ class CopyFiles {
   Result<bool> is_truncated() const;
   // Gives the directory the name of another copy, which must not exist.
   Result<void> rename_to(const CopyName& name) const;
-  Result<void> remove() const;
+  // Empties the trash as far as a device of this size needs, if that suffices, and prepares it for remove().
+  void make_room(const volumes::Trash& trash, std::int64_t bytes) const;
+  // Renames the directory into the trash.
+  Result<void> remove(const volumes::Trash& trash, const api::Object& volume, bool is_outdated) const;
 
   // In hexadecimal digits; "" if the copy does not exist.
   Result<std::string> public_key() const;
   Result<std::string> secret_with(const std::string& peer_key) const;
 
  private:
+  std::string trash_base() const;
+
   std::string directory_, path_;
 };
 

@@ -135,3 +135,18 @@ TEST_CASE("a copy whose growth was interrupted is not truncated") {
   std::filesystem::resize_file(old.files(1).data(), static_cast<std::uintmax_t>(old.record.bytes) + 4096);
   CHECK_FALSE(old.files(1).is_truncated().value());
 }
+
+TEST_CASE("a removed copy goes to the trash, where an outdated one is marked") {
+  const mk::TempDir dir;
+  const mk::volumes::Trash trash({dir.path() + "/agent", dir.path()});
+  const mk::mirror::CopyFiles files(dir.path() + "/.mirrored", {"v", 1, "a"});
+  REQUIRE(mk::make_dirs(files.path()).ok());
+  REQUIRE(mk::write_file(files.data(), "blocks").ok());
+  const bool is_outdated = GENERATE(false, true);
+  REQUIRE(
+      files.remove(trash, mk::api::Object(*mk::api::parse_yaml("metadata: {name: v}")), is_outdated).ok());
+  CHECK(mk::names_in(dir.path() + "/.mirrored").empty());
+  const auto entry = trash.list().at(0);
+  CHECK((entry.is_image && entry.is_outdated == is_outdated));
+  CHECK(*mk::read_file(dir.path() + "/.mk-trash/" + entry.id + "/data.img") == "blocks");
+}

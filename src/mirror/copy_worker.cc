@@ -29,6 +29,12 @@ bool is_to_be_deleted(const api::Object& volume) {
              api::corev1::PersistentVolumeReclaimPolicy::kDelete;
 }
 
+bool may_lack_writes(const api::mirror::Copy& copy, const Observation& seen) {
+  return !copy.is_current() || copy.key != seen.key || seen.is_truncated ||
+         copy.report.disk == api::mirror::Disk::kFailed ||
+         copy.report.disk == api::mirror::Disk::kInconsistent;
+}
+
 // What one thread finds on the machine.
 struct Findings {
   std::string key;
@@ -227,11 +233,16 @@ rt::Task<Result<void>> CopyWorker::write(api::Object volume, Record record) {
 
 std::function<Result<void>()> CopyWorker::work_of(Action action) {
   const std::int64_t bytes = volume_ ? api::mirror::device_bytes(volume_) : 0;
-  return [action, bytes, files = files_, resource = resource_, name = name_, link = link_, lineage = lineage_,
+  const Assignment assigned = assignment();
+  return [action, bytes, trash = context_.options.trash(),
+          deleted = assigned.kind == Kind::kDeleted ? volume_ : api::Object(),
+          is_outdated = may_lack_writes(assigned.record.copies[assigned.index], seen_), files = files_,
+          resource = resource_, name = name_, link = link_, lineage = lineage_,
           ports = context_.ports]() -> Result<void> {
     switch (action) {
       case Action::kCreate:
       case Action::kFormat:
+        files.make_room(trash, bytes);
         return files.create(bytes, action == Action::kFormat);
       case Action::kAttach:
         (void)files.allocate(bytes);  // A copy that cannot grow still serves; grow() reports it.
@@ -259,7 +270,7 @@ std::function<Result<void>()> CopyWorker::work_of(Action action) {
       case Action::kDemote:
         return resource.demote();
       case Action::kRemove:
-        return files.remove();
+        return deleted ? files.remove(trash, deleted, is_outdated) : ok();
       default:
         return ok();
     }
@@ -335,11 +346,12 @@ rt::Task<Result<void>> CopyWorker::grow(Record record) {
       present < wanted && device.is_mirrored() && (device.is_primary || device.is_peer_primary);
   if (allocated_bytes_ < wanted || may_resize) {
     grow_at_ = context_.clock.mono() + kRetry;
-    MK_CO_TRY(co_await context_.pool.run(
-        [files = files_, resource = resource_, wanted, may_resize]() -> Result<void> {
-          MK_TRY(files.allocate(wanted));
-          return may_resize ? resource.resize() : ok();
-        }));
+    MK_CO_TRY(co_await context_.pool.run([files = files_, resource = resource_, wanted, may_resize,
+                                          trash = context_.options.trash()]() -> Result<void> {
+      files.make_room(trash, wanted);
+      MK_TRY(files.allocate(wanted));
+      return may_resize ? resource.resize() : ok();
+    }));
     allocated_bytes_ = wanted;
   }
   if (device.is_mirrored() && !is_busy_ && seen_.is_mounted == device.is_primary) set_problem(ok());

@@ -167,6 +167,8 @@ kubelet::KubeletOptions kubelet_options(const WorkerOptions& worker) {
   if (out.log_dir == instance::kPodLogs) out.log_links = "/var/log/containers";
   out.shown_dir = instance::plugin_dir(options);
   out.local_path_folder = options.storage_path();
+  out.trash_retention =
+      volumes::parse_retention(options.volume_trash_retention).value_or(out.trash_retention);
   out.root_cgroup = options.root_cgroup;
   out.cluster_dns = kubelet::cluster_dns_of(options.kubelet_arg);
   if (out.cluster_dns.empty()) out.cluster_dns = worker.cluster.cluster_dns;
@@ -379,6 +381,7 @@ mirror::MirrorOptions Worker::mirror_options() {
     return "";
   };
   out.offline = [this] { return options_.state->offline(); };
+  out.trash = [this] { return kubelet_ ? kubelet_->trash() : kubelet::trash_of(kubelet_options(options_)); };
   out.evict_pod = [this](const std::string& uid, const std::string& message) {
     if (kubelet_) kubelet_->evict(uid, message);
   };

@@ -7,6 +7,7 @@
 #include "mk/api/volume_matching.h"
 #include "mk/base/strings.h"
 #include "mk/volumes/location.h"
+#include "mk/volumes/trash_entry.h"
 
 namespace mk::volumes::localpath {
 
@@ -29,11 +30,14 @@ Result<void> check_claim(const Object& claim, const Object& storage_class) {
   MK_TRY(check_plain_claim(claim));
   for (const auto& [name, value] : storagev1::StorageClass(storage_class).parameters()) {
     if (name != "nodePath" && name != "pathPattern" && name != "allowUnsafePathPattern" &&
-        name != kEnforceCapacity)
+        name != kEnforceCapacity && name != kRetentionParameter)
       return never(
           fmt::format("storage class parameter \"{}\" is not supported; use nodePath, pathPattern, "
-                      "allowUnsafePathPattern or {}",
+                      "allowUnsafePathPattern, trashRetention or {}",
                       name, kEnforceCapacity));
+    if (const auto valid = parse_retention(value); name == kRetentionParameter && !valid.ok())
+      return Error(Reason::kInvalid,
+                   fmt::format("storage class parameter {} {}", name, valid.error().message()));
     if (name == kEnforceCapacity && value != "true" && value != "false")
       return never(fmt::format(R"(storage class parameter {} must be "true" or "false")", name));
   }
@@ -128,6 +132,9 @@ Result<void> check_plain_claim(const Object& claim) {
 
 void fit_to_claim(api::Editor<corev1::PersistentVolume> volume, const Object& claim,
                   const Object& storage_class) {
+  if (const auto retention = storagev1::StorageClass(storage_class).parameters()[kRetentionParameter];
+      !retention.empty())
+    volume.metadata().annotations()[kTrashRetention].set(retention);
   volume.spec().access_modes().set(corev1::PersistentVolumeClaim(claim).spec().access_modes());
   volume.spec().capacity()["storage"].set(
       corev1::PersistentVolumeClaim(claim).spec().resources().requests()["storage"].value_or(
@@ -164,7 +171,8 @@ Result<Object> plan_volume(const Object& claim, const Object& storage_class, con
   }
   auto directory = directory_of(claim, storage_class);
   if (!directory.ok()) return std::move(directory).error().wrap("pathPattern");
-  if (!storagev1::StorageClass(storage_class).parameters().empty()) {
+  if (const auto parameters = storagev1::StorageClass(storage_class).parameters();
+      parameters.size() > (parameters.contains(kRetentionParameter) ? 1U : 0U)) {
     MK_ASSIGN(folder, base_directory(storage_class, node, config));
     metadata.annotations()[kLocalPathFolder].set(folder);
   }

@@ -5,6 +5,7 @@
 #include "mk/base/strings.h"
 #include "mk/volumes/local_path.h"
 #include "mk/volumes/location.h"
+#include "mk/volumes/mirrored.h"
 
 using namespace mk;
 using namespace mk::volumes;
@@ -188,4 +189,21 @@ TEST_CASE("only the second build of v1.37.3+mk.1 gets a volume of a class with p
   CHECK(plan(replace_all(first, "annotations: {",
                          "annotations: {volumes.kubernetes.io/controller-managed-attach-detach: 'true', "))
             .ok());
+}
+
+TEST_CASE("a class passes trashRetention on to its volumes, and no pathPattern names the trash") {
+  const auto with = [](const std::string& parameters) {
+    return object("{metadata: {name: c}, parameters: {" + parameters + "}}");
+  };
+  const auto plan = [&](const std::string& parameters) {
+    return volumes::localpath::plan_volume(object(kClaim), with(parameters), object(kNode));
+  };
+  CHECK(plan("trashRetention: 1h").value().annotation("mk.io/trash-retention") == "1h");
+  CHECK(plan("trashRetention: 1h").value().annotation("mk.io/local-path-folder").empty());
+  CHECK(plan("trashRetention: soon").error().is(Reason::kInvalid));
+  CHECK(plan("allowUnsafePathPattern: 'true', pathPattern: a/.MK-trash/b").error().is(Reason::kInvalid));
+  CHECK(volumes::mirrored::check_claim(object(kClaim), with("trashRetention: '0'")).ok());
+  CHECK_FALSE(volumes::mirrored::check_claim(object(kClaim), with("trashRetention: ''")).ok());
+  CHECK(volumes::mirrored::plan_volume(object(kClaim), with("trashRetention: '0'"), "a")
+            .annotation("mk.io/trash-retention") == "0");
 }

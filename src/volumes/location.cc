@@ -7,6 +7,7 @@
 #include "mk/api/views/storagev1.h"
 #include "mk/base/strings.h"
 #include "mk/volumes/local_path.h"
+#include "mk/volumes/trash_entry.h"
 
 namespace mk::volumes::localpath {
 
@@ -75,6 +76,7 @@ Result<std::string> clean_path(std::string_view path) {
   if (path.size() > kPathMax) return Error(Reason::kInvalid, "the path is too long");
   if (std::any_of(path.begin(), path.end(), [](unsigned char c) { return c < ' '; }))
     return Error(Reason::kInvalid, "the path contains a control character");
+  if (names_trash(path)) return Error(Reason::kInvalid, "the path leads into the trash");
   std::vector<std::string> names;
   for (const auto name : split(path, '/')) {
     if (name == ".." || name.size() > kNameMax)

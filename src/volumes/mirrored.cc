@@ -8,6 +8,7 @@
 #include "mk/api/pods.h"
 #include "mk/api/volume_matching.h"
 #include "mk/volumes/local_path.h"
+#include "mk/volumes/trash_entry.h"
 
 namespace mk::volumes::mirrored {
 
@@ -47,9 +48,15 @@ bool can_hold(const Object& node, const Object& storage_class) {
 
 Result<void> check_claim(const Object& claim, const Object& storage_class) {
   MK_TRY(localpath::check_plain_claim(claim));
-  if (!StorageClass(storage_class).parameters().empty() ||
-      !StorageClass(storage_class).mount_options().empty())
-    return Error(Reason::kInvalid, "a class of mirrored volumes takes no parameters and no mountOptions");
+  for (const auto& [name, value] : StorageClass(storage_class).parameters()) {
+    if (name != kRetentionParameter)
+      return Error(Reason::kInvalid, "a class of mirrored volumes takes no parameters except trashRetention");
+    if (const auto valid = parse_retention(value); !valid.ok())
+      return Error(Reason::kInvalid,
+                   fmt::format("storage class parameter {} {}", name, valid.error().message()));
+  }
+  if (!StorageClass(storage_class).mount_options().empty())
+    return Error(Reason::kInvalid, "a class of mirrored volumes takes no mountOptions");
   const auto size = corev1::PersistentVolumeClaim(claim).spec().resources().requests()["storage"];
   if (size.value_or(api::Quantity()).value() > api::mirror::kBytesMax)
     return Error(Reason::kInvalid,

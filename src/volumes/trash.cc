@@ -55,25 +55,34 @@ Result<void> Trash::forget_claim(std::string_view volume) const {
   return remove_tree(state_file("claims/" + path_component(volume)));
 }
 
-// The node's own directory is not recorded, because it moves with the data directory.
-std::vector<std::string> Trash::bases() const {
-  std::vector<std::string> out;
-  if (!options_.storage.empty()) out.push_back(real_path(options_.storage));
+// The first needs no record, because it moves with the data directory. Mirrored volumes change their node.
+std::vector<std::string> Trash::recorded_bases() const {
+  std::vector<std::string> out{
+      real_path(options_.data_dir.substr(0, options_.data_dir.rfind('/')) + "/storage")};
   for (const std::string& name : names_in(state_file("disks")))
-    if (auto base = read_file(state_file("disks/" + name)); base.ok()) out.push_back(*std::move(base));
+    if (auto base = read_file(state_file("disks/" + name)); base.ok() && is_trash_id(name))
+      out.push_back(*std::move(base));
   for (const std::string& name : names_in(std::string(api::mirror::kMountRoot)))
     out.push_back(fmt::format("{}/{}", api::mirror::kMountRoot, name));
   return out;
 }
 
+std::vector<std::string> Trash::bases() const {
+  auto out = recorded_bases();
+  if (!options_.storage.empty() && std::ranges::count(out, options_.storage) == 0)
+    out.push_back(options_.storage);
+  return out;
+}
+
 Result<void> Trash::prepare(const std::string& base) const {
-  MK_TRY(TrashDirectory::create(base));
-  const auto known = bases();
-  if (std::ranges::count(known, base) > 0 || (!options_.storage.empty() && real_path(base) == known.front()))
-    return ok();
-  MK_TRY(make_dirs(state_file("disks"), 0700));
-  MK_TRY(write_file(state_file("disks/" + random_token(16)), base, 0600));
-  notify();
+  MK_ASSIGN(const TrashDirectory directory, TrashDirectory::create(base));
+  if (const auto known = recorded_bases();
+      std::ranges::count(known, base) == 0 && real_path(base) != known.front()) {
+    auto recorded = make_dirs(state_file("disks"), 0700);
+    if (recorded.ok()) recorded = write_file(state_file("disks/" + random_token(kTrashIdSize)), base, 0600);
+    if (base != options_.storage) MK_TRY(std::move(recorded));
+  }
+  if (!directory.ids().empty()) notify();  // The disk may have just been mounted.
   return ok();
 }
 

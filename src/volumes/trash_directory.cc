@@ -119,6 +119,7 @@ TrashEntry TrashDirectory::read(const std::string& id) const {
     out.inodes = use.inodes;
   }
   out.id = id;
+  out.bytes = std::clamp<std::int64_t>(out.bytes, 0, std::int64_t{1} << 50);
   out.holder = text_of(id + kPin);
   return out;
 }

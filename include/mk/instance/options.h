@@ -114,6 +114,7 @@ struct Options {
   std::string private_registry = "/etc/mk/registries.yaml";
   bool disable_default_registry_endpoint = false;
   std::string resolv_conf = "/etc/resolv.conf";
+  std::string volume_trash_retention = "7d";
   std::string default_local_storage_path;  // of local-path volumes; "": <data_dir>/storage
   std::string storage_path() const {
     return default_local_storage_path.empty() ? paths().local_volumes() : default_local_storage_path;

@@ -9,6 +9,7 @@
 #include "mk/rt/clock.h"
 #include "mk/rt/loop.h"
 #include "mk/rt/random.h"
+#include "mk/volumes/trash.h"
 
 namespace mk::mirror {
 
@@ -18,6 +19,7 @@ struct MirrorOptions {
   std::function<std::string()> address;  // at which peers reach this node; "": it has none yet
   std::function<bool()> offline;         // the client's lists come from the node's disk
   std::function<void(const std::string& uid, const std::string& message)> evict_pod;
+  std::function<volumes::Trash()> trash;
 };
 
 // A node's copies of mirrored volumes. Without DRBD's tools it only checks for them now and then.

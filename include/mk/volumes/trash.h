@@ -53,8 +53,11 @@ class Trash {
   // Deletes the oldest entries until `bytes` are available there. kServiceUnavailable: all of them would not
   // suffice, so none was deleted.
   Result<void> make_room(const std::string& path, std::int64_t bytes) const;
-  // Deletes the oldest entries there until that much has been freed or none is left. Returns the bytes.
-  Result<std::int64_t> free_up(const std::string& path, std::int64_t bytes, std::int64_t inodes) const;
+  struct Freed {
+    std::int64_t bytes = 0, inodes = 0;
+  };
+  // Deletes the oldest entries until that much is available there, or none is left.
+  Result<Freed> free_up(const std::string& path, std::int64_t bytes, std::int64_t inodes) const;
   // kConflict: the entry is pinned.
   Result<void> purge(const std::string& id) const;
 
@@ -62,6 +65,7 @@ class Trash {
   friend class TrashCollector;
   static std::string existing_part(std::string path);
   std::string state_file(std::string_view name) const;
+  std::vector<std::string> recorded_bases() const;
   std::vector<std::string> bases() const;
   // With a path, only those on its file system.
   std::vector<TrashDirectory> directories(const std::string& path = "") const;

@@ -15,6 +15,7 @@ inline constexpr char kTrashPath[] = "/mk-trash";
 inline constexpr char kTrashDirectory[] = ".mk-trash";
 // Annotation of a PersistentVolume: how long its data stays in the trash.
 inline constexpr std::string_view kTrashRetention = "mk.io/trash-retention";
+inline constexpr std::string_view kRetentionParameter = "trashRetention";  // of a StorageClass
 inline constexpr std::int64_t kDefaultRetention = std::int64_t{7} * 86400;
 inline constexpr std::size_t kTrashIdSize = 14;
 

@@ -6,6 +6,7 @@
 
 #include "context/events.h"
 #include "mk/base/log.h"
+#include "mk/base/saturating.h"
 #include "mk/host/disk_use.h"
 #include "view/static_pod.h"
 
@@ -23,11 +24,47 @@ constexpr int kStorageShare = 20;  // at most a twentieth of the time
 constexpr auto kLeastApart = std::chrono::seconds(1);  // however often the alarm rings
 constexpr auto kPatience = std::chrono::seconds(30);   // for a pod to end
 constexpr auto kDiscardPatience = std::chrono::seconds(5);
+constexpr auto kTrashPatience = std::chrono::minutes(2);  // Another disk with a trash may hang.
 constexpr auto kEndPoll = std::chrono::milliseconds(200);
 constexpr std::chrono::seconds kHardGrace{1};
 
 bool is_disk(Signal signal) {
   return resource_of(signal) == "ephemeral-storage" || resource_of(signal) == "inodes";
+}
+
+// Deletes entries of the trash until no threshold of the disk is crossed, or none is left.
+bool empty_trash_for(const volumes::Trash& trash, const std::string& dir,
+                     const std::vector<Breach>& breaches) {
+  bool has_freed = false;
+  for (const auto& [threshold, seen] : breaches) {
+    const std::int64_t wanted =
+        saturating_add(threshold.least.of(seen.capacity), threshold.reclaim.of(seen.capacity));
+    const bool is_inodes = resource_of(threshold.signal) == "inodes";
+    const auto freed = trash.free_up(measured_directory(dir, threshold.signal), is_inodes ? 0 : wanted,
+                                     is_inodes ? wanted : 0);
+    has_freed = has_freed || (freed.ok() && freed->inodes > 0);
+  }
+  return has_freed;
+}
+
+// The trash gives way before the node reports pressure, which would keep new pods away for minutes.
+rt::Task<Observations> read_signals_after_trash(Context& context, const std::vector<Threshold>& thresholds) {
+  const auto read = [dir = context.options.data_dir] { return read_signals(dir); };
+  for (bool may_free = true;;) {
+    Observations seen = co_await context.pool.run(read);
+    std::vector<Breach> breaches;
+    for (const Threshold& each : thresholds)
+      if (const auto found = seen.find(each.signal);
+          is_disk(each.signal) && found != seen.end() &&
+          found->second.available < each.least.of(found->second.capacity))
+        breaches.push_back({each, found->second});
+    if (breaches.empty() || !may_free) co_return seen;
+    auto work = [trash = trash_of(context.options), dir = context.options.data_dir, breaches] {
+      return empty_trash_for(trash, dir, breaches);
+    };
+    may_free = (co_await rt::with_timeout(context.clock, kTrashPatience, context.pool.run(std::move(work))))
+                   .value_or(false);
+  }
 }
 
 struct Folders {
@@ -72,8 +109,7 @@ rt::Task<> EvictionManager::run() {
 }
 
 rt::Task<Verdict> EvictionManager::observe() {
-  auto read = [dir = context_.options.data_dir] { return read_signals(dir); };
-  Observations seen = co_await context_.pool.run(std::move(read));
+  Observations seen = co_await read_signals_after_trash(context_, settings_.thresholds);
   // The pods reach the limit of their cgroup before the node runs out, and an eviction is better than an OOM
   // kill.
   if (settings_.enforce_allocatable && settings_.reserved.memory > 0 && seen.contains(Signal::kMemory)) {

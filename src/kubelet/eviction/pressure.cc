@@ -29,13 +29,17 @@ bool is_disk(std::string_view resource) {
 
 }  // namespace
 
+std::string measured_directory(const std::string& data_dir, Signal signal) {
+  return signal == Signal::kImageFs || signal == Signal::kImageInodes ? data_dir + "/layers" : data_dir;
+}
+
 Observations read_signals(const std::string& data_dir) {
   Observations out;
   std::int64_t total = 0;
   const Usage memory = memory_of(read_file("/proc/meminfo").value_or(""), total);
   if (total > 0) out[Signal::kMemory] = {total - memory.working_set, total};
   add_files(data_dir, Signal::kNodeFs, Signal::kNodeInodes, out);
-  add_files(data_dir + "/layers", Signal::kImageFs, Signal::kImageInodes, out);
+  add_files(measured_directory(data_dir, Signal::kImageFs), Signal::kImageFs, Signal::kImageInodes, out);
   if (const auto threads = read_thread_count())
     out[Signal::kPids] = {threads->limit - threads->now, threads->limit};
   return out;

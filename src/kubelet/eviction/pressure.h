@@ -15,6 +15,8 @@ struct Observation {
 };
 using Observations = std::map<Signal, Observation>;  // without what this machine does not say
 
+// The directory whose file system a signal of a disk describes.
+std::string measured_directory(const std::string& data_dir, Signal signal);
 // Reads the signals: /proc and two statvfs. Blocking for a moment.
 Observations read_signals(const std::string& data_dir);
 

@@ -133,7 +133,21 @@ rt::Task<> ImageCollector::collect() {
   const Observations seen = co_await context_.pool.run(std::move(read));
   const auto files = seen.find(Signal::kImageFs);
   if (files == seen.end()) co_return;
-  const auto wanted = bytes_to_free(files->second.available, files->second.capacity, high_, low_);
+  const Observation disk = files->second;
+  if (bytes_to_free(disk.available, disk.capacity, high_, low_) == 0) co_return;
+  // No image goes because of the trash. The trash stays if emptying it would not save an image.
+  const auto in_use = look();
+  const bool has_unused =
+      !unused_images(context_.runtime.images->list(), in_use, ages_, context_.clock.now(), age_min_).empty();
+  auto ask_trash = [trash = trash_of(context_.options),
+                    dir = measured_directory(context_.options.data_dir, Signal::kImageFs), disk, has_unused,
+                    high = high_, low = low_] {
+    const auto rest = bytes_to_free(disk.available + std::min(trash.reclaimable(dir), disk.capacity),
+                                    disk.capacity, high, low);
+    if (rest == 0 && has_unused) (void)trash.make_room(dir, disk.capacity * (101 - high) / 100 + 1);
+    return rest;
+  };
+  const auto wanted = co_await context_.pool.run(std::move(ask_trash));
   if (wanted == 0) co_return;
   const auto freed = co_await free_bytes(wanted);
   if (freed >= wanted) co_return;

@@ -1,6 +1,9 @@
 #include <catch2/catch.hpp>
 
 #include "image_gc/image_collector.h"
+#include "mk/base/files.h"
+#include "mk/base/sys.h"
+#include "mk/base/unique_fd.h"
 #include "testing/pods_on_node.h"
 
 using namespace mk;
@@ -91,4 +94,23 @@ TEST_CASE("an image that stays unused beyond the maximum age is deleted, whateve
   CHECK_FALSE(node.images().find("spare"));
   CHECK(node.images().find("img"));
   CHECK_FALSE(parse_kubelet_arguments({"image-maximum-gc-age=2m"}).ok());
+}
+
+TEST_CASE("the trash goes instead of an image, unless the disk would be too full even without it") {
+  PodsOnNode node;
+  node.images().add("spare");
+  const std::string dir = node.context.options.data_dir;
+  const auto trash = trash_of(node.context.options);
+  const bool fills_disk = GENERATE(false, true);
+  for (const char* name : {"/v", "/layers"}) REQUIRE(make_dirs(dir + name).ok());
+  REQUIRE(trash.put(dir, UniqueFd(sys::open(dir, O_PATH)).get(), "v", {.bytes = fills_disk ? INT64_MAX : 0})
+              .ok());
+  const auto settings = parse_kubelet_arguments({"image-gc-high-threshold=1", "image-gc-low-threshold=0"});
+  ImageCollector collector(node.context, *node.pods, *settings);
+  rt::run_until_done(node.loop, collector.collect());
+  CHECK(trash.list().size() == 1);  // The image is too young to go.
+  node.advance(3min);
+  rt::run_until_done(node.loop, collector.collect());
+  CHECK(trash.list().empty() == fills_disk);
+  CHECK(static_cast<bool>(node.images().find("spare")) == fills_disk);
 }

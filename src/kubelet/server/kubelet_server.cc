@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "mk/api/record.h"
 #include "mk/base/c_string.h"
 #include "mk/base/strings.h"
 #include "mk/host/disk_use.h"
@@ -75,6 +76,21 @@ Result<void> charge_request(net::Exchange& exchange, const std::vector<std::stri
                         exchange.client_certificate() ? net::account_of(exchange) : "the kubelet's clients");
 }
 
+rt::Task<Result<void>> serve_trash(Context& context, std::shared_ptr<net::Exchange> exchange,
+                                   std::vector<std::string> parts) {
+  if (parts.size() > 2 || exchange->request().method != (parts.size() == 1 ? "GET" : "DELETE"))
+    co_return not_there("404 page not found");
+  auto work = [trash = trash_of(context.options), parts]() -> Result<std::string> {
+    if (parts.size() == 1) return R"({"items":)" + api::to_json(api::record::encode(trash.list())) + "}";
+    MK_TRY(trash.purge(parts[1]));
+    return std::string("{}");
+  };
+  MK_CO_ASSIGN(std::string body, co_await context.pool.run(std::move(work)));
+  net::Response response(200, "application/json", std::move(body));
+  (void)co_await exchange->respond(std::move(response));
+  co_return ok();
+}
+
 // Sends log text as frames of a WebSocket, for clients that asked for one.
 rt::Task<Result<void>> logs_to_socket(rt::BlockingPool& pool, rt::Clock& clock, std::string path,
                                       LogOptions options, std::function<bool()> running,
@@ -143,6 +159,7 @@ rt::Task<Result<void>> KubeletServer::route(std::shared_ptr<net::Exchange> excha
     co_return co_await serve_streams(exchange, parts, what == "attach");
   if (what == "portForward" && parts.size() >= 3) co_return co_await serve_ports(exchange, parts);
   if (what == "claimUsage" && parts.size() == 3) co_return co_await serve_claim_usage(exchange, parts);
+  if ("/" + what == volumes::kTrashPath) co_return co_await serve_trash(context_, exchange, parts);
   // Only POST makes access require the verb create.
   if (exchange->request().path() == restic::kJobPath && exchange->request().method == "POST" &&
       serve_volume_job)

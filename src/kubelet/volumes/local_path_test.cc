@@ -203,3 +203,41 @@ TEST_CASE(
   REQUIRE(remove_tree(aside).ok());
   CHECK(find_leftovers(disks.options.data_dir, {}).empty());
 }
+
+TEST_CASE("a replaced directory goes to the trash, and can replace its successor") {
+  const Disks disks;
+  const std::string path = disks.second + "/v", other = disks.second + "/new";
+  for (const std::string& each : {path + "/old", other + "/new"}) REQUIRE(make_dirs(each).ok());
+  const auto volume = disks.volume("v", path);
+  const auto trash = trash_of(disks.options);
+  CHECK_FALSE(volume.replace_with("/proc/sys", "op").ok());
+  REQUIRE(file_exists(path + "/old"));
+  if (GENERATE(false, true)) {  // a crash between the renames
+    const volumes::TrashEntry entry{
+        .volume = "v", .reason = volumes::TrashReason::kReplaced, .operation = "op", .holder = "v"};
+    REQUIRE(trash.put(disks.second, volume.open_parent(false)->get(), "v", entry).ok());
+  }
+  REQUIRE(volume.replace_with(other, "op").ok());
+  CHECK(volume.replace_with(other, "op").error().is(Reason::kNotFound));
+  CHECK(file_exists(path + "/new"));
+  REQUIRE(trash.list().size() == 1);
+  const auto entry = trash.list()[0];
+  CHECK((entry.operation == "op" && entry.holder.empty()));
+  REQUIRE(volume.replace_with(*trash.recover(entry.id, "v", disks.second + "/scratch"), "undo").ok());
+  CHECK(file_exists(path + "/old"));
+  REQUIRE(trash.list().size() == 1);
+  CHECK(trash.list()[0].operation == "undo");
+}
+
+TEST_CASE("no volume adopts or removes the trash") {
+  const Disks disks;
+  const std::string base = disks.options.local_path_folder;
+  const auto volume = disks.volume("v", base + "/ns/claim", base);
+  REQUIRE(volume.make().ok());
+  REQUIRE(volume.remove(volumes::TrashReason::kDeleted).ok());
+  CHECK(names_in(base + "/ns").empty());
+  const std::string entry = base + "/.mk-trash/" + trash_of(disks.options).list().at(0).id;
+  CHECK_FALSE(disks.volume("w", entry, base).make().ok());
+  CHECK(disks.volume("w", base + "/.mk-trash").remove(volumes::TrashReason::kDeleted).ok());
+  CHECK(file_exists(entry));
+}

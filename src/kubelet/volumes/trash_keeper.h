@@ -1,0 +1,33 @@
+#pragma once
+
+#include <mutex>
+
+#include "context/context.h"
+#include "mk/rt/event.h"
+
+namespace mk::kubelet {
+
+// Runs the collector of the node's trash, and records the trash's events.
+class TrashKeeper {
+ public:
+  explicit TrashKeeper(Context& context) : context_(context) { link_->keeper = this; }
+  ~TrashKeeper();
+  TrashKeeper(const TrashKeeper&) = delete;
+
+  // For KubeletOptions::notify_trash. It may outlive this object.
+  std::function<void(std::string)> notifier() const;
+  rt::Task<> run();
+
+ private:
+  struct Link {
+    std::mutex mutex;
+    TrashKeeper* keeper = nullptr;  // Only the loop's thread changes it.
+  };
+
+  Context& context_;
+  const std::shared_ptr<Link> link_ = std::make_shared<Link>();
+  rt::Event changed_;
+  bool is_dirty_ = false;
+};
+
+}  // namespace mk::kubelet
