@@ -14,6 +14,7 @@
 #include "mk/base/terminal_text.h"
 #include "mk/cmd/verbs.h"
 #include "usage.h"
+#include "volume_trash.h"
 
 namespace mk::cmd {
 namespace {
@@ -142,11 +143,15 @@ int volumes(std::vector<std::string> arguments) {
   AdminFlags flags;
   const bool mirrors = std::erase(arguments, "--mirrored") > 0,
              is_accepted = std::erase(arguments, "--accept-data-loss") > 0;
+  const bool is_deleted = std::erase(arguments, "--deleted") > 0;
   const Invocation call = read_invocation("volume", flags, std::move(arguments));
   if (call.exit_code) return *call.exit_code;
   if (mirrors && call.subcommand != "move") return refuse_usage("volume", "only move takes --mirrored");
   if (is_accepted && call.subcommand != "recover")
     return refuse_usage("volume", "only recover takes --accept-data-loss");
+  if (is_deleted && call.subcommand != "list") return refuse_usage("volume", "only list takes --deleted");
+  if (is_deleted) return list_deleted_volumes(flags.kubeconfig(), call.is_json);
+  if (call.subcommand == "purge") return purge_deleted_volumes(flags.kubeconfig(), call.operands[0]);
   if (call.subcommand == "list") return list_volumes(flags.kubeconfig(), call.is_json);
   const api::Key claim = claim_key(call.operands[0]);
   if (call.subcommand == "move") return move_volume(flags.kubeconfig(), claim, call.operands[1], mirrors);

@@ -127,7 +127,7 @@ class DataDirectory(OnSite):
         self.assertEqual(self.site.shell("cat /data/file"), "kept\n")
         self.expect_health()
         self.site.kubectl("delete", "pod/web", "pvc/data")
-        eventually(lambda: not os.listdir(new + "/storage"), 30, "the deletion of the volume")
+        eventually(lambda: os.listdir(new + "/storage") == [".mk-trash"], 30, "the deletion of the volume")
 
 
 class Addresses(OnSite):

@@ -105,7 +105,8 @@ class Leaks(unittest.TestCase):
             "rules": sorted(line for line in run("iptables-save") if "HOSTPORT" in line),
             "addresses": leases,
             "folders": sorted(run(f"find {agent}/pods {agent}/containers {agent}/run/pods {agent}/run/runc/ /run/mk/agent-*/pods "
-                                  f"{agent}/log/pods {data}/storage -mindepth 1 -maxdepth 1 2>/dev/null || true")),
+                                  f"{agent}/log/pods {data}/storage -mindepth 1 -maxdepth 1 ! -name .mk-trash "
+                                  "2>/dev/null || true")),
         }
 
     def kill_a_helper(self, dice):

@@ -8,6 +8,7 @@ import unittest
 from lab import fixture
 from lab.cluster import Cluster, is_ready, must_be_ready
 from lab.fixture import pod
+from lab.manual import shell
 from lab.wait import eventually
 
 VOLUMES = "/api/v1/persistentvolumes"
@@ -218,9 +219,10 @@ class Storage(OnStorageCluster):
         # A bind mount from the same disk is not part of the volume.
         host.run("sh", "-c", f"touch {disk}/films/one && mkdir {path}/films && mount --bind {disk}/films {path}/films")
         self.api.delete(own)
-        eventually(lambda: not os.path.exists(path + "/who"), 30, "the volume's files removed")
-        host.run("umount", path + "/films")
         eventually(lambda: not os.path.exists(path), 30, "the directory removed")
+        self.assertIn("it is a mount point", shell(self.cluster, f"mk volume purge {self.space}/c", check=False).stderr)
+        self.assertEqual(glob.glob(disk + "/.mk-trash/*/who"), [])
+        host.run("sh", "-c", f"umount {disk}/.mk-trash/*/films")
         self.assertEqual(os.listdir(disk + "/films"), ["one"])
 
     def test_a_claim_gets_the_pods_group_and_is_where_backup_tools_look(self):
@@ -321,4 +323,4 @@ class UpgradedStorage(unittest.TestCase):
         files = glob.glob(cluster.data + "/storage/*/file")
         self.assertEqual([(os.stat(each).st_mode & 0o777, os.stat(each).st_size) for each in files], [(0o600, 5)] * 2)
         cluster.api.delete(core + "/persistentvolumeclaims")
-        eventually(lambda: not os.listdir(cluster.data + "/storage"), 60, "the directories removed")
+        eventually(lambda: os.listdir(cluster.data + "/storage") == [".mk-trash"], 60, "the directories removed")

@@ -1,0 +1,135 @@
+"""The trash that keeps the data of deleted volumes."""
+
+import json
+import os
+import pathlib
+
+from lab import fixture
+from lab.backups import CLAIMS, VOLUMES, BackupCase
+from lab.client import Client, Credentials
+from lab.cluster import Cluster
+from lab.manual import shell
+from lab.wait import eventually
+
+
+def listed(cluster):
+    return json.loads(shell(cluster, "mk volume list --deleted -o json").stdout)
+
+
+def claims(cluster):
+    return [each["claim"] for each in listed(cluster)["items"]]
+
+
+def events(cluster, reason):
+    return [each["message"] for each in cluster.api.get("/api/v1/events")["items"] if each["reason"] == reason]
+
+
+class TrashCase(BackupCase):
+    def cluster(self, *flags):
+        cluster = Cluster(fixture.lab, "trash", flags=flags)
+        self.addCleanup(cluster.host.end)
+        return cluster
+
+    def delete_app(self, cluster, name):
+        volume = self.volume(cluster, name)["metadata"]["name"]
+        cluster.api.delete("/apis/apps/v1/namespaces/default/deployments/" + name)
+        cluster.api.delete(CLAIMS.format("default") + "/" + name)
+        eventually(lambda: cluster.api.request("GET", f"{VOLUMES}/{volume}").status == 404, 60, "the deletion of the volume")
+
+
+class Trash(TrashCase):
+    def test_deleted_data_stays_out_of_reach_until_an_administrator_purges_it(self):
+        cluster = self.cluster().start().with_node()
+        agent = self.agent(cluster)
+        for text in ("first", "second"):
+            self.run_app(cluster, "db", agent.host.name)
+            self.assertEqual(os.listdir(self.path(cluster, "db")), [])
+            (self.path(cluster, "db") / text).touch()
+            self.delete_app(cluster, "db")
+        first, second = listed(cluster)["items"]
+        trash = pathlib.Path(agent.data, "storage/.mk-trash")
+        self.assertEqual(os.listdir(trash / first["id"]), ["first"])
+        self.assertEqual(first["claimObject"]["spec"]["volumeName"], first["volumeObject"]["metadata"]["name"])
+        self.assertRegex(shell(cluster, "mk volume list --deleted").stdout, rf"{first['id']} +default/db +{agent.host.name} ")
+        self.assertEqual([each.stat().st_mode & 0o777 for each in (trash, pathlib.Path(agent.data, "agent/trash"))], [0o700] * 2)
+
+        membership = json.loads(pathlib.Path(agent.data, "agent/membership.json").read_text())
+        node = Credentials(cluster.credentials().ca, membership["clientCertificate"], membership["clientKey"])
+        route, proxy = "/mk-trash/" + first["id"], f"/api/v1/nodes/{agent.host.name}/proxy"
+        for credentials, status in ((node, 403), (node.nobody(), 401)):
+            for method, path in (("GET", "/mk-trash"), ("DELETE", route)):
+                self.assertEqual(Client(agent.host.address, 10250, credentials).request(method, path).status, status)
+                self.assertIn(cluster.client(credentials).request(method, proxy + path).status, (status, 403))
+        for method, path in (("GET", route), ("DELETE", "/mk-trash"), ("DELETE", "/mk-trash/spare")):
+            self.assertEqual(cluster.api.request(method, proxy + path).status, 404)
+
+        cluster.api.create(VOLUMES, {"metadata": {"name": "peek"}, "spec": {
+            "capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"], "hostPath": {"path": str(trash)}}})
+        cluster.api.create(CLAIMS.format("default"), {"metadata": {"name": "peek"}, "spec": {
+            "storageClassName": "", "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}})
+        cluster.api.create("/api/v1/namespaces/default/pods", fixture.pod(
+            "peek", spec={"volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "peek"}}]},
+            volumeMounts=[{"name": "v", "mountPath": "/v"}]))
+        eventually(lambda: "is in the trash" in str(events(cluster, "FailedMount")), 30, "the refusal")
+
+        self.assertIn("NS/CLAIM", self.refusal(cluster, "mk volume purge db"))
+        shell(cluster, "mk volume purge " + first["id"])
+        agent.process.kill()
+        self.assertEqual(listed(cluster), {"items": [], "unansweredNodes": [agent.host.name]})
+        self.assertIn(f"node {agent.host.name} did not list", self.refusal(cluster, "mk volume purge default/db"))
+        agent.start()
+        eventually(lambda: listed(cluster)["items"] == [second], 60, "the node's answer")
+        shell(cluster, "mk volume purge default/db")
+        self.assertEqual(os.listdir(trash), ["spare"])
+
+    def test_a_volume_overrides_the_retention_of_its_node(self):
+        cluster = self.cluster("--volume-trash-retention", "0").start().with_node()
+        for name, retention in (("long", "1h"), ("short", "2s"), ("none", None)):
+            self.run_app(cluster, name)
+            cluster.api.patch("merge", VOLUMES + "/" + self.volume(cluster, name)["metadata"]["name"],
+                              {"metadata": {"annotations": {"mk.io/trash-retention": retention}}})
+            self.delete_app(cluster, name)
+        eventually(lambda: claims(cluster) == ["long"], 30, "the expiry")
+
+
+class TrashOnSmallDisk(TrashCase):
+    def test_the_oldest_entry_goes_before_the_node_is_under_pressure(self):
+        cluster = self.cluster("--kubelet-arg", "eviction-hard=nodefs.available<100Mi")
+        data = cluster.data
+        cluster.host.run("sh", "-ec", f"truncate -s 600M {data}.img; mkfs.ext4 -q {data}.img; mount -m -o loop {data}.img {data}")
+        cluster.start().with_node()
+        for name in ("old", "new"):
+            self.run_app(cluster, name)
+            cluster.host.run("fallocate", "-l", "60M", str(self.path(cluster, name) / "file"))
+            self.delete_app(cluster, name)
+        self.assertEqual(claims(cluster), ["new", "old"])
+        available = int(cluster.host.run("df", "-m", "--output=avail", data).stdout.split()[1])
+        cluster.host.run("fallocate", "-l", f"{available - 70}M", data + "/filler")
+        [event] = eventually(lambda: events(cluster, "TrashEmptied"), 60, "the event")
+        self.assertIn("default/old", event)
+        self.run_app(cluster, "next")
+        self.assertEqual((claims(cluster), events(cluster, "NodeHasDiskPressure")), (["new"], []))
+
+
+class TrashAcrossReleases(TrashCase):
+    @fixture.for_machines(os.environ.get("MK_OTHER_RELEASE"), "another release, named by MK_OTHER_RELEASE")
+    def test_a_running_pod_gets_a_complete_entry_which_survives_a_rollback(self):
+        def switch(program):
+            cluster.kill()
+            cluster.mk = program
+            cluster.start()
+
+        cluster = self.cluster()
+        cluster.mk = os.environ["MK_OTHER_RELEASE"]
+        self.run_app(cluster.start().with_node(), "db")
+        switch(fixture.lab.mk)
+        kept = pathlib.Path(cluster.data, "agent/trash/claims", self.volume(cluster, "db")["metadata"]["name"])
+        eventually(kept.exists, 30, "the kept claim")
+        self.delete_app(cluster, "db")
+        [entry] = listed(cluster)["items"]
+        self.assertEqual(entry["claimObject"]["metadata"]["name"], "db")
+        switch(os.environ["MK_OTHER_RELEASE"])
+        self.run_app(cluster, "db")
+        self.delete_app(cluster, "db")
+        switch(fixture.lab.mk)
+        eventually(lambda: entry in listed(cluster)["items"], 30, "the entry")
