@@ -14,6 +14,7 @@
 #include "mk/base/strings.h"
 #include "mk/base/sys.h"
 #include "mk/instance/settings.h"
+#include "mk/volumes/trash_entry.h"
 
 namespace mk::backup {
 namespace {
@@ -73,7 +74,9 @@ struct FileCopy {
     for (const std::string& name : names_in(from)) {
       const std::string source = from + "/" + name, target = to + "/" + name;
       struct stat info {};
-      if (skipped.contains(source) || skipped.contains(target) || sys::lstat(source, &info) != 0) continue;
+      if (volumes::names_trash(name) || skipped.contains(source) || skipped.contains(target) ||
+          sys::lstat(source, &info) != 0)
+        continue;
       if (S_ISDIR(info.st_mode) && (info.st_mode & S_IWOTH) == 0) MK_TRY(run(source, target));
       if (sys::stat(source, &info) != 0 || !S_ISREG(info.st_mode) || file_exists(target)) continue;
       const auto size = static_cast<std::size_t>(info.st_size);

@@ -15,6 +15,7 @@
 #include "mk/cmd/verbs.h"
 #include "usage.h"
 #include "volume_operations.h"
+#include "volume_trash.h"
 
 namespace mk::cmd {
 namespace {
@@ -164,15 +165,19 @@ int volumes(std::vector<std::string> arguments) {
   operation.declare(flags.flags());
   const bool mirrors = std::erase(arguments, "--mirrored") > 0,
              is_accepted = std::erase(arguments, "--accept-data-loss") > 0;
+  const bool is_deleted = std::erase(arguments, "--deleted") > 0;
   const Invocation call = read_invocation("volume", flags, std::move(arguments));
   if (call.exit_code) return *call.exit_code;
   if (mirrors && call.subcommand != "move") return refuse_usage("volume", "only move takes --mirrored");
   if (is_accepted && call.subcommand != "recover")
     return refuse_usage("volume", "only recover takes --accept-data-loss");
+  if (is_deleted && call.subcommand != "list") return refuse_usage("volume", "only list takes --deleted");
   if (call.subcommand == "move" || call.subcommand == "undelete")
     return operation.run(flags.kubeconfig(), call, mirrors);
   if (operation.is_dry_run || operation.spec != mk::volumes::OperationSpec())
     return refuse_usage("volume", "only move and undelete take that flag");
+  if (is_deleted) return list_deleted_volumes(flags.kubeconfig(), call.is_json);
+  if (call.subcommand == "purge") return purge_deleted_volumes(flags.kubeconfig(), call.operands[0]);
   if (call.subcommand == "list") return list_volumes(flags.kubeconfig(), call.is_json);
   const api::Key claim = claim_key(call.operands[0]);
   const auto done = recover_volume(flags.kubeconfig(), claim, call.operands[1], is_accepted);

@@ -7,6 +7,7 @@
 #include "mk/api/mirror.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
+#include "volumes/local_directory.h"
 
 namespace mk::kubelet {
 
@@ -50,7 +51,10 @@ rt::Task<Result<void>> VolumeJob::hold(api::Object volume) {
   std::shared_ptr<void> held;
   MK_CO_TRY(co_await context.options.open_mirrored(volume, held));
   holds.push_back(std::move(held));
-  co_return co_await step([scratch = scratch, name = std::string(volume.name())] {
+  co_return co_await step([scratch = scratch, name = std::string(volume.name()),
+                           trash = trash_of(context.options),
+                           is_held = api::volume::hold_of(volume).is_active()]() -> Result<void> {
+    if (!is_held) MK_TRY(trash.release(name));  // An operation may have ended while it was not mounted.
     return scratch.remove_unrecorded(name, fmt::format("{}/{}", api::mirror::kMountRoot, name));
   });
 }
