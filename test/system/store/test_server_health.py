@@ -163,14 +163,14 @@ class DamagedState(unittest.TestCase):
         behind.stop()
         self.damage(damaged)
         make_leader(damaged)
+        intact.server.pause()  # Only the damaged server can win an election now.
         behind.begin()
+        eventually(lambda: "cannot make a snapshot" in tail(damaged.log, 1000), 60, "the discovery of the damage")
+        intact.server.resume()
         behind.wait_started(60)
         eventually(lambda: behind.api.get(MAPS + "/large-35"))
-        if "cannot make a snapshot" in tail(damaged.log, 1000):  # unless a busy machine caused an election before
-            self.assertEqual(damaged.server.wait(), 1)
-            self.assertIn("the next start repairs it", tail(damaged.log))
-        else:
-            damaged.kill()
+        self.assertEqual(damaged.server.wait(), 1)
+        self.assertIn("the next start repairs it", tail(damaged.log))
 
         behind.kill()
         damaged.begin()
