@@ -67,7 +67,7 @@ check_workflows() {
   fi
 }
 
-mapfile -t all_cpp < <(new_files 'src/*.cc' 'test/*.cc')
+mapfile -t all_cpp < <(new_files 'src/*.cc' 'test/*.cc' 'include/*.h' 'src/*.h' 'test/*.h')
 mapfile -t cpp < <(printf '%s\n' "${all_cpp[@]}" | changed_files)
 mapfile -t python < <(new_files '*.py')
 mapfile -t typed < <(new_files '*.py' ':!test/' ':!*_test.py')
