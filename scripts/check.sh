@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
 # What a developer runs before every commit: format, tidy, floors, an incremental build, unit tests.
 # Only what the change can affect runs: the checks that read a changed file, and the unit test programs that have not
-# passed since they were linked.
+# passed since they were linked. It names the areas of system tests for the change, and with --system it runs them too.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+[[ $* =~ ^(--system)?$ ]] || { echo "usage: $0 [--system]" >&2; exit 2; }
 source scripts/install_packages.sh
+source scripts/lib/areas.sh
 source scripts/lib/unit_tests.sh
 
 BUILD_INPUTS='^(src|include|third_party|scripts/cmake|test/(fuzz|network|sim))/|^CMake|^test/(run_task|source_tree)\.'
@@ -54,6 +56,12 @@ if has_changed "$BUILD_INPUTS|^docs/|^packaging/install\.sh"; then
   run_unit_tests dev must_run
 fi
 [ "$UNIT_FAILED" -eq 0 ] || failed+=("unit tests")
+mapfile -t areas < <(areas_of <<< "$changed")
+if [ "${#areas[@]}" -gt 0 ] && [ $# -gt 0 ]; then
+  scripts/test.sh "${areas[@]}" || failed+=("system tests")
+elif [ "${#areas[@]}" -gt 0 ]; then
+  echo "==> system tests for this change, which --system runs too: scripts/test.sh ${areas[*]}"
+fi
 if [ "${#failed[@]}" -gt 0 ]; then
   echo "check: these fail: ${failed[*]}" >&2
   exit 1

@@ -3,25 +3,34 @@
 #
 #   scripts/test.sh --fast      the unit tests and a short set of system tests, without the linters
 #   scripts/test.sh --long      also the tests that take long, and more seeds in the others
+#   scripts/test.sh AREA...     only the system tests in these directories of test/system
 #
 # MK_UNIT_TESTS="rt client" builds and runs the unit tests of these modules only.
-# The last line is "N passed, N failed". A test that could not run here says why, and has failed if CI=true is in the
-# environment. scripts/qualify.py runs what a release needs besides.
+# The last line is "N passed, N failed", with ", N skipped" if tests could not run here. The lines above say why. With CI=true in
+# the environment those tests have failed. scripts/qualify.py runs what a release needs besides.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source scripts/lib/areas.sh
 mode=$*
 case $mode in
   "") selection=() ;;
   --fast) selection=(test_guestbook test_workloads test_dns_service test_ingress.Ingress test_pod_streams test_released_data) ;;
   --long) selection=(--long) ;;
-  *) echo "usage: $0 [--fast | --long]" >&2; exit 2 ;;
+  *)
+    for area in "$@"; do
+      grep -qxF -e "$area" <(all_areas) ||
+        { echo "usage: $0 [--fast | --long | AREA...]; the areas are: $(all_areas | xargs)" >&2; exit 2; }
+    done
+    mode=areas
+    ;;
 esac
 source scripts/install_packages.sh
 source scripts/lib/unit_tests.sh
 
 install_missing build unit run guestbook test
-[ "$mode" = --fast ] || install_missing lint
+[[ $mode = --fast || $mode = areas ]] || install_missing lint
 scripts/build.sh dev mk
+[ "$mode" != areas ] || exec /usr/bin/python3 test/system/run.py --mk build/dev/mk "${@/#/--area=}"
 
 read -ra modules <<< "${MK_UNIT_TESTS:-}"
 units=("${modules[@]/%/_test}")
@@ -81,8 +90,9 @@ grep -a '^tests that were left out' build/system-tests.log || true
 [ "$UNIT_LEFT_OUT" -eq 0 ] || echo "unit tests that were left out: $UNIT_LEFT_OUT that take long; --long runs them too"
 [ "${#modules[@]}" -eq 0 ] ||
   echo "unit tests that were left out: those of all modules but ${modules[*]} (MK_UNIT_TESTS); scripts/test_sanitizers.sh runs all"
-echo "==> all: $UNIT_PASSED unit tests and $system_passed system tests passed${skipped:+; $skipped skipped, see above}"
+echo "==> all: $UNIT_PASSED unit tests and $system_passed system tests passed"
+[ "$UNIT_SKIPPED" -eq 0 ] || skipped=$((${skipped:-0} + UNIT_SKIPPED))
 passed=$((UNIT_PASSED + system_passed))
 failed=$((UNIT_FAILED + system_failed + lint_failed))
-echo "$passed passed, $failed failed"
+echo "$passed passed, $failed failed${skipped:+, $skipped skipped}"
 [ "$failed" -eq 0 ]

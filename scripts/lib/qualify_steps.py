@@ -83,6 +83,7 @@ def tests(folder: Path, previous: str, minutes: int) -> list[Step]:
         Step("long-unit", 16, f"{DEV} unit_tests; export MK_SEEDS=200 UNIT_LONG=1 UNIT_SECONDS=3600; {unit_tests('dev')}"),
         Step("long-system", 25, f"{DEV}; {other} {SYSTEM} --only-long --skip differential.Whole --skip test_pairs "
                                 "--skip test_ingress_generated --skip test_generated --skip test_growth", ("previous",)),
+        Step("unprivileged", 5, f"{DEV}; {SYSTEM} --unprivileged"),
         Step("growth", 50, "scripts/build.sh release mk; bench/run.py --only growth"),
         Step("differential", 8, f"{DEV}; test/system/differential/run.py"),
         Step("pairs", 6, f"{DEV}; {SYSTEM} --only-long test_pairs"),

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# Runs the unit tests of build/$1, room by room; sourced. Afterwards UNIT_PASSED and UNIT_FAILED count test cases.
+# Runs the unit tests of build/$1, room by room; sourced. Afterwards UNIT_PASSED, UNIT_FAILED and UNIT_SKIPPED count test cases.
 # Those with the tag [.long] run if UNIT_LONG is set, and are counted in UNIT_LEFT_OUT otherwise.
 UNIT_PASSED=0
 UNIT_FAILED=0
+UNIT_SKIPPED=0
 UNIT_LEFT_OUT=0
 
 # Catch2's last lines: "All tests passed (9 assertions in 3 test cases)" or
@@ -65,10 +66,12 @@ run_unit_tests() {
       UNIT_LEFT_OUT=$((UNIT_LEFT_OUT + ${long:-0}))
     fi
     skipped=$(grep -ac 'SKIPPED' "$log" || true)
+    UNIT_PASSED=$((UNIT_PASSED - skipped))
     if [ "${CI:-}" = true ] && [ "$skipped" -gt 0 ]; then
       echo "unit $(basename "$program" _test): $skipped skipped, which is a failure in CI; the reasons are above"
-      UNIT_PASSED=$((UNIT_PASSED - skipped))
       UNIT_FAILED=$((UNIT_FAILED + skipped))
+    else
+      UNIT_SKIPPED=$((UNIT_SKIPPED + skipped))
     fi
   done
 }

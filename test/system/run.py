@@ -1,15 +1,17 @@
 #!/usr/bin/env python3
 """Runs the system tests: the real binary with real runc, overlayfs, iptables and network namespaces.
 
-  sudo test/system/run.py [--mk build/dev/mk] [--jobs N] [--long | --only-long] [--skip WORD] [--keep] [WORD ...]
+  sudo test/system/run.py [--mk build/dev/mk] [--jobs N] [--long | --only-long] [--area AREA] [--skip WORD] [WORD ...]
 
 A test runs if its name contains a WORD. Everything happens inside namespaces of this run's own: when it ends, however
-it ends, nothing is left. The last line is "N passed, N failed" with ", N skipped" where something could not be tested
+it ends, nothing is left. Without the privileges for that, only the tests that need none run, on loopback addresses.
+The last line is "N passed, N failed" with ", N skipped" where something could not be tested
 here. With CI=true in the environment a skipped test is a failed one: there, somebody can provide what it lacks.
 """
 
 import argparse
 import collections
+import contextlib
 import glob
 import os
 import shutil
@@ -21,13 +23,15 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 LOGS = os.path.join(ROOT, "build", "system-test-logs")
 FILES = sorted(glob.glob(os.path.join(HERE, "*", "test_*.py")), key=os.path.basename)  # The directory is the area.
-sys.path[:0] = [HERE, *sorted(set(map(os.path.dirname, FILES)))]
+AREAS = sorted({os.path.basename(os.path.dirname(path)) for path in FILES})
+sys.path[:0] = [HERE, *(os.path.join(HERE, area) for area in AREAS)]
 sys.dont_write_bytecode = True
 
 from lab import fixture, npm, programs  # noqa: E402
 from lab.crew import follow, laboratories, work  # noqa: E402
 from lab.disk import roomy_disk  # noqa: E402
 from lab.laboratory import Laboratory, missing_features  # noqa: E402
+from lab.loopback import LoopbackLaboratory, reserve_api_port  # noqa: E402
 
 STRICT = os.environ.get("CI") == "true"
 JOBS = (os.cpu_count() or 1) + 2  # as they wait half of their time
@@ -42,6 +46,8 @@ def parse():
     parser.add_argument("--jobs", type=int, default=JOBS, help=f"laboratories at work at the same time, {JOBS}")
     parser.add_argument("--long", action="store_true", help="the long tests too")
     parser.add_argument("--only-long", action="store_true", help="only the long tests")
+    parser.add_argument("--area", action="append", choices=AREAS, help="only the tests in this directory; may be repeated")
+    parser.add_argument("--unprivileged", action="store_true", help="only the tests that need no privileges, without namespaces")
     parser.add_argument("--skip", action="append", default=[], metavar="WORD", help="not the tests whose name contains it")
     parser.add_argument("--keep", action="store_true", help="keep the run's folders, until the next run")
     for name in ("--inside", "--queue", "--reports"):  # of a laboratory: its folder, and what it has from the runner
@@ -62,6 +68,8 @@ def load(arguments):
     """The tests by class, those that take longest first; and how many were left out for which reason."""
     classes, left_out = {}, collections.Counter()
     for path in FILES:
+        if arguments.area and os.path.basename(os.path.dirname(path)) not in arguments.area:
+            continue
         module = os.path.basename(path)[:-3]
         for test in flatten(unittest.defaultTestLoader.loadTestsFromName(module)):
             if arguments.words and not any(word in test.id() for word in arguments.words):
@@ -80,6 +88,12 @@ def load(arguments):
         return FIRST.index(name) if name in FIRST else len(FIRST) + isinstance(tests[0], fixture.OnSharedCluster)
 
     return sorted(classes.values(), key=turn), left_out
+
+
+def split_by_need(classes):
+    """The tests that need no privileges, and the others, both by class."""
+    return [[part for tests in classes if (part := [test for test in tests if fixture.needs_privileges(test) == needs])]
+            for needs in (False, True)]
 
 
 class Score:
@@ -105,7 +119,7 @@ class Score:
             name = name.removeprefix("test_")
             if word == "SKIP":
                 self.skipped[more].append(name)
-            print(f"[{done:3}/{self.total}] {word:4} {report['took']:6.1f}s {name}" + (": " + more if word == "SKIP" else ""))
+            print(f"[{done:3}/{self.total}] {word:4} {report['took']:6.1f}s {name}")
         if word == "FAIL":
             print("".join("             " + line + "\n" for line in more.splitlines()), end="")
         sys.stdout.flush()
@@ -116,11 +130,17 @@ class Score:
             if left:
                 self.take({"class": number, "test": None, "word": word, "took": 0.0, "more": more})
 
+    def skip_by_area(self, classes, why):
+        """These are too many to name."""
+        files = (sys.modules[type(test).__module__].__file__ for tests in classes for test in tests)
+        for area, count in collections.Counter(os.path.basename(os.path.dirname(file)) for file in files).items():
+            self.skipped[why] += [f"in {area}/"] * count
+
     def shortened(self, names):
         """A class stands for all of its tests."""
         classes = collections.defaultdict(list)
-        for name in sorted(names):
-            classes[name.rpartition(".")[0]].append(name)
+        for name, count in sorted(collections.Counter(names).items()):
+            classes[name.rpartition(".")[0]].append(name if count == 1 else f"{name} ({count} tests)")
         for name, tests in classes.items():
             yield from [f"{name} ({len(tests)} tests)"] if 1 < len(tests) == self.sizes.get(name) else tests
 
@@ -136,10 +156,13 @@ class Score:
 
 
 def run_inside(arguments):
-    with roomy_disk(arguments.inside):
-        fixture.lab = Laboratory(os.path.abspath(arguments.mk), arguments.inside, os.path.basename(arguments.inside))
+    kind = LoopbackLaboratory if arguments.unprivileged else Laboratory
+    with contextlib.nullcontext() if arguments.unprivileged else roomy_disk(arguments.inside):
+        fixture.lab = kind(os.path.abspath(arguments.mk), arguments.inside, os.path.basename(arguments.inside))
         try:
-            work(load(arguments)[0], arguments.queue, arguments.reports)
+            classes = load(arguments)[0]
+            classes = split_by_need(classes)[0] if arguments.unprivileged else classes
+            work(classes, arguments.queue, arguments.reports, fixture.lab, arguments.keep)
         finally:
             fixture.lab.end()
 
@@ -156,9 +179,11 @@ def keep_logs(started):
 
 
 def run_outside(arguments, classes, score):
-    words = [os.path.abspath(__file__), *sys.argv[1:]]
+    words = [os.path.abspath(__file__), *["--unprivileged"] * arguments.unprivileged, *sys.argv[1:]]
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # through every "finally"
-    with laboratories(min(arguments.jobs, len(classes)), words, range(len(classes)), arguments.keep) as started:
+    count = min(arguments.jobs, len(classes))
+    with (reserve_api_port() if arguments.unprivileged else contextlib.nullcontext(),
+          laboratories(count, words, range(len(classes)), arguments.keep, namespaces=not arguments.unprivileged) as started):
         for each, report in follow(started):
             each.failed |= report["word"] == "FAIL"
             score.take(report)
@@ -173,16 +198,21 @@ def main():
         return run_inside(arguments)
     programs.use_own_path()
     classes, left_out = load(arguments)
-    score = Score(classes)
-    missing = missing_features() if os.geteuid() == 0 else {"root's rights": "run it as root"}
-    if missing:
-        score.give_up("SKIP", "this machine lacks " + "; ".join(f"{name} ({why})" for name, why in missing.items()))
-    elif not os.access(arguments.mk, os.X_OK):
+    unprivileged, privileged = split_by_need(classes)
+    if arguments.unprivileged:
+        classes, score = unprivileged, Score(unprivileged)
+        left_out += {"need privileges": sum(map(len, privileged))}
+    elif missing := missing_features() if os.geteuid() == 0 else {"root's rights": "run it as root"}:
+        classes, score, arguments.unprivileged = unprivileged, Score(unprivileged), True
+        score.skip_by_area(privileged, "this machine lacks " + "; ".join(f"{name} ({why})" for name, why in missing.items()))
+    else:
+        score = Score(classes)
+    if not os.access(arguments.mk, os.X_OK):
         print(f"no mk at {arguments.mk}; scripts/build.sh dev builds it")
         return 2
-    elif classes:
-        npm.fetch(again=not arguments.words)
-        programs.install(retry=not arguments.words)
+    if classes:
+        npm.fetch(again=not (arguments.words or arguments.area))
+        programs.install(retry=not (arguments.words or arguments.area))
         run_outside(arguments, classes, score)
     for why, count in left_out.items():
         print(f"tests that were left out: {count} that {why}")

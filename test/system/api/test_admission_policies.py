@@ -1,11 +1,13 @@
 """Admission policies written in CEL, over HTTPS: what they refuse, warn of and change, and what is said of their types."""
 
+from lab import fixture
 from lab.fixture import OnSharedCluster, deployment
 from lab.wait import eventually
 
 REGISTRATION = "/apis/admissionregistration.k8s.io/v1"
 
 
+@fixture.unprivileged
 class AdmissionPolicies(OnSharedCluster):
     def write(self, kind, name, spec):
         path = f"{REGISTRATION}/{kind}"

@@ -8,11 +8,12 @@ import threading
 import unittest
 
 from lab import fixture
-from lab.cluster import Cluster
+from lab.cluster import PORT, Cluster
 from lab.fixture import OnSharedCluster, deployment, pod
 from lab.wait import eventually
 
 
+@fixture.unprivileged
 class NewNamespace(OnSharedCluster):
     def test_a_pod_waits_for_the_default_service_account_only(self):
         for index in range(10):
@@ -23,6 +24,7 @@ class NewNamespace(OnSharedCluster):
         self.api.expect(403, "POST", self.core + "/pods", pod("other", spec={"serviceAccountName": "missing"}))
 
 
+@fixture.unprivileged
 class Compaction(unittest.TestCase):
     def test_a_compacted_revision_is_gone(self):
         cluster = Cluster(fixture.lab, "compacted", agent=False).with_clock().start()
@@ -40,6 +42,7 @@ class Compaction(unittest.TestCase):
         eventually(compacted, 90, "410 Gone")
 
 
+@fixture.unprivileged
 class Watching(OnSharedCluster):
     def config_map(self, name, **data):
         return {"metadata": {"name": name}, "data": data}
@@ -95,6 +98,7 @@ class Watching(OnSharedCluster):
         self.assertLessEqual(wanted, seen)
 
 
+@fixture.unprivileged
 class Writing(OnSharedCluster):
     def test_a_stale_update_is_a_conflict(self):
         path = self.core + "/configmaps"
@@ -164,6 +168,7 @@ class Writing(OnSharedCluster):
         eventually(lambda: self.api.request("GET", self.core + "/secrets/owned").status == 404, 20, "dependent gone")
 
 
+@fixture.unprivileged
 class BadInput(OnSharedCluster):
     """One clear Status each, and the server goes on."""
 
@@ -225,7 +230,7 @@ class BadInput(OnSharedCluster):
 
     def test_noise_instead_of_tls_and_http(self):
         for noise in (b"GET / HTTP/1.1\r\n\r\n", b"\x16\x03\x01" + b"\xff" * 4000, b"\0" * 10):
-            words = ["busybox", "nc", "-w", "2", self.cluster.host.address, "6443"]
+            words = ["busybox", "nc", "-w", "2", self.cluster.host.address, str(PORT)]
             subprocess.run(words, input=noise, capture_output=True, timeout=20, check=False)
         context = ssl.create_default_context(cadata=self.cluster.credentials().ca)
         context.check_hostname = False
@@ -234,7 +239,7 @@ class BadInput(OnSharedCluster):
             self.send_noise(context, noise)
 
     def send_noise(self, context, noise):
-        connection = http.client.HTTPSConnection(self.cluster.host.address, 6443, timeout=5, context=context)
+        connection = http.client.HTTPSConnection(self.cluster.host.address, PORT, timeout=5, context=context)
         connection.connect()
         try:
             connection.sock.sendall(noise)

@@ -4,6 +4,7 @@ import base64
 import copy
 import subprocess
 
+from lab import fixture
 from lab.fixture import OnSharedCluster
 from lab.samples import SAMPLES
 from lab.wait import eventually
@@ -34,6 +35,7 @@ def made_by_openssl(*words):
                            "-keyout", "/dev/null", "-subj", "/CN=somebody", *words], capture_output=True, check=True).stdout
 
 
+@fixture.unprivileged
 class ApiResources(OnSharedCluster):
     def path_of(self, path, resource):
         return f"{path}/namespaces/{self.namespace}/{resource['name']}" if resource["namespaced"] else \

@@ -20,6 +20,7 @@ rules:
 """
 
 
+@fixture.unprivileged
 class Audit(unittest.TestCase):
     def setUp(self):
         self.cluster = Cluster(fixture.lab, "audited", agent=False)

@@ -6,6 +6,7 @@ import os
 import subprocess
 import tempfile
 
+from lab import fixture
 from lab.client import Client, Credentials
 from lab.cluster import PORT
 from lab.fixture import OnSharedCluster
@@ -14,6 +15,7 @@ from lab.wait import eventually
 KUBELET_PORT = 10250
 
 
+@fixture.unprivileged
 class Authentication(OnSharedCluster):
     def test_anonymous_sees_health_and_nothing_else(self):
         nobody = self.cluster.client(self.cluster.credentials().nobody())
@@ -68,6 +70,7 @@ class Authentication(OnSharedCluster):
             return [open(f"{work}/{part}", encoding="ascii").read() for part in ("pem", "key")]
 
 
+@fixture.unprivileged
 class Authorization(OnSharedCluster):
     def token_of(self, account):
         self.api.create(self.core + "/serviceaccounts", {"metadata": {"name": account}})
@@ -113,6 +116,7 @@ class Authorization(OnSharedCluster):
                 if status == 403:
                     self.assertIn(f'cannot create resource "{door}"', answer.json["message"])
 
+    @fixture.privileged
     def test_the_kubelet_lets_in_tokens_that_may(self):
         token = self.token_of("scraper")
         kubelet = Client(self.cluster.host.address, KUBELET_PORT, self.cluster.credentials().with_token(token))
@@ -133,6 +137,7 @@ class Authorization(OnSharedCluster):
         for credentials in (self.cluster.credentials().nobody(), self.cluster.credentials().with_token("bad")):
             self.assertEqual(Client(self.cluster.host.address, KUBELET_PORT, credentials).request("GET", "/metrics").status, 401)
 
+    @fixture.privileged
     def test_a_client_certificate_can_name_a_uid(self):
         folder, tls = self.cluster.host.folder, self.cluster.data + "/server/tls/"
 
@@ -151,6 +156,7 @@ class Authorization(OnSharedCluster):
         self.assertEqual(review("ann-7")["status"]["userInfo"]["uid"], "ann-7")
         self.assertEqual(review("ann-7", "ann-8")["code"], 401)
 
+    @fixture.privileged
     def test_the_machines_logs_and_the_kubelets_settings_are_for_those_who_may(self):
         host = self.cluster.host
         host.run("mount", "-t", "tmpfs", "logs", "/var/log")
@@ -196,6 +202,7 @@ class Authorization(OnSharedCluster):
         self.assertFalse(self.client_of("asker").create(path, body)["status"]["allowed"])
 
 
+@fixture.unprivileged
 class Nodes(Authentication):
     """A node's identity reads what its pods need and changes nothing but its own."""
 
@@ -210,6 +217,7 @@ class Nodes(Authentication):
         self.assertEqual(self.node.request("GET", self.core + "/secrets/s").status, 403)
         self.assertEqual(self.node.request("GET", self.core + "/secrets").status, 403)
 
+    @fixture.privileged
     def test_a_node_changes_no_other_node(self):
         path = "/api/v1/nodes/" + self.cluster.host.name
         patch = {"metadata": {"labels": {"a": "b"}}}

@@ -3,6 +3,7 @@
 import json
 import unittest
 
+from lab import fixture
 from lab.fixture import OnSharedCluster
 
 try:
@@ -13,6 +14,7 @@ except ImportError:
 CBOR = "application/cbor"
 
 
+@fixture.unprivileged
 class Cbor(OnSharedCluster):
     @classmethod
     def setUpClass(cls):

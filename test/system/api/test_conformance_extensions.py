@@ -26,6 +26,7 @@ SCHEMA = {
 }
 
 
+@fixture.unprivileged
 class Definitions(OnSharedCluster):
     def setUp(self):
         super().setUp()
@@ -132,6 +133,7 @@ class Definitions(OnSharedCluster):
         kubectl("create", "-f", "-", stdin=head + "spec: {bars: [{name: x}]}")
 
 
+@fixture.unprivileged
 class PolicyObjects(OnSharedCluster):
     """Admission policies and their bindings as objects: changed, listed, watched, deleted together."""
 

@@ -2,12 +2,14 @@
 
 import base64
 
+from lab import fixture
 from lab.fixture import OnSharedCluster
 from lab.wait import eventually, stays
 
 POD_SPEC = {"containers": [{"name": "c", "image": "registry.example/none:v1"}], "nodeSelector": {"never": "here"}}
 
 
+@fixture.unprivileged
 class Events(OnSharedCluster):
     """One store, two shapes."""
 
@@ -52,6 +54,7 @@ class Events(OnSharedCluster):
         self.assertEqual(self.api.get(self.old + "?labelSelector=test%3Dyes")["items"], [])
 
 
+@fixture.unprivileged
 class ConfigMapsAndSecrets(OnSharedCluster):
     def test_keys_are_checked_and_text_becomes_bytes(self):
         for resource in ("configmaps", "secrets"):
@@ -77,6 +80,7 @@ class ConfigMapsAndSecrets(OnSharedCluster):
             self.api.delete(one)
 
 
+@fixture.unprivileged
 class StatusAndSpec(OnSharedCluster):
     def test_each_write_touches_its_own_half(self):
         networking = f"/apis/networking.k8s.io/v1/namespaces/{self.namespace}/ingresses"
@@ -125,6 +129,7 @@ class StatusAndSpec(OnSharedCluster):
         self.assertEqual(changed["metadata"]["labels"]["seen"], "yes")
 
 
+@fixture.unprivileged
 class SingleKinds(OnSharedCluster):
     def test_what_each_kind_insists_on(self):
         cases = (
@@ -164,6 +169,7 @@ class SingleKinds(OnSharedCluster):
         self.assertEqual(self.api.get(path + "/a")["spec"], spec)
 
 
+@fixture.unprivileged
 class ServiceAccounts(OnSharedCluster):
     def test_what_every_namespace_has_comes_back_and_is_put_right(self):
         account, bundle = self.core + "/serviceaccounts/default", self.core + "/configmaps/kube-root-ca.crt"
@@ -227,6 +233,7 @@ class ServiceAccounts(OnSharedCluster):
             self.assertEqual(got.status, 200 if allowed else 403)
 
 
+@fixture.unprivileged
 class Storage(OnSharedCluster):
     def test_protected_volumes_go_when_nobody_uses_them(self):
         volumes, claims = "/api/v1/persistentvolumes", self.core + "/persistentvolumeclaims"
@@ -262,6 +269,7 @@ class Storage(OnSharedCluster):
         self.assertIn(self.namespace, [each["metadata"]["namespace"] for each in everywhere])
 
 
+@fixture.unprivileged
 class Devices(OnSharedCluster):
     def test_claims_keep_what_is_empty_and_who_owns_it(self):
         path = f"/apis/resource.k8s.io/v1/namespaces/{self.namespace}/resourceclaims"

@@ -3,6 +3,7 @@
 import json
 import threading
 
+from lab import fixture
 from lab.fixture import OnSharedCluster
 from lab.wait import eventually
 
@@ -10,6 +11,7 @@ AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryLi
 TABLE = "application/json;as=Table;g=meta.k8s.io;v=v1"
 
 
+@fixture.unprivileged
 class Discovery(OnSharedCluster):
     def test_every_group_has_its_preferred_version_and_resources(self):
         for slash in ("", "/"):
@@ -55,6 +57,7 @@ class Discovery(OnSharedCluster):
         self.assertEqual((answer.status, answer.json["reason"]), (406, "NotAcceptable"))
 
 
+@fixture.unprivileged
 class Watches(OnSharedCluster):
     def config_map(self, name, **labels):
         return {"metadata": {"name": name, "labels": labels}}
@@ -137,6 +140,7 @@ class Watches(OnSharedCluster):
         self.assertEqual(list(self.api.watch(self.core + "/podtemplates", timeoutSeconds="1")), [])
 
 
+@fixture.unprivileged
 class Pages(OnSharedCluster):
     def test_pages_keep_their_moment_their_order_and_count_down(self):
         path, count, limit = self.core + "/podtemplates", 120, 17
@@ -160,6 +164,7 @@ class Pages(OnSharedCluster):
         self.assertEqual(len(self.api.get(path)["items"]), count)
 
 
+@fixture.unprivileged
 class FieldValidation(OnSharedCluster):
     """fieldValidation=Strict tells everything at once, in the document's order."""
 

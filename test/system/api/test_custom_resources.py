@@ -45,6 +45,7 @@ def definition(namespace):
     return group, "crontabs.%s" % group, DEFINITION.format(plural="crontabs", group=group, short=short)
 
 
+@fixture.unprivileged
 class CustomResources(OnSharedCluster):
     def setUp(self):
         super().setUp()

@@ -58,6 +58,7 @@ class Scenarios(unittest.TestCase):
                 subject.check_log()
 
 
+@fixture.unprivileged
 class Parts(unittest.TestCase):
     def test_shrinking_keeps_only_the_steps_and_edits_that_fail(self):
         steps = [{"do": "create", "name": name, "edits": [[["a"], number] for number in range(9)], "raw": True}

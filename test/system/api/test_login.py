@@ -78,6 +78,7 @@ def write_json(folder, name, document):
     return path
 
 
+@fixture.unprivileged
 class Login(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
@@ -131,6 +132,7 @@ class Login(unittest.TestCase):
             with self.subTest(token=refused):
                 self.assertEqual(self.name_of(refused), 401)
 
+    @fixture.privileged
     def test_who_shows_nothing_gets_in_nowhere_and_machines_still_join(self):
         nobody = self.cluster.client(self.cluster.credentials().nobody())
         self.assertEqual([nobody.request("GET", path).status for path in ("/readyz", "/version", "/api")], [401, 401, 401])
@@ -185,6 +187,7 @@ class Login(unittest.TestCase):
             403, 'pods "q" is forbidden: image policy webhook backend denied one or more images: nobody knows bad/a'))
 
 
+@fixture.unprivileged
 class WrongFlags(unittest.TestCase):
     def test_a_server_says_which_flag_keeps_it_from_starting(self):
         cluster = Cluster(fixture.lab, "flags", agent=False)

@@ -1,5 +1,6 @@
 """Which pods a namespace takes, by its labels pod-security.kubernetes.io/."""
 
+from lab import fixture
 from lab.fixture import OnSharedCluster, deployment, pod
 from lab.wait import eventually
 
@@ -8,6 +9,7 @@ SAFE = {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}, "r
 OF_P = 'allowPrivilegeEscalation != false (container "main" must set securityContext.allowPrivilegeEscalation=false)'
 
 
+@fixture.unprivileged
 class PodSecurity(OnSharedCluster):
     def label(self, status=200, **modes):
         labels = {"pod-security.kubernetes.io/" + mode.replace("_", "-"): level for mode, level in modes.items()}

@@ -7,6 +7,7 @@ from lab.cluster import Cluster
 from lab.wait import eventually
 
 
+@fixture.unprivileged
 class SubresourceBodies(unittest.TestCase):
     def test_another_name_or_namespace_is_refused(self):
         cluster = Cluster(fixture.lab, "bodies", agent=False)

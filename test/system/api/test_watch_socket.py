@@ -6,10 +6,12 @@ import json
 import cbor2
 import websocket
 
+from lab import fixture
 from lab.fixture import OnSharedCluster
 from lab.wait import eventually
 
 
+@fixture.unprivileged
 class WatchSocket(OnSharedCluster):
     def open(self, query="", credentials=None, accept="application/json", **options):
         context = (credentials or self.api.credentials).context()

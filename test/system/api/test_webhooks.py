@@ -24,6 +24,7 @@ class WithHooks(OnSharedCluster):
         self.addCleanup(self.hooks.close)
 
 
+@fixture.unprivileged
 class Admission(WithHooks):
     def register(self, kind, client, operations=("CREATE",), resources=("configmaps",), **more):
         name = f"{self.namespace}-{kind}"
@@ -151,6 +152,7 @@ class Admission(WithHooks):
         self.assertEqual(self.put("a", n="1").status, 201)
 
 
+@fixture.unprivileged
 class Conversion(WithHooks):
     """Doors: in v1 {size: "3x7"}, in v2 {width: "3", height: "7"}."""
 
@@ -231,6 +233,7 @@ class Conversion(WithHooks):
         self.assertEqual(self.api.get(self.path("v2", "a"))["width"], "3")
 
 
+@fixture.unprivileged
 class Kubelets(WithHooks):
     def test_a_refused_certificate_of_a_kubelet_is_not_the_clients_login_failure(self):
         address, port = self.hooks.server.server_address

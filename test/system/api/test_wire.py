@@ -35,6 +35,7 @@ def need_no_sanitizer():
                 raise unittest.SkipTest("measures memory, of which a sanitizer takes its own: mk is built with one")
 
 
+@fixture.unprivileged
 class Http2(fixture.OnSharedCluster):
     """The same answers as over HTTP/1.1, told by a client that is not ours."""
 
@@ -172,6 +173,7 @@ def taken_back(streams):
     return b"".join(h2_frame(1, 5, each, head) + h2_frame(3, 0, each, b"\0\0\0\x08") for each in streams)
 
 
+@fixture.unprivileged
 class Surviving(unittest.TestCase):
     @classmethod
     def setUpClass(cls):

@@ -43,6 +43,7 @@ class Kubectl(OnSharedCluster):
         return self.kubectl("get", kind, name, "-o", f"jsonpath={{{path}}}").stdout
 
 
+@fixture.unprivileged
 class Creating(Kubectl):
     def test_create_knows_every_generator(self):
         key, certificate = os.path.join(self.folder, "key"), os.path.join(self.folder, "crt")
@@ -96,6 +97,7 @@ class Creating(Kubectl):
         self.assertIn("d", self.kubectl("get", "hpa").stdout)
 
 
+@fixture.unprivileged
 class Changing(Kubectl):
     def setUp(self):
         super().setUp()
@@ -169,6 +171,7 @@ class Changing(Kubectl):
             self.says("created", verb, "-f", "-", stdin=exported)
 
 
+@fixture.unprivileged
 class Applying(Kubectl):
     MANIFEST = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\ndata: {k: '1'}\n"
 
@@ -206,6 +209,7 @@ class Applying(Kubectl):
         self.kubectl("wait", "--for=delete", "configmap/a", "--timeout=120s")
 
 
+@fixture.unprivileged
 class Cluster(Kubectl):
     def test_what_the_cluster_says_of_itself(self):
         self.says("is running at", "cluster-info")
@@ -294,6 +298,7 @@ class Cluster(Kubectl):
             self.says("Name:", "describe", *where, *words)
 
 
+@fixture.unprivileged
 class Local(Kubectl):
     """Commands that ask the server little or nothing."""
 

@@ -26,6 +26,7 @@ def shows(page, text):
     return re.search(rf"(?<![\w-]){re.escape(text)}(?![\w-])", page) is not None
 
 
+@fixture.unprivileged
 class Describe(unittest.TestCase):
     @classmethod
     def setUpClass(cls):

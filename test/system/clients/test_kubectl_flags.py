@@ -54,6 +54,7 @@ def commands_below(command):
             yield from commands_below(each)
 
 
+@fixture.unprivileged
 class Help(unittest.TestCase):
     def test_every_flag_of_kubectl_is_implemented_or_refused_with_a_reason(self):
         commands = ["options", *commands_below("")]
@@ -105,6 +106,7 @@ class Comparing:
             self.fail("\n" + "\n".join(differences))
 
 
+@fixture.unprivileged
 class Flags(Comparing, unittest.TestCase):
     """On a server without controllers, so that only the clients change objects."""
 

@@ -66,6 +66,7 @@ class Client:
                 "owners": {f"{each['manager']} {each['operation']}": each["fieldsV1"] for each in metadata["managedFields"]}}
 
 
+@fixture.unprivileged
 class Sequences(unittest.TestCase):
     maxDiff = None
 

@@ -3,6 +3,7 @@
 import http.server
 import threading
 
+from lab import fixture
 from lab.fixture import OnSharedCluster
 
 MANIFEST = b"apiVersion: v1\nkind: ConfigMap\nmetadata: {name: published}\ndata: {a: b}\n"
@@ -23,6 +24,7 @@ class Published(http.server.BaseHTTPRequestHandler):
         pass
 
 
+@fixture.unprivileged
 class Urls(OnSharedCluster):
     def test_apply_from_a_url(self):
         server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Published)

@@ -19,10 +19,12 @@ class Mk:
         return [fixture.lab.mk, "kubectl"]
 
 
+@fixture.unprivileged
 class Creating(Mk, real.Creating):
     pass
 
 
+@fixture.unprivileged
 class Changing(Mk, real.Changing):
     def test_wait_reports_each_deleted_object_of_a_list(self):
         for name in "ab":
@@ -55,6 +57,7 @@ class Changing(Mk, real.Changing):
             self.assertEqual(json.load(saved)["data"], {"k": "dg=="})
 
 
+@fixture.unprivileged
 class Applying(Mk, real.Applying):
     def test_prune_and_kustomize(self):
         os.symlink(programs.need("kustomize"), os.path.join(self.folder, "kustomize"))
@@ -62,6 +65,7 @@ class Applying(Mk, real.Applying):
             super().test_prune_and_kustomize()
 
 
+@fixture.unprivileged
 class ApplyingAlone(Mk, real.Kubectl):
     def test_a_missing_kustomize_is_explained_in_one_line(self):
         with mock.patch.dict(os.environ, PATH=self.folder):
@@ -98,6 +102,7 @@ class ApplyingAlone(Mk, real.Kubectl):
             self.says("unchanged", "apply", "-f", "-", stdin=json.dumps(service))
 
 
+@fixture.unprivileged
 class Logging(Mk, real.Kubectl):
     def test_only_warnings_of_the_server_count_as_errors(self):
         done = self.kubectl("get", "ev", "--warnings-as-errors", check=False)
@@ -115,6 +120,7 @@ class Logging(Mk, real.Kubectl):
         self.assertNotIn("aGlkZGVu", most)
 
 
+@fixture.unprivileged
 class Cluster(Mk, real.Cluster):
     def test_flags_impersonate_extra_fields(self):
         seen = self.kubectl("auth", "whoami", "-o", "json", "--as=jane", "--as-user-extra=k=a,b", "--as-user-extra=k=c=d").stdout
@@ -131,10 +137,12 @@ class Cluster(Mk, real.Cluster):
             self.assertTrue(file.read().startswith(f"==== START logs for container p of pod {self.namespace}/p ====\n"))
 
 
+@fixture.unprivileged
 class Local(Mk, real.Local):
     DOORS = ("--port=0",)
 
 
+@fixture.unprivileged
 class SideBySide(real.Kubectl):
     def programs(self):
         return self.program, [fixture.lab.mk, "kubectl"]
@@ -276,6 +284,7 @@ class SideBySide(real.Kubectl):
                 self.assertEqual(*[spec["containers"][0].get("env") for spec in specs])
 
 
+@fixture.unprivileged
 class Shells(Mk, real.Kubectl):
     def complete(self, line):
         """What bash offers behind a line."""
@@ -307,6 +316,7 @@ class Shells(Mk, real.Kubectl):
         self.assertIn("unknown command", self.cluster.run_tool(self.program, "goodbye", check=False).stderr)
 
 
+@fixture.unprivileged
 class Proxy(Mk, real.Kubectl):
     """Whoever reaches the proxy has its user's rights: programs on this machine, and no page of the internet in a browser."""
 

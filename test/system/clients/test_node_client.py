@@ -4,13 +4,14 @@ import os
 import subprocess
 import unittest
 
-from lab import npm
+from lab import fixture, npm
 from lab.fixture import OnSharedCluster, pod
 from lab.wait import eventually
 
 FLOWS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "node_client", "flows.mjs")
 
 
+@fixture.unprivileged
 class NodeClient(OnSharedCluster):
     @classmethod
     def setUpClass(cls):
@@ -44,6 +45,7 @@ class NodeClient(OnSharedCluster):
     def test_server_side_apply_owns_takes_over_and_gives_up_fields(self):
         self.flow("apply")
 
+    @fixture.privileged
     def test_exec_and_logs_stream(self):
         self.api.create(self.core + "/pods", pod("streams"))
         eventually(lambda: self.cluster.pod(self.namespace, "streams")["status"]["phase"] == "Running", 60, "pod runs")

@@ -3,6 +3,7 @@
 import json
 import unittest
 
+from lab import fixture
 from lab.fixture import OnSharedCluster, pod
 from lab.wait import eventually
 
@@ -42,6 +43,7 @@ class PythonClient(OnSharedCluster):
             replicas=replicas, selector={"matchLabels": APP}, template=template))
 
 
+@fixture.unprivileged
 class Objects(PythonClient):
     def test_an_object_is_made_read_replaced_and_deleted(self):
         made = self.v1.create_namespaced_config_map(self.namespace, self.config_map("a", k="1"))
@@ -90,6 +92,7 @@ class Objects(PythonClient):
         self.assertIn("spec.template.metadata.labels", refused.exception.body)
 
 
+@fixture.unprivileged
 class Watching(PythonClient):
     def test_a_watch_tells_every_change_as_typed_objects(self):
         start = self.v1.list_namespaced_config_map(self.namespace).metadata.resource_version
@@ -135,6 +138,7 @@ class Watching(PythonClient):
         self.assertEqual((event["type"], event["object"].spec.size), ("ADDED", 1))
 
 
+@fixture.unprivileged
 class Patching(PythonClient):
     def test_a_list_is_a_json_patch(self):
         self.v1.create_namespaced_config_map(self.namespace, self.config_map("a", k="1"))

@@ -2,6 +2,7 @@
 
 import json
 
+from lab import fixture
 from lab.fixture import OnSharedCluster, need_kubectl
 
 HEAD = b"apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: a\n"
@@ -35,6 +36,7 @@ SAVED = [text.encode() for text in (
       for encoding in ("utf-16-le", "utf-16-be")]
 
 
+@fixture.unprivileged
 class YamlFiles(OnSharedCluster):
     def test_both_clients_agree(self):
         self.compare([HEAD + tail for tail in TAILS] + [(HEAD.decode() + "data: {a: \u00e9}\r\n").encode("utf-16")])

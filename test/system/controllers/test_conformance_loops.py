@@ -1,5 +1,6 @@
 """What Kubernetes' conformance tests ask of the loops around objects that need no running container."""
 
+from lab import fixture
 from lab.fixture import OnSharedCluster
 from lab.wait import eventually, stays
 
@@ -22,6 +23,7 @@ class Loops(OnSharedCluster):
                                                      "spec": {**POD_SPEC, **spec}})
 
 
+@fixture.unprivileged
 class Namespaces(Loops):
     def make(self, **metadata):
         name = self.namespace + "-x"
@@ -62,6 +64,7 @@ class Namespaces(Loops):
         self.gone(one)
 
 
+@fixture.unprivileged
 class Quotas(Loops):
     def used(self, name="q"):
         return self.api.get(f"{self.core}/resourcequotas/{name}").get("status", {}).get("used", {})
@@ -141,6 +144,7 @@ class Quotas(Loops):
         self.assertEqual(ask("d", requests={"cpu": "10m"}, limits={"cpu": "20m"}).status, 201)
 
 
+@fixture.unprivileged
 class Collecting(Loops):
     def config_map(self, name, *owners, **metadata):
         references = {"ownerReferences": list(owners)} if owners else {}
@@ -194,6 +198,7 @@ class Collecting(Loops):
         self.delete("a", preconditions={"uid": made["metadata"]["uid"]})
 
 
+@fixture.unprivileged
 class Budgets(Loops):
     def test_a_budget_changes_from_one_bound_to_the_other(self):
         path = f"/apis/policy/v1/namespaces/{self.namespace}/poddisruptionbudgets"
@@ -213,6 +218,7 @@ class Budgets(Loops):
         self.assertEqual(self.api.get("/apis/policy/v1/poddisruptionbudgets?labelSelector=test%3Dyes")["items"], [])
 
 
+@fixture.unprivileged
 class PodAdmission(Loops):
     def test_runtime_classes_must_exist_and_bring_their_overhead(self):
         path = "/apis/node.k8s.io/v1/runtimeclasses"
@@ -240,6 +246,7 @@ class PodAdmission(Loops):
         self.assertEqual(fields, [f"spec.securityContext.sysctls[{number}].name" for number in (0, 3)], answer)
 
 
+@fixture.unprivileged
 class Scheduling(Loops):
     def test_a_pod_that_fits_nowhere_says_so(self):
         self.pod("a")
@@ -250,6 +257,7 @@ class Scheduling(Loops):
                    what="an event")
 
 
+@fixture.unprivileged
 class Replicas(Loops):
     def controller(self, replicas):
         self.api.create(self.core + "/replicationcontrollers", {"metadata": {"name": "rc"}, "spec": {
@@ -290,6 +298,7 @@ class Replicas(Loops):
         eventually(lambda: not failure(), what="the failure is over")
 
 
+@fixture.unprivileged
 class CronJobs(Loops):
     def test_schedules_are_checked_and_a_status_stays(self):
         path = f"/apis/batch/v1/namespaces/{self.namespace}/cronjobs"
@@ -306,6 +315,7 @@ class CronJobs(Loops):
         stays(lambda: self.api.get(path + "/b")["status"].get("lastScheduleTime") == "2026-01-02T03:04:05Z", 2)
 
 
+@fixture.unprivileged
 class Endpoints(Loops):
     def setUp(self):
         super().setUp()

@@ -287,6 +287,7 @@ class Bystander(unittest.TestCase):
         self.assertIn("mk crashed 3 times", cluster.start().findings("SafeMode")[0])  # so each end has counted
 
 
+@fixture.unprivileged
 class CrashReport(unittest.TestCase):
     def test_the_stack_resolves_with_the_symbol_file(self):
         cluster = Faulty(fixture.lab, "crash", agent=False)

@@ -12,6 +12,7 @@ NAMESPACE = "apiVersion: v1\nkind: Namespace\nmetadata: {name: shop}\n---\n"
 CONFIG = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: %s, namespace: shop}\n---\n"
 
 
+@fixture.unprivileged
 class Manifests(unittest.TestCase):
     def test_a_cluster_is_set_up_by_files(self):
         cluster = Cluster(fixture.lab, "files", agent=False).with_clock()
@@ -39,7 +40,7 @@ class Manifests(unittest.TestCase):
     def test_only_root_may_write_there(self):
         cluster = fixture.shared_cluster()
         folder = os.stat(os.path.join(cluster.data, "server", "manifests"))
-        self.assertEqual((folder.st_uid, stat.S_IMODE(folder.st_mode)), (0, 0o700))
+        self.assertEqual((folder.st_uid, stat.S_IMODE(folder.st_mode)), (os.geteuid(), 0o700))
 
     def test_k3s_verbs_are_understood(self):
         cluster = fixture.shared_cluster()

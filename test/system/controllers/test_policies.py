@@ -12,6 +12,7 @@ from lab.fixture import OnSharedCluster, deployment
 from lab.wait import eventually
 
 
+@fixture.unprivileged
 class Policies(OnSharedCluster):
     def kubectl(self, *words, **options):
         return self.cluster.kubectl("-n", self.namespace, *words, **options)
@@ -61,6 +62,7 @@ class Policies(OnSharedCluster):
         self.kubectl("patch", "quota", "q", "--type=merge", "-p", '{"spec":{"hard":{"pods":"2"}}}')
         self.counted("pods", "2")
 
+    @fixture.privileged
     def test_an_eviction_asks_the_budget(self):
         self.api.create(f"{self.apps}/deployments", deployment("web", replicas=2))
         self.kubectl("create", "poddisruptionbudget", "b", "--selector=app=web", "--min-available=2")

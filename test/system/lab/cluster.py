@@ -11,13 +11,15 @@ from lab.client import Client, Credentials
 from lab.host import Host
 from lab.wait import BUSY, eventually
 
-PORT = 6443
+PORT_VARIABLE = "MK_TEST_API_PORT"  # see loopback.py
+PORT = int(os.environ.get(PORT_VARIABLE, "6443"))
 
 
 class Cluster:
     HOST = Host
 
     def __init__(self, lab, name="server", agent=True, flags=(), families="4"):
+        assert lab.HAS_NODES or not agent, "a node needs privileges"
         self.lab, self.agent, self.flags, self.families = lab, agent, list(flags), families
         self.mk = lab.mk  # of the server
         self.host = lab.host(name, self.HOST)
@@ -42,7 +44,7 @@ class Cluster:
 
     def server_words(self):
         words = [self.mk, "server", *self.node_flags(self.host, self.data),
-                 "--advertise-address", self.host.address, "--write-kubeconfig", self.kubeconfig + ".local"]
+                 *self.host.api_flags(), "--write-kubeconfig", self.kubeconfig + ".local"]
         return words + ([] if self.agent else ["--disable-agent"]) + self.flags
 
     def with_clock(self, seconds=0):

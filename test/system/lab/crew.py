@@ -69,12 +69,36 @@ class Reporter(unittest.TestResult):
             self._problems.append(f"{subtest}\n{(self.failures + self.errors)[-1][1]}")
 
 
-def work(classes, queue, out):
+class RemovingReporter(Reporter):
+    """Also removes the directories that a test or a class has created, once it has passed."""
+
+    def __init__(self, number, out, lab):
+        super().__init__(number, out)
+        self._lab = lab
+        self._before_class = self._before_test = lab.directories()
+
+    def startTest(self, test):
+        super().startTest(test)
+        self._before_test = self._lab.directories()
+
+    def stopTest(self, test):
+        if not self._problems:
+            self._lab.remove_directories(kept=self._before_test)
+        super().stopTest(test)
+
+    def stopTestRun(self):
+        if self.wasSuccessful():
+            self._lab.remove_directories(kept=self._before_class)
+
+
+def work(classes, queue, out, lab, keep):
     """Inside: takes classes until none is left."""
     with os.fdopen(out, "w", encoding="utf-8") as reports:
         while record := os.read(queue, RECORD):
             number = int.from_bytes(record, "little")
-            unittest.TestSuite(classes[number]).run(Reporter(number, reports))
+            reporter = Reporter(number, reports) if keep else RemovingReporter(number, reports, lab)
+            unittest.TestSuite(classes[number]).run(reporter)
+            reporter.stopTestRun()
 
 
 def die_with_parent():
@@ -86,8 +110,8 @@ def die_with_parent():
 class Laboratory:
     """Outside: the process of one, its folder and what it says."""
 
-    def __init__(self, number, words, queue):
-        self.number = number
+    def __init__(self, number, words, queue, namespaces):
+        self.number, self._namespaces = number, namespaces
         self.folder, self._claim = make_folder()
         self._at, self._last = None, "its first steps"  # the class, by number, and the test that began last
         self.failed = False
@@ -96,7 +120,8 @@ class Laboratory:
         unshare = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "--propagation", "private"]
         inside = [sys.executable, *words, "--inside", self.folder, "--queue", str(queue), "--reports", str(out)]
         try:
-            self.process = subprocess.Popen(unshare + inside, preexec_fn=die_with_parent, pass_fds=(queue, out))
+            self.process = subprocess.Popen(unshare + inside if namespaces else inside, preexec_fn=die_with_parent,
+                                            pass_fds=(queue, out), start_new_session=not namespaces)
         finally:
             os.close(out)
 
@@ -115,6 +140,8 @@ class Laboratory:
         return reports, bool(more)
 
     def end(self, keep):
+        if not self._namespaces and self.process.returncode is None:
+            os.killpg(self.process.pid, signal.SIGKILL)
         self.process.kill()
         self.process.wait()
         os.close(self.reports)
@@ -123,7 +150,7 @@ class Laboratory:
 
 
 @contextlib.contextmanager
-def laboratories(count, words, numbers, keep):
+def laboratories(count, words, numbers, keep, namespaces=True):
     """`count` of them at work on the classes with these numbers, first come, first served."""
     remove_abandoned()
     taking, giving = os.pipe()
@@ -132,7 +159,7 @@ def laboratories(count, words, numbers, keep):
     started = []
     try:
         for number in range(1, count + 1):
-            started.append(Laboratory(number, words, taking))
+            started.append(Laboratory(number, words, taking, namespaces))
         os.close(taking)
         yield started
     finally:

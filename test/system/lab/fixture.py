@@ -21,10 +21,10 @@ _shared = None
 
 
 def shared_cluster():
-    """One server with its node, images imported; made at the first call, ended with the laboratory."""
+    """One server, with its node and the images where privileges allow; made at the first call, ended with the laboratory."""
     global _shared
     if _shared is None or not _shared.server.running():
-        _shared = Cluster(lab, "shared").start().with_node()
+        _shared = Cluster(lab, "shared").start().with_node() if lab.HAS_NODES else Cluster(lab, "shared", agent=False).start()
     return _shared
 
 
@@ -88,6 +88,23 @@ def long(test):
     """A class or a test that runs with --long only: a storm that many short tests have parts of."""
     test.left_out = LONG
     return test
+
+
+def unprivileged(test):
+    """A class or a test that needs neither a node nor namespaces (loopback.py). It runs on the user's machine itself, so it
+    must use no fixed port or path. A subclass needs its own mark."""
+    test.needs_privileges = False
+    return test
+
+
+def privileged(test):
+    """The exception in an `unprivileged` class."""
+    test.needs_privileges = True
+    return test
+
+
+def needs_privileges(test):
+    return getattr(getattr(test, test._testMethodName), "needs_privileges", vars(type(test)).get("needs_privileges", True))
 
 
 def for_machines(has, what):

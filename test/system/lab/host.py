@@ -96,10 +96,19 @@ class Host:
     def start(self, log, *words, environment=None):
         """A process on this host; its output goes to `log`."""
         with open(log, "ab") as out:
-            process = Process(subprocess.Popen(self.enter(*words), stdout=out, stderr=out, stdin=subprocess.DEVNULL,
-                                               env=environment))
+            process = self._track(subprocess.Popen(self.enter(*words), stdout=out, stderr=out, stdin=subprocess.DEVNULL,
+                                                   env=environment))
         self._processes.append(process)
         return process
+
+    def _track(self, entered):
+        return Process(entered)
+
+    def running(self):
+        return self._init.poll() is None
+
+    def api_flags(self):
+        return ["--advertise-address", self.address]
 
     def prepare_for_crun(self):
         """It takes a tree of cgroup v2 beside those of v1 only if that has no controllers; mk uses none of them."""

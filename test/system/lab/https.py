@@ -1,6 +1,7 @@
 """An HTTPS server in the tests' process, with a self-signed certificate."""
 
 import http.server
+import socketserver
 import ssl
 import subprocess
 import tempfile
@@ -23,6 +24,11 @@ class HttpsServer(http.server.ThreadingHTTPServer):
         self.endpoint = f"{address}:{self.server_address[1]}"
         self.url = "https://" + self.endpoint
         threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def server_bind(self):
+        """HTTPServer would ask the machine's name server for the name of the address."""
+        socketserver.TCPServer.server_bind(self)
+        self.server_name, self.server_port = self.server_address
 
     def close(self):
         self.shutdown()

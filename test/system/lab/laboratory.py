@@ -1,6 +1,7 @@
 """One run's laboratory: a LAN, a folder, the images, and the hosts on it."""
 
 import os
+import shutil
 import subprocess
 import sys
 
@@ -18,6 +19,7 @@ TOOLS = "registry.example/test/tools:v1"  # busybox; runs until it is told to en
 class Laboratory:
     NETWORK, NETWORK6 = "10.99.0", "fd99::"
     BRIDGE = "lan"
+    HAS_NODES = True
 
     def __init__(self, mk, folder, cgroup):
         self.mk, self.folder, self.cgroup = mk, folder, cgroup
@@ -26,6 +28,12 @@ class Laboratory:
         self._hosts = []
         self._numbers = 0
         self._images = None
+        self._make_network()
+        self.resolv_conf = os.path.join(folder, "resolv.conf")
+        with open(self.resolv_conf, "w", encoding="ascii") as out:
+            out.write(f"nameserver {self.NETWORK}.1\n")
+
+    def _make_network(self):
         run("ip", "link", "set", "lo", "up")
         # Its own address: without one a bridge takes that of a port, and another when that host ends, and the others
         # then send into nothing until they ask again.
@@ -33,9 +41,6 @@ class Laboratory:
         run("ip", "addr", "add", f"{self.NETWORK}.1/24", "dev", self.BRIDGE)
         run("ip", "link", "set", self.BRIDGE, "up")
         run("ip", "addr", "add", f"{self.NETWORK6}1/64", "dev", self.BRIDGE, "nodad")
-        self.resolv_conf = os.path.join(folder, "resolv.conf")
-        with open(self.resolv_conf, "w", encoding="ascii") as out:
-            out.write(f"nameserver {self.NETWORK}.1\n")
 
     def host(self, name, kind=Host):
         self._numbers += 1
@@ -46,6 +51,16 @@ class Laboratory:
     def end(self):
         for host in self._hosts:
             host.end()
+
+    def directories(self):
+        return {each.path for each in os.scandir(self.folder) if each.is_dir(follow_symlinks=False)}
+
+    def remove_directories(self, kept):
+        """A running host keeps its directory, and so does a mount, which may lead to files of the machine."""
+        for path in self.directories() - kept - {host.folder for host in self._hosts if host.running()}:
+            with open("/proc/self/mounts", encoding="utf-8", errors="replace") as mounts:
+                if not any((line.split(" ")[1] + "/").startswith(os.path.realpath(path) + "/") for line in mounts):
+                    shutil.rmtree(path, ignore_errors=True)
 
     def images(self):
         """A tarball with the test image and the guestbook's."""

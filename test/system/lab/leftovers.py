@@ -53,6 +53,6 @@ def remove_leftovers(folder, keep_files=False):
 def remove_abandoned():
     """Of runs whose runner was killed before it could tidy up, or was to keep its files."""
     for folder in glob.glob(PLACE + "*"):
-        if (mark := claim(folder)) is not None:
+        if os.access(folder, os.W_OK) and (mark := claim(folder)) is not None:
             remove_leftovers(folder)
             os.close(mark)

@@ -13,6 +13,7 @@ from lab.terminal import interrupt_at
 from lab.wait import eventually
 
 
+@fixture.unprivileged
 class Verbs(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
@@ -33,6 +34,7 @@ class Verbs(unittest.TestCase):
         found = self.mk("members", "--config", "/nonexistent", kubeconfig="/nonexistent:" + self.cluster.kubeconfig + ".local")
         self.assertIn("leader", found.stdout)
 
+    @fixture.privileged
     def test_who_gets_no_answer_is_told_who_was_asked_and_how_to_ask_another(self):
         config = self.cluster.host.folder + "/stranger.yaml"
         with open(self.cluster.kubeconfig + ".local", encoding="ascii") as own, open(config, "w", encoding="ascii") as out:
@@ -43,18 +45,21 @@ class Verbs(unittest.TestCase):
             for part in (why, "--data-dir", "--kubeconfig", "KUBECONFIG"):
                 self.assertIn(part, refused.stderr)
 
+    @fixture.privileged
     def test_a_cleanup_that_fails_names_its_folder(self):
         folder = self.cluster.host.folder + "/not:usable"
         refused = self.mk("cleanup", "--config", "/nonexistent", "--data-dir", folder, check=False)
         self.assertEqual(refused.returncode, 1)
         self.assertIn(f"worked on {folder}; --data-dir", refused.stderr)
 
+    @fixture.privileged
     def test_kubectl_without_any_kubeconfig_says_where_one_is(self):
         refused = self.cluster.host.run("env", "-u", "KUBECONFIG", "HOME=/nonexistent", fixture.lab.mk, "kubectl", "get", "pods",
                                         check=False)
         self.assertEqual(refused.returncode, 1)
         self.assertIn("/etc/mk/mk.yaml", refused.stderr)
 
+    @fixture.privileged
     def test_the_release_and_its_commit_are_the_same_everywhere(self):
         words = self.mk("version").stdout.split()
         served = self.cluster.api.get("/version")
@@ -71,6 +76,7 @@ class Verbs(unittest.TestCase):
         path.write_text(text, encoding="utf-8")
         return str(path)
 
+    @fixture.privileged
     def test_data_is_printed_as_json(self):
         def ask(line):
             return json.loads(self.here(line + " -o json").stdout)
@@ -154,6 +160,7 @@ class Verbs(unittest.TestCase):
         self.cluster.api.delete("/api/v1/namespaces/" + space)
         eventually(lambda: "a.test/b" in self.cluster.mk_kubectl("describe", "namespace", space).stdout, 30, "the finalizer")
 
+    @fixture.privileged
     def test_a_join_url_without_https_or_a_port_is_corrected(self):
         host = self.cluster.host
         words = ["agent", "--config", "/dev/null", "--data-dir", host.folder + "/agent", "--root-cgroup", host.cgroup,
@@ -163,6 +170,7 @@ class Verbs(unittest.TestCase):
         self.addCleanup(host.start(log, fixture.lab.mk, *words, f"https://{host.address}/").kill)
         eventually(lambda: f"did you mean https://{host.address}:6443?" in log.read_text(), 30, "the advice")
 
+    @fixture.privileged
     def test_long_commands_show_progress_and_an_interrupted_bundle_leaves_no_file(self):
         host, bundle = self.cluster.host, self.cluster.host.folder + "/bundle.tar.gz"
         with socket.create_server((fixture.lab.NETWORK + ".1", 0)) as silent:

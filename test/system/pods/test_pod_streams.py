@@ -13,7 +13,6 @@ import termios
 import time
 import urllib.parse
 
-from lab import fixture
 from lab.fixture import PodsOnSharedCluster, pod
 from lab.laboratory import TOOLS
 from lab.wait import eventually

@@ -7,6 +7,8 @@ import tempfile
 import textwrap
 import unittest
 
+from lab import fixture
+
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "scripts"))
 import api_record  # noqa: E402
 import gateway_api  # noqa: E402
@@ -54,6 +56,7 @@ class InFolder(unittest.TestCase):
         return file
 
 
+@fixture.unprivileged
 class Kubernetes(InFolder):
     def generate(self, *stages, types=TYPES):
         staging = kubernetes_api.STAGING
@@ -126,6 +129,7 @@ class Kubernetes(InFolder):
                          ["is gone or off, so remove it: LampColors"])
 
 
+@fixture.unprivileged
 class GatewayApi(InFolder):
     RULE = {"rule": "self.size() < 9", "message": "their words"}
 
@@ -160,6 +164,7 @@ class GatewayApi(InFolder):
         self.assertIn("the release has no rules like", unused)
 
 
+@fixture.unprivileged
 class Record(unittest.TestCase):
     def test_every_feature_gate_and_field_has_a_decision(self):
         self.assertEqual(list(api_record.problems(api_record.ROOT)), [])

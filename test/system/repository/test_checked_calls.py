@@ -4,9 +4,12 @@ import os
 import runpy
 import unittest
 
+from lab import fixture
+
 offences = runpy.run_path(os.path.join(os.path.dirname(__file__), "../../../scripts/lint/checked_calls.py"))["offences"]
 
 
+@fixture.unprivileged
 class CheckedCalls(unittest.TestCase):
     def test_raw_calls_and_conversions_are_refused(self):
         for line in ("::unlink(path.data());", "mkdirat(fd.get(), name.data(), 0);", "std::fopen(name, mode);",

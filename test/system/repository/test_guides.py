@@ -61,6 +61,7 @@ def command(line, role="server"):
     return dict(word.split("=", 1) for word in words[:at]), words[at + 2:]
 
 
+@fixture.unprivileged
 class Coverage(unittest.TestCase):
     def test_every_sh_block_is_read_by_a_test(self):
         tests = "".join(path.read_text(encoding="utf-8") for path in pathlib.Path(__file__).parents[1].glob("*/test_*.py"))

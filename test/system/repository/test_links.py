@@ -6,6 +6,8 @@ import subprocess
 import tempfile
 import unittest
 
+from lab import fixture
+
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 POINTERS = {"commands.md", "machines.md", "tools.md"}  # former pages, which say where their text is now
 
@@ -35,6 +37,7 @@ def git(*words):
     return subprocess.run(["git", "-C", ROOT, *words], check=True, capture_output=True, text=True).stdout.splitlines()
 
 
+@fixture.unprivileged
 class Links(unittest.TestCase):
     maxDiff = None
 

@@ -27,6 +27,7 @@ def blocks(page):
     return re.findall(r"^```sh\n(.*?)^```$", (ROOT / "docs" / page).read_text(encoding="utf-8"), re.M | re.S)
 
 
+@fixture.unprivileged
 class CommandReference(unittest.TestCase):
     def test_the_page_has_the_current_help(self):
         command = [sys.executable, ROOT / "scripts" / "command_reference.py", "--check", "--mk", fixture.lab.mk]

@@ -6,6 +6,8 @@ import subprocess
 import tempfile
 import unittest
 
+from lab import fixture
+
 SCRIPT = pathlib.Path(__file__).resolve().parents[3] / "scripts/install_packages.sh"
 
 
@@ -18,6 +20,7 @@ def packages(group, release, programs=()):
         return subprocess.check_output(words, env={"PATH": folder}, text=True).split()
 
 
+@fixture.unprivileged
 class Packages(unittest.TestCase):
     def test_programs_of_dockers_packages_are_not_replaced(self):
         for group, program in (("run", "runc"), ("test", "containerd")):

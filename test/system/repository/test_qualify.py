@@ -9,6 +9,7 @@ import subprocess
 import tempfile
 import unittest
 
+from lab import fixture
 from lab.wait import eventually
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
@@ -99,6 +100,7 @@ class Runner(unittest.TestCase):
         self.assertIn("changes that are in no commit", self.qualify(1, "build"))
 
 
+@fixture.unprivileged
 class Steps(unittest.TestCase):
     def test_every_program_that_ci_does_not_run_has_a_step(self):
         listed = subprocess.check_output([ROOT / "scripts/qualify.py", "--list", "--previous", "HEAD"], text=True)

@@ -36,6 +36,7 @@ def flip(path, at):
     os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
 
 
+@fixture.unprivileged
 class Damage(unittest.TestCase):
     def make(self, name, *flags):
         cluster = Cluster(fixture.lab, name, agent=False, flags=flags)
@@ -108,6 +109,7 @@ class Damage(unittest.TestCase):
         (files / "db-rebuilding").write_text("damaged")
         self.assertIn("mk members remove", self.refusal(cluster))
 
+    @fixture.privileged
     def test_each_of_three_servers_rebuilds_from_the_others(self):
         clusters = three(fixture.lab, self.addCleanup, "rebuild")
         create(clusters[0], "kept")
@@ -117,6 +119,7 @@ class Damage(unittest.TestCase):
             self.assertEqual(maps(cluster.start()), {"kept"})
             eventually(lambda: not Path(cluster.data, "server/db-rebuilding").exists(), 20, "its vote")  # noqa: B023
 
+    @fixture.privileged
     def test_a_server_that_lost_its_store_and_its_members_neither_founds_nor_votes(self):
         first, second, _ = three(fixture.lab, self.addCleanup, "emptied")
         create(first, "kept")
@@ -133,6 +136,7 @@ class Damage(unittest.TestCase):
             self.assertIn("has lost its store", reset.stderr)
             self.assertIn("mk members remove", self.refusal(cluster))
 
+    @fixture.privileged
     def test_an_interrupted_first_start_is_completed_unless_it_is_told_to_join(self):
         cluster, files = self.make("interrupted")
         cluster.start().stop()
@@ -149,6 +153,7 @@ class Damage(unittest.TestCase):
         cluster.begin()
         eventually(lambda: "cannot join the cluster yet" in tail(cluster.log), 20, "an attempt to join")
 
+    @fixture.privileged
     def test_a_reset_is_refused_on_a_damaged_server_and_advised_on_the_intact_one(self):
         intact, *damaged = clusters = three(fixture.lab, self.addCleanup, "cut")
         for cluster in damaged:
@@ -197,6 +202,7 @@ class Damage(unittest.TestCase):
         (files / "tls/ca.key").unlink()
         self.assertIn("ca.key is missing", self.refusal(cluster))
 
+    @fixture.privileged
     def test_deletions_and_updates_pass_on_a_full_disk(self):
         cluster, files = self.make("reserve")
         os.makedirs(cluster.data)

@@ -142,6 +142,7 @@ def correct_history():
         watches=[Watch("t", 4, 12, 1, 8, [B1, A2, B_GONE, A3])])
 
 
+@fixture.unprivileged
 class PlantedInHistories(unittest.TestCase):
     def expect(self, name, **additions):
         """A name of None means that the history stays correct."""

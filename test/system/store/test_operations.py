@@ -39,6 +39,7 @@ class MostServersLost(unittest.TestCase):
         self.assertEqual(roles(third), ["leader", "voter"])
 
 
+@fixture.unprivileged
 class HalfReset(unittest.TestCase):
     def test_a_server_whose_reset_was_interrupted_says_so_and_is_reset_again(self):
         cluster = Cluster(fixture.lab, "half", agent=False).start()
@@ -55,6 +56,7 @@ class HalfReset(unittest.TestCase):
         self.assertEqual(maps(cluster.api), {"before"})
 
 
+@fixture.unprivileged
 class EncryptedSecrets(unittest.TestCase):
     def shows(self, cluster):
         """Files below the server's directory that have the secret in plain."""
@@ -69,6 +71,7 @@ class EncryptedSecrets(unittest.TestCase):
     def status(self, cluster):
         return run(cluster, "secrets-encrypt", "status").stdout
 
+    @fixture.privileged
     def test_they_are_on_no_disk_and_readable_on_every_server(self):
         first = Cluster(fixture.lab, "e1", agent=False, flags=["--secrets-encryption"]).start()
         self.addCleanup(first.host.end)
@@ -110,6 +113,7 @@ class EncryptedSecrets(unittest.TestCase):
         eventually(lambda: "all as this says" in self.status(cluster), 20, "all decrypted")
         self.assertEqual(cluster.api.get(SECRETS + "/s")["metadata"]["annotations"]["hidden"], HIDDEN)
 
+    @fixture.privileged
     def test_servers_that_joined_before_read_and_write_them_at_once_and_after_a_restart(self):
         clusters = three(fixture.lab, self.addCleanup, "b")
         clusters[0].api.create(SECRETS, {"metadata": {"name": "s", "annotations": {"hidden": HIDDEN}}})

@@ -6,12 +6,13 @@ import threading
 import unittest
 
 from lab import fixture
-from lab.cluster import Cluster, is_ready, tail
+from lab.cluster import PORT, Cluster, is_ready, tail
 from lab.fixture import deployment, pod
 from lab.host import run
 from lab.wait import eventually
 
 
+@fixture.unprivileged
 class Acknowledged(unittest.TestCase):
     def test_nothing_acknowledged_is_lost_by_kill_9(self):
         cluster = Cluster(fixture.lab, "ledger", agent=False).start()
@@ -128,6 +129,7 @@ class ContainersOutliveMk(unittest.TestCase):
         eventually(lambda: restarts() == 1 and len(self.ready()) == 2, 40, "one restart")
 
 
+@fixture.unprivileged
 class BadDisks(unittest.TestCase):
     """A server that cannot keep its state says so and ends, or goes on refusing; it never pretends."""
 
@@ -149,7 +151,7 @@ class BadDisks(unittest.TestCase):
         words += ["--write-kubeconfig", other + ".yaml"]
         log = os.path.join(cluster.host.folder, "second.log")
         self.assertNotEqual(cluster.host.start(log, *words).wait(20), 0)
-        self.assertIn("6443", tail(log))
+        self.assertIn(str(PORT), tail(log))
         self.assertIn("in use", tail(log))
 
     def test_a_data_directory_in_use(self):
@@ -160,6 +162,7 @@ class BadDisks(unittest.TestCase):
         self.assertIn(cluster.data, tail(log))
         self.assertEqual(cluster.api.request("GET", "/readyz").status, 200)
 
+    @fixture.privileged
     def test_a_read_only_data_directory(self):
         cluster = self.make("readonly")
         os.makedirs(cluster.data)
@@ -198,6 +201,7 @@ class BadDisks(unittest.TestCase):
                     out.write(b"no database" * 1000)
         self.assertIn(cluster.data, self.complaint(cluster))
 
+    @fixture.privileged
     def test_a_full_disk_refuses_writes_and_recovers(self):
         cluster = self.make("full")
         os.makedirs(cluster.data)

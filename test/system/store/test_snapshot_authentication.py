@@ -26,6 +26,7 @@ def replace_in_state(source, target, old, new):
         opened.write(state + text + hashlib.sha256(text).digest() + len(text).to_bytes(8, "little") + whole[-8:])
 
 
+@fixture.unprivileged
 class SnapshotAuthentication(unittest.TestCase):
     def setUp(self):
         self.cluster = Cluster(fixture.lab, "signed", agent=False)
@@ -42,6 +43,7 @@ class SnapshotAuthentication(unittest.TestCase):
         self.assertNotIn("not authenticated", run(cluster, "snapshot", "restore", saved).stderr)
         cluster.start().api.get("/api/v1/namespaces/default/configmaps/original-name")
 
+    @fixture.privileged
     def test_a_snapshot_of_an_earlier_release_is_restored_with_a_warning(self):
         folder = self.cluster.host.folder
         subprocess.run(["tar", "-xJf", RELEASED + "/format-1.tar.xz", "-C", folder], check=True)

@@ -43,12 +43,14 @@ def maps(api):
     return {each["metadata"]["name"] for each in api.get(MAPS)["items"]} - {"kube-root-ca.crt"}
 
 
+@fixture.unprivileged
 class Snapshots(unittest.TestCase):
     def start(self, name, *flags, **options):
         cluster = Cluster(fixture.lab, name, agent=False, flags=flags, **options)
         self.addCleanup(cluster.host.end)
         return cluster.start()
 
+    @fixture.privileged
     def test_a_fresh_machine_goes_on_with_agents_and_kubeconfigs(self):
         cluster = self.start("lost")
         agent = cluster.join("worker")
@@ -82,6 +84,7 @@ class Snapshots(unittest.TestCase):
         cluster.api.patch("merge", scale, {"spec": {"replicas": 2}})
         eventually(lambda: len(ready()) == 2, 60, "the agent runs a second pod")
 
+    @fixture.privileged
     def test_an_agent_corrects_the_status_that_a_restore_brings_back(self):
         cluster = self.start("rewound")
         agent = cluster.join("knows")
@@ -153,6 +156,7 @@ class Snapshots(unittest.TestCase):
         refused = run(cluster, "snapshot", "save", check=False)
         self.assertIn("but not in the bucket", refused.stderr)
 
+    @fixture.privileged
     def test_a_full_disk_is_told_and_keeps_nothing_half(self):
         cluster = Cluster(fixture.lab, "full", agent=False)
         self.addCleanup(cluster.host.end)

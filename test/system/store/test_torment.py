@@ -11,6 +11,7 @@ from lab.servers import three
 from lab.torment import Torment, supply_power
 
 
+@fixture.unprivileged
 class PowerCuts(unittest.TestCase):
     """The real process on a disk that loses what was not synced. MK_CUTS=200 for that many."""
 
@@ -28,5 +29,6 @@ class PowerCuts(unittest.TestCase):
         self.cut([cluster.start()], 4)
 
     @long
+    @fixture.privileged
     def test_three_servers_that_lose_power_at_once_keep_it_too(self):
         self.cut(three(fixture.lab, self.addCleanup, "p", supply_power), 8)
