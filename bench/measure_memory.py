@@ -25,7 +25,7 @@ def run(bench):
 
 
 def start_guestbook(cluster):
-    cluster.import_images(cluster.host, cluster.data)
+    cluster.with_redis().import_images(cluster.host, cluster.data)
     cluster.mk_kubectl("apply", "-f", EXAMPLE)
 
     def up():

@@ -3,6 +3,7 @@
 The same files give the same digests: nothing in an image depends on when or where it was made.
 """
 
+import functools
 import gzip
 import hashlib
 import http.client
@@ -27,6 +28,12 @@ def digest_of(data: bytes) -> str:
 
 def dump(value: object) -> bytes:
     return json.dumps(value, sort_keys=True, separators=(",", ":")).encode()
+
+
+@functools.lru_cache(maxsize=4)
+def compress(tar: bytes) -> bytes:
+    """Images often share their base layer."""
+    return gzip.compress(tar, 6, mtime=0)
 
 
 def architecture() -> str:
@@ -106,7 +113,7 @@ class Image:
         self.platform = {"architecture": processor or architecture(), "os": "linux", **({"variant": variant} if variant else {})}
         self.blobs: dict[str, bytes] = {}
         tars = [layer.tar() for layer in layers]
-        zipped = [gzip.compress(tar, 6, mtime=0) for tar in tars]
+        zipped = [compress(tar) for tar in tars]
         self.config = self._blob(CONFIG_TYPE, dump({
             **self.platform, "created": "1970-01-01T00:00:00Z", "config": config,
             "rootfs": {"type": "layers", "diff_ids": [digest_of(tar) for tar in tars]},

@@ -58,7 +58,7 @@ class WithGuestbook(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.cluster = Faulty(fixture.lab, "faulty").with_clock()
+        cls.cluster = Faulty(fixture.lab, "faulty").with_clock().with_redis()
         cls.addClassCleanup(cls.cluster.host.end)
         cls.cluster.failpoints = cls.FAILPOINTS
         cls.cluster.start().with_node()

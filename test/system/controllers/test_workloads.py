@@ -264,7 +264,7 @@ class Images(Workloads):
     def test_the_store_lists_what_was_imported(self):
         lab = self.cluster.lab
         out = self.cluster.host.run(lab.mk, "images", "list", "--data-dir", self.cluster.data).stdout
-        for name in (TOOLS, "registry.example/guestbook/front:v1", "registry.example/guestbook/redis:v1"):
+        for name in (TOOLS, "registry.example/guestbook/front:v1"):
             self.assertIn(name, out)
 
     def test_a_tarball_that_is_none_is_refused(self):

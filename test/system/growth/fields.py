@@ -26,7 +26,7 @@ def _load(name):
 
 SCHEMA, SWITCHED_OFF = _load("schema.json"), _load("switched_off.json")
 with open(os.path.join(HERE, "objects.yaml"), encoding="utf-8") as _file:
-    GIVEN = json.loads(json.dumps(yaml.safe_load(_file)).replace("<tools>", TOOLS))
+    GIVEN = json.loads(json.dumps(yaml.load(_file, yaml.CSafeLoader)).replace("<tools>", TOOLS))
 LEFT_OUT = {name for names in GIVEN["left_out"].values() for name in names}
 TYPE_OF_KIND = {((each["group"] + "/").lstrip("/") + each["version"], each["kind"]): name
                 for name, definition in SCHEMA.items() for each in definition.get("x-kubernetes-group-version-kind", [])}

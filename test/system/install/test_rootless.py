@@ -102,7 +102,7 @@ class Laptop:
 
     def start_with_images(self, *flags):
         self.start(*flags)
-        self.mk("images", "import", "-", stdin=Path(fixture.lab.images()).read_bytes())
+        self.mk("images", "import", "-", stdin=Path(fixture.lab.images(redis=True)).read_bytes())
 
     def apply(self, *objects):
         eventually(lambda: self.mk("kubectl", "apply", "-f-", stdin="\n---\n".join(map(json.dumps, objects)).encode()))

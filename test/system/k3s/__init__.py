@@ -1,6 +1,7 @@
 """The folders of a stopped k3s, in its formats: etc and var, as `mk migrate --k3s-root` takes them."""
 
 import base64
+import functools
 import hashlib
 import json
 import os
@@ -59,7 +60,7 @@ class K3s:
             openssl("ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", key)
             openssl("req", "-x509", "-new", "-key", key, "-days", "3650", "-subj", f"/CN=k3s-{name}-ca@1700000000",
                     "-out", self.tls + name + "-ca.crt")
-        openssl("genrsa", "-traditional", "-out", self.tls + "service.key", "2048")
+        self.write("/var/lib/rancher/k3s/server/tls/service.key", service_account_key())
         self.write("/var/lib/rancher/k3s/server/cred/passwd",
                    f"{SERVER_PASSWORD},node,k3s:agent\n{SERVER_PASSWORD},server,k3s:server\n")
 
@@ -200,6 +201,11 @@ def url64(data):
 def read_bytes(path):
     with open(path, "rb") as opened:
         return opened.read()
+
+
+@functools.cache
+def service_account_key():
+    return openssl("genrsa", "-traditional", "2048")
 
 
 def openssl(*words, stdin=b""):

@@ -21,7 +21,7 @@ FAST_GO = {"GOGC": "off", "GOMAXPROCS": "1"}  # These settings save processor ti
 
 def load(name):
     with open(os.path.join(os.path.dirname(__file__), name), encoding="utf-8") as file:
-        return yaml.safe_load(file)
+        return yaml.load(file, yaml.CSafeLoader)
 
 
 @dataclasses.dataclass

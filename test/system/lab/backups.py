@@ -112,7 +112,7 @@ class BackupCase(unittest.TestCase):
         return str(path)
 
     def machine(self, settings):
-        cluster = Cluster(fixture.lab, "site")
+        cluster = Cluster(fixture.lab, "site").with_redis()
         self.addCleanup(cluster.host.end)
         use_restic(cluster.host, self.restic())
         pathlib.Path(cluster.host.folder, "config.yaml").write_text(json.dumps(settings))

@@ -17,6 +17,7 @@ PORT = int(os.environ.get(PORT_VARIABLE, "6443"))
 
 class Cluster:
     HOST = Host
+    _redis = False
 
     def __init__(self, lab, name="server", agent=True, flags=(), families="4"):
         assert lab.HAS_NODES or not agent, "a node needs privileges"
@@ -50,6 +51,11 @@ class Cluster:
     def with_clock(self, seconds=0):
         """Before the start: its time can then be set, and be made to pass."""
         self.clock = Clock(self.host.folder, seconds)
+        return self
+
+    def with_redis(self):
+        """Its nodes get the last image that the guestbook needs."""
+        self._redis = True
         return self
 
     def environment(self):
@@ -90,7 +96,7 @@ class Cluster:
         return self
 
     def import_images(self, host, data):
-        host.run(self.lab.mk, "images", "import", self.lab.images(), "--data-dir", data, "--config", "/nonexistent")
+        host.run(self.lab.mk, "images", "import", self.lab.images(self._redis), "--data-dir", data, "--config", "/nonexistent")
 
     def join(self, name="agent", flags=()):
         """A second machine, Ready and with the test images."""
@@ -165,7 +171,7 @@ class Cluster:
         return self.run_tool([self.lab.mk, "kubectl"], *words, **options)
 
     def run_tool(self, program, *words, stdin=None, check=True, timeout=60, editor=None):
-        environment = dict(os.environ, KUBECONFIG=self.kubeconfig, HOME=self.host.folder)
+        environment = dict(os.environ, KUBECONFIG=self.kubeconfig, HOME=self.host.folder, GOGC="400")  # kubectl starts sooner
         if editor is not None:
             environment["KUBE_EDITOR"] = editor
         done = subprocess.run([*program, *words], input=stdin, capture_output=True, text=True, timeout=timeout * BUSY,

@@ -40,7 +40,7 @@ class Host:
     def _boot(self, lab, plugged=True, root=(), **streams):
         self._init = subprocess.Popen(
             ["unshare", "--net", "--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc",
-             "--propagation", "private", sys.executable, "-B", INIT, self.name, lab.resolv_conf, *root],
+             "--propagation", "private", sys.executable, "-BS", INIT, self.name, lab.resolv_conf, *root],
             stdout=subprocess.PIPE, **streams)
         if (said := self._init.stdout.readline()) != b"ready\n":
             raise RuntimeError(f"cannot make namespaces for host {self.name}: {said.decode()}")

@@ -27,7 +27,6 @@ class Laboratory:
         self.client = [self.kubectl] if self.kubectl else [mk, "kubectl"]
         self._hosts = []
         self._numbers = 0
-        self._images = None
         self._make_network()
         self.resolv_conf = os.path.join(folder, "resolv.conf")
         with open(self.resolv_conf, "w", encoding="ascii") as out:
@@ -62,13 +61,13 @@ class Laboratory:
                 if not any((line.split(" ")[1] + "/").startswith(os.path.realpath(path) + "/") for line in mounts):
                     shutil.rmtree(path, ignore_errors=True)
 
-    def images(self):
-        """A tarball with the test image and the guestbook's."""
-        if self._images is None:
-            made = [tools_image(), *guestbook_images.make_images()]
-            self._images = os.path.join(self.folder, "images.tar")
-            write_tarball(self._images, made)
-        return self._images
+    def images(self, redis=False):
+        """A tarball with the test image and the guestbook's front end. Its Redis would take most of the time of each import."""
+        path = os.path.join(self.folder, "images-with-redis.tar" if redis else "images.tar")
+        if not os.path.exists(path):
+            made = guestbook_images.make_images() if redis else [guestbook_images.front_image(guestbook_images.base_layer())]
+            write_tarball(path, [tools_image(), *made])
+        return path
 
 
 def tools_image(name=TOOLS, extra=b""):

@@ -122,7 +122,7 @@ class Reply:
 
 
 def insecure_tls():
-    context = ssl.create_default_context()
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # The default context would parse all of the machine's CAs.
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     return context
 

@@ -84,7 +84,7 @@ class Site:
         with open(os.path.join(server.host.folder, "config.yaml"), "w", encoding="utf-8") as out:
             out.write(re.sub(r"virtual-ip: \S+", "virtual-ip: " + self.VIRTUAL_IP, textwrap.dedent(settings)))
         server.agent = True
-        return server.start().with_node()
+        return server.with_redis().start().with_node()
 
     def runs_redis(self):
         """The server whose loss stops the guestbook."""

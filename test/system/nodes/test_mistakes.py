@@ -41,7 +41,7 @@ class WithDoctor(unittest.TestCase):
         self.addCleanup(self.host.end)
         mirrors = {objects.REGISTRY: {"endpoint": ["http://" + objects.REGISTRY]}}
         pathlib.Path(self.cluster.registries).write_text(json.dumps({"mirrors": mirrors}))
-        self.cluster.start().with_node()
+        self.cluster.with_redis().start().with_node()
         self.later = Clock(self.host.folder, LATER)
 
     def findings(self):

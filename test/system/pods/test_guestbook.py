@@ -22,7 +22,7 @@ class Guestbook(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         lab = fixture.lab
-        cls.cluster = Cluster(lab, "guest")
+        cls.cluster = Cluster(lab, "guest").with_redis()
         cls.addClassCleanup(cls.cluster.host.end)
         cls.from_registry = cls.start_registry(lab)
         cls.cluster.start()

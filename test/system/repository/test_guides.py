@@ -185,7 +185,7 @@ class GatewayApi(OnOwnGateway):
 @fixture.long
 class Guides(unittest.TestCase):
     def server(self, name="guide", **options):
-        cluster = Cluster(fixture.lab, name, **options)
+        cluster = Cluster(fixture.lab, name, **options).with_redis()
         self.addCleanup(cluster.host.end)
         return cluster
 
