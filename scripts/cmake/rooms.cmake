@@ -1,4 +1,5 @@
-# mk_room(<name> FLOOR <n> USES <rooms...> [LINK <external libraries...>] [SMALL] [VIEWS_ONLY [EXCEPT <files or folders...>]])
+# mk_room(<name> FLOOR <n> USES <rooms...> [LINK <external libraries...>] [SMALL] [HOT <files or folders...>]
+#         [VIEWS_ONLY [EXCEPT <files or folders...>]])
 #
 # A room is one static library, one namespace mk::<name>, its doors in include/mk/<name>/ and its insides in
 # src/<name>/. What this function enforces, so that the floors of the house cannot rot:
@@ -8,6 +9,7 @@
 #   - <room>_linktest links the whole archive against the declared rooms alone: a smuggled forward
 #     declaration is "undefined reference".
 # SMALL: the module runs rarely or mostly waits for the kernel, so a release optimizes it for size, which halves its build time.
+# HOT: the sources in which the tests spend so much time that even a development build optimizes them.
 # VIEWS_ONLY: the module reads and edits objects through generated views, and a function that takes a path is a compile error.
 # EXCEPT: the sources that read custom resources or formats outside the API, which have no views.
 # *_test.cc beside the code become <room>_test. *_main.cc are programs and belong to their own CMakeLists.
@@ -23,8 +25,29 @@ if(CMAKE_BUILD_TYPE STREQUAL Release AND CMAKE_CXX_COMPILER_ID MATCHES Clang)
   set(MK_SMALL_FLAGS -Oz -Xclang -fno-validate-pch)
 endif()
 
+if(CMAKE_BUILD_TYPE STREQUAL Dev AND CMAKE_CXX_COMPILER_ID MATCHES Clang
+   AND NOT (MK_SANITIZE OR MK_COVERAGE OR MK_RECORD_PROFILE OR CMAKE_CXX_FLAGS MATCHES "(^| )-g"))
+  set(MK_HOT_FLAGS -O1 -Xclang -fno-validate-pch)
+endif()
+
+# Moves the named files and folders of a module from the caller's list `sources` to <result>.
+function(mk_take_sources result name)
+  set(taken "")
+  foreach(part ${ARGN})
+    set(matching ${sources})
+    list(FILTER matching INCLUDE REGEX "/src/${name}/${part}(/|$)")
+    if(NOT matching)
+      message(FATAL_ERROR "${name} has no source ${part}")
+    endif()
+    list(APPEND taken ${matching})
+  endforeach()
+  list(REMOVE_ITEM sources ${taken} "")
+  set(sources "${sources}" PARENT_SCOPE)
+  set(${result} "${taken}" PARENT_SCOPE)
+endfunction()
+
 function(mk_room name)
-  cmake_parse_arguments(ROOM "SMALL;VIEWS_ONLY" "FLOOR" "USES;LINK;EXCEPT" ${ARGN})
+  cmake_parse_arguments(ROOM "SMALL;VIEWS_ONLY" "FLOOR" "USES;LINK;EXCEPT;HOT" ${ARGN})
   set(target mk_${name})
   set(dir ${CMAKE_CURRENT_SOURCE_DIR})
 
@@ -38,20 +61,16 @@ function(mk_room name)
     set(sources "${CMAKE_BINARY_DIR}/linktest/empty_room.cc")
     file(WRITE ${sources} "")
   endif()
-  set(with_trees "")
-  foreach(exception ${ROOM_EXCEPT})
-    set(matching ${sources})
-    list(FILTER matching INCLUDE REGEX "/src/${name}/${exception}(/|$)")
-    if(NOT matching)
-      message(FATAL_ERROR "${name} has no source ${exception}")
-    endif()
-    list(APPEND with_trees ${matching})
-  endforeach()
-  list(REMOVE_ITEM sources ${with_trees} "")
+  mk_take_sources(with_trees ${name} ${ROOM_EXCEPT})
+  if(MK_HOT_FLAGS AND ROOM_HOT)
+    mk_take_sources(hot ${name} ${ROOM_HOT})
+    mk_join_sources(joined_hot ${hot})
+    set_property(SOURCE ${joined_hot} APPEND PROPERTY COMPILE_OPTIONS ${MK_HOT_FLAGS})
+  endif()
   mk_join_sources(joined ${sources})
   mk_join_sources(joined_with_trees ${with_trees})
-  add_library(${target} STATIC ${joined} ${joined_with_trees} ${doors})
-  mk_sources_alone(${target} ${sources} ${with_trees})
+  add_library(${target} STATIC ${joined_hot} ${joined} ${joined_with_trees} ${doors})
+  mk_sources_alone(${target} ${hot} ${sources} ${with_trees})
   set_target_properties(${target} PROPERTIES MK_FLOOR ${ROOM_FLOOR} LINKER_LANGUAGE CXX)
   file(MAKE_DIRECTORY "${MK_ROOTS}/${name}/mk")
   if(NOT EXISTS "${MK_ROOTS}/${name}/mk/${name}")

@@ -1,4 +1,6 @@
-mk_room(api FLOOR 1 USES base LINK ${MK_LIBYAML_LIBRARY} mk_re2 ZLIB::ZLIB)
+mk_room(api FLOOR 1 USES base LINK ${MK_LIBYAML_LIBRARY} mk_re2 ZLIB::ZLIB
+  HOT json.cc object.cc raw_json.cc sort_keys.cc schema/decode.cc schema/duplicate_keys.cc schema/load.cc patch/field_set.cc
+    views/document.cc views/view.cc)
 
 # data/* are linked in by schema/embedded.S, the texts compressed to a fourteenth; the assembler sees no dependencies by itself.
 set(facts "${CMAKE_CURRENT_BINARY_DIR}/facts")
