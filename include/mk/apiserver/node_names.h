@@ -14,7 +14,7 @@
 namespace mk::apiserver {
 
 // Of a certificate that a node gets.
-inline constexpr std::int64_t kNodeCertificateLife = 365 * 86400;
+inline constexpr std::int64_t kNodeCertificateLife = std::int64_t{365} * 86400;
 
 struct NodeClaim {
   NodeClaim(std::string name_, std::string password_)

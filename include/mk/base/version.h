@@ -16,7 +16,7 @@ inline constexpr std::string_view kMinor = kMajorMinor.substr(kMajorMinor.find('
 
 // What a program was built from, in the words of Kubernetes' /version.
 struct Commit {
-  std::string_view id = "";                        // "": unknown, as in a source archive
+  std::string_view id = {};                        // "": unknown, as in a source archive
   std::string_view tree_state = "archive";         // "clean"; "dirty": with changes that are in no commit
   std::string_view date = "1970-01-01T00:00:00Z";  // the commit's, so that builds are reproducible
 };

@@ -87,6 +87,7 @@ class Tenants {
   // Every Service has `pods` as its endpoints.
   void translate(const std::vector<std::string>& pods = {"10.42.0.7"}) {
     std::vector<std::string> endpoints;
+    endpoints.reserve(pods.size());
     for (const std::string& each : pods) endpoints.push_back(endpoint_text(each, 80));
     const api::Object service = object_of("{spec: {ports: [{port: 80}]}}");
     World world;
@@ -159,6 +160,7 @@ class Tenants {
 inline std::vector<std::string> numbered(int count, const std::string& prefix = "/",
                                          const std::string& suffix = "") {
   std::vector<std::string> out;
+  out.reserve(count);
   for (int i = 0; i < count; ++i) out.push_back(prefix + std::to_string(i) + suffix);
   return out;
 }
