@@ -58,7 +58,7 @@ class WithGuestbook(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.cluster = Faulty(fixture.lab, "faulty").with_clock()
+        cls.cluster = Faulty(fixture.lab, "faulty").with_clock().with_redis()
         cls.addClassCleanup(cls.cluster.host.end)
         cls.cluster.failpoints = cls.FAILPOINTS
         cls.cluster.start().with_node()
@@ -287,6 +287,7 @@ class Bystander(unittest.TestCase):
         self.assertIn("mk crashed 3 times", cluster.start().findings("SafeMode")[0])  # so each end has counted
 
 
+@fixture.unprivileged
 class CrashReport(unittest.TestCase):
     def test_the_stack_resolves_with_the_symbol_file(self):
         cluster = Faulty(fixture.lab, "crash", agent=False)

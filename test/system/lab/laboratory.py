@@ -1,6 +1,7 @@
 """One run's laboratory: a LAN, a folder, the images, and the hosts on it."""
 
 import os
+import shutil
 import subprocess
 import sys
 
@@ -18,6 +19,7 @@ TOOLS = "registry.example/test/tools:v1"  # busybox; runs until it is told to en
 class Laboratory:
     NETWORK, NETWORK6 = "10.99.0", "fd99::"
     BRIDGE = "lan"
+    HAS_NODES = True
 
     def __init__(self, mk, folder, cgroup):
         self.mk, self.folder, self.cgroup = mk, folder, cgroup
@@ -25,7 +27,12 @@ class Laboratory:
         self.client = [self.kubectl] if self.kubectl else [mk, "kubectl"]
         self._hosts = []
         self._numbers = 0
-        self._images = None
+        self._make_network()
+        self.resolv_conf = os.path.join(folder, "resolv.conf")
+        with open(self.resolv_conf, "w", encoding="ascii") as out:
+            out.write(f"nameserver {self.NETWORK}.1\n")
+
+    def _make_network(self):
         run("ip", "link", "set", "lo", "up")
         # Its own address: without one a bridge takes that of a port, and another when that host ends, and the others
         # then send into nothing until they ask again.
@@ -33,9 +40,6 @@ class Laboratory:
         run("ip", "addr", "add", f"{self.NETWORK}.1/24", "dev", self.BRIDGE)
         run("ip", "link", "set", self.BRIDGE, "up")
         run("ip", "addr", "add", f"{self.NETWORK6}1/64", "dev", self.BRIDGE, "nodad")
-        self.resolv_conf = os.path.join(folder, "resolv.conf")
-        with open(self.resolv_conf, "w", encoding="ascii") as out:
-            out.write(f"nameserver {self.NETWORK}.1\n")
 
     def host(self, name, kind=Host):
         self._numbers += 1
@@ -47,13 +51,23 @@ class Laboratory:
         for host in self._hosts:
             host.end()
 
-    def images(self):
-        """A tarball with the test image and the guestbook's."""
-        if self._images is None:
-            made = [tools_image(), *guestbook_images.make_images()]
-            self._images = os.path.join(self.folder, "images.tar")
-            write_tarball(self._images, made)
-        return self._images
+    def directories(self):
+        return {each.path for each in os.scandir(self.folder) if each.is_dir(follow_symlinks=False)}
+
+    def remove_directories(self, kept):
+        """A running host keeps its directory, and so does a mount, which may lead to files of the machine."""
+        for path in self.directories() - kept - {host.folder for host in self._hosts if host.running()}:
+            with open("/proc/self/mounts", encoding="utf-8", errors="replace") as mounts:
+                if not any((line.split(" ")[1] + "/").startswith(os.path.realpath(path) + "/") for line in mounts):
+                    shutil.rmtree(path, ignore_errors=True)
+
+    def images(self, redis=False):
+        """A tarball with the test image and the guestbook's front end. Its Redis would take most of the time of each import."""
+        path = os.path.join(self.folder, "images-with-redis.tar" if redis else "images.tar")
+        if not os.path.exists(path):
+            made = guestbook_images.make_images() if redis else [guestbook_images.front_image(guestbook_images.base_layer())]
+            write_tarball(path, [tools_image(), *made])
+        return path
 
 
 def tools_image(name=TOOLS, extra=b""):
