@@ -326,6 +326,22 @@ class Planner {
                         .claim_object = each.claim_object.is_object() ? each.claim_object : fitting.json()};
       MK_CO_TRY(co_await add_restored(entry));
     }
+    co_return co_await check_whole_undo(chosen->front().entry.operation);
+  }
+
+  // The trash may have lost one of the volumes that an operation has replaced together.
+  rt::Task<Result<void>> check_whole_undo(std::string name) {
+    if (name.empty() || !spec_.in_place) co_return ok();
+    const api::Object found =
+        (co_await run_.find(volumes::kOperations, api::Key("", name))).value_or(api::Object());
+    const Operation undone = found ? volumes::read_operation(found).value_or(Operation()) : Operation();
+    for (const volumes::Item& item : undone.status.items)
+      if (item.mode != HoldMode::kIfMissing &&
+          std::ranges::count(plan_.items, item.claim, &volumes::Item::claim) == 0)
+        MK_CO_TRY(
+            object(fmt::format("the operation {} also changed {}, whose former data was empty or is not in "
+                               "the trash, so the claims would be of two times",
+                               undone.name, item.subject())));
     co_return ok();
   }
 

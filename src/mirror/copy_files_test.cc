@@ -23,7 +23,7 @@ using namespace mk::mirror;
 
 namespace {
 
-// test/system/test_released_data.py describes the archive.
+// test/system/store/test_released_data.py describes the archive.
 struct ReleasedVolume {
   ReleasedVolume() {
     REQUIRE(run_tool({"tar", "-xJf", source_path("test/system/released/mirrored-volume.tar.xz"), "-C",

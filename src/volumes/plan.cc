@@ -116,9 +116,8 @@ Result<std::vector<Trashed>> choose_trashed(const OperationSpec& spec, std::vect
     return Error(
         Reason::kNotFound,
         "the trash has no such data; `mk volume list --deleted` shows its entries, and --id selects one");
-  // Volumes that were replaced together return together.
-  const bool is_undo =
-      spec.in_place && newest->entry.reason == TrashReason::kReplaced && !newest->entry.operation.empty();
+  // Volumes that were replaced or moved together return together.
+  const bool is_undo = spec.in_place && !newest->entry.operation.empty();
   std::map<std::string, Trashed> by_claim{{newest->entry.claim, *newest}};
   for (const Trashed& each : all)
     if ((is_undo || is_asked(each)) && is_of_one_event(newest->entry, each.entry))

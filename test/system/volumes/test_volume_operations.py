@@ -76,6 +76,7 @@ class Undelete(DatabaseCase):
         self.assertEqual((self.days(), tree(self.path(cluster, "data"))), ({"monday"}, wanted))
         shell(cluster, "mk volume undelete wal --as spare")
         self.assertEqual((self.path(cluster, "spare") / "day").read_text(), "new")
+        self.assertIn("would be of two times", self.refusal(cluster, "mk volume undelete data --in-place"))
 
         membership = json.loads(pathlib.Path(agent.data, "agent/membership.json").read_text())
         node = Credentials(cluster.credentials().ca, membership["clientCertificate"], membership["clientKey"])
