@@ -10,6 +10,7 @@
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/files.h"
+#include "mk/volumes/plan.h"
 #include "placement.h"
 
 namespace mk::backup {
@@ -75,6 +76,8 @@ class StepWork {
       else if ((is_done || item_.uid.empty()) && volume_.annotation(kLocalPathData).empty())
         data.set(is_done ? kDataPresent : kDataMissing);
     }
+    if (is_done && !item_.trash_entry.empty())
+      out.metadata().annotations()[volumes::kUndeleted].set(volumes::undeleted_mark(operation_, item_));
     return write(out.finish());
   }
 
@@ -215,8 +218,12 @@ class StepWork {
       MK_CO_ASSIGN(const Catalog catalog, co_await run_.open_catalog());
       destination = catalog.destination();
     }
+    // What a node has lost is restored without a plan.
+    const bool spares_trash =
+        !operation_.spec.skips_checks && (operation_.spec.is_move() || operation_.spec.node.empty());
     restic::Outcome outcome =
-        (co_await run_.on_node(std::move(node), action, {entry_of(item_)}, destination)).front();
+        (co_await run_.on_node(std::move(node), action, {entry_of(item_)}, destination, spares_trash))
+            .front();
     if (!outcome.error.empty()) co_return Error(Reason::kServiceUnavailable, outcome.error);
     co_return outcome;
   }

@@ -7,12 +7,10 @@
 
 #include "mk/api/mirror.h"
 #include "mk/api/pods.h"
-#include "mk/api/record.h"
 #include "mk/api/resource.h"
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/ids.h"
-#include "mk/base/strings.h"
 #include "mk/base/sys.h"
 #include "mk/base/terminal_text.h"
 #include "operation_steps.h"
@@ -20,6 +18,7 @@
 #include "placement.h"
 #include "restore.h"
 #include "save.h"
+#include "trash_search.h"
 
 namespace mk::backup {
 namespace {
@@ -28,23 +27,10 @@ using namespace api::volume;
 namespace corev1 = api::corev1;
 using volumes::OperationType;
 
-constexpr auto kTrashPatience = std::chrono::seconds(60);
-constexpr int kDeletionAttempts = 90;
 constexpr std::int64_t kStoreRoom = std::int64_t{64} << 20;
 
 Error refuse_claim(const api::Key& claim, std::string_view why) {
   return Error(Reason::kConflict, fmt::format("claim {} {}", claim.str(), why));
-}
-
-rt::Task<Result<std::vector<volumes::TrashEntry>>> read_trash(const Run& run, api::Object node) {
-  if (!is_ready_node(node)) co_return Error(Reason::kServiceUnavailable, "it is not Ready");
-  MK_CO_ASSIGN(net::HttpClient * kubelet, run.server.api.kubelet_of(std::string(node.name())));
-  auto answer = co_await rt::with_timeout(*run.server.process.clock, kTrashPatience,
-                                          kubelet->request(net::Request("GET", volumes::kTrashPath)));
-  if (!answer || !answer->ok() || (*answer)->status != 200)
-    co_return Error(Reason::kServiceUnavailable, "it does not answer");
-  MK_CO_ASSIGN(const api::Json json, api::parse_json((*answer)->body, 32));
-  co_return api::record::decode<std::vector<volumes::TrashEntry>>(api::list(json, "items"));
 }
 
 // A node or a backup has given the object, so it may be of any kind.
@@ -99,8 +85,11 @@ class Planner {
 
   rt::Task<Result<void>> check_room(std::string node, std::vector<restic::JobItem> needs) {
     MK_CO_ASSIGN(const auto outcomes, co_await examine(node, std::move(needs)));
-    for (const restic::Outcome& outcome : outcomes)
+    for (const restic::Outcome& outcome : outcomes) {
       if (!outcome.error.empty()) MK_CO_TRY(object("node " + node + ": " + outcome.error));
+      if (outcome.has_no_trash)
+        note("volume " + outcome.volume + " has the retention 0, so its present data is deleted at once");
+    }
     co_return ok();
   }
 
@@ -153,6 +142,8 @@ class Planner {
       return api::has_ended(pod) || pod.deleting() ||
              std::ranges::none_of(moved, [&pod](const api::Object& each) { return uses_volume(pod, each); });
     });
+    if (pods.empty())
+      note("no pod uses the claim, so mk moves no other claim of its workload, and checks no pod");
     if (!mirrors) MK_CO_TRY(co_await check_pods_follow(pods, bound, target));
     MK_CO_TRY(co_await check_images(pods, from));
     co_return check_server_room();
@@ -264,84 +255,22 @@ class Planner {
     co_return ok();
   }
 
-  // The data of a claim that has just been deleted reaches the trash before its volume disappears.
-  rt::Task<Result<void>> await_deletions() {
-    for (int attempt = 0; !spec_.ns.empty(); ++attempt) {
-      MK_CO_ASSIGN(const auto all, co_await run_.list(kVolumes));
-      std::string underway;
-      for (const api::Object& volume : all) {
-        const Entry of = entry_of(volume);
-        if (of.node.empty() || of.ns != spec_.ns || (!spec_.claim.empty() && of.claim != spec_.claim))
-          continue;
-        MK_CO_ASSIGN(const api::Object claim, co_await run_.find(kClaims, api::Key(of.ns, of.claim)));
-        if (claim && refers_to(volume, claim) && !claim.deleting()) continue;
-        if (corev1::PersistentVolume(volume).spec().persistent_volume_reclaim_policy() ==
-            corev1::PersistentVolumeReclaimPolicy::kDelete)
-          underway = of.subject();
-        else
-          note(fmt::format("the data of {} is retained in {} on node {}, outside the trash", of.subject(),
-                           volumes::directory_of(volume), of.node));
-      }
-      if (underway.empty()) break;
-      if (attempt == kDeletionAttempts)
-        co_return object(underway +
-                         " is still being deleted; delete the pods that use it, and repeat the command");
-      run_.show("waiting for the deletion of " + underway);
-      co_await run_.server.process.clock->sleep_for(std::chrono::milliseconds(500));
-    }
-    co_return ok();
-  }
-
   rt::Task<Result<void>> plan_undelete() {
-    MK_CO_TRY(co_await await_deletions());
-    MK_CO_ASSIGN(const auto nodes, co_await run_.list(api::resources::kNodes));
-    std::vector<volumes::Trashed> all;
-    for (const api::Object& node : nodes) {
-      if (!has_capability(node, capability::kVolumeTrash)) continue;
-      run_.show(fmt::format("the trash of node {}", node.name()));
-      auto entries = co_await read_trash(run_, node);
-      if (!entries.ok()) {
-        note(
-            fmt::format("the trash of node {} was not searched: {}", node.name(), entries.error().message()));
-        continue;
-      }
-      for (volumes::TrashEntry& entry : *entries) all.push_back({std::string(node.name()), std::move(entry)});
-    }
-    const auto chosen = volumes::choose_trashed(spec_, std::move(all), plan_.notes);
-    if (!chosen.ok())
-      co_return Error(Reason::kNotFound,
-                      chosen.error().message() + (plan_.notes.empty() ? "" : "; ") + join(plan_.notes, "; "));
-    for (const auto& [node, each] : *chosen) {
-      if (!volumes::is_trash_id(each.id))
-        co_return Error(Reason::kInvalid, "node " + node + " has an entry without an id");
-      const api::Object volume = saved_object(each.volume_object, "PersistentVolume"),
-                        fitting = volumes::claim_for(volume);
-      const Entry entry{.ns = each.ns,
-                        .claim = each.claim,
-                        .node = node,
-                        .time = rt::format_time(rt::parse_time(each.time).value_or(rt::WallTime())),
-                        .bytes = each.bytes,
-                        .trash_entry = each.id,
-                        .volume_object = volume.json(),
-                        .claim_object = each.claim_object.is_object() ? each.claim_object : fitting.json()};
+    MK_CO_ASSIGN(const TrashSearch found, co_await search_trash(run_, spec_));
+    plan_.notes = found.notes;
+    for (const std::string& doubt : found.doubts) MK_CO_TRY(object(doubt));
+    for (const volumes::Trashed& each : found.chosen) {
+      const api::Object claim = volumes::claim_of(each.entry);
+      const Entry entry{.ns = each.entry.ns,
+                        .claim = each.entry.claim,
+                        .node = each.node,
+                        .time = rt::format_time(rt::parse_time(each.entry.time).value_or(rt::WallTime())),
+                        .bytes = each.entry.bytes,
+                        .trash_entry = each.entry.id,
+                        .volume_object = each.entry.volume_object,
+                        .claim_object = claim.json()};
       MK_CO_TRY(co_await add_restored(entry));
     }
-    co_return co_await check_whole_undo(chosen->front().entry.operation);
-  }
-
-  // The trash may have lost one of the volumes that an operation has replaced together.
-  rt::Task<Result<void>> check_whole_undo(std::string name) {
-    if (name.empty() || !spec_.in_place) co_return ok();
-    const api::Object found =
-        (co_await run_.find(volumes::kOperations, api::Key("", name))).value_or(api::Object());
-    const Operation undone = found ? volumes::read_operation(found).value_or(Operation()) : Operation();
-    for (const volumes::Item& item : undone.status.items)
-      if (item.mode != HoldMode::kIfMissing &&
-          std::ranges::count(plan_.items, item.claim, &volumes::Item::claim) == 0)
-        MK_CO_TRY(
-            object(fmt::format("the operation {} also changed {}, whose former data was empty or is not in "
-                               "the trash, so the claims would be of two times",
-                               undone.name, item.subject())));
     co_return ok();
   }
 
@@ -411,6 +340,8 @@ class Planner {
       trial.dry_run = true;
       const auto created = co_await admin_.create(kClaims, key.ns, wanted, trial);
       if (!created.ok() && !created.error().is(Reason::kNotFound)) co_return created.error();
+      if (!created.ok())
+        note("the namespace " + key.ns + " is created without labels, so add those of Pod Security again");
     }
     const api::Object saved = saved_object(entry.volume_object, "PersistentVolume");
     MK_CO_ASSIGN(const api::Object placed,

@@ -151,8 +151,8 @@ rt::Task<Result<api::Object>> Run::annotate(api::Object volume,
 }
 
 rt::Task<std::vector<restic::Outcome>> Run::on_node(std::string node, Action action,
-                                                    std::vector<Entry> entries,
-                                                    Destination destination) const {
+                                                    std::vector<Entry> entries, Destination destination,
+                                                    bool spares_trash) const {
   const instance::Options& options = server.options;
   const bool is_own = !options.disable_agent && node == snapshots::node_name_of(options);
   restic::NodeJob job{action,
@@ -160,7 +160,8 @@ rt::Task<std::vector<restic::Outcome>> Run::on_node(std::string node, Action act
                       is_own && !destination.is_temporary(),
                       "cluster=" + server.files.cluster_id,
                       options.backup_pause_seconds,
-                      destination.is_temporary() ? 0 : options.backup_bandwidth};
+                      destination.is_temporary() ? 0 : options.backup_bandwidth,
+                      spares_trash};
   for (const Entry& entry : entries)
     job.items.push_back({entry.volume, entry.repository, destination.password_of(entry.repository),
                          entry.snapshot, entry.is_sparse, entry.fingerprint, entry.trash_entry, entry.bytes});

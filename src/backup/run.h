@@ -54,7 +54,8 @@ struct Run {
   // Has a node do one action for these entries, and returns an outcome for each, in their order. A volume
   // that is withheld from the node gets an error.
   rt::Task<std::vector<restic::Outcome>> on_node(std::string node, restic::NodeJob::Action action,
-                                                 std::vector<Entry> entries, Destination destination) const;
+                                                 std::vector<Entry> entries, Destination destination,
+                                                 bool spares_trash = false) const;
   // The same for kExamine. The items have different volumes.
   rt::Task<Result<std::vector<restic::Outcome>>> examine(std::string node,
                                                          std::vector<restic::JobItem> items) const;

@@ -23,7 +23,8 @@ JsonObject header_of(const NodeJob& job) {
           {"direct", job.is_direct},
           {"tag", job.tag},
           {"pauseSeconds", job.pause_seconds},
-          {"kibPerSecond", job.kib_per_second}};
+          {"kibPerSecond", job.kib_per_second},
+          {"sparesTrash", job.spares_trash}};
 }
 
 JsonObject header_of(const Progress& progress) {
@@ -79,7 +80,8 @@ Result<JobMessage> decode_job(const Json& json) {
               api::flag(json, "direct"),
               bounded_text(json, "tag"),
               api::num(json, "pauseSeconds"),
-              api::num(json, "kibPerSecond")};
+              api::num(json, "kibPerSecond"),
+              api::flag(json, "sparesTrash")};
   if (job.pause_seconds < 0 || job.pause_seconds > INT32_MAX) return malformed_message();
   if (!api::record::decode_into(api::list(json, "items"), job.items)) return malformed_message();
   for (JobItem& item : job.items) {

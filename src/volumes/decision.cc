@@ -20,10 +20,13 @@ Stage common_stage(const OperationStatus& status) {
 // The pods of a move run until its first copies are complete.
 Hold wanted_hold(const Operation& operation, const Item& item, const Hold& present) {
   Hold out{operation.name, operation.uid, item.mode, ended_hold(present).from, "", present.is_on_new_machine};
+  for (const Item& each : operation.status.items) out.together += each.mode == HoldMode::kIfMissing ? 0 : 1;
   if (!operation.spec.is_move()) return out;
   const bool is_copying = !operation.status.is_committed() && common_stage(operation.status) < Stage::kCopied;
-  return {operation.name, operation.uid, is_copying ? HoldMode::kNone : HoldMode::kMove, item.from,
-          item.node};
+  out.mode = is_copying ? HoldMode::kNone : HoldMode::kMove;
+  out.from = item.from;
+  out.to = item.node;
+  return out;
 }
 
 // Why the volume is not this operation's; "" if it is, or may become so.

@@ -100,9 +100,9 @@ api::Object restored_volume(const api::Object& saved, const api::Object& claim, 
     if (const auto value = saved.find_annotation(key)) out.metadata().annotations()[key].set(*value);
   const std::string name =
       fmt::format("{}_{}_{}", wanted.volume_name(), claim.ns(), claim.name()).substr(0, 255);
-  (old.local() ? out.spec().local().path() : out.spec().host_path().path())
+  (!old.host_path() ? out.spec().local().path() : out.spec().host_path().path())
       .set(fmt::format("{}/{}", saved.annotation(kLocalPathFolder), name));
-  if (!old.local()) out.spec().host_path().type().set(corev1::HostPathType::kDirectoryOrCreate);
+  if (old.host_path()) out.spec().host_path().type().set(corev1::HostPathType::kDirectoryOrCreate);
   out.spec().access_modes().set(wanted.access_modes());
   out.spec().capacity()["storage"].set(wanted.resources().requests()["storage"].value_or(api::Quantity()));
   out.spec().storage_class_name().set(class_of(claim));
@@ -111,15 +111,6 @@ api::Object restored_volume(const api::Object& saved, const api::Object& claim, 
   set_claim_reference(out.spec().claim_ref(), claim);
   if (!api::mirror::record_of(saved)) return out.finish();
   return api::mirror::with_record(api::mirror::as_mirrored(out.finish()), api::mirror::new_record(node));
-}
-
-api::Object claim_for(const api::Object& volume) {
-  const auto spec = corev1::PersistentVolume(volume).spec();
-  api::Draft<corev1::PersistentVolumeClaim> out;
-  out.spec().access_modes().set(spec.access_modes());
-  out.spec().resources().requests()["storage"].set(spec.capacity()["storage"].value_or(api::Quantity()));
-  out.spec().storage_class_name().set(class_of(volume));
-  return out.finish();
 }
 
 std::vector<std::string> nodes_with_data(const api::Object& volume) {

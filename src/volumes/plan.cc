@@ -13,6 +13,7 @@
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/rt/clock.h"
+#include "mk/volumes/local_path.h"
 
 namespace mk::volumes {
 namespace {
@@ -38,10 +39,31 @@ bool is_of_one_event(const TrashEntry& newest, const TrashEntry& other) {
          (!newest.operation.empty() || time(newest) - time(other) <= kOneDeletion);
 }
 
+// The entry is no newer than the data that an undelete has brought back, or that undelete has replaced it.
+bool is_superseded(const Trashed& each) {
+  const auto brought = rt::parse_time(each.undeleted.substr(0, each.undeleted.find(' ')));
+  return brought &&
+         (rt::parse_time(each.entry.time) < *brought || each.undeleted.ends_with(" " + each.entry.operation));
+}
+
+// The source of a move and an outdated copy lack later writes, so only their ids select them. A pod creates
+// its ephemeral claims itself.
+bool is_asked_for(const OperationSpec& spec, const Trashed& each) {
+  const TrashEntry& entry = each.entry;
+  if (!spec.trash_entry.empty()) return entry.id == spec.trash_entry;
+  if (entry.ns != spec.ns || entry.reason == TrashReason::kMoved || entry.is_outdated ||
+      ((spec.to_ns + spec.to_claim).empty() && is_superseded(each)))
+    return false;
+  if (!spec.claim.empty()) return entry.claim == spec.claim;
+  const auto is_pod = [](const api::Json& owner) { return api::str(owner, "kind") == "Pod"; };
+  return entry.reason == TrashReason::kDeleted &&
+         std::ranges::none_of(api::list(entry.claim_object, "metadata.ownerReferences"), is_pod);
+}
+
 // A node describes its entries itself, so it must not be able to outbid the node that has a claim's data.
 Result<void> check_unambiguous(const Trashed& chosen, const std::vector<Trashed>& all) {
   const TrashEntry& entry = chosen.entry;
-  for (const auto& [node, other] : all) {
+  for (const auto& [node, other, undeleted] : all) {
     const bool is_mirror = other.is_image && entry.is_image && other.volume == entry.volume;
     if (node != chosen.node && other.ns == entry.ns && other.claim == entry.claim && !is_mirror &&
         other.reason == TrashReason::kDeleted)
@@ -100,22 +122,36 @@ bool is_usable_on(const api::Object& volume, const api::Object& node) {
   return selects(corev1::PersistentVolume(volume).spec().node_affinity().required(), node);
 }
 
+api::Object claim_of(const TrashEntry& entry) {
+  api::Json out = entry.claim_object;
+  if (!out.is_object()) {
+    const auto modes = api::strings(entry.volume_object, "spec.accessModes");
+    api::set(out, "spec.accessModes", modes.empty() ? api::texts({"ReadWriteOnce"}) : api::texts(modes));
+    api::set(out, "spec.storageClassName",
+             api::text(api::str(entry.volume_object, "spec.storageClassName", localpath::kClassName)));
+  }
+  const std::string used = fmt::format("{}Gi", (entry.bytes >> 30) + 1);
+  api::set(out, "spec.resources.requests.storage",
+           api::text(api::str(entry.volume_object, "spec.capacity.storage", used)));
+  return api::Object(std::move(out));
+}
+
+std::string undeleted_mark(const Operation& operation, const Item& item) {
+  return item.time + " " + operation.uid;
+}
+
 Result<std::vector<Trashed>> choose_trashed(const OperationSpec& spec, std::vector<Trashed> all,
                                             std::vector<std::string>& notes) {
   std::ranges::stable_sort(all, {}, [](const Trashed& each) { return std::string_view(each.entry.time); });
   std::ranges::reverse(all);
   const bool has_id = !spec.trash_entry.empty();
-  // The source of a move and an outdated copy lack later writes, so only their ids select them.
-  const auto is_asked = [&](const Trashed& each) {
-    return has_id ? each.entry.id == spec.trash_entry
-                  : each.entry.reason != TrashReason::kMoved && !each.entry.is_outdated &&
-                        each.entry.ns == spec.ns && (spec.claim.empty() || each.entry.claim == spec.claim);
-  };
+  const auto is_asked = [&spec](const Trashed& each) { return is_asked_for(spec, each); };
   const auto newest = std::ranges::find_if(all, is_asked);
   if (newest == all.end())
     return Error(
         Reason::kNotFound,
-        "the trash has no such data; `mk volume list --deleted` shows its entries, and --id selects one");
+        "the trash has no such data, or it has been undeleted already. `mk volume list --deleted` shows the "
+        "entries, and --id selects one. To undo a restore, name one of its claims");
   // Volumes that were replaced or moved together return together.
   const bool is_undo = spec.in_place && !newest->entry.operation.empty();
   std::map<std::string, Trashed> by_claim{{newest->entry.claim, *newest}};

@@ -29,6 +29,18 @@ TEST_CASE("an undelete takes the entries of the last event") {
     all.push_back(trashed("5", "data", "12:00", TrashReason::kReplaced, "restore-1"));
     all.push_back(trashed("6", "wal", "13:00", TrashReason::kReplaced, "restore-1"));
     CHECK(chosen_ids({.ns = "shop", .claim = "data", .in_place = true}, all) == "56");
+    CHECK(chosen_ids({.ns = "shop", .in_place = true}, all) == "23");
+  }
+  SECTION("a repeated command takes neither what it has replaced nor an older entry") {
+    all.push_back(trashed("5", "data", "12:00", TrashReason::kReplaced, "u"));
+    all[1].undeleted = all[4].undeleted = undeleted_mark({.uid = "u"}, {.time = "2027-01-01T10:02:00Z"});
+    CHECK(chosen_ids({.ns = "shop", .claim = "data", .in_place = true}, all).empty());
+    CHECK(chosen_ids({.ns = "shop"}, all) == "3");
+  }
+  SECTION("a namespace returns without ephemeral claims") {
+    all.emplace_back(trashed("5", "db-0-tmp", "12:00")).entry.claim_object =
+        api::parse_yaml("metadata: {ownerReferences: [{kind: Pod}]}").value();
+    CHECK(chosen_ids({.ns = "shop"}, all) == "23");
   }
   SECTION("another node cannot outbid the one that has the data") {
     all.emplace_back(trashed("5", "data", "12:00")).node = "b";
@@ -39,6 +51,15 @@ TEST_CASE("an undelete takes the entries of the last event") {
     all.emplace_back(trashed("5", "data", "12:00")).entry.is_outdated = true;
     CHECK(chosen_ids({.ns = "shop", .claim = "data"}, all) == "2");
   }
+}
+
+TEST_CASE("an undeleted claim has its volume's last size, and needs no record") {
+  TrashEntry entry{.bytes = 5};
+  CHECK(claim_of(entry).text_at("spec.storageClassName") == "local-path");
+  CHECK(claim_of(entry).text_at("spec.resources.requests.storage") == "1Gi");
+  entry.claim_object = api::parse_yaml("spec: {resources: {requests: {storage: 1Gi}}}").value();
+  entry.volume_object = api::parse_yaml("spec: {capacity: {storage: 5Gi}}").value();
+  CHECK(claim_of(entry).text_at("spec.resources.requests.storage") == "5Gi");
 }
 
 TEST_CASE("a plan names what keeps a pod from its new node") {

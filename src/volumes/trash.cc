@@ -6,6 +6,7 @@
 #include <set>
 
 #include "mk/api/mirror.h"
+#include "mk/api/volume_hold.h"
 #include "mk/base/files.h"
 #include "mk/base/ids.h"
 #include "mk/base/real_path.h"
@@ -112,6 +113,11 @@ Result<TrashDirectory> Trash::directory_of(const std::string& id, const std::str
   return Error(Reason::kNotFound, "the trash has no entry " + id);
 }
 
+std::int64_t Trash::retention_of(const api::Object& volume) const {
+  const auto stated = volume.annotation(kTrashRetention);
+  return stated.empty() ? options_.retention : parse_retention(stated).value_or(-1);
+}
+
 TrashEntry Trash::describe(const api::Object& volume, const std::string& path, TrashReason reason) const {
   const host::DiskUse use = host::disk_use(path);
   TrashEntry out;
@@ -122,7 +128,11 @@ TrashEntry Trash::describe(const api::Object& volume, const std::string& path, T
   out.reason = reason;
   out.bytes = use.bytes;
   out.inodes = use.inodes;
-  out.retention = parse_retention(volume.annotation(kTrashRetention)).value_or(options_.retention);
+  out.retention = retention_of(volume);
+  if (const auto hold = api::volume::hold_of(volume); reason != TrashReason::kDeleted) {
+    out.operation = hold.uid;
+    out.together = hold.together;
+  }
   out.volume_object = lasting_part(volume);
   auto claim = api::parse_json(read_file(state_file("claims/" + path_component(out.volume))).value_or(""));
   if (claim.ok() && api::str(*claim, "metadata.uid") == volume.text_at("spec.claimRef.uid"))

@@ -63,6 +63,10 @@ void pass_within(TrashCollector::Outcome& outcome, std::int64_t seconds) {
 
 }  // namespace
 
+std::int64_t trash_reserve(std::int64_t disk_bytes) {
+  return std::min(disk_bytes / kReserveShare, kReserveBytesMax);
+}
+
 class TrashEraser {
  public:
   // The entry loses its name first, so that the rest of an interrupted deletion does not pass for a volume. A
@@ -202,9 +206,10 @@ void TrashCollector::collect(const TrashDirectory& directory, Outcome& outcome) 
       check(TrashEraser::erase(directory, id, "it has expired"));
   }
   if (const auto room = room_at(directory.path()); room.ok() && !directory.ids().empty()) {
-    const std::int64_t bytes = std::min(room->all_bytes / kReserveShare, kReserveBytesMax),
-                       inodes = room->all_inodes / kReserveShare;
-    check(trash_.free_up(directory.path(), bytes, inodes));
+    const std::int64_t bytes = trash_reserve(room->all_bytes), inodes = room->all_inodes / kReserveShare;
+    // A trash that is small beside the remaining space is not what fills the disk.
+    const bool matters = room->bytes < bytes && trash_.reclaimable(directory.path()) >= room->bytes / 10;
+    check(trash_.free_up(directory.path(), matters ? bytes : 0, inodes));
     pass_within(outcome,
                 std::max(kPassSecondsMin, std::min((room->bytes - bytes) / kWrittenBytesPerSecond,
                                                    (room->inodes - inodes) / kCreatedInodesPerSecond)));

@@ -32,6 +32,7 @@ struct Hold {
   bool is_on_new_machine = false;
   // An administrator has removed the annotation mk.io/restore, which asks for a cancellation.
   bool is_withdrawn = false;
+  int together = 0;  // the number of volumes that the operation replaces or moves
 
   bool is_active() const { return !uid.empty() || mode != HoldMode::kNone || !to.empty(); }
   bool operator==(const Hold&) const = default;
@@ -43,6 +44,7 @@ struct Hold {
     field("from", &Hold::from);
     field("to", &Hold::to);
     field("newMachine", &Hold::is_on_new_machine);
+    field("together", &Hold::together);
   }
 };
 

@@ -58,6 +58,7 @@ struct NodeJob {
   bool is_direct = false;  // the node is the server's own, and reaches the destination itself
   std::string tag = {};
   std::int64_t pause_seconds = 0, kib_per_second = 0;  // a rate of 0 is unlimited
+  bool spares_trash = false;                           // A download fails before the trash would give way.
 };
 
 struct Progress {
@@ -76,6 +77,7 @@ struct Outcome {
   std::int64_t bytes = 0, added = 0, paused_ms = 0;
   bool is_sparse = false;
   std::vector<std::string> missing_images = {}, imported_images = {};
+  bool has_no_trash = false;  // The volume's retention is 0.
 
   static void fields(auto&& field) {
     field("volume", &Outcome::volume);
@@ -91,6 +93,7 @@ struct Outcome {
     field("sparse", &Outcome::is_sparse);
     field("missingImages", &Outcome::missing_images);
     field("importedImages", &Outcome::imported_images);
+    field("noTrash", &Outcome::has_no_trash);
   }
 };
 

@@ -19,8 +19,6 @@ api::Object without_overlap(const api::Object& volume, const std::vector<api::Ob
 api::Object restored_claim(const api::Object& saved, const api::Key& key, const std::string& volume);
 // A volume like the saved one, for that claim. placed_on() completes it.
 api::Object restored_volume(const api::Object& saved, const api::Object& claim, std::string_view node);
-// A claim without a name that fits the volume.
-api::Object claim_for(const api::Object& volume);
 
 // The node of a local volume, or those nodes of a mirrored one whose copy is neither empty nor missing.
 std::vector<std::string> nodes_with_data(const api::Object& volume);

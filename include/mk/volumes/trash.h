@@ -30,6 +30,8 @@ class Trash {
   Result<void> forget_claim(std::string_view volume) const;
   // Creates the trash directory in `base` in advance, so that put() needs no free space.
   Result<void> prepare(const std::string& base) const;
+  // In seconds. A malformed annotation expires nothing.
+  std::int64_t retention_of(const api::Object& volume) const;
   // The entry for the volume's data at `path`, which this measures.
   TrashEntry describe(const api::Object& volume, const std::string& path, TrashReason reason) const;
   // Renames `name` in `parent` into the trash directory of `base`, and returns its new path.

@@ -21,6 +21,8 @@ inline constexpr std::size_t kTrashIdSize = 14;
 
 // The seconds of "0", "90m" or "7d".
 Result<std::int64_t> parse_retention(std::string_view text);
+// The trash gives way on a disk of this size that has less free.
+std::int64_t trash_reserve(std::int64_t disk_bytes);
 bool is_trash_id(std::string_view text);
 // Whether a component of the path could be a trash directory.
 bool names_trash(std::string_view path);
@@ -36,7 +38,7 @@ struct TrashEntry {
   std::string volume = {}, ns = {}, claim = {};
   std::string time = {};  // RFC 3339
   TrashReason reason = TrashReason::kDeleted;
-  std::string operation = {};  // the VolumeOperation that has moved or replaced the data
+  std::string operation = {};  // the uid of the VolumeOperation that has moved or replaced the data
   std::int64_t bytes = 0;
   bool is_image = false;  // It is a copy of a mirrored volume, and no tree of files.
   api::Json volume_object = {}, claim_object = {};  // The claim's is null if the node has never seen it.
@@ -44,6 +46,7 @@ struct TrashEntry {
   std::int64_t retention = -1;  // in seconds; -1: it does not expire
   bool is_outdated = false;     // It is a mirrored copy that may lack writes, whatever its time.
   std::string holder = {};      // the volume for which it is pinned
+  int together = 0;             // the number of entries that its operation has made
 
   static void fields(auto&& field) {
     field("id", &TrashEntry::id);
@@ -61,6 +64,7 @@ struct TrashEntry {
     field("retentionSeconds", &TrashEntry::retention);
     field("outdated", &TrashEntry::is_outdated);
     field("holder", &TrashEntry::holder);
+    field("together", &TrashEntry::together);
   }
 };
 

@@ -77,7 +77,7 @@ struct Download {
   BackupScratch scratch;
   KubeletOptions options;
   api::volume::Hold hold;
-  bool is_move;
+  bool is_move, spares_trash;
 
   // Returns the directory with the new data, or "" if an earlier attempt has put it in place.
   Result<std::string> run() const {
@@ -89,7 +89,7 @@ struct Download {
     if (mark == download_mark(source, directory.path())) return std::string();
     if (mark == download_mark(source, data)) return data;
     if (is_move && is_placed_copy(scratch, item.volume, directory))
-      MK_TRY(directory.remove(volumes::TrashReason::kMoved, hold.operation));
+      MK_TRY(directory.remove(volumes::TrashReason::kMoved));
     if (is_move && directory.has_data())
       return Error(Reason::kAlreadyExists,
                    "the node already has a directory " + directory.path() + "; move that away");
@@ -115,11 +115,14 @@ struct Download {
     const volumes::Trash trash = trash_of(options);
     const std::int64_t reserve = room_at(options, tree).reserve;
     // The size is an estimate, so only the disk itself ends a download.
-    if (!item.is_sparse)
+    if (!item.is_sparse && !spares_trash)
       (void)trash.make_room(
           tree, reserve + std::clamp<std::int64_t>(item.bytes, 0, INT64_MAX / 2) - disk_use(tree).bytes);
     const auto why_stop = [&] {
-      return trash.make_room(tree, reserve).ok() ? "" : "no space left on the disk of " + directory.path();
+      const DiskRoom room = room_at(options, tree);
+      const bool fits =
+          spares_trash ? room.available >= room.trash_reserve : trash.make_room(tree, reserve).ok();
+      return fits ? "" : "no space left on the disk of " + directory.path();
     };
     auto done = download_tree(program, scratch, item.snapshot, tree, std::move(flags), why_stop);
     if (const std::string why = why_stop(); !why.empty()) done = Error(Reason::kServiceUnavailable, why);
@@ -166,8 +169,8 @@ rt::Task<Result<void>> restore_volume(VolumeJob& job, restic::JobItem item, rest
                                                              : api::mirror::as_mirrored(volume);
   MK_CO_TRY(co_await job.hold(volume));
   MK_CO_ASSIGN(const restic::Restic program, co_await job.open(item));
-  const Download download{program, item,   LocalDirectory(options, volume), job.scratch, options,
-                          hold,    is_move};
+  const Download download{program, item,    LocalDirectory(options, volume), job.scratch, options,
+                          hold,    is_move, job.request.spares_trash};
   const auto may_replace = [download, is_provisioned = !volume.label(kLocalPathNode).empty()] {
     return download.is_needed(is_provisioned);
   };
@@ -186,7 +189,7 @@ rt::Task<Result<void>> restore_volume(VolumeJob& job, restic::JobItem item, rest
   co_return co_await job.step([download, data, may_replace]() -> Result<void> {
     MK_ASSIGN(const bool is_free, may_replace());
     if (!is_free) return Error(Reason::kConflict, "files have appeared in " + download.directory.path());
-    MK_TRY(download.directory.replace_with(data, download.hold.operation));
+    MK_TRY(download.directory.replace_with(data));
     // Without an operation, the mark would also fit the next restore of this snapshot.
     return download.is_move || !download.hold.uid.empty()
                ? ok()
@@ -203,17 +206,16 @@ rt::Task<Result<void>> discard_volume(VolumeJob& job, restic::JobItem item) {
   if (hold.to.empty() || (is_source ? hold.from : hold.to) != options.node_name ||
       volume.label(kLocalPathNode) == options.node_name)
     co_return Error(Reason::kForbidden, "the volume has not moved away from this node");
-  co_return co_await job.step(
-      [options, volume, hold, is_source, item, scratch = job.scratch]() -> Result<void> {
-        const LocalDirectory directory(options, api::mirror::record_of(volume)
-                                                    ? recorded_volume(options, volume)
-                                                    : in_folder(volume, options.local_path_folder));
-        // Any other directory is reported as left over.
-        if (!directory.is_recorded() || (!is_source && !is_placed_copy(scratch, item.volume, directory)))
-          return ok();
-        MK_TRY(directory.remove(volumes::TrashReason::kMoved, hold.operation));
-        return directory.has_data() ? ok() : directory.forget();
-      });
+  co_return co_await job.step([options, volume, is_source, item, scratch = job.scratch]() -> Result<void> {
+    const LocalDirectory directory(options, api::mirror::record_of(volume)
+                                                ? recorded_volume(options, volume)
+                                                : in_folder(volume, options.local_path_folder));
+    // Any other directory is reported as left over.
+    if (!directory.is_recorded() || (!is_source && !is_placed_copy(scratch, item.volume, directory)))
+      return ok();
+    MK_TRY(directory.remove(volumes::TrashReason::kMoved));
+    return directory.has_data() ? ok() : directory.forget();
+  });
 }
 
 rt::Task<Result<void>> restore_images(VolumeJob& job, restic::JobItem item) {

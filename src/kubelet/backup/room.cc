@@ -22,12 +22,13 @@ DiskRoom room_at(const KubeletOptions& options, std::string path) {
     return {.available = INT64_MAX / 2};
   const auto size = static_cast<std::int64_t>(disk.f_blocks * disk.f_frsize);
   DiskRoom out{own.st_dev, static_cast<std::int64_t>(disk.f_bavail * disk.f_frsize),
-               std::min(kReserve, size / 50)};
+               std::min(kReserve, size / 50), volumes::trash_reserve(size)};
   if (sys::stat(options.data_dir + "/", &data) != 0 || data.st_dev != own.st_dev) return out;
   out.reserve = kReserve;
   const auto settings = parse_kubelet_arguments(options.arguments).value_or(KubeletSettings());
   for (const Threshold& each : settings.thresholds)
     if (each.signal == Signal::kNodeFs) out.reserve = std::max(out.reserve, each.least.of(size));
+  out.trash_reserve = std::max(out.trash_reserve, out.reserve);
   return out;
 }
 
@@ -40,31 +41,34 @@ rt::Task<Result<void>> examine_item(VolumeJob& job, restic::JobItem item, restic
       outcome.imported_images.push_back(image);
   }
   if (item.volume.empty()) co_return ok();
-  if (const auto volume = co_await job.volume(item.volume); volume.ok() && job.is_own(*volume)) {
+  const auto volume = co_await job.volume(item.volume);
+  const bool is_own = volume.ok() && job.is_own(*volume);
+  if (is_own) {
     MK_CO_TRY(co_await job.hold(*volume));
+    outcome.has_no_trash = trash_of(options).retention_of(*volume) == 0;
     if (item.directory.empty())
       outcome.bytes = co_await job.context.pool.run(
           [path = std::string(path_on_node(*volume))] { return disk_use(path).bytes; });
   }
   if (item.directory.empty()) co_return ok();
   const std::string parent = item.directory.substr(0, item.directory.rfind('/'));
-  const auto [room, needed] = co_await job.context.pool.run([options, item, parent] {
-    const volumes::Trash trash = trash_of(options);
-    DiskRoom found = room_at(options, parent);
-    if (item.trash_entry.empty()) found.available += trash.reclaimable(parent);
+  const DiskRoom room = co_await job.context.pool.run([options, parent] { return room_at(options, parent); });
+  const auto [needed, in_trash] = co_await job.context.pool.run([trash = trash_of(options), item, parent] {
     // An entry on this disk is only renamed, and the size of an image says nothing of its files.
     const bool takes_nothing =
         std::ranges::count(trash.list(parent), item.trash_entry, &volumes::TrashEntry::id) > 0 ||
         trash.find(item.trash_entry).value_or(volumes::TrashEntry()).is_image;
-    return std::pair(found,
-                     takes_nothing ? 0 : std::clamp<std::int64_t>(item.bytes, 0, std::int64_t{1} << 50));
+    return std::pair(takes_nothing ? 0 : std::clamp<std::int64_t>(item.bytes, 0, std::int64_t{1} << 50),
+                     trash.reclaimable(parent));
   });
-  const std::int64_t total = job.planned_bytes[room.device] += needed;
-  if (needed == 0 || total + room.reserve <= room.available) co_return ok();
-  co_return Error(
-      Reason::kConflict,
-      fmt::format("the disk of {} has room for {} MiB, and the operation needs {} MiB there", parent,
-                  std::max<std::int64_t>(0, room.available - room.reserve) >> 20, (total >> 20) + 1));
+  const std::int64_t total = job.planned_bytes[room.device] += needed,
+                     usable = room.available - room.trash_reserve;
+  if (total <= usable || (needed == 0 && !is_own)) co_return ok();
+  co_return Error(Reason::kConflict, fmt::format("the disk of {} has {} MiB free, and the operation needs {} "
+                                                 "MiB there and a reserve of {} MiB. With less, mk "
+                                                 "deletes replaced data and the {} MiB in its trash for good",
+                                                 parent, room.available >> 20, (total >> 20) + 1,
+                                                 room.trash_reserve >> 20, in_trash >> 20));
 }
 
 }  // namespace mk::kubelet

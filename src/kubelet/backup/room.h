@@ -14,6 +14,7 @@ struct DiskRoom {
   dev_t device = 0;
   std::int64_t available = 0;
   std::int64_t reserve = 0;  // A download leaves this much, so that it causes no eviction and stops no store.
+  std::int64_t trash_reserve = 0;  // With this much, the trash loses nothing either.
 
   bool is_short() const { return available < reserve; }
 };

@@ -135,17 +135,12 @@ rt::Task<> ImageCollector::collect() {
   if (files == seen.end()) co_return;
   const Observation disk = files->second;
   if (bytes_to_free(disk.available, disk.capacity, high_, low_) == 0) co_return;
-  // No image goes because of the trash. The trash stays if emptying it would not save an image.
-  const auto in_use = look();
-  const bool has_unused =
-      !unused_images(context_.runtime.images->list(), in_use, ages_, context_.clock.now(), age_min_).empty();
+  // The trash counts as free space, because it gives way before the disk is short.
   auto ask_trash = [trash = trash_of(context_.options),
-                    dir = measured_directory(context_.options.data_dir, Signal::kImageFs), disk, has_unused,
-                    high = high_, low = low_] {
-    const auto rest = bytes_to_free(disk.available + std::min(trash.reclaimable(dir), disk.capacity),
-                                    disk.capacity, high, low);
-    if (rest == 0 && has_unused) (void)trash.make_room(dir, disk.capacity * (101 - high) / 100 + 1);
-    return rest;
+                    dir = measured_directory(context_.options.data_dir, Signal::kImageFs), disk, high = high_,
+                    low = low_] {
+    return bytes_to_free(disk.available + std::min(trash.reclaimable(dir), disk.capacity), disk.capacity,
+                         high, low);
   };
   const auto wanted = co_await context_.pool.run(std::move(ask_trash));
   if (wanted == 0) co_return;

@@ -176,6 +176,12 @@ Result<void> LocalDirectory::create() const {
   if (taken && !S_ISDIR(info.st_mode))
     return Error(Reason::kInvalid, fmt::format("path \"{}\" is a file or a link, not a directory", path_));
   if (taken && used) return ok();
+  for (const std::string& other : taken ? names_in(records_) : std::vector<std::string>())
+    if (other != volume_ &&
+        read_file(records_ + other).value_or("") == static_cast<char>(State::kDeleted) + path_)
+      return Error(
+          Reason::kAlreadyExists,
+          fmt::format("path \"{}\" holds the data of the deleted volume {}; move it away", path_, other));
   // Nothing is recorded before this check, so the operator can still mount a suitable disk here.
   if (quota_ && !taken) MK_TRY(blame_quota(check_project_quotas(parent.get())));
   if (!base_.empty()) MK_TRY(disown_overlapping());
@@ -233,9 +239,8 @@ void LocalDirectory::prepare_trash() const {
     (void)trash_.prepare(trash_base());  // remove() reports a failure
 }
 
-Result<void> LocalDirectory::replace_with(const std::string& other, const std::string& operation) const {
+Result<void> LocalDirectory::replace_with(const std::string& other) const {
   auto entry = trash_.describe(api::Object(object_), path_, volumes::TrashReason::kReplaced);
-  entry.operation = operation;
   entry.holder = volume_;
   const std::lock_guard lock(local_directory_mutex);
   MK_ASSIGN(const UniqueFd parent, prepare_replacement());
@@ -255,7 +260,7 @@ Result<void> LocalDirectory::replace_with(const std::string& other, const std::s
                : sys_error("replace", path_);
   };
   std::string replaced;
-  if (!names_in(path_).empty()) {
+  if (!names_in(path_).empty() || (present.ok() && entry.together > 1)) {
     MK_ASSIGN(replaced, trash_.put(trash_base(), parent.get(), name_, entry));
   }
   if (auto moved = move_in(other); !moved.ok()) {
@@ -277,7 +282,7 @@ bool LocalDirectory::is_removable() const {
          real_path(path_.substr(0, path_.rfind('/'))) == real_path(node_folder_);
 }
 
-Result<void> LocalDirectory::remove(volumes::TrashReason reason, const std::string& operation) const {
+Result<void> LocalDirectory::remove(volumes::TrashReason reason) const {
   if (!is_removable()) {
     if (file_exists(path_))
       Log("kubelet").warn(
@@ -296,7 +301,6 @@ Result<void> LocalDirectory::remove(volumes::TrashReason reason, const std::stri
   if (const auto directory = own.open_directory(); directory.ok())
     (void)ProjectQuota(directory->get(), volume_).release();
   auto entry = trash_.describe(api::Object(object_), own.path_, reason);
-  entry.operation = operation;
   MK_TRY(trash_.put(own.trash_base(), parent->get(), name_, entry));
   return ok();
 }
@@ -306,13 +310,14 @@ Result<void> LocalDirectory::set_aside() const {
   const std::string name =
       ("deleted-" + (name_.starts_with(volume_) ? name_ : volume_ + "_" + name_)).substr(0, NAME_MAX);
   const std::string aside = path_.substr(0, path_.rfind('/') + 1) + name;
-  const bool is_own = base_.empty() ? below_folder(node_folder_, path_) : state() == State::kOwned;
+  const bool is_own = base_.empty() ? below_folder(node_folder_, path_)
+                                    : state() == State::kOwned || state() == State::kDeleted;
   if (is_own && !volumes::names_trash(path_) && file_exists(path_)) {
     MK_ASSIGN(const UniqueFd parent, open_parent(false));
     if (sys::renameat(parent.get(), name_, parent.get(), name) != 0) return sys_error("rename", path_);
   }
   // A directory on a disk that is not mounted is reported when the disk returns.
-  return record(State::kFound, file_exists(aside) ? aside : path_);
+  return record(is_own ? State::kDeleted : State::kFound, file_exists(aside) ? aside : path_);
 }
 
 api::Object recorded_volume(const KubeletOptions& options, const api::Object& mirrored) {

@@ -27,7 +27,7 @@ class LocalDirectory {
   // Raises the quota of a directory that exists to the volume's capacity.
   Result<void> grow() const;
   // Renames the directory into the trash, or logs why it stays.
-  Result<void> remove(volumes::TrashReason reason, const std::string& operation = "") const;
+  Result<void> remove(volumes::TrashReason reason) const;
   // Lets a later remove() succeed on a full disk.
   void prepare_trash() const;
   // Renames the directory in its place, and keeps its record, by which find_leftovers() reports it.
@@ -47,13 +47,13 @@ class LocalDirectory {
   Result<UniqueFd> open_directory() const;
   // Opens the parent, and checks that its file system can take a restored directory.
   Result<UniqueFd> prepare_replacement() const;
-  // Renames the volume's directory into the trash unless it is empty, and then `other` into its place. In
+  // Renames the volume's directory into the trash, and then `other` into its place. In
   // between, the entry is pinned for the volume, and a repeated call continues. At the end it releases the
   // volume's pins on that disk. kNotFound: `other` does not exist, and nothing has changed.
-  Result<void> replace_with(const std::string& other, const std::string& operation) const;
+  Result<void> replace_with(const std::string& other) const;
 
  private:
-  enum class State : char { kUnknown = '?', kCreating = 'c', kOwned = 'o', kFound = 'f' };
+  enum class State : char { kUnknown = '?', kCreating = 'c', kOwned = 'o', kFound = 'f', kDeleted = 'd' };
   State state() const;
   bool is_lost() const;
   Result<void> record(State state, const std::string& path = "") const;

@@ -188,7 +188,9 @@ rt::Task<Result<void>> LocalPaths::remove(api::Object volume) {
                         corev1::PersistentVolumeReclaimPolicy::kDelete;
   auto work = [directory = LocalDirectory(context_.options, volume), data_too,
                keeps = !volume.annotation(kLocalPathKeep).empty()]() -> Result<void> {
-    if (keeps) return directory.set_aside();
+    // The disk of a missing directory may only be unmounted.
+    if (keeps || (data_too && directory.is_recorded() && directory.observe() == kDataMissing))
+      return directory.set_aside();
     if (data_too) MK_TRY(directory.remove(volumes::TrashReason::kDeleted));
     return directory.forget();
   };

@@ -210,23 +210,22 @@ TEST_CASE("a replaced directory goes to the trash, and can replace its successor
   for (const std::string& each : {path + "/old", other + "/new"}) REQUIRE(make_dirs(each).ok());
   const auto volume = disks.volume("v", path);
   const auto trash = trash_of(disks.options);
-  CHECK_FALSE(volume.replace_with("/proc/sys", "op").ok());
+  CHECK_FALSE(volume.replace_with("/proc/sys").ok());
   REQUIRE(file_exists(path + "/old"));
   if (GENERATE(false, true)) {  // a crash between the renames
-    const volumes::TrashEntry entry{
-        .volume = "v", .reason = volumes::TrashReason::kReplaced, .operation = "op", .holder = "v"};
+    const volumes::TrashEntry entry{.volume = "v", .reason = volumes::TrashReason::kReplaced, .holder = "v"};
     REQUIRE(trash.put(disks.second, volume.open_parent(false)->get(), "v", entry).ok());
   }
-  REQUIRE(volume.replace_with(other, "op").ok());
-  CHECK(volume.replace_with(other, "op").error().is(Reason::kNotFound));
+  REQUIRE(volume.replace_with(other).ok());
+  CHECK(volume.replace_with(other).error().is(Reason::kNotFound));
   CHECK(file_exists(path + "/new"));
   REQUIRE(trash.list().size() == 1);
   const auto entry = trash.list()[0];
-  CHECK((entry.operation == "op" && entry.holder.empty()));
-  REQUIRE(volume.replace_with(*trash.recover(entry.id, "v", disks.second + "/scratch"), "undo").ok());
+  CHECK(entry.holder.empty());
+  REQUIRE(volume.replace_with(*trash.recover(entry.id, "v", disks.second + "/scratch")).ok());
   CHECK(file_exists(path + "/old"));
   REQUIRE(trash.list().size() == 1);
-  CHECK(trash.list()[0].operation == "undo");
+  CHECK(trash.list()[0].id != entry.id);
 }
 
 TEST_CASE("no volume adopts or removes the trash") {

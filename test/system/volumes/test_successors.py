@@ -245,6 +245,7 @@ class Machines(Successors):
         aside = self.storage / f"deleted-{self.directory.name}"
         self.assertIn(str(aside), self.cluster.wait_finding("VolumeLeftOver")["what"])
         self.assertEqual((aside / "records").read_text(), "1")
+        self.assertIn(str(aside), shell(self.cluster, f"mk volume undelete {self.space}/d", check=False).stderr)
 
     def register_again(self, meanwhile=lambda: None):
         self.agent.process.stop()

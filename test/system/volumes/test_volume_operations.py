@@ -76,7 +76,9 @@ class Undelete(DatabaseCase):
         self.assertEqual((self.days(), tree(self.path(cluster, "data"))), ({"monday"}, wanted))
         shell(cluster, "mk volume undelete wal --as spare")
         self.assertEqual((self.path(cluster, "spare") / "day").read_text(), "new")
-        self.assertIn("would be of two times", self.refusal(cluster, "mk volume undelete data --in-place"))
+        self.assertIn("undeleted already", self.refusal(cluster, "mk volume undelete data --in-place"))
+        [left] = json.loads(shell(cluster, "mk volume list --deleted -o json").stdout)["items"]
+        self.assertIn("would be of two times", self.refusal(cluster, f"mk volume undelete --id {left['id']} --in-place"))
 
         membership = json.loads(pathlib.Path(agent.data, "agent/membership.json").read_text())
         node = Credentials(cluster.credentials().ca, membership["clientCertificate"], membership["clientKey"])
@@ -86,6 +88,23 @@ class Undelete(DatabaseCase):
             for method, path in (("GET", OPERATIONS), ("POST", OPERATIONS), ("POST", "/mk/v1/backup/undelete"),
                                  ("POST", "/mk/v1/backup/plan-undelete"), ("DELETE", "/mk/v1/backup/id")):
                 self.assertEqual(cluster.client(credentials).request(method, path, {} if method == "POST" else None).status, 403)
+
+    def test_a_claim_that_is_deleted_without_its_disk_goes_to_no_successor(self):
+        cluster = self.site(None)
+        cluster.api.create("/apis/storage.k8s.io/v1/storageclasses", {
+            "metadata": {"name": "by-name", "annotations": {"storageclass.kubernetes.io/is-default-class": "true",
+                                                            "defaultVolumeType": "local"}},
+            "provisioner": "rancher.io/local-path", "volumeBindingMode": "WaitForFirstConsumer",
+            "parameters": {"pathPattern": "{{ .PVC.Namespace }}/{{ .PVC.Name }}/"}})
+        self.run_app(cluster, "data")
+        claim = cluster.api.get(CLAIMS.format("default") + "/data")["spec"] | {"volumeName": ""}
+        cluster.host.run("mount", "-t", "tmpfs", "absent", f"{cluster.data}/storage")
+        shell(cluster, "kubectl scale deployment/data --replicas=0; kubectl delete pvc data")
+        eventually(lambda: not cluster.api.get(VOLUMES)["items"])
+        cluster.host.run("umount", "--lazy", f"{cluster.data}/storage")
+        cluster.api.create(CLAIMS.format("default"), {"metadata": {"name": "data"}, "spec": claim})
+        cluster.mk_kubectl("scale", "deployment/data", "--replicas=1")
+        eventually(lambda: "holds the data of the deleted volume" in cluster.mk_kubectl("events").stdout, 60)
 
 
 class Restore(DatabaseCase):
@@ -123,6 +142,18 @@ class Restore(DatabaseCase):
         self.assertIn("no space left", said)
         shell(cluster, said.partition("To give up, run: ")[2].splitlines()[0])
         eventually(lambda: shell(cluster, f"kubectl exec {pod} -- dd if=/dev/zero of=/data/more bs=1M count=5"))
+
+    def test_a_plan_costs_neither_the_replaced_data_nor_the_trash(self):
+        cluster = self.cluster = self.site(self.directory())
+        storage, restore = f"{cluster.data}/storage", "mk backup restore --claim data --in-place"
+        cluster.host.run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=25m", "storage", storage)
+        cluster.exec("default", self.run_app(cluster, "data"), "sh", "-c", f"yes | head -c {12 << 20} > /data/large")
+        self.back_up(cluster)
+        self.assertIn("deletes replaced data", self.refusal(cluster, restore))
+        cluster.host.run("mount", "-o", "remount,size=30m", storage)
+        shell(cluster, restore)
+        self.assertIn("the 12 MiB in its trash", self.refusal(cluster, restore))
+        shell(cluster, "mk volume undelete data --in-place")
 
     def test_the_newest_consistent_backup_is_chosen(self):
         cluster = self.cluster = self.site(self.directory())
