@@ -44,7 +44,7 @@ MANAGED_KEYS = {
     "mk.io/move-from": ("PersistentVolume annotation",
                         "the node that it is [moving](../storage.md#moving-a-volume) from, or was on before a restore"),
     "mk.io/move-to": ("PersistentVolume annotation", "the node that it is moving to"),
-    "mk.io/undeleted": ("PersistentVolume annotation", "the time of the data that an undelete gave it, and that operation's uid"),
+    "mk.io/undeleted": ("PersistentVolume annotation", "the claim and the time of the data that an undelete gave it"),
     "mk.io/operation": ("PersistentVolume annotation",
                         "the [VolumeOperation](volume-operations.md) that holds it; also the finalizer of that object"),
     "mk.io/requested-in-cluster": ("PersistentVolume annotation", "the cluster id of an operation that v1.37.3+mk.3 has begun"),

@@ -254,6 +254,8 @@ std::string error_of(const Operation& operation, const volumes::Item& item) {
   const volumes::OperationStatus& status = operation.status;
   if (status.phase == Phase::kCancelled) return "the operation was cancelled, because " + status.message;
   if (!item.error.empty() || status.phase == Phase::kSucceeded) return item.error;
+  if (status.phase == Phase::kSwitching && item.stage == volumes::Stage::kSwitched)
+    return "it has the new data, and its pods wait for " + status.message;
   return status.has_ended() || status.message.empty() ? status.message
                                                       : "it waits for the restore of " + status.message;
 }

@@ -283,6 +283,7 @@ class Planner {
     volumes::Item item = item_of(entry, HoldMode::kIfMissing);
     item.ns = key.ns;
     item.claim = key.name;
+    if (entry.claim != key.name) item.former_claim = entry.claim;
     MK_CO_ASSIGN(const api::Object claim, co_await run_.find(kClaims, key));
     item.volume = claim ? corev1::PersistentVolumeClaim(claim).spec().volume_name() : "";
     if (claim && claim.deleting())

@@ -19,9 +19,11 @@ namespace corev1 = api::corev1;
 constexpr auto kTrashPatience = std::chrono::seconds(60);
 constexpr int kDeletionAttempts = 90;
 
-// The volumes of the claims that an undelete asks for, by the claim's name.
+// What the API says of the claims that an undelete asks for.
 struct PresentVolumes {
-  std::map<std::string, api::Object> bound, retained;
+  std::map<std::string, api::Object> retained;  // by claim
+  std::vector<volumes::Undeleted> undeleted;
+  std::vector<std::string> notes;
   std::string underway;  // what is still being deleted
 };
 
@@ -34,12 +36,19 @@ rt::Task<Result<PresentVolumes>> present_volumes(const Run& run, volumes::Operat
   MK_CO_ASSIGN(const auto all, co_await run.list(kVolumes));
   for (const api::Object& volume : all) {
     const Entry of = entry_of(volume);
-    if (of.node.empty() || of.ns != spec.ns || (!spec.claim.empty() && of.claim != spec.claim)) continue;
+    if (of.node.empty() || of.ns != spec.ns) continue;
     MK_CO_ASSIGN(const api::Object claim, co_await run.find(kClaims, api::Key(of.ns, of.claim)));
-    if (claim && refers_to(volume, claim) && !claim.deleting())
-      out.bound[of.claim] = volume;
-    else if (corev1::PersistentVolume(volume).spec().persistent_volume_reclaim_policy() ==
-             corev1::PersistentVolumeReclaimPolicy::kDelete)
+    const bool is_bound = claim && refers_to(volume, claim) && !claim.deleting();
+    if (const auto mark = api::record::parse<volumes::Undeleted>(volume.annotation(volumes::kUndeleted));
+        is_bound && mark.ok()) {
+      out.undeleted.push_back(*mark);
+      if (mark->claim != of.claim)
+        out.notes.push_back(fmt::format("the data of claim {} from {} has left the trash as claim {}",
+                                        mark->claim, mark->time, of.claim));
+    }
+    if (is_bound || (!spec.claim.empty() && of.claim != spec.claim)) continue;
+    if (corev1::PersistentVolume(volume).spec().persistent_volume_reclaim_policy() ==
+        corev1::PersistentVolumeReclaimPolicy::kDelete)
       out.underway = of.subject();
     else
       out.retained[of.claim] = volume;
@@ -76,7 +85,9 @@ void look_at_leftovers(const api::Object& node, const volumes::OperationSpec& sp
   for (const std::string_view path : split(node.annotation(kLocalPathLeftovers).substr(0, 10000), '\n')) {
     if (path.empty() || spec.ns.empty()) continue;
     const auto has = [path](const std::string& part) { return path.find(part) != std::string_view::npos; };
-    const bool fits = (has("_" + spec.ns + "_") || has("/" + spec.ns + "/")) && has(spec.claim);
+    const bool fits = (has("_" + spec.ns + "_") || has("/" + spec.ns + "/")) &&
+                      (spec.claim.empty() || path.ends_with("_" + spec.claim) ||
+                       path.ends_with("/" + spec.claim) || has("/" + spec.claim + "/"));
     (fits ? out.doubts : out.notes)
         .push_back(fmt::format("node {} keeps {} outside the trash, which may be newer; see "
                                "docs/recovery.md#a-directory-has-lost-its-volume",
@@ -89,6 +100,7 @@ void look_at_leftovers(const api::Object& node, const volumes::OperationSpec& sp
 rt::Task<Result<TrashSearch>> search_trash(const Run& run, volumes::OperationSpec spec) {
   TrashSearch out;
   MK_CO_ASSIGN(const PresentVolumes present, co_await await_deletions(run, spec));
+  out.notes = present.notes;
   if (!present.underway.empty())
     out.doubts.push_back(present.underway +
                          " is still being deleted; delete the pods that use it, and repeat the command");
@@ -96,7 +108,6 @@ rt::Task<Result<TrashSearch>> search_trash(const Run& run, volumes::OperationSpe
   std::vector<volumes::Trashed> all;
   for (const api::Object& node : nodes) {
     run.show(fmt::format("the trash of node {}", node.name()));
-    look_at_leftovers(node, spec, out);
     const auto entries = co_await read_trash(run, node);
     if (!entries.ok()) {
       const bool may_have_more = spec.trash_entry.empty() && has_capability(node, capability::kVolumeTrash);
@@ -105,16 +116,14 @@ rt::Task<Result<TrashSearch>> search_trash(const Run& run, volumes::OperationSpe
                                  entries.error().message()));
       continue;
     }
-    for (const volumes::TrashEntry& entry : *entries) {
-      const auto bound = present.bound.find(entry.claim);
-      if (volumes::is_trash_id(entry.id))
-        all.push_back(
-            {std::string(node.name()), entry,
-             bound == present.bound.end() ? "" : std::string(bound->second.annotation(volumes::kUndeleted))});
-    }
+    for (const volumes::TrashEntry& entry : *entries)
+      if (volumes::is_trash_id(entry.id)) all.push_back({std::string(node.name()), entry});
   }
-  const auto chosen = volumes::choose_trashed(spec, std::move(all), out.notes);
+  const auto chosen = volumes::choose_trashed(spec, std::move(all), present.undeleted, out.notes);
   if (chosen.ok()) out.chosen = *chosen;
+  if (chosen.ok() && spec.ns.empty())
+    std::tie(spec.ns, spec.claim) = std::tie(chosen->front().entry.ns, chosen->front().entry.claim);
+  for (const api::Object& node : nodes) look_at_leftovers(node, spec, out);
   for (const auto& [claim, volume] : present.retained) {
     const bool competes =
         std::ranges::count(out.chosen, claim, [](const auto& each) { return each.entry.claim; }) > 0;
@@ -128,12 +137,17 @@ rt::Task<Result<TrashSearch>> search_trash(const Run& run, volumes::OperationSpe
     out.doubts.insert(out.doubts.end(), out.notes.begin(), out.notes.end());
     co_return Error(Reason::kNotFound, join(out.doubts, "; "));
   }
-  if (const int together = out.chosen.front().entry.together;
-      spec.in_place && together > std::ssize(out.chosen))
-    out.doubts.push_back(fmt::format(
-        "one operation has changed {} claims, and the trash has the former data of only {}, so they "
-        "would be of two times",
-        together, out.chosen.size()));
+  for (const auto& [node, entry] : out.chosen) {
+    if (entry.reason == volumes::TrashReason::kDeleted && entry.together > 1)
+      out.doubts.push_back("claim " + entry.claim +
+                           " was deleted during a restore of several claims, so they may be of two times");
+    else if (spec.in_place && entry.together > std::ssize(out.chosen))
+      out.doubts.push_back(
+          fmt::format("the trash has the former data of only {} of an operation's {} claims, so they would "
+                      "be of two times, "
+                      "unless that operation was ended before it exchanged the others",
+                      out.chosen.size(), entry.together));
+  }
   co_return out;
 }
 

@@ -82,8 +82,8 @@ void examine_local_volumes(const Cluster& cluster, Findings& out) {
           {subject,
            fmt::format(
                "its directory {} is missing on node {}, so its pods wait. Mount the disk that has it, or "
-               "copy the data there from the former disk or a backup. If `mk volume list --deleted` has it, "
-               "run `mk volume undelete --in-place --id ID` before it expires",
+               "copy the data there from the former disk or a backup. If `mk volume list --deleted` has it "
+               "as Deleted, run `mk volume undelete --in-place --id ID` before it expires",
                local.empty() ? api::str(volume, "spec.hostPath.path") : local, node),
            !backup.empty()
                ? fmt::format("mk backup restore --node {}    # if that disk is lost{}; the backup is from {}",

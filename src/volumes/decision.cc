@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <utility>
 
 namespace mk::volumes {
 namespace {
@@ -72,8 +73,11 @@ Step undo_step(const Operation& operation, const std::vector<Observed>& volumes,
 }
 
 // The stages in a restored store say nothing of the nodes' disks.
-Step outdated_step(const Operation& operation) {
+Step outdated_step(const Operation& operation, const std::vector<Observed>& volumes) {
   const OperationStatus& status = operation.status;
+  if (std::ranges::all_of(volumes,
+                          [](const Observed& each) { return !each.hold.is_active() || each.holder; }))
+    return {Action::kCancel, 0, "the cluster's state was restored"};
   if (status.phase == Phase::kSwitching && status.items.size() > 1 && !operation.spec.is_move() &&
       !operation.is_deleted)
     return {Action::kWait, 0,
@@ -174,6 +178,11 @@ OperationStatus finished(OperationStatus status) {
       std::ranges::find_if(status.items, [](const Item& each) { return !each.error.empty(); });
   if (status.phase == Phase::kCancelling) {
     status.phase = status.has_failed ? Phase::kFailed : Phase::kCancelled;
+  } else if (status.has_failed) {
+    status.phase = Phase::kFailed;
+    status.message =
+        "the cluster's state was restored, so it has replaced no data since; repeat it if you still want "
+        "that";
   } else {
     status.phase = failed == status.items.end() ? Phase::kSucceeded : Phase::kFailed;
     status.message = failed == status.items.end() ? "" : failed->error;
@@ -187,7 +196,7 @@ Step decide(const Operation& operation, const std::vector<Observed>& volumes, st
   const OperationStatus& status = operation.status;
   if (common_stage(status) == Stage::kDone) return {Action::kFinish};
   if (status.phase == Phase::kCancelling) return undo_step(operation, volumes, status.cluster != cluster);
-  if (status.cluster != cluster) return outdated_step(operation);
+  if (status.cluster != cluster) return outdated_step(operation, volumes);
   if (!status.is_committed())
     if (std::string why = why_cancelled(operation, volumes, cluster); !why.empty())
       return {Action::kCancel, 0, std::move(why)};
@@ -211,7 +220,7 @@ OperationStatus after_success(const Operation& operation, const Step& step, std:
     out.cluster = cluster;
     out.phase = Phase::kCopying;
     for (Item& each : out.items) {
-      each.mode = HoldMode::kIfMissing;
+      out.has_failed |= std::exchange(each.mode, HoldMode::kIfMissing) == HoldMode::kReplace;
       each.stage = std::min(each.stage, Stage::kHeld);
     }
   }

@@ -69,6 +69,7 @@ TEST_CASE("an operation in a restored store replaces and discards nothing") {
     operation.status = after_success(operation, step, "present");
   }
   CHECK_FALSE(volume.hold.is_active());
+  CHECK(operation.status.phase != Phase::kSucceeded);
 }
 
 TEST_CASE("a hold is read as it was written, and one of a later version holds the pods") {

@@ -36,23 +36,25 @@ bool selects(corev1::NodeSelector required, const api::Object& node) {
 bool is_of_one_event(const TrashEntry& newest, const TrashEntry& other) {
   const auto time = [](const TrashEntry& of) { return rt::parse_time(of.time).value_or(rt::WallTime()); };
   return other.ns == newest.ns && other.reason == newest.reason && other.operation == newest.operation &&
-         (!newest.operation.empty() || time(newest) - time(other) <= kOneDeletion);
+         (!newest.operation.empty() || std::chrono::abs(time(newest) - time(other)) <= kOneDeletion);
 }
 
-// The entry is no newer than the data that an undelete has brought back, or that undelete has replaced it.
-bool is_superseded(const Trashed& each) {
-  const auto brought = rt::parse_time(each.undeleted.substr(0, each.undeleted.find(' ')));
-  return brought &&
-         (rt::parse_time(each.entry.time) < *brought || each.undeleted.ends_with(" " + each.entry.operation));
+// An undelete has replaced the entry, or has brought back newer data of its claim or a later deletion of its
+// namespace.
+bool is_superseded(const OperationSpec& spec, const TrashEntry& entry, const Undeleted& by) {
+  const auto age =
+      rt::parse_time(by.time).value_or(rt::WallTime()) - rt::parse_time(entry.time).value_or(rt::WallTime());
+  return entry.operation == by.operation || (entry.claim == by.claim && age.count() > 0) ||
+         (spec.claim.empty() && age > kOneDeletion);
 }
 
 // The source of a move and an outdated copy lack later writes, so only their ids select them. A pod creates
 // its ephemeral claims itself.
-bool is_asked_for(const OperationSpec& spec, const Trashed& each) {
-  const TrashEntry& entry = each.entry;
+bool is_asked_for(const OperationSpec& spec, const TrashEntry& entry, const std::vector<Undeleted>& earlier) {
   if (!spec.trash_entry.empty()) return entry.id == spec.trash_entry;
   if (entry.ns != spec.ns || entry.reason == TrashReason::kMoved || entry.is_outdated ||
-      ((spec.to_ns + spec.to_claim).empty() && is_superseded(each)))
+      ((spec.to_ns + spec.to_claim).empty() &&
+       std::ranges::any_of(earlier, [&](const Undeleted& by) { return is_superseded(spec, entry, by); })))
     return false;
   if (!spec.claim.empty()) return entry.claim == spec.claim;
   const auto is_pod = [](const api::Json& owner) { return api::str(owner, "kind") == "Pod"; };
@@ -63,7 +65,7 @@ bool is_asked_for(const OperationSpec& spec, const Trashed& each) {
 // A node describes its entries itself, so it must not be able to outbid the node that has a claim's data.
 Result<void> check_unambiguous(const Trashed& chosen, const std::vector<Trashed>& all) {
   const TrashEntry& entry = chosen.entry;
-  for (const auto& [node, other, undeleted] : all) {
+  for (const auto& [node, other] : all) {
     const bool is_mirror = other.is_image && entry.is_image && other.volume == entry.volume;
     if (node != chosen.node && other.ns == entry.ns && other.claim == entry.claim && !is_mirror &&
         other.reason == TrashReason::kDeleted)
@@ -136,16 +138,14 @@ api::Object claim_of(const TrashEntry& entry) {
   return api::Object(std::move(out));
 }
 
-std::string undeleted_mark(const Operation& operation, const Item& item) {
-  return item.time + " " + operation.uid;
-}
-
 Result<std::vector<Trashed>> choose_trashed(const OperationSpec& spec, std::vector<Trashed> all,
+                                            const std::vector<Undeleted>& earlier,
                                             std::vector<std::string>& notes) {
-  std::ranges::stable_sort(all, {}, [](const Trashed& each) { return std::string_view(each.entry.time); });
+  // An id begins with the time, and rises on its disk even if the clock goes back.
+  std::ranges::stable_sort(all, {}, [](const Trashed& each) { return std::string_view(each.entry.id); });
   std::ranges::reverse(all);
   const bool has_id = !spec.trash_entry.empty();
-  const auto is_asked = [&spec](const Trashed& each) { return is_asked_for(spec, each); };
+  const auto is_asked = [&](const Trashed& each) { return is_asked_for(spec, each.entry, earlier); };
   const auto newest = std::ranges::find_if(all, is_asked);
   if (newest == all.end())
     return Error(

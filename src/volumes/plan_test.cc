@@ -10,10 +10,11 @@ Trashed trashed(const char* id, const char* claim, const std::string& time,
   return {"a", {id, id, "shop", claim, "2027-01-01T" + time + ":00Z", reason, operation}};
 }
 
-std::string chosen_ids(const OperationSpec& spec, const std::vector<Trashed>& all) {
+std::string chosen_ids(const OperationSpec& spec, const std::vector<Trashed>& all,
+                       const std::vector<Undeleted>& earlier = {}) {
   std::vector<std::string> notes;
   std::string out;
-  for (const Trashed& each : choose_trashed(spec, all, notes).value_or(std::vector<Trashed>()))
+  for (const Trashed& each : choose_trashed(spec, all, earlier, notes).value_or(std::vector<Trashed>()))
     out += each.entry.id;
   return out;
 }
@@ -33,9 +34,10 @@ TEST_CASE("an undelete takes the entries of the last event") {
   }
   SECTION("a repeated command takes neither what it has replaced nor an older entry") {
     all.push_back(trashed("5", "data", "12:00", TrashReason::kReplaced, "u"));
-    all[1].undeleted = all[4].undeleted = undeleted_mark({.uid = "u"}, {.time = "2027-01-01T10:02:00Z"});
-    CHECK(chosen_ids({.ns = "shop", .claim = "data", .in_place = true}, all).empty());
-    CHECK(chosen_ids({.ns = "shop"}, all) == "3");
+    const std::vector<Undeleted> earlier{{"data", "2027-01-01T10:02:00Z", "u"}};
+    CHECK(chosen_ids({.ns = "shop", .claim = "data", .in_place = true}, all, earlier).empty());
+    CHECK(chosen_ids({.ns = "shop"}, all, earlier) == "3");
+    CHECK(chosen_ids({.ns = "shop"}, {all[0]}, earlier).empty());
   }
   SECTION("a namespace returns without ephemeral claims") {
     all.emplace_back(trashed("5", "db-0-tmp", "12:00")).entry.claim_object =

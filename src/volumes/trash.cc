@@ -129,10 +129,10 @@ TrashEntry Trash::describe(const api::Object& volume, const std::string& path, T
   out.bytes = use.bytes;
   out.inodes = use.inodes;
   out.retention = retention_of(volume);
-  if (const auto hold = api::volume::hold_of(volume); reason != TrashReason::kDeleted) {
-    out.operation = hold.uid;
+  const auto hold = api::volume::hold_of(volume);
+  if (reason != TrashReason::kDeleted) out.operation = hold.uid;
+  if (reason != TrashReason::kDeleted || hold.mode == api::volume::HoldMode::kReplace)
     out.together = hold.together;
-  }
   out.volume_object = lasting_part(volume);
   auto claim = api::parse_json(read_file(state_file("claims/" + path_component(out.volume))).value_or(""));
   if (claim.ok() && api::str(*claim, "metadata.uid") == volume.text_at("spec.claimRef.uid"))

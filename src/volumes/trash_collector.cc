@@ -67,6 +67,10 @@ std::int64_t trash_reserve(std::int64_t disk_bytes) {
   return std::min(disk_bytes / kReserveShare, kReserveBytesMax);
 }
 
+std::int64_t trash_inode_reserve(std::int64_t disk_inodes) {
+  return disk_inodes / kReserveShare;
+}
+
 class TrashEraser {
  public:
   // The entry loses its name first, so that the rest of an interrupted deletion does not pass for a volume. A
@@ -206,7 +210,7 @@ void TrashCollector::collect(const TrashDirectory& directory, Outcome& outcome) 
       check(TrashEraser::erase(directory, id, "it has expired"));
   }
   if (const auto room = room_at(directory.path()); room.ok() && !directory.ids().empty()) {
-    const std::int64_t bytes = trash_reserve(room->all_bytes), inodes = room->all_inodes / kReserveShare;
+    const std::int64_t bytes = trash_reserve(room->all_bytes), inodes = trash_inode_reserve(room->all_inodes);
     // A trash that is small beside the remaining space is not what fills the disk.
     const bool matters = room->bytes < bytes && trash_.reclaimable(directory.path()) >= room->bytes / 10;
     check(trash_.free_up(directory.path(), matters ? bytes : 0, inodes));

@@ -43,6 +43,10 @@ class Steps:
                                                              "nft list tables | grep mirror", check=False)):
             require(left.split() == ["helper"], "this is left: " + left)
 
+    def undelete(self) -> str:
+        self.pair.kubectl("delete", "statefulset/rows", f"pvc/{CLAIM}")
+        return self.pair.run(NODES[0], f"mk volume list --deleted; mk volume undelete {CLAIM}") + self.start_database()
+
     def convert(self) -> str:
         self.pair.kubectl("apply", "-f", "-", manifest=manifest(storage_class="local-path"))
         source = self.faults.wait_served()
@@ -97,6 +101,9 @@ class Steps:
         rows = self.faults.rows
         rows.acknowledged[:] = [each for each in rows.acknowledged if each[1] < began]
         self.pair.run(self.faults.wait_healthy(), "cd /run/mk-mirror/pvc-*/data && [ ! -e later ]")
+        said += self.pair.run(node, f"mk volume undelete {CLAIM} --as before")
+        self.pair.kubectl("delete", "pvc/before")
+        wait_until("the undeleted volume is gone", lambda: len(self.pair.get("persistentvolumes")["items"]) == 1)
         self.pair.run(node, "sed -i /^backup-destination/d /etc/mk/config.yaml; systemctl restart mk")
         self.faults.wait_healthy()
         return said
@@ -175,7 +182,8 @@ def main() -> int:
         story.step("the volume grows", steps.grow)
         story.step("a backup is restored", steps.back_up_and_restore)
         story.step("an outdated copy waits for `mk volume recover`", steps.recover)
-        story.step("deleting the claim leaves nothing", steps.remove_database)
+        story.step("a deleted claim is undeleted", steps.undelete)
+        story.step("deleting the claim leaves only the trash", steps.remove_database)
     story.step("a database gets a mirrored volume", steps.start_database)
     for seed in range(arguments.first_seed, arguments.first_seed + arguments.faults):
         story.step(f"seed {seed}", functools.partial(faults.play, seed))

@@ -72,6 +72,7 @@ struct Item {
   bool is_sparse = false;
   std::string error = {}, skipped = {};
   api::Json volume_object = {}, claim_object = {};  // to create
+  std::string former_claim = {};                    // whose data it gets, if that is another claim
 
   bool has_source() const { return !snapshot.empty() || !trash_entry.empty(); }
   std::string subject() const {
@@ -99,6 +100,7 @@ struct Item {
     field("skipped", &Item::skipped);
     field("volumeObject", &Item::volume_object);
     field("claimObject", &Item::claim_object);
+    field("formerClaim", &Item::former_claim);
   }
 };
 
@@ -122,7 +124,7 @@ constexpr std::array<std::string_view, 10> names_of(Phase /*phase*/) {
 struct OperationStatus {
   Phase phase = Phase::kPending;
   std::string message = {};  // why the operation waits, has failed or was cancelled
-  bool has_failed = false;   // The phase Cancelling ends as Failed.
+  bool has_failed = false;   // It cannot do what was asked, and ends as Failed.
   std::string cluster =
       {};  // the id of the cluster that has planned it, which a restore of the store changes
   std::vector<std::string> notes = {};

@@ -30,19 +30,28 @@ bool is_usable_on(const api::Object& volume, const api::Object& node);
 struct Trashed {
   std::string node;
   TrashEntry entry;
-  std::string undeleted = {};  // kUndeleted of the volume that its claim has now
 };
 
 // Annotation of a volume: which data an undelete has given it. A repeated command then takes neither an older
 // entry nor the one that the first command has replaced.
 inline constexpr std::string_view kUndeleted = "mk.io/undeleted";
-std::string undeleted_mark(const Operation& operation, const Item& item);
+struct Undeleted {
+  std::string claim, time, operation;
+
+  static void fields(auto&& field) {
+    field("claim", &Undeleted::claim);
+    field("time", &Undeleted::time);
+    field("operation", &Undeleted::operation);
+  }
+};
 
 // The claim of an entry. A node keeps it as of the last mount, and may lack it.
 api::Object claim_of(const TrashEntry& entry);
 
-// The entries that an undelete takes. Those that it leaves out get a note.
+// The entries that an undelete takes. Those that it leaves out get a note. `earlier` has the annotations of
+// the namespace's volumes.
 Result<std::vector<Trashed>> choose_trashed(const OperationSpec& spec, std::vector<Trashed> all,
+                                            const std::vector<Undeleted>& earlier,
                                             std::vector<std::string>& notes);
 
 }  // namespace mk::volumes

@@ -23,6 +23,7 @@ inline constexpr std::size_t kTrashIdSize = 14;
 Result<std::int64_t> parse_retention(std::string_view text);
 // The trash gives way on a disk of this size that has less free.
 std::int64_t trash_reserve(std::int64_t disk_bytes);
+std::int64_t trash_inode_reserve(std::int64_t disk_inodes);
 bool is_trash_id(std::string_view text);
 // Whether a component of the path could be a trash directory.
 bool names_trash(std::string_view path);
@@ -46,7 +47,7 @@ struct TrashEntry {
   std::int64_t retention = -1;  // in seconds; -1: it does not expire
   bool is_outdated = false;     // It is a mirrored copy that may lack writes, whatever its time.
   std::string holder = {};      // the volume for which it is pinned
-  int together = 0;             // the number of entries that its operation has made
+  int together = 0;             // the number of volumes that an operation was exchanging at that time
 
   static void fields(auto&& field) {
     field("id", &TrashEntry::id);

@@ -104,6 +104,25 @@ struct Download {
     return data;
   }
 
+  Error no_room() const {
+    return Error(Reason::kServiceUnavailable,
+                 "no space left on the disk of " + directory.path() +
+                     (spares_trash ? ", or too few inodes, unless the trash and the replaced data are lost; "
+                                     "--skip-checks allows that"
+                                   : ""));
+  }
+
+  // A plan only estimates. This measures, with the new data on the disk, that the replaced data can stay.
+  Result<void> check_undoable() const {
+    if (!spares_trash || hold.mode != api::volume::HoldMode::kReplace ||
+        room_at(options, directory.path()).keeps_trash())
+      return ok();
+    const std::string place = scratch.path_of(kDownload, item.volume);
+    if (!place.empty()) MK_TRY(write_file(place + kDownloadedMark, ""));
+    if (!place.empty()) MK_TRY(remove_tree(place + "/tree"));
+    return no_room();
+  }
+
   Result<void> fetch(const std::string& tree) const {
     MK_ASSIGN(const int version, restic::installed_version());
     std::vector<std::string> flags;
@@ -120,9 +139,8 @@ struct Download {
           tree, reserve + std::clamp<std::int64_t>(item.bytes, 0, INT64_MAX / 2) - disk_use(tree).bytes);
     const auto why_stop = [&] {
       const DiskRoom room = room_at(options, tree);
-      const bool fits =
-          spares_trash ? room.available >= room.trash_reserve : trash.make_room(tree, reserve).ok();
-      return fits ? "" : "no space left on the disk of " + directory.path();
+      const bool fits = spares_trash ? room.keeps_trash() : trash.make_room(tree, reserve).ok();
+      return fits ? "" : no_room().message();
     };
     auto done = download_tree(program, scratch, item.snapshot, tree, std::move(flags), why_stop);
     if (const std::string why = why_stop(); !why.empty()) done = Error(Reason::kServiceUnavailable, why);
@@ -179,6 +197,7 @@ rt::Task<Result<void>> restore_volume(VolumeJob& job, restic::JobItem item, rest
   MK_CO_ASSIGN(const std::string data, co_await job.step([download] { return download.run(); }));
   outcome.snapshot = item.snapshot;
   if (data.empty()) co_return ok();
+  if (!replaces) MK_CO_TRY(co_await job.step([download] { return download.check_undoable(); }));
   // The operator may have cancelled the restore meanwhile, and pods could then start at any time.
   MK_CO_ASSIGN(const api::Object now, co_await job.volume(item.volume));
   if (now.uid() != volume.uid() || hold_of(now) != hold)

@@ -5,7 +5,9 @@
 #include <algorithm>
 
 #include "backup/job.h"
+#include "eviction/pressure.h"
 #include "mk/base/files.h"
+#include "mk/base/saturating.h"
 #include "mk/base/sys.h"
 #include "mk/host/disk_use.h"
 #include "settings/settings.h"
@@ -17,18 +19,30 @@ DiskRoom room_at(const KubeletOptions& options, std::string path) {
   constexpr std::int64_t kReserve = std::int64_t{32} << 20;
   while (!file_exists(path) && path.find('/') != std::string::npos) path.resize(path.rfind('/'));
   struct statvfs disk = {};
-  struct stat own = {}, data = {};
+  struct stat own = {};
   if (sys::statvfs(path + "/", &disk) != 0 || sys::stat(path + "/", &own) != 0 || disk.f_blocks == 0)
     return {.available = INT64_MAX / 2};
   const auto size = static_cast<std::int64_t>(disk.f_blocks * disk.f_frsize);
+  const auto inodes = static_cast<std::int64_t>(disk.f_files);
+  const auto is_here = [&own](const std::string& directory) {
+    struct stat info = {};
+    return sys::stat(directory + "/", &info) == 0 && info.st_dev == own.st_dev;
+  };
   DiskRoom out{own.st_dev, static_cast<std::int64_t>(disk.f_bavail * disk.f_frsize),
-               std::min(kReserve, size / 50), volumes::trash_reserve(size)};
-  if (sys::stat(options.data_dir + "/", &data) != 0 || data.st_dev != own.st_dev) return out;
-  out.reserve = kReserve;
+               is_here(options.data_dir) ? kReserve : std::min(kReserve, size / 50)};
+  // The trash gives way at its collector's reserves, and at each eviction threshold of this disk.
+  std::int64_t inode_reserve = volumes::trash_inode_reserve(inodes);
   const auto settings = parse_kubelet_arguments(options.arguments).value_or(KubeletSettings());
-  for (const Threshold& each : settings.thresholds)
-    if (each.signal == Signal::kNodeFs) out.reserve = std::max(out.reserve, each.least.of(size));
-  out.trash_reserve = std::max(out.trash_reserve, out.reserve);
+  for (const Threshold& each : settings.thresholds) {
+    if (!is_here(measured_directory(options.data_dir, each.signal))) continue;
+    if (resource_of(each.signal) == "ephemeral-storage")
+      out.reserve = std::max(out.reserve, each.least.of(size));
+    if (resource_of(each.signal) == "inodes") inode_reserve = std::max(inode_reserve, each.least.of(inodes));
+  }
+  // The margin is for what the pods write before anyone has looked at the result.
+  const auto with_margin = [](std::int64_t reserve) { return saturating_add(reserve, reserve / 4); };
+  out.trash_reserve = with_margin(std::max(volumes::trash_reserve(size), out.reserve));
+  out.lacks_inodes = inodes > 0 && static_cast<std::int64_t>(disk.f_favail) < with_margin(inode_reserve);
   return out;
 }
 

@@ -15,8 +15,10 @@ struct DiskRoom {
   std::int64_t available = 0;
   std::int64_t reserve = 0;  // A download leaves this much, so that it causes no eviction and stops no store.
   std::int64_t trash_reserve = 0;  // With this much, the trash loses nothing either.
+  bool lacks_inodes = false;       // for the same
 
   bool is_short() const { return available < reserve; }
+  bool keeps_trash() const { return available >= trash_reserve && !lacks_inodes; }
 };
 
 // Blocking.

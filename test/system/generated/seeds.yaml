@@ -262,6 +262,7 @@ core:
     spec: {signerName: a.test/b, podName: a, podUID: <uid Pod a>, serviceAccountName: default, serviceAccountUID: a, nodeName: <node>, nodeUID: a,
            maxExpirationSeconds: 3600, stubPKCS10Request: <DER request>}
   - {apiVersion: storagemigration.k8s.io/v1, kind: StorageVersionMigration, spec: {resource: {resource: podtemplates}}}
+  - {apiVersion: storage.mk.io/v1, kind: VolumeOperation, spec: {type: Move, namespace: default, claim: a, node: b}}
   - {apiVersion: upgrade.mk.io/v1, kind: Plan, spec: {version: v1.37.3+mk.9, url: "https://10.99.0.1:18080/", concurrency: 1}}
   - *config
 

@@ -84,6 +84,7 @@ class Subject(Cluster):
             "metadata": {"name": "shop"}, "spec": {"rules": [{"host": ORDINARY_HOST, "http": {"paths": [path]}}]}})
         eventually(lambda: must_be_ready(self.pod("default", "shop")), 60, "the ordinary application")
         for group in ("gateway.networking.k8s.io/v1/tlsroutes", "traefik.io/v1alpha1/ingressrouteudps",
+                      "storage.mk.io/v1/volumeoperations",
                       "helm.cattle.io/v1/helmcharts", "upgrade.mk.io/v1/plans", "gateway.networking.k8s.io/v1/gatewayclasses/mk"):
             eventually(lambda group=group: self.api.get("/apis/" + group), 60, group)
 

@@ -155,6 +155,20 @@ class Restore(DatabaseCase):
         self.assertIn("the 12 MiB in its trash", self.refusal(cluster, restore))
         shell(cluster, "mk volume undelete data --in-place")
 
+    def test_inodes_and_eviction_thresholds_cost_no_replaced_data(self):
+        cluster = self.cluster = self.machine({"backup-destination": self.directory(), "backup-schedule-cron": "",
+                                               "kubelet-arg": ["eviction-hard=imagefs.available<400Mi"]})
+        cluster.host.run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=1g,nr_inodes=20000", "data", cluster.data)
+        pod = self.run_app(cluster.start().with_node(), "data")
+        cluster.exec("default", pod, "sh", "-c", "cd /data; seq 1000 | xargs touch")
+        self.back_up(cluster)
+        used_kib, inodes = map(int, cluster.host.run("df", "--output=used,iused", cluster.data).stdout.split()[-2:])
+        for limits, cause in ((f"size={used_kib + (450 << 10)}k", "a reserve of 500 MiB"),
+                              (f"size=1g,nr_inodes={inodes + 1100}", "too few inodes")):
+            cluster.host.run("mount", "-o", "remount," + limits, cluster.data)
+            self.assertIn(cause, self.refusal(cluster, "mk backup restore --claim data --in-place"))
+        self.assertEqual(self.ready_pod(cluster, "data"), pod)
+
     def test_the_newest_consistent_backup_is_chosen(self):
         cluster = self.cluster = self.site(self.directory())
         self.run_app(cluster, "db", claims=self.claims,
