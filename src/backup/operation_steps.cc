@@ -77,9 +77,8 @@ class StepWork {
         data.set(is_done ? kDataPresent : kDataMissing);
     }
     if (is_done && !item_.trash_entry.empty())
-      out.metadata().annotations()[volumes::kUndeleted].set(
-          api::to_json(api::record::encode(volumes::Undeleted{
-              item_.former_claim.empty() ? item_.claim : item_.former_claim, item_.time, operation_.uid})));
+      out.metadata().annotations()[volumes::kUndeleted].set(api::to_json(
+          api::record::encode(volumes::Undeleted{item_.former_claim, item_.time, operation_.uid})));
     return write(out.finish());
   }
 

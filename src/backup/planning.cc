@@ -11,6 +11,7 @@
 #include "mk/api/volume_backup.h"
 #include "mk/api/volume_matching.h"
 #include "mk/base/ids.h"
+#include "mk/base/strings.h"
 #include "mk/base/sys.h"
 #include "mk/base/terminal_text.h"
 #include "operation_steps.h"
@@ -51,17 +52,20 @@ class Planner {
                                                                 : plan_undelete()));
     if (!spec_.is_move()) MK_CO_TRY(co_await check_times());
     for (const auto& [node, needs] : needs_) MK_CO_TRY(co_await check_room(node, needs));
+    const std::vector<std::string> objections(objections_.begin(), objections_.end());
+    if (!objections.empty() && !spec_.skips_checks)
+      co_return Error(Reason::kConflict,
+                      join(objections, "; and ") +
+                          ". Nothing was changed. --skip-checks goes on regardless, "
+                          "and gives up the trash and the replaced data if a disk runs short");
+    for (const std::string& each : objections) note(each);
     co_return std::move(plan_);
   }
 
  private:
   // A check that rests on an estimate, or whose cause the administrator may be about to remove.
-  Result<void> object(const std::string& why) {
-    if (!spec_.skips_checks)
-      return Error(Reason::kConflict, why + ". Nothing was changed; --skip-checks goes on regardless");
-    note(why);
-    return ok();
-  }
+  // A refusal lists all of them, because --skip-checks waives all.
+  void object(const std::string& why) { objections_.insert(why); }
 
   void note(const std::string& text) {
     if (std::ranges::count(plan_.notes, text) == 0) plan_.notes.push_back(text);
@@ -86,7 +90,7 @@ class Planner {
   rt::Task<Result<void>> check_room(std::string node, std::vector<restic::JobItem> needs) {
     MK_CO_ASSIGN(const auto outcomes, co_await examine(node, std::move(needs)));
     for (const restic::Outcome& outcome : outcomes) {
-      if (!outcome.error.empty()) MK_CO_TRY(object("node " + node + ": " + outcome.error));
+      if (!outcome.error.empty()) object("node " + node + ": " + outcome.error);
       if (outcome.has_no_trash)
         note("volume " + outcome.volume + " has the retention 0, so its present data is deleted at once");
     }
@@ -94,7 +98,7 @@ class Planner {
   }
 
   // A new mirrored volume takes its whole size in the node's folder.
-  Result<void> need_room(const volumes::Item& item, const api::Object& placed, const api::Object& new_node) {
+  void need_room(const volumes::Item& item, const api::Object& placed, const api::Object& new_node) {
     restic::JobItem need{.volume = item.volume,
                          .trash_entry = item.trash_entry,
                          .bytes = item.is_sparse ? 0 : item.bytes,
@@ -102,14 +106,27 @@ class Planner {
     if (item.is_sparse) note(item.subject() + " has sparse files, so the room that it needs is not known");
     if (new_node && placed.label(kLocalPathNode).empty()) {
       if (spec_.is_move() && need.bytes > api::mirror::device_bytes(placed))
-        MK_TRY(object(item.subject() +
-                      " has more data than it requests, and a mirrored volume has only that size"));
+        object(item.subject() + " has more data than it requests, and a mirrored volume has only that size");
       need = {.volume = item.volume,
               .bytes = api::mirror::device_bytes(placed),
               .directory = fmt::format("{}/{}", new_node.annotation(kLocalPathFolder), item.volume)};
     }
     needs_[item.node].push_back(std::move(need));
-    return ok();
+  }
+
+  // Whoever else uses the directory would go on writing to it in the trash.
+  rt::Task<Result<void>> check_exclusive(api::Object volume) {
+    MK_CO_ASSIGN(const api::Object node,
+                 co_await run_.find(api::resources::kNodes, api::Key("", std::string(data_node(volume)))));
+    MK_CO_ASSIGN(const auto others, co_await run_.list(kVolumes));
+    MK_CO_ASSIGN(const auto pods, co_await run_.list(api::resources::kPods));
+    const std::string other = node ? volumes::other_user_of(volume, node, others, pods) : "";
+    if (other.empty()) co_return ok();
+    co_return Error(
+        Reason::kConflict,
+        fmt::format("the directory of {} also holds the files of {}, so it can be neither replaced nor "
+                    "moved; restore the claim with --as, and copy what you need",
+                    entry_of(volume).subject(), other));
   }
 
   rt::Task<Result<void>> plan_move() {
@@ -146,7 +163,8 @@ class Planner {
       note("no pod uses the claim, so mk moves no other claim of its workload, and checks no pod");
     if (!mirrors) MK_CO_TRY(co_await check_pods_follow(pods, bound, target));
     MK_CO_TRY(co_await check_images(pods, from));
-    co_return check_server_room();
+    check_server_room();
+    co_return ok();
   }
 
   rt::Task<Result<void>> add_moved(api::Object volume, api::Object target) {
@@ -165,12 +183,13 @@ class Planner {
                              "has a base directory that is neither the nodePath of its class nor the "
                              "default-local-storage-path of node " +
                                  item.node);
+    MK_CO_TRY(co_await check_exclusive(volume));
     MK_CO_TRY(co_await replaceable_users(run_, volume, item.from));
     const restic::JobItem question{.volume = item.volume};
     MK_CO_ASSIGN(const auto measured, co_await examine(item.from, {question}));
     if (!measured.empty())
       item.bytes = std::clamp<std::int64_t>(measured.front().bytes, 0, std::int64_t{1} << 50);
-    MK_CO_TRY(need_room(item, mirrors ? api::mirror::as_mirrored(volume) : placed, target));
+    need_room(item, mirrors ? api::mirror::as_mirrored(volume) : placed, target);
     plan_.items.push_back(std::move(item));
     co_return ok();
   }
@@ -193,8 +212,7 @@ class Planner {
             !volumes::is_usable_on(other, target))
           why = "its claim " + reserved_for(other) + " cannot be used there";
       if (!why.empty())
-        MK_CO_TRY(
-            object(fmt::format("pod {} could not run on node {}: {}", pod.key().str(), spec_.node, why)));
+        object(fmt::format("pod {} could not run on node {}: {}", pod.key().str(), spec_.node, why));
       neighbours.push_back(pod);
     }
     co_return ok();
@@ -216,29 +234,28 @@ class Planner {
       if (target.empty() || std::ranges::count(target.front().missing_images, image) == 0) continue;
       const std::string why = fmt::format("node {} lacks the image {}", spec_.node, terminal_text(image));
       if (never)
-        MK_CO_TRY(object(why + ", which is never pulled; run `mk images import` there"));
+        object(why + ", which is never pulled; run `mk images import` there");
       else if (!source.empty() && std::ranges::count(source.front().imported_images, image) > 0)
-        MK_CO_TRY(object(why + ", which was imported and may be in no registry; import or pull it there"));
+        object(why + ", which was imported and may be in no registry; import or pull it there");
     }
     co_return ok();
   }
 
-  Result<void> check_server_room() {
+  void check_server_room() {
     const instance::Options& options = run_.server.options;
     std::int64_t bytes = 0;
     for (const volumes::Item& item : plan_.items) bytes += item.bytes;
     if (!options.disable_agent) {
       needs_[snapshots::node_name_of(options)].push_back(
           {.volume = "temporary-copy", .bytes = bytes, .directory = moves_directory(options) + "/."});
-      return ok();
+      return;
     }
     std::error_code failed;
     const auto free =
         static_cast<std::int64_t>(std::filesystem::space(c_string(options.data_dir), failed).available);
-    return failed || free >= bytes + kStoreRoom
-               ? ok()
-               : object(fmt::format("the server has {} MiB free, and needs up to {} MiB for a temporary copy",
-                                    free >> 20, (bytes + kStoreRoom) >> 20));
+    if (!failed && free < bytes + kStoreRoom)
+      object(fmt::format("the server has {} MiB free, and needs up to {} MiB for a temporary copy",
+                         free >> 20, (bytes + kStoreRoom) >> 20));
   }
 
   rt::Task<Result<void>> plan_restore() {
@@ -247,10 +264,10 @@ class Planner {
     for (const Entry& entry : chosen.manifest.entries) {
       MK_CO_TRY(co_await add_restored(entry));
       if (!entry.inconsistency.empty() && plan_.items.back().mode == HoldMode::kReplace && spec_.number == 0)
-        MK_CO_TRY(object(
+        object(
             fmt::format("{} has no consistent backup ({}); --as restores it beside the present data, and "
                         "--number chooses a backup",
-                        entry.subject(), entry.inconsistency)));
+                        entry.subject(), entry.inconsistency));
     }
     co_return ok();
   }
@@ -258,7 +275,7 @@ class Planner {
   rt::Task<Result<void>> plan_undelete() {
     MK_CO_ASSIGN(const TrashSearch found, co_await search_trash(run_, spec_));
     plan_.notes = found.notes;
-    for (const std::string& doubt : found.doubts) MK_CO_TRY(object(doubt));
+    for (const std::string& doubt : found.doubts) object(doubt);
     for (const volumes::Trashed& each : found.chosen) {
       const api::Object claim = volumes::claim_of(each.entry);
       const Entry entry{.ns = each.entry.ns,
@@ -283,7 +300,7 @@ class Planner {
     volumes::Item item = item_of(entry, HoldMode::kIfMissing);
     item.ns = key.ns;
     item.claim = key.name;
-    if (entry.claim != key.name) item.former_claim = entry.claim;
+    item.former_claim = entry.ns + "/" + entry.claim;
     MK_CO_ASSIGN(const api::Object claim, co_await run_.find(kClaims, key));
     item.volume = claim ? corev1::PersistentVolumeClaim(claim).spec().volume_name() : "";
     if (claim && claim.deleting())
@@ -317,11 +334,13 @@ class Planner {
       co_return refuse_claim(key, "already waits for a restore on another node; see `mk doctor`");
     MK_CO_TRY(co_await check_free(run_, spec_, volume));
     MK_CO_TRY(check_not_withheld(volume, node));
+    MK_CO_TRY(co_await check_exclusive(volume));
     MK_CO_TRY(co_await replaceable_users(run_, volume, node));
     item.uid = volume.uid();
     item.node = node;
     item.mode = HoldMode::kReplace;
-    co_return need_room(item, volume, {});
+    need_room(item, volume, {});
+    co_return ok();
   }
 
   rt::Task<Result<void>> plan_creation(volumes::Item& item, api::Object claim, Entry entry) {
@@ -351,7 +370,8 @@ class Planner {
     item.node = node.name();
     item.claim_object = wanted.json();
     item.volume_object = placed.json();
-    co_return need_room(item, placed, node);
+    need_room(item, placed, node);
+    co_return ok();
   }
 
   // A pod may keep one database in several claims.
@@ -373,9 +393,8 @@ class Planner {
         note(fmt::format("pod {} also uses the claim {}, which keeps its present data", pod.key().str(),
                          kept));
       if (times.size() > 1)
-        MK_CO_TRY(object(
-            fmt::format("pod {} would get claims of two times, {} and {}; --number chooses another backup",
-                        pod.key().str(), *times.begin(), *times.rbegin())));
+        object(fmt::format("pod {} would get claims of two times, {} and {}; --number chooses another backup",
+                           pod.key().str(), *times.begin(), *times.rbegin()));
     }
     co_return ok();
   }
@@ -384,6 +403,7 @@ class Planner {
   client::Client& admin_;
   const volumes::OperationSpec spec_;
   volumes::Plan plan_;
+  std::set<std::string> objections_;
   std::map<std::string, std::vector<restic::JobItem>> needs_;  // by node
 };
 

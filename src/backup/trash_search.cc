@@ -36,17 +36,18 @@ rt::Task<Result<PresentVolumes>> present_volumes(const Run& run, volumes::Operat
   MK_CO_ASSIGN(const auto all, co_await run.list(kVolumes));
   for (const api::Object& volume : all) {
     const Entry of = entry_of(volume);
-    if (of.node.empty() || of.ns != spec.ns) continue;
+    const auto mark = api::record::parse<volumes::Undeleted>(volume.annotation(volumes::kUndeleted));
+    const bool has_mark = mark.ok() && mark->claim.starts_with(spec.ns + "/");
+    if (of.node.empty() || (of.ns != spec.ns && !has_mark)) continue;
     MK_CO_ASSIGN(const api::Object claim, co_await run.find(kClaims, api::Key(of.ns, of.claim)));
     const bool is_bound = claim && refers_to(volume, claim) && !claim.deleting();
-    if (const auto mark = api::record::parse<volumes::Undeleted>(volume.annotation(volumes::kUndeleted));
-        is_bound && mark.ok()) {
+    if (is_bound && has_mark) {
       out.undeleted.push_back(*mark);
-      if (mark->claim != of.claim)
+      if (mark->claim != claim.key().str())
         out.notes.push_back(fmt::format("the data of claim {} from {} has left the trash as claim {}",
-                                        mark->claim, mark->time, of.claim));
+                                        mark->claim, mark->time, claim.key().str()));
     }
-    if (is_bound || (!spec.claim.empty() && of.claim != spec.claim)) continue;
+    if (is_bound || of.ns != spec.ns || (!spec.claim.empty() && of.claim != spec.claim)) continue;
     if (corev1::PersistentVolume(volume).spec().persistent_volume_reclaim_policy() ==
         corev1::PersistentVolumeReclaimPolicy::kDelete)
       out.underway = of.subject();

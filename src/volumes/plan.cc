@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <boost/json/object.hpp>
+#include <filesystem>
 #include <map>
 
 #include "mk/api/mirror.h"
@@ -14,6 +15,7 @@
 #include "mk/api/volume_matching.h"
 #include "mk/rt/clock.h"
 #include "mk/volumes/local_path.h"
+#include "mk/volumes/placement.h"
 
 namespace mk::volumes {
 namespace {
@@ -44,7 +46,7 @@ bool is_of_one_event(const TrashEntry& newest, const TrashEntry& other) {
 bool is_superseded(const OperationSpec& spec, const TrashEntry& entry, const Undeleted& by) {
   const auto age =
       rt::parse_time(by.time).value_or(rt::WallTime()) - rt::parse_time(entry.time).value_or(rt::WallTime());
-  return entry.operation == by.operation || (entry.claim == by.claim && age.count() > 0) ||
+  return entry.operation == by.operation || (entry.ns + "/" + entry.claim == by.claim && age.count() > 0) ||
          (spec.claim.empty() && age > kOneDeletion);
 }
 
@@ -122,6 +124,25 @@ std::string why_unfit(const api::Object& pod, const api::Object& node,
 bool is_usable_on(const api::Object& volume, const api::Object& node) {
   if (const auto record = api::mirror::record_of(volume)) return record->index_of(node.name()).has_value();
   return selects(corev1::PersistentVolume(volume).spec().node_affinity().required(), node);
+}
+
+std::string other_user_of(const api::Object& volume, const api::Object& node,
+                          const std::vector<api::Object>& others, const std::vector<api::Object>& pods) {
+  const auto normal = [](std::string_view path) {
+    return (std::filesystem::path(path) / "").lexically_normal().string();
+  };
+  const std::string own = normal(directory_of(volume));
+  for (const api::Object& other : others)
+    if (other.name() != volume.name() && normal(directory_of(other)).starts_with(own) &&
+        is_usable_on(other, node))
+      return fmt::format("volume {}", other.name());
+  for (const api::Object& pod : pods) {
+    const auto spec = corev1::Pod(pod).spec();
+    if (spec.node_name() != node.name() || api::has_ended(pod)) continue;
+    for (const auto each : spec.volumes())
+      if (normal(each.host_path().path()).starts_with(own)) return "a hostPath of pod " + pod.key().str();
+  }
+  return "";
 }
 
 api::Object claim_of(const TrashEntry& entry) {

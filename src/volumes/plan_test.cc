@@ -34,7 +34,7 @@ TEST_CASE("an undelete takes the entries of the last event") {
   }
   SECTION("a repeated command takes neither what it has replaced nor an older entry") {
     all.push_back(trashed("5", "data", "12:00", TrashReason::kReplaced, "u"));
-    const std::vector<Undeleted> earlier{{"data", "2027-01-01T10:02:00Z", "u"}};
+    const std::vector<Undeleted> earlier{{"shop/data", "2027-01-01T10:02:00Z", "u"}};
     CHECK(chosen_ids({.ns = "shop", .claim = "data", .in_place = true}, all, earlier).empty());
     CHECK(chosen_ids({.ns = "shop"}, all, earlier) == "3");
     CHECK(chosen_ids({.ns = "shop"}, {all[0]}, earlier).empty());
@@ -62,6 +62,21 @@ TEST_CASE("an undeleted claim has its volume's last size, and needs no record") 
   entry.claim_object = api::parse_yaml("spec: {resources: {requests: {storage: 1Gi}}}").value();
   entry.volume_object = api::parse_yaml("spec: {capacity: {storage: 5Gi}}").value();
   CHECK(claim_of(entry).text_at("spec.resources.requests.storage") == "5Gi");
+}
+
+TEST_CASE("a plan finds who else uses a volume's directory") {
+  const auto object = [](const std::string& yaml) { return api::Object(api::parse_yaml(yaml).value()); };
+  const auto [path, is_inside] = GENERATE(table<std::string, bool>(
+      {{"/media", true}, {"/media//photos/", true}, {"/media2", false}, {"/", false}}));
+  const api::Object node = object("{kind: Node, metadata: {name: a}}"),
+                    own = object(
+                        "{kind: PersistentVolume, metadata: {name: own}, spec: {local: {path: /media/}}}"),
+                    other = object(
+                        "{kind: PersistentVolume, metadata: {name: b}, spec: {local: {path: " + path + "}}}"),
+                    pod = object("{kind: Pod, spec: {nodeName: a, volumes: [{}, {hostPath: {path: " + path +
+                                 "}}]}}");
+  CHECK(other_user_of(own, node, {own, other}, {}).empty() != is_inside);
+  CHECK(other_user_of(own, node, {own}, {pod}).empty() != is_inside);
 }
 
 TEST_CASE("a plan names what keeps a pod from its new node") {

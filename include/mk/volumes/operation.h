@@ -72,7 +72,7 @@ struct Item {
   bool is_sparse = false;
   std::string error = {}, skipped = {};
   api::Json volume_object = {}, claim_object = {};  // to create
-  std::string former_claim = {};                    // whose data it gets, if that is another claim
+  std::string former_claim = {};                    // NAMESPACE/CLAIM whose data it gets
 
   bool has_source() const { return !snapshot.empty() || !trash_entry.empty(); }
   std::string subject() const {

@@ -26,6 +26,11 @@ std::string why_unfit(const api::Object& pod, const api::Object& node,
 // Whether a pod on the node can use the volume where it is.
 bool is_usable_on(const api::Object& volume, const api::Object& node);
 
+// Names another volume, or a pod with a hostPath, whose path on the node is the volume's directory or
+// lies in it; "" if there is none. Paths are compared as text.
+std::string other_user_of(const api::Object& volume, const api::Object& node,
+                          const std::vector<api::Object>& others, const std::vector<api::Object>& pods);
+
 // An entry of a trash, as its node has described it.
 struct Trashed {
   std::string node;
@@ -36,7 +41,7 @@ struct Trashed {
 // entry nor the one that the first command has replaced.
 inline constexpr std::string_view kUndeleted = "mk.io/undeleted";
 struct Undeleted {
-  std::string claim, time, operation;
+  std::string claim, time, operation;  // The claim is NAMESPACE/NAME.
 
   static void fields(auto&& field) {
     field("claim", &Undeleted::claim);

@@ -5,6 +5,7 @@
 #include "backup/hooks.h"
 #include "backup/job.h"
 #include "backup/pause.h"
+#include "backup/room.h"
 #include "backup/staged_copy.h"
 #include "mk/api/mirror.h"
 #include "mk/api/volume_backup.h"
@@ -76,7 +77,7 @@ rt::Task<Result<std::shared_ptr<StagedCopy>>> begin_capture(VolumeJob& job, api:
                       volume.annotation(api::volume::kLocalPathData).empty();
   return job.step([directory = LocalDirectory(job.context.options, volume), name = std::string(volume.name()),
                    is_new, is_unused, is_mirrored = api::mirror::record_of(volume).has_value(),
-                   scratch = job.scratch,
+                   scratch = job.scratch, options = job.context.options,
                    control = job.control.get()]() -> Result<std::shared_ptr<StagedCopy>> {
     if (!directory.has_data() && is_new) return std::shared_ptr<StagedCopy>();
     if (is_mirrored ? !file_exists(directory.path()) : !directory.has_data())
@@ -86,6 +87,7 @@ rt::Task<Result<std::shared_ptr<StagedCopy>>> begin_capture(VolumeJob& job, api:
     MK_ASSIGN(std::string staging, scratch.create(BackupScratch::Kind::kStaging, name, parent.get()));
     auto copy = std::make_shared<StagedCopy>(std::move(source), std::move(staging), control->stop,
                                              is_unused ? std::chrono::seconds(0) : kChangeSlack);
+    copy->set_reserve(room_at(options, copy->staging()).trash_reserve);
     MK_TRY(copy->begin());
     if (!restic::can_confine()) copy->copy_all();
     return copy;

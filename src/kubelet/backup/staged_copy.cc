@@ -44,14 +44,14 @@ UniqueFd open_subdirectory(int directory, const std::string& name) {
   return UniqueFd(sys::openat(directory, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
 }
 
-// A copy must not take the disk below the threshold at which pods are evicted.
-std::int64_t spare_bytes(const std::string& directory) {
+// A copy must not take the disk below the threshold at which pods are evicted and the trash gives way.
+std::int64_t spare_bytes(const std::string& directory, std::int64_t reserve) {
   struct statvfs disk {};
   if (sys::statvfs(directory, &disk) != 0) return 0;
   const auto block = static_cast<std::int64_t>(disk.f_frsize);
   const auto free = static_cast<std::int64_t>(disk.f_bavail) * block,
              total = static_cast<std::int64_t>(disk.f_blocks) * block;
-  return std::max(free - total / 16, free / 20);
+  return std::max(free - std::max(reserve, total / 16), free / 20);
 }
 
 off_t next_data(int file, off_t from, off_t size) {
@@ -185,7 +185,7 @@ Result<void> StagedCopy::copy_round(bool flushes) {
   MK_ASSIGN(const Time now, kernel_time());
   if (now < since_ + slack_) return Error(Reason::kInternalError, "the clock was set back during the backup");
   if (flushes) ::syncfs(source_.get());
-  space_ = spare_bytes(staging_);
+  space_ = spare_bytes(staging_, reserve_);
   linked_.clear();
   linked_directories_.clear();
   linked_bytes_ = 0;

@@ -36,6 +36,8 @@ class StagedCopy {
   const std::string& staging() const { return staging_; }
   bool is_sparse() const { return is_sparse_; }
 
+  // The disk keeps this much free, and at least a sixteenth.
+  void set_reserve(std::int64_t bytes) { reserve_ = bytes; }
   Result<void> begin();
   // Has anything changed since begin()? This also renews the ctime of each changed file: writes through a
   // memory mapping may not have, and restic would not read the file at the next backup.
@@ -79,6 +81,7 @@ class StagedCopy {
   Time since_{};  // an entry with this ctime or a later one has changed
   Deadline deadline_ = Deadline::max();
   dev_t device_ = 0;
+  std::int64_t reserve_ = 0;
   std::int64_t space_ = 0;  // the bytes that may still be written
   bool is_sparse_ = false, uses_placeholders_ = true, is_first_round_ = true, differs_ = false;
   // Hashes of the directories' paths and inodes. The files of a renamed directory keep their ctime.

@@ -169,6 +169,13 @@ class Restore(DatabaseCase):
             self.assertIn(cause, self.refusal(cluster, "mk backup restore --claim data --in-place"))
         self.assertEqual(self.ready_pod(cluster, "data"), pod)
 
+        # The staged copy of a file that changes during a backup keeps the same reserve.
+        cluster.mk_kubectl("delete", "volumeoperations", "--all")
+        cluster.host.run("mount", "-o", f"remount,nr_inodes=20000,size={used_kib + (560 << 10)}k", cluster.data)
+        cluster.exec("default", pod, "sh", "-c", "yes | head -c 50000000 > /data/large; "
+                     "(for i in $(seq 3000); do touch /data/large; sleep 0.1; done) > /dev/null 2>&1 < /dev/null &")
+        self.assertRegex(self.back_up(cluster, 1)["data"]["inconsistency"], "room|space")
+
     def test_the_newest_consistent_backup_is_chosen(self):
         cluster = self.cluster = self.site(self.directory())
         self.run_app(cluster, "db", claims=self.claims,
@@ -216,11 +223,15 @@ class Move(DatabaseCase):
         self.run_app(cluster, "db", claims=self.claims, **SLOW_END)
         self.write("monday")
         cluster.mk_kubectl("taint", "node", node, "till=yes:NoSchedule")
-        self.assertIn("does not tolerate", self.refusal(cluster, f"mk volume move data {node}"))
-        cluster.mk_kubectl("taint", "node", node, "till-")
         image = cluster.pods("default", "app=db")[0]["spec"]["containers"][0]["image"]
         agent.host.run(cluster.mk, "images", "remove", image, "--data-dir", agent.data)
-        self.assertIn("lacks the image", self.refusal(cluster, f"mk volume move data {node}"))
+        self.assertRegex(self.refusal(cluster, f"mk volume move data {node}"), "lacks the image.*does not tolerate")
+        cluster.mk_kubectl("taint", "node", node, "till-")
+        cluster.api.create(VOLUMES, {"metadata": {"name": "inner"}, "spec": {
+            "capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"],
+            "hostPath": {"path": str(self.path(cluster, "wal") / "archive")}}})
+        self.assertIn("the files of volume inner", self.refusal(cluster, f"mk volume move data {node} --skip-checks"))
+        cluster.mk_kubectl("delete", "pv", "inner")
         cluster.import_images(agent.host, agent.data)
         self.assertIn("would move claim default/wal", shell(cluster, f"mk volume move data {node} --dry-run").stdout)
         self.assertEqual((self.operations(), self.holds()), ([], []))
