@@ -65,7 +65,8 @@ class BackupService : public Service {
       co_return Error(Reason::kNotFound,
                       "this server does not know the job, so it has restarted. It continues restores and "
                       "moves by itself");
-    const std::shared_ptr<Job> job = *found;  // the list may change meanwhile
+    // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): the list may change meanwhile
+    const std::shared_ptr<Job> job = *found;
     if (call.method == "DELETE" && !job->request.has_begun) job->request.is_withdrawn = true;
     // The answer waits a moment for the end, so that a client can poll without a pause.
     if (!job->result) co_await clock().wait_until(job_ended_, clock().mono() + seconds(1));

@@ -17,7 +17,7 @@ Result<void> call(std::vector<std::string> words, rt::Duration timeout = std::ch
   const std::string said = join(words, " ");
   rt::Command command(std::move(words));
   command.timeout = timeout;
-  MK_ASSIGN(const auto done, rt::run_process_blocking(std::move(command)));
+  MK_ASSIGN(const auto done, rt::run_process_blocking(command));
   if (done.timed_out) return Error(Reason::kTimeout, said + " has not finished in time");
   if (done.success()) return ok();
   return Error(Reason::kInternalError, said + ": " + std::string(trim(done.err)));

@@ -35,7 +35,7 @@ std::string simulate_all(model::Planted planted, std::map<Phase, int>& ends) {
 
 TEST_CASE("no fault at any step of two operations loses the newest data or mixes two times") {
   std::map<Phase, int> ends;
-  REQUIRE(simulate_all(model::Planted::kNone, ends) == "");
+  REQUIRE_THAT(simulate_all(model::Planted::kNone, ends), Catch::Equals(""));
   for (const Phase phase : {Phase::kSucceeded, Phase::kFailed, Phase::kCancelled}) CHECK(ends[phase] > 100);
 }
 

@@ -1,5 +1,6 @@
 #include "kit/claims.h"
 
+#include "mk/api/any_object.h"
 #include "mk/api/volume_matching.h"
 
 namespace mk::controller {

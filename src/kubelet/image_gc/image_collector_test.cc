@@ -96,7 +96,7 @@ TEST_CASE("an image that stays unused beyond the maximum age is deleted, whateve
   CHECK_FALSE(parse_kubelet_arguments({"image-maximum-gc-age=2m"}).ok());
 }
 
-TEST_CASE("the trash goes instead of an image, unless the disk would be too full even without it") {
+TEST_CASE("the collection of images counts the trash as free space, and leaves it alone") {
   PodsOnNode node;
   node.images().add("spare");
   const std::string dir = node.context.options.data_dir;
@@ -108,9 +108,8 @@ TEST_CASE("the trash goes instead of an image, unless the disk would be too full
   const auto settings = parse_kubelet_arguments({"image-gc-high-threshold=1", "image-gc-low-threshold=0"});
   ImageCollector collector(node.context, *node.pods, *settings);
   rt::run_until_done(node.loop, collector.collect());
-  CHECK(trash.list().size() == 1);  // The image is too young to go.
   node.advance(3min);
   rt::run_until_done(node.loop, collector.collect());
-  CHECK(trash.list().empty() == fills_disk);
+  CHECK(trash.list().size() == 1);
   CHECK(static_cast<bool>(node.images().find("spare")) == fills_disk);
 }

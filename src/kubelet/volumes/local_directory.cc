@@ -228,7 +228,7 @@ Result<UniqueFd> LocalDirectory::prepare_replacement() const {
 
 // The parents that a pathPattern creates can become volumes, so the trash lies as far up as a rename reaches.
 std::string LocalDirectory::trash_base() const {
-  const std::string parent = path_.substr(0, path_.rfind('/'));
+  std::string parent = path_.substr(0, path_.rfind('/'));
   for (std::size_t end = base_.size(); end > 0 && end < parent.size(); end = parent.find('/', end + 1))
     if (volumes::is_same_mount(parent.substr(0, end), parent)) return parent.substr(0, end);
   return parent;

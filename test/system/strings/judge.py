@@ -12,7 +12,7 @@ from strings.values import MARK
 UID, CONTAINER = "[0-9a-f-]{36}", "[0-9a-f]{64}"
 # A new entry of these names belongs to a pod or a claim of the tenant. It must go when they do.
 OWN = re.compile(rf"/data/(agent/(pods/{UID}|containers/{CONTAINER}|log/pods/tenant_[\w.-]+_{UID}|run/pods/{UID}-\d+"
-                 rf"|run/runc/{CONTAINER}|local-path/pvc-{UID})|storage/pvc-{UID}_tenant_[\w.-]+)(/|$)"
+                 rf"|run/runc/{CONTAINER}|(local-path|trash/claims)/pvc-{UID})|storage/pvc-{UID}_tenant_[\w.-]+)(/|$)"
                  rf"|^/run/mk/agent-\w+/(pods/{UID}-\d+|runc/{CONTAINER})(/|$)")
 # mk rewrites these files, so only their modes and owners count.
 REWRITTEN = re.compile(r"/mk\.log$|/data/(server/db/[\w.-]+|agent/(offline/state|network/ipam\.json|images/index/[\w.]+))$")

@@ -216,7 +216,7 @@ class Machines(Successors):
                                                  spec={"volumes": [{"name": "d", "persistentVolumeClaim": {"claimName": "d"}}]}))
         self.wait_running()
         self.storage = pathlib.Path(self.agent.data, "storage")
-        [self.directory] = self.storage.iterdir()
+        [self.directory] = self.storage.glob("pvc-*")
         (self.directory / "records").write_text("1")
 
     def wait_running(self):
