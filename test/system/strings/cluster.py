@@ -39,6 +39,10 @@ class TenantCluster(Cluster):
     HOST = DisposableHost
     _neighbour = None  # the uid of its pod
 
+    def server_words(self):
+        """The data of a deleted claim passes through the trash, and must then be gone."""
+        return super().server_words() + ["--volume-trash-retention=0"]
+
     def prepare(self):
         self.start().with_node()
         self.counts = collections.Counter()
