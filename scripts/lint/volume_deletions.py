@@ -6,7 +6,8 @@ from collections.abc import Iterator
 COLLECTOR = "src/volumes/trash_collector.cc"
 VOLUME_CODE = ("src/volumes/", "src/mirror/", "src/kubelet/volumes/", "src/kubelet/backup/")
 # Code elsewhere counts if it knows where volumes are.
-KNOWS_VOLUMES = re.compile(r"\b(LocalDirectory|local_path_folder|storage_path|local_volumes|path_on_node|kTrashDirectory)\b")
+KNOWS_VOLUMES = re.compile(r"\b(LocalDirectory|local_path_folder|storage_path|local_volumes|"
+                           r"volumes::directory_of|kTrashDirectory)\b")
 DELETION = re.compile(r"\b(?:remove_tree|remove_tree_at|remove_all|unlink|unlinkat|(?:std|fs|filesystem)::remove)\(\s*")
 # By file or directory below src: a pattern for the arguments, and what is deleted.
 ALLOWED = {
@@ -14,6 +15,7 @@ ALLOWED = {
     "volumes/trash_directory.cc": (r"fd\(\), id \+ kPin, 0", "a pin"),
     "volumes/trash_recovery.cc": (r"tree", "an unfinished copy of a pinned entry"),
     "mirror/copy_files.cc": (r"unfinished", "a new copy that no device has used"),
+    "backup/save.cc": (r"directory", "the copies of the server's own files for one backup"),
     "migration/plan.cc": (r"data \+ kMigrationScratch", "the scratch files of a migration"),
     "mirror/drbd.cc": (r'mark\("\w+"\)|former_helper_path\(\)', "marks and the helper script"),
     "kubelet/volumes/local_directory.cc": (r"records_ \+ volume_", "the record of a directory"),

@@ -114,7 +114,7 @@ class Planner {
     needs_[item.node].push_back(std::move(need));
   }
 
-  // Whoever else uses the directory would go on writing to it in the trash.
+  // Another pod that uses the directory would continue to write to it in the trash.
   rt::Task<Result<void>> check_exclusive(api::Object volume) {
     MK_CO_ASSIGN(const api::Object node,
                  co_await run_.find(api::resources::kNodes, api::Key("", std::string(data_node(volume)))));

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "mk/api/editors/corev1.h"
+#include "mk/api/node_release.h"
 #include "mk/api/resource.h"
 #include "mk/api/secrets.h"
 #include "mk/api/volume_backup.h"
@@ -95,7 +96,7 @@ bool is_ready_node(const api::Object& node) {
 }
 
 bool has_capability(const api::Object& node, Capability capability) {
-  return capability.is_in(release_of(api::corev1::Node(node).status().node_info().kubelet_version()));
+  return capability.is_in(api::node_release(node));
 }
 
 std::string Run::now() const {

@@ -172,8 +172,8 @@ TrashCollector::Outcome TrashCollector::pass(rt::MonoTime now) {
   // Only one directory is open at a time, because that keeps its disk from being unmounted.
   for (const std::string& base : trash_.bases())
     if (const auto directory = TrashDirectory::open(base); directory.ok()) collect(*directory, out);
-  // The collector waits for an absent disk only until its entries are due. They start anew if it returns
-  // later.
+  // The collector waits for an absent disk only until its entries are due. Their retention restarts if the
+  // disk returns later.
   std::erase_if(countdowns_, [](const auto& each) {
     return each.second.seconds <= 0 && !file_exists(each.second.directory + "/" + each.first);
   });

@@ -12,6 +12,7 @@
 #include "mk/api/volume_matching.h"
 #include "mk/volumes/local_path.h"
 #include "mk/volumes/location.h"
+#include "mk/volumes/placement.h"
 
 namespace mk::controller {
 
@@ -31,11 +32,6 @@ bool ours(const Object& volume) {
 std::vector<std::string> node_of_volume(const Object& volume) {
   if (!ours(volume)) return {};
   return {std::string(volume.label(kLocalPathNode))};
-}
-
-std::string_view path_of(const Object& volume) {
-  const auto spec = corev1::PersistentVolume(volume).spec();
-  return spec.host_path() ? spec.host_path().path() : spec.local().path();
 }
 
 // A claim that cannot be served is looked at again, because its class, the ConfigMap or the volume in its way
@@ -100,12 +96,13 @@ rt::Task<Result<void>> LocalPathProvisioner::provision(Object claim) {
   if (planned.ok() && !storagev1::StorageClass(storage_class).parameters()["pathPattern"].empty()) {
     const Object wanted(*planned);
     for (const auto& other : volumes_.by_index(kVolumesByNode, node_name))
-      if (other.name() != wanted.name() && volumes::localpath::paths_overlap(path_of(wanted), path_of(other)))
+      if (other.name() != wanted.name() &&
+          volumes::localpath::paths_overlap(volumes::directory_of(wanted), volumes::directory_of(other)))
         planned = Error(
             Reason::kInvalid,
             fmt::format("the path {} overlaps with that of the PersistentVolume {}; delete that object, or "
                         "use .PVName in pathPattern",
-                        path_of(wanted), other.name()));
+                        volumes::directory_of(wanted), other.name()));
   }
   if (!planned.ok()) {
     const std::string why(planned.error().message());

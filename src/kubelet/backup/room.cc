@@ -10,6 +10,7 @@
 #include "mk/base/saturating.h"
 #include "mk/base/sys.h"
 #include "mk/host/disk_use.h"
+#include "mk/volumes/placement.h"
 #include "settings/settings.h"
 #include "volumes/local_directory.h"
 
@@ -62,7 +63,7 @@ rt::Task<Result<void>> examine_item(VolumeJob& job, restic::JobItem item, restic
     outcome.has_no_trash = trash_of(options).retention_of(*volume) == 0;
     if (item.directory.empty())
       outcome.bytes = co_await job.context.pool.run(
-          [path = std::string(path_on_node(*volume))] { return disk_use(path).bytes; });
+          [path = volumes::directory_of(*volume)] { return disk_use(path).bytes; });
   }
   if (item.directory.empty()) co_return ok();
   const std::string parent = item.directory.substr(0, item.directory.rfind('/'));

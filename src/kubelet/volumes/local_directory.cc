@@ -21,6 +21,7 @@
 #include "mk/base/sys.h"
 #include "mk/host/fs.h"
 #include "mk/host/relative_path.h"
+#include "mk/volumes/placement.h"
 #include "view/pod_view.h"
 #include "volumes/project_quota.h"
 
@@ -50,11 +51,6 @@ bool below_folder(const std::string& folder, const std::string& path) {
   return !folder.empty() && path.starts_with(folder + "/") && is_file_name(path.substr(folder.size() + 1));
 }
 
-std::string_view path_on_node(const api::Object& volume) {
-  const auto spec = corev1::PersistentVolume(volume).spec();
-  return non_empty_or(spec.host_path().path(), spec.local().path());
-}
-
 std::optional<std::int64_t> volume_quota_of(const api::Object& volume) {
   if (volume.annotation(api::volume::kLocalPathQuota) != "true") return std::nullopt;
   return amount_in(corev1::PersistentVolume(volume).spec().capacity(), "storage");
@@ -67,7 +63,7 @@ LocalDirectory::LocalDirectory(const KubeletOptions& options, const api::Object&
       volume_(path_component(volume.name())),
       node_folder_(options.local_path_folder),
       base_(volume.annotation(api::volume::kLocalPathFolder)),
-      path_(path_on_node(volume)),
+      path_(volumes::directory_of(volume)),
       name_(path_.substr(path_.rfind('/') + 1)),
       reported_(volume.annotation(api::volume::kLocalPathData)),
       quota_(volume_quota_of(volume)),
@@ -290,7 +286,7 @@ Result<void> LocalDirectory::remove(volumes::TrashReason reason) const {
           "volume", volume_, "path", path_);
     return ok();
   }
-  // Whoever has chosen the path may be able to change a link in it.
+  // The PersistentVolume's author may be able to change a link in its path.
   LocalDirectory own = *this;
   if (base_.empty()) own.path_ = node_folder_ + "/" + name_;
   const auto parent = own.open_parent(false);
@@ -334,10 +330,11 @@ api::Object recorded_volume(const KubeletOptions& options, const api::Object& mi
 
 std::vector<std::string> find_leftovers(const std::string& data_dir,
                                         const std::vector<api::Object>& volumes) {
-  std::set<std::string_view> names, paths;
+  std::set<std::string_view> names;
+  std::set<std::string> paths;
   for (const api::Object& volume : volumes) {
     names.insert(volume.name());
-    paths.insert(path_on_node(volume));
+    paths.insert(volumes::directory_of(volume));
   }
   std::set<std::string> out;
   const std::string records = data_dir + kLocalPathRecords;

@@ -82,7 +82,4 @@ std::optional<std::int64_t> volume_quota_of(const api::Object& volume);
 // Is `path` a directory right below `folder`? Pure.
 bool below_folder(const std::string& folder, const std::string& path);
 
-// The path of a hostPath or local PersistentVolume.
-std::string_view path_on_node(const api::Object& volume MK_INSIDE);
-
 }  // namespace mk::kubelet

@@ -13,6 +13,7 @@
 #include "mk/base/real_path.h"
 #include "mk/base/retried_work.h"
 #include "mk/base/strings.h"
+#include "mk/volumes/placement.h"
 #include "view/owned.h"
 #include "volumes/local_directory.h"
 
@@ -73,8 +74,8 @@ rt::Task<Result<void>> prepare_local_directory(Context& context, api::Object vol
       return is_own_path(directory, volume, folder);
     };
     if (!co_await context.pool.run(std::move(is_own)))
-      co_return std::move(allowed).error().wrap(
-          fmt::format("path \"{}\" is outside this node's default-local-storage-path", path_on_node(volume)));
+      co_return std::move(allowed).error().wrap(fmt::format(
+          "path \"{}\" is outside this node's default-local-storage-path", volumes::directory_of(volume)));
   }
   auto work = [directory = LocalDirectory(context.options, volume)] {
     const bool was_there = directory.observe() == kDataPresent;

@@ -10,6 +10,7 @@
 #include "mk/base/sys.h"
 #include "mk/host/fs.h"
 #include "mk/host/mounter.h"
+#include "mk/volumes/placement.h"
 #include "volumes/claim_growth.h"
 #include "volumes/file_systems.h"
 #include "volumes/host_path.h"
@@ -157,7 +158,7 @@ rt::Task<PluginReply> grow_local(VolumeContext& context, const Volume& volume, s
 
 rt::Task<SetUp> sync_node_storage(PodSite& site, Volume& volume, VolumeSource source) {
   const corev1::PersistentVolume persistent = source.persistent;
-  const std::string path(path_on_node(source.persistent));
+  const std::string path(volumes::directory_of(source.persistent));
   if (volume.path.empty()) MK_CO_TRY(co_await set_up_node_storage(site, volume, source, path));
   // Claims of local-path grow without a pod (LocalPaths), and mirrored volumes in their own module.
   if (!persistent.spec().local() || !source.persistent.label(kLocalPathNode).empty() ||
