@@ -15,7 +15,7 @@
 #include "mk/volumes/placement.h"
 #include "operation_steps.h"
 #include "planning.h"
-#include "save.h"
+#include "selection.h"
 
 namespace mk::backup {
 namespace {

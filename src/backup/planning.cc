@@ -18,7 +18,7 @@
 #include "operations.h"
 #include "placement.h"
 #include "restore.h"
-#include "save.h"
+#include "selection.h"
 #include "trash_search.h"
 
 namespace mk::backup {

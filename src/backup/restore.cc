@@ -15,7 +15,7 @@
 #include "operations.h"
 #include "placement.h"
 #include "planning.h"
-#include "save.h"
+#include "selection.h"
 
 namespace mk::backup {
 namespace {

@@ -17,8 +17,4 @@ rt::Task<Result<Manifest>> save_backup(const Run& run, Catalog catalog, std::opt
                                        std::set<std::string> damaged);
 std::string damage_warning(const std::string& repository);
 
-// The entry of a volume before it is saved.
-Entry entry_of(const api::Object& volume);
-Entry images_of(const api::Object& node);
-
 }  // namespace mk::backup

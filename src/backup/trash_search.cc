@@ -8,7 +8,7 @@
 #include "mk/base/strings.h"
 #include "mk/base/terminal_text.h"
 #include "mk/volumes/placement.h"
-#include "save.h"
+#include "selection.h"
 
 namespace mk::backup {
 namespace {
